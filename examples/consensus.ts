@@ -1,7 +1,8 @@
 /** A replicated pinset alone: three Raft nodes over libp2p, each with its LevelDB, without IPFS and without HTTP. */
-import { type Clock, foundCluster, OPERATION_VERSION, PinsetConsensus } from '@pinset/consensus'
+import { OPERATION_VERSION, PinsetConsensus } from '@pinset/consensus'
 import { DEFAULT_PIN_OPTIONS, silentLogger as logger } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
+import { type Clock, foundCluster } from '@pinset/replica'
 import { createStorage, LevelEnvironment, openStorage } from '@pinset/storage'
 import { createTransport, generatePrivateKey, generateSecret, peerIdOf } from '@pinset/transport'
 import { randomUUID } from 'node:crypto'

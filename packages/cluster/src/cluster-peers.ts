@@ -1,5 +1,3 @@
-/** Shows, adds and removes the peers of the cluster. */
-import { CONSENSUS_METHODS } from '@pinset/consensus'
 import {
   type AbortOptions,
   type ClusterPeers,
@@ -12,6 +10,8 @@ import {
   RefusedError,
 } from '@pinset/interface'
 import { absenceText } from '@pinset/model'
+/** Shows, adds and removes the peers of the cluster. */
+import { CONSENSUS_METHODS } from '@pinset/replica'
 import { parseMultiaddr, parsePeerId, PROTOCOLS } from '@pinset/transport'
 import { setTimeout as sleep } from 'node:timers/promises'
 

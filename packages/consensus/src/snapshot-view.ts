@@ -8,15 +8,17 @@ import {
   type PinsetView,
   type PinsOptions,
   type RequestSelection,
+  type RowKey,
   type StateSnapshot,
   StoppedError,
 } from '@pinset/interface'
 import { bytesKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { decodeUsage, ownerRowKey } from './machine/owner-table.ts'
+import { decodeUsage, OWNERS } from './machine/owner-table.ts'
 import { cidOfDueKey, dueRangeOf, requestOfKey, requestRangeOf } from './machine/pin-index.ts'
-import { decodePinRecord, pinRowKey } from './machine/rows.ts'
+import { decodePinRecord, PINS } from './machine/pin-table.ts'
+import { findSum, NO_TOTALS, TOTALS, type Totals } from './machine/totals.ts'
 
 /** The CIDs of a name or an owner are sorted in memory. For more requests than this, the view reads the whole pinset instead. */
 const MAX_SORTED = 20_000
@@ -25,12 +27,24 @@ const ROWS_PER_READ = 256
 /** The pinset at one revision, from one snapshot of the database. Rows are read in chunks, so memory does not grow with the pinset. */
 export class SnapshotView implements PinsetView {
   readonly #snapshot: StateSnapshot
-  readonly #onClose: () => void
+  readonly #totals: Totals
   #closed = false
 
-  constructor(snapshot: StateSnapshot, onClose: () => void) {
+  private constructor(snapshot: StateSnapshot, totals: Totals) {
     this.#snapshot = snapshot
-    this.#onClose = onClose
+    this.#totals = totals
+  }
+
+  /** The view owns the snapshot. */
+  static async open(snapshot: StateSnapshot): Promise<SnapshotView> {
+    try {
+      const key = new Uint8Array(0)
+      const [row] = await snapshot.getMany([{ table: TOTALS.name, key }])
+      return new SnapshotView(snapshot, row === undefined ? NO_TOTALS : TOTALS.decode(row, key))
+    } catch (err) {
+      await snapshot.close()
+      throw err
+    }
   }
 
   get revision(): number {
@@ -38,21 +52,20 @@ export class SnapshotView implements PinsetView {
   }
 
   get count(): number {
-    return this.#snapshot.meta.pinCount
+    return this.#totals.pins
   }
 
   get allocatedPeers(): readonly PeerId[] {
-    return this.#snapshot.meta.allocatedPeers.map(({ peerId }) => peerId)
+    return this.#totals.sums.map(({ peerId }) => peerId as PeerId).filter((peerId) => peerId !== '')
   }
 
   held(peerId: PeerId): ReturnType<PinsetView['held']> {
-    const { meta } = this.#snapshot
-    const { pins = 0, bytes = 0, unknownSizes = 0 } = meta.allocatedPeers.find((each) => each.peerId === peerId) ?? {}
+    const [own, everywhere] = [findSum(this.#totals, peerId), findSum(this.#totals)]
     return {
-      allocated: pins,
-      everywhere: meta.pinCount - meta.allocatedPins,
-      bytes: bytes + meta.everywhereBytes,
-      unknownSizes: unknownSizes + meta.everywhereUnknownSizes,
+      allocated: own.pins,
+      everywhere: everywhere.pins,
+      bytes: own.bytes + everywhere.bytes,
+      unknownSizes: own.unknownSizes + everywhere.unknownSizes,
     }
   }
 
@@ -99,13 +112,13 @@ export class SnapshotView implements PinsetView {
 
   async usage(owner: string): Promise<OwnerUsage> {
     this.#checkOpen()
-    const row = ownerRowKey(owner)
+    const row = { table: OWNERS.name, key: Buffer.from(owner) }
     return decodeUsage(row.key, (await this.#snapshot.getMany([row]))[0])
   }
 
   async *usages({ signal }: AbortOptions = {}): AsyncGenerator<OwnerUsage> {
     this.#checkOpen()
-    for await (const rows of this.#snapshot.rows({ table: 'owner', signal })) {
+    for await (const rows of this.#snapshot.rows({ table: OWNERS.name, signal })) {
       const usages = rows.map(({ key, value }) => decodeUsage(key, value))
       yield* usages.filter(({ pins, maxPins, maxBytes }) => pins > 0 || maxPins !== null || maxBytes !== null)
       this.#checkOpen()
@@ -119,7 +132,7 @@ export class SnapshotView implements PinsetView {
   ): AsyncGenerator<readonly Uint8Array[]> {
     if (limit <= 0) return
     const range = {
-      table: 'pin' as const,
+      table: PINS.name,
       ...(after === undefined ? {} : { after: pinRowKey(after) }),
       ...(limit === Infinity ? {} : { limit }),
       signal,
@@ -154,7 +167,6 @@ export class SnapshotView implements PinsetView {
   async close(): Promise<void> {
     if (!this.#closed) {
       this.#closed = true
-      this.#onClose()
       await this.#snapshot.close()
     }
   }
@@ -166,6 +178,10 @@ export class SnapshotView implements PinsetView {
   #checkOpen(): void {
     if (this.#closed) throw new StoppedError('this view of the pinset is closed')
   }
+}
+
+function pinRowKey({ bytes }: CID): RowKey {
+  return { table: PINS.name, key: bytes }
 }
 
 function isSelected({ pin, requests }: PinRecord, select: PinSelection | undefined): boolean {

@@ -103,6 +103,6 @@ export interface MemberStatus extends MemberSettings {
   readonly appliedIndex: number | null
   /** When this member last said so, in Unix milliseconds. Null: not since this peer has started. Also null for this peer. */
   readonly respondedAtMs: number | null
-  /** The number of pins whose allocations name this member. Pins for all peers do not count. */
+  /** The number of pins whose allocations name this member. Pins for all peers do not count. 0 in a replica of another state machine. */
   readonly allocatedPins: number
 }

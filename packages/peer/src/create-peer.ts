@@ -16,7 +16,8 @@ import {
   releaseOldVersions,
 } from '@pinset/cluster'
 import { type Config, OFF } from '@pinset/config'
-import { type Clock, type JoinInit, PinsetConsensus } from '@pinset/consensus'
+import { PinsetConsensus } from '@pinset/consensus'
+import { type Clock, type JoinInit } from '@pinset/replica'
 import type { Cluster, IpfsRpc, LeaderTask, Logger, PeerId } from '@pinset/interface'
 import { BuiltInConnector, KuboConnector } from '@pinset/ipfs-connector'
 import { isAllocatedTo, parseDuration } from '@pinset/model'

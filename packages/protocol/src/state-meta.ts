@@ -2,7 +2,7 @@ import * as z from 'zod'
 
 import { pinset as pb } from '../generated/messages.js'
 import { createCodec } from './codec.ts'
-import { bytes, hash, int, list, peerId, refuse } from './fields.ts'
+import { bytes, hash, int, refuse } from './fields.ts'
 
 /** The format of `StateMeta`, on disk and in snapshots. */
 export const stateMeta = createCodec(
@@ -18,11 +18,6 @@ export const stateMeta = createCodec(
       membershipIndex: int(),
       committedTimeMs: int(),
       operationVersion: int({ max: 0xffff_ffff }),
-      pinCount: int(),
-      allocatedPins: int(),
-      allocatedPeers: list(z.object({ peerId, pins: int({ min: 1 }), bytes: int(), unknownSizes: int() }), 4096),
-      everywhereBytes: int(),
-      everywhereUnknownSizes: int(),
     })
     .check((context) => {
       const { appliedIndex, appliedTerm, membershipIndex } = context.value

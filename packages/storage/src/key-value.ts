@@ -52,6 +52,8 @@ export interface KeyValueSnapshot extends KeyValueReader {
 export interface KeyValueStore extends KeyValueReader {
   /** For messages. */
   readonly path: string
+  /** As `get`, but blocks the thread while the disk reads. */
+  getSync(key: Uint8Array): Uint8Array | undefined
   /**
    * Carry out all operations or none. Batches take effect in the order of the calls.
    *

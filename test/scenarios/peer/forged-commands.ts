@@ -1,6 +1,6 @@
-/** Commands for a dishonest peer: it sends false lists of members, or acts as leader without an election. */
-import { CONSENSUS_METHODS } from '@pinset/consensus'
 import type { Member } from '@pinset/interface'
+/** Commands for a dishonest peer: it sends false lists of members, or acts as leader without an election. */
+import { CONSENSUS_METHODS } from '@pinset/replica'
 
 import { encodeBatch, encodeOperation, type Envelope } from '../../../packages/consensus/src/codec/entry-codec.ts'
 import type { Command } from '../scenario-file.ts'

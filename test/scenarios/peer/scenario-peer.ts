@@ -1,14 +1,7 @@
 /** One peer of a scenario: the production code of consensus and storage, with a disk in memory. Commands start, stop and crash it. */
-import {
-  type Clock,
-  type ConsensusLimits,
-  encodeAdmissionRecord,
-  foundCluster,
-  OPERATION_VERSION,
-  PinsetConsensus,
-  recoverCluster,
-} from '@pinset/consensus'
+import { OPERATION_VERSION, PinsetConsensus } from '@pinset/consensus'
 import type { ClusterStatus, Logger, PeerId } from '@pinset/interface'
+import { type Clock, type ReplicaLimits, encodeAdmissionRecord, foundCluster, recoverCluster } from '@pinset/replica'
 import { createStorage, openStorage, type Storage } from '@pinset/storage'
 import { type DiskEvent, MemoryDisk } from '@pinset/storage/testing'
 
@@ -55,7 +48,7 @@ export class ScenarioPeer implements Owner {
   readonly peerId: PeerId
   readonly #world: World
   readonly #find: (peerId: string) => ScenarioPeer | undefined
-  readonly #limits: Partial<ConsensusLimits>
+  readonly #limits: Partial<ReplicaLimits>
   /** Counts from the next start. */
   site = ''
   #disk: MemoryDisk
@@ -73,7 +66,7 @@ export class ScenarioPeer implements Owner {
     world: World,
     peerId: string,
     find: (peerId: string) => ScenarioPeer | undefined,
-    limits: Partial<ConsensusLimits>,
+    limits: Partial<ReplicaLimits>,
   ) {
     this.#world = world
     this.peerId = peerId as PeerId

@@ -1,13 +1,8 @@
 /** Decodes membership entries of the production code. Keeps the results, because the invariants read the same entries very often. */
-import {
-  clusterIdOf,
-  encodeMembershipEntry,
-  membershipOf as decodeMembers,
-  OPERATION_VERSION,
-  toRaftMembership,
-} from '@pinset/consensus'
+import { OPERATION_VERSION } from '@pinset/consensus'
 import { type Member, type Membership, NO_MEMBERS } from '@pinset/interface'
 import type { Entry, NodeId, RaftMembership } from '@pinset/raft'
+import { clusterIdOf, encodeMembershipEntry, membershipOf as decodeMembers, toRaftMembership } from '@pinset/replica'
 
 import { invitationOf, ticketOf } from '../../../packages/consensus/test/fakes/samples.ts'
 

@@ -1,7 +1,7 @@
-/** Each test breaks the storage of whole peers in one way. The invariants must find each mistake. */
-import type { ConsensusStorage } from '@pinset/consensus'
 import type { Row, RowKey, StateStore, StateWrite } from '@pinset/interface'
 import type { PersistOp } from '@pinset/raft'
+/** Each test breaks the storage of whole peers in one way. The invariants must find each mistake. */
+import type { ReplicaStorage } from '@pinset/replica'
 import { describe, expect, it } from 'vitest'
 
 import { simulatePeers } from './simulate.ts'
@@ -37,16 +37,16 @@ function but<Store extends object>(storage: Store, parts: Partial<Store>): Store
 }
 
 function changedLog(
-  storage: ConsensusStorage,
-  write: (ops: readonly PersistOp[], inner: ConsensusStorage['log']) => Promise<void>,
-): ConsensusStorage {
+  storage: ReplicaStorage,
+  write: (ops: readonly PersistOp[], inner: ReplicaStorage['log']) => Promise<void>,
+): ReplicaStorage {
   const { log } = storage
   return but(storage, {
     log: { boot: log.boot, read: (...args) => log.read(...args), write: (ops) => write(ops, log) },
   })
 }
 
-function changedState(storage: ConsensusStorage, change: (write: StateWrite) => StateWrite): ConsensusStorage {
+function changedState(storage: ReplicaStorage, change: (write: StateWrite) => StateWrite): ReplicaStorage {
   return but(storage, {
     get state(): StateStore {
       const { state } = storage

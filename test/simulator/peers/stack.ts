@@ -1,6 +1,6 @@
-import type { Clock } from '@pinset/consensus'
 import { type Logger, type Rpc, silentLogger } from '@pinset/interface'
 import type { Raft, RaftBoot, RaftInit } from '@pinset/raft'
+import type { Clock } from '@pinset/replica'
 
 import { Allocator } from '../../../packages/cluster/src/allocator/allocator.ts'
 /** The production code of one process of a peer: consensus, and the allocation of pins above it. Only the ports are simulated. */

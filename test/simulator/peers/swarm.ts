@@ -1,9 +1,9 @@
+import type { RaftInit } from '@pinset/raft'
 /**
  * Chooses all settings of a run from its seed. Each setting may also be switched off, so that different faults meet. Times are in µs of virtual time,
  * except production settings, which have their unit in the name.
  */
-import type { ConsensusLimits } from '@pinset/consensus'
-import type { RaftInit } from '@pinset/raft'
+import type { ReplicaLimits } from '@pinset/replica'
 
 import { millisecond, second } from '../event-heap.ts'
 import type { NetworkOptions } from '../network.ts'
@@ -102,7 +102,7 @@ export interface Swarm {
   readonly electionTimeoutMs: number
   readonly heartbeatMs: number
   readonly raft: Omit<RaftInit, 'id' | 'random' | 'decodeMembership' | 'electionTicks' | 'heartbeatTicks'>
-  readonly limits: Partial<ConsensusLimits>
+  readonly limits: Partial<ReplicaLimits>
   /** See `AllocatorInit`. */
   readonly repinAfterMs: number
   readonly network: NetworkOptions
@@ -252,7 +252,7 @@ function raftSettings(random: Random): Swarm['raft'] {
   }
 }
 
-function consensusLimits(random: Random): Partial<ConsensusLimits> {
+function consensusLimits(random: Random): Partial<ReplicaLimits> {
   const compactAfterEntries = random.pick([3, 10, 30, 100, 50_000])
   return {
     leaderWaitMs: random.pick([1_000, 3_000, 6_000]),

@@ -1,19 +1,19 @@
-/** Passes all calls to the production storage unchanged, and reports to the invariants what is written and on disk. */
-import type { ConsensusStorage } from '@pinset/consensus'
 import type { DatabaseIdentity, KnownCluster, StateReceiver, StateStore } from '@pinset/interface'
 import type { RaftLogStore } from '@pinset/raft'
+/** Passes all calls to the production storage unchanged, and reports to the invariants what is written and on disk. */
+import type { ReplicaStorage } from '@pinset/replica'
 
 import type { SimulatedPeer } from './peer.ts'
 import type { Process } from './process.ts'
 
-export class WatchedStorage implements ConsensusStorage {
+export class WatchedStorage implements ReplicaStorage {
   readonly log: RaftLogStore
-  readonly #storage: ConsensusStorage
+  readonly #storage: ReplicaStorage
   readonly #peer: SimulatedPeer
   readonly #process: Process
   #watched: { readonly inner: StateStore; readonly outer: StateStore } | null = null
 
-  constructor(storage: ConsensusStorage, peer: SimulatedPeer, process: Process) {
+  constructor(storage: ReplicaStorage, peer: SimulatedPeer, process: Process) {
     this.#storage = storage
     this.#peer = peer
     this.#process = process
@@ -47,11 +47,11 @@ export class WatchedStorage implements ConsensusStorage {
     return this.#watched.outer
   }
 
-  bind(identity: Parameters<ConsensusStorage['bind']>[0]): Promise<void> {
+  bind(identity: Parameters<ReplicaStorage['bind']>[0]): Promise<void> {
     return this.#storage.bind(identity)
   }
 
-  reserveSerials(reservation: Parameters<ConsensusStorage['reserveSerials']>[0]): Promise<number> {
+  reserveSerials(reservation: Parameters<ReplicaStorage['reserveSerials']>[0]): Promise<number> {
     return this.#storage.reserveSerials(reservation)
   }
 

@@ -6,7 +6,7 @@
  * - All promise callbacks run before the next event.
  * - The first violation ends the run.
  */
-import { type ConsensusStorage, extendChain } from '@pinset/consensus'
+import { type ReplicaStorage, extendChain } from '@pinset/replica'
 import { EMPTY_STATE_META, MAX_VOTERS, type Member, type PeerId } from '@pinset/interface'
 import type { NodeId, UnreachableCause } from '@pinset/raft'
 
@@ -61,7 +61,7 @@ const ofNonMembers = 0x73747261
 const ofPins = 0x70696e73
 const ofFleet = 0x666c6565
 
-export type DistortStorage = (storage: ConsensusStorage) => ConsensusStorage
+export type DistortStorage = (storage: ReplicaStorage) => ReplicaStorage
 
 export class World extends Timeline implements NetworkHost<Parcel>, ProcessHost {
   readonly seed: number

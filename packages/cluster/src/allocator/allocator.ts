@@ -3,7 +3,7 @@
  *
  * The former peers keep the content until the new ones have it (see `hand-over.ts`), so a change of the allocations never costs a copy.
  */
-import { type AllocationRequest, delay, pinsetPages } from '@pinset/consensus'
+import { type AllocationRequest, pinsetPages } from '@pinset/consensus'
 import { Worker } from '@pinset/dag'
 import {
   CommitOutcomeUnknownError,
@@ -21,6 +21,7 @@ import {
   type Rpc,
 } from '@pinset/interface'
 import { cidKey, countText } from '@pinset/model'
+import { delay } from '@pinset/replica'
 
 import type { PinsLeft } from '../rpc/methods.ts'
 import { allocate, type Candidate } from './allocate.ts'

@@ -15,16 +15,15 @@ import {
 } from '@pinset/interface'
 import { cidOfRequestId, haveSameOptions } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import { LOG_LIMITS, logField } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
 import { domainChange } from './domain-codec.ts'
-import { cid, cids, index, optional, optionalVisibility, origins, owner, peerId, pinRequestId } from './fields.ts'
-import { replicationFactor, timeMs } from './fields.ts'
-import { LOG_LIMITS } from './limits.ts'
+import { cids, optional, origins, owner, pinRequestId } from './fields.ts'
 import { userChange } from './user-codec.ts'
 
-/** A request in an operation. With `createdMs` 0, the machine chooses the time. Until the leader has chosen the allocations, they are the holders. */
+/** A request in a command. With `createdMs` 0, the machine chooses the time. Until the leader has chosen the allocations, they are the holders. */
 export interface LoggedRequest extends Omit<StoredRequest, 'bytes'> {
   readonly allocations: readonly PeerId[]
   readonly bytes?: number | undefined
@@ -41,6 +40,9 @@ export function toLoggedRequest(request: PinRequest): LoggedRequest {
     visibility, owner, createdMs, version, keep, source, isPartial, successor, bytes, allocations: holders,
   }
 }
+
+const { cid, peerId } = field
+const { index, optionalVisibility, replicationFactor, timeMs } = logField
 
 const name = field.text({ max: PIN_LIMITS.maxNameBytes })
 const options = z.object({
@@ -75,7 +77,6 @@ export const loggedRequest = rowRequest.extend({ cid, allocations, bytes: size }
 const wholePin = options.extend({ cid, name, allocations, timestampMs: timeMs, bytes: size })
 
 export const { encode: encodeRequest } = createCodec('pin', pb.Pin, rowRequest)
-export const { encode: encodePin, decode: decodePin } = createCodec('pin', pb.Pin, wholePin)
 
 const { maxPins } = PIN_MANY_LIMITS
 const pinList = z

@@ -1,10 +1,10 @@
 /** Users in rows, and the operation that changes users and quotas. */
 import { type QuotaChange, USER_LIMITS } from '@pinset/interface'
 import { createCodec, field, pb } from '@pinset/protocol'
+import { logField } from '@pinset/replica'
 import * as z from 'zod'
 
-import { hash, timeMs } from './fields.ts'
-
+const { hash, timeMs } = logField
 const name = field.text({ min: 1, max: USER_LIMITS.maxNameBytes })
 const user = z.object({
   name,

@@ -1,46 +1,22 @@
-/** The domains under which names are published: how an operation changes their rows, and their copy in memory. */
-import type { Domain, DomainChange, Row, RowKey, StateSnapshot, StateWrite, UserOutcome } from '@pinset/interface'
+/** The domains under which names are published. */
+import type { Domain, DomainChange, UserOutcome } from '@pinset/interface'
+import type { Rows, Table } from '@pinset/replica'
 
 import { domainRow } from '../codec/domain-codec.ts'
-import type { ChangingRows } from './changing-rows.ts'
-import { REFUSALS, refused } from './rows.ts'
+import { REFUSALS, refused } from './refusals.ts'
 
-/** The only row that `changeDomain` reads. */
-export function rowOfDomainChange(change: DomainChange): RowKey {
-  return { table: 'domain', key: Buffer.from(change.kind === 'publish' ? change.domain.domain : change.domain) }
-}
+/** By host name. A visitor of a site needs no disk, and a crash must not bring back a removed domain. */
+export const DOMAINS: Table<Domain> = { name: 'domain', inMemory: true, sync: true, ...domainRow }
 
-export function changeDomain(rows: ChangingRows, change: DomainChange): UserOutcome {
-  const row = rows.at(rowOfDomainChange(change))
+export function changeDomain(rows: Rows, change: DomainChange): UserOutcome {
   if (change.kind === 'unpublish') {
-    if (row.value === undefined) return refused(REFUSALS.unknownDomain)
-    row.value = undefined
+    if (rows.get(DOMAINS, change.domain) === undefined) return refused(REFUSALS.unknownDomain)
+    rows.set(DOMAINS, change.domain, undefined)
   } else {
-    const { owner, name } = row.value === undefined || change.replace ? change.domain : domainRow.decode(row.value)
-    if (owner !== change.domain.owner || name !== change.domain.name) return refused(REFUSALS.domainInUse)
-    row.value = domainRow.encode(change.domain)
+    const { domain, replace } = change
+    const { owner, name } = (replace ? undefined : rows.get(DOMAINS, domain.domain)) ?? domain
+    if (owner !== domain.owner || name !== domain.name) return refused(REFUSALS.domainInUse)
+    rows.set(DOMAINS, domain.domain, domain)
   }
   return { kind: 'done' }
-}
-
-/** All rows of the table `domain`, so that a visitor of a site needs no disk. */
-export class DomainCache {
-  readonly byHost = new Map<string, Domain>()
-
-  /** @throws {CorruptError} */
-  static async load(snapshot: StateSnapshot): Promise<DomainCache> {
-    const cache = new DomainCache()
-    for await (const rows of snapshot.rows({ table: 'domain' })) for (const row of rows) cache.#put(row)
-    return cache
-  }
-
-  apply({ puts, deletes }: StateWrite): void {
-    for (const row of deletes) if (row.table === 'domain') this.byHost.delete(Buffer.from(row.key).toString())
-    for (const row of puts) if (row.table === 'domain') this.#put(row)
-  }
-
-  #put({ value }: Row): void {
-    const domain = domainRow.decode(value)
-    this.byHost.set(domain.domain, domain)
-  }
 }

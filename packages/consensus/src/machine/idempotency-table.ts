@@ -1,136 +1,120 @@
 /**
  * The idempotency keys that were used, and the outcomes of their requests.
  *
- * The table keeps a used key until the key is too old by its own time. So a used key is never new again, except when committed time goes
- * back. Expired keys are deleted in the order of their first use, a few with each entry. The only clock is committed time, which is the same
- * on every peer.
+ * A used key stays until it is too old by its own time. So a used key is never new again, except when committed time goes back. Expired keys are
+ * deleted in the order of their first use, a few with each command.
+ *
+ * Committed time is the time that leaders write into the log, so it is the same on every peer. The clocks of two leaders differ a little, so it
+ * ignores entries that are up to a minute behind. It goes back only when an entry is further behind: then a wrong clock was corrected. Keys age by
+ * a minute at most between two commands. So they do not expire early because of a wrong clock.
  */
 import { CorruptError } from '@pinset/interface'
+import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import { logField, type Rows, type Table } from '@pinset/replica'
+import * as z from 'zod'
 
-import type { Envelope } from '../codec/entry-codec.ts'
-import { bytesEqual, idempotencyKeyTimeMs } from '../codec/fields.ts'
+import type { PinsetCommand } from '../codec/command-codec.ts'
+import { idempotencyKey, idempotencyKeyTimeMs } from '../codec/fields.ts'
 import { IDEMPOTENCY_LIMITS } from '../codec/limits.ts'
-import type { KeyedOutcome } from '../codec/pin-codec.ts'
-import type { ChangingRows } from './changing-rows.ts'
-import type { AppliedOperation } from './rows.ts'
-import {
-  decodeExpiryQueue,
-  decodeExpiryRow,
-  decodeIdempotencyRow,
-  encodeExpiryQueue,
-  encodeExpiryRow,
-  encodeIdempotencyRow,
-  EXPIRY_QUEUE_KEY,
-  type ExpiryQueue,
-  expiryRowKey,
-  idempotencyRowKey,
-  passTime,
-  REFUSALS,
-  refused,
-} from './rows.ts'
+import { type KeyedOutcome, outcome } from '../codec/pin-codec.ts'
+import { REFUSALS, refused } from './refusals.ts'
 
-/** The idempotency key of a request, and the fingerprint of the request. */
-type KeyedRequest = Pick<Envelope, 'idempotencyKey' | 'fingerprint'>
+type Idempotency = NonNullable<PinsetCommand['idempotency']>
 
-/** With `revision` and `repeated` when the same request has finished before. */
-type KnownResponse = Pick<AppliedOperation, 'outcome'> & Partial<AppliedOperation>
+const CLOCK_STEP_MS = 60_000
+const { bytesEqual, timeMs } = logField
 
-export class IdempotencyTable {
-  readonly #rows: ChangingRows
-  #committedTimeMs: number
-  #queue: ExpiryQueue | null = null
-  #queueChanged = false
+const keyRow = createCodec(
+  'idempotency row',
+  pb.IdempotencyRow,
+  z.object({ fingerprint: field.hash, revision: field.int({ min: 1 }), outcome, dueMs: timeMs }),
+)
+export const IDEMPOTENCY_KEYS: Table<ValueOf<typeof keyRow>> = { name: 'idempotency', ...keyRow }
 
-  constructor(rows: ChangingRows, committedTimeMs: number) {
-    this.#rows = rows
-    this.#committedTimeMs = committedTimeMs
+const expiryRow = createCodec('expiry row', pb.ExpiryRow, z.object({ dueMs: timeMs, key: idempotencyKey }))
+/** The keys in the order in which they expire, by a running number. */
+export const EXPIRIES: Table<ValueOf<typeof expiryRow>> = { name: 'expiry', ...expiryRow }
+
+const skippedMs = field.int({ min: -(2 ** 52), max: 2 ** 52 })
+const queueRow = createCodec(
+  'expiry queue',
+  pb.ExpiryQueue,
+  z
+    .object({ head: field.int(), tail: field.int(), headDueMs: timeMs, skippedMs, timeMs })
+    .refine(({ head, tail }) => tail >= head, { path: ['tail'], error: 'is below the head' }),
+)
+type ExpiryQueue = ValueOf<typeof queueRow>
+/** Has one row, with an empty key: both ends of `EXPIRIES`, and committed time. */
+export const EXPIRY_QUEUE: Table<ExpiryQueue> = { name: 'expiry-queue', inMemory: true, ...queueRow }
+
+export function readQueue(row: ExpiryQueue | undefined): ExpiryQueue {
+  return row ?? { head: 0, tail: 0, headDueMs: 0, skippedMs: 0, timeMs: 0 }
+}
+
+/** Moves committed time to the time of an entry, and deletes some expired keys. */
+export function passTime(rows: Rows, entryMs: number): void {
+  let queue = readQueue(rows.get(EXPIRY_QUEUE, ''))
+  const passedMs = entryMs - queue.timeMs
+  if (passedMs > 0 || passedMs < -CLOCK_STEP_MS) {
+    const agedMs = queue.timeMs === 0 ? passedMs : Math.min(Math.max(passedMs, 0), CLOCK_STEP_MS)
+    queue = { ...queue, timeMs: entryMs, skippedMs: queue.skippedMs + passedMs - agedMs }
+    rows.set(EXPIRY_QUEUE, '', queue)
   }
-
-  get committedTimeMs(): number {
-    return this.#committedTimeMs
+  for (let left = IDEMPOTENCY_LIMITS.expiredPerCommand; left > 0; left--) {
+    if (queue.head === queue.tail || queue.headDueMs > agingMs(queue)) return
+    rows.set(IDEMPOTENCY_KEYS, readExpiry(rows, queue.head).key, undefined)
+    rows.set(EXPIRIES, expiryKey(queue.head), undefined)
+    const head = queue.head + 1
+    queue = { ...queue, head, headDueMs: head < queue.tail ? readExpiry(rows, head).dueMs : 0 }
+    rows.set(EXPIRY_QUEUE, '', queue)
   }
+}
 
-  /** How many keys the table contains. */
-  get count(): number {
-    const { head, tail } = this.#readQueue()
-    return tail - head
+/** The outcome of a request that must not be applied because of its key, with `revision` if it has finished before. Null: the key is new. */
+export function lookUpKey(
+  rows: Rows,
+  { key, fingerprint }: Idempotency,
+): (KeyedOutcome & { revision?: number }) | null {
+  const queue = readQueue(rows.get(EXPIRY_QUEUE, ''))
+  const row = rows.get(IDEMPOTENCY_KEYS, key)
+  if (row !== undefined && agingMs(queue) < row.dueMs) {
+    const isSame = bytesEqual(row.fingerprint, fingerprint)
+    return isSame ? { ...row.outcome, revision: row.revision } : refused(REFUSALS.keyOfAnotherRequest)
   }
+  const keyTimeMs = idempotencyKeyTimeMs(key)
+  if (keyTimeMs + IDEMPOTENCY_LIMITS.keptMs <= queue.timeMs) return { kind: 'expired' }
+  return keyTimeMs > queue.timeMs + IDEMPOTENCY_LIMITS.maxAheadMs ? refused(REFUSALS.keyAhead) : null
+}
 
-  /** @param entryMs - the time in an entry. */
-  passTime(entryMs: number): void {
-    const queue = this.#readQueue()
-    const { timeMs, skippedMs } = passTime({ timeMs: this.#committedTimeMs, skippedMs: queue.skippedMs }, entryMs)
-    this.#committedTimeMs = timeMs
-    if (skippedMs !== queue.skippedMs) this.#setQueue({ ...queue, skippedMs })
-  }
+/** Remember the outcome of a request whose key is new. */
+export function rememberKey(
+  rows: Rows,
+  { key, fingerprint }: Idempotency,
+  revision: number,
+  first: KeyedOutcome,
+): void {
+  const queue = readQueue(rows.get(EXPIRY_QUEUE, ''))
+  const { head, tail, headDueMs } = queue
+  // The key may be ahead of committed time. Its row must outlive it.
+  const dueMs = agingMs(queue) + IDEMPOTENCY_LIMITS.keptMs + IDEMPOTENCY_LIMITS.maxAheadMs
+  rows.set(IDEMPOTENCY_KEYS, key, { fingerprint, revision, outcome: first, dueMs })
+  rows.set(EXPIRIES, expiryKey(tail), { dueMs, key })
+  rows.set(EXPIRY_QUEUE, '', { ...queue, tail: tail + 1, headDueMs: head === tail ? dueMs : headDueMs })
+}
 
-  /** The response to a request that must not be applied because of its key. Null: the key is new, or there is none. */
-  lookUp({ idempotencyKey: key, fingerprint }: KeyedRequest): KnownResponse | null {
-    if (key === null) return null
-    const value = this.#rows.get(idempotencyRowKey(key))
-    const row = value === undefined ? null : decodeIdempotencyRow(value)
-    if (row !== null && this.#nowMs() < row.dueMs) {
-      const { outcome, revision } = row
-      return bytesEqual(row.fingerprint, fingerprint)
-        ? { outcome, revision, repeated: true }
-        : { outcome: refused(REFUSALS.keyOfAnotherRequest) }
-    }
-    const keyTimeMs = idempotencyKeyTimeMs(key)
-    if (keyTimeMs + IDEMPOTENCY_LIMITS.keptMs <= this.#committedTimeMs) return { outcome: { kind: 'expired' } }
-    const isAhead = keyTimeMs > this.#committedTimeMs + IDEMPOTENCY_LIMITS.maxAheadMs
-    return isAhead ? { outcome: refused(REFUSALS.keyAhead) } : null
-  }
+/** The time that keys age by. */
+function agingMs(queue: ExpiryQueue): number {
+  return queue.timeMs - queue.skippedMs
+}
 
-  /** Remember the outcome of a request whose key is new. */
-  add({ idempotencyKey: key, fingerprint }: KeyedRequest, revision: number, outcome: KeyedOutcome): void {
-    if (key === null) return
-    // The key may be ahead of committed time. Its row must outlive it.
-    const dueMs = this.#nowMs() + IDEMPOTENCY_LIMITS.keptMs + IDEMPOTENCY_LIMITS.maxAheadMs
-    this.#rows.put(idempotencyRowKey(key), encodeIdempotencyRow({ fingerprint, revision, outcome, dueMs }))
-    const queue = this.#readQueue()
-    const { head, tail, headDueMs } = queue
-    this.#rows.insert(expiryRowKey(tail), encodeExpiryRow({ dueMs, key }))
-    this.#setQueue({ ...queue, tail: tail + 1, headDueMs: head === tail ? dueMs : headDueMs })
-  }
+function expiryKey(number: number): Uint8Array {
+  const key = Buffer.allocUnsafe(8)
+  key.writeDoubleBE(number)
+  return key
+}
 
-  /** Delete expired keys, the oldest first. */
-  expire(maxRows: number): void {
-    const queue = this.#readQueue()
-    const nowMs = this.#nowMs()
-    const { tail } = queue
-    let { head, headDueMs } = queue
-    for (let deleted = 0; deleted < maxRows && head < tail && headDueMs <= nowMs; deleted++) {
-      this.#rows.delete(idempotencyRowKey(this.#readRow(head).key))
-      this.#rows.delete(expiryRowKey(head))
-      head += 1
-      headDueMs = head < tail ? this.#readRow(head).dueMs : 0
-      this.#setQueue({ ...queue, head, headDueMs })
-    }
-  }
-
-  /** Write the changes of the queue to the state. */
-  flush(): void {
-    if (this.#queueChanged) this.#rows.put(EXPIRY_QUEUE_KEY, encodeExpiryQueue(this.#readQueue()))
-  }
-
-  /** The time that keys age by. */
-  #nowMs(): number {
-    return this.#committedTimeMs - this.#readQueue().skippedMs
-  }
-
-  #readRow(number: number): { readonly dueMs: number; readonly key: Uint8Array } {
-    const value = this.#rows.get(expiryRowKey(number))
-    if (value === undefined) throw new CorruptError(`expiry row ${number}: missing, although the queue contains it`)
-    return decodeExpiryRow(value)
-  }
-
-  #readQueue(): ExpiryQueue {
-    this.#queue ??= decodeExpiryQueue(this.#rows.get(EXPIRY_QUEUE_KEY))
-    return this.#queue
-  }
-
-  #setQueue(queue: ExpiryQueue): void {
-    this.#queue = queue
-    this.#queueChanged = true
-  }
+function readExpiry(rows: Rows, number: number): ValueOf<typeof expiryRow> {
+  const row = rows.get(EXPIRIES, expiryKey(number))
+  if (row === undefined) throw new CorruptError(`expiry row ${number}: missing, although the queue contains it`)
+  return row
 }

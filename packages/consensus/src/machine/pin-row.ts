@@ -1,9 +1,24 @@
 /** Computes the next row of a pin. */
-import type { Membership, PeerId, StoredRequest } from '@pinset/interface'
+import type { Membership, PeerId, PinRecord, StoredRequest } from '@pinset/interface'
 import { mergeRequests, requestIdOf } from '@pinset/model'
 
 import type { LoggedRequest, LoggedUpdate, Removal } from '../codec/pin-codec.ts'
-import type { PinRow } from './rows.ts'
+
+/** state.proto describes the fields. */
+export interface PinRow {
+  readonly requests: readonly StoredRequest[]
+  readonly allocations: readonly PeerId[]
+  readonly bytes?: number | undefined
+  readonly modifiedIndex: number
+  /** See `PinRecord.createdIndex`. */
+  readonly createdIndex?: number | undefined
+}
+
+export function recordOfRow(row: PinRow): PinRecord {
+  const { requests, modifiedIndex, createdIndex } = row
+  const record = { pin: mergeRequests(requests, row), requests, modifiedIndex }
+  return createdIndex === undefined ? record : { ...record, createdIndex }
+}
 
 /** The request that `given` replaces: the one with its creation time, or without a time the newest one with its owner and name. */
 export function replacedBy(given: LoggedRequest, row: PinRow | undefined): StoredRequest | undefined {

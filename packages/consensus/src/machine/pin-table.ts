@@ -1,6 +1,6 @@
 /** Adds, changes and removes pin requests. A CID has a row exactly while it has a request. */
 import {
-  type Membership,
+  MAX_ROW_BYTES,
   type PinOutcome,
   type PinRecord,
   type PinsetChange,
@@ -9,86 +9,132 @@ import {
   type UnpinOutcome,
 } from '@pinset/interface'
 import { cidOfRequestId, mergeRequests, ownedBy } from '@pinset/model'
+import { createCodec, field, pb } from '@pinset/protocol'
+import { type ApplyContext, logField, type Table } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
+import * as z from 'zod'
 
-import type { Envelope } from '../codec/entry-codec.ts'
-import { bytesEqual } from '../codec/fields.ts'
-import { encodeRequest, type LoggedRequest, type LoggedUpdate, type Removal } from '../codec/pin-codec.ts'
-import type { ChangingRows, LoadedRow } from './changing-rows.ts'
-import type { OwnerTable } from './owner-table.ts'
-import type { PinChange } from './pin-index.ts'
-import { replacedBy, requestToStore, selectedBy, withoutRequests, withRequest, withUpdate } from './pin-row.ts'
-import { decodePinRow, encodePinRow, type PinRow, pinRowKey, recordOfRow, REFUSALS, refused } from './rows.ts'
+import type { PinsetCommand } from '../codec/command-codec.ts'
+import { allocations, encodeRequest, rowRequest, size } from '../codec/pin-codec.ts'
+import type { LoggedRequest, LoggedUpdate, Removal } from '../codec/pin-codec.ts'
+import { countUsage, findQuotaRefusal, nextCreatedMs } from './owner-table.ts'
+import { listIndexKeys } from './pin-index.ts'
+import { type PinRow, recordOfRow, replacedBy, requestToStore, selectedBy } from './pin-row.ts'
+import { withoutRequests, withRequest, withUpdate } from './pin-row.ts'
+import { REFUSALS, refused } from './refusals.ts'
+import { countPin } from './totals.ts'
 
-/** The operation that is being applied. */
-export interface Writing extends Pick<Envelope, 'actor' | 'isNew' | 'isUpload'> {
-  /** Of its entry. */
-  readonly index: number
-  /** The creation time of the new requests of an owner. */
-  readonly createdMs: (owner: string) => number
+const requests = field.list(rowRequest, MAX_ROW_BYTES).refine(({ length }) => length > 0, 'none')
+const pinRow = createCodec(
+  'pin row',
+  pb.PinRow,
+  z.object({
+    cid: field.cid,
+    requests,
+    allocations,
+    bytes: size,
+    modifiedIndex: field.int({ min: 1 }),
+    createdIndex: logField.index,
+  }),
+)
+
+function encodePinRow(row: PinRow): Uint8Array {
+  return pinRow.encode({ ...row, createdIndex: row.createdIndex ?? 0, cid: (row.requests[0] as StoredRequest).cid })
+}
+
+/** @throws {CorruptError} */
+function decodePinRow(value: Uint8Array): PinRow {
+  const { cid, requests, allocations, bytes, modifiedIndex, createdIndex } = pinRow.decode(value)
+  const row = { requests: requests.map((request) => ({ ...request, cid })), allocations, bytes, modifiedIndex }
+  return createdIndex === 0 ? row : { ...row, createdIndex }
+}
+
+/** By the bytes of the CID. So CIDv0 and CIDv1 of the same content are different pins. */
+export const PINS: Table<PinRow> = { name: 'pin', encode: encodePinRow, decode: decodePinRow, indexKeys: listIndexKeys }
+
+/** @throws {CorruptError} */
+export function decodePinRecord(value: Uint8Array): PinRecord {
+  return recordOfRow(decodePinRow(value))
 }
 
 type Mutable<Value> = { -readonly [Key in keyof Value]: Value[Key] }
 
-export class PinTable {
-  readonly #rows: ChangingRows
-  readonly #owners: OwnerTable
-  /** The changed pins by row. */
-  readonly changes = new Map<LoadedRow, PinChange>()
-  /** All changes of pins in the order of the log. */
-  readonly history: Mutable<PinsetChange>[] = []
+/** Changes pins for one command. */
+export class PinWriter {
+  readonly #command: PinsetCommand
+  readonly #context: ApplyContext
+  readonly #onChange: (change: PinsetChange) => void
+  /** All new requests of one owner in one command get the same creation time. */
+  readonly #createdMs = new Map<string, number>()
 
-  constructor(rows: ChangingRows, owners: OwnerTable) {
-    this.#rows = rows
-    this.#owners = owners
+  constructor(command: PinsetCommand, context: ApplyContext, onChange: (change: PinsetChange) => void) {
+    this.#command = command
+    this.#context = context
+    this.#onChange = onChange
   }
 
   get(cid: CID): PinRow | undefined {
-    return readRow(this.#rows.at(pinRowKey(cid)))
+    return this.#context.rows.get(PINS, cid.bytes)
   }
 
-  put(given: LoggedRequest, writing: Writing): PinOutcome {
-    const loaded = this.#rows.at(pinRowKey(given.cid))
-    const row = readRow(loaded)
-    const replaced = writing.isNew ? undefined : replacedBy(given, row)
+  put(given: LoggedRequest): PinOutcome {
+    const { isNew, isUpload } = this.#command
+    const row = this.get(given.cid)
+    const replaced = isNew ? undefined : replacedBy(given, row)
     if (given.mode === 'direct' && replaced?.mode === 'recursive') return refused(REFUSALS.recursiveToDirect)
-    const request = requestToStore(given, replaced?.createdMs ?? creationTime(given, row, writing), row, replaced)
+    const request = requestToStore(given, replaced?.createdMs ?? this.#creationTime(given, row), row, replaced)
     const before = row && recordOfRow(row)
-    const next = { ...withRequest(row, request, replaced, given), ...indexesAfter(row, writing) }
-    if (row !== undefined && !writing.isUpload && isSame(replaced, request) && isSamePlace(row, next))
+    const next = this.#withIndexes(row, withRequest(row, request, replaced, given))
+    if (row !== undefined && !isUpload && isSame(replaced, request) && isSamePlace(row, next))
       return pinned(before as PinRecord, request, false)
     const after = recordOfRow(next)
-    const value = encodePinRow(next)
-    const reason = isTooLarge(after, request, value, loaded)
-      ? REFUSALS.tooManyRequests
-      : this.#owners.refusal(request.owner, before, after)
+    // One request alone always fits, because it has fitted into a command.
+    const reason =
+      row !== undefined && isTooLarge(row, next, request)
+        ? REFUSALS.tooManyRequests
+        : findQuotaRefusal(this.#context.rows, request.owner, before, after)
     if (reason !== null) return refused(reason)
-    this.#write(loaded, value, { before, after }, [request.owner], writing)
+    this.#write(given.cid, next, before, after, [request.owner])
     return pinned(after, request, true)
   }
 
-  remove(removal: Removal, writing: Writing): UnpinOutcome {
-    const loaded = this.#rows.at(pinRowKey(removal.cid))
-    const row = readRow(loaded)
+  remove(removal: Removal): UnpinOutcome {
+    const row = this.get(removal.cid)
     const removed = selectedBy(removal, row)
     if (row === undefined || removed.length === 0) return { kind: 'not-pinned' }
     const rest = withoutRequests(row, removed)
-    const next = rest && { ...rest, ...indexesAfter(row, writing) }
+    const next = rest && this.#withIndexes(row, rest)
     if (!this.#stays(removal, next)) return { kind: 'conflict', modifiedIndex: row.modifiedIndex }
-    const change = { before: recordOfRow(row), after: next && recordOfRow(next) }
-    this.#write(loaded, next && encodePinRow(next), change, [...new Set(removed.map(({ owner }) => owner))], writing)
-    return { kind: 'unpinned', pin: mergeRequests(removed, change.before.pin) }
+    const before = recordOfRow(row)
+    this.#write(removal.cid, next, before, next && recordOfRow(next), [...new Set(removed.map(({ owner }) => owner))])
+    return { kind: 'unpinned', pin: mergeRequests(removed, before.pin) }
   }
 
-  update(update: LoggedUpdate, members: Membership, writing: Writing): void {
-    const loaded = this.#rows.at(pinRowKey(update.cid))
-    const row = readRow(loaded)
+  update(update: LoggedUpdate): void {
+    const row = this.get(update.cid)
     if (row === undefined) return
-    const updated = withUpdate(row, update, members)
+    const updated = withUpdate(row, update, this.#context.membership)
     const isMoved = row.allocations.join() !== updated.allocations.join()
-    const next = isMoved ? { ...updated, ...indexesAfter(row, writing) } : { ...row, bytes: updated.bytes }
-    const change = { before: recordOfRow(row), after: recordOfRow(next) }
-    this.#write(loaded, encodePinRow(next), change, [], isMoved ? writing : null)
+    const next = isMoved ? this.#withIndexes(row, updated) : { ...row, bytes: updated.bytes }
+    this.#write(update.cid, next, recordOfRow(row), recordOfRow(next), isMoved ? [] : null)
+  }
+
+  /** Owner, name and time identify a request, so a new one must differ from all others in the row. */
+  #creationTime(given: LoggedRequest, row: PinRow | undefined): number {
+    if (given.createdMs !== 0 && !this.#command.isNew) return given.createdMs
+    const { rows, timeMs } = this.#context
+    const ownMs = this.#createdMs.get(given.owner) ?? nextCreatedMs(rows, given.owner, timeMs)
+    this.#createdMs.set(given.owner, ownMs)
+    let createdMs = Math.max(given.createdMs, ownMs, 1)
+    while (row !== undefined && replacedBy({ ...given, createdMs }, row) !== undefined) createdMs += 1
+    return createdMs
+  }
+
+  #withIndexes(row: PinRow | undefined, { requests, allocations, bytes }: Omit<PinRow, 'modifiedIndex'>): PinRow {
+    const modifiedIndex = this.#context.index
+    const createdIndex = row?.createdIndex ?? row?.modifiedIndex ?? modifiedIndex
+    const next = { requests, allocations, bytes, modifiedIndex }
+    return createdIndex === modifiedIndex ? next : { ...next, createdIndex }
   }
 
   /** Whether the request that `ifRequestExists` names exists after the removal. @param next - the row of the removal's CID afterwards. */
@@ -98,47 +144,34 @@ export class PinTable {
     return selectedBy({ cid: other, owner, requestId }, other.equals(cid) ? next : this.get(other)).length > 0
   }
 
-  /** @param writing - null: the change causes no event. */
+  /** @param owners - whose requests have changed. Null: only the size has changed, which causes no event. */
   #write(
-    loaded: LoadedRow,
-    value: Uint8Array | undefined,
-    { before, after }: PinChange,
-    owners: readonly string[],
-    writing: Writing | null,
+    cid: CID,
+    next: PinRow | undefined,
+    before: PinRecord | undefined,
+    after: PinRecord | undefined,
+    owners: readonly string[] | null,
   ): void {
-    loaded.value = value
-    this.#owners.count(before, after, owners)
-    this.changes.set(loaded, { before: (this.changes.get(loaded) ?? { before }).before, after })
-    if (writing === null) return
-    const { index: revision, actor, isUpload } = writing
-    const { cid, name } = ((after ?? before) as PinRecord).pin
+    const { rows, index: revision } = this.#context
+    rows.set(PINS, cid.bytes, next)
+    countUsage(rows, before, after, owners ?? [])
+    if (before !== undefined) countPin(rows, before.pin, -1)
+    if (after !== undefined) countPin(rows, after.pin, 1)
+    if (owners === null) return
+    const { actor, isUpload } = this.#command
     const change: Mutable<PinsetChange> =
       after === undefined
-        ? { kind: 'unpin', revision, owners, cid, name }
+        ? { kind: 'unpin', revision, owners, cid, name: (before as PinRecord).pin.name }
         : { kind: 'pin', revision, owners, pin: after.pin, requests: after.requests, isNew: before === undefined }
     if (isUpload && change.kind === 'pin') change.isUpload = true
     if (before !== undefined) change.before = before
     if (actor !== '') change.actor = actor
-    const last = this.history.at(-1)
-    if (last?.revision === revision) last.more = true
-    this.history.push(change)
+    this.#onChange(change)
   }
 }
 
-function readRow({ value }: LoadedRow): PinRow | undefined {
-  return value === undefined ? undefined : decodePinRow(value)
-}
-
-/** Owner, name and time identify a request, so a new one must differ from all others in the row. */
-function creationTime(given: LoggedRequest, row: PinRow | undefined, writing: Writing): number {
-  if (given.createdMs !== 0 && !writing.isNew) return given.createdMs
-  let createdMs = Math.max(given.createdMs, writing.createdMs(given.owner), 1)
-  while (replacedBy({ ...given, createdMs }, row) !== undefined) createdMs += 1
-  return createdMs
-}
-
 function isSame(replaced: StoredRequest | undefined, request: StoredRequest): boolean {
-  return replaced !== undefined && bytesEqual(encodeRequest(replaced), encodeRequest(request))
+  return replaced !== undefined && logField.bytesEqual(encodeRequest(replaced), encodeRequest(request))
 }
 
 function isSamePlace(a: PinRow, b: PinRow): boolean {
@@ -146,20 +179,16 @@ function isSamePlace(a: PinRow, b: PinRow): boolean {
 }
 
 /** A change that does not make the row larger is always allowed. */
-function isTooLarge({ requests }: PinRecord, { owner }: StoredRequest, value: Uint8Array, before: LoadedRow): boolean {
+function isTooLarge(before: PinRow, after: PinRow, { owner }: StoredRequest): boolean {
   const { maxBytesPerCid, maxBytesPerCidAndOwner } = REQUEST_LIMITS
-  if (value.length <= Math.max(maxBytesPerCidAndOwner, before.value?.length ?? 0)) return false
-  const owned = owner === '' ? [] : requests.filter((request) => request.owner === owner)
+  const { length } = encodePinRow(after)
+  if (length <= maxBytesPerCidAndOwner || length <= encodePinRow(before).length) return false
+  const owned = owner === '' ? [] : after.requests.filter((request) => request.owner === owner)
   const ownedBytes = owned.reduce((sum, request) => sum + encodeRequest(request).length, 0)
-  return value.length > maxBytesPerCid || ownedBytes > maxBytesPerCidAndOwner
+  return length > maxBytesPerCid || ownedBytes > maxBytesPerCidAndOwner
 }
 
-export function pinned(record: PinRecord, request: StoredRequest, changed: boolean): PinOutcome & { kind: 'pinned' } {
+function pinned(record: PinRecord, request: StoredRequest, changed: boolean): PinOutcome & { kind: 'pinned' } {
   const { pin, modifiedIndex } = ownedBy(record, request.owner) as PinRecord
   return { kind: 'pinned', pin, request, modifiedIndex, changed }
-}
-
-function indexesAfter(row: PinRow | undefined, { index }: Writing): Pick<PinRow, 'modifiedIndex' | 'createdIndex'> {
-  const createdIndex = row?.createdIndex ?? row?.modifiedIndex ?? index
-  return createdIndex === index ? { modifiedIndex: index } : { modifiedIndex: index, createdIndex }
 }

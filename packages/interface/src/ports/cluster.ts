@@ -12,7 +12,7 @@ import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.
 import type { Users } from '../user.ts'
 import type { ClusterVisibility, Visibility } from '../visibility.ts'
 import type { AddSource } from './add-source.ts'
-import type { ClusterStatus, Committed, Consensus, PinOutcome, UnpinOutcome } from './consensus.ts'
+import type { Consensus, PinOutcome, UnpinOutcome } from './consensus.ts'
 import type {
   AddedEntry,
   ImportOptions,
@@ -22,6 +22,7 @@ import type {
   IpfsStorage,
 } from './ipfs-connector.ts'
 import type { IpfsVerification } from './ipfs-copies.ts'
+import type { ClusterStatus, Committed } from './replication.ts'
 import type { ClusterVersions } from './versions.ts'
 
 /** A peer and its IPFS node, as the peer describes them. */

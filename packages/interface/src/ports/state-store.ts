@@ -1,35 +1,23 @@
 /**
- * The replicated state on disk, as rows of bytes. `consensus` defines the content of the rows, and `storage` writes them to disk.
+ * The replicated state on disk, as rows of bytes. A state machine defines the content of the rows, and `storage` writes them to disk.
  *
- * The rows of a table are sorted by the bytes of their keys.
+ * Rows are sorted by the name of their table, then by the bytes of their keys. All rows are part of the state digest and of snapshots.
  */
 import type { AbortOptions } from '../options.ts'
-import type { PeerId } from '../peer.ts'
-import type { SizeSum } from '../pins/usage.ts'
 
-/** The tables of the state. All their rows are part of the state digest and of snapshots. */
-export const STATE_TABLES = [
-  'pin',
-  'origin',
-  'request',
-  'idempotency',
-  'expiry',
-  'owner',
-  'name',
-  'user',
-  'domain',
-] as const
-/** The name of a table of the replicated state. */
-export type StateTable = (typeof STATE_TABLES)[number]
+/** The names of tables and indexes. */
+export const TABLE_NAME = /^[a-z][a-z0-9-]{0,31}$/
+/** The limit for the key of a row or of an index. */
+export const MAX_KEY_BYTES = 1024
 
 /** Identifies a row. */
 export interface RowKey {
-  readonly table: StateTable
-  /** At most 1 KiB. */
+  readonly table: string
+  /** At most `MAX_KEY_BYTES`. */
   readonly key: Uint8Array
 }
 
-/** A row of the replicated state. Only `consensus` can read its bytes. */
+/** A row of the replicated state. Only the state machine can read its bytes. */
 export interface Row extends RowKey {
   /** At most `MAX_ROW_BYTES`. */
   readonly value: Uint8Array
@@ -38,24 +26,16 @@ export interface Row extends RowKey {
 /** The limit for the value of a row. It fits into one chunk of a snapshot. */
 export const MAX_ROW_BYTES = 192 * 1024
 
-/**
- * Sorted lists of keys beside the tables, to find rows quickly. Each peer computes them by itself. They are not part of the state digest and of
- * snapshots.
- */
-export const STATE_INDEXES = ['version', 'due', 'name', 'owner', 'successor'] as const
-/** The name of a secondary index. */
-export type StateIndex = (typeof STATE_INDEXES)[number]
-
-/** An entry of a secondary index. It has no value. */
+/** An entry of a secondary index. It has no value. Each peer computes indexes from the rows, so they are not part of the state digest and of snapshots. */
 export interface IndexKey {
-  readonly index: StateIndex
-  /** At most 1 KiB. */
+  readonly index: string
+  /** At most `MAX_KEY_BYTES`. */
   readonly key: Uint8Array
 }
 
 /** Selects keys of one index. */
 export interface IndexRange extends AbortOptions {
-  readonly index: StateIndex
+  readonly index: string
   /** Only keys that begin with these bytes. */
   readonly prefix?: Uint8Array
   /** Only keys after this one. */
@@ -76,19 +56,10 @@ export interface StateMeta {
   /** The membership at `appliedIndex`, encoded as in its log entry. Empty: none. */
   readonly membership: Uint8Array
   readonly membershipIndex: number
-  /** The time of the last entries, as their leader knew it, in Unix milliseconds. It can go back after a wrong clock was corrected. */
+  /** The time of the last entry, as its leader knew it, in Unix milliseconds. It can go back when another peer leads. */
   readonly committedTimeMs: number
   /** The version of the newest operation that was applied. A peer that does not support this version must not open the state. */
   readonly operationVersion: number
-  /** The number of pins, so that nobody has to count them. */
-  readonly pinCount: number
-  /** The number of pins that only some peers hold. */
-  readonly allocatedPins: number
-  /** How many of these pins each peer has to hold, and their size. Sorted by `peerId`. */
-  readonly allocatedPeers: readonly ({ readonly peerId: PeerId; readonly pins: number } & SizeSum)[]
-  /** The size of the pins that all peers hold. */
-  readonly everywhereBytes: number
-  readonly everywhereUnknownSizes: number
 }
 
 /** The meta data of an empty state. */
@@ -101,11 +72,6 @@ export const EMPTY_STATE_META: StateMeta = Object.freeze({
   membershipIndex: 0,
   committedTimeMs: 0,
   operationVersion: 0,
-  pinCount: 0,
-  allocatedPins: 0,
-  everywhereBytes: 0,
-  everywhereUnknownSizes: 0,
-  allocatedPeers: [],
 })
 
 /** One atomic batch: the changed rows and index keys, and the meta data after them. */
@@ -118,7 +84,7 @@ export interface StateWrite {
 
 /** Selects rows of the state. */
 export interface RowRange extends AbortOptions {
-  readonly table?: StateTable
+  readonly table?: string
   /** Read the rows after this key. */
   readonly after?: RowKey
   readonly limit?: number
@@ -137,23 +103,17 @@ export interface StateSnapshot extends AsyncDisposable {
   close(): Promise<void>
 }
 
-/** The values of some rows, in the order of their keys, and the log index at which they were read. */
-export interface RowsAt {
-  readonly appliedIndex: number
-  readonly values: readonly (Uint8Array | undefined)[]
-}
-
 /** The current state. It has one writer, and applies writes in the order of the calls. */
 export interface StateStore {
   /** The meta data of the last write that has begun. Reads may not see the running writes yet. */
   readonly meta: StateMeta
-  /** The values of these rows, in the order of the keys. Undefined: no such row. */
+  /** The value of a row. Undefined: no such row. Blocks the thread while the disk reads. */
+  get(key: RowKey): Uint8Array | undefined
+  /** The values of these rows at the time of the call, in the order of the keys. Undefined: no such row. */
   getMany(keys: readonly RowKey[]): Promise<readonly (Uint8Array | undefined)[]>
-  /** Does the same as `getMany`, and returns the applied index of these values. */
-  getManyAt(keys: readonly RowKey[]): Promise<RowsAt>
   /** Writes one atomic batch. With `sync`, this batch and all earlier ones are safely on disk when the promise resolves. */
   write(write: StateWrite, options: { readonly sync: boolean }): Promise<void>
-  /** Opens a consistent view of the state. The caller must close it. */
+  /** Opens a view with all writes that have begun, also failed ones: a peer with a full disk stays readable. The caller must close it. */
   snapshot(): Promise<StateSnapshot>
 }
 

@@ -6,7 +6,8 @@ import type { PeerId } from '../peer.ts'
 import type { PinWriteOptions } from '../pins/pin-request.ts'
 import type { PinOptions } from '../pins/pin.ts'
 import type { Visibility } from '../visibility.ts'
-import type { Committed, PinOutcome } from './consensus.ts'
+import type { PinOutcome } from './consensus.ts'
+import type { Committed } from './replication.ts'
 
 /** A pin request, as lists show it. */
 export interface ListedRequest extends PinOptions {

@@ -1,8 +1,7 @@
 /** Reads the pinset of a peer that does not run. */
-import { decodePinRecord, readWholeLog } from '@pinset/consensus'
+import { readStoredPinset } from '@pinset/consensus'
 import { exportedRequests } from '@pinset/endpoints'
-import type { AbortOptions, ExportedRequest, Row } from '@pinset/interface'
-import { bytesKey } from '@pinset/model'
+import type { AbortOptions, ExportedRequest } from '@pinset/interface'
 import { LevelEnvironment, lockDirectory, openStorage, type Storage } from '@pinset/storage'
 
 import { atEnd } from '../stop-all.ts'
@@ -16,19 +15,8 @@ export async function* storedPins(
   options: AbortOptions & { readonly directory: string },
 ): AsyncGenerator<ExportedRequest, void> {
   await using stopped = await openStoppedPeer(options.directory)
-  const { storage } = stopped
-  const { puts, deletes } = await readWholeLog(storage)
-  const changed = new Set([...puts, ...deletes].filter(isPin).map(({ key }) => bytesKey(key)))
-  const later = puts.filter(isPin).sort((a, b) => Buffer.compare(a.key, b.key))
-  await using snapshot = await storage.state.snapshot()
-  for await (const rows of snapshot.rows({ table: 'pin', signal: options.signal })) {
-    for (const row of rows) {
-      while (later[0] !== undefined && Buffer.compare(later[0].key, row.key) < 0)
-        yield* requestsOf(later.shift() as Row)
-      if (!changed.has(bytesKey(row.key))) yield* requestsOf(row)
-    }
-  }
-  for (const row of later) yield* requestsOf(row)
+  const pinset = await readStoredPinset(stopped.storage)
+  for await (const record of pinset.pins(options)) yield* exportedRequests(record)
 }
 
 /** Locks a data directory, and opens its database without replacing a damaged one. @throws {LockedError} when the peer runs. */
@@ -46,6 +34,3 @@ export async function openStoppedPeer(directory: string): Promise<{ readonly sto
     throw error
   }
 }
-
-const isPin = ({ table }: Pick<Row, 'table'>): boolean => table === 'pin'
-const requestsOf = ({ value }: Row): readonly ExportedRequest[] => exportedRequests(decodePinRecord(value))

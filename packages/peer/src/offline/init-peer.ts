@@ -15,8 +15,9 @@ import {
   withSetting,
   writeConfigFile,
 } from '@pinset/config'
-import { foundCluster, OPERATION_VERSION } from '@pinset/consensus'
+import { OPERATION_VERSION } from '@pinset/consensus'
 import { InvalidRequestError, type PeerId, type StoredInvitation } from '@pinset/interface'
+import { foundCluster } from '@pinset/replica'
 import { createStorage, LevelEnvironment, lockDirectory, openStorage, readClusterFile } from '@pinset/storage'
 import { generateSecret, parseMultiaddr, parseSecret } from '@pinset/transport'
 import { randomUUID } from 'node:crypto'

@@ -1,6 +1,6 @@
 /** Lets a peer that does not run go on alone, because the majority of its cluster is lost for good. */
 import type { Environment } from '@pinset/config'
-import { CONSENSUS_METHODS, newestMembership, readWholeLog, recoverCluster as beginAlone } from '@pinset/consensus'
+import { OPERATION_VERSION, readStoredPinset } from '@pinset/consensus'
 import {
   type Member,
   NotFoundError,
@@ -11,6 +11,7 @@ import {
   type StreamIdentity,
 } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
+import { CONSENSUS_METHODS, newestMembership, recoverCluster as beginAlone } from '@pinset/replica'
 import { createTransport } from '@pinset/transport'
 
 import { openStoppedPeer } from '../backups/stored-pins.ts'
@@ -73,26 +74,26 @@ export async function recoverCluster(options: RecoverClusterOptions): Promise<Re
   const { members, replication, secrets } = newestMembership(storage)
   if (storage.identity.clusterId === null || members.length === 0) throw emptyPeer(directory.consensus)
   const others = members.filter((member) => member.peerId !== peerId)
-  const { meta } = await readWholeLog(storage)
+  const pinset = await readStoredPinset(storage)
   const responses = await askOthers(others, identity, secrets, storage.identity)
   checkNeeded(members, isDamaged ? null : peerId, responses, storage.identity.epoch)
   const plan: RecoveryPlan = {
     peerId,
     name: config.name,
-    pins: meta.pinCount,
-    pinsElsewhere: meta.allocatedPins - (meta.allocatedPeers.find((each) => each.peerId === peerId)?.pins ?? 0),
-    lastChangeMs: meta.committedTimeMs,
+    pins: pinset.count,
+    pinsElsewhere: pinset.countElsewhere(peerId),
+    lastChangeMs: pinset.lastChangeMs,
     lost: others.map(nameOf).sort(),
     responding: responses.map(({ member }) => nameOf(member)).sort(),
     newer: responses
-      .filter(({ appliedIndex }) => appliedIndex > meta.appliedIndex)
+      .filter(({ appliedIndex }) => appliedIndex > pinset.revision)
       .sort((a, b) => b.appliedIndex - a.appliedIndex)
       .map(({ member }) => nameOf(member)),
     isDamaged,
     replication,
   }
   await options.confirm(plan)
-  await beginAlone(storage, { peerId, name: config.name, timeMs: Date.now() })
+  await beginAlone(storage, { peerId, name: config.name, timeMs: Date.now(), version: OPERATION_VERSION })
   return plan
 }
 

@@ -1,4 +1,4 @@
-import type { Clock } from '@pinset/consensus'
+import type { Clock } from '@pinset/replica'
 import { Worker } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
 /**

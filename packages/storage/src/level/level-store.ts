@@ -29,18 +29,22 @@ const BEYOND_ALL_KEYS = Uint8Array.of(0xff, 0xff)
 /** A read of so few keys takes less time than passing it to another thread. */
 const MAX_KEYS_AT_ONCE = 8
 
-/** Translate the errors of LevelDB. */
 async function attempt<Value>(read: () => Value | Promise<Value>): Promise<Value> {
   try {
     return await read()
   } catch (err) {
-    if (!(err instanceof Error && 'code' in err)) throw err
-    if (err.code === 'LEVEL_CORRUPTION') throw new CorruptError(`LevelDB: ${err.message}`, { cause: err })
-    // The database was closed between two chunks.
-    if (err.code === 'LEVEL_ITERATOR_NOT_OPEN')
-      throw new StoppedError('the database, or this snapshot of it, is closed', { cause: err })
-    throw err
+    throw readError(err)
   }
+}
+
+/** Translate the errors of LevelDB. */
+function readError(err: unknown): unknown {
+  if (!(err instanceof Error && 'code' in err)) return err
+  if (err.code === 'LEVEL_CORRUPTION') return new CorruptError(`LevelDB: ${err.message}`, { cause: err })
+  // The database was closed between two chunks.
+  if (err.code === 'LEVEL_ITERATOR_NOT_OPEN')
+    return new StoppedError('the database, or this snapshot of it, is closed', { cause: err })
+  return err
 }
 
 /** LevelDB reports a full disk only in the text of its error. */
@@ -184,6 +188,16 @@ export class LevelStore extends LevelReader implements KeyValueStore {
     const done = this.#tail.then(() => this.#attempt(operations, options.sync))
     this.#tail = done.catch(() => {})
     return done
+  }
+
+  getSync(key: Uint8Array): Uint8Array | undefined {
+    if (this.closed) throw new StoppedError(`the database ${this.path} is closed`)
+    try {
+      const value = this.db.getSync<Uint8Array, Uint8Array>(key, BINARY)
+      return value && plain(value)
+    } catch (err) {
+      throw readError(err)
+    }
   }
 
   snapshot(): KeyValueSnapshot {

@@ -1,10 +1,9 @@
-/** A state on disk: the rows of the pinset, and the index up to which entries are applied. */
+/** A state on disk: the rows, and the index up to which entries are applied. */
 import type {
   IndexRange,
   Row,
   RowKey,
   RowRange,
-  RowsAt,
   StateMeta,
   StateSnapshot,
   StateStore,
@@ -34,7 +33,9 @@ import {
   rowKeyToKey,
   rowRangeToKeys,
   rowToPut,
+  withoutName,
 } from './state-records.ts'
+import { type SnapshotReader, UnwrittenBatch, withUnwritten } from './unwritten.ts'
 
 /** @throws {CorruptError} the state is damaged or not complete. */
 export async function readStateMeta(store: KeyValueStore): Promise<StateMeta> {
@@ -49,6 +50,8 @@ export class StateDatabase implements StateStore {
   readonly #failStop: FailStop
   /** Snapshots that are open, or are being opened. */
   readonly #handles = new Set<KeyValueSnapshot>()
+  /** Writes that are under way or have failed, the oldest first. */
+  readonly #unwritten = new Set<UnwrittenBatch>()
   #meta: StateMeta
   #durableAppliedIndex: number
   readonly #numberInUse: () => number
@@ -79,21 +82,21 @@ export class StateDatabase implements StateStore {
     return this.#durableAppliedIndex
   }
 
+  get(rowKey: RowKey): Uint8Array | undefined {
+    const key = rowKeyToKey(rowKey)
+    try {
+      const value = this.#store.getSync(key)
+      return value && decodeRowValue(key, value, this.#store.path)
+    } catch (err) {
+      throw this.#failStop.readFailed(err)
+    }
+  }
+
   async getMany(keys: readonly RowKey[]): Promise<readonly (Uint8Array | undefined)[]> {
     return await this.#failStop.guard(readMany(this.#store, keys, this.#store.path))
   }
 
-  async getManyAt(keys: readonly RowKey[]): Promise<RowsAt> {
-    const stored = keys.map(rowKeyToKey)
-    const reading = this.#store.getMany([META_KEY, ...stored]).then(([meta, ...values]) => ({
-      appliedIndex: decodeMeta(meta, this.#store.path).appliedIndex,
-      values: decodeValues(stored, values, this.#store.path),
-    }))
-    return await this.#failStop.guard(reading)
-  }
-
   async write(write: StateWrite, options: { readonly sync: boolean }): Promise<void> {
-    this.#failStop.check()
     const { meta } = write
     invariant(
       this.#numberInUse() === this.stateNumber,
@@ -105,28 +108,26 @@ export class StateDatabase implements StateStore {
     )
     const operations: BatchOperation[] = write.puts.map(rowToPut)
     for (const rowKey of write.deletes) operations.push({ kind: 'delete', key: rowKeyToKey(rowKey) })
-    if (write.index !== undefined) operations.push(...indexToOperations(write.index))
+    if (write.index !== undefined) for (const each of indexToOperations(write.index)) operations.push(each)
     operations.push(metaToPut(meta))
     this.#meta = meta
+    const batch = new UnwrittenBatch(operations)
+    this.#unwritten.add(batch)
+    this.#failStop.check()
     try {
       await this.#store.batch(operations, options)
     } catch (err) {
       throw this.#failStop.writeFailed('the state', err)
     }
+    this.#unwritten.delete(batch)
     if (options.sync) this.#durableAppliedIndex = Math.max(this.#durableAppliedIndex, meta.appliedIndex)
   }
 
   async snapshot(): Promise<StateSnapshot> {
     const handle = this.#store.snapshot()
     this.#handles.add(handle)
-    try {
-      const meta = decodeMeta(await handle.get(META_KEY), this.#store.path)
-      return new OpenSnapshot(meta, handle, this.#store.path, this.#failStop, () => this.#release(handle))
-    } catch (err) {
-      await handle.close()
-      this.#release(handle)
-      throw this.#failStop.readFailed(err)
-    }
+    const reader = withUnwritten(handle, [...this.#unwritten])
+    return new OpenSnapshot(this.#meta, reader, this.#store.path, this.#failStop, () => this.#release(handle))
   }
 
   check(options: CheckOptions): Promise<void> {
@@ -158,7 +159,7 @@ export class StateDatabase implements StateStore {
 }
 
 async function readMany(
-  reader: KeyValueReader,
+  reader: Pick<KeyValueReader, 'getMany'>,
   keys: readonly RowKey[],
   path: string,
 ): Promise<readonly (Uint8Array | undefined)[]> {
@@ -178,13 +179,13 @@ function decodeValues(
 
 class OpenSnapshot implements StateSnapshot {
   readonly meta: StateMeta
-  readonly #handle: KeyValueSnapshot
+  readonly #handle: SnapshotReader
   readonly #path: string
   readonly #failStop: FailStop
   readonly #onClose: () => void
   #closing: Promise<void> | null = null
 
-  constructor(meta: StateMeta, handle: KeyValueSnapshot, path: string, failStop: FailStop, onClose: () => void) {
+  constructor(meta: StateMeta, handle: SnapshotReader, path: string, failStop: FailStop, onClose: () => void) {
     this.meta = meta
     this.#handle = handle
     this.#path = path
@@ -193,11 +194,11 @@ class OpenSnapshot implements StateSnapshot {
   }
 
   async *rows(range: RowRange = {}): AsyncGenerator<readonly Row[], void, void> {
-    yield* this.#read({ ...range, ...rowRangeToKeys(range) }, (row) => decodeRow(row, this.#path))
+    yield* this.#read({ ...range, ...rowRangeToKeys(range) }, (row) => decodeRow(row, this.#path, range.table))
   }
 
   async *indexKeys(range: IndexRange): AsyncGenerator<readonly Uint8Array[], void, void> {
-    yield* this.#read({ ...range, ...indexRangeToKeys(range) }, ({ key }) => key.subarray(1))
+    yield* this.#read({ ...range, ...indexRangeToKeys(range) }, ({ key }) => withoutName(key))
   }
 
   getMany(keys: readonly RowKey[]): Promise<readonly (Uint8Array | undefined)[]> {

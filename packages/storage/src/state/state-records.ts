@@ -1,12 +1,12 @@
 /**
  * Keys and values in the database of a state, `consensus/state-<n>`.
  *
- * | key            | value                                       |
- * |----------------|---------------------------------------------|
- * | 00             | format                                      |
- * | 01             | metadata, written when the state is complete|
- * | 10 + table, key| a row                                       |
- * | 40 + index, key| an index key, without a value               |
+ * | key               | value                                        |
+ * |-------------------|----------------------------------------------|
+ * | 00                | format                                       |
+ * | 01                | metadata, written when the state is complete |
+ * | 10 table 00 key   | a row                                        |
+ * | 40 index 00 key   | an index key, without a value                |
  *
  * Each value begins with its checksum.
  */
@@ -14,15 +14,14 @@ import {
   CorruptError,
   type IndexKey,
   type IndexRange,
+  MAX_KEY_BYTES,
   MAX_ROW_BYTES,
   type Row,
   type RowKey,
   type RowRange,
-  STATE_INDEXES,
-  STATE_TABLES,
   type StateMeta,
-  type StateTable,
   type StateWrite,
+  TABLE_NAME,
 } from '@pinset/interface'
 import { stateMeta } from '@pinset/protocol'
 import { invariant } from '@pinset/raft'
@@ -33,18 +32,31 @@ import { decodePayload, mustReadPayload, payloadOf, toRecord } from '../record/r
 
 export const META_KEY = Uint8Array.of(0x01)
 const ROW_PREFIX = 0x10
-const MAX_ROW_KEY_BYTES = 1024
-
-/** The first byte of the keys of each table. It must never change. */
-const TABLE_PREFIXES = new Map<StateTable, number>(STATE_TABLES.map((table, at) => [table, ROW_PREFIX + at]))
-
 const INDEX_PREFIX = 0x40
 
-function indexKeyToKey({ index, key: indexKey }: IndexKey): Uint8Array {
-  const key = Buffer.allocUnsafe(1 + indexKey.length)
-  key[0] = INDEX_PREFIX + STATE_INDEXES.indexOf(index)
-  key.set(indexKey, 1)
+/** The names that were checked. */
+const names = new Set<string>()
+
+function joinKey(prefix: number, name: string, rest: Uint8Array): Uint8Array {
+  if (!names.has(name)) {
+    invariant(TABLE_NAME.test(name), () => `the name of a table or index must match ${TABLE_NAME.source}: ${name}`)
+    names.add(name)
+  }
+  const key = Buffer.allocUnsafe(name.length + 2 + rest.length)
+  key[0] = prefix
+  for (let at = 0; at < name.length; at++) key[at + 1] = name.charCodeAt(at)
+  key[name.length + 1] = 0
+  key.set(rest, name.length + 2)
   return key
+}
+
+function indexKeyToKey({ index, key }: IndexKey): Uint8Array {
+  return joinKey(INDEX_PREFIX, index, key)
+}
+
+/** The part of a stored key after the name of its table or index. */
+export function withoutName(key: Uint8Array): Uint8Array {
+  return key.subarray(key.indexOf(0) + 1)
 }
 
 export function indexToOperations({ puts, deletes }: NonNullable<StateWrite['index']>): BatchOperation[] {
@@ -67,21 +79,12 @@ function afterAll(prefix: Uint8Array): Uint8Array {
   return prefix.map((byte, at) => (at === end ? byte + 1 : byte)).slice(0, end + 1)
 }
 
-function prefixOf(table: StateTable): number {
-  const prefix = TABLE_PREFIXES.get(table)
-  invariant(prefix !== undefined, () => `a row must be in a known table: ${table}`)
-  return prefix
-}
-
-export function rowKeyToKey({ table, key: rowKey }: RowKey): Uint8Array {
+export function rowKeyToKey({ table, key }: RowKey): Uint8Array {
   invariant(
-    rowKey.length <= MAX_ROW_KEY_BYTES,
-    () => `the key of a row must have at most ${MAX_ROW_KEY_BYTES} bytes, not ${rowKey.length}`,
+    key.length <= MAX_KEY_BYTES,
+    () => `the key of a row must have at most ${MAX_KEY_BYTES} bytes, not ${key.length}`,
   )
-  const key = Buffer.allocUnsafe(1 + rowKey.length)
-  key[0] = prefixOf(table)
-  key.set(rowKey, 1)
-  return key
+  return joinKey(ROW_PREFIX, table, key)
 }
 
 export function rowToPut(row: Row): BatchOperation {
@@ -100,30 +103,27 @@ export function decodeRowValue(key: Uint8Array, value: Uint8Array, path: string)
   return payload
 }
 
-export function decodeRow({ key, value }: KeyValue, path: string): Row {
-  const table = STATE_TABLES[(key[0] ?? 0) - ROW_PREFIX]
-  if (table === undefined) throw new CorruptError(`key ${toHex(key)} in ${path} belongs to no table`)
-  return { table, key: key.subarray(1), value: decodeRowValue(key, value, path) }
+/** @param table - if the caller knows it. */
+export function decodeRow({ key, value }: KeyValue, path: string, table = readTableName(key)): Row {
+  return { table, key: withoutName(key), value: decodeRowValue(key, value, path) }
+}
+
+function readTableName(key: Uint8Array): string {
+  return String.fromCharCode(...key.subarray(1, key.indexOf(0)))
 }
 
 function describeKey(key: Uint8Array): string {
-  return `${STATE_TABLES[(key[0] ?? 0) - ROW_PREFIX] ?? '?'}/${toHex(key.subarray(1))}`
+  return `${readTableName(key)}/${toHex(withoutName(key))}`
 }
 
-export function rowRangeToKeys(range: RowRange): {
-  readonly gte?: Uint8Array
-  readonly gt?: Uint8Array
-  readonly lt: Uint8Array
-} {
-  const { table, after } = range
+export function rowRangeToKeys({ table, after }: RowRange): KeyRange {
   invariant(
     after === undefined || table === undefined || after.table === table,
     () => `rows of ${table} cannot be after a row of ${after?.table}`,
   )
-  const first = table === undefined ? ROW_PREFIX : prefixOf(table)
-  const end = table === undefined ? ROW_PREFIX + STATE_TABLES.length : first + 1
-  const lt = Uint8Array.of(end)
-  return after === undefined ? { gte: Uint8Array.of(first), lt } : { gt: rowKeyToKey(after), lt }
+  const first = table === undefined ? Uint8Array.of(ROW_PREFIX) : rowKeyToKey({ table, key: EMPTY })
+  const lt = afterAll(first)
+  return after === undefined ? { gte: first, lt } : { gt: rowKeyToKey(after), lt }
 }
 
 export function metaToPut(meta: StateMeta): BatchOperation {

@@ -167,6 +167,11 @@ export class MemoryStore extends MemoryReader implements KeyValueStore {
     return done
   }
 
+  getSync(key: Uint8Array): Uint8Array | undefined {
+    this.assertOpen()
+    return this.#backing.table().get(key)?.slice()
+  }
+
   snapshot(): KeyValueSnapshot {
     this.assertOpen()
     return new MemorySnapshot(this.#backing, this.inFlight, () => this.assertOpen())

@@ -1,0 +1,89 @@
+/** The commands of the pinset, as they are in the log. */
+import { InvalidRequestError, PIN_MANY_LIMITS, type PinManyOptions, type PinWriteOptions } from '@pinset/interface'
+import { bytesKey } from '@pinset/model'
+import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import { logField } from '@pinset/replica'
+import type { CID } from 'multiformats/cid'
+import { hash } from 'node:crypto'
+import * as z from 'zod'
+
+import { actor, idempotencyKey, parseIdempotencyKey } from './fields.ts'
+import { encodePinsetRequest, type PinsetRequest, pinsetRequest, toLoggedRequest } from './pin-codec.ts'
+
+export const commandCodec = createCodec(
+  'command',
+  pb.PinsetCommand,
+  z.object({
+    request: pinsetRequest,
+    idempotency: z.object({ key: idempotencyKey, fingerprint: field.hash }).nullable(),
+    ifModifiedIndex: logField.index.nullable(),
+    ifNameUnchangedSince: logField.index.nullable(),
+    actor,
+    isNew: z.boolean(),
+    isUpload: z.boolean(),
+  }),
+)
+/** A request, who has asked for it, and under which conditions. log.proto describes the fields. */
+export type PinsetCommand = ValueOf<typeof commandCodec>
+
+/**
+ * The operation version of each request that version 1 did not have. The cluster refuses the request until all members know that version. There is no
+ * such request yet; `docs/decisions/upgrades.md` says how to add one.
+ */
+export const ADDED_IN_VERSION: Readonly<Partial<Record<PinsetRequest['kind'], number>>> = Object.freeze({})
+
+/** @throws {InvalidRequestError} an option is invalid. */
+export function toCommand(request: PinsetRequest, options: PinWriteOptions & PinManyOptions): PinsetCommand {
+  const { idempotencyKey: key, actor = '', isNew = false, isUpload = false, ifNameUnchangedSince = null } = options
+  const ifModifiedIndex = options.ifModifiedIndex ?? options.ifUnchangedSince ?? null
+  if (ifModifiedIndex !== null && (!Number.isSafeInteger(ifModifiedIndex) || ifModifiedIndex < 0)) {
+    throw new InvalidRequestError(`ifModifiedIndex must be an integer from 0, not ${ifModifiedIndex}`)
+  }
+  if (request.kind.endsWith('-many')) checkMany(listCids(request))
+  const command = { request, idempotency: null, ifModifiedIndex, ifNameUnchangedSince, actor, isNew, isUpload }
+  if (key === undefined) return command
+  const { original } = options
+  const fingerprint = computeFingerprint(
+    original ? { request: { kind: 'pin', pin: toLoggedRequest(original) }, ifModifiedIndex, isNew: false } : command,
+  )
+  return { ...command, idempotency: { key: parseIdempotencyKey(key), fingerprint } }
+}
+
+/** The CIDs that a request may change. */
+export function listCids(request: PinsetRequest): readonly CID[] {
+  switch (request.kind) {
+    case 'pin':
+      return [request.pin.cid]
+    case 'unpin':
+      return [request.removal.cid]
+    case 'pin-many':
+      return request.pins.map(({ cid }) => cid)
+    case 'unpin-many':
+      return request.removals.map(({ cid }) => cid)
+    case 'update-many':
+      return request.updates.map(({ cid }) => cid)
+    case 'user':
+    case 'domain':
+      return []
+  }
+}
+
+function checkMany(cids: readonly CID[]): void {
+  const { size } = new Set(cids.map(({ bytes }) => bytesKey(bytes)))
+  if (size === 0 || size < cids.length || size > PIN_MANY_LIMITS.maxPins) {
+    throw new InvalidRequestError(
+      `the request has ${cids.length} pins of ${size} CIDs; it must have 1 to ${PIN_MANY_LIMITS.maxPins} pins of different CIDs`,
+    )
+  }
+}
+
+/**
+ * SHA-256 of the client's request, without what the leader adds. Only the peer that received the request computes it: another release, or a decoded
+ * copy of the request, could give another one.
+ */
+function computeFingerprint(command: Pick<PinsetCommand, 'request' | 'ifModifiedIndex' | 'isNew'>): Uint8Array {
+  const head = JSON.stringify([command.ifModifiedIndex, command.isNew])
+  const bytes = Buffer.concat([Buffer.from(`${head.length}:${head}`), encodePinsetRequest(command.request)])
+  // With the output `buffer`, Node.js allocates memory outside of the heap, which takes longer than the hash.
+  return new Uint8Array(Buffer.from(hash('sha256', bytes, 'binary'), 'binary'))
+}

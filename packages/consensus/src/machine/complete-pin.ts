@@ -1,0 +1,130 @@
+/** Completes the request for a pin on the leader, before the pin is in the log. So every peer stores the same allocations and the same options. */
+import {
+  InvalidRequestError,
+  NotFoundError,
+  type PeerId,
+  type PinRecord,
+  type ReplicationFactors,
+} from '@pinset/interface'
+import { bytesKey, ownedBy } from '@pinset/model'
+import type { PrepareContext } from '@pinset/replica'
+import type { CID } from 'multiformats/cid'
+
+import type { LoggedRequest } from '../codec/pin-codec.ts'
+import { recordOfRow } from './pin-row.ts'
+import { PINS } from './pin-table.ts'
+
+/** What the leader needs to know to allocate a pin. */
+export interface AllocationRequest extends ReplicationFactors {
+  readonly cid: CID
+  readonly userAllocations: readonly PeerId[]
+  /** The current allocations of the pin, and of the pin that it updates. */
+  readonly present: readonly PeerId[]
+  /** Peers that probably have most of the blocks, such as those of the previous version. */
+  readonly related?: readonly PeerId[] | undefined
+  /** The size of the pin. Missing: not known. */
+  readonly bytes?: number | undefined
+}
+
+/**
+ * Chooses the peers that keep a pin, sorted by id. Empty: all peers. Runs on the leader before the pin is in the log.
+ *
+ * @throws {RefusedError} too few peers can hold the pin.
+ * @throws {OverloadedError} this peer does not know the others well enough yet. The request is repeated.
+ */
+export type Allocate = (request: AllocationRequest) => readonly PeerId[]
+
+export interface CompletionContext {
+  readonly nowMs: number
+  /** The factors of a pin that has none of its own. */
+  readonly defaults: ReplicationFactors
+  /** The present pin of a CID that `pinsToRead` has named. */
+  readonly find: (cid: CID) => PinRecord | undefined
+  readonly allocate: Allocate
+}
+
+/** Completes the requests, and passes them to `then`. Returns a promise only if it has to read present pins. */
+export function completePins<Result>(
+  requests: readonly LoggedRequest[],
+  context: PrepareContext,
+  allocate: Allocate,
+  then: (completed: readonly LoggedRequest[]) => Result,
+): Result | Promise<Result> {
+  const defaults = context.membership.replication
+  const complete = (find: CompletionContext['find']): Result =>
+    then(requests.map((request) => completePin(request, { nowMs: context.timeMs, defaults, find, allocate })))
+  const keys: Uint8Array[] = []
+  for (const request of requests) for (const { bytes } of pinsToRead(request, defaults)) keys.push(bytes)
+  if (keys.length === 0) return complete(() => undefined)
+  return context.get(PINS, keys).then((rows) => {
+    const present = new Map(rows.map((row, at) => [bytesKey(keys[at] as Uint8Array), row && recordOfRow(row)]))
+    return complete((cid) => present.get(bytesKey(cid.bytes)))
+  })
+}
+
+/** The CIDs whose present pins `completePin` needs. Empty for a pin that all peers hold. */
+export function pinsToRead(request: LoggedRequest, defaults: ReplicationFactors): readonly CID[] {
+  const { cid, pinUpdate } = request
+  if (pinUpdate !== null) return [cid, pinUpdate]
+  return isEverywhere(factorsOf(request, defaults)) ? [] : [cid]
+}
+
+/**
+ * @throws {InvalidRequestError} the replication factors do not fit each other, or the pin would expire at once.
+ * @throws {NotFoundError} the owner has no request for `pinUpdate`.
+ * @throws {RefusedError} too few peers can hold the pin.
+ */
+export function completePin(request: LoggedRequest, context: CompletionContext): LoggedRequest {
+  const { nowMs, defaults, find, allocate } = context
+  const { pinUpdate, owner } = request
+  const updated = pinUpdate === null ? undefined : ownedBy(find(pinUpdate), owner)?.pin
+  if (pinUpdate !== null && updated === undefined)
+    throw new NotFoundError(`${pinUpdate.toString()} is not pinned, so it cannot be updated; pin the new CID instead`)
+  checkExpiry(request, find(request.cid), nowMs)
+  const factors = factorsOf(request, defaults)
+  const { min: replicationFactorMin, max: replicationFactorMax } = factors
+  if (isEverywhere(factors)) return { ...request, replicationFactorMin, replicationFactorMax, allocations: [] }
+  const allocated = [find(request.cid)?.pin, updated].flatMap((known) => known?.allocations ?? [])
+  // See `PinRequest.holders`.
+  const related = request.bytes === undefined ? undefined : request.allocations
+  const present = allocated.length > 0 || related !== undefined ? allocated : request.allocations
+  const { cid, userAllocations, bytes = find(cid)?.pin.bytes } = request
+  return {
+    ...request,
+    replicationFactorMin,
+    replicationFactorMax,
+    allocations: allocate({ ...factors, cid, userAllocations, bytes, related, present: [...new Set(present)] }),
+  }
+}
+
+/** The clock of a client may be wrong. A request that only gets other options may have an old time. */
+function checkExpiry({ expireAtMs }: LoggedRequest, present: PinRecord | undefined, nowMs: number): void {
+  if (expireAtMs === null || expireAtMs > nowMs || present?.requests.some((each) => each.expireAtMs === expireAtMs))
+    return
+  throw new InvalidRequestError(
+    `the pin would be removed at once: by the clocks of the cluster, ${new Date(expireAtMs).toISOString()} has passed. Check the clock of your machine`,
+  )
+}
+
+/** 0 means the default of the cluster. If a default does not fit the other factor, both are the same. */
+function factorsOf(
+  { replicationFactorMin, replicationFactorMax }: LoggedRequest,
+  defaults: ReplicationFactors,
+): ReplicationFactors {
+  let { min, max } = defaults
+  if (replicationFactorMin !== 0) min = replicationFactorMin
+  if (replicationFactorMax !== 0) max = replicationFactorMax
+  const fits = (min === -1) === (max === -1) && min <= max
+  if (!fits && replicationFactorMin === 0) min = max
+  else if (!fits && replicationFactorMax === 0) max = min
+  else if (!fits) {
+    throw new InvalidRequestError(
+      `the replication factors ${min} to ${max} do not fit: give two numbers from 1, the smaller one first, or -1 for all peers`,
+    )
+  }
+  return { min, max }
+}
+
+function isEverywhere({ max }: ReplicationFactors): boolean {
+  return max === -1
+}

@@ -1,0 +1,20 @@
+import { QUOTA_REFUSALS } from '@pinset/interface'
+
+/** Why a command is refused. The rows of idempotency keys contain these texts, so a change needs a new `OPERATION_VERSION`. */
+export const REFUSALS = Object.freeze({
+  recursiveToDirect: 'the pin is recursive and cannot become direct; unpin it first',
+  keyOfAnotherRequest: 'the idempotency key was used for another request; make a new key for each request',
+  keyAhead: 'the time in the idempotency key is more than 5 minutes ahead of the cluster; set the clock of the client',
+  tooManyRequests: 'this CID has too many pin requests; remove old versions of it, or use less metadata',
+  changedMeanwhile: 'somebody else has changed this pin meanwhile',
+  pinQuota: QUOTA_REFUSALS.pins,
+  byteQuota: QUOTA_REFUSALS.bytes,
+  userExists: 'there is already a user with this name',
+  unknownUser: 'there is no user with this name',
+  domainInUse: 'the domain serves another name',
+  unknownDomain: 'the domain is not published',
+})
+
+export function refused(reason: string): { readonly kind: 'refused'; readonly reason: string } {
+  return { kind: 'refused', reason }
+}

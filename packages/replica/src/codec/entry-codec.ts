@@ -1,0 +1,146 @@
+/**
+ * The content of log entries.
+ *
+ * Every field is checked when it is decoded, because other peers may send damaged or newer data. An entry of a newer version is an
+ * `UpgradeRequiredError`. It is never skipped.
+ */
+import { CorruptError, InvalidRequestError, messageOf } from '@pinset/interface'
+import { createCodec, field, pb } from '@pinset/protocol'
+import type { Entry } from '@pinset/raft'
+import * as z from 'zod'
+
+import type { StateMachine } from '../state-machine.ts'
+import { origin, type RequestId, timeMs } from './fields.ts'
+import { LOG_LIMITS, UpgradeRequiredError } from './limits.ts'
+import { decodeMembershipEntry, type MembershipEntry } from './membership-codec.ts'
+
+/** Commands of one origin, each with its serial. */
+export interface CommandGroup<Command> extends Omit<RequestId, 'serial'> {
+  readonly serials: readonly number[]
+  readonly commands: readonly Command[]
+}
+
+/** The content of an `operations` entry. log.proto describes the fields. */
+export interface Batch<Command> {
+  readonly version: number
+  readonly timeMs: number
+  readonly groups: readonly CommandGroup<Command>[]
+}
+
+type EntryContent<Command> =
+  | { readonly kind: 'noop' }
+  | ({ readonly kind: 'operations' } & Batch<Command>)
+  | ({ readonly kind: 'membership' } & MembershipEntry)
+
+export interface DecodedEntry<Command> {
+  readonly entry: Entry
+  readonly content: EntryContent<Command>
+}
+
+const { maxBatchBytes, maxBatchCommands, maxCommandBytes, maxOpenRequests } = LOG_LIMITS
+
+export const commandGroup = origin
+  .extend({
+    serials: field.list(field.int({ min: 1 }), maxBatchCommands),
+    commands: field.list(field.bytes({ max: maxCommandBytes }), maxBatchCommands),
+  })
+  .check((context) => {
+    const { serials, commands, lowWater } = context.value
+    if (serials.length === 0 || serials.length !== commands.length)
+      field.refuse(context, `${serials.length} for ${commands.length} commands`, 'serials')
+    if (serials.some((serial) => serial > lowWater + maxOpenRequests))
+      field.refuse(context, `more than ${maxOpenRequests} above the low-water mark`, 'serials')
+  })
+
+const maxBatch = { maxBytes: maxBatchBytes }
+const header = z.object({ version: field.int({ min: 1 }) })
+const versionOnly = createCodec('batch', pb.BatchHeader, header, maxBatch)
+export const batch = createCodec(
+  'batch',
+  pb.Batch,
+  header.extend({ timeMs, groups: field.list(commandGroup, maxBatchCommands) }),
+  maxBatch,
+)
+
+/** Encodes and decodes the entries of one state machine. */
+export class EntryCodec<Command> {
+  readonly #machine: Pick<StateMachine<Command, unknown>, 'encode' | 'decode'>
+  /** The highest version that this peer can apply. */
+  readonly version: number
+  /** Entries that are decoded but not applied yet, by their data. So no entry is decoded twice. */
+  readonly #decoded = new WeakMap<Uint8Array, EntryContent<Command>>()
+
+  constructor(machine: Pick<StateMachine<Command, unknown>, 'encode' | 'decode' | 'version'>) {
+    this.#machine = machine
+    this.version = machine.version ?? 1
+  }
+
+  /** @throws {InvalidRequestError} */
+  encodeCommand(command: Command): Uint8Array {
+    let bytes: Uint8Array
+    try {
+      bytes = this.#machine.encode(command)
+    } catch (cause) {
+      throw new InvalidRequestError(messageOf(cause), { cause })
+    }
+    if (bytes.length <= maxCommandBytes) return bytes
+    throw new InvalidRequestError(`the command has ${bytes.length} bytes, at most ${maxCommandBytes} are allowed`)
+  }
+
+  /** @throws {InvalidRequestError} */
+  decodeCommand(bytes: Uint8Array): Command {
+    try {
+      return this.#machine.decode(bytes)
+    } catch (cause) {
+      throw new InvalidRequestError(messageOf(cause), { cause })
+    }
+  }
+
+  /** The data of an entry that this leader makes. @param decoded - the same commands, which the leader has decoded already. */
+  encodeEntry(encoded: Batch<Uint8Array>, decoded: Batch<Command>['groups']): Uint8Array {
+    // Copy the bytes out of the encoder's shared buffer. Otherwise the log would keep that buffer in memory.
+    const data = batch.encode(encoded).slice()
+    this.#decoded.set(data, { kind: 'operations', version: encoded.version, timeMs: encoded.timeMs, groups: decoded })
+    return data
+  }
+
+  /** The reason why an entry cannot be decoded, and must not be appended to the log. Null when all entries can be decoded. */
+  findUnreadable(entries: readonly Entry[]): Error | null {
+    const { decoded, stopped } = this.decodeEntries(entries)
+    for (const { entry, content } of decoded) if (content.kind === 'operations') this.#decoded.set(entry.data, content)
+    return stopped
+  }
+
+  /** Decode entries up to the first one that cannot be decoded. `stopped` is the error of that entry, or null. */
+  decodeEntries(entries: readonly Entry[]): {
+    readonly decoded: readonly DecodedEntry<Command>[]
+    readonly stopped: Error | null
+  } {
+    const decoded: DecodedEntry<Command>[] = []
+    for (const entry of entries) {
+      try {
+        decoded.push({ entry, content: this.#decoded.get(entry.data) ?? this.#decodeContent(entry) })
+        this.#decoded.delete(entry.data)
+      } catch (cause) {
+        const why = `entry ${entry.index} of term ${entry.term}: ${messageOf(cause)}`
+        const KindOfError = cause instanceof UpgradeRequiredError ? UpgradeRequiredError : CorruptError
+        return { decoded, stopped: new KindOfError(why, { cause }) }
+      }
+    }
+    return { decoded, stopped: null }
+  }
+
+  #decodeContent({ kind, data }: Entry): EntryContent<Command> {
+    if (kind === 'noop') return { kind }
+    if (kind === 'membership') return { kind, ...decodeMembershipEntry(data, this.version) }
+    const { version } = versionOnly.decode(data)
+    if (version > this.version) {
+      throw new UpgradeRequiredError(
+        `version ${version} is unknown here (known up to version ${this.version}); upgrade this peer, nothing after it is applied`,
+      )
+    }
+    const { timeMs, groups } = batch.decode(data)
+    const decode = (bytes: Uint8Array): Command => this.#machine.decode(bytes)
+    return { kind, version, timeMs, groups: groups.map((each) => ({ ...each, commands: each.commands.map(decode) })) }
+  }
+}

@@ -1,0 +1,25 @@
+/** Limits of the data in the log. */
+
+export const LOG_LIMITS = Object.freeze({
+  /** One command. So it always fits into a network frame and into a row. */
+  maxCommandBytes: 32 * 1024,
+  /** One `operations` entry: a quarter of a frame, so that other entries and heartbeats fit beside it. */
+  maxBatchBytes: 256 * 1024,
+  maxBatchCommands: 1000,
+  /** Voters and learners. Every membership entry contains all of them. */
+  maxMembers: 64,
+  maxAddressesPerMember: 16,
+  maxAddressBytes: 512,
+  maxMemberNameBytes: 255,
+  maxSiteBytes: 256,
+  /** How far the serial of a command may be ahead of its low-water mark. The state keeps the serials between them. */
+  maxOpenRequests: 2048,
+  /** The same for a change of the membership. */
+  maxSerialWindow: 65_536,
+})
+
+/** Only a newer version can read this part of the log or of the state. The peer stops applying entries until it runs that version. */
+export class UpgradeRequiredError extends Error {
+  override readonly name = 'UpgradeRequiredError'
+  readonly code = 'ERR_UPGRADE_REQUIRED'
+}

@@ -1,0 +1,137 @@
+/**
+ * Memberships in log entries, and the record of the cluster that admitted this peer.
+ *
+ * Each entry contains all members, in the order of their peer ids. A peer can read the members of an entry that a newer version wrote; it
+ * needs that version to apply the entry.
+ */
+import { EVERYWHERE, INVITATION_LIMITS, type Member, type Membership, NO_MEMBERS } from '@pinset/interface'
+import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import type { RaftMembership } from '@pinset/raft'
+import * as z from 'zod'
+
+import {
+  addresses,
+  clusterId,
+  hash,
+  invitedName,
+  memberName,
+  peerId,
+  replicationFactor,
+  requestId,
+  storageId,
+  timeMs,
+  optionalVisibility,
+} from './fields.ts'
+import { LOG_LIMITS, UpgradeRequiredError } from './limits.ts'
+
+const operation = field.word(pb.MembershipOperation)
+export type MembershipOperation = z.output<typeof operation>
+
+const version = field.int({ min: 1 })
+const suffrage = field.word(pb.Suffrage)
+const site = field.text({ max: LOG_LIMITS.maxSiteBytes })
+export const vote = field.word(pb.VoteSetting)
+export const newcomer = z.object({ peerId, storageId, name: memberName, site, addresses, supportedVersion: version })
+export const members = field.list(newcomer.extend({ suffrage, vote, mayBeAway: z.boolean() }), LOG_LIMITS.maxMembers)
+export const replicationFactors = z.object({ min: replicationFactor, max: replicationFactor })
+export const secret = field.bytes({ min: 32, max: 32 })
+
+export const invitation = z.object({
+  name: invitedName,
+  ticketHash: hash,
+  createdMs: timeMs,
+  expireAtMs: timeMs,
+  mayBeAway: z.boolean(),
+  used: z.object({ by: memberName, atMs: timeMs }).nullable(),
+})
+
+/** These fields are the same in every version. */
+const content = z
+  .object({
+    members,
+    replication: field.mapped(replicationFactors.nullable(), {
+      decode: (factors) => factors ?? EVERYWHERE,
+      encode: (factors: Membership['replication']) => (factors === EVERYWHERE ? null : factors),
+    }),
+    secrets: field.list(secret, 2),
+    invitations: field.list(invitation, INVITATION_LIMITS.maxInvitations),
+    returning: members,
+    visibility: optionalVisibility,
+    replaced: field.list(z.object({ peerId, successor: peerId }), LOG_LIMITS.maxMembers),
+  })
+  .check(checkMembers)
+
+/** Refuses members that are not sorted by peer id, or among which no voter is. */
+export function checkMembers(context: z.core.ParsePayload<{ readonly members: readonly Member[] }>): void {
+  const { members } = context.value
+  if (!field.isAscending(members.map((each) => each.peerId)))
+    field.refuse(context, 'a peer is out of order or twice', 'members')
+  if (!members.some((each) => each.suffrage === 'voter')) field.refuse(context, 'no voter among them', 'members')
+}
+
+const cause = z.object({ op: operation, requestId, timeMs })
+/** The request that changed the membership, and the leader's clock when it proposed the entry. */
+export type MembershipCause = ValueOf<typeof cause>
+
+export interface MembershipEntry {
+  readonly version: number
+  readonly cause: MembershipCause
+  readonly next: Membership
+}
+
+const encodedEntry = createCodec('membership', pb.MembershipEntry, content.safeExtend({ version, cause }))
+const membershipOnly = createCodec('membership', pb.MembershipEntry, content)
+const versionOnly = createCodec(
+  'membership',
+  pb.MembershipEntry,
+  z.object({ version, cause: z.object({ op: field.int({ min: 1 }) }) }),
+)
+
+export function encodeMembershipEntry({ next, ...entry }: MembershipEntry): Uint8Array {
+  return encodedEntry.encode({ ...entry, ...next })
+}
+
+/** @param maxVersion - the highest version that this peer can apply. @throws {UpgradeRequiredError} {CorruptError} */
+export function decodeMembershipEntry(data: Uint8Array, maxVersion = Infinity): MembershipEntry {
+  const known = versionOnly.decode(data)
+  const { op } = known.cause
+  if (known.version > maxVersion || !operation.safeParse(op).success) {
+    throw new UpgradeRequiredError(
+      `membership operation ${op} of version ${known.version} is unknown here (known up to version ${maxVersion}); upgrade this peer, nothing after it is applied`,
+    )
+  }
+  const { version, cause, ...next } = encodedEntry.decode(data)
+  return { version, cause, next }
+}
+
+const decoded = new WeakMap<Uint8Array, Membership>()
+
+/** The members in an entry of any version. Decodes the same array only once. @throws {CorruptError} */
+export function membershipOf(data: Uint8Array): Membership {
+  const membership = decoded.get(data) ?? membershipOnly.decode(data)
+  decoded.set(data, membership)
+  return membership
+}
+
+/** As `membershipOf`. A log or a state without a membership has empty data. */
+export function membershipOrNone(data: Uint8Array): Membership {
+  return data.length === 0 ? NO_MEMBERS : membershipOf(data)
+}
+
+/** As `membershipOf`, for the Raft core. @throws {CorruptError} */
+export function toRaftMembership(data: Uint8Array): RaftMembership {
+  const { members } = membershipOf(data)
+  return {
+    voters: members.filter((member) => member.suffrage === 'voter').map((member) => member.peerId),
+    learners: members.filter((member) => member.suffrage === 'learner').map((member) => member.peerId),
+  }
+}
+
+/** The committed membership that admitted this peer. The peer uses it until its log has reached `index`. */
+export const admissionRecord = createCodec(
+  'admission',
+  pb.Admission,
+  z.object({ clusterId, epoch: field.int({ min: 1 }), members, index: field.int({ min: 1 }) }).check(checkMembers),
+)
+export type AdmissionRecord = ValueOf<typeof admissionRecord>
+export const { encode: encodeAdmissionRecord, decode: decodeAdmissionRecord } = admissionRecord

@@ -1,0 +1,320 @@
+/**
+ * Applies committed entries to the state, in the order of the log. It is the only writer of the state.
+ *
+ * Callers learn about an index as soon as the state at that index can be read. The state reaches the disk a moment later; after a crash, the peer
+ * applies the log again.
+ */
+import { type Logger, type StateMeta, type StateSnapshot, StoppedError } from '@pinset/interface'
+import { type Entry, type Index, type Input, invariant, type SnapshotMeta } from '@pinset/raft'
+
+import type { DecodedEntry, EntryCodec } from '../codec/entry-codec.ts'
+import type { Clock, ReplicaStorage } from '../ports.ts'
+import type { ReplicaLimits } from '../settings.ts'
+import type { RowName, StateMachine } from '../state-machine.ts'
+import { AppliedState } from '../state/applied-state.ts'
+import { type AppliedEntry, applyEntry, StateMachineError } from '../state/apply-entry.ts'
+import { toError } from '../waiting.ts'
+import { type Checkpoint, CHECKPOINT_ENTRIES, Checkpoints, entriesToCheckpoint } from './checkpoints.ts'
+
+interface ApplierHandler<Outcome> {
+  /** These entries are applied and their state can be read. */
+  applied(entries: readonly AppliedEntry<Outcome>[]): void
+  /** A snapshot has replaced the state. */
+  restored(): void
+  /** An entry cannot be applied, or the state cannot be read or written: the peer must halt. */
+  failed(cause: Error): void
+}
+
+interface ApplierComponents<Command, Outcome> {
+  readonly storage: Pick<ReplicaStorage, 'state' | 'adoptState'>
+  readonly machine: StateMachine<Command, Outcome>
+  readonly codec: EntryCodec<Command>
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly input: (input: Input) => void
+  readonly handler: ApplierHandler<Outcome>
+  /** The log must not be compacted past this index for now. */
+  readonly compactFloor: () => Index
+}
+
+export interface ApplierInit extends Pick<
+  ReplicaLimits,
+  'compactAfterEntries' | 'compactAfterBytes' | 'trailingEntries' | 'writeBehindMs'
+> {
+  readonly baseIndex: Index
+}
+
+/** About how many bytes of entries are applied in one step. This takes a few milliseconds. */
+const MAX_STEP_BYTES = 64 * 1024
+/** So many rows in memory are written at once. */
+const MAX_UNWRITTEN_ROWS = 2048
+/** With more unfinished writes, applying waits for the disk. */
+const MAX_WRITES = 4
+
+export class Applier<Command, Outcome> {
+  readonly #components: ApplierComponents<Command, Outcome>
+  readonly #init: ApplierInit
+  readonly #checkpoints = new Checkpoints()
+  #state: AppliedState
+  /** Committed entries that wait. */
+  #entries: Entry[] = []
+  /** The received state that the peer has to switch to. */
+  #snapshot: SnapshotMeta | null = null
+  /** The log switches to a received state, so the present state is not needed any more. */
+  #isSuperseded = false
+  #isRunning = false
+  #running: Promise<void> = Promise.resolve()
+  /** The step that is under way, until callers have learned of it. */
+  #step: Promise<void> = Promise.resolve()
+  /** The newest write of the state. Never rejects. */
+  #writing: Promise<void> = Promise.resolve()
+  #cancelWrite: (() => void) | null = null
+  /** The index that callers and the core have learned of. */
+  #reportedIndex: Index
+  #baseIndex: Index
+  #bytesSinceBase = 0
+  #closed = false
+
+  constructor(components: ApplierComponents<Command, Outcome>, init: ApplierInit) {
+    this.#components = components
+    this.#init = init
+    this.#state = new AppliedState(components.storage.state)
+    this.#reportedIndex = this.#state.position.appliedIndex
+    this.#baseIndex = init.baseIndex
+  }
+
+  /** A snapshot replaces this object. */
+  get state(): AppliedState {
+    return this.#state
+  }
+
+  /** The meta data with the digest. If the state machine cannot encode a row, the peer halts, and this is the meta data of the last write. */
+  meta(): StateMeta {
+    try {
+      return this.#state.meta()
+    } catch (err) {
+      this.#fail(new StateMachineError('to encode a row', err))
+      return this.#state.store.meta
+    }
+  }
+
+  /** Digests of the state at the last checkpoints, and now. */
+  checkpoints(): readonly Checkpoint[] {
+    return this.#checkpoints.list(this.meta())
+  }
+
+  apply(entries: readonly Entry[]): void {
+    for (const entry of entries) this.#entries.push(entry)
+    this.#start()
+  }
+
+  /** The log begins to switch to a received state. This state contains all waiting entries, so do not apply them. */
+  supersede(): void {
+    this.#writeChanges()
+    this.#isSuperseded = true
+    this.#entries = []
+  }
+
+  /** The log has switched to a received state: use it. */
+  restore(snapshot: SnapshotMeta): void {
+    this.#entries = []
+    this.#snapshot = snapshot
+    this.#start()
+  }
+
+  /** Read from the present state. When a snapshot replaces the state meanwhile, read from the new one. */
+  async read<Value>(read: (state: AppliedState) => Promise<Value>): Promise<Value> {
+    for (;;) {
+      const state = this.#state
+      try {
+        return await read(state)
+      } catch (err) {
+        if (!(err instanceof StoppedError) || this.#components.storage.state === state.store) throw err
+        await this.#step.catch(() => {})
+        if (this.#state === state) throw err
+      }
+    }
+  }
+
+  /** Open the present state. */
+  async openSnapshot(): Promise<StateSnapshot> {
+    return await this.read(({ store }) => {
+      this.#writeChanges()
+      return store.snapshot()
+    })
+  }
+
+  /** As `openSnapshot`, once the core knows that the index is applied. @throws {StoppedError} a sync has failed. */
+  async openReportedSnapshot(): Promise<StateSnapshot> {
+    const snapshot = await this.openSnapshot()
+    const isReported = (): boolean => snapshot.meta.appliedIndex <= this.#reportedIndex
+    if (!isReported()) await this.#step.catch(() => {})
+    if (isReported()) return snapshot
+    await snapshot.close()
+    throw new StoppedError(`the state at ${snapshot.meta.appliedIndex} is not applied: its write has failed`)
+  }
+
+  /** Resolves once everything that was applied is written, or its write has failed. */
+  async stop(): Promise<void> {
+    this.#closed = true
+    await this.#running
+    this.#writeChanges()
+    await this.#writing
+  }
+
+  #start(): void {
+    if (this.#isRunning || this.#closed) return
+    this.#isRunning = true
+    this.#running = this.#run()
+  }
+
+  async #run(): Promise<void> {
+    try {
+      // Leave the turn of the driver first: listeners may call it.
+      await Promise.resolve()
+      while (!this.#closed && (this.#snapshot !== null || this.#entries.length > 0)) {
+        const snapshot = this.#snapshot
+        this.#snapshot = null
+        this.#step = snapshot === null ? this.#applyEntries(this.#take()) : this.#restore(snapshot)
+        await this.#step
+        if (this.#state.writes > MAX_WRITES) await this.#writing
+      }
+    } catch (err) {
+      this.#fail(toError(err))
+    } finally {
+      this.#isRunning = false
+    }
+  }
+
+  /** The entries of the next step. */
+  #take(): readonly Entry[] {
+    const maxEntries = entriesToCheckpoint(this.#entries[0]?.index ?? 1)
+    let bytes = 0
+    let count = 0
+    for (const { data } of this.#entries) {
+      bytes += data.length
+      if (count > 0 && (count >= maxEntries || bytes > MAX_STEP_BYTES)) break
+      count += 1
+    }
+    return this.#entries.splice(0, count)
+  }
+
+  async #applyEntries(entries: readonly Entry[]): Promise<void> {
+    const { codec, machine, logger } = this.#components
+    const state = this.#state
+    const { decoded, stopped } = codec.decodeEntries(entries)
+    await state.prefetch(listKeys(machine, decoded))?.catch((err: unknown) => {
+      if (!this.#isSuperseded) throw err
+      logger.warn('a state that is being replaced could not be read', { err })
+    })
+    if (this.#isSuperseded) return
+    const applied: AppliedEntry<Outcome>[] = []
+    try {
+      for (const each of decoded) applied.push(state.transaction(() => applyEntry(machine, state, each)))
+    } finally {
+      for (const { data } of entries) this.#bytesSinceBase += data.length
+      if (applied.length > 0) await this.#report(applied)
+    }
+    if (stopped !== null && !this.#isSuperseded) throw stopped
+  }
+
+  async #report(applied: readonly AppliedEntry<Outcome>[]): Promise<void> {
+    const { clock, handler, input } = this.#components
+    const state = this.#state
+    const { appliedIndex } = state.position
+    if (appliedIndex % CHECKPOINT_ENTRIES === 0) this.#checkpoints.add(this.meta())
+    const compact = this.#compactIndex(appliedIndex)
+    // Sync before the log is compacted, because it must keep all entries that a crash could remove from the state. Sync new members, too: a peer
+    // that has lost its log needs them to find its cluster.
+    if (compact !== null || state.needsSync || applied.some(({ membership }) => membership !== null))
+      await this.#write({ sync: true })
+    else if (state.size >= MAX_UNWRITTEN_ROWS) this.#writeChanges()
+    else this.#cancelWrite ??= clock.setTimer(this.#init.writeBehindMs, () => this.#writeChanges())
+    this.#reportedIndex = appliedIndex
+    if (this.#closed) return
+    handler.applied(applied)
+    input({ kind: 'applied', index: appliedIndex })
+    if (compact !== null) this.#compact(compact)
+  }
+
+  /** Begin to write, if the state has changed since the last write. */
+  #writeChanges(): void {
+    const { position, store } = this.#state
+    if (position.appliedIndex > store.meta.appliedIndex) void this.#write({ sync: false })
+  }
+
+  /** The peer halts if the write fails. */
+  #write(options: { readonly sync: boolean }): Promise<void> {
+    this.#cancelWrite?.()
+    this.#cancelWrite = null
+    let writing: Promise<void>
+    try {
+      writing = this.#state.write(options)
+    } catch (err) {
+      writing = Promise.reject(new StateMachineError('to encode a row', err))
+    }
+    const ended = writing.catch((err: unknown) => this.#fail(toError(err)))
+    this.#writing = Promise.all([this.#writing, ended]).then(() => {})
+    return writing
+  }
+
+  #fail(cause: Error): void {
+    if (this.#closed) return
+    this.#closed = true
+    this.#components.handler.failed(cause)
+  }
+
+  /** The index up to which the log can be compacted after a sync. Null: do not compact it now. */
+  #compactIndex(appliedIndex: Index): Index | null {
+    const { compactAfterEntries, compactAfterBytes, trailingEntries } = this.#init
+    const held = appliedIndex - this.#baseIndex
+    if (held <= compactAfterEntries && this.#bytesSinceBase <= compactAfterBytes) return null
+    // Keep at most half: a log of a few large entries would not become smaller otherwise.
+    const trailing = Math.min(trailingEntries, Math.floor(held / 2))
+    const index = Math.min(appliedIndex - trailing, this.#components.compactFloor())
+    return index > this.#baseIndex ? index : null
+  }
+
+  #compact(index: Index): void {
+    const share = (this.#reportedIndex - index) / Math.max(1, this.#reportedIndex - this.#baseIndex)
+    this.#bytesSinceBase = Math.floor(this.#bytesSinceBase * share)
+    this.#baseIndex = index
+    this.#components.logger.debug('compacting the log', { index })
+    this.#components.input({ kind: 'compact', index })
+  }
+
+  async #restore({ index, term }: SnapshotMeta): Promise<void> {
+    const { storage, machine, handler, logger, input } = this.#components
+    await storage.adoptState()
+    const state = new AppliedState(storage.state)
+    await state.loadTables(machine.tables)
+    const { appliedIndex, appliedTerm } = state.position
+    invariant(
+      appliedIndex === index && appliedTerm === term && index >= this.#reportedIndex,
+      () => `the received state is at ${appliedIndex}, the log at ${index}, the old state at ${this.#reportedIndex}`,
+    )
+    this.#state = state
+    this.#isSuperseded = false
+    this.#reportedIndex = index
+    this.#baseIndex = index
+    this.#bytesSinceBase = 0
+    logger.info('the state was replaced by a snapshot', { index })
+    if (!this.#closed) {
+      handler.restored()
+      input({ kind: 'applied', index })
+    }
+  }
+}
+
+/** The rows that the commands of these entries are about. */
+export function listKeys<Command>(
+  machine: StateMachine<Command, unknown>,
+  entries: readonly DecodedEntry<Command>[],
+): readonly RowName[] {
+  const names: RowName[] = []
+  for (const { content } of entries) {
+    for (const { commands } of content.kind === 'operations' ? content.groups : [])
+      for (const command of commands) names.push(...(machine.keys?.(command) ?? []))
+  }
+  return names
+}

@@ -1,0 +1,27 @@
+/**
+ * Replicates a state machine with Raft over libp2p.
+ *
+ * @module @pinset/replica
+ */
+export * as logField from './codec/fields.ts'
+export { LOG_LIMITS, UpgradeRequiredError } from './codec/limits.ts'
+export {
+  decodeMembershipEntry,
+  encodeAdmissionRecord,
+  encodeMembershipEntry,
+  membershipOf,
+  toRaftMembership,
+} from './codec/membership-codec.ts'
+export { CONSENSUS_METHODS } from './codec/rpc-codec.ts'
+export { foundCluster } from './membership/next-membership.ts'
+export type * from './ports.ts'
+export type { FoundRows } from './reads.ts'
+export { newestMembership, readWholeLog, recoverCluster } from './recovery.ts'
+export { type ProposeOptions, Replica } from './replica.ts'
+export { DEFAULT_LIMITS } from './settings.ts'
+export type { JoinInit, ReplicaInit, ReplicaLimits } from './settings.ts'
+export type * from './state-machine.ts'
+export { StateMachineError } from './state/apply-entry.ts'
+export { clusterIdOf, extendChain } from './state/digests.ts'
+export type { UnappliedCommands } from './unapplied.ts'
+export { delay } from './waiting.ts'

@@ -1,0 +1,379 @@
+/**
+ * The log and the state of one peer, with everything that keeps the state up to date: the Raft core and its driver, applying, snapshots, ticks.
+ * The parts above (writes, reads, membership) talk to other peers and use the replica.
+ *
+ * A database that may have lost data is never used again: the peer halts, and waits for a leader that can replace it (`leader-search.ts`).
+ */
+import {
+  type ClusterStatus,
+  DataLossError,
+  type Dialer,
+  type KnownCluster,
+  type LinkReport,
+  type Logger,
+  type PeerId,
+  RefusedError,
+  type StateSnapshot,
+  StoppedError,
+} from '@pinset/interface'
+import { haltedText } from '@pinset/model'
+import {
+  createRaft,
+  type InstallSnapshot,
+  type Message,
+  type NodeId,
+  type Raft,
+  type RaftStatus,
+  type SoftState,
+} from '@pinset/raft'
+
+import { EntryCodec } from './codec/entry-codec.ts'
+import { membershipOf, toRaftMembership } from './codec/membership-codec.ts'
+import { Applier } from './driver/applier.ts'
+import { Driver, type DriverHandler } from './driver/driver.ts'
+import { startTicking, turnScheduler } from './driver/ticker.ts'
+import { knownCluster, Peerset } from './membership/peerset.ts'
+import type { Clock, ReplicaStorage, ReplicaComponents } from './ports.ts'
+import { type ReplicaLimits, DEFAULT_LIMITS, type ReplicaInit, type Timing, timingOf } from './settings.ts'
+import { SnapshotReception } from './snapshot/receive.ts'
+import { SnapshotSender } from './snapshot/send.ts'
+import type { StateMachine } from './state-machine.ts'
+import type { Position } from './state/applied-state.ts'
+import { type AppliedEntry, checkStateVersion } from './state/apply-entry.ts'
+import { clusterStatus, describeQuorum } from './status.ts'
+import { Conditions, toError } from './waiting.ts'
+
+interface ReplicaHandler<Outcome> {
+  ticked(): void
+  /** The role, the leader or the term has changed. */
+  softStateChanged(isLeaderOrTermNew: boolean): void
+  membershipChanged(): void
+  /** A newer membership is committed. */
+  membershipCommitted(): void
+  applied(entries: readonly AppliedEntry<Outcome>[]): void
+  restored(): void
+  halted(cause: Error): void
+  /** This peer never uses its database again. */
+  abandoned(cluster: KnownCluster, cause: Error): void
+}
+
+/** For callers of a peer that has halted. */
+export function haltedError(cause: Error): StoppedError {
+  return new StoppedError(cause instanceof RefusedError ? cause.message : haltedText(cause.message), { cause })
+}
+
+export class LocalReplica<Command = unknown, Outcome = unknown> {
+  readonly machine: StateMachine<Command, Outcome>
+  readonly codec: EntryCodec<Command>
+  readonly applier: Applier<Command, Outcome>
+  readonly peerId: PeerId
+  readonly storage: ReplicaStorage
+  readonly clock: Clock
+  readonly logger: Logger
+  /** Uniform in [0, 1). */
+  readonly random: () => number
+  readonly limits: ReplicaLimits
+  readonly timing: Timing
+  readonly peerset: Peerset
+  /** Calls wait here, for example for an applied index or for a leader. */
+  readonly conditions: Conditions
+  readonly driver: Driver
+  /** When each other member last responded, and how far it had applied the log then. */
+  readonly memberResponses = new Map<PeerId, { readonly appliedIndex: number | null; readonly timeMs: number }>()
+  readonly #core: Raft
+  readonly #dialer: Dialer
+  readonly #handler: ReplicaHandler<Outcome>
+  readonly #sender: SnapshotSender
+  readonly #reception: SnapshotReception
+  #stopTicking: () => void = () => {}
+  #soft: SoftState
+  #isDuplicated = false
+  /** Why the last entry could not be read. */
+  #unreadable = ''
+  readonly #background = new Set<Promise<void>>()
+  #isStopped = false
+
+  constructor(components: ReplicaComponents<Command, Outcome>, init: ReplicaInit, handler: ReplicaHandler<Outcome>) {
+    const { machine, storage, clock, logger, scheduler = turnScheduler, createCore = createRaft } = components
+    const { peerId, random } = init
+    const { boot } = storage.log
+    this.machine = machine
+    this.codec = new EntryCodec(machine)
+    this.peerId = peerId
+    this.storage = storage
+    this.clock = clock
+    this.logger = logger
+    this.random = random
+    this.limits = { ...DEFAULT_LIMITS, ...init.limits }
+    this.timing = timingOf(init)
+    this.#dialer = components.dialer
+    this.#handler = handler
+    checkStateVersion(storage.state.meta, machine)
+    this.conditions = new Conditions(clock, this.limits.maxWaiters)
+    this.#soft = { role: 'follower', term: boot.hardState.term, leader: null }
+    const { electionTicks, heartbeatTicks } = this.timing
+    this.#core = createCore(
+      {
+        id: peerId,
+        electionTicks,
+        heartbeatTicks,
+        random,
+        decodeMembership: toRaftMembership,
+      },
+      { ...boot, appliedIndex: storage.state.meta.appliedIndex },
+    )
+    const lastTerm = (): number => this.#core.status().lastId.term
+    this.peerset = new Peerset({ peerId, identity: storage.identity, boot, lastTerm })
+    this.peerset.committed(storage.state.meta.membershipIndex)
+    this.driver = new Driver({
+      ...components,
+      scheduler,
+      core: this.#core,
+      log: storage.log,
+      handler: this.#effects(),
+    })
+    const input = this.driver.input.bind(this.driver)
+    const { snapshotHoldMs: holdMs } = this.limits
+    const { raftTransport } = components
+    const openSnapshot = (): Promise<StateSnapshot> => this.applier.openReportedSnapshot()
+    this.#sender = new SnapshotSender({ id: peerId, openSnapshot, raftTransport, clock, logger, input, random, holdMs })
+    this.#reception = new SnapshotReception({
+      storage,
+      machine,
+      clock,
+      logger,
+      input,
+      offer: this.driver.offer.bind(this.driver),
+      holdMs,
+    })
+    this.applier = new Applier(
+      {
+        storage,
+        clock,
+        machine,
+        codec: this.codec,
+        logger,
+        input,
+        compactFloor: () => this.#sender.floorIndex,
+        handler: {
+          applied: (entries) => this.#applied(entries),
+          restored: () => this.#restored(),
+          failed: (cause) => this.driver.halt(cause),
+        },
+      },
+      { ...this.limits, baseIndex: boot.base.index },
+    )
+    components.raftTransport.setHandler({
+      onMessage: (message: Message) => {
+        if (this.#canRead(message)) this.driver.input({ kind: 'message', message })
+      },
+      onSnapshot: (message: InstallSnapshot) => this.#reception.offer(message),
+      onUnreachable: (node: NodeId, cause) => this.driver.input({ kind: 'unreachable', node, cause }),
+    })
+  }
+
+  /** The leader that this peer knows. */
+  get leader(): PeerId | null {
+    return this.#soft.leader as PeerId | null
+  }
+
+  get isLeader(): boolean {
+    return this.#soft.role === 'leader'
+  }
+
+  get term(): number {
+    return this.#soft.term
+  }
+
+  /** The position of the state that can be read now. */
+  get meta(): Position {
+    return this.applier.state.position
+  }
+
+  get appliedIndex(): number {
+    return this.meta.appliedIndex
+  }
+
+  /** Pause before a call to another peer is repeated, in milliseconds. */
+  get retryDelayMs(): number {
+    return 2 * this.timing.heartbeatMs
+  }
+
+  /** Whether this peer has heard from `peer` within an election timeout. */
+  isReachable(peer: PeerId): boolean {
+    if (peer === this.peerId) return this.driver.haltCause === null
+    const sinceMs = this.#dialer.sinceHeardMs(peer)
+    return sinceMs !== null && sinceMs <= this.timing.electionTimeoutMs
+  }
+
+  linkReports(): ReadonlyMap<PeerId, LinkReport> {
+    return this.#dialer.linkReports?.() ?? new Map()
+  }
+
+  clusterStatus(): ClusterStatus {
+    return clusterStatus(this)
+  }
+
+  /** Explains why a call finds no leader or gets no response. */
+  describeQuorum(): string {
+    return describeQuorum(clusterStatus(this))
+  }
+
+  status(): RaftStatus {
+    return this.#core.status()
+  }
+
+  describe(): string {
+    return this.#core.describe()
+  }
+
+  /** Call this before the first message can arrive, because a damaged storage must not answer any. */
+  haltOnFailure(): void {
+    this.storage.onFailure((failure) => {
+      if (!this.#isStopped) this.driver.halt(failure)
+    })
+  }
+
+  async start(): Promise<void> {
+    const reading = this.applier.state.loadTables(this.machine.tables)
+    this.#background.add(reading.catch(() => {})) // So `stop` waits until nobody uses the storage.
+    await reading
+    if (this.#isStopped) return
+    // Soon, a newer membership may be applied.
+    if (this.peerset.newest.index === this.meta.membershipIndex) this.#rememberCluster()
+    this.#stopTicking = startTicking(this.clock, this.timing.tickMs, () => this.#tick())
+    this.driver.wake()
+  }
+
+  /** Idempotent. */
+  async stop(): Promise<void> {
+    if (!this.#isStopped) {
+      this.#isStopped = true
+      this.#stopTicking()
+      this.conditions.close()
+    }
+    await Promise.all([this.driver.stop(), this.#sender.stop(), this.#reception.stop()])
+    await this.applier.stop()
+    await Promise.all(this.#background)
+  }
+
+  /** The member `by` has seen that another process runs with a copy of this data directory. */
+  duplicated(by: PeerId): void {
+    this.#isDuplicated = true
+    this.driver.halt(
+      new RefusedError(
+        `another process runs with a copy of the data directory of this peer (${by} is connected to both). Stop both processes. ` +
+          'Start only the one on the right machine again; on the other machine, run "pinset init --join" in a new directory',
+      ),
+    )
+  }
+
+  /** Wait for a write, and halt this peer if the write fails. If the storage only refuses the write, the peer goes on. */
+  async orHalt<Value>(write: Promise<Value>): Promise<Value> {
+    try {
+      return await write
+    } catch (err) {
+      if (!(err instanceof RefusedError || err instanceof StoppedError)) this.driver.halt(toError(err))
+      throw err
+    }
+  }
+
+  /** A follower does not accept an entry that it cannot decode: it could never apply any later entry. The leader sends the entry again. */
+  #canRead(message: Message): boolean {
+    const err = message.kind === 'appendEntries' ? this.codec.findUnreadable(message.entries) : null
+    if (err !== null && err.message !== this.#unreadable) {
+      this.#unreadable = err.message
+      this.logger.error(
+        `this peer cannot read an entry from ${message.from} and does not take it into its log; upgrade this peer if the others run a newer release`,
+        { err },
+      )
+    }
+    return err === null
+  }
+
+  #tick(): void {
+    // A removed peer never starts an election. But it may have been added again, so it must still notice when its leader is silent.
+    this.driver.input(this.peerset.relation === 'removed' ? { kind: 'tick', passive: true } : { kind: 'tick' })
+    this.conditions.check()
+    this.#handler.ticked()
+  }
+
+  #effects(): DriverHandler {
+    return {
+      apply: (entries) => this.applier.apply(entries),
+      switching: () => this.applier.supersede(),
+      restore: (snapshot) => this.applier.restore(snapshot),
+      softStateChanged: (soft) => {
+        if (soft.role !== 'leader') this.#sender.releaseAll()
+        const isLeaderOrTermNew = soft.leader !== this.#soft.leader || soft.term !== this.#soft.term
+        this.#soft = soft
+        this.conditions.check()
+        this.#handler.softStateChanged(isLeaderOrTermNew)
+      },
+      membershipChanged: ({ index, data, before }) => {
+        this.peerset.update(index, data, before)
+        this.conditions.check()
+        this.#handler.membershipChanged()
+      },
+      snapshotNeeded: (to) => this.#sender.needed(to),
+      sendSnapshot: (message) => this.#sender.send(message),
+      halted: (cause) => this.#halted(cause),
+    }
+  }
+
+  #applied(entries: readonly AppliedEntry<Outcome>[]): void {
+    this.#membershipApplied()
+    this.conditions.check()
+    this.#handler.applied(entries)
+  }
+
+  #restored(): void {
+    this.#reception.clear()
+    this.#sender.releaseAll()
+    this.#membershipApplied()
+    this.conditions.check()
+    this.#handler.restored()
+  }
+
+  #membershipApplied(): void {
+    if (this.peerset.committed(this.meta.membershipIndex)) {
+      this.#rememberCluster()
+      this.#handler.membershipCommitted()
+    }
+  }
+
+  #halted(cause: Error): void {
+    const stopped = haltedError(cause)
+    this.conditions.close(stopped)
+    this.#sender.releaseAll()
+    if (cause instanceof DataLossError || this.#isDuplicated) {
+      this.#inBackground('this peer could not record that its database must not be used again', () =>
+        this.#abandon(cause),
+      )
+    }
+    this.#handler.halted(cause)
+  }
+
+  async #abandon(cause: Error): Promise<void> {
+    const cluster = await this.storage.abandon()
+    // If two processes run with copies of one database, this peer does not restart by itself: the other process would do the same.
+    if (cluster !== null && !this.#isDuplicated) this.#handler.abandoned(cluster, cause)
+  }
+
+  /** Store the addresses of the other members, in case the database is lost. */
+  #rememberCluster(): void {
+    const { storage } = this
+    const { membership, membershipIndex } = this.meta
+    if (membershipIndex > 0 && this.driver.haltCause === null) {
+      const cluster = knownCluster(storage.identity, membershipOf(membership), this.peerId)
+      this.#inBackground('the members of the cluster could not be written down', () => storage.rememberCluster(cluster))
+    }
+  }
+
+  #inBackground(failure: string, work: () => Promise<void>): void {
+    const done = work()
+      .catch((err: unknown) => this.logger.warn(failure, { err }))
+      .finally(() => this.#background.delete(done))
+    this.#background.add(done)
+  }
+}

@@ -1,0 +1,393 @@
+/**
+ * Computes the next membership.
+ *
+ * - A change concerns at most one peer, and adds or removes at most one voter. At least one voter stays.
+ * - A new peer is a learner first.
+ * - If a peer comes with another database, its old record is removed first, in an entry of its own. Otherwise the leader would still count on
+ *   entries that only the old database had.
+ * - A peer that has lost its key too comes with a new peer id, and replaces its old record in the same two steps.
+ * - A repeated change has no effect.
+ * - A peer that asks for itself needs an invitation, unless it is a member or comes back with a new database.
+ */
+import {
+  InvalidRequestError,
+  type Member,
+  type Membership,
+  type PeerId,
+  type StoredInvitation,
+  NO_MEMBERS,
+} from '@pinset/interface'
+import { nameOf } from '@pinset/model'
+import { type Entry, invariant } from '@pinset/raft'
+
+import { LOG_LIMITS } from '../codec/limits.ts'
+import type { AddPeer, ChangeMember, MembershipChange, Newcomer } from '../codec/membership-change.ts'
+import {
+  decodeMembershipEntry,
+  encodeMembershipEntry,
+  type MembershipCause,
+  type MembershipOperation,
+} from '../codec/membership-codec.ts'
+import { clusterIdOf } from '../state/digests.ts'
+import { admit, endCommonInvitations, withoutReturning } from './invitations.ts'
+import { nextSettings } from './next-settings.ts'
+import { agreedVersion } from './quorum.ts'
+import { predecessorOf, withSuccessor } from './replacement.ts'
+import { canDemote, canPromote, mayVote } from './voters.ts'
+
+type Refused = {
+  readonly kind: 'refused'
+  readonly why:
+    | 'unknown-peer'
+    | 'unknown-invitation'
+    | 'not-invited'
+    | 'unfinished'
+    | 'last-voter'
+    | 'full'
+    | 'other-database'
+    | 'invalid'
+  readonly reason: string
+}
+
+export type MembershipDecision =
+  | {
+      readonly kind: 'changed'
+      readonly op: MembershipOperation
+      readonly next: Membership
+      /** The member that is removed or has no vote any more. */
+      readonly loses: PeerId | null
+      /** The old database is removed. Decide the same change again after the commit, to add the new one. */
+      readonly goesOn: boolean
+    }
+  | { readonly kind: 'unchanged' }
+  | Refused
+
+type IsRunning = (peer: PeerId) => boolean
+
+/** In Unix milliseconds. */
+export interface Times {
+  /** The best estimate of the present time. */
+  readonly nowMs: number
+  /** This time has certainly passed. */
+  readonly passedMs: number
+}
+
+/** Decide a change of the newest membership. @param isRunning - whether the leader hears this member now. */
+export function nextMembership(
+  current: Membership,
+  change: MembershipChange,
+  times: Times,
+  isRunning: IsRunning = () => false,
+): MembershipDecision {
+  const decision = decide(current, change, times, isRunning)
+  if (decision.kind === 'changed') checkStep(current, decision.next)
+  return decision
+}
+
+/**
+ * The data of the entry that carries out a decided change.
+ *
+ * @param version - must be known to all members before the change: a peer that is removed applies the entry, too.
+ * @throws {InvalidRequestError} the entry could not be decoded. In the log, it would stop every peer.
+ */
+export function encodeChange(
+  decision: MembershipDecision & { readonly kind: 'changed' },
+  cause: Omit<MembershipCause, 'op'>,
+  version: number,
+): Uint8Array {
+  const { op, next } = decision
+  const data = encodeMembershipEntry({ version, next, cause: { ...cause, op } })
+  try {
+    decodeMembershipEntry(data)
+  } catch (err) {
+    const { message } = err as Error
+    throw new InvalidRequestError(`the change of the membership cannot be recorded: ${message}`, { cause: err })
+  }
+  return data
+}
+
+function decide(
+  current: Membership,
+  change: MembershipChange,
+  { nowMs, passedMs }: Times,
+  isRunning: IsRunning,
+): MembershipDecision {
+  switch (change.kind) {
+    case 'add-peer':
+      return addPeer(current, change, nowMs, isRunning)
+    case 'rm-peer':
+      return removePeer(current, change.peerId)
+    case 'promote-peer':
+      return promotePeer(current, change.peerId, change.storageId)
+    case 'demote-peer':
+      return demotePeer(current, change.peerId)
+    case 'change-member':
+      return changeMember(current, change)
+    case 'update-peer':
+      return updatePeer(current, change.newcomer)
+    case 'set-replication':
+    case 'set-visibility':
+    case 'new-secret':
+    case 'rm-old-secret':
+    case 'add-invitation':
+    case 'rm-invitation': {
+      const decision = nextSettings(current, change, passedMs)
+      return decision.kind === 'changed' ? { ...decision, op: change.kind, loses: null, goesOn: false } : decision
+    }
+  }
+}
+
+function addPeer(current: Membership, change: AddPeer, nowMs: number, isRunning: IsRunning): MembershipDecision {
+  const { newcomer } = change
+  const { peerId, storageId } = newcomer
+  const known = memberOf(current, peerId)
+  const isAnother = known !== undefined && known.storageId !== storageId
+  // Check the second step first, so that it cannot be refused after the first one.
+  const invalid = checkNewcomer(isAnother ? without(current, known) : current, newcomer)
+  if (invalid !== null) return invalid
+  if (known === undefined) {
+    const former = predecessorOf(current, change, isRunning)
+    if (former === undefined && current.members.length >= LOG_LIMITS.maxMembers) {
+      return refused(
+        'full',
+        `a cluster can have at most ${LOG_LIMITS.maxMembers} members, and this one is full; remove a member with \`pinset peers rm\` before you add ${nameOf(newcomer)}`,
+      )
+    }
+    const admission = admit(current, change, nowMs)
+    if (admission.kind === 'refused') return refused('not-invited', admission.reason)
+    if (former !== undefined) {
+      if (isLastVoter(current, former)) return lastVoter(former, 'be replaced')
+      const next = withSuccessor(admission.next, former, newcomer)
+      return { kind: 'changed', op: 'rm-peer', next, loses: former.peerId, goesOn: true }
+    }
+    return changed('add-peer', admission.next, { ...newcomer, suffrage: 'learner', ...admission.settings })
+  }
+  if (isAnother && isLastVoter(current, known)) return lastVoter(known, 'be replaced')
+  if (isAnother) return removed(current, known, { goesOn: true })
+  return changed('add-peer', current, { ...known, ...newcomer })
+}
+
+function removePeer(current: Membership, peerId: PeerId): MembershipDecision {
+  const member = memberOf(current, peerId)
+  if (member === undefined) {
+    const former = current.returning.find((each) => each.peerId === peerId)
+    if (former === undefined) return unknownPeer(peerId)
+    const next = endCommonInvitations(withoutReturning(current, former))
+    return { kind: 'changed', op: 'rm-peer', next, loses: null, goesOn: false }
+  }
+  if (isLastVoter(current, member)) return lastVoter(member, 'be removed')
+  return removed(current, member, { goesOn: false })
+}
+
+function promotePeer(current: Membership, peerId: PeerId, storageId: string): MembershipDecision {
+  const member = memberOf(current, peerId)
+  if (member === undefined) return unknownPeer(peerId)
+  if (member.storageId !== storageId) return otherDatabase(member, storageId, 'it has to catch up first')
+  // An operator may have changed the members since the leader asked.
+  if (!canPromote(current.members, member)) return { kind: 'unchanged' }
+  return changed('promote-peer', current, { ...member, suffrage: 'voter' })
+}
+
+function demotePeer(current: Membership, peerId: PeerId): MembershipDecision {
+  const member = memberOf(current, peerId)
+  if (member === undefined) return unknownPeer(peerId)
+  if (!canDemote(current.members, member)) return { kind: 'unchanged' }
+  return changed('demote-peer', current, { ...member, suffrage: 'learner' })
+}
+
+/** One entry changes the setting and takes the vote. So the operator gets a refusal if the cluster needs this vote. */
+function changeMember(current: Membership, { peerId, vote, mayBeAway }: ChangeMember): MembershipDecision {
+  const known = memberOf(current, peerId)
+  if (known === undefined) return unknownPeer(peerId)
+  const member = { ...known, vote: vote ?? known.vote, mayBeAway: mayBeAway ?? known.mayBeAway }
+  const isSurplus = known.vote === 'on' && canDemote(current.members, member)
+  if (mayVote(member) && !isSurplus) return changed('change-member', current, member)
+  if (isLastVoter(current, known)) return lastVoter(known, 'lose it')
+  return changed('change-member', current, { ...member, suffrage: 'learner' })
+}
+
+function updatePeer(current: Membership, newcomer: Newcomer): MembershipDecision {
+  const invalid = checkNewcomer(current, newcomer)
+  if (invalid !== null) return invalid
+  const known = memberOf(current, newcomer.peerId)
+  if (known === undefined) return unknownPeer(newcomer.peerId)
+  if (known.storageId !== newcomer.storageId) return otherDatabase(known, newcomer.storageId, 'it must be added again')
+  return changed('update-peer', current, { ...known, ...newcomer })
+}
+
+/** Add or replace the record of one member. */
+function changed(
+  op: MembershipOperation,
+  current: Membership,
+  { peerId, storageId, name, site, addresses, suffrage, vote, mayBeAway, supportedVersion }: Member,
+): MembershipDecision {
+  const member: Member = {
+    peerId,
+    storageId,
+    name,
+    site,
+    addresses: [...addresses],
+    suffrage,
+    vote,
+    mayBeAway,
+    supportedVersion,
+  }
+  const known = memberOf(current, peerId)
+  if (known !== undefined && sameMember(known, member)) return { kind: 'unchanged' }
+  const others = current.members.filter((other) => other.peerId !== peerId)
+  const members = [...others, member].sort((a, b) => (a.peerId < b.peerId ? -1 : 1))
+  const loses = known?.suffrage === 'voter' && suffrage === 'learner' ? peerId : null
+  return { kind: 'changed', op, next: { ...current, members }, loses, goesOn: false }
+}
+
+/** @param goesOn - the member comes back with a new database. */
+function removed(current: Membership, member: Member, { goesOn }: { readonly goesOn: boolean }): MembershipDecision {
+  const left = without(current, member)
+  const next = goesOn ? { ...left, returning: [...left.returning, member] } : endCommonInvitations(left)
+  return { kind: 'changed', op: 'rm-peer', next, loses: member.peerId, goesOn }
+}
+
+function checkNewcomer(
+  current: Membership,
+  { peerId, storageId, name, addresses, supportedVersion }: Newcomer,
+): Refused | null {
+  const invalid = (reason: string): Refused => refused('invalid', reason)
+  if (storageId.length === 0) return invalid(`${peerId} named no database`)
+  if (Buffer.byteLength(name) > LOG_LIMITS.maxMemberNameBytes)
+    return invalid(`the name of ${peerId} is longer than ${LOG_LIMITS.maxMemberNameBytes} bytes`)
+  if (addresses.length > LOG_LIMITS.maxAddressesPerMember)
+    return invalid(`${peerId} has ${addresses.length} addresses, more than ${LOG_LIMITS.maxAddressesPerMember}`)
+  const wrong = addresses.find(
+    (address) => !address.endsWith(`/p2p/${peerId}`) || Buffer.byteLength(address) > LOG_LIMITS.maxAddressBytes,
+  )
+  if (wrong !== undefined) return invalid(`the address ${wrong} does not end in /p2p/${peerId}, or is too long`)
+  const version = agreedVersion(current.members)
+  if (supportedVersion < version) {
+    return invalid(
+      `the cluster needs a newer release of Pinset than ${name || peerId} runs; install the release of the other peers there, and start it again`,
+    )
+  }
+  return null
+}
+
+function checkStep(current: Membership, next: Membership): void {
+  const before = votersOf(current)
+  const after = votersOf(next)
+  const differences =
+    before.filter((voter) => !after.includes(voter)).length + after.filter((voter) => !before.includes(voter)).length
+  invariant(differences <= 1, () => `voters change from ${before.join(', ')} to ${after.join(', ')} in one step`)
+  invariant(after.length > 0, 'a membership has a voter')
+  for (const { peerId, storageId } of next.members) {
+    const known = memberOf(current, peerId)
+    invariant(
+      known === undefined || known.storageId === storageId,
+      () => `the database of ${peerId} is replaced in one step: ${known?.storageId ?? ''} by ${storageId}`,
+    )
+  }
+}
+
+/** A peer with another database counts as another voter. */
+function votersOf(membership: Membership): readonly string[] {
+  return membership.members
+    .filter((member) => member.suffrage === 'voter')
+    .map((member) => `${member.peerId} (${member.storageId})`)
+}
+
+function memberOf(membership: Membership, peerId: PeerId): Member | undefined {
+  return membership.members.find((member) => member.peerId === peerId)
+}
+
+function without(membership: Membership, member: Member): Membership {
+  return { ...membership, members: membership.members.filter((other) => other !== member) }
+}
+
+export function isLastVoter(membership: Membership, member: Member): boolean {
+  return (
+    member.suffrage === 'voter' && membership.members.every((other) => other === member || other.suffrage !== 'voter')
+  )
+}
+
+/** Compares everything except the peer id. */
+export function sameMember(a: Member, b: Member): boolean {
+  return (
+    a.storageId === b.storageId &&
+    a.name === b.name &&
+    a.suffrage === b.suffrage &&
+    a.site === b.site &&
+    a.vote === b.vote &&
+    a.mayBeAway === b.mayBeAway &&
+    a.supportedVersion === b.supportedVersion &&
+    a.addresses.length === b.addresses.length &&
+    a.addresses.every((address, at) => address === b.addresses[at])
+  )
+}
+
+function refused(why: Refused['why'], reason: string): Refused {
+  return { kind: 'refused', why, reason }
+}
+
+function unknownPeer(peerId: PeerId): MembershipDecision {
+  return refused('unknown-peer', `${peerId} is not a member of this cluster`)
+}
+
+function lastVoter(member: Member, verb: 'be removed' | 'lose it' | 'be replaced'): MembershipDecision {
+  return refused(
+    'last-voter',
+    `${nameOf(member)} has the only vote, so it cannot ${verb}. Give another peer a vote first: \`pinset invite\`, or \`pinset peers vote PEER on\``,
+  )
+}
+
+function otherDatabase(known: Member, storageId: string, advice: string): MembershipDecision {
+  const { peerId, suffrage } = known
+  return refused(
+    'other-database',
+    `${peerId} is a ${suffrage} with the database ${known.storageId} and comes with ${storageId} now (wiped?); ${advice}`,
+  )
+}
+
+/** Create a cluster with one voter: its first log entry and its id, which is the hash of the entry. */
+export function foundCluster({
+  member,
+  secret,
+  timeMs,
+  invitations = [],
+}: {
+  readonly member: Omit<Newcomer, 'site'> & { readonly site?: string }
+  /** 32 random bytes. */
+  readonly secret: Uint8Array
+  readonly invitations?: readonly StoredInvitation[]
+  readonly timeMs: number
+}): {
+  readonly entry: Entry
+  readonly clusterId: string
+} {
+  const { peerId, storageId, name, site = '', addresses, supportedVersion } = member
+  const data = encodeMembershipEntry({
+    version: supportedVersion,
+    next: {
+      ...NO_MEMBERS,
+      members: [
+        {
+          peerId,
+          storageId,
+          name,
+          site,
+          addresses,
+          supportedVersion,
+          suffrage: 'voter',
+          vote: 'auto',
+          mayBeAway: false,
+        },
+      ],
+      secrets: [secret],
+      invitations,
+    },
+    cause: {
+      op: 'add-peer',
+      requestId: { peerId, storageId, startedMs: timeMs, serial: 1, lowWater: 0 },
+      timeMs,
+    },
+  })
+  const entry: Entry = { term: 1, index: 1, kind: 'membership', data }
+  return { entry, clusterId: clusterIdOf(entry) }
+}

@@ -1,0 +1,45 @@
+/** Counts voters: how many must respond, and whether the others are enough without a certain one. */
+import type { ClusterStatus, Member, PeerId } from '@pinset/interface'
+import { nameOf } from '@pinset/model'
+
+export function quorumOf(members: readonly Member[], isReachable: (peer: PeerId) => boolean): ClusterStatus['quorum'] {
+  const voters = members.filter(({ suffrage }) => suffrage === 'voter')
+  const size = voters.length === 0 ? 0 : Math.floor(voters.length / 2) + 1
+  const reachable = voters.filter(({ peerId }) => isReachable(peerId)).length
+  return { size, reachable, tolerates: Math.max(0, reachable - size) }
+}
+
+/** The reason why the cluster needs this voter to write. Null: it does not. */
+export function whyNeeded(
+  members: readonly Member[],
+  peerId: PeerId,
+  isReachable: (peer: PeerId) => boolean,
+): string | null {
+  const voter = members.find((member) => member.peerId === peerId && member.suffrage === 'voter')
+  const others = members.filter((member) => member !== voter && member.suffrage === 'voter')
+  const { size, reachable } = quorumOf(others, isReachable)
+  if (voter === undefined || reachable >= size) return null
+  const silent = others
+    .filter((member) => !isReachable(member.peerId))
+    .map(nameOf)
+    .sort()
+  return (
+    `without ${nameOf(voter)}, only ${reachable} of ${others.length} voters could be reached and nothing could be written. ` +
+    `Start ${silent.join(' or ')} again, or remove it first if it is gone for good`
+  )
+}
+
+/** Why the members cannot do yet what this operation version has added. Null: they can. */
+export function whyTooOld(members: readonly Member[], version: number): string | null {
+  const old = members
+    .filter(({ supportedVersion }) => supportedVersion < version)
+    .map(nameOf)
+    .sort()
+  if (old.length === 0) return null
+  return `nothing was changed: this request needs a newer release of Pinset on ${old.join(' and ')}; upgrade it there, or remove that peer`
+}
+
+/** The operation version that the leader uses: the highest one that all members know. It never becomes lower. */
+export function agreedVersion(members: readonly Member[]): number {
+  return Math.min(...members.map(({ supportedVersion }) => supportedVersion))
+}

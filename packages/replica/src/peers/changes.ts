@@ -1,0 +1,278 @@
+/** Changes the membership, on the leader: one change at a time, based on the newest committed membership. */
+import {
+  type AbortOptions,
+  InvalidRequestError,
+  type Member,
+  type MembershipAt,
+  type MultiaddrText,
+  NotAdmittedError,
+  NotFoundError,
+  type PeerId,
+  RefusedError,
+  type Rpc,
+  type StreamIdentity,
+} from '@pinset/interface'
+
+import type { RequestId } from '../codec/fields.ts'
+import { type MembershipChange, type Newcomer } from '../codec/membership-change.ts'
+import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
+import { errorToResponse, type LeaderResponse } from '../codec/rpc-messages.ts'
+import type { Dropped } from '../driver/inbox.ts'
+import type { LocalReplica } from '../local-replica.ts'
+import { encodeChange, type MembershipDecision, nextMembership } from '../membership/next-membership.ts'
+import { agreedVersion, whyNeeded } from '../membership/quorum.ts'
+import { delay, toError, type WaitOptions } from '../waiting.ts'
+import type { MemberClocks } from './member-clocks.ts'
+
+/** A member must be silent for so many election timeouts before a new peer takes its place. */
+const SILENT_ELECTION_TIMEOUTS = 5
+
+const NOT_LEADER: LeaderResponse = { kind: 'not-now', detail: 'this peer does not lead' }
+
+export class MembershipChanges {
+  readonly #replica: LocalReplica
+  readonly #clocks: MemberClocks
+  #last: Promise<unknown> = Promise.resolve()
+  #waiting = 0
+
+  constructor(replica: LocalReplica, clocks: MemberClocks) {
+    this.#replica = replica
+    this.#clocks = clocks
+  }
+
+  /** No change is being made or waits. */
+  get isIdle(): boolean {
+    return this.#waiting === 0
+  }
+
+  /** Put a change into the log, unless the membership is already as requested. Never rejects. */
+  async make(change: MembershipChange, requestId: RequestId, signal?: AbortSignal): Promise<LeaderResponse> {
+    this.#waiting += 1
+    const replaces = this.#databaseOf(change)
+    const turn = this.#last.then(() => this.#make(change, requestId, { replaces, signal }))
+    this.#last = turn
+    const response = await turn
+    this.#waiting -= 1
+    return response
+  }
+
+  /** A peer that comes with another database is replaced in two steps: the old one is removed, and then the new one is added. */
+  async #make(
+    change: MembershipChange,
+    requestId: RequestId,
+    options: { readonly replaces: string | undefined; readonly signal: AbortSignal | undefined },
+  ): Promise<LeaderResponse> {
+    const deadlineMs = this.#replica.clock.nowMs() + this.#replica.limits.leaderWaitMs
+    let isFirstStepTaken = false
+    for (;;) {
+      const response = await this.#step(change, requestId, { ...options, deadlineMs }).catch((err: unknown) =>
+        errorToResponse(toError(err)),
+      )
+      if (response === 'again') continue
+      if (response === 'goes on') {
+        isFirstStepTaken = true
+        continue
+      }
+      if (!isFirstStepTaken || response.kind === 'taken' || response.kind === 'unchanged') return response
+      const why = response.kind === 'refused' ? response.error.message : response.detail
+      return { kind: 'lost', detail: `the old database was removed, and the new one was not added: ${why}` }
+    }
+  }
+
+  async #step(
+    change: MembershipChange,
+    requestId: RequestId,
+    {
+      replaces,
+      deadlineMs,
+      signal,
+    }: {
+      readonly replaces: string | undefined
+      readonly deadlineMs: number
+      readonly signal: AbortSignal | undefined
+    },
+  ): Promise<LeaderResponse | 'goes on' | 'again'> {
+    const { clock, conditions, peerId, peerset, retryDelayMs } = this.#replica
+    signal?.throwIfAborted()
+    if (!this.#replica.isLeader) return NOT_LEADER
+    const { newest } = peerset
+    if (!(await conditions.until(() => this.#replica.appliedIndex >= newest.index, { deadlineMs, signal }))) {
+      return { kind: 'not-now', detail: `the membership at ${newest.index} is not committed` }
+    }
+    if (peerset.newest.index !== newest.index) return 'again'
+    const times = { nowMs: this.#clocks.nowMs(), passedMs: this.#clocks.passedMs() }
+    const decision = nextMembership(newest.membership, change, times, (peer) => this.#replica.isReachable(peer))
+    if (decision.kind === 'unchanged') return { kind: 'unchanged', revision: newest.index }
+    if (decision.kind === 'refused') throw refusalError(decision)
+    if (decision.goesOn && this.#databaseOf(change) !== replaces) {
+      // The request is older than the present database, and may name one that is lost.
+      throw new RefusedError(`nothing was changed: ${decision.loses} was added with another database in the meantime`)
+    }
+    if (decision.goesOn && change.kind === 'add-peer' && decision.loses !== change.newcomer.peerId) {
+      await this.#checkSilent(decision.loses as PeerId, change.newcomer.name, signal)
+      if (!this.#replica.isLeader) return NOT_LEADER
+    }
+    this.#checkNotNeeded(change, decision, newest.membership.members)
+    if (decision.loses === peerId) {
+      // First try to hand over leadership. The new leader then makes the change.
+      await transfer(this.#replica, null, { deadlineMs, signal })
+      if (this.#replica.leader !== peerId) return NOT_LEADER
+    }
+    const dropped = await this.#propose(decision, newest, requestId)
+    if (dropped === null) return decision.goesOn ? 'goes on' : { kind: 'taken' }
+    if (dropped.reason === 'not-leader' || dropped.reason === 'halted') return NOT_LEADER
+    if (clock.nowMs() >= deadlineMs) return { kind: 'not-now', detail: dropped.detail }
+    await delay(clock, retryDelayMs, signal)
+    return 'again'
+  }
+
+  /** A new leader has not heard all members yet, so it listens for a while. @throws {RefusedError} the member runs. */
+  async #checkSilent(member: PeerId, name: string, signal: AbortSignal | undefined): Promise<void> {
+    const { clock, limits, timing } = this.#replica
+    const endMs = clock.nowMs() + Math.min(SILENT_ELECTION_TIMEOUTS * timing.electionTimeoutMs, limits.leaderWaitMs / 3)
+    while (!this.#replica.isReachable(member)) {
+      if (clock.nowMs() >= endMs) return
+      await delay(clock, timing.heartbeatMs, signal)
+    }
+    throw new RefusedError(
+      `nothing was changed: the member ${member} has the same name, ${name}, and still runs. Stop that member, or give the new peer another name with PINSET_NAME`,
+    )
+  }
+
+  /** The present database of the peer that this change adds. */
+  #databaseOf(change: MembershipChange): string | undefined {
+    if (change.kind !== 'add-peer') return undefined
+    const { members } = this.#replica.peerset.newest.membership
+    return members.find(({ peerId }) => peerId === change.newcomer.peerId)?.storageId
+  }
+
+  /**
+   * Refuse to remove a voter if the others cannot write without it, unless the caller forces it. Refuse to replace a database while the peer still
+   * runs with it: a copy of a peer must not replace a healthy one.
+   */
+  #checkNotNeeded(
+    change: MembershipChange,
+    { loses, goesOn }: MembershipDecision & { readonly kind: 'changed' },
+    members: readonly Member[],
+  ): void {
+    const isForced = change.kind === 'rm-peer' && change.force
+    if (loses === null || isForced) return
+    const isReachable = (peer: PeerId): boolean => this.#replica.isReachable(peer)
+    if (goesOn && isReachable(loses)) {
+      throw new RefusedError(`nothing was changed: ${loses} still takes part with its former database`)
+    }
+    const why = whyNeeded(members, loses, isReachable)
+    if (why === null) return
+    const advice = change.kind === 'rm-peer' ? `. \`--force\` (HTTP: \`?force=true\`) removes ${loses} anyway` : ''
+    throw new RefusedError(`nothing was changed: ${why}${advice}`)
+  }
+
+  /** Resolves with null once the change is in the log. */
+  #propose(
+    decision: MembershipDecision & { readonly kind: 'changed' },
+    { index, membership }: MembershipAt,
+    requestId: RequestId,
+  ): Promise<Dropped | null> {
+    const cause = { requestId, timeMs: this.#clocks.nowMs() }
+    const data = encodeChange(decision, cause, Math.min(this.#replica.codec.version, agreedVersion(membership.members)))
+    return new Promise((resolve) => {
+      this.#replica.driver.proposeMembership(data, index, { done: () => resolve(null), dropped: resolve })
+    })
+  }
+}
+
+function refusalError(refusal: MembershipDecision & { readonly kind: 'refused' }): Error {
+  switch (refusal.why) {
+    case 'unknown-peer':
+    case 'unknown-invitation':
+      return new NotFoundError(refusal.reason)
+    case 'invalid':
+      return new InvalidRequestError(refusal.reason)
+    case 'last-voter':
+    case 'full':
+    case 'other-database':
+    case 'unfinished':
+    case 'not-invited':
+  }
+  return new RefusedError(refusal.reason)
+}
+
+/** The new peer at this address, as it describes itself. @throws {InvalidRequestError} {RefusedError} it cannot be added to this cluster. */
+export async function newcomerAt(
+  address: MultiaddrText,
+  own: Pick<StreamIdentity, 'clusterId' | 'epoch'>,
+  rpc: Rpc,
+  options: AbortOptions,
+): Promise<Newcomer> {
+  if (own.clusterId === null)
+    throw new NotAdmittedError('this peer belongs to no cluster yet, so it cannot add another one')
+  const { self, clusterId, epoch } = await rpc.callAddress(address, CONSENSUS_METHODS.identify, null, options)
+  if (!address.endsWith(`/p2p/${self.peerId}`)) {
+    throw new InvalidRequestError(`the peer at ${address} says that it is ${self.peerId}`)
+  }
+  if (clusterId !== null && clusterId !== own.clusterId) {
+    throw new RefusedError(
+      `${self.peerId} belongs to the cluster ${clusterId} for good; only a new peer (pinset init) can be added to this one, ${own.clusterId}`,
+    )
+  }
+  if (clusterId !== null && epoch !== own.epoch) {
+    throw new RefusedError(
+      `the cluster was recovered without ${self.peerId}, so this peer cannot be added as it is. ` +
+        'Run `pinset invite` here, and then `pinset init --force --join` on its machine',
+    )
+  }
+  return self.addresses.length > 0 ? self : { ...self, addresses: [address] }
+}
+
+/** Before this peer stops: let another voter lead, so that no election is needed. Then wait a moment for open requests. */
+export async function handOver(replica: LocalReplica, requests: { readonly count: number }): Promise<void> {
+  const { clock, conditions, limits, logger, peerset } = replica
+  const deadlineMs = clock.nowMs() + limits.handoverWaitMs
+  const voters = peerset.members.filter(({ suffrage }) => suffrage === 'voter')
+  if (!replica.isLeader || voters.length < 2) return
+  try {
+    await transfer(replica, null, { deadlineMs })
+    await conditions.until(() => requests.count === 0, { deadlineMs })
+  } catch (err) {
+    logger.warn('leadership was not handed over', { err })
+  }
+}
+
+/** If this peer is the only voter, let it lead now, without an election timeout. */
+export async function leadAlone(replica: LocalReplica, options: WaitOptions): Promise<void> {
+  if (!replica.peerset.isOnlyVoter) return
+  replica.driver.input({ kind: 'campaign' })
+  // If this peer halts, do not fail: callers can still read from it, and its status gives the reason.
+  await replica.conditions.until(() => replica.leader !== null, options).catch(() => {})
+}
+
+/** As the leader, let this voter lead, or another one with the newest log. Returns the peer that leads then. Null: not known. */
+export async function transferLeadership(
+  replica: LocalReplica,
+  to: PeerId | null,
+  options: WaitOptions,
+): Promise<PeerId | null> {
+  if (replica.isLeader && to === replica.peerId) return to
+  const ended = await transfer(replica, to, options)
+  if (ended !== null && typeof ended !== 'string') {
+    throw new RefusedError(`the leadership was not transferred: ${ended.detail}`)
+  }
+  await replica.conditions.until(() => replica.leader !== null, options)
+  return replica.leader
+}
+
+/** The new leader, if this peer knows it, or the reason why leadership was not transferred. */
+async function transfer(
+  replica: LocalReplica,
+  to: PeerId | null,
+  options: WaitOptions,
+): Promise<PeerId | Dropped | null> {
+  let result: PeerId | Dropped | null | undefined
+  const end = (ended: PeerId | Dropped | null): void => {
+    result = ended
+    replica.conditions.check()
+  }
+  replica.driver.transfer(to, { done: (leader) => end(leader as PeerId | null), dropped: end })
+  await replica.conditions.until(() => result !== undefined, options)
+  return result ?? null
+}

@@ -1,0 +1,153 @@
+/**
+ * Decides who may connect to this peer, and finds out about new members.
+ *
+ * A peer that hears no leader asks the members that it knows for the newest committed membership. The response names new members, or shows that this
+ * peer was removed. The peer asks and believes only members, because a non-member may know the secret.
+ */
+import { type Admission, type Dialer, type PeerId, type Rpc, type StreamIdentity } from '@pinset/interface'
+import { nameOf } from '@pinset/model'
+
+import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
+import type { LocalReplica } from '../local-replica.ts'
+import { delay } from '../waiting.ts'
+import type { Joiner } from './joiner.ts'
+
+/** Ask the members after so many election timeouts without a leader. */
+const PATIENCE = 2
+/** Ask again after so many election timeouts. */
+const PAUSE = 5
+/** The same on a removed peer. It still asks, because new members may have added it again. */
+const PAUSE_WHEN_REMOVED = 60
+/** Log a warning after so many rounds without any response. */
+const MAX_SILENT_ROUNDS = 12
+
+interface Network {
+  readonly rpc: Pick<Rpc, 'call'>
+  readonly dialer: Pick<Dialer, 'setPeers' | 'setSecrets'>
+}
+
+export class ClusterMembers implements Admission {
+  readonly #replica: LocalReplica
+  readonly #joiner: Joiner
+  readonly #rpc: Pick<Rpc, 'call'>
+  readonly #dialer: Pick<Dialer, 'setPeers' | 'setSecrets'>
+  readonly #onNews: (index: number) => void
+  readonly #stopping = new AbortController()
+  #watching: Promise<void> | null = null
+  #silentRounds = 0
+
+  /**
+   * @param onNews - is called when a member knows a newer membership, or one without this peer. Gets the log index of this membership.
+   */
+  constructor(replica: LocalReplica, joiner: Joiner, { rpc, dialer }: Network, onNews: (index: number) => void) {
+    this.#replica = replica
+    this.#joiner = joiner
+    this.#rpc = rpc
+    this.#dialer = dialer
+    this.#onNews = onNews
+  }
+
+  identity(): StreamIdentity {
+    return this.#replica.storage.identity
+  }
+
+  isMember(peer: PeerId): boolean {
+    return this.#replica.peerset.known.some(({ peerId }) => peerId === peer)
+  }
+
+  refusal(peer: PeerId, storageId: string): string | null {
+    const { peerset } = this.#replica
+    const records = peerset.known.filter(({ peerId }) => peerId === peer)
+    const [known] = records
+    if (known === undefined) return `${peer} is not a member here`
+    if (records.some((record) => record.storageId === storageId)) return null
+    return `${peer} has lost its data, or uses an old copy: its database is ${storageId}, not ${known.storageId}. Run "pinset peers rm ${peer}" on a member, and then invite it again`
+  }
+
+  contacted(by: PeerId): void {
+    if (this.identity().clusterId === null) this.#joiner.contacted(by)
+  }
+
+  duplicated(by: PeerId): void {
+    if (this.isMember(by)) this.#replica.duplicated(by)
+  }
+
+  /** Keep connections to all possible members, unless this peer was removed. Use a new secret before it is committed, because others may use it. */
+  follow(): void {
+    const { driver, peerId, peerset } = this.#replica
+    if (driver.haltCause !== null) return
+    const { secrets } = peerset
+    if (secrets.length > 0) this.#dialer.setSecrets(secrets)
+    const members = peerset.relation === 'removed' ? [] : peerset.known
+    const known = new Map(members.map((each) => [each.peerId, each]))
+    known.delete(peerId)
+    this.#dialer.setPeers([...known.values()].map((each) => ({ peerId: each.peerId, addresses: each.addresses })))
+  }
+
+  /** Begin to watch whether a leader is known. */
+  start(): void {
+    this.#watching ??= this.#watch().catch((err: unknown) => {
+      if (!this.#stopping.signal.aborted) throw err
+    })
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    await this.#watching
+  }
+
+  async #watch(): Promise<void> {
+    const { clock, peerset, timing } = this.#replica
+    // Election timeouts until the next request. The first one comes soon, because this peer may have been removed while it was down.
+    let left = 1
+    for (;;) {
+      await delay(clock, timing.electionTimeoutMs, this.#stopping.signal)
+      left -= 1
+      if (this.#replica.leader !== null) this.#setLeftBehind(false)
+      if (this.#replica.leader !== null || this.identity().clusterId === null) left = PATIENCE
+      else if (left === 0) {
+        await this.#ask()
+        left = peerset.relation === 'removed' ? PAUSE_WHEN_REMOVED : PAUSE
+      }
+    }
+  }
+
+  async #ask(): Promise<void> {
+    const others = new Map(this.#replica.peerset.known.map((member) => [member.peerId, nameOf(member)]))
+    others.delete(this.#replica.peerId)
+    const epochs = await Promise.all([...others.keys()].map((peer) => this.#askOne(peer)))
+    this.#setLeftBehind(epochs.some((epoch) => epoch !== null && epoch > this.identity().epoch))
+    this.#silentRounds = epochs.some((epoch) => epoch !== null) || others.size === 0 ? 0 : this.#silentRounds + 1
+    if (this.#silentRounds === MAX_SILENT_ROUNDS && this.#replica.peerset.relation !== 'removed') {
+      this.#replica.logger.warn(
+        'No other member answers. If all of them were replaced while this peer was away, ' +
+          `run "pinset peers rm ${this.#replica.peerId}" on a member, and "pinset init --force --join INVITATION" here. Otherwise, start them`,
+        { members: [...others].map(([peerId, name]) => `${name} ${peerId}`) },
+      )
+    }
+  }
+
+  #setLeftBehind(isLeftBehind: boolean): void {
+    const { peerset } = this.#replica
+    if (peerset.isLeftBehind === isLeftBehind) return
+    peerset.isLeftBehind = isLeftBehind
+    this.#onNews(peerset.newest.index)
+  }
+
+  /** Returns the epoch of the cluster if the peer still belongs to it, otherwise 0. Null: no response. */
+  async #askOne(peer: PeerId): Promise<number | null> {
+    const { peerset, logger } = this.#replica
+    const { signal } = this.#stopping
+    try {
+      const response = await this.#rpc.call(peer, CONSENSUS_METHODS.membership, null, { signal })
+      const { clusterId, epoch } = this.identity()
+      if (signal.aborted || response.clusterId !== clusterId || response.index === 0) return 0
+      const isNews = response.epoch === epoch && peerset.learn(response)
+      if (isNews) this.#onNews(response.index)
+      return response.epoch
+    } catch (err) {
+      logger.debug('A member did not tell the membership', { peer, err })
+      return null
+    }
+  }
+}

@@ -1,0 +1,168 @@
+/**
+ * Lets a new peer join a cluster: with an invitation, or when a member contacts it.
+ *
+ * - A peer joins one cluster, for ever. Later only its log says who the members are.
+ * - It joins only a cluster that lists it with its present database.
+ * - With an invitation, it believes only the peers in the invitation, because a non-member may know the secret. With a list of addresses, it believes
+ *   only the responses to its own requests.
+ * - It records the cluster on disk before it reports success.
+ * - It asks again until it has joined, halted or stopped.
+ */
+import { InvalidRequestError, type MultiaddrText, NotAdmittedError, type PeerId, type Rpc } from '@pinset/interface'
+
+import type { Newcomer } from '../codec/membership-change.ts'
+import { type AdmissionRecord, encodeAdmissionRecord } from '../codec/membership-codec.ts'
+import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
+import type { LocalReplica } from '../local-replica.ts'
+import type { JoinInit } from '../settings.ts'
+import { delay, toError } from '../waiting.ts'
+
+/** What the joiner uses of the replica. */
+type Own = Pick<LocalReplica, 'storage' | 'clock' | 'logger' | 'random' | 'timing' | 'orHalt'>
+
+const MAX_PAUSE_MS = 30_000
+const NO_TICKET = new Uint8Array(0)
+
+export class Joiner {
+  readonly #replica: Own
+  readonly #rpc: Rpc
+  readonly #self: () => Newcomer
+  readonly #onBound: (record: AdmissionRecord) => void
+  readonly #stopping = new AbortController()
+  #binding: Promise<void> = Promise.resolve()
+  #looking: Promise<void> | null = null
+  #joining: Promise<void> | null = null
+  /** Why the last attempt through each address has failed. */
+  readonly #problems = new Map<MultiaddrText, string>()
+  #invitation: JoinInit | undefined
+
+  constructor(replica: Own, rpc: Rpc, self: () => Newcomer, onBound: (record: AdmissionRecord) => void) {
+    this.#replica = replica
+    this.#rpc = rpc
+    this.#self = self
+    this.#onBound = onBound
+  }
+
+  /** Ask until a member lets this peer in. A peer that already belongs to a cluster does not ask. */
+  start(join: JoinInit): void {
+    if (!this.#isBound() && !this.#stopping.signal.aborted) {
+      this.#invitation ??= join
+      this.#joining ??= this.#join(join).catch((err: unknown) => {
+        if (!this.#stopping.signal.aborted) this.#replica.logger.error('joining was given up', { err })
+      })
+    }
+  }
+
+  /** A peer wants to send Raft messages. So its cluster has added this peer, or still lists an old database of it. */
+  contacted(by: PeerId): void {
+    const isBelieved = this.#invitation?.addresses.some((address) => address.endsWith(`/p2p/${by}`)) ?? true
+    if (isBelieved && !this.#isBound() && !this.#stopping.signal.aborted) {
+      this.#looking ??= this.#look(by).finally(() => (this.#looking = null))
+    }
+  }
+
+  /** This peer has halted, so the cluster must not count on it. */
+  halted(cause: Error): void {
+    if (this.#joining !== null && !this.#isBound() && !this.#stopping.signal.aborted) {
+      this.#replica.logger.error('this peer has halted: it does not ask to be admitted any more', { err: cause })
+    }
+    this.#stopping.abort()
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    await this.#joining
+    await this.#looking
+    await this.#binding
+  }
+
+  async #look(by: PeerId): Promise<void> {
+    const { logger } = this.#replica
+    try {
+      const { signal } = this.#stopping
+      const { clusterId, epoch, index, members } = await this.#rpc.call(by, CONSENSUS_METHODS.membership, null, {
+        signal,
+      })
+      if (index > 0) await this.#admitted({ clusterId, epoch, index, members })
+    } catch (err) {
+      logger.debug('A peer of a cluster has contacted this one, which is no member there yet', { peer: by, err })
+    }
+  }
+
+  /** Resolves once the cluster is recorded on disk. @throws {NotAdmittedError} */
+  async #admitted(record: AdmissionRecord): Promise<void> {
+    const binding = this.#binding.then(() => this.#bind(record))
+    this.#binding = binding.catch(() => {})
+    await binding
+  }
+
+  async #bind(record: AdmissionRecord): Promise<void> {
+    const { storage, logger } = this.#replica
+    const { clusterId, storageId } = storage.identity
+    if (clusterId !== null && clusterId !== record.clusterId) {
+      throw new NotAdmittedError(
+        `this peer belongs to the cluster ${clusterId} for good and cannot join ${record.clusterId}`,
+      )
+    }
+    if (clusterId !== null) return
+    const invitedTo = this.#invitation?.clusterId ?? record.clusterId
+    if (invitedTo !== record.clusterId)
+      throw new NotAdmittedError(`this peer was invited to the cluster ${invitedTo}, not to ${record.clusterId}`)
+    const { peerId } = this.#self()
+    if (!record.members.some((each) => each.peerId === peerId && each.storageId === storageId)) {
+      throw new NotAdmittedError(`${record.clusterId} does not list ${peerId} with its database ${storageId}`)
+    }
+    const admission = encodeAdmissionRecord(record)
+    await this.#replica.orHalt(storage.bind({ clusterId: record.clusterId, epoch: record.epoch, admission }))
+    logger.info('This peer has joined the cluster', { clusterId: record.clusterId, epoch: record.epoch })
+    this.#onBound(record)
+  }
+
+  async #join(join: JoinInit): Promise<void> {
+    const { clock, random, timing } = this.#replica
+    const { signal } = this.#stopping
+    // Peers that start together wait for each other, so long pauses would add up.
+    const maxPauseMs = join.discover === undefined ? MAX_PAUSE_MS : timing.electionTimeoutMs
+    for (let pauseMs = timing.electionTimeoutMs; ; pauseMs = Math.min(2 * pauseMs, maxPauseMs)) {
+      for (const address of join.discover === undefined ? join.addresses : await join.discover(signal)) {
+        if (this.#isBound() || (await this.#ask(address, join))) return
+        signal.throwIfAborted()
+      }
+      await delay(clock, pauseMs * (0.5 + random()), signal)
+      if (this.#isBound()) return
+    }
+  }
+
+  /** Returns whether this peer is a member now. */
+  async #ask(address: MultiaddrText, { ticket = NO_TICKET, mayBeAway = false, ...join }: JoinInit): Promise<boolean> {
+    const { logger } = this.#replica
+    const { signal } = this.#stopping
+    try {
+      const clusterId =
+        join.clusterId ?? (await this.#rpc.callAddress(address, CONSENSUS_METHODS.identify, null, { signal })).clusterId
+      if (clusterId === null) throw new InvalidRequestError(`the peer at ${address} belongs to no cluster itself`)
+      const granted = await this.#rpc.callAddress(
+        address,
+        CONSENSUS_METHODS.join,
+        { newcomer: this.#self(), clusterId, ticket, mayBeAway },
+        { signal },
+      )
+      if (granted.clusterId !== clusterId) {
+        throw new NotAdmittedError(`the peer at ${address} admits to ${granted.clusterId}, not to ${clusterId}`)
+      }
+      await this.#admitted(granted)
+      return true
+    } catch (err) {
+      const { message } = toError(err)
+      // Say it again only when the reason has changed.
+      const level = signal.aborted || message === this.#problems.get(address) ? 'debug' : 'warn'
+      this.#problems.set(address, message)
+      logger[level]('This peer could not join the cluster yet. It tries again', { address, err: toError(err) })
+      return false
+    }
+  }
+
+  #isBound(): boolean {
+    return this.#replica.storage.identity.clusterId !== null
+  }
+}

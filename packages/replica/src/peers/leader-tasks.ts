@@ -1,0 +1,178 @@
+/** Membership changes that peers make by themselves: the leader promotes and demotes peers, and each peer updates its own record. */
+import type { LeaderTask, LinkReport, Member, MembershipAt, PeerId } from '@pinset/interface'
+
+import { type MembershipChange, type Newcomer } from '../codec/membership-change.ts'
+import type { LocalReplica } from '../local-replica.ts'
+import { sameMember } from '../membership/next-membership.ts'
+import { type Health, nextVoterChange, type VoterView } from '../membership/voters.ts'
+import type { ReplicaComponents } from '../ports.ts'
+import type { ReplicaInit } from '../settings.ts'
+import { matchIndexesOf } from '../status.ts'
+import { delay, toError } from '../waiting.ts'
+import type { MembershipChanges } from './changes.ts'
+
+/** Sends a change to the leader, and waits until it is applied. */
+interface Requests {
+  ask(request: { readonly change: MembershipChange }, signal: AbortSignal): Promise<unknown>
+}
+
+/** A leader task: chooses the voters, and removes an old secret that no member needs any more. Makes one change at a time. */
+export function promotions(replica: LocalReplica, changes: MembershipChanges, requests: Requests): LeaderTask {
+  const { clock, limits, logger, peerset, timing } = replica
+  return async ({ signal }) => {
+    const watch = new PromotionWatch(replica.peerId, timing.electionTimeoutMs, limits.moveVoteAfterMs)
+    for (;;) {
+      await delay(clock, timing.electionTimeoutMs / 10, signal)
+      const status = replica.status()
+      const matchIndexes = matchIndexesOf(status)
+      const change = watch.observe({
+        nowMs: clock.nowMs(),
+        newest: peerset.newest,
+        membershipCommitted: status.membership?.committed === true,
+        lastIndex: status.lastId.index,
+        matchIndex: (peer) => matchIndexes.get(peer) ?? null,
+        isReachable: (peer) => replica.isReachable(peer),
+        linkReports: () => replica.linkReports(),
+      })
+      if (change === null || !changes.isIdle) continue
+      logger.info('Changing the members of the cluster', { ...change })
+      await requests.ask({ change }, signal)
+    }
+  }
+}
+
+/** A learner has caught up when it lacks at most this many entries. */
+export const CAUGHT_UP_ENTRIES = 64
+
+export interface LeaderView {
+  readonly nowMs: number
+  readonly newest: MembershipAt
+  readonly membershipCommitted: boolean
+  readonly lastIndex: number
+  /** Null when not known. */
+  readonly matchIndex: (peer: PeerId) => number | null
+  /**
+   * Whether the leader has heard the peer within one election timeout. This must be shorter than the time that a learner needs for its promotion.
+   */
+  readonly isReachable: (peer: PeerId) => boolean
+  /** See `Dialer.linkReports`. */
+  readonly linkReports: () => ReadonlyMap<PeerId, LinkReport>
+}
+
+/**
+ * Observes the health of the members during one leadership, for `nextVoterChange`.
+ *
+ * A learner can be promoted after it was close to the end of the log, and responded, for two election timeouts. Its responses matter: in an idle
+ * cluster, a stopped learner has all entries too.
+ */
+export class PromotionWatch {
+  readonly #settings: Pick<VoterView, 'leader' | 'promoteAfterMs' | 'moveAfterMs'>
+  #observed = new Map<PeerId, { readonly storageId: string; readonly kind: Health['kind']; readonly sinceMs: number }>()
+
+  /** @param electionTimeoutMs - the shortest one. */
+  constructor(leader: PeerId, electionTimeoutMs: number, moveAfterMs: number) {
+    this.#settings = { leader, promoteAfterMs: 2 * electionTimeoutMs, moveAfterMs }
+  }
+
+  /** Call this often. Returns the change to propose now, if there is one. */
+  observe(view: LeaderView): MembershipChange | null {
+    const before = this.#observed
+    this.#observed = new Map()
+    for (const { peerId, storageId } of view.newest.membership.members) {
+      const kind = healthKind(view, peerId)
+      const known = before.get(peerId)
+      const isSame = known?.kind === kind && known.storageId === storageId
+      this.#observed.set(peerId, isSame ? known : { storageId, kind, sinceMs: view.nowMs })
+    }
+    return view.membershipCommitted ? this.#due(view) : null
+  }
+
+  #due({ nowMs, newest, matchIndex, linkReports }: LeaderView): MembershipChange | null {
+    const { members, secrets } = newest.membership
+    // This also waits for peers that are off for weeks. Otherwise they could never come back. The operator can remove them.
+    const isNewSecretKnown = members.every(({ peerId }) => (matchIndex(peerId) ?? 0) >= newest.index)
+    if (secrets.length > 1 && isNewSecretKnown) return { kind: 'rm-old-secret' }
+    const healthOf = ({ peerId }: Member): Health => {
+      const { kind = 'silent', sinceMs = nowMs } = this.#observed.get(peerId) ?? {}
+      return { kind, forMs: nowMs - sinceMs }
+    }
+    // Most calls need no links, and a large cluster has thousands.
+    let indirect: ReadonlyMap<PeerId, ReadonlySet<PeerId>> | undefined
+    const isDirect = ({ peerId: a }: Member, { peerId: b }: Member): boolean => {
+      indirect ??= new Map(
+        [...linkReports()].map(([from, report]) => [from, new Set(report.map(({ peerId }) => peerId))]),
+      )
+      return indirect.get(a)?.has(b) !== true && indirect.get(b)?.has(a) !== true
+    }
+    return nextVoterChange({ ...this.#settings, members, healthOf, isDirect })
+  }
+}
+
+function healthKind({ isReachable, matchIndex, lastIndex }: LeaderView, peerId: PeerId): Health['kind'] {
+  if (!isReachable(peerId)) return 'silent'
+  const match = matchIndex(peerId) ?? 0
+  // In a short log, a learner without any entry is near the end too.
+  return match > 0 && match >= lastIndex - CAUGHT_UP_ENTRIES ? 'caught-up' : 'behind'
+}
+
+/** What this peer reports about itself now. */
+export function describeSelf(
+  { storage, dialer, machine }: Pick<ReplicaComponents, 'storage' | 'dialer' | 'machine'>,
+  { peerId, name, site = '', addresses = dialer.listenAddresses() }: ReplicaInit,
+): Newcomer {
+  const { storageId } = storage.identity
+  return { peerId, storageId, name, site, addresses, supportedVersion: machine.version ?? 1 }
+}
+
+/** Keeps the record of this peer in the membership up to date: name, site, addresses and version. */
+export class SelfRecord {
+  readonly #replica: LocalReplica
+  readonly #self: () => Newcomer
+  readonly #requests: Requests
+  readonly #stopping = new AbortController()
+  #updating: Promise<void> | null = null
+  #notBeforeMs = 0
+
+  /** @param self - what this peer is now. */
+  constructor(replica: LocalReplica, self: () => Newcomer, requests: Requests) {
+    this.#replica = replica
+    this.#self = self
+    this.#requests = requests
+  }
+
+  /** Ask for an update if the record is not up to date. @param nowMs - of `clock.nowMs()`. */
+  check(nowMs: number): void {
+    const { peerset, leader } = this.#replica
+    if (this.#updating !== null || nowMs < this.#notBeforeMs || this.#stopping.signal.aborted) return
+    const said = peerset.relation === 'member' ? peerset.self : undefined
+    if (said === undefined || leader === null) return
+    const self = this.#self()
+    // Keep the known addresses if this peer does not know its own.
+    const now = self.addresses.length > 0 ? self : { ...self, addresses: said.addresses }
+    if (!sameMember(said, { ...said, ...now })) this.#updating = this.#update(now)
+  }
+
+  /** Ask for no more updates. */
+  close(cause: Error): void {
+    this.#stopping.abort(cause)
+  }
+
+  /** Resolves once the last update has ended. */
+  async settled(): Promise<void> {
+    await this.#updating
+  }
+
+  async #update(self: Newcomer): Promise<void> {
+    const { clock, logger, timing } = this.#replica
+    try {
+      await this.#requests.ask({ change: { kind: 'update-peer', newcomer: self } }, this.#stopping.signal)
+    } catch (err) {
+      if (!this.#stopping.signal.aborted) {
+        logger.warn('the member record of this peer could not be updated; trying again', { err: toError(err) })
+      }
+    } finally {
+      this.#updating = null
+      this.#notBeforeMs = clock.nowMs() + 5 * timing.electionTimeoutMs
+    }
+  }
+}

@@ -1,0 +1,45 @@
+/** The interfaces that a replica needs. The packages `storage`, `transport` and `peer` implement them. */
+import type { Dialer, Logger, PeerDatabase, Rpc } from '@pinset/interface'
+import type { Raft, RaftBoot, RaftInit, RaftLogStore, RaftTransport } from '@pinset/raft'
+
+import type { StateMachine } from './state-machine.ts'
+
+/** The open database of one peer. Only the replica writes to it. */
+export interface ReplicaStorage extends PeerDatabase {
+  readonly log: RaftLogStore
+}
+
+/** Time for the driver. The core sees only ticks. */
+export interface Clock {
+  /** Monotonic milliseconds. */
+  nowMs(): number
+  /** Unix milliseconds. */
+  wallMs(): number
+  /** Call `callback` once, after `delayMs`. Returns a function that cancels the timer. */
+  setTimer(delayMs: number, callback: () => void): () => void
+}
+
+/** Decides when the loop of the driver runs. A simulator has its own scheduler, with virtual time. */
+export interface Scheduler {
+  /** Run `task` once, soon, never before the call returns. Tasks run in the order of their calls. */
+  schedule(task: () => void): void
+}
+
+/**
+ * Everything that a replica uses to reach the outside. One `Transport` serves as `raftTransport`, `rpc` and `dialer`.
+ */
+export interface ReplicaComponents<Command = unknown, Outcome = unknown> {
+  readonly machine: StateMachine<Command, Outcome>
+  readonly storage: ReplicaStorage
+  readonly raftTransport: RaftTransport
+  readonly rpc: Rpc
+  readonly dialer: Dialer
+  readonly clock: Clock
+  /** Unix milliseconds of a clock that follows a jump only after a wait. Nothing expires before this time. @default clock.wallMs */
+  readonly steadyMs?: () => number
+  readonly logger: Logger
+  /** When the loop runs. @default once per turn of the event loop */
+  readonly scheduler?: Scheduler
+  /** A simulator creates a core that it can observe. @default createRaft */
+  readonly createCore?: (init: RaftInit, boot: RaftBoot) => Raft
+}

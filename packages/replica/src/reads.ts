@@ -1,0 +1,225 @@
+/**
+ * Reads of the state. A local read shows what this peer has applied. A linearizable read also sees every write that completed before the read
+ * began: the leader confirms with a quorum that it still leads, and this peer waits until it has applied the leader's commit index.
+ */
+import {
+  type AbortOptions,
+  InvalidRequestError,
+  NoLeaderError,
+  OverloadedError,
+  type ReadOptions,
+  RevisionTimeoutError,
+  type Rpc,
+  type StateSnapshot,
+  StoppedError,
+} from '@pinset/interface'
+
+import { CONSENSUS_METHODS } from './codec/rpc-codec.ts'
+import type { LocalReplica } from './local-replica.ts'
+import type { Key, Table } from './state-machine.ts'
+import { toError } from './waiting.ts'
+
+/** What the reader uses of the replica. */
+type Own = Pick<
+  LocalReplica,
+  | 'peerId'
+  | 'clock'
+  | 'random'
+  | 'driver'
+  | 'leader'
+  | 'appliedIndex'
+  | 'peerset'
+  | 'conditions'
+  | 'applier'
+  | 'limits'
+  | 'retryDelayMs'
+  | 'describeQuorum'
+>
+
+/** The values of some rows at one revision. */
+export interface FoundRows<Value> {
+  readonly revision: number
+  /** In the order of the keys. Undefined: no such row. */
+  readonly values: readonly (Value | undefined)[]
+}
+
+export class Reader {
+  readonly #replica: Own
+  readonly #rpc: Pick<Rpc, 'call'>
+  readonly #views = new Set<StateSnapshot>()
+  readonly #opening = new Set<Promise<StateSnapshot>>()
+  readonly #stopping = new AbortController()
+  /** How often the leader was asked for its commit index. */
+  #requests = 0
+  /** The newest request that a read waits for. */
+  #wanted = 0
+  /** The newest request that has a response, and that response. */
+  #confirmed = { request: 0, index: 0 }
+  #isAsking = false
+  #retryAtMs = 0
+  #detail = ''
+
+  constructor(replica: Own, rpc: Pick<Rpc, 'call'>) {
+    this.#replica = replica
+    this.#rpc = rpc
+  }
+
+  async get<Value>(table: Table<Value>, keys: readonly Key[], options: ReadOptions): Promise<FoundRows<Value>> {
+    await this.reach(options)
+    return await this.#replica.applier.read(async (state) => ({
+      revision: state.position.appliedIndex,
+      values: await state.getMany(table, keys),
+    }))
+  }
+
+  async view(options: ReadOptions): Promise<StateSnapshot> {
+    await this.reach(options)
+    const count = this.#views.size + this.#opening.size
+    if (count >= this.#replica.limits.maxViews) {
+      throw new OverloadedError(`${count} views of the state are open on this peer; close some, or try again later`)
+    }
+    const opening = this.#openView()
+    this.#opening.add(opening)
+    try {
+      return await opening
+    } finally {
+      this.#opening.delete(opening)
+    }
+  }
+
+  /** Resolves once this peer is a member and has applied everything committed before the call. Waits for a leader without a time limit. */
+  async ready(options: AbortOptions): Promise<void> {
+    const { conditions, peerset } = this.#replica
+    for (;;) {
+      await conditions.until(() => peerset.relation === 'member', options)
+      try {
+        await this.reach({ ...options, consistency: 'linearizable' })
+        return
+      } catch (err) {
+        if (!(err instanceof NoLeaderError || err instanceof RevisionTimeoutError)) throw err
+      }
+    }
+  }
+
+  /** Ask the leader again when the last request has failed. Call this at every tick. */
+  tick(): void {
+    if (this.#replica.clock.nowMs() >= this.#retryAtMs) this.#ask()
+  }
+
+  /** Another peer leads: do not wait for the response of the former leader. */
+  leaderChanged(): void {
+    this.#isAsking = false
+    this.#ask()
+  }
+
+  /** Close all views. Later reads fail. */
+  async close(cause: Error = new StoppedError('this peer has stopped')): Promise<void> {
+    this.#stopping.abort(cause)
+    await Promise.all([...this.#views].map((view) => view.close()))
+    await Promise.allSettled(this.#opening)
+  }
+
+  /** Resolves once this peer has applied the log as far as the options ask. */
+  async reach({ minRevision = 0, consistency, signal }: ReadOptions): Promise<void> {
+    this.#checkOpen()
+    if (!Number.isSafeInteger(minRevision) || minRevision < 0) {
+      throw new InvalidRequestError(`minRevision must be an integer from 0, not ${minRevision}`)
+    }
+    const { clock, conditions, limits } = this.#replica
+    const deadlineMs = clock.nowMs() + limits.revisionWaitMs
+    const confirmed = consistency === 'linearizable' ? await this.#readIndex(signal) : 0
+    const index = Math.max(confirmed, minRevision)
+    if (!(await conditions.until(() => this.#replica.appliedIndex >= index, { deadlineMs, signal }))) {
+      const { appliedIndex } = this.#replica
+      throw new RevisionTimeoutError(
+        `this peer has applied the log up to ${appliedIndex} and did not reach ${index} in time; try again later, or ask another peer`,
+        appliedIndex,
+      )
+    }
+    this.#checkOpen()
+  }
+
+  /** A commit index that the leader has confirmed after this call began. @throws {NoLeaderError} */
+  async #readIndex(signal: AbortSignal | undefined): Promise<number> {
+    const { clock, conditions, limits } = this.#replica
+    // The leader may have responded to the present request before this read began. So wait for the next one.
+    const request = this.#requests + 1
+    this.#wanted = request
+    this.#ask()
+    const isConfirmed = (): boolean => this.#confirmed.request >= request
+    const deadlineMs = clock.nowMs() + limits.leaderWaitMs
+    if (await conditions.until(isConfirmed, { deadlineMs, signal })) return this.#confirmed.index
+    const last = this.#detail === '' ? '' : ` (last: ${this.#detail})`
+    throw new NoLeaderError(
+      `no leader confirmed the read within ${limits.leaderWaitMs / 1000} s: ${this.#replica.describeQuorum()}${last}`,
+    )
+  }
+
+  #ask(): void {
+    const { leader, peerId } = this.#replica
+    const isWanted = this.#wanted > this.#confirmed.request && !this.#stopping.signal.aborted
+    if (!isWanted || this.#isAsking || leader === null) return
+    this.#isAsking = true
+    this.#requests += 1
+    const request = this.#requests
+    const response =
+      leader === peerId
+        ? confirmCommitIndex(this.#replica)
+        : this.#rpc.call(leader, CONSENSUS_METHODS.readIndex, null, { signal: this.#stopping.signal })
+    response.then(
+      (index) => this.#responded(request, index),
+      (err: unknown) => this.#failed(request, toError(err)),
+    )
+  }
+
+  #responded(request: number, index: number): void {
+    if (request > this.#confirmed.request) this.#confirmed = { request, index }
+    if (request === this.#requests) this.#isAsking = false
+    this.#replica.conditions.check()
+    this.#ask()
+  }
+
+  #failed(request: number, { message }: Error): void {
+    if (request !== this.#requests) return
+    const { clock, random, retryDelayMs } = this.#replica
+    this.#isAsking = false
+    this.#detail = message
+    this.#retryAtMs = clock.nowMs() + retryDelayMs * (0.5 + random())
+  }
+
+  async #openView(): Promise<StateSnapshot> {
+    const snapshot = await this.#replica.applier.openSnapshot()
+    const close = async (): Promise<void> => {
+      this.#views.delete(view)
+      await snapshot.close()
+    }
+    const view: StateSnapshot = {
+      meta: snapshot.meta,
+      rows: (range) => snapshot.rows(range),
+      indexKeys: (range) => snapshot.indexKeys(range),
+      getMany: (keys) => snapshot.getMany(keys),
+      close,
+      [Symbol.asyncDispose]: close,
+    }
+    this.#views.add(view)
+    if (this.#stopping.signal.aborted) {
+      await view.close()
+      this.#checkOpen()
+    }
+    return view
+  }
+
+  #checkOpen(): void {
+    if (this.#stopping.signal.aborted) throw toError(this.#stopping.signal.reason)
+  }
+}
+
+/** On the leader: its commit index, after a quorum has confirmed that it still leads. @throws {NoLeaderError} */
+export function confirmCommitIndex({ driver }: Pick<LocalReplica, 'driver'>): Promise<number> {
+  return new Promise((resolve, reject) => {
+    driver.readIndex({
+      done: resolve,
+      dropped: ({ detail }) => reject(new NoLeaderError(detail)),
+    })
+  })
+}

@@ -1,0 +1,423 @@
+/** Creates the parts of a replica, starts and stops them, and reports events. */
+import {
+  type AbortOptions,
+  type Admission,
+  type ClusterStatus,
+  type Committed,
+  type Emitter,
+  type LeaderTask,
+  type MemberSettingsChange,
+  type Membership,
+  type MembershipAt,
+  type MultiaddrText,
+  type PeerId,
+  type ReadOptions,
+  RefusedError,
+  type RemoveOptions,
+  type ReplicaEvents,
+  type Replication,
+  type SettingsChange,
+  type StateSnapshot,
+  StoppedError,
+} from '@pinset/interface'
+
+import type { Newcomer } from './codec/membership-change.ts'
+import { type AdmissionRecord, membershipOrNone } from './codec/membership-codec.ts'
+import type { ChangeMembershipRequest } from './codec/rpc-messages.ts'
+import { turnScheduler } from './driver/ticker.ts'
+import { SyncEmitter } from './emitter.ts'
+import { LeaderTasks } from './leader-tasks.ts'
+import { haltedError, LocalReplica } from './local-replica.ts'
+import { whyTooOld } from './membership/quorum.ts'
+import { handOver, leadAlone, MembershipChanges, newcomerAt, transferLeadership } from './peers/changes.ts'
+import { ClusterMembers } from './peers/cluster-members.ts'
+import { DivergenceWatch } from './peers/compare.ts'
+import { Joiner } from './peers/joiner.ts'
+import { LeaderSearch } from './peers/leader-search.ts'
+import { describeSelf, promotions, SelfRecord } from './peers/leader-tasks.ts'
+import { MemberClocks } from './peers/member-clocks.ts'
+import type { ReplicaComponents } from './ports.ts'
+import { type FoundRows, Reader } from './reads.ts'
+import { serve } from './rpc-service.ts'
+import type { ReplicaInit } from './settings.ts'
+import type { Key, Table } from './state-machine.ts'
+import type { AppliedEntry } from './state/apply-entry.ts'
+import { highestSerial, originKey, ORIGINS } from './state/origins.ts'
+import { StatusWatch } from './status.ts'
+import { type UnappliedCommands, visitUnapplied } from './unapplied.ts'
+import { Forwarder } from './writes/forwarder.ts'
+import { Proposer } from './writes/proposer.ts'
+import { Requests } from './writes/requests.ts'
+import { Serials } from './writes/serials.ts'
+
+/** The options of `Replica.propose`. */
+export interface ProposeOptions extends AbortOptions {
+  /** The `StateMachine.version` that has added this command. The call is refused until all members run that version. @default 1 */
+  readonly version?: number | undefined
+}
+
+/** A change of the membership or of the settings is committed at this revision. */
+type Changed = { readonly revision: number }
+
+/**
+ * One peer of a replicated state machine. It runs Raft over a transport, and applies the log to its storage.
+ *
+ * Start the transport first, with `admission`, and stop it after the replica. The constructor throws a `RangeError` if `heartbeatMs` is more than a
+ * third of `electionTimeoutMs`.
+ *
+ * @see https://raft.github.io/raft.pdf
+ */
+export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEvents> implements Replication {
+  protected readonly emitter: SyncEmitter<ReplicaEvents> & SyncEmitter<Events>
+  protected readonly clocks: MemberClocks
+  readonly #components: ReplicaComponents<Command, Outcome>
+  readonly #init: ReplicaInit
+  readonly #replica: LocalReplica<Command, Outcome>
+  readonly #serials: Serials
+  readonly #requests: Requests<Command>
+  readonly #forwarder: Forwarder<Command>
+  readonly #proposer: Proposer<Command>
+  readonly #changes: MembershipChanges
+  readonly #reader: Reader
+  readonly #joiner: Joiner
+  readonly #leaderSearch: LeaderSearch
+  readonly #members: ClusterMembers
+  readonly #leaderTasks: LeaderTasks
+  readonly #selfRecord: SelfRecord
+  readonly #divergenceWatch: DivergenceWatch
+  readonly #statusWatch: StatusWatch
+  readonly #stopping = new AbortController()
+  #isStarted = false
+  #stopped: Promise<void> | null = null
+  #endService: () => void = () => {}
+  #nextCheckMs = 0
+
+  constructor(components: ReplicaComponents<Command, Outcome>, init: ReplicaInit) {
+    const { storage, rpc, logger, scheduler = turnScheduler } = components
+    const self = (): Newcomer => describeSelf(components, init)
+    this.#components = components
+    this.#init = init
+    this.emitter = new SyncEmitter((err) =>
+      logger.error('a listener of consensus has thrown', { err }),
+    ) as typeof this.emitter
+    this.#statusWatch = new StatusWatch(this.emitter, () => this.status())
+    const replica = new LocalReplica(components, init, {
+      ticked: () => this.#ticked(),
+      softStateChanged: (isLeaderOrTermNew) => this.#softStateChanged(isLeaderOrTermNew),
+      membershipChanged: () => this.#membershipChanged(),
+      membershipCommitted: () => this.#membershipCommitted(),
+      applied: (entries) => this.#applied(entries),
+      restored: () => this.#restored(),
+      halted: (cause) => this.#halted(cause),
+      abandoned: (cluster, { message: reason }) =>
+        this.#leaderSearch.abandoned(cluster, () => this.emitter.emit('database:abandon', { reason })),
+    })
+    const clocks = new MemberClocks(replica, components.steadyMs)
+    this.clocks = clocks
+    this.#replica = replica
+    this.#serials = new Serials((reservation) => replica.orHalt(storage.reserveSerials(reservation)))
+    this.#proposer = new Proposer(replica, clocks)
+    this.#changes = new MembershipChanges(replica, clocks)
+    this.#forwarder = new Forwarder(rpc, scheduler, {
+      peerId: init.peerId,
+      proposer: this.#proposer,
+      codec: replica.codec,
+      changes: this.#changes,
+    })
+    this.#requests = new Requests(replica, this.#serials, (...sent) => this.#forwarder.send(...sent))
+    this.#reader = new Reader(replica, rpc)
+    this.#joiner = new Joiner(replica, rpc, self, (record) => this.#bound(record))
+    this.#members = new ClusterMembers(replica, this.#joiner, components, (index) => this.#membersTold(index))
+    this.#leaderTasks = new LeaderTasks(components.clock, logger, replica.timing.electionTimeoutMs)
+    this.#leaderTasks.add(promotions(replica, this.#changes, this.#requests))
+    this.#selfRecord = new SelfRecord(replica, self, this.#requests)
+    this.#divergenceWatch = new DivergenceWatch(replica, clocks, rpc)
+    this.#leaderSearch = new LeaderSearch(replica, rpc)
+    replica.haltOnFailure()
+  }
+
+  get events(): Emitter<Events> {
+    return this.emitter
+  }
+
+  /** Decides who may connect. */
+  get admission(): Admission {
+    return this.#members
+  }
+
+  /** Take part in the cluster. Resolves once this peer has applied all entries that it knows to be committed. Does not wait for a leader. */
+  async start(options: AbortOptions = {}): Promise<void> {
+    options.signal?.throwIfAborted()
+    if (this.#isStarted || this.#stopping.signal.aborted) throw new StoppedError('consensus starts only once')
+    const { storage, rpc } = this.#components
+    const replica = this.#replica
+    const { storageId } = storage.identity
+    const [row] = await replica.applier.state.getMany(ORIGINS, [originKey({ peerId: this.#init.peerId, storageId })])
+    await this.#serials.reserveAbove(highestSerial(row)).catch((err: unknown) => {
+      if (replica.driver.haltCause === null) throw err
+    })
+    if (this.#stopping.signal.aborted) return
+    this.#isStarted = true
+    this.#endService = serve(rpc, {
+      replica,
+      self: () => describeSelf(this.#components, this.#init),
+      change: (change, signal) => this.#change(change, signal),
+      reader: this.#reader,
+      proposer: this.#proposer,
+      changes: this.#changes,
+    })
+    this.#leaderSearch.start()
+    this.#members.follow()
+    const { commitIndex } = replica.status()
+    await replica.start()
+    if (this.#stopping.signal.aborted) return
+    this.#members.start()
+    this.#divergenceWatch.start()
+    const join = storage.rejoin ?? this.#init.join
+    if (join) this.#joiner.start(join)
+    // So the first reader sees every change that is known to be committed. If this peer halts before, it has started, too: it serves local reads.
+    await replica.conditions.until(() => replica.appliedIndex >= commitIndex).catch(() => {})
+  }
+
+  /** Resolves once every call has ended, nothing is sent or written any more, and every view is closed. */
+  stop(): Promise<void> {
+    this.#stopped ??= this.#stop()
+    return this.#stopped
+  }
+
+  /**
+   * Has the leader append a command to the log. Resolves with the outcome when the command is applied on this peer. If the leader changes, the
+   * replica sends the command again; it is applied at most once.
+   *
+   * @param command - must not change afterwards.
+   * @param options.signal - ends the waiting, not the command, which may still be committed.
+   * @throws {NoLeaderError} when there was no leader in time. Nothing was proposed.
+   * @throws {OverloadedError} when too many commands wait. Nothing was proposed.
+   * @throws {InvalidRequestError} when the command cannot be encoded or decoded. Nothing was proposed.
+   * @throws {RefusedError} when `prepare` has refused the command, or this peer was removed. Nothing was proposed.
+   * @throws {CommitOutcomeUnknownError} when the command was proposed, but its outcome is unknown.
+   */
+  async propose(command: Command, { signal, version = 1 }: ProposeOptions = {}): Promise<Committed<Outcome>> {
+    this.#checkWritable()
+    // An older leader would not understand the command. The common version of the committed members never becomes lower.
+    const why = version === 1 ? null : whyTooOld(membershipOrNone(this.#replica.meta.membership).members, version)
+    if (why !== null) throw new RefusedError(why)
+    return (await this.#requests.ask({ command }, signal)) as Committed<Outcome>
+  }
+
+  /** Reads some rows at one revision, as new as the options require. @throws the same errors as `view`. */
+  async get<Value>(table: Table<Value>, keys: readonly Key[], options: ReadOptions = {}): Promise<FoundRows<Value>> {
+    this.#checkRunning()
+    return await this.#reader.get(table, keys, options)
+  }
+
+  /**
+   * Opens a view of all rows at one revision, as new as the options require. The caller must close it.
+   *
+   * @throws {RevisionTimeoutError} when this peer did not reach the revision in time.
+   * @throws {NoLeaderError} when the read is `linearizable` and no leader has confirmed it in time.
+   * @throws {OverloadedError} when too many views are open.
+   */
+  async view(options: ReadOptions = {}): Promise<StateSnapshot> {
+    this.#checkRunning()
+    return await this.#reader.view(options)
+  }
+
+  /** The applied rows of a table with `inMemory`, by key. Works without a quorum. The map never changes; a change of a row makes a new map. */
+  all<Value>(table: Table<Value>): ReadonlyMap<string, Value> {
+    return this.#replica.applier.state.all(table)
+  }
+
+  async addPeer(address: MultiaddrText, options: AbortOptions = {}): Promise<Changed & { readonly peerId: PeerId }> {
+    this.#checkWritable()
+    const { storage, rpc } = this.#components
+    const newcomer = await newcomerAt(address, storage.identity, rpc, options)
+    const { revision } = await this.#change(
+      { kind: 'add-peer', newcomer, mayBeAway: false, ticket: null },
+      options.signal,
+    )
+    return { peerId: newcomer.peerId, revision }
+  }
+
+  async rmPeer(peerId: PeerId, { force = false, signal }: RemoveOptions = {}): Promise<Changed> {
+    return await this.#change({ kind: 'rm-peer', peerId, force }, signal)
+  }
+
+  async changeMember(peerId: PeerId, change: MemberSettingsChange, { signal }: AbortOptions = {}): Promise<Changed> {
+    const { vote = null, mayBeAway = null } = change
+    return await this.#change({ kind: 'change-member', peerId, vote, mayBeAway }, signal)
+  }
+
+  async changeSettings(change: SettingsChange, { signal }: AbortOptions = {}): Promise<Changed> {
+    return await this.#change(change, signal)
+  }
+
+  settings(): Omit<Membership, 'members'> {
+    return membershipOrNone(this.#replica.meta.membership)
+  }
+
+  async transferLeadership(to: PeerId | null): Promise<PeerId | null> {
+    this.#checkWritable()
+    return await transferLeadership(this.#replica, to, this.#wait())
+  }
+
+  whileLeading(leaderTask: LeaderTask): void {
+    this.#leaderTasks.add(leaderTask)
+  }
+
+  leader(): PeerId | null {
+    return this.#replica.leader
+  }
+
+  /** If this peer is the only voter, make it leader now, without an election timeout. Resolves once it leads. Otherwise, do nothing. */
+  async leadAlone(): Promise<void> {
+    await leadAlone(this.#replica, this.#wait(this.#stopping.signal))
+  }
+
+  async ready(options: AbortOptions = {}): Promise<void> {
+    this.#checkRunning()
+    await this.#reader.ready(options)
+  }
+
+  peers(): MembershipAt {
+    return this.#replica.peerset.newest
+  }
+
+  status(): ClusterStatus {
+    return this.#replica.clusterStatus()
+  }
+
+  time(): ReturnType<Replication['time']> {
+    return { passedMs: this.clocks.passedMs(), latestMs: this.clocks.latestMs() }
+  }
+
+  /** The index of the last entry in the log. */
+  lastIndex(): number {
+    return this.#replica.status().lastId.index
+  }
+
+  /** The state of the Raft core as text, for debugging. */
+  describe(): string {
+    return this.#replica.describe()
+  }
+
+  /** Calls `visit` for each command that was in the log at the start, and is not applied yet. */
+  protected async visitUnapplied(visit: (command: Command) => void): Promise<UnappliedCommands> {
+    this.#checkRunning()
+    return await visitUnapplied(this.#replica, visit)
+  }
+
+  async #stop(): Promise<void> {
+    const cause = new StoppedError('this peer has stopped')
+    if (this.#isStarted) await handOver(this.#replica, this.#requests)
+    this.#stopping.abort(cause)
+    this.#selfRecord.close(cause)
+    this.#endService()
+    this.#requests.close(cause)
+    this.#forwarder.close()
+    this.#proposer.close(cause.message)
+    await Promise.all([
+      this.#joiner.stop(),
+      this.#leaderSearch.stop(),
+      this.#members.stop(),
+      this.#divergenceWatch.stop(),
+      this.#leaderTasks.stop(),
+    ])
+    await this.#reader.close(cause)
+    await this.#replica.stop()
+    await this.#selfRecord.settled()
+  }
+
+  async #change(change: ChangeMembershipRequest['change'], signal: AbortSignal | undefined): Promise<Changed> {
+    this.#checkWritable()
+    const wait = this.#wait(signal)
+    const { revision } = await this.#requests.ask({ change }, signal)
+    await this.#replica.conditions.until(() => this.#replica.appliedIndex >= revision, wait).catch(() => false)
+    return { revision }
+  }
+
+  /** The longest time that a call may look for a leader. */
+  #wait(signal?: AbortSignal): { readonly deadlineMs: number; readonly signal: AbortSignal | undefined } {
+    const { clock, limits } = this.#replica
+    return { deadlineMs: clock.nowMs() + limits.leaderWaitMs, signal }
+  }
+
+  #ticked(): void {
+    const { clock, timing } = this.#replica
+    this.#requests.tick()
+    this.#reader.tick()
+    const nowMs = clock.nowMs()
+    if (nowMs >= this.#nextCheckMs) {
+      this.#nextCheckMs = nowMs + timing.heartbeatMs
+      this.#statusWatch.check()
+      this.#selfRecord.check(nowMs)
+    }
+  }
+
+  #softStateChanged(isLeaderOrTermNew: boolean): void {
+    // First end the leader tasks. Otherwise their requests would go to the next leader.
+    this.#leaderTasks.changed(this.#replica.isLeader ? this.#replica.term : null)
+    if (isLeaderOrTermNew) {
+      const { leader, term } = this.#replica
+      this.#requests.sendAll()
+      this.#reader.leaderChanged()
+      this.emitter.emit('leader:change', { leader, term })
+    }
+    this.#statusWatch.check()
+  }
+
+  #membershipChanged(): void {
+    this.#members.follow()
+    this.emitter.emit('membership:change', this.peers())
+    this.#statusWatch.check()
+  }
+
+  #membershipCommitted(): void {
+    this.#members.follow()
+    this.emitter.emit('settings:change', this.settings())
+  }
+
+  #applied(entries: readonly AppliedEntry<Outcome>[]): void {
+    const { peerset, meta } = this.#replica
+    this.#requests.applied(entries)
+    if (peerset.relation === 'removed') this.#requests.removed(meta.membershipIndex)
+    this.emitter.emit('entries:apply', { revision: meta.appliedIndex })
+  }
+
+  #restored(): void {
+    this.#requests.restored()
+    this.emitter.emit('snapshot:install', { revision: this.#replica.appliedIndex })
+    this.#statusWatch.check()
+  }
+
+  #halted(cause: Error): void {
+    this.#joiner.halted(cause)
+    this.#proposer.close(cause.message)
+    this.#requests.close(haltedError(cause))
+    this.#components.dialer.setPeers([]) // Close the connections, so that the others do not count on this peer.
+    this.#statusWatch.check()
+  }
+
+  #bound(record: AdmissionRecord): void {
+    this.#replica.peerset.admitted(record)
+    this.#members.follow()
+  }
+
+  #membersTold(index: number): void {
+    const { peerset } = this.#replica
+    if (peerset.relation === 'removed') this.#requests.removed(index)
+    this.#members.follow()
+    this.#statusWatch.check()
+  }
+
+  #checkRunning(): void {
+    this.#stopping.signal.throwIfAborted()
+    if (!this.#isStarted) throw new StoppedError('this peer has not started yet')
+  }
+
+  #checkWritable(): void {
+    this.#checkRunning()
+    if (this.#replica.peerset.relation === 'removed')
+      throw new RefusedError(`nothing was changed: ${this.#replica.describeQuorum()}`)
+  }
+}

@@ -1,0 +1,121 @@
+/**
+ * Handles the calls of other peers.
+ *
+ * The connection identifies the caller: a request in the name of another peer is refused. Requests for the leader are handled only by the leader.
+ * Other peers do not forward them.
+ */
+import {
+  NoLeaderError,
+  NotAdmittedError,
+  type PeerId,
+  RefusedError,
+  type Rpc,
+  type RpcContext,
+} from '@pinset/interface'
+
+import type { CommandGroup } from './codec/entry-codec.ts'
+import type { Newcomer } from './codec/membership-change.ts'
+import { type AdmissionRecord, membershipOf, membershipOrNone } from './codec/membership-codec.ts'
+import { type CommittedMembership, CONSENSUS_METHODS, type JoinRequest } from './codec/rpc-codec.ts'
+import { type ChangeMembershipRequest, errorToResponse, type LeaderResponse } from './codec/rpc-messages.ts'
+import type { LocalReplica } from './local-replica.ts'
+import type { MembershipChanges } from './peers/changes.ts'
+import { confirmCommitIndex, type Reader } from './reads.ts'
+import { toError } from './waiting.ts'
+import type { Proposer } from './writes/proposer.ts'
+
+interface Served {
+  readonly replica: LocalReplica
+  readonly self: () => Newcomer
+  /** Ask for a change of the membership; resolves once it is applied here. */
+  readonly change: (change: ChangeMembershipRequest['change'], signal: AbortSignal) => Promise<unknown>
+  readonly reader: Pick<Reader, 'reach'>
+  readonly proposer: Pick<Proposer<unknown>, 'submit'>
+  readonly changes: MembershipChanges
+}
+
+/** Begin to handle calls. Returns a function that ends this. */
+export function serve(rpc: Rpc, served: Served): () => void {
+  const { replica, self } = served
+  const m = CONSENSUS_METHODS
+  const handlers = [
+    rpc.handle(m.identify, async () => {
+      const { clusterId, epoch } = replica.storage.identity
+      return { self: self(), clusterId, epoch }
+    }),
+    rpc.handle(m.join, (request, context) => join(served, request, context)),
+    rpc.handle(m.membership, async () => committedMembership(replica)),
+    rpc.handle(m.confirmLeader, async (_, { signal }) => {
+      if (replica.leader === null || replica.driver.haltCause !== null) throw new NoLeaderError('there is no leader')
+      await served.reader.reach({ consistency: 'linearizable', signal })
+      return committedMembership(replica)
+    }),
+    rpc.handle(m.propose, (group, { from }) => propose(served, group, from)),
+    rpc.handle(m.readIndex, () => confirmCommitIndex(replica)),
+    rpc.handle(m.checkpoints, async () => ({
+      checkpoints: replica.applier.checkpoints(),
+      timeMs: replica.clock.wallMs(),
+    })),
+    rpc.handle(m.changeMembership, (request, context) => changeMembership(served.changes, request, context)),
+  ]
+  return () => {
+    for (const takeAway of handlers) takeAway()
+  }
+}
+
+async function join(
+  { change, replica }: Served,
+  { newcomer, clusterId, ticket, mayBeAway }: JoinRequest,
+  { from, signal }: RpcContext,
+): Promise<AdmissionRecord> {
+  const { identity } = replica.storage
+  if (newcomer.peerId !== from) {
+    throw new RefusedError(`${from} asks to let in ${newcomer.peerId}; a peer asks for itself`)
+  }
+  if (identity.clusterId !== clusterId) {
+    throw new NotAdmittedError(
+      `this peer belongs to ${identity.clusterId ?? 'no cluster'}, not to ${clusterId}; use a token of this cluster`,
+    )
+  }
+  await change({ kind: 'add-peer', newcomer, mayBeAway, ticket }, signal)
+  const { membershipIndex: index, membership } = replica.meta
+  return { clusterId, epoch: identity.epoch, index, members: membershipOf(membership).members }
+}
+
+function committedMembership({ storage, meta }: LocalReplica): CommittedMembership {
+  const { clusterId, epoch } = storage.identity
+  if (clusterId === null) throw new NotAdmittedError('this peer belongs to no cluster yet')
+  const { membershipIndex, membership, appliedIndex, appliedTerm } = meta
+  const { members } = membershipOrNone(membership)
+  return { clusterId, epoch, index: membershipIndex, members, appliedIndex, appliedTerm }
+}
+
+async function propose(
+  { proposer, replica }: Served,
+  { peerId, storageId, startedMs, lowWater, serials, commands }: CommandGroup<Uint8Array>,
+  from: PeerId,
+): Promise<readonly LeaderResponse[]> {
+  if (peerId !== from) throw new RefusedError(`${from} proposes in the name of another peer`)
+  replica.driver.awaitedBy(from)
+  const submit = (serial: number, at: number): Promise<LeaderResponse> =>
+    new Promise((respond) => {
+      try {
+        const command = replica.codec.decodeCommand(commands[at] as Uint8Array)
+        proposer.submit({ requestId: { peerId, storageId, startedMs, serial, lowWater }, command }, respond)
+      } catch (err) {
+        respond(errorToResponse(toError(err)))
+      }
+    })
+  return await Promise.all(serials.map(submit))
+}
+
+async function changeMembership(
+  changes: MembershipChanges,
+  { change, requestId }: ChangeMembershipRequest,
+  { from, signal }: RpcContext,
+): Promise<LeaderResponse> {
+  if (requestId.peerId !== from) {
+    throw new RefusedError(`${from} asks in the name of ${requestId.peerId}`)
+  }
+  return await changes.make(change, requestId, signal)
+}

@@ -1,0 +1,110 @@
+/** Settings of a replica, each with its unit and its default. */
+import type { MultiaddrText, PeerId } from '@pinset/interface'
+
+/** Where a new peer asks to be added. */
+export interface JoinInit {
+  /** The cluster to join. @default the cluster of the first peer that responds */
+  readonly clusterId?: string
+  /** Addresses of members. One member that responds is enough. Each address ends in `/p2p/<peerId>`. */
+  readonly addresses: readonly MultiaddrText[]
+  /** Finds the addresses again before each attempt. Its result replaces `addresses`. Rejects only when the signal is aborted. */
+  readonly discover?: (signal: AbortSignal) => Promise<readonly MultiaddrText[]>
+  /** The secret part of the invitation. Missing: this peer is a member already. */
+  readonly ticket?: Uint8Array
+  /** This peer may be off for weeks. See `MemberSettings`. @default false */
+  readonly mayBeAway?: boolean
+}
+
+/** The settings of one node. All durations are milliseconds. */
+export interface ReplicaInit {
+  readonly peerId: PeerId
+  /** A name for people. All members see it. */
+  readonly name: string
+  /** The place of this peer. Votes are spread over sites. At most 256 bytes. @default '' */
+  readonly site?: string
+  /** Where other peers reach this one. Each address ends in `/p2p/<peerId>`. @default the addresses that the transport listens on */
+  readonly addresses?: readonly string[]
+  /** The shortest election timeout. Each timeout is random, up to twice as long. @default 1000 */
+  readonly electionTimeoutMs?: number
+  /** @default a tenth of the election timeout */
+  readonly heartbeatMs?: number
+  /** Returns random numbers in [0, 1). A replica has no other source of randomness. */
+  readonly random: () => number
+  /** How a new peer joins a cluster. Null: wait until a member adds it. */
+  readonly join?: JoinInit | null
+  readonly limits?: Partial<ReplicaLimits>
+}
+
+/** Time limits and memory limits. Above a limit for waiting calls, new calls throw `OverloadedError`. */
+export interface ReplicaLimits {
+  /** How long a call looks for a leader and waits for its response, in milliseconds. @default 15000 */
+  readonly leaderWaitMs: number
+  /** How long a read waits for its revision, in milliseconds. @default 30000 */
+  readonly revisionWaitMs: number
+  /** How long stop() waits until another peer leads, in milliseconds. @default 2000 */
+  readonly handoverWaitMs: number
+  /** Writes that may wait on this peer. @default 4096 */
+  readonly maxPendingCalls: number
+  /** Commands that may wait on the leader until it proposes them. @default 32768 */
+  readonly maxQueuedOperations: number
+  /** Calls that may wait for a revision. @default 65536 */
+  readonly maxWaiters: number
+  /** Views of the state open at the same time. @default 1024 */
+  readonly maxViews: number
+  /** How long applied changes stay only in memory and in the log, in milliseconds. @default 50 */
+  readonly writeBehindMs: number
+  /** Compact the log when it has more entries than this. @default 50000 */
+  readonly compactAfterEntries: number
+  /** Compact the log when it has more bytes of applied entries than this. @default 67108864 */
+  readonly compactAfterBytes: number
+  /** Entries kept for slow followers when the log is compacted. @default 10000 */
+  readonly trailingEntries: number
+  /** How long a broken snapshot transfer can be resumed, in milliseconds. @default 600000 */
+  readonly snapshotHoldMs: number
+  /** How long the leader waits before it moves a vote from a silent voter, or to another site, in milliseconds. @default 60000 */
+  readonly moveVoteAfterMs: number
+}
+
+/** The limits that count where `ReplicaInit.limits` has none. */
+export const DEFAULT_LIMITS: ReplicaLimits = Object.freeze({
+  leaderWaitMs: 15_000,
+  revisionWaitMs: 30_000,
+  handoverWaitMs: 2_000,
+  maxPendingCalls: 4096,
+  maxQueuedOperations: 32_768,
+  maxWaiters: 65_536,
+  maxViews: 1024,
+  writeBehindMs: 50,
+  compactAfterEntries: 50_000,
+  compactAfterBytes: 64 * 1024 * 1024,
+  trailingEntries: 10_000,
+  snapshotHoldMs: 600_000,
+  moveVoteAfterMs: 60_000,
+})
+
+export interface Timing {
+  readonly electionTimeoutMs: number
+  readonly heartbeatMs: number
+  readonly tickMs: number
+  readonly electionTicks: number
+  readonly heartbeatTicks: number
+}
+
+/** A heartbeat interval has two ticks. @throws {RangeError} the heartbeat is more than a third of the election timeout. */
+export function timingOf(init: Pick<ReplicaInit, 'electionTimeoutMs' | 'heartbeatMs'>): Timing {
+  const electionTimeoutMs = init.electionTimeoutMs ?? 1000
+  const heartbeatMs = init.heartbeatMs ?? electionTimeoutMs / 10
+  if (!(heartbeatMs > 0) || heartbeatMs * 3 > electionTimeoutMs) {
+    throw new RangeError(
+      `heartbeatMs (${heartbeatMs}) must be at most a third of electionTimeoutMs (${electionTimeoutMs})`,
+    )
+  }
+  const tickMs = heartbeatMs / 2
+  return {
+    electionTimeoutMs,
+    heartbeatMs,
+    tickMs,
+    electionTicks: Math.max(3, Math.round(electionTimeoutMs / tickMs)),
+    heartbeatTicks: 2,
+  }
+}

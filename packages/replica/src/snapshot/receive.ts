@@ -1,0 +1,185 @@
+/**
+ * Receives a snapshot into a new state, beside the state in use.
+ *
+ * Only one snapshot is received at a time. The core gets `snapshotReceived` when the new state is complete, verified and on disk, and
+ * `snapshotReceiveFailed` when the stream has failed.
+ */
+import { type Logger, type StateReceiver, StoppedError } from '@pinset/interface'
+import type { Input, InstallSnapshot, SnapshotResponse, SnapshotMeta, SnapshotSink } from '@pinset/raft'
+
+import type { Clock, ReplicaStorage } from '../ports.ts'
+import type { StateMachine } from '../state-machine.ts'
+import { checkStateVersion } from '../state/apply-entry.ts'
+import { toError } from '../waiting.ts'
+import { SnapshotVerifier } from './chunks.ts'
+
+interface SnapshotReceptionComponents {
+  readonly storage: Pick<ReplicaStorage, 'receiveState'>
+  readonly machine: Pick<StateMachine<unknown, unknown>, 'tables' | 'version'>
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly input: (input: Input) => void
+  /** Ask the core whether it accepts a snapshot. */
+  readonly offer: (message: InstallSnapshot, response: (isAccepted: boolean) => void) => void
+  /** How long a broken transfer can be resumed. */
+  readonly holdMs: number
+}
+
+interface Reception {
+  readonly snapshot: SnapshotMeta
+  readonly receiver: StateReceiver
+  readonly verifier: SnapshotVerifier
+  /** `damaged`: a chunk was refused or a write failed, so the transfer cannot be resumed. */
+  progress: 'receiving' | 'damaged' | 'complete'
+  /** Identifies the current stream. Null while the transfer waits to be resumed. */
+  stream: object | null
+  /** The latest write. */
+  writing: Promise<void>
+  cancelExpiry: () => void
+}
+
+export class SnapshotReception {
+  readonly #components: SnapshotReceptionComponents
+  #reception: Reception | null = null
+  /** The response to the latest offer. The next offer waits for it, so this peer never prepares for two snapshots at once. */
+  #last: Promise<unknown> = Promise.resolve()
+  #stopped = false
+
+  constructor(components: SnapshotReceptionComponents) {
+    this.#components = components
+  }
+
+  /** A peer wants to send a snapshot. Ask the core whether to accept it. */
+  offer(message: InstallSnapshot): Promise<SnapshotResponse> {
+    const response = this.#last.then(() => this.#offer(message))
+    this.#last = response
+    return response
+  }
+
+  /** The received state is in use now. */
+  clear(): void {
+    this.#reception?.cancelExpiry()
+    this.#reception = null
+  }
+
+  /** Resolves once no snapshot is written any more. Stop the driver first, because it responds to the last offer. */
+  async stop(): Promise<void> {
+    this.#stopped = true
+    const reception = this.#reception
+    this.clear()
+    if (reception !== null) {
+      reception.stream = null
+      await reception.writing.catch(() => {})
+    }
+    await this.#last
+  }
+
+  /** Never rejects. */
+  async #offer(message: InstallSnapshot): Promise<SnapshotResponse> {
+    if (this.#stopped) return { kind: 'refused', reason: 'this peer is stopping' }
+    const isAccepted = await new Promise<boolean>((resolve) => this.#components.offer(message, resolve))
+    if (!isAccepted) return { kind: 'refused', reason: 'this peer needs no snapshot from this sender now' }
+    try {
+      return await this.#begin(message.snapshot)
+    } catch (err) {
+      this.#components.logger.warn('a snapshot could not be received', { from: message.from, err })
+      this.#components.input({ kind: 'snapshotReceiveFailed', snapshot: message.snapshot })
+      return { kind: 'refused', reason: toError(err).message }
+    }
+  }
+
+  async #begin(snapshot: SnapshotMeta): Promise<SnapshotResponse> {
+    const found = this.#reception
+    if (found !== null) {
+      // From now on, ignore the older stream. If its failure were reported, the core would forget the snapshot that it has just accepted.
+      found.stream = null
+      found.cancelExpiry()
+      // From now on, do not report the old snapshot: its state is deleted.
+      if (found.snapshot.id !== snapshot.id) this.#reception = null
+      await found.writing.catch(() => {})
+    }
+    if (found !== null && this.#reception === found) {
+      if (found.progress === 'receiving') {
+        return { kind: 'accepted', resumeAfter: found.verifier.cursor(), sink: this.#sink(found) }
+      }
+      if (found.progress === 'complete') {
+        // Report the snapshot again: the core ignores a report that comes before it has accepted the offer.
+        this.#components.input({ kind: 'snapshotReceived', snapshot })
+        return { kind: 'refused', reason: 'this peer has the whole snapshot from an earlier stream' }
+      }
+    }
+    const receiver = await this.#components.storage.receiveState()
+    if (this.#stopped) {
+      await receiver.abort()
+      throw new StoppedError('this peer is stopping')
+    }
+    const reception: Reception = {
+      snapshot,
+      receiver,
+      verifier: new SnapshotVerifier(snapshot),
+      progress: 'receiving',
+      stream: null,
+      writing: Promise.resolve(),
+      cancelExpiry: () => {},
+    }
+    this.#reception = reception
+    return { kind: 'accepted', resumeAfter: new Uint8Array(0), sink: this.#sink(reception) }
+  }
+
+  #sink(reception: Reception): SnapshotSink {
+    const stream = {}
+    reception.stream = stream
+    const run = (step: () => Promise<void>): Promise<void> => {
+      if (reception.stream !== stream)
+        return Promise.reject(new StoppedError('this stream was replaced by a newer one'))
+      reception.writing = step().catch((err: unknown) => {
+        reception.progress = 'damaged'
+        throw err
+      })
+      return reception.writing
+    }
+    return {
+      write: (chunk) => run(() => this.#write(reception, chunk)),
+      end: () => run(() => this.#finish(reception)),
+      abort: (reason) => {
+        if (reception.stream === stream) this.#failed(reception, reason)
+      },
+    }
+  }
+
+  async #write({ receiver, verifier }: Reception, chunk: Uint8Array): Promise<void> {
+    const rows = verifier.accept(chunk)
+    const indexKeys = this.#components.machine.tables.flatMap((table) => {
+      const own = table.indexKeys === undefined ? [] : rows.filter((row) => row.table === table.name)
+      return own.flatMap(({ key, value }) => table.indexKeys?.(table.decode(value, key)) ?? [])
+    })
+    if (rows.length > 0) await receiver.write(rows, indexKeys)
+  }
+
+  /** The snapshot counts as received even if its stream has broken off meanwhile. */
+  async #finish(reception: Reception): Promise<void> {
+    const { receiver, snapshot, verifier } = reception
+    const meta = verifier.finish()
+    checkStateVersion(meta, this.#components.machine)
+    await receiver.finish(meta)
+    reception.progress = 'complete'
+    reception.stream = null
+    reception.cancelExpiry()
+    if (this.#reception === reception) this.#components.input({ kind: 'snapshotReceived', snapshot })
+  }
+
+  /** Report the failure. Keep the received rows for a while, so that the transfer can be resumed. */
+  #failed(reception: Reception, reason: Error): void {
+    const { logger, input, clock, holdMs } = this.#components
+    reception.stream = null
+    logger.warn('the reception of a snapshot broke off', { index: reception.snapshot.index, err: reason })
+    input({ kind: 'snapshotReceiveFailed', snapshot: reception.snapshot })
+    reception.cancelExpiry = clock.setTimer(reception.progress === 'damaged' ? 0 : holdMs, () => {
+      this.#reception = null
+      void reception.writing
+        .catch(() => {})
+        .then(() => reception.receiver.abort())
+        .catch((err: unknown) => logger.warn('a received state could not be deleted', { err }))
+    })
+  }
+}

@@ -1,0 +1,95 @@
+/** What a program gives to a `Replica`: its commands, its tables, and how a command changes them. */
+import type { IndexKey, Membership } from '@pinset/interface'
+
+/** The key of a row, with at most 1 KiB. A text means its bytes in UTF-8. Rows are sorted by these bytes. */
+export type Key = string | Uint8Array
+
+/**
+ * A sorted map on disk. The replica keeps changed values in memory, and encodes and writes them later. So never change a value that you have
+ * passed in or got back; set a new one.
+ */
+export interface Table<Value> {
+  /** Up to 32 small letters, digits and hyphens. `origin` is reserved. */
+  readonly name: string
+  /** Equal values must give equal bytes on every peer and in every release, because peers compare their hashes. At most 192 KiB. */
+  encode(value: Value): Uint8Array
+  decode(bytes: Uint8Array, key: Uint8Array): Value
+  /** The entries of secondary indexes for a row. No two rows may have the same entry. Read them with `StateSnapshot.indexKeys`. */
+  indexKeys?(value: Value): readonly IndexKey[]
+  /** Keep all rows in memory too, for `Replica.all`. Their keys must be texts. @default false */
+  readonly inMemory?: boolean
+  /** Sync a change before the response. Then a crash cannot bring back the old row, not even until the next leader is elected. @default false */
+  readonly sync?: boolean
+}
+
+/** Names a row. */
+export type RowName = readonly [table: Table<unknown>, key: Key]
+
+/** The state while a command is applied. It contains the changes of all earlier commands. */
+export interface Rows {
+  /** Undefined: no such row. */
+  get<Value>(table: Table<Value>, key: Key): Value | undefined
+  /** Undefined deletes the row. */
+  set<Value>(table: Table<Value>, key: Key, value: NoInfer<Value> | undefined): void
+}
+
+/** Everything that `StateMachine.apply` may use. It is the same on every peer. */
+export interface ApplyContext {
+  readonly rows: Rows
+  /** The log index of the entry, which is the revision of the change. Many commands can share an entry. */
+  readonly index: number
+  /** The leader's clock when it proposed the entry, in Unix milliseconds. The next leader's clock may be a little behind. */
+  readonly timeMs: number
+  /** The members and settings at this index. */
+  readonly membership: Membership
+}
+
+/** What the leader knows before a command is in the log. Commands that are not committed yet may still change the state. */
+export interface PrepareContext {
+  /** Unix milliseconds, corrected by the clocks of the other voters. */
+  readonly timeMs: number
+  /** The newest members and settings in the log. */
+  readonly membership: Membership
+  /** The values of some rows, in the order of their keys, after all committed commands. */
+  get<Value>(table: Table<Value>, keys: readonly Key[]): Promise<readonly (Value | undefined)[]>
+  /** See `Replica.all`. */
+  all<Value>(table: Table<Value>): ReadonlyMap<string, Value>
+}
+
+/**
+ * A deterministic state machine. Every peer applies the same commands in the same order, so every peer has the same rows. The replica stores the
+ * rows, sends snapshots of them, and compares their hashes.
+ *
+ * @see https://doi.org/10.1145/98163.98167 (Schneider, "Implementing fault-tolerant services using the state machine approach")
+ */
+export interface StateMachine<Command, Outcome> {
+  readonly tables: readonly Table<unknown>[]
+  /**
+   * Increase this number when a release adds or changes commands. A peer stops at an entry of a newer version than its own. See
+   * `ProposeOptions.version`.
+   *
+   * @default 1
+   */
+  readonly version?: number
+  /** At most 32 KiB. Throw to refuse an invalid command. */
+  encode(command: Command): Uint8Array
+  /** Checks the bytes, and throws if they are no valid command. Every peer decodes a command before it appends it to its log. */
+  decode(bytes: Uint8Array): Command
+  /**
+   * The rows that a command is about. The replica reads them in the background before `apply`; any other read blocks the thread. Commands with a
+   * common row get different revisions.
+   */
+  keys?(command: Command): readonly RowName[]
+  /**
+   * Runs on the leader, before the log. Adds what is not deterministic, such as random numbers. Throw to refuse the command: the caller gets a
+   * `RefusedError` with the message. It can run more than once for a command, also on different leaders.
+   */
+  prepare?(command: Command, context: PrepareContext): Command | Promise<Command>
+  /**
+   * Changes the rows, and returns the outcome for the caller. It must use only its arguments: no clock, randomness, I/O or other variables. To
+   * refuse a command here, return an outcome that says so.
+   *
+   * If it throws, the peer halts before this command and keeps its log. Correct the program, and start the peer again.
+   */
+  apply(command: Command, context: ApplyContext): Outcome
+}

@@ -1,0 +1,55 @@
+/**
+ * Makes sure that a command is applied at most once, however often its origin sends it. An origin is a peer with its database; it received the
+ * command from its caller, and gave it a serial.
+ *
+ * The state keeps each applied serial until the origin needs no response any more: the low-water mark that comes with later commands says so. A
+ * command at or below the mark is not applied. The mark never goes back.
+ *
+ * The rows of former members stay: the same database may be added again, and then the peer repeats its open requests.
+ */
+import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import * as z from 'zod'
+
+import type { CommandGroup } from '../codec/entry-codec.ts'
+import { LOG_LIMITS } from '../codec/limits.ts'
+import type { Rows, Table } from '../state-machine.ts'
+
+const { maxOpenRequests } = LOG_LIMITS
+const originRow = createCodec(
+  'origin row',
+  pb.OriginRow,
+  z.object({
+    lowWater: field.int(),
+    offsets: field.list(field.int({ min: 1, max: maxOpenRequests }), maxOpenRequests),
+  }),
+)
+type OriginRow = ValueOf<typeof originRow>
+
+export const ORIGINS: Table<OriginRow> = { name: 'origin', ...originRow }
+
+export function originKey({ peerId, storageId }: Pick<CommandGroup<unknown>, 'peerId' | 'storageId'>): string {
+  return `${peerId}\0${storageId}`
+}
+
+/** Records the serials of a group. Returns for each one whether it is new. */
+export function claimSerials(rows: Rows, group: CommandGroup<unknown>): readonly boolean[] {
+  const key = originKey(group)
+  const before = rows.get(ORIGINS, key) ?? { lowWater: 0, offsets: [] }
+  const lowWater = Math.max(before.lowWater, group.lowWater)
+  const offsets = before.offsets.map((offset) => before.lowWater + offset - lowWater).filter((offset) => offset > 0)
+  let highest = Math.max(0, ...offsets)
+  const areNew = group.serials.map((serial) => {
+    const offset = serial - lowWater
+    if (offset <= 0 || (offset <= highest && offsets.includes(offset))) return false
+    offsets.push(offset)
+    highest = Math.max(highest, offset)
+    return true
+  })
+  rows.set(ORIGINS, key, { lowWater, offsets })
+  return areNew
+}
+
+/** The highest serial that the row of an origin contains. 0 when there is no row. */
+export function highestSerial(row: OriginRow | undefined): number {
+  return row === undefined ? 0 : row.lowWater + Math.max(0, ...row.offsets)
+}

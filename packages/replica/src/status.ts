@@ -1,0 +1,150 @@
+/** The status of the cluster, as this peer sees it. */
+import {
+  type ClusterStatus,
+  type ReplicaEvents,
+  type MemberStatus,
+  type PeerId,
+  type StateMeta,
+} from '@pinset/interface'
+import { absenceText, nameOf } from '@pinset/model'
+import type { RaftStatus } from '@pinset/raft'
+
+import { toHex } from './codec/fields.ts'
+import type { Driver } from './driver/driver.ts'
+import type { SyncEmitter } from './emitter.ts'
+import type { Peerset } from './membership/peerset.ts'
+import { quorumOf } from './membership/quorum.ts'
+import { votersOf, wantedSuffrage } from './membership/voters.ts'
+import type { ReplicaStorage } from './ports.ts'
+
+/** What the status needs of a `LocalReplica`. */
+interface StatusSource {
+  readonly peerId: PeerId
+  readonly storage: Pick<ReplicaStorage, 'identity'>
+  readonly driver: Pick<Driver, 'haltCause'>
+  readonly applier: { meta(): StateMeta }
+  readonly appliedIndex: number
+  readonly peerset: Peerset
+  readonly memberResponses: ReadonlyMap<PeerId, { readonly appliedIndex: number | null; readonly timeMs: number }>
+  status(): RaftStatus
+  isReachable(peerId: PeerId): boolean
+}
+
+export function clusterStatus(replica: StatusSource): ClusterStatus {
+  const { peerId, storage, driver, peerset } = replica
+  const meta = replica.applier.meta()
+  const { clusterId, epoch } = storage.identity
+  // A halted peer sends nothing, so the role in its core has no meaning any more.
+  const raft: RaftStatus =
+    driver.haltCause === null ? replica.status() : { ...replica.status(), role: 'halted', leader: null }
+  const { replication, visibility, secrets } = peerset.newest.membership
+  const isLearner = raft.role === 'follower' && peerset.self?.suffrage === 'learner'
+  return {
+    clusterId,
+    epoch,
+    peerId,
+    relation: peerset.relation,
+    isLeftBehind: peerset.isLeftBehind,
+    role: isLearner ? 'learner' : raft.role,
+    leader: raft.leader as PeerId | null,
+    term: raft.term,
+    commitIndex: raft.commitIndex,
+    appliedIndex: meta.appliedIndex,
+    head: toHex(meta.head),
+    stateDigest: toHex(meta.digest),
+    membershipIndex: peerset.newest.index,
+    pending: peerset.newest.index > raft.commitIndex,
+    members: memberStatuses(replica, raft),
+    quorum: quorumOf(peerset.members, (peer) => replica.isReachable(peer)),
+    replication,
+    ...(visibility && { visibility }),
+    secretIsChanging: secrets.length > 1,
+    haltedReason: driver.haltCause?.message ?? null,
+  }
+}
+
+/** Explains why a call finds no leader or gets no response: which voters are missing, and their addresses. */
+export function describeQuorum(status: ClusterStatus): string {
+  const { relation, leader, members, quorum } = status
+  const absence = absenceText(status)
+  if (absence !== null) return absence
+  if (relation === 'joining') {
+    return 'this peer is not a member of a cluster yet, and its log says what it waits for. Otherwise add it with "pinset peers add", or make it again with an invitation'
+  }
+  const voters = members.filter((member) => member.suffrage === 'voter')
+  const reachable = `${quorum.reachable} of ${voters.length} voters reachable`
+  const missing = voters.filter((member) => !member.reachable)
+  const names = missing.map((member) => `${nameOf(member)}${placesOf(member.addresses)}`).sort()
+  if (quorum.reachable >= quorum.size) {
+    const leaderName = nameOf(members.find(({ peerId }) => peerId === leader) ?? { peerId: leader ?? '', name: '' })
+    const whoLeads =
+      leader === null ? `no leader: ${reachable}, but none leads yet` : `${reachable}, and ${leaderName} leads`
+    return `${whoLeads}${names.length === 0 ? '' : `; missing ${names.join(', ')}`}`
+  }
+  return `no quorum: ${reachable}; start ${names.join(' or ')}`
+}
+
+/** Emits `status:change` when an important part of the status has changed. */
+export class StatusWatch {
+  readonly #events: SyncEmitter<ReplicaEvents>
+  readonly #status: () => ClusterStatus
+  #last = ''
+
+  constructor(events: SyncEmitter<ReplicaEvents>, status: () => ClusterStatus) {
+    this.#events = events
+    this.#status = status
+  }
+
+  /** Call this when the status may have changed. */
+  check(): void {
+    if (!this.#events.hasListeners('status:change')) return
+    const status = this.#status()
+    const important = importantOf(status)
+    if (important === this.#last) return
+    this.#last = important
+    this.#events.emit('status:change', status)
+  }
+}
+
+/** Indexes are not among the important parts, because they change all the time. */
+function importantOf(status: ClusterStatus): string {
+  const { members, relation, isLeftBehind, role, leader, term, membershipIndex, pending, haltedReason } = status
+  const reachable = members.map((member) => member.reachable)
+  return JSON.stringify([relation, isLeftBehind, role, leader, term, membershipIndex, pending, haltedReason, reachable])
+}
+
+function memberStatuses(replica: StatusSource, raft: RaftStatus): readonly MemberStatus[] {
+  const { appliedIndex, peerset, memberResponses } = replica
+  const voterCount = votersOf(peerset.members).length
+  const matchIndexes = matchIndexesOf(raft)
+  return peerset.members.map((member) => {
+    const { peerId, name, suffrage, vote, mayBeAway, site, addresses } = member
+    return {
+      peerId,
+      name,
+      suffrage,
+      wanted: wantedSuffrage(member, voterCount),
+      vote,
+      mayBeAway,
+      site,
+      addresses,
+      reachable: replica.isReachable(peerId),
+      matchIndex: matchIndexes.get(peerId) ?? null,
+      appliedIndex: peerId === replica.peerId ? appliedIndex : (memberResponses.get(peerId)?.appliedIndex ?? null),
+      respondedAtMs: memberResponses.get(peerId)?.timeMs ?? null,
+      allocatedPins: 0,
+    }
+  })
+}
+
+/** By peer id. Empty unless this peer leads. */
+export function matchIndexesOf({ role, id, durableIndex, progress }: RaftStatus): ReadonlyMap<string, number> {
+  if (role !== 'leader') return new Map()
+  return new Map<string, number>(progress.map((each) => [each.id, each.matchIndex])).set(id, durableIndex)
+}
+
+/** Addresses without the part that repeats the peer id. */
+function placesOf(addresses: readonly string[]): string {
+  const hosts = addresses.map((address) => address.replace(/\/p2p\/[^/]+$/, ''))
+  return hosts.length === 0 ? '' : ` (${hosts.join(' ')})`
+}

@@ -1,0 +1,43 @@
+/**
+ * Finds the commands in the log that the state lacks after a start.
+ *
+ * The state and the commit index are not synced. So after a crash, this peer may have confirmed such commands already, and only a leader can
+ * commit them again.
+ */
+import { DataLossError } from '@pinset/interface'
+
+import type { LocalReplica } from './local-replica.ts'
+
+const READ_BYTES = 256 << 10
+
+/** What is known about the commands that were in the log at the start, but not applied. */
+export interface UnappliedCommands {
+  /** False if an entry could not be read. */
+  readonly isComplete: boolean
+  /** Whether a leader has committed or replaced all of them by now. */
+  isDecided(): boolean
+  /** Whether the log is damaged, so that it may have had any other commands. */
+  isLogLost(): boolean
+}
+
+export async function visitUnapplied<Command>(
+  replica: LocalReplica<Command>,
+  visit: (command: Command) => void,
+): Promise<UnappliedCommands> {
+  const { log } = replica.storage
+  const last = { index: log.boot.lastIndex, term: log.boot.termRuns.at(-1)?.term ?? 0 }
+  // Terms never decrease in a log. So after an entry of a newer term, no entry of the old log can be committed.
+  const isDecided = (): boolean => replica.appliedIndex >= last.index || replica.meta.appliedTerm > last.term
+  let isComplete = true
+  for (let next = 0; isComplete && !isDecided() && next <= last.index;) {
+    const from = Math.max(next, replica.appliedIndex + 1)
+    const entries = await log.read(from, last.index, READ_BYTES).catch(() => [])
+    const { decoded, stopped } = replica.codec.decodeEntries(entries)
+    for (const { content } of decoded)
+      if (content.kind === 'operations') for (const { commands } of content.groups) commands.forEach(visit)
+    next = from + entries.length
+    const isCompacted = replica.appliedIndex >= from
+    isComplete = stopped === null && (entries.length > 0 || isCompacted)
+  }
+  return { isComplete, isDecided, isLogLost: () => replica.driver.haltCause instanceof DataLossError }
+}

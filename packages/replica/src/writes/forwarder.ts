@@ -1,0 +1,124 @@
+/** Passes requests to the leader. If another peer leads, one call contains all requests that wait, and only a few calls run at a time. */
+import type { PeerId, Rpc } from '@pinset/interface'
+
+import type { EntryCodec } from '../codec/entry-codec.ts'
+import type { RequestId } from '../codec/fields.ts'
+import { LOG_LIMITS } from '../codec/limits.ts'
+import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
+import { errorToResponse, type LeaderResponse } from '../codec/rpc-messages.ts'
+import type { MembershipChanges } from '../peers/changes.ts'
+import type { Scheduler } from '../ports.ts'
+import { toError } from '../waiting.ts'
+import { type Proposer, toGroup } from './proposer.ts'
+import type { Sent } from './requests.ts'
+
+const MAX_COMMANDS_PER_CALL = 500
+const MAX_CALLS = 4
+
+interface Waiting {
+  readonly requestId: RequestId
+  readonly encoded: Uint8Array
+  readonly respond: (response: LeaderResponse) => void
+}
+
+/** What takes requests when this peer leads. */
+interface Own<Command> {
+  readonly peerId: PeerId
+  readonly proposer: Pick<Proposer<Command>, 'submit'>
+  readonly codec: Pick<EntryCodec<Command>, 'encodeCommand'>
+  readonly changes: Pick<MembershipChanges, 'make'>
+}
+
+export class Forwarder<Command> {
+  readonly #rpc: Pick<Rpc, 'call'>
+  readonly #scheduler: Scheduler
+  readonly #own: Own<Command>
+  #leader: PeerId | null = null
+  readonly #waiting: Waiting[] = []
+  #calls = 0
+  /** Ends the calls to the present leader. */
+  #ending = new AbortController()
+  #isScheduled = false
+
+  constructor(rpc: Pick<Rpc, 'call'>, scheduler: Scheduler, own: Own<Command>) {
+    this.#rpc = rpc
+    this.#scheduler = scheduler
+    this.#own = own
+  }
+
+  send(leader: PeerId, request: Sent<Command>, respond: (response: LeaderResponse) => void): void {
+    const { peerId, proposer, codec, changes } = this.#own
+    if (leader === peerId) {
+      if ('change' in request) void changes.make(request.change, request.requestId).then(respond)
+      else proposer.submit(request, respond)
+      return
+    }
+    if (leader !== this.#leader) this.#turnTo(leader)
+    if ('change' in request) {
+      const { signal } = this.#ending
+      this.#rpc.call(leader, CONSENSUS_METHODS.changeMembership, request, { signal }).then(respond, (err: unknown) => {
+        respond(errorToResponse(toError(err)))
+      })
+      return
+    }
+    try {
+      this.#waiting.push({ requestId: request.requestId, encoded: codec.encodeCommand(request.command), respond })
+    } catch (err) {
+      respond(errorToResponse(toError(err)))
+      return
+    }
+    this.#wake()
+  }
+
+  /** End the calls to the present leader. Requests that were not sent yet certainly have no effect. */
+  close(): void {
+    this.#ending.abort()
+    for (const { respond } of this.#waiting.splice(0)) respond({ kind: 'not-now', detail: 'the leader has changed' })
+  }
+
+  /** The callers send their requests again, to the new leader. */
+  #turnTo(leader: PeerId): void {
+    this.close()
+    this.#leader = leader
+    this.#ending = new AbortController()
+    this.#calls = 0
+  }
+
+  #wake(): void {
+    if (this.#isScheduled) return
+    this.#isScheduled = true
+    this.#scheduler.schedule(() => {
+      this.#isScheduled = false
+      while (this.#waiting.length > 0 && this.#calls < MAX_CALLS) void this.#call()
+    })
+  }
+
+  async #call(): Promise<void> {
+    const { signal } = this.#ending
+    const sent = this.#waiting.splice(0, countForOneCall(this.#waiting))
+    const group = toGroup(sent, ({ encoded }) => encoded)
+    this.#calls += 1
+    try {
+      const responses = await this.#rpc.call(this.#leader as PeerId, CONSENSUS_METHODS.propose, group, { signal })
+      for (const [at, { respond }] of sent.entries()) {
+        respond(responses[at] ?? { kind: 'lost', detail: 'the leader sent no response to this request' })
+      }
+    } catch (err) {
+      const said = errorToResponse(toError(err))
+      for (const { respond } of sent) respond(said)
+    }
+    if (signal.aborted) return
+    this.#calls -= 1
+    if (this.#waiting.length > 0) this.#wake()
+  }
+}
+
+/** How many commands, from the first one, fit into one call. */
+export function countForOneCall(waiting: readonly Pick<Waiting, 'encoded'>[]): number {
+  let bytes = 256 // The origin.
+  for (const [count, { encoded }] of waiting.entries()) {
+    bytes += encoded.length + 12 // The field number, the length and the serial.
+    if (count === MAX_COMMANDS_PER_CALL || bytes > LOG_LIMITS.maxBatchBytes) return count
+  }
+  return waiting.length
+}

@@ -1,0 +1,208 @@
+/**
+ * Takes commands on the leader, lets the state machine prepare them, and puts all waiting commands into one log entry.
+ *
+ * It proposes an entry when no write is under way, or when the entry is full. The index of the entry is the revision of its changes, and a
+ * conditional write must find only one value of a row at each revision. So no two commands of an entry have a common key.
+ */
+import { InvalidRequestError, MAX_KEY_BYTES, messageOf, NoLeaderError, RefusedError } from '@pinset/interface'
+
+import type { CommandGroup } from '../codec/entry-codec.ts'
+import type { RequestId } from '../codec/fields.ts'
+import { LOG_LIMITS } from '../codec/limits.ts'
+import { errorToResponse, type LeaderResponse, type ProposedCommand } from '../codec/rpc-messages.ts'
+import type { LocalReplica } from '../local-replica.ts'
+import { agreedVersion } from '../membership/quorum.ts'
+import type { MemberClocks } from '../peers/member-clocks.ts'
+import type { Key, PrepareContext, Table } from '../state-machine.ts'
+import { toId } from '../state/applied-state.ts'
+import { toError } from '../waiting.ts'
+
+type Respond = (response: LeaderResponse) => void
+
+interface Taken<Command> {
+  readonly requestId: RequestId
+  /** Decoded from `bytes`, as on every other peer. */
+  readonly command: Command
+  readonly bytes: Uint8Array
+  readonly keys: readonly string[]
+  readonly respond: Respond
+}
+
+/** Some hundred commands: a peer applies them in a few milliseconds. One larger command has an entry for itself. */
+const MAX_ENTRY_BYTES = 32 * 1024
+/** The bytes for the length and the serial of a command, at most. So an entry never has more than `maxBatchCommands`. */
+const MIN_COMMAND_BYTES = Math.ceil(MAX_ENTRY_BYTES / LOG_LIMITS.maxBatchCommands)
+const TAKEN: LeaderResponse = { kind: 'taken' }
+
+export class Proposer<Command> {
+  readonly #replica: LocalReplica<Command>
+  readonly #clocks: MemberClocks
+  /** The same for all commands until the next turn of the driver. */
+  #context: PrepareContext | null = null
+  #preparing = 0
+  #waiting: Taken<Command>[] = []
+  #waitingBytes = 0
+  #closed = ''
+
+  constructor(replica: LocalReplica<Command>, clocks: MemberClocks) {
+    this.#replica = replica
+    this.#clocks = clocks
+    replica.driver.onTurnBegins(() => this.#proposeWaiting())
+  }
+
+  /** Take a command. `respond` is called once: when it is in the log, or when it certainly is not. */
+  submit({ requestId, command }: ProposedCommand<Command>, respond: Respond): void {
+    const { machine, limits, driver } = this.#replica
+    const queued = this.#waiting.length + this.#preparing
+    if (queued >= limits.maxQueuedOperations) {
+      respond({ kind: 'not-now', detail: `${queued} operations wait on the leader` })
+      return
+    }
+    driver.wake()
+    try {
+      this.#checkLeading(requestId)
+      const prepared = machine.prepare === undefined ? command : machine.prepare(command, this.#prepareContext())
+      if (prepared instanceof Promise) void this.#takeLater(requestId, prepared, respond)
+      else this.#take(requestId, prepared, respond)
+    } catch (err) {
+      respond(toRefusal(err))
+    }
+  }
+
+  /** Nothing more is proposed here. */
+  close(detail: string): void {
+    this.#closed = detail
+    for (const { respond } of this.#waiting.splice(0)) respond({ kind: 'not-now', detail })
+  }
+
+  /** @throws {NoLeaderError} {RefusedError} */
+  #checkLeading({ peerId, storageId }: RequestId): void {
+    const { isLeader, peerset } = this.#replica
+    if (!isLeader || this.#closed !== '') throw new NoLeaderError(this.#closed || 'this peer does not lead')
+    const { members } = peerset.newest.membership
+    if (!members.some((member) => member.peerId === peerId && member.storageId === storageId)) {
+      throw new RefusedError(
+        `${peerId} with the database ${storageId} is not a member of this cluster; add it, or ask a member`,
+      )
+    }
+  }
+
+  #prepareContext(): PrepareContext {
+    return (this.#context ??= {
+      timeMs: this.#clocks.nowMs(),
+      membership: this.#replica.peerset.newest.membership,
+      get: (table, keys) => this.#readCommitted(table, keys),
+      all: (table) => this.#replica.applier.state.all(table),
+    })
+  }
+
+  async #readCommitted<Value>(table: Table<Value>, keys: readonly Key[]): Promise<readonly (Value | undefined)[]> {
+    const replica = this.#replica
+    const { commitIndex } = replica.status()
+    // A new leader knows what is committed once it has applied an entry of its own term.
+    const isUpToDate = (): boolean =>
+      !replica.isLeader || (replica.meta.appliedTerm === replica.term && replica.appliedIndex >= commitIndex)
+    const deadlineMs = replica.clock.nowMs() + replica.limits.leaderWaitMs
+    try {
+      if (await replica.conditions.until(isUpToDate, { deadlineMs })) {
+        if (replica.isLeader) return await replica.applier.read((state) => state.getMany(table, keys))
+      }
+    } catch (cause) {
+      throw new NoLeaderError(messageOf(cause), { cause })
+    }
+    throw new NoLeaderError('the leader has not applied its log yet')
+  }
+
+  async #takeLater(requestId: RequestId, preparing: Promise<Command>, respond: Respond): Promise<void> {
+    this.#preparing += 1
+    try {
+      const command = await preparing
+      this.#checkLeading(requestId)
+      this.#take(requestId, command, respond)
+      this.#replica.driver.wake()
+    } catch (err) {
+      respond(toRefusal(err))
+    } finally {
+      this.#preparing -= 1
+    }
+  }
+
+  /** A command that the followers cannot decode would stop the log for ever. So the leader decodes it first. */
+  #take(requestId: RequestId, prepared: Command, respond: Respond): void {
+    const { codec, machine } = this.#replica
+    const bytes = codec.encodeCommand(prepared)
+    const command = codec.decodeCommand(bytes)
+    const keys = (machine.keys?.(command) ?? []).map(([table, key]) => {
+      const id = toId(key)
+      if (id.length <= MAX_KEY_BYTES) return `${table.name} ${id}`
+      throw new InvalidRequestError(
+        `a key of the table ${table.name} has ${id.length} bytes; at most ${MAX_KEY_BYTES} fit`,
+      )
+    })
+    this.#waiting.push({ requestId, command, bytes, keys, respond })
+    this.#waitingBytes += bytes.length + MIN_COMMAND_BYTES
+  }
+
+  /** Propose what waits, at the beginning of a turn of the driver. */
+  #proposeWaiting(): void {
+    const { driver } = this.#replica
+    this.#context = null
+    while (this.#waiting.length > 0 && (driver.persisterFree || this.#waitingBytes >= MAX_ENTRY_BYTES))
+      this.#propose(this.#nextEntry())
+  }
+
+  #nextEntry(): readonly Taken<Command>[] {
+    const used = new Set<string>()
+    let bytes = 0
+    let count = 0
+    for (const taken of this.#waiting) {
+      const size = bytes + taken.bytes.length + MIN_COMMAND_BYTES
+      if (count > 0 && (size > MAX_ENTRY_BYTES || taken.keys.some((key) => used.has(key)))) break
+      for (const key of taken.keys) used.add(key)
+      bytes = size
+      count += 1
+    }
+    this.#waitingBytes -= bytes
+    return this.#waiting.splice(0, count)
+  }
+
+  #propose(taken: readonly Taken<Command>[]): void {
+    const { codec, driver, peerset } = this.#replica
+    const byOrigin: Taken<Command>[][] = []
+    for (const each of taken) {
+      const group = byOrigin.find(([first]) => isSameOrigin((first as Taken<Command>).requestId, each.requestId))
+      if (group === undefined) byOrigin.push([each])
+      else group.push(each)
+    }
+    const version = Math.min(codec.version, agreedVersion(peerset.newest.membership.members))
+    const data = codec.encodeEntry(
+      { version, timeMs: this.#clocks.nowMs(), groups: byOrigin.map((group) => toGroup(group, ({ bytes }) => bytes)) },
+      byOrigin.map((group) => toGroup(group, ({ command }) => command)),
+    )
+    const tell = (response: LeaderResponse): void => {
+      for (const each of taken) each.respond(response)
+    }
+    driver.propose(data, { done: () => tell(TAKEN), dropped: ({ detail }) => tell({ kind: 'not-now', detail }) })
+  }
+}
+
+/** Nothing was proposed, so the caller must not learn "unknown". */
+function toRefusal(cause: unknown): LeaderResponse {
+  const response = errorToResponse(toError(cause))
+  return response.kind === 'lost' ? { kind: 'refused', error: new RefusedError(response.detail, { cause }) } : response
+}
+
+function isSameOrigin(a: RequestId, b: RequestId): boolean {
+  return a.peerId === b.peerId && a.storageId === b.storageId && a.startedMs === b.startedMs
+}
+
+/** @param requests - of one origin, at least one. */
+export function toGroup<Request extends { readonly requestId: RequestId }, Command>(
+  requests: readonly Request[],
+  toCommand: (request: Request) => Command,
+): CommandGroup<Command> {
+  const { peerId, storageId, startedMs } = (requests[0] as Request).requestId
+  const lowWater = requests.reduce((highest, { requestId }) => Math.max(highest, requestId.lowWater), 0)
+  const serials = requests.map(({ requestId }) => requestId.serial)
+  return { peerId, storageId, startedMs, lowWater, serials, commands: requests.map(toCommand) }
+}

@@ -1,0 +1,334 @@
+/**
+ * The requests of this peer's callers that have no response yet: commands and membership changes.
+ *
+ * Each request has an id and goes to the leader. The leader only confirms that the request is in its log. The result comes from the log of this
+ * peer, once it has applied the entry with this id. The peer sends a request again with the same id if the leader changes or does not respond, or if
+ * a snapshot has replaced the entry. The state applies each command at most once.
+ */
+import {
+  CommitOutcomeUnknownError,
+  type Committed,
+  DataLossError,
+  NoLeaderError,
+  NotFoundError,
+  OverloadedError,
+  type PeerId,
+  RefusedError,
+} from '@pinset/interface'
+
+import type { RequestId } from '../codec/fields.ts'
+import { LOG_LIMITS } from '../codec/limits.ts'
+import type { ChangeMembershipRequest, LeaderResponse, ProposedCommand } from '../codec/rpc-messages.ts'
+import type { LocalReplica } from '../local-replica.ts'
+import type { AppliedEntry, CommandResult } from '../state/apply-entry.ts'
+import { toError } from '../waiting.ts'
+import type { Serials } from './serials.ts'
+
+/** A request without its id. */
+type Asked<Command> = { readonly command: Command } | Omit<ChangeMembershipRequest, 'requestId'>
+export type Sent<Command> = ProposedCommand<Command> | ChangeMembershipRequest
+
+/** @property outcome - null for a change of the membership. */
+type Responded = Committed<unknown>
+
+/** Gives a request to the leader. `respond` is called once, at any time. */
+type Send<Command> = (leader: PeerId, request: Sent<Command>, respond: (response: LeaderResponse) => void) => void
+
+/** What requests use of the replica. */
+type Own = Pick<
+  LocalReplica,
+  'peerId' | 'storage' | 'clock' | 'random' | 'limits' | 'retryDelayMs' | 'leader' | 'peerset' | 'driver'
+> & { describeQuorum(): string }
+
+interface Open<Command = unknown> {
+  readonly asked: Asked<Command>
+  readonly deadlineMs: number
+  readonly resolve: (responded: Responded) => void
+  readonly reject: (error: Error) => void
+  readonly signal: AbortSignal | undefined
+  readonly onAbort: () => void
+  /** 0 until the request gets a serial. */
+  serial: number
+  /** How often it was sent. */
+  attempt: number
+  /** How many attempts may be in the log of some peer. */
+  doubts: number
+  /** A snapshot has replaced entries, which may have contained the request. */
+  mayBeInSnapshot: boolean
+  retryAtMs: number
+  /** Why the last attempt was not taken. */
+  detail: string
+}
+
+/** So many changes of the membership may wait in addition to the writes. */
+const MAX_MORE_CHANGES = 64
+
+export class Requests<Command> {
+  readonly #replica: Own
+  readonly #serials: Serials
+  readonly #sendTo: Send<Command>
+  readonly #startedMs: number
+  /** By serial, in ascending order. */
+  readonly #open = new Map<number, Open<Command>>()
+  #withoutSerial: Open<Command>[] = []
+  #closed: Error | null = null
+
+  constructor(replica: Own, serials: Serials, send: Send<Command>) {
+    this.#replica = replica
+    this.#serials = serials
+    this.#sendTo = send
+    this.#startedMs = replica.clock.wallMs()
+  }
+
+  get count(): number {
+    return this.#open.size + this.#withoutSerial.length
+  }
+
+  /**
+   * Resolves once this peer has applied the response.
+   *
+   * @throws {NoLeaderError} {OverloadedError} {RefusedError} {InvalidRequestError} nothing has changed.
+   * @throws {CommitOutcomeUnknownError} the request may have taken effect.
+   */
+  ask(asked: Asked<Command>, signal?: AbortSignal): Promise<Responded> {
+    return new Promise((resolve, reject) => {
+      signal?.throwIfAborted()
+      if (this.#closed !== null) throw this.#closed
+      const isChange = 'change' in asked
+      if (this.count >= this.#replica.limits.maxPendingCalls + (isChange ? MAX_MORE_CHANGES : 0)) {
+        throw new OverloadedError(
+          `${this.count} requests are already waiting on this peer; nothing has changed, try again later`,
+        )
+      }
+      const open: Open<Command> = {
+        asked,
+        deadlineMs: this.#replica.clock.nowMs() + this.#replica.limits.leaderWaitMs,
+        resolve,
+        reject,
+        signal,
+        // What was proposed may still take effect.
+        onAbort: () => this.#fail(open, toError(signal?.reason)),
+        serial: 0,
+        attempt: 0,
+        doubts: 0,
+        mayBeInSnapshot: false,
+        retryAtMs: 0,
+        detail: '',
+      }
+      signal?.addEventListener('abort', open.onAbort, { once: true })
+      // The leader promotes a learner because it runs now. And an operator must be able to remove a peer while many clients write.
+      if (isChange) this.#withoutSerial.unshift(open)
+      else this.#withoutSerial.push(open)
+      this.#begin()
+    })
+  }
+
+  /** These entries are applied here, and can be read. */
+  applied(entries: readonly AppliedEntry<unknown>[]): void {
+    if (this.#open.size === 0) return
+    for (const { index, groups, membership } of entries) {
+      for (const [group, results] of groups.filter(([origin]) => this.#isOwn(origin))) {
+        for (const [at, result] of results.entries()) {
+          const open = this.#open.get(group.serials[at] as number)
+          if (open !== undefined) this.#decided(open, result, index)
+        }
+      }
+      if (membership !== null && this.#isOwn(membership.cause.requestId)) {
+        const { requestId, op } = membership.cause
+        const open = this.#open.get(requestId.serial)
+        // A change of two steps has two entries. The last one has the name of the change.
+        if (open !== undefined && 'change' in open.asked && open.asked.change.kind === op) {
+          this.#done(open, { outcome: null, revision: index })
+        }
+      }
+    }
+  }
+
+  /** A snapshot has replaced entries. The next attempts show whether these entries contained a request. */
+  restored(): void {
+    for (const open of this.#open.values()) open.mayBeInSnapshot ||= open.doubts > 0
+    this.sendAll()
+  }
+
+  /** Send all requests again: the leader or the term has changed. */
+  sendAll(): void {
+    const leader = this.#replica.leader
+    if (leader === null) return
+    for (const open of Array.from(this.#open.values())) this.#send(open, leader)
+  }
+
+  /** This peer was removed at this index. It receives no more entries, so it cannot respond. */
+  removed(index: number): void {
+    for (const open of [...this.#open.values(), ...this.#withoutSerial]) {
+      const { asked, doubts } = open
+      const why = this.#replica.describeQuorum()
+      if ('change' in asked && asked.change.kind === 'rm-peer' && asked.change.peerId === this.#replica.peerId) {
+        this.#done(open, { outcome: null, revision: index })
+      } else this.#fail(open, doubts === 0 ? new RefusedError(why) : mayHaveTakenEffect(open, why))
+    }
+  }
+
+  /** At every tick of the clock: end what takes too long, and send again what was not taken. */
+  tick(): void {
+    if (this.count === 0) return
+    const nowMs = this.#replica.clock.nowMs()
+    const leader = this.#replica.leader
+    for (const open of [...this.#open.values(), ...this.#withoutSerial]) {
+      if (nowMs >= open.deadlineMs) this.#fail(open, this.#timeout(open))
+      else if (leader !== null && open.serial > 0 && nowMs >= open.retryAtMs) this.#send(open, leader)
+    }
+  }
+
+  /** End all requests and accept no new ones. A request that certainly has no effect fails with `cause`. */
+  close(cause: Error): void {
+    this.#closed ??= cause
+    for (const open of [...this.#open.values(), ...this.#withoutSerial]) {
+      this.#fail(open, open.doubts === 0 ? cause : mayHaveTakenEffect(open, cause.message, cause))
+    }
+  }
+
+  /** The state remembers the serials of a limited number of commands. More of them wait here until the oldest ends. */
+  #begin(): void {
+    while (this.#closed === null) {
+      const [open] = this.#withoutSerial
+      if (open === undefined) return
+      const isFull = this.#serials.next - this.#lowWater > LOG_LIMITS.maxOpenRequests
+      if (isFull && 'command' in open.asked) return
+      try {
+        open.serial = this.#serials.take()
+      } catch (err) {
+        this.#fail(open, toError(err))
+        return
+      }
+      this.#withoutSerial.shift()
+      this.#open.set(open.serial, open)
+      const leader = this.#replica.leader
+      if (leader !== null) this.#send(open, leader)
+    }
+  }
+
+  /** All requests up to this serial have ended. Changes of the membership do not count: the state does not remember their serials. */
+  get #lowWater(): number {
+    for (const [serial, { asked }] of this.#open) if ('command' in asked) return serial - 1
+    return this.#serials.next - 1
+  }
+
+  #send(open: Open<Command>, leader: PeerId): void {
+    const { asked, serial } = open
+    const { peerId, storage } = this.#replica
+    const { storageId } = storage.identity
+    const requestId = {
+      peerId,
+      storageId,
+      startedMs: this.#startedMs,
+      serial,
+      lowWater: Math.min(this.#lowWater, serial - 1),
+    }
+    open.attempt += 1
+    open.doubts += 1
+    open.retryAtMs = Infinity
+    const { attempt } = open
+    this.#sendTo(
+      leader,
+      'command' in asked ? { command: asked.command, requestId } : { ...asked, requestId },
+      (response) => this.#responded(open, attempt, response),
+    )
+  }
+
+  #responded(open: Open, attempt: number, response: LeaderResponse): void {
+    if (this.#open.get(open.serial) !== open) return
+    if (response.kind === 'not-now' || response.kind === 'refused') open.doubts -= 1
+    if (attempt !== open.attempt) return
+    switch (response.kind) {
+      case 'taken': // The log of this peer will show the result.
+        return
+      case 'unchanged':
+        this.#done(open, { outcome: null, revision: response.revision })
+        return
+      case 'refused':
+        this.#refused(open, response.error)
+        return
+      case 'not-now':
+      case 'lost':
+        this.#repeat(open, response.detail)
+    }
+  }
+
+  /** Send the request again after a pause. */
+  #repeat(open: Open, why: string): void {
+    const growth = Math.min(4, 1 + open.attempt / 4)
+    open.detail = why
+    open.retryAtMs = this.#replica.clock.nowMs() + this.#replica.retryDelayMs * growth * (0.5 + this.#replica.random())
+  }
+
+  #refused(open: Open, error: Error): void {
+    const { asked, doubts } = open
+    const isRemoval = 'change' in asked && asked.change.kind.startsWith('rm-')
+    if (doubts > 0 && isRemoval && error instanceof NotFoundError) {
+      this.#done(open, { outcome: null, revision: this.#replica.peerset.newest.index }) // An earlier attempt has removed it.
+      return
+    }
+    const why = `an earlier attempt was proposed, and a later one was refused (${error.message})`
+    this.#fail(open, doubts === 0 ? error : mayHaveTakenEffect(open, why, error))
+  }
+
+  #decided(open: Open, result: CommandResult<unknown>, revision: number): void {
+    if (result.kind === 'applied') this.#done(open, { outcome: result.outcome, revision })
+    else if (result.kind === 'not-member') {
+      // This attempt has no effect. If this peer stays removed, `removed` ends the request.
+      open.doubts -= 1
+      this.#repeat(open, 'this peer is not a member of the cluster, or its database was replaced; ask another peer')
+    } else if (open.mayBeInSnapshot) {
+      this.#fail(open, mayHaveTakenEffect(open, 'this peer has caught up with a snapshot, which has no responses'))
+    } else {
+      // The log of this peer would have shown the first use of this serial.
+      const why = 'the cluster knows requests of this peer that its database does not know'
+      this.#replica.driver.halt(new DataLossError(`${why}. Was an old copy of its data directory put back?`))
+    }
+  }
+
+  #isOwn({ peerId, storageId, startedMs }: Omit<RequestId, 'serial'>): boolean {
+    const { storage } = this.#replica
+    return peerId === this.#replica.peerId && storageId === storage.identity.storageId && startedMs === this.#startedMs
+  }
+
+  #done(open: Open, responded: Responded): void {
+    this.#forget(open)
+    open.resolve(responded)
+    this.#begin()
+  }
+
+  #fail(open: Open, error: Error): void {
+    this.#forget(open)
+    open.reject(error)
+    this.#begin()
+  }
+
+  #forget(open: Open): void {
+    open.signal?.removeEventListener('abort', open.onAbort)
+    if (open.serial === 0) this.#withoutSerial = this.#withoutSerial.filter((other) => other !== open)
+    else this.#open.delete(open.serial)
+  }
+
+  #timeout(open: Open): Error {
+    const seconds = this.#replica.limits.leaderWaitMs / 1000
+    const why = this.#replica.describeQuorum()
+    if (open.doubts > 0) {
+      return new CommitOutcomeUnknownError(
+        `the ${nameOf(open)} was not confirmed within ${seconds} s (${why}) and may have taken effect; check whether it has, or repeat it`,
+      )
+    }
+    const last = open.detail === '' ? '' : ` (last: ${open.detail})`
+    return new NoLeaderError(
+      `the ${nameOf(open)} found no leader within ${seconds} s: ${why}${last}; nothing has changed, so you can repeat it`,
+    )
+  }
+}
+
+function nameOf({ asked }: Open): string {
+  return 'change' in asked ? 'change of the membership' : 'write'
+}
+
+function mayHaveTakenEffect(open: Open, why: string, cause?: Error): Error {
+  return new CommitOutcomeUnknownError(`the ${nameOf(open)} may have taken effect: ${why}`, { cause })
+}

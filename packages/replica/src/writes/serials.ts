@@ -1,0 +1,56 @@
+import { OverloadedError } from '@pinset/interface'
+import { invariant } from '@pinset/raft'
+
+import type { ReplicaStorage } from '../ports.ts'
+
+/** Three hours of 100 000 requests per second. 2^53 serials last for eight million starts. */
+const SERIALS_PER_BLOCK = 2 ** 30
+
+/**
+ * Numbers for the requests of this peer. Together with the peer id and the storage id, a serial names one request for good.
+ *
+ * The log database reserves a block of serials before the first of them is used. So no serial is used twice, whatever this peer has applied, and
+ * whatever its clock says.
+ */
+export class Serials {
+  readonly #reserve: ReplicaStorage['reserveSerials']
+  #next = 1
+  /** The first serial that is not reserved. */
+  #end = 1
+  #reserving: Promise<void> | null = null
+
+  constructor(reserve: ReplicaStorage['reserveSerials']) {
+    this.#reserve = reserve
+  }
+
+  /** The serial that `take` returns next. */
+  get next(): number {
+    return this.#next
+  }
+
+  /** Reserve a block above this serial; before the first `take`. */
+  async reserveAbove(above: number): Promise<void> {
+    this.#reserving ??= this.#reserveBlock(above).finally(() => {
+      this.#reserving = null
+    })
+    await this.#reserving
+  }
+
+  /** @throws {OverloadedError} the disk has not responded for long. */
+  take(): number {
+    // If the write fails, the peer halts, and all requests end.
+    if (this.#end - this.#next < SERIALS_PER_BLOCK / 2) this.reserveAbove(0).catch(() => {})
+    if (this.#next >= this.#end) {
+      throw new OverloadedError('the disk of this peer does not answer; nothing was proposed, try again later')
+    }
+    this.#next += 1
+    return this.#next - 1
+  }
+
+  async #reserveBlock(above: number): Promise<void> {
+    const first = await this.#reserve({ count: SERIALS_PER_BLOCK, above })
+    invariant(first >= this.#end, () => `serials are given out once: ${first} after ${this.#end}`)
+    if (first > this.#end) this.#next = first
+    this.#end = first + SERIALS_PER_BLOCK
+  }
+}
