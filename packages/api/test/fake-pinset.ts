@@ -32,7 +32,7 @@ import { clusterVersions, unpinAfter } from '../../cluster/src/versions/cluster-
 import type { VersionComponents } from '../../cluster/src/versions/request-store.ts'
 import { toLoggedRequest } from '../../consensus/src/codec/pin-codec.ts'
 import * as rows from '../../consensus/src/machine/pin-row.ts'
-import { type PinRow, recordOfRow } from '../../consensus/src/machine/rows.ts'
+import { type PinRow, recordOfRow } from '../../consensus/src/machine/pin-row.ts'
 import { FakeContent } from './fake-content.ts'
 import { PEERS } from './fake-peers.ts'
 import { viewOf } from './fake-view.ts'

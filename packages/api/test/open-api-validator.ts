@@ -1,5 +1,5 @@
-import formats from 'ajv-formats'
 /** Compares responses with the OpenAPI document that the API serves. The validator is Ajv, which knows nothing of zod. */
+import formats from 'ajv-formats'
 import { Ajv2020 } from 'ajv/dist/2020.js'
 
 interface Documented {

@@ -1,3 +1,4 @@
+/** Shows, adds and removes the peers of the cluster. */
 import {
   type AbortOptions,
   type ClusterPeers,
@@ -10,7 +11,6 @@ import {
   RefusedError,
 } from '@pinset/interface'
 import { absenceText } from '@pinset/model'
-/** Shows, adds and removes the peers of the cluster. */
 import { CONSENSUS_METHODS } from '@pinset/replica'
 import { parseMultiaddr, parsePeerId, PROTOCOLS } from '@pinset/transport'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -2,7 +2,7 @@ import { type PeerId, silentLogger } from '@pinset/interface'
 import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { VirtualClock } from '../../consensus/test/support/virtual-clock.ts'
+import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
 import { Allocator } from '../src/allocator/allocator.ts'
 import { INFO } from '../src/rpc/methods.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'

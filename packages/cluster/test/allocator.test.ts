@@ -2,7 +2,7 @@ import { type Consensus, OverloadedError, type PeerId, type Pin, silentLogger, N
 import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, it, type TestContext } from 'vitest'
 
-import { VirtualClock } from '../../consensus/test/support/virtual-clock.ts'
+import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
 import { Allocator } from '../src/allocator/allocator.ts'
 import { INFO, type PinInfoResponse, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'

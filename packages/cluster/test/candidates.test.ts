@@ -2,7 +2,7 @@ import { silentLogger } from '@pinset/interface'
 import { setImmediate as turn } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { VirtualClock } from '../../consensus/test/support/virtual-clock.ts'
+import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
 import { Candidates } from '../src/allocator/candidates.ts'
 import { INFO, type PeerResponse } from '../src/rpc/methods.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'

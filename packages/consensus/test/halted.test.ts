@@ -1,7 +1,7 @@
 /** What a peer does, says and leaves behind when its disk fails. */
 import { describe, expect, it } from 'vitest'
 
-import { CONSENSUS_METHODS } from '../src/codec/rpc-codec.ts'
+import { CONSENSUS_METHODS } from '../../replica/src/codec/rpc-codec.ts'
 import { namesIn, requestOf, TestCluster, type TestPeer, until } from './support/test-cluster.ts'
 
 function fail(peer: TestPeer, database: RegExp, phase: 'write' | 'sync', code = 'EIO'): void {

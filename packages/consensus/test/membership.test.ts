@@ -1,7 +1,7 @@
 import { NotFoundError, type PeerId, RefusedError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { CONSENSUS_METHODS } from '../src/codec/rpc-codec.ts'
+import { CONSENSUS_METHODS } from '../../replica/src/codec/rpc-codec.ts'
 import { namesIn, requestOf, TestCluster, until, votersOf, type TestPeer } from './support/test-cluster.ts'
 
 type Finally = (release: () => Promise<void>) => void

@@ -1,11 +1,11 @@
 import { OverloadedError, type StateSnapshot, StoppedError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { Reader } from '../src/reads.ts'
-import { Conditions } from '../src/waiting.ts'
-import { MemoryStateStore } from './fakes/memory-state-store.ts'
-import { partOfReplica } from './support/part-of-replica.ts'
-import { VirtualClock } from './support/virtual-clock.ts'
+import { Reader } from '../../replica/src/reads.ts'
+import { Conditions } from '../../replica/src/waiting.ts'
+import { MemoryStateStore } from '../../replica/test/fakes/memory-state-store.ts'
+import { partOfReplica } from '../../replica/test/support/part-of-replica.ts'
+import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
 
 /** A state whose snapshots are opened when the test says so. */
 class SlowState extends MemoryStateStore {

@@ -13,7 +13,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 
-import { foundCluster, OPERATION_VERSION, PinsetConsensus } from '../src/index.ts'
+import { foundCluster } from '../../replica/src/membership/next-membership.ts'
+import { OPERATION_VERSION } from '../src/codec/limits.ts'
+import { PinsetConsensus } from '../src/pinset-consensus.ts'
 import { invitationOf } from './fakes/samples.ts'
 import { namesIn, realClock, requestOf, TICKET, until, votersOf } from './support/test-cluster.ts'
 

@@ -5,9 +5,11 @@ import { createStorage, openStorage } from '@pinset/storage'
 import { MemoryDisk } from '@pinset/storage/testing'
 import { describe, expect, it } from 'vitest'
 
-import { encodeMembershipEntry, OPERATION_VERSION, PinsetConsensus } from '../src/index.ts'
-import { microtasks } from './support/manual-scheduler.ts'
-import { VirtualClock } from './support/virtual-clock.ts'
+import { encodeMembershipEntry } from '../../replica/src/codec/membership-codec.ts'
+import { microtasks } from '../../replica/test/support/manual-scheduler.ts'
+import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
+import { OPERATION_VERSION } from '../src/codec/limits.ts'
+import { PinsetConsensus } from '../src/pinset-consensus.ts'
 
 const self = '12D3KooWself' as PeerId
 const leader = '12D3KooWleader' as PeerId

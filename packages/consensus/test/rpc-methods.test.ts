@@ -2,11 +2,13 @@ import { InvalidRequestError, RefusedError, type RpcMethod } from '@pinset/inter
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
-import { LOG_LIMITS } from '../src/codec/limits.ts'
-import type { Newcomer } from '../src/codec/membership-change.ts'
-import { CONSENSUS_METHODS, decodeProposedOperation, encodeProposedOperation } from '../src/codec/rpc-codec.ts'
-import { fingerprintOf, type LeaderResponse, type ProposedOperation } from '../src/codec/rpc-messages.ts'
-import { countForOneCall } from '../src/writes/forwarder.ts'
+import { LOG_LIMITS } from '../../replica/src/codec/limits.ts'
+import type { Newcomer } from '../../replica/src/codec/membership-change.ts'
+import { CONSENSUS_METHODS } from '../../replica/src/codec/rpc-codec.ts'
+import { type LeaderResponse } from '../../replica/src/codec/rpc-messages.ts'
+import { countForOneCall } from '../../replica/src/writes/forwarder.ts'
+import { decodeProposedOperation, encodeProposedOperation } from '../src/codec/rpc-codec.ts'
+import { fingerprintOf, type ProposedOperation } from '../src/codec/rpc-messages.ts'
 import {
   cidOf,
   DECODED_OR_REFUSED,

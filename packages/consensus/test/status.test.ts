@@ -1,7 +1,7 @@
 import type { ClusterStatus, MemberStatus, PeerId } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { describeQuorum } from '../src/status.ts'
+import { describeQuorum } from '../../replica/src/status.ts'
 import { member } from './fakes/samples.ts'
 
 function statusOf(leader: string | null, reachable: readonly string[]): ClusterStatus {

@@ -1,5 +1,5 @@
-import { noise } from '@chainsafe/libp2p-noise'
 /** The node dials with each transport. The other node is plain libp2p, and uses the connection to open streams. */
+import { noise } from '@chainsafe/libp2p-noise'
 import { quic } from '@chainsafe/libp2p-quic'
 import { yamux } from '@chainsafe/libp2p-yamux'
 import type { Connection } from '@libp2p/interface'

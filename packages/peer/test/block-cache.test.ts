@@ -3,8 +3,8 @@ import { BuiltInConnector } from '@pinset/ipfs-connector'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
-import { SyncEmitter } from '../../consensus/src/emitter.ts'
 import { collect, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
+import { SyncEmitter } from '../../replica/src/emitter.ts'
 import { forgetBlocksAtRemovals } from '../src/block-cache.ts'
 import { startOwnersPeer, type UserName } from './owners-fixture.ts'
 

@@ -2,12 +2,12 @@
 import type { Row, StateMeta, StoredRequest } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 
+import { listCids } from '../../../packages/consensus/src/codec/command-codec.ts'
 import { domainRow } from '../../../packages/consensus/src/codec/domain-codec.ts'
-import { cidsOf, type Operation } from '../../../packages/consensus/src/codec/entry-codec.ts'
-import { membershipOf } from '../../../packages/consensus/src/codec/membership-codec.ts'
+import { type Operation } from '../../../packages/consensus/src/codec/entry-codec.ts'
 import { decodePin, type OperationOutcome } from '../../../packages/consensus/src/codec/pin-codec.ts'
-import type { AppliedEntry } from '../../../packages/consensus/src/machine/machine.ts'
 import { decodeUsage } from '../../../packages/consensus/src/machine/owner-table.ts'
+import { decodePinRecord } from '../../../packages/consensus/src/machine/pin-table.ts'
 import type { AppliedOperation } from '../../../packages/consensus/src/machine/rows.ts'
 import {
   decodeExpiryQueue,
@@ -15,9 +15,10 @@ import {
   decodeIdempotencyRow,
   decodeNameRow,
   decodeOriginRow,
-  decodePinRecord,
   EXPIRY_QUEUE_KEY,
 } from '../../../packages/consensus/src/machine/rows.ts'
+import { membershipOf } from '../../../packages/replica/src/codec/membership-codec.ts'
+import type { AppliedEntry } from '../../../packages/replica/src/state/apply-entry.ts'
 import { describeTime, nameOfCid, nameOfKey, short, START_MS } from './names.ts'
 
 export function describeOutcome(outcome: OperationOutcome): string {
@@ -42,7 +43,7 @@ export function describeOutcome(outcome: OperationOutcome): string {
 function describeOperation(operation: Operation): string {
   const { kind, envelope } = operation
   const { peerId, storageId, serial } = envelope.requestId
-  const what = kind === 'domain' ? operation.change.kind : cidsOf(operation).map(nameOfCid).join(' ')
+  const what = kind === 'domain' ? operation.change.kind : listCids(operation).map(nameOfCid).join(' ')
   return `${kind} ${what} by ${peerId}${storageId === 's1' ? '' : `@${storageId}`}/${serial}`
 }
 

@@ -1,5 +1,5 @@
-import type { Member } from '@pinset/interface'
 /** Commands for a dishonest peer: it sends false lists of members, or acts as leader without an election. */
+import type { Member } from '@pinset/interface'
 import { CONSENSUS_METHODS } from '@pinset/replica'
 
 import { encodeBatch, encodeOperation, type Envelope } from '../../../packages/consensus/src/codec/entry-codec.ts'

@@ -9,10 +9,11 @@ import {
   type Envelope,
   type Operation,
 } from '../../../packages/consensus/src/codec/entry-codec.ts'
-import { parseIdempotencyKey, type RequestId } from '../../../packages/consensus/src/codec/fields.ts'
-import { encodeMembershipEntry } from '../../../packages/consensus/src/codec/membership-codec.ts'
+import { parseIdempotencyKey } from '../../../packages/consensus/src/codec/fields.ts'
 import { type PinsetRequest, toLoggedRequest } from '../../../packages/consensus/src/codec/pin-codec.ts'
 import { fingerprintOf } from '../../../packages/consensus/src/codec/rpc-messages.ts'
+import { type RequestId } from '../../../packages/replica/src/codec/fields.ts'
+import { encodeMembershipEntry } from '../../../packages/replica/src/codec/membership-codec.ts'
 import type { Command } from '../scenario-file.ts'
 import { cidOf, keyOf, ON_ALL_PEERS } from './names.ts'
 

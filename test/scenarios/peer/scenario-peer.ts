@@ -180,7 +180,7 @@ export class ScenarioPeer implements Owner {
             ? null
             : { addresses: options.join, ticket: ticketOf(options.ticket ?? 'everybody') },
         site: this.site,
-        limits: { leaderWaitMs: 6_000, gatherMs: 0, ...this.#limits },
+        limits: { leaderWaitMs: 6_000, writeBehindMs: 0, ...this.#limits },
       },
     )
     const crashed = Promise.withResolvers<never>()

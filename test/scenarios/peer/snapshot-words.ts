@@ -13,7 +13,7 @@ import {
   encodeChunk,
   encodeSnapshot,
   SnapshotVerifier,
-} from '../../../packages/consensus/src/snapshot/chunks.ts'
+} from '../../../packages/replica/src/snapshot/chunks.ts'
 import type { Command } from '../scenario-file.ts'
 import { describeMeta, describeRow } from './describe-machine.ts'
 import { membershipEntry, readMember } from './machine-entries.ts'

@@ -10,7 +10,7 @@ import {
 import { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
 
-import { MemoryStateStore } from '../../../packages/consensus/test/fakes/memory-state-store.ts'
+import { MemoryStateStore } from '../../../packages/replica/test/fakes/memory-state-store.ts'
 import { checkIndexes } from './complete-indexes.ts'
 import { checkCounts } from './counted-holders.ts'
 import { checkExpired } from './expired-pins.ts'

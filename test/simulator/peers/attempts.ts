@@ -6,7 +6,7 @@
 import type { Consensus, PinOptions, PinRecord, PinRequest, WriteOptions } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import { REFUSALS } from '../../../packages/consensus/src/machine/rows.ts'
+import { REFUSALS } from '../../../packages/consensus/src/machine/refusals.ts'
 import type { Reply, Call } from '../../linearizability/history.ts'
 import { Violation } from '../invariants/violation.ts'
 import type { SimulatedPeer } from './peer.ts'

@@ -12,8 +12,8 @@
 import type { PinsetConsensus } from '@pinset/consensus'
 import type { RaftMembership } from '@pinset/raft'
 
-import { indexKeysOf } from '../../../packages/consensus/src/machine/pin-index.ts'
-import { decodePinRecord } from '../../../packages/consensus/src/machine/rows.ts'
+import { listIndexKeys } from '../../../packages/consensus/src/machine/pin-index.ts'
+import { decodePinRecord } from '../../../packages/consensus/src/machine/pin-table.ts'
 import { misplacedVote } from '../invariants/automatic-voters.ts'
 import { checkIndexes } from '../invariants/complete-indexes.ts'
 import { unfinishedPin } from '../invariants/finished-pins.ts'
@@ -251,7 +251,7 @@ async function compareRows(world: World): Promise<void> {
     }
     const indexes = { areChecked: false }
     peer
-      .lookAtState((state) => checkIndexes(peer.id, state, ({ value }) => indexKeysOf(decodePinRecord(value))))
+      .lookAtState((state) => checkIndexes(peer.id, state, ({ value }) => listIndexKeys(decodePinRecord(value))))
       .then(() => (indexes.areChecked = true))
       .catch((err: unknown) => world.report(err))
     await until(world, () => (indexes.areChecked ? null : `the indexes of ${peer.name} cannot be read`))

@@ -1,6 +1,6 @@
+/** Each test breaks the storage of whole peers in one way. The invariants must find each mistake. */
 import type { Row, RowKey, StateStore, StateWrite } from '@pinset/interface'
 import type { PersistOp } from '@pinset/raft'
-/** Each test breaks the storage of whole peers in one way. The invariants must find each mistake. */
 import type { ReplicaStorage } from '@pinset/replica'
 import { describe, expect, it } from 'vitest'
 

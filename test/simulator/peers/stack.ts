@@ -1,9 +1,9 @@
+/** The production code of one process of a peer: consensus, and the allocation of pins above it. Only the ports are simulated. */
 import { type Logger, type Rpc, silentLogger } from '@pinset/interface'
 import type { Raft, RaftBoot, RaftInit } from '@pinset/raft'
 import type { Clock } from '@pinset/replica'
 
 import { Allocator } from '../../../packages/cluster/src/allocator/allocator.ts'
-/** The production code of one process of a peer: consensus, and the allocation of pins above it. Only the ports are simulated. */
 import { MemberReports } from '../../../packages/cluster/src/members/member-reports.ts'
 import { INFO, LEAVE, type PeerResponse, REBALANCE } from '../../../packages/cluster/src/rpc/methods.ts'
 import { checkAllocations } from '../invariants/pin-holders.ts'

@@ -1,8 +1,8 @@
-import type { RaftInit } from '@pinset/raft'
 /**
  * Chooses all settings of a run from its seed. Each setting may also be switched off, so that different faults meet. Times are in µs of virtual time,
  * except production settings, which have their unit in the name.
  */
+import type { RaftInit } from '@pinset/raft'
 import type { ReplicaLimits } from '@pinset/replica'
 
 import { millisecond, second } from '../event-heap.ts'

@@ -1,6 +1,6 @@
+/** Passes all calls to the production storage unchanged, and reports to the invariants what is written and on disk. */
 import type { DatabaseIdentity, KnownCluster, StateReceiver, StateStore } from '@pinset/interface'
 import type { RaftLogStore } from '@pinset/raft'
-/** Passes all calls to the production storage unchanged, and reports to the invariants what is written and on disk. */
 import type { ReplicaStorage } from '@pinset/replica'
 
 import type { SimulatedPeer } from './peer.ts'

@@ -6,11 +6,11 @@
  * - All promise callbacks run before the next event.
  * - The first violation ends the run.
  */
-import { type ReplicaStorage, extendChain } from '@pinset/replica'
 import { EMPTY_STATE_META, MAX_VOTERS, type Member, type PeerId } from '@pinset/interface'
 import type { NodeId, UnreachableCause } from '@pinset/raft'
+import { type ReplicaStorage, extendChain } from '@pinset/replica'
 
-import { decodeMembershipEntry } from '../../../packages/consensus/src/codec/membership-codec.ts'
+import { decodeMembershipEntry } from '../../../packages/replica/src/codec/membership-codec.ts'
 import { checkVoterChange } from '../invariants/automatic-voters.ts'
 import { Checker } from '../invariants/checker.ts'
 import { EqualDigests } from '../invariants/equal-digests.ts'

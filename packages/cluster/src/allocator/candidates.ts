@@ -1,7 +1,7 @@
+/** Runs on the leader: knows at any time which members can hold pins, from their reports. */
 import { Worker } from '@pinset/dag'
 import type { Consensus, IpfsStorage, Logger, PeerId, PinStatus } from '@pinset/interface'
 import { countNodes } from '@pinset/model'
-/** Runs on the leader: knows at any time which members can hold pins, from their reports. */
 import type { Clock } from '@pinset/replica'
 
 import type { MemberReports, Report } from '../members/member-reports.ts'

@@ -1,11 +1,11 @@
-import { type Consensus, type PeerId, type PinRecord, type Rpc } from '@pinset/interface'
-import { cidKey, hasCopy } from '@pinset/model'
 /**
  * Runs on the leader: finds peers that respond, but cannot fetch or repair a pin.
  *
  * A peer is stuck only if the pin does not fit there, or if another member has a complete copy. So content that nobody
  * has stays where it is.
  */
+import { type Consensus, type PeerId, type PinRecord, type Rpc } from '@pinset/interface'
+import { cidKey, hasCopy } from '@pinset/model'
 import type { Clock } from '@pinset/replica'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'

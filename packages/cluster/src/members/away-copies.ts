@@ -1,12 +1,12 @@
-import { Worker } from '@pinset/dag'
-import type { AwayPeer, Consensus, Member, PinRecord, Startable } from '@pinset/interface'
-import { cidText, isAllocatedTo } from '@pinset/model'
 /**
  * Remembers which pins each member that may be away had verified when it was last seen. People want to know this; nothing may rely on it.
  *
  * One entry for each member covers the whole pinset: the member had all of its pins at a revision, except for a few. A pin that has changed since
  * then does not count, because it may have had other peers or another mode.
  */
+import { Worker } from '@pinset/dag'
+import type { AwayPeer, Consensus, Member, PinRecord, Startable } from '@pinset/interface'
+import { cidText, isAllocatedTo } from '@pinset/model'
 import { StateFile, type StateFileComponents } from '@pinset/storage'
 import * as z from 'zod'
 

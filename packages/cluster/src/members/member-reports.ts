@@ -1,9 +1,9 @@
-import type { AbortOptions, Consensus, IpfsIdentity, Member, PeerId, Rpc } from '@pinset/interface'
 /**
  * The one store of what the members have told about themselves: the last report of each member, with its age.
  *
  * It has no timer. Each reader says how old a report may be. Code that releases something uses `ask`, which never answers from the store.
  */
+import type { AbortOptions, Consensus, IpfsIdentity, Member, PeerId, Rpc } from '@pinset/interface'
 import type { Clock } from '@pinset/replica'
 
 import { askMember, type MemberResponse } from '../rpc/ask-members.ts'

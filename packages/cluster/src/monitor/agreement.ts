@@ -1,10 +1,10 @@
-import type { AbortOptions, Consensus, PeerId, PinsetAgreement, Rpc } from '@pinset/interface'
 /**
  * Finds out whether all members have the same pinset.
  *
  * Members apply the log at different speeds, so their checksums are compared at the newest revision that all of them know. They remember the checksums
  * of some older revisions.
  */
+import type { AbortOptions, Consensus, PeerId, PinsetAgreement, Rpc } from '@pinset/interface'
 import { CONSENSUS_METHODS } from '@pinset/replica'
 import { setTimeout as delay } from 'node:timers/promises'
 

@@ -1,10 +1,10 @@
-import { Worker } from '@pinset/dag'
-import type { AbortOptions, Consensus, Dialer, PeerId, Rpc, Startable } from '@pinset/interface'
 /**
  * Remembers how far the log was when this peer last heard from each member. A member cannot have fetched a pin that came later.
  *
  * A file keeps this for silent members across restarts. Without the file, a member counts as seen at the start of this peer.
  */
+import { Worker } from '@pinset/dag'
+import type { AbortOptions, Consensus, Dialer, PeerId, Rpc, Startable } from '@pinset/interface'
 import { StateFile, type StateFileComponents } from '@pinset/storage'
 import { isDeepStrictEqual } from 'node:util'
 import * as z from 'zod'

@@ -38,7 +38,7 @@ import {
   withRequest,
   withUpdate,
 } from '../../../consensus/src/machine/pin-row.ts'
-import type { PinRow } from '../../../consensus/src/machine/rows.ts'
+import type { PinRow } from '../../../consensus/src/machine/pin-row.ts'
 import { type Quota, viewOf } from './fake-view.ts'
 import { requestOf } from './samples.ts'
 

@@ -1,3 +1,4 @@
+/** CIDs, pins and members for tests. */
 import {
   type Consensus,
   DEFAULT_PIN_OPTIONS,
@@ -13,8 +14,6 @@ import { create as createDigest } from 'multiformats/hashes/digest'
 import { createHash } from 'node:crypto'
 
 import { AwayCopies } from '../../src/members/away-copies.ts'
-
-/** CIDs, pins and members for tests. */
 import { MemberReports, type MemberReportsComponents } from '../../src/members/member-reports.ts'
 import type { PeerResponse } from '../../src/rpc/methods.ts'
 

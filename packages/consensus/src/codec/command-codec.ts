@@ -28,7 +28,7 @@ export type PinsetCommand = ValueOf<typeof commandCodec>
 
 /**
  * The operation version of each request that version 1 did not have. The cluster refuses the request until all members know that version. There is no
- * such request yet; `docs/decisions/upgrades.md` says how to add one.
+ * such request yet; `docs/decisions/formats.md` says how to add one.
  */
 export const ADDED_IN_VERSION: Readonly<Partial<Record<PinsetRequest['kind'], number>>> = Object.freeze({})
 

@@ -5,6 +5,7 @@ import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { describe, expect, it } from 'vitest'
 
+import { LOG_LIMITS, UpgradeRequiredError } from '../../../replica/src/codec/limits.ts'
 import {
   decodeBatch,
   decodeEntries,
@@ -14,7 +15,6 @@ import {
   type Operation,
 } from '../../src/codec/entry-codec.ts'
 import { idempotencyKeyTimeMs, parseIdempotencyKey } from '../../src/codec/fields.ts'
-import { LOG_LIMITS, UpgradeRequiredError } from '../../src/codec/limits.ts'
 import { encodeRequest, type LoggedRequest } from '../../src/codec/pin-codec.ts'
 import { decodeProposedOperation, encodeProposedOperation } from '../../src/codec/rpc-codec.ts'
 import { fingerprintOf } from '../../src/codec/rpc-messages.ts'

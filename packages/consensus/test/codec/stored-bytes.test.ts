@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 
+import { toHex } from '../../../replica/src/codec/fields.ts'
+import { decodeMembershipEntry } from '../../../replica/src/codec/membership-codec.ts'
 import { decodeOperation } from '../../src/codec/entry-codec.ts'
-import { toHex } from '../../src/codec/fields.ts'
-import { decodeMembershipEntry } from '../../src/codec/membership-codec.ts'
 import { fingerprintOf } from '../../src/codec/rpc-messages.ts'
 import { encodeExpiryQueue, encodeIdempotencyRow, encodeOriginRow, encodePinRow } from '../../src/machine/rows.ts'
 import { cidOf, envelope, loggedOf, member, membershipEntry, peer, pinOp, unpinOp } from '../fakes/samples.ts'

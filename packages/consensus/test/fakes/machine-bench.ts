@@ -2,14 +2,15 @@
 import type { Member, OwnerUsage } from '@pinset/interface'
 import type { Entry } from '@pinset/raft'
 
+import { MemoryStateStore } from '../../../replica/test/fakes/memory-state-store.ts'
 import { decodeEntries, type Operation } from '../../src/codec/entry-codec.ts'
 import type { OperationOutcome } from '../../src/codec/pin-codec.ts'
 import { type LoadedRows } from '../../src/machine/changing-rows.ts'
 import { addRows, missingRows } from '../../src/machine/loaded-rows.ts'
 import { type Applied, applyEntries } from '../../src/machine/machine.ts'
 import { decodeUsage, ownerRowKey } from '../../src/machine/owner-table.ts'
-import { decodePinRecord, pinRowKey } from '../../src/machine/rows.ts'
-import { MemoryStateStore } from './memory-state-store.ts'
+import { decodePinRecord } from '../../src/machine/pin-table.ts'
+import { pinRowKey } from '../../src/machine/rows.ts'
 import { cidOf, member, membershipEntry, operationsEntry } from './samples.ts'
 
 export class MachineBench {

@@ -14,8 +14,7 @@ import { CID } from 'multiformats/cid'
 import { create } from 'multiformats/hashes/digest'
 import { hash } from 'node:crypto'
 
-import { encodeBatch, encodeOperation, type Envelope, type Operation } from '../../src/codec/entry-codec.ts'
-import { encodeMembershipEntry, type MembershipCause } from '../../src/codec/membership-codec.ts'
+import { encodeMembershipEntry, type MembershipCause } from '../../../replica/src/codec/membership-codec.ts'
 import { type LoggedRequest, type Removal, toLoggedRequest } from '../../src/codec/pin-codec.ts'
 
 export const START_MS = 1_700_000_000_000

@@ -12,17 +12,12 @@ import type { Entry } from '@pinset/raft'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
+import { extendChain, StateDigest } from '../../../replica/src/state/digests.ts'
 import type { Operation } from '../../src/codec/entry-codec.ts'
-import { extendChain, StateDigest } from '../../src/machine/digests.ts'
-import { indexKeysOf } from '../../src/machine/pin-index.ts'
+import { listIndexKeys } from '../../src/machine/pin-index.ts'
+import { decodePinRecord } from '../../src/machine/pin-table.ts'
 import type { AppliedOperation } from '../../src/machine/rows.ts'
-import {
-  decodeExpiryQueue,
-  decodeExpiryRow,
-  decodeOriginRow,
-  decodePinRecord,
-  EXPIRY_QUEUE_KEY,
-} from '../../src/machine/rows.ts'
+import { decodeExpiryQueue, decodeExpiryRow, decodeOriginRow, EXPIRY_QUEUE_KEY } from '../../src/machine/rows.ts'
 import { MachineBench } from '../fakes/machine-bench.ts'
 import {
   cidOf,
@@ -284,7 +279,7 @@ describe('machine: every log', () => {
           if (row.table === 'pin') {
             const record = decodePinRecord(row.value)
             const { pin } = record
-            indexed.push(...indexKeysOf(record).map(({ index, key }) => `${index} ${hex(key)}`))
+            indexed.push(...listIndexKeys(record).map(({ index, key }) => `${index} ${hex(key)}`))
             stored.push(pin)
           }
           if (row.table === 'origin')

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest'
 
 import type { Operation } from '../../src/codec/entry-codec.ts'
 import type { LoggedRequest, LoggedUpdate, OperationOutcome } from '../../src/codec/pin-codec.ts'
-import { REFUSALS } from '../../src/machine/rows.ts'
+import { REFUSALS } from '../../src/machine/refusals.ts'
 import { bench, type MachineBench, record, usage } from '../fakes/machine-bench.ts'
 import { cidOf, envelope, operationsEntry, peer, pinOp, START_MS, unpinOp } from '../fakes/samples.ts'
 

@@ -19,14 +19,11 @@ import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 import { sha256 } from 'multiformats/hashes/sha2'
 
-import {
-  foundCluster,
-  OPERATION_VERSION,
-  type ConsensusLimits,
-  type JoinInit,
-  PinsetConsensus,
-} from '../../src/index.ts'
-import type { Clock } from '../../src/ports.ts'
+import { foundCluster } from '../../../replica/src/membership/next-membership.ts'
+import type { Clock } from '../../../replica/src/ports.ts'
+import { type ReplicaLimits, type JoinInit } from '../../../replica/src/settings.ts'
+import { OPERATION_VERSION } from '../../src/codec/limits.ts'
+import { PinsetConsensus } from '../../src/pinset-consensus.ts'
 import { invitationOf, ticketOf } from '../fakes/samples.ts'
 
 /** Every peer can join with this ticket. */
@@ -51,7 +48,7 @@ export interface Running {
 
 export interface TestPeerOptions {
   readonly name?: string
-  readonly limits?: Partial<ConsensusLimits>
+  readonly limits?: Partial<ReplicaLimits>
   readonly join?: JoinInit | null
 }
 

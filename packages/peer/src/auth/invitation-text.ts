@@ -1,3 +1,8 @@
+/**
+ * The text of an invitation: one line with which a new peer joins a cluster. The peer keeps it in a file until it has joined.
+ *
+ * The line is `pinset1` and then, in base64url, the encoded message and the first 4 bytes of its SHA-256 as a checksum.
+ */
 import {
   type ClusterStatus,
   type Consensus,
@@ -8,11 +13,6 @@ import {
   TICKET_BYTES,
 } from '@pinset/interface'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
-/**
- * The text of an invitation: one line with which a new peer joins a cluster. The peer keeps it in a file until it has joined.
- *
- * The line is `pinset1` and then, in base64url, the encoded message and the first 4 bytes of its SHA-256 as a checksum.
- */
 import type { JoinInit } from '@pinset/replica'
 import { parseMultiaddr } from '@pinset/transport'
 import { createHash } from 'node:crypto'

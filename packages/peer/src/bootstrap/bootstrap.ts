@@ -1,6 +1,6 @@
+/** The unattended start: a peer without data asks the listed addresses until it can join their cluster, or may create it. */
 import { type Logger, messageOf, type MultiaddrText, RefusedError, type RpcMethod } from '@pinset/interface'
 import { createCodec, field, pb } from '@pinset/protocol'
-/** The unattended start: a peer without data asks the listed addresses until it can join their cluster, or may create it. */
 import { CONSENSUS_METHODS, type JoinInit } from '@pinset/replica'
 import type { Storage } from '@pinset/storage'
 import { peerAt, type Transport } from '@pinset/transport'

@@ -1,12 +1,12 @@
-import type { Clock } from '@pinset/replica'
-import { Worker } from '@pinset/dag'
-import type { Logger } from '@pinset/interface'
 /**
  * A clock for deletions. It shows the time of the system, but follows a jump only after the jump has lasted.
  *
  * Only the time during which the peer runs is certain. So a shutdown or a suspend is a jump too: it looks the same as a start with a wrong clock. A file
  * keeps the time and the rest of the wait across restarts.
  */
+import { Worker } from '@pinset/dag'
+import type { Logger } from '@pinset/interface'
+import type { Clock } from '@pinset/replica'
 import type { StateFile } from '@pinset/storage'
 import * as z from 'zod'
 

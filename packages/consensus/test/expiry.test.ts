@@ -1,0 +1,24 @@
+import { describe, expect, it } from 'vitest'
+
+import { cidOf, namesIn, requestOf, TestCluster, until } from './support/test-cluster.ts'
+
+describe.concurrent('pins that expire', () => {
+  it('are removed once when their time has passed, and others stay', async ({ onTestFinished }) => {
+    const cluster = await TestCluster.start(3)
+    onTestFinished(() => cluster.stop())
+    const { consensus } = await cluster.follower()
+    const removed: string[] = []
+    consensus.events.on('pin:apply', ({ unpinned }) => removed.push(...unpinned.map(String)))
+    const expiring = ['a', 'b', 'c']
+    for (const text of expiring) await consensus.logPin(await requestOf(text, { expireAtMs: Date.now() + 2000 }))
+    await consensus.logPin(await requestOf('later', { expireAtMs: Date.now() + 3_600_000 }))
+    await consensus.logPin(await requestOf('for ever'))
+    await consensus.logPin(await requestOf('for ever', { name: 'for now', expireAtMs: Date.now() + 2000 }))
+    await until(() => removed.length >= expiring.length)
+    const shared = await cidOf('for ever')
+    await until(async () => (await consensus.find([shared])).records[0]?.requests.length === 1)
+    await cluster.agreed()
+    expect(removed.toSorted()).toEqual((await Promise.all(expiring.map(cidOf))).map(String).toSorted())
+    expect(await namesIn(await consensus.state())).toEqual(['for ever', 'later'])
+  })
+})

@@ -1,0 +1,97 @@
+import { type Member, NO_MEMBERS } from '@pinset/interface'
+import { describe, expect, it } from 'vitest'
+
+import { member, peer } from '../../../consensus/test/fakes/samples.ts'
+import { CAUGHT_UP_ENTRIES, type LeaderView, PromotionWatch } from '../../src/peers/leader-tasks.ts'
+
+const learner = { suffrage: 'learner' } as const
+const members = [member('a'), member('b', learner)]
+
+function view(
+  nowMs: number,
+  changes: Partial<LeaderView> & { readonly match?: number; readonly members?: readonly Member[] } = {},
+): LeaderView {
+  const { match = 1000, members: those = members, ...rest } = changes
+  return {
+    nowMs,
+    newest: { index: 900, membership: { ...NO_MEMBERS, members: those } },
+    membershipCommitted: true,
+    lastIndex: 1000,
+    matchIndex: () => match,
+    isReachable: () => true,
+    linkReports: () => new Map(),
+    ...rest,
+  }
+}
+
+const promote = { kind: 'promote-peer', peerId: peer('b'), storageId: 's1' }
+
+describe('PromotionWatch', () => {
+  it('promotes a learner that has been caught up for two election timeouts', () => {
+    const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
+    expect(watch.observe(view(0))).toBeNull()
+    expect(watch.observe(view(1_999))).toBeNull()
+    expect(watch.observe(view(2_000))).toEqual(promote)
+  })
+
+  it('begins to count anew when the learner falls behind, goes silent, or is wiped', () => {
+    const interruptions: readonly ((watch: PromotionWatch) => void)[] = [
+      (watch) => void watch.observe(view(1_000, { match: 1000 - CAUGHT_UP_ENTRIES - 1 })),
+      (watch) => void watch.observe(view(1_000, { isReachable: () => false })),
+      (watch) => void watch.observe(view(1_000, { matchIndex: () => null })),
+      (watch) =>
+        void watch.observe(view(1_000, { members: [member('a'), member('b', { ...learner, storageId: 's2' })] })),
+    ]
+    for (const interrupt of interruptions) {
+      const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
+      watch.observe(view(0))
+      interrupt(watch)
+      expect(watch.observe(view(2_500))).toBeNull()
+      expect(watch.observe(view(4_500))).toEqual(promote)
+    }
+  })
+
+  it('prefers a learner with direct links to one that a voter reaches only through the leader', () => {
+    const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
+    const changes = {
+      members: [...members, member('c', learner), member('d')],
+      linkReports: () => new Map([[peer('b'), ['c', 'd'].map((name) => ({ peerId: peer(name), relay: peer('a') }))]]),
+    }
+    watch.observe(view(0, changes))
+    expect(watch.observe(view(2_000, changes))).toEqual({ ...promote, peerId: peer('c') })
+  })
+
+  it('counts one that is 64 entries behind as caught up', () => {
+    const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
+    watch.observe(view(0, { match: 1000 - CAUGHT_UP_ENTRIES }))
+    expect(watch.observe(view(2_000, { match: 1000 - CAUGHT_UP_ENTRIES }))).toEqual(promote)
+  })
+
+  it('proposes nothing while a membership is uncommitted, but keeps counting', () => {
+    const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
+    watch.observe(view(0))
+    expect(watch.observe(view(3_000, { membershipCommitted: false }))).toBeNull()
+    expect(watch.observe(view(3_001))).toEqual(promote)
+  })
+
+  it('replaces a voter only after it was silent without a break', () => {
+    const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
+    const six = 'abcdef'.split('').map((name) => member(name, name === 'b' ? learner : {}))
+    const silent = { members: six, isReachable: (id: string) => id !== 'c' }
+    watch.observe(view(0, silent))
+    watch.observe(view(30_000, { members: six }))
+    watch.observe(view(31_000, silent))
+    expect(watch.observe(view(90_999, silent))).toBeNull()
+    expect(watch.observe(view(91_000, silent))).toEqual(promote)
+  })
+
+  it('removes the old secret when the change is on the disk of every member', () => {
+    const secrets = [new Uint8Array(32), new Uint8Array(32)]
+    const newest = { index: 900, membership: { ...NO_MEMBERS, members: [member('a'), member('b')], secrets } }
+    const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
+    const matches = (match: number | null) => (peerId: string) => (peerId === 'a' ? 1000 : match)
+    for (const match of [null, 899]) expect(watch.observe(view(0, { newest, matchIndex: matches(match) }))).toBeNull()
+    const removal = { kind: 'rm-old-secret' }
+    expect(watch.observe(view(0, { newest, matchIndex: matches(900) }))).toEqual(removal)
+  })
+})
