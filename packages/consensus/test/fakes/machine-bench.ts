@@ -1,51 +1,34 @@
-/** A pinset machine on a state in memory: applies entries as a driver does, but at once. */
-import type { Member, OwnerUsage } from '@pinset/interface'
-import type { Entry } from '@pinset/raft'
+/** The pinset machine on a state in memory. */
+import type { OwnerUsage, PinsetChange } from '@pinset/interface'
 
-import { MemoryStateStore } from '../../../replica/test/fakes/memory-state-store.ts'
-import { decodeEntries, type Operation } from '../../src/codec/entry-codec.ts'
-import type { OperationOutcome } from '../../src/codec/pin-codec.ts'
-import { type LoadedRows } from '../../src/machine/changing-rows.ts'
-import { addRows, missingRows } from '../../src/machine/loaded-rows.ts'
-import { type Applied, applyEntries } from '../../src/machine/machine.ts'
-import { decodeUsage, ownerRowKey } from '../../src/machine/owner-table.ts'
-import { decodePinRecord } from '../../src/machine/pin-table.ts'
-import { pinRowKey } from '../../src/machine/rows.ts'
-import { cidOf, member, membershipEntry, operationsEntry } from './samples.ts'
+import { listOutcomes, StateBench } from '../../../replica/test/support/state-bench.ts'
+import type { PinsetCommand } from '../../src/codec/command-codec.ts'
+import type { CommandOutcome } from '../../src/machine/apply-command.ts'
+import { createPinsetMachine } from '../../src/machine/machine.ts'
+import { decodeUsage, OWNERS } from '../../src/machine/owner-table.ts'
+import { decodePinRecord, PINS } from '../../src/machine/pin-table.ts'
+import { NO_TOTALS, TOTALS, type Totals } from '../../src/machine/totals.ts'
+import { cidOf, member, type Operation, operationsEntry } from './samples.ts'
 
-export class MachineBench {
-  readonly store = new MemoryStateStore()
-  /** Rounds of reading that the last write took. */
-  rounds = 0
+export class MachineBench extends StateBench<PinsetCommand, CommandOutcome> {
+  /** All changes of pins so far. */
+  readonly changes: PinsetChange[]
 
-  /** One write. */
-  apply(entries: readonly Entry[]): Applied {
-    const { decoded, stopped } = decodeEntries(entries)
-    if (stopped !== null) throw stopped
-    const loaded: LoadedRows = new Map()
-    this.rounds = 0
-    for (const missing of missingRows(this.store.meta, decoded, loaded)) {
-      addRows(loaded, missing, this.store.getManyNow([...missing.values()]))
-      this.rounds += 1
-    }
-    const applied = applyEntries(this.store.meta, decoded, loaded)
-    this.store.writeNow(applied.write)
-    return applied
-  }
-
-  /** One entry with these members. */
-  members(members: readonly Member[] = [member('a')], timeMs?: number): Applied {
-    return this.apply([membershipEntry(this.nextIndex, members, timeMs === undefined ? {} : { timeMs })])
+  constructor() {
+    const changes: PinsetChange[] = []
+    super(createPinsetMachine({ onChange: (change) => changes.push(change) }))
+    this.changes = changes
   }
 
   /** One entry with these operations; their outcomes. */
-  run(...operations: readonly Operation[]): readonly OperationOutcome[] {
-    const [entry] = this.apply([operationsEntry(this.nextIndex, operations)]).entries
-    return (entry?.operations ?? []).map((applied) => applied.outcome)
+  run(...operations: readonly Operation[]) {
+    return listOutcomes(this.apply([operationsEntry(this.nextIndex, operations)]))
   }
 
-  get nextIndex(): number {
-    return this.store.meta.appliedIndex + 1
+  get totals(): Totals {
+    const key = new Uint8Array(0)
+    const value = this.store.get({ table: TOTALS.name, key })
+    return value === undefined ? NO_TOTALS : TOTALS.decode(value, key)
   }
 }
 
@@ -58,13 +41,13 @@ export function bench(): MachineBench {
 
 /** The stored pin with this number. */
 export function record(machine: MachineBench, number: number) {
-  const value = machine.store.getManyNow([pinRowKey(cidOf(number))])[0]
+  const value = machine.store.get({ table: PINS.name, key: cidOf(number).bytes })
   return value === undefined ? null : decodePinRecord(value)
 }
 
 export function usage(machine: MachineBench, owner: string): OwnerUsage {
-  const row = ownerRowKey(owner)
-  return decodeUsage(row.key, machine.store.getManyNow([row])[0])
+  const key = Buffer.from(owner)
+  return decodeUsage(key, machine.store.get({ table: OWNERS.name, key }))
 }
 
 /** The number of rows in each table. */

@@ -1,32 +1,32 @@
-/** Pins, members and entries for tests. */
-import {
-  DEFAULT_PIN_OPTIONS,
-  type Member,
-  type PeerId,
-  type Pin,
-  type StoredInvitation,
-  type StoredUser,
-  TICKET_BYTES,
-  NO_MEMBERS,
-} from '@pinset/interface'
-import type { Entry, EntryKind } from '@pinset/raft'
+/** Pins, users and commands for tests. */
+import { DEFAULT_PIN_OPTIONS, type Pin, type StoredUser } from '@pinset/interface'
+import type { Entry } from '@pinset/raft'
 import { CID } from 'multiformats/cid'
 import { create } from 'multiformats/hashes/digest'
 import { hash } from 'node:crypto'
 
-import { encodeMembershipEntry, type MembershipCause } from '../../../replica/src/codec/membership-codec.ts'
-import { type LoggedRequest, type Removal, toLoggedRequest } from '../../src/codec/pin-codec.ts'
+import type { RequestId } from '../../../replica/src/codec/fields.ts'
+import { commandsEntry, START_MS } from '../../../replica/test/support/samples.ts'
+import { commandCodec, type PinsetCommand } from '../../src/codec/command-codec.ts'
+import { type LoggedRequest, type PinsetRequest, type Removal, toLoggedRequest } from '../../src/codec/pin-codec.ts'
 
-export const START_MS = 1_700_000_000_000
+export * from '../../../replica/test/support/samples.ts'
+
+/** Everything about a command except its request. */
+export interface Envelope extends Omit<PinsetCommand, 'request'> {
+  readonly requestId: RequestId
+  readonly timeMs: number
+}
+
+/** A command, with its id and its time. */
+export interface Operation extends Envelope {
+  readonly request: PinsetRequest
+}
 
 /** An idempotency key, and the fingerprint of the request that has it. */
 export interface KeyedRequest {
   readonly key: Uint8Array
   readonly fingerprint: Uint8Array
-}
-
-export function peer(name: string): PeerId {
-  return name as PeerId
 }
 
 export function cidOf(number: number): CID {
@@ -44,21 +44,6 @@ export function loggedOf(number: number, options: Partial<LoggedRequest> = {}): 
   return { ...toLoggedRequest({ ...DEFAULT_PIN_OPTIONS, cid: cidOf(number), createdMs: START_MS }), ...options }
 }
 
-export function member(name: string, options: Partial<Member> = {}): Member {
-  return {
-    peerId: peer(name),
-    storageId: 's1',
-    name,
-    addresses: [`/ip4/127.0.0.1/tcp/1/p2p/${name}`],
-    suffrage: 'voter',
-    vote: 'auto',
-    mayBeAway: false,
-    site: '',
-    supportedVersion: 1,
-    ...options,
-  }
-}
-
 export function userOf(name: string, options: Partial<StoredUser> = {}): StoredUser {
   const tokenHash = new Uint8Array(hash('sha256', name, 'buffer'))
   return {
@@ -73,18 +58,6 @@ export function userOf(name: string, options: Partial<StoredUser> = {}): StoredU
   }
 }
 
-/** The ticket of an invitation. */
-export function ticketOf(name: string): Uint8Array {
-  return new Uint8Array(hash('sha256', name, 'buffer')).slice(0, TICKET_BYTES)
-}
-
-/** @returns an invitation for everybody that never ends, unless the options say otherwise. */
-export function invitationOf(ticket: Uint8Array, options: Partial<StoredInvitation> = {}): StoredInvitation {
-  const ticketHash = new Uint8Array(hash('sha256', ticket, 'buffer'))
-  const expireAtMs = Number.MAX_SAFE_INTEGER
-  return { name: '', ticketHash, createdMs: 0, expireAtMs, mayBeAway: false, used: null, ...options }
-}
-
 export function envelope(
   serial: number,
   options: Partial<Envelope> & {
@@ -92,14 +65,12 @@ export function envelope(
     readonly storageId?: string
     readonly startedMs?: number
     readonly lowWater?: number
-    readonly idempotency?: KeyedRequest | null
   } = {},
 ): Envelope {
-  const { origin = 'a', storageId = 's1', startedMs = 0, lowWater = 0, idempotency = null, ...rest } = options
+  const { origin = 'a', storageId = 's1', startedMs = 0, lowWater = 0, ...rest } = options
   return {
     requestId: { peerId: origin, storageId, startedMs, serial, lowWater },
-    idempotencyKey: idempotency?.key ?? null,
-    fingerprint: idempotency?.fingerprint ?? new Uint8Array(32),
+    idempotency: null,
     timeMs: START_MS,
     ifModifiedIndex: null,
     actor: '',
@@ -121,49 +92,20 @@ export function keyOf(timeMs: number, number: number): Uint8Array {
   return key
 }
 
-export function entryOf(index: number, kind: EntryKind, data: Uint8Array = new Uint8Array(0), term = 1): Entry {
-  return { term, index, kind, data }
-}
-
+/** The entry has the time of its last operation. */
 export function operationsEntry(index: number, operations: readonly Operation[]): Entry {
-  return entryOf(index, 'operations', encodeBatch(operations.map(encodeOperation)))
-}
-
-export function membershipEntry(
-  index: number,
-  members: readonly Member[],
-  cause: Partial<MembershipCause> = {},
-): Entry {
-  const requestId = { peerId: members[0]?.peerId ?? 'a', storageId: 's1', startedMs: 0, serial: 1, lowWater: 0 }
-  const data = encodeMembershipEntry({
-    version: 1,
-    next: { ...NO_MEMBERS, members },
-    cause: { op: 'add-peer', requestId, timeMs: START_MS, ...cause },
-  })
-  return entryOf(index, 'membership', data)
+  const commands = operations.map((each) => [each.requestId, commandCodec.encode(each)] as const)
+  return commandsEntry(index, commands, { timeMs: operations.at(-1)?.timeMs ?? START_MS })
 }
 
 export function pinOp(number: number, envelope: Envelope, options: Partial<LoggedRequest> = {}): Operation {
-  return { kind: 'pin', version: 1, envelope, pin: loggedOf(number, options) }
+  return { ...envelope, request: { kind: 'pin', pin: loggedOf(number, options) } }
 }
 
 export function unpinOp(pin: number | CID, envelope: Envelope, selector: Omit<Removal, 'cid'> = {}): Operation {
   const cid = typeof pin === 'number' ? cidOf(pin) : pin
-  return { kind: 'unpin', version: 1, envelope, removal: { cid, ...selector } }
+  return { ...envelope, request: { kind: 'unpin', removal: { cid, ...selector } } }
 }
-
-/** `decoded`, or the name of the error. */
-export function verdict(read: () => unknown): string {
-  try {
-    read()
-    return 'decoded'
-  } catch (error) {
-    return error instanceof Error ? error.name : 'not an error'
-  }
-}
-
-/** The verdicts that are correct for any bytes. */
-export const DECODED_OR_REFUSED = /^(decoded|CorruptError|UpgradeRequiredError)$/
 
 /** A request with an idempotency key. The same `print` means the same request. */
 export function idempotency(number: number, timeMs = START_MS, print = 1): KeyedRequest {

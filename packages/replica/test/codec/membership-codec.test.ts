@@ -2,7 +2,6 @@ import { pb } from '@pinset/protocol'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
-import { DECODED_OR_REFUSED, member, membershipEntry, verdict } from '../../../consensus/test/fakes/samples.ts'
 import { UpgradeRequiredError } from '../../src/codec/limits.ts'
 import {
   decodeAdmissionRecord,
@@ -11,6 +10,7 @@ import {
   membershipOf,
   toRaftMembership,
 } from '../../src/codec/membership-codec.ts'
+import { DECODED_OR_REFUSED, member, membershipEntry, verdict } from '../support/samples.ts'
 
 const members = [member('a'), member('b', { suffrage: 'learner', addresses: [] })]
 const { data } = membershipEntry(1, members)

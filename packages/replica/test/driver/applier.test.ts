@@ -3,19 +3,12 @@ import type { Input, SnapshotMeta } from '@pinset/raft'
 import { describe, expect, it } from 'vitest'
 
 import { encodeBatch } from '../../../consensus/src/codec/entry-codec.ts'
-import {
-  entryOf,
-  envelope,
-  member,
-  membershipEntry,
-  operationsEntry,
-  pinOp,
-} from '../../../consensus/test/fakes/samples.ts'
 import { Applier, type ApplierInit } from '../../src/driver/applier.ts'
 import { CHECKPOINT_ENTRIES } from '../../src/driver/checkpoints.ts'
 import { DEFAULT_LIMITS } from '../../src/settings.ts'
 import { MemoryStateStore } from '../fakes/memory-state-store.ts'
 import { microtasks } from '../support/manual-scheduler.ts'
+import { entryOf, envelope, member, membershipEntry, operationsEntry, pinOp } from '../support/samples.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
 class RecordingStore extends MemoryStateStore {

@@ -6,14 +6,12 @@ import {
   type Row,
   type RowKey,
   type RowRange,
-  type RowsAt,
   type StateMeta,
   type StateSnapshot,
   type StateStore,
   type StateWrite,
 } from '@pinset/interface'
 
-import { rowId } from '../../../consensus/src/machine/changing-rows.ts'
 import { compareRowKeys } from '../../src/snapshot/chunks.ts'
 
 export class MemoryStateStore implements StateStore {
@@ -23,17 +21,13 @@ export class MemoryStateStore implements StateStore {
   /** How many rows were read so far. */
   rowsRead = 0
 
+  get(key: RowKey): Uint8Array | undefined {
+    this.rowsRead += 1
+    return this.rows.get(rowId(key))?.value
+  }
+
   getMany(keys: readonly RowKey[]): Promise<readonly (Uint8Array | undefined)[]> {
-    return Promise.resolve(this.getManyNow(keys))
-  }
-
-  async getManyAt(keys: readonly RowKey[]): Promise<RowsAt> {
-    return { appliedIndex: this.meta.appliedIndex, values: this.getManyNow(keys) }
-  }
-
-  getManyNow(keys: readonly RowKey[]): readonly (Uint8Array | undefined)[] {
-    this.rowsRead += keys.length
-    return keys.map((key) => this.rows.get(rowId(key))?.value)
+    return Promise.resolve(keys.map((key) => this.get(key)))
   }
 
   write(write: StateWrite): Promise<void> {
@@ -56,6 +50,10 @@ export class MemoryStateStore implements StateStore {
   snapshot(): Promise<StateSnapshot> {
     return Promise.resolve(new MemorySnapshot(this, this.meta, this.ordered()))
   }
+}
+
+function rowId({ table, key }: RowKey): string {
+  return `${table} ${Buffer.from(key).toString('hex')}`
 }
 
 function textOfKey({ index, key }: IndexKey): string {

@@ -1,13 +1,13 @@
 import { type Member, type PeerId, silentLogger } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { member, membershipEntry, peer } from '../../../consensus/test/fakes/samples.ts'
 import { encodeAdmissionRecord } from '../../src/codec/membership-codec.ts'
 import { Peerset } from '../../src/membership/peerset.ts'
 import { ClusterMembers } from '../../src/peers/cluster-members.ts'
 import type { Joiner } from '../../src/peers/joiner.ts'
 import { CLUSTER_ID, committed, HandClock, MemberRpc } from '../fakes/member-rpc.ts'
 import { partOfReplica } from '../support/part-of-replica.ts'
+import { member, membershipEntry, peer } from '../support/samples.ts'
 
 /** Peer a of epoch 2, whose log holds the membership (a b c) at 5; election timeout: one second. */
 function setUp() {

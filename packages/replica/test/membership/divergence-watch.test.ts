@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 
-import { peer } from '../../../consensus/test/fakes/samples.ts'
 import type { Checkpoint } from '../../src/driver/checkpoints.ts'
 import { findDifference, indexOfMajorityAgainst } from '../../src/peers/compare.ts'
+import { peer } from '../support/samples.ts'
 
 function at(index: number, digest: number): Checkpoint {
   return { index, head: new Uint8Array(32).fill(9), digest: new Uint8Array(32).fill(digest) }

@@ -8,9 +8,9 @@ import {
 import { invitationId } from '@pinset/model'
 import { describe, expect, it } from 'vitest'
 
-import { invitationOf, member, peer, START_MS, ticketOf } from '../../../consensus/test/fakes/samples.ts'
 import { type MembershipChange, type Newcomer } from '../../src/codec/membership-change.ts'
 import { type MembershipDecision, nextMembership } from '../../src/membership/next-membership.ts'
+import { invitationOf, member, peer, START_MS, ticketOf } from '../support/samples.ts'
 
 const DAY_MS = 86_400_000
 

@@ -1,11 +1,11 @@
 import type { Logger, Member, Rpc } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { member, peer } from '../../../consensus/test/fakes/samples.ts'
 import { Joiner } from '../../src/peers/joiner.ts'
 import { CLUSTER_ID, committed, MemberRpc } from '../fakes/member-rpc.ts'
 import { microtasks } from '../support/manual-scheduler.ts'
 import { partOfReplica } from '../support/part-of-replica.ts'
+import { member, peer } from '../support/samples.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
 /** A peer that nobody lets in. */

@@ -1,9 +1,9 @@
 import { silentLogger } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { member, START_MS } from '../../../consensus/test/fakes/samples.ts'
 import { MemberClocks } from '../../src/peers/member-clocks.ts'
 import { partOfReplica } from '../support/part-of-replica.ts'
+import { member, START_MS } from '../support/samples.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
 const DAY_MS = 24 * 60 * 60_000

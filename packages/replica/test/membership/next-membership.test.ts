@@ -2,7 +2,6 @@ import { type Member, type MemberSettings, type Membership, NO_MEMBERS, VOTE_SET
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
-import { invitationOf, member, peer, START_MS, ticketOf } from '../../../consensus/test/fakes/samples.ts'
 import { LOG_LIMITS } from '../../src/codec/limits.ts'
 import { type MembershipChange, type Newcomer } from '../../src/codec/membership-change.ts'
 import { decodeMembershipEntry, toRaftMembership } from '../../src/codec/membership-codec.ts'
@@ -12,6 +11,7 @@ import {
   type MembershipDecision,
   nextMembership,
 } from '../../src/membership/next-membership.ts'
+import { invitationOf, member, peer, START_MS, ticketOf } from '../support/samples.ts'
 
 const learner = { suffrage: 'learner' } as const
 

@@ -1,8 +1,8 @@
 import { type Membership, NO_MEMBERS } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { member, START_MS } from '../../../consensus/test/fakes/samples.ts'
 import { nextSettings } from '../../src/membership/next-settings.ts'
+import { member, START_MS } from '../support/samples.ts'
 
 const one: Membership = { ...NO_MEMBERS, members: [member('a')] }
 

@@ -1,10 +1,10 @@
 import { type Member, type PeerId, NO_MEMBERS } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { member } from '../../../consensus/test/fakes/samples.ts'
 import { encodeAdmissionRecord, encodeMembershipEntry } from '../../src/codec/membership-codec.ts'
 import { Peerset, type ToldMembers } from '../../src/membership/peerset.ts'
 import { CLUSTER_ID } from '../fakes/member-rpc.ts'
+import { member } from '../support/samples.ts'
 
 const own = 'b' as PeerId
 

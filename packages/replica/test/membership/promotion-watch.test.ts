@@ -1,8 +1,8 @@
 import { type Member, NO_MEMBERS } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { member, peer } from '../../../consensus/test/fakes/samples.ts'
 import { CAUGHT_UP_ENTRIES, type LeaderView, PromotionWatch } from '../../src/peers/leader-tasks.ts'
+import { member, peer } from '../support/samples.ts'
 
 const learner = { suffrage: 'learner' } as const
 const members = [member('a'), member('b', learner)]

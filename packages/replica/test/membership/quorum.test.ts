@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 
-import { member, peer } from '../../../consensus/test/fakes/samples.ts'
 import { whyNeeded } from '../../src/membership/quorum.ts'
+import { member, peer } from '../support/samples.ts'
 
 /** Who can be removed while these do not answer. */
 function removable(voters: string, silent: string): string {

@@ -2,8 +2,8 @@ import { type Member, VOTE_SETTINGS } from '@pinset/interface'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
-import { member, peer } from '../../../consensus/test/fakes/samples.ts'
 import { type Health, nextVoterChange } from '../../src/membership/voters.ts'
+import { member, peer } from '../support/samples.ts'
 
 /** @property hasOpenPort - two members of different sites need a relay if this is false for both. */
 type Observed = Member & { readonly health: Health; readonly hasOpenPort?: boolean }

@@ -4,7 +4,6 @@ import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
 import { MachineBench } from '../../../consensus/test/fakes/machine-bench.ts'
-import { envelope, keyOf, member, pinOp, START_MS, unpinOp } from '../../../consensus/test/fakes/samples.ts'
 import { UpgradeRequiredError } from '../../src/codec/limits.ts'
 import {
   decodeChunk,
@@ -14,6 +13,7 @@ import {
   SnapshotVerifier,
 } from '../../src/snapshot/chunks.ts'
 import { MemoryStateStore } from '../fakes/memory-state-store.ts'
+import { envelope, keyOf, member, pinOp, START_MS, unpinOp } from '../support/samples.ts'
 
 /** A state of several chunks, with rows in every table. */
 function bench(pins = 2500): MachineBench {

@@ -10,11 +10,11 @@ import type { Input, InstallSnapshot, SnapshotMeta, SnapshotSink } from '@pinset
 import { describe, expect, it } from 'vitest'
 
 import { MachineBench } from '../../../consensus/test/fakes/machine-bench.ts'
-import { envelope, pinOp } from '../../../consensus/test/fakes/samples.ts'
 import { encodeSnapshot } from '../../src/snapshot/chunks.ts'
 import { SnapshotReception } from '../../src/snapshot/receive.ts'
 import { SnapshotSender, toSnapshotMeta } from '../../src/snapshot/send.ts'
 import { microtasks } from '../support/manual-scheduler.ts'
+import { envelope, pinOp } from '../support/samples.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
 function benchWithPins(): MachineBench {

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 
-import { entryOf } from '../../../consensus/test/fakes/samples.ts'
 import { clusterIdOf, extendChain } from '../../src/state/digests.ts'
+import { entryOf } from '../support/samples.ts'
 
 const FIRST_HEAD = new Uint8Array(32)
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')

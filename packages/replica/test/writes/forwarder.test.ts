@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
 
 import { askedOf } from '../../../consensus/src/codec/rpc-messages.ts'
-import { cidOf, envelope, peer } from '../../../consensus/test/fakes/samples.ts'
 import { type LeaderResponse } from '../../src/codec/rpc-messages.ts'
 import { Forwarder } from '../../src/writes/forwarder.ts'
+import { cidOf, envelope, peer } from '../support/samples.ts'
 
 describe('Forwarder', () => {
   it('says that a request had no effect if the leader changes before the request was sent', () => {

@@ -2,12 +2,12 @@ import { NO_MEMBERS } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { askedOf } from '../../../consensus/src/codec/rpc-messages.ts'
-import { loggedOf, peer } from '../../../consensus/test/fakes/samples.ts'
 import { type LeaderResponse } from '../../src/codec/rpc-messages.ts'
 import type { MemberClocks } from '../../src/peers/member-clocks.ts'
 import { Conditions } from '../../src/waiting.ts'
 import { Proposer } from '../../src/writes/proposer.ts'
 import { partOfReplica } from '../support/part-of-replica.ts'
+import { loggedOf, peer } from '../support/samples.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
 /** A new leader that does not apply its log. */
