@@ -8,6 +8,7 @@ const SHA2_256 = 0x12
 const SHARED_BYTES = 1024
 /** The arguments of a call must fit on the stack. */
 const MAX_ARGUMENTS = 4096
+const BASE32_DIGITS = Array.from('abcdefghijklmnopqrstuvwxyz234567', (digit) => digit.charCodeAt(0))
 
 let shared = new Uint8Array(SHARED_BYTES)
 let sharedEnd = 0
@@ -27,7 +28,15 @@ export function parseCid(text: string): CID {
 
 /** The same text as `cid.toString()`, which keeps each text in a cache. The cache takes ten times as long as the text. */
 export function cidText(cid: CID): string {
-  return cid.version === 1 ? base32.encode(cid.bytes) : cid.toString()
+  const { version, bytes } = cid
+  if (version === 0 || bytes.length > MAX_ARGUMENTS) return cid.toString()
+  // `base32.encode` makes a string for each digit, which is 2 KB of garbage for a CID.
+  const codes = [base32.prefix.charCodeAt(0)]
+  for (let bit = 0; bit < bytes.length * 8; bit += 5) {
+    const twoBytes = ((bytes[bit >> 3] ?? 0) << 8) | (bytes[(bit >> 3) + 1] ?? 0)
+    codes.push(BASE32_DIGITS[(twoBytes >> (11 - (bit & 7))) & 31] ?? 0)
+  }
+  return String.fromCharCode(...codes)
 }
 
 /** A key for maps and sets. It is made much faster than `cid.toString()`, and sorts like the pinset. */
@@ -56,12 +65,14 @@ export function otherVersionOf(cid: CID): CID | undefined {
 }
 
 /**
- * A CID of version 1 with SHA-256, made without the general decoder; null for others. The bytes of some CIDs share a buffer, because a buffer
- * for each CID takes most of the time.
+ * A CID of version 1 whose codec, hash function and size have one byte each, made without the general decoder; null for others. The bytes of
+ * some CIDs share a buffer, because a buffer for each CID takes most of the time.
  */
 function usualCid(bytes: Uint8Array): CID | null {
   const codec = bytes[1] ?? 0
-  if (bytes.length !== 36 || bytes[0] !== 1 || codec > 127 || bytes[2] !== SHA2_256 || bytes[3] !== 32) return null
+  const hash = bytes[2] ?? 0
+  const size = bytes.length - 4
+  if (bytes[0] !== 1 || bytes[3] !== size || (codec | hash | size) > 127) return null
   if (sharedEnd + bytes.length > SHARED_BYTES) {
     shared = new Uint8Array(SHARED_BYTES)
     sharedEnd = 0
@@ -69,11 +80,6 @@ function usualCid(bytes: Uint8Array): CID | null {
   const start = sharedEnd
   sharedEnd += bytes.length
   shared.set(bytes, start)
-  const multihash = new Digest(
-    SHA2_256,
-    32,
-    shared.subarray(start + 4, sharedEnd),
-    shared.subarray(start + 2, sharedEnd),
-  )
+  const multihash = new Digest(hash, size, shared.subarray(start + 4, sharedEnd), shared.subarray(start + 2, sharedEnd))
   return new CID(1, codec, multihash, shared.subarray(start, sharedEnd))
 }

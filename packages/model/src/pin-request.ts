@@ -15,11 +15,14 @@ import type { CID } from 'multiformats/cid'
 import { cidText, parseCid } from './cid.ts'
 
 const REQUEST_ID = /^(\w{1,256})-[0-9a-f]{16}$/u
+/** Undefined in a browser. It is several times as fast as SHA-256 in JavaScript. */
+const nodeCrypto = globalThis.process?.getBuiltinModule?.('node:crypto')
 
 /** The id depends only on the CID, the owner, the name and the creation time. */
 export function requestIdOf({ cid, owner, name, createdMs }: IndexedRequest): PinRequestId {
-  const digest = sha256(utf8ToBytes(`${owner}\0${name}\0${createdMs}`))
-  return `${cidText(cid)}-${bytesToHex(digest.subarray(0, 8))}`
+  const text = `${owner}\0${name}\0${createdMs}`
+  const digest = nodeCrypto?.hash('sha256', text) ?? bytesToHex(sha256(utf8ToBytes(text)))
+  return `${cidText(cid)}-${digest.slice(0, 16)}`
 }
 
 /** Null if the text is not the id of a request. */

@@ -1,6 +1,23 @@
+import { CID } from 'multiformats/cid'
+import { create as createDigest } from 'multiformats/hashes/digest'
 import { describe, expect, it } from 'vitest'
 
-import { bytesKey } from '../src/index.ts'
+import { bytesKey, cidFromBytes, cidText, parseCid } from '../src/index.ts'
+
+describe('cid.ts', () => {
+  it.each([0, 1, 2, 3, 4, 32, 127, 128, 5000])('reads and writes a digest of %i bytes like multiformats', (length) => {
+    const digest = Uint8Array.from({ length }, (_, at) => 255 - at * 7)
+    for (const codec of [0x55, 0x80, 0x0129]) {
+      for (const hash of [0x00, 0x12, 0x80, 0xb220]) {
+        const cid = CID.createV1(codec, createDigest(hash, digest))
+        expect(cidText(cid)).toBe(cid.toString())
+        expect(parseCid(cid.toString())).toEqual(cid)
+        expect(cidFromBytes(cid.bytes)).toEqual(cid)
+        expect(() => cidFromBytes(cid.bytes.subarray(0, -1))).toThrow(Error)
+      }
+    }
+  })
+})
 
 describe('bytesKey', () => {
   it.each([0, 36, 4097, 1_000_000])('has one character for each of %i bytes', (length) => {
