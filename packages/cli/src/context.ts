@@ -1,5 +1,6 @@
 /** The global options, the client for the API, and the output. Every command uses them. */
 import { createClient, type PinsetClient } from '@pinset/client'
+import { inBatches } from '@pinset/model'
 import { once } from 'node:events'
 
 import { CommandError, DISK_FULL, OutputClosedError } from './command-error.ts'
@@ -7,11 +8,12 @@ import { fetchOverHttp } from './connection/http.ts'
 import { dataDirectoryOf, targetOf } from './connection/target.ts'
 import type { Io } from './io.ts'
 import { PinNames } from './options/pin-names.ts'
-import { quorumText, visible, visibleJson } from './output/format.ts'
+import { quorumText, visible, visibleJson, visibleJsonLines } from './output/format.ts'
 import { ProgressLine } from './output/progress-line.ts'
 import { type Column, tableLines, wrapped } from './output/table.ts'
 
 const EXPLAIN_AFTER_MS = 3000
+export const LINES_IN_WRITE = 128
 
 export interface GlobalOptions {
   readonly data?: string
@@ -151,6 +153,11 @@ export class Context {
 
   async printJson(json: unknown): Promise<void> {
     await this.write(`${visibleJson(json)}\n`)
+  }
+
+  /** Prints lines of JSON without parsing them, many in each write. */
+  async printJsonLines(lines: AsyncIterable<string>): Promise<void> {
+    for await (const batch of inBatches(lines, LINES_IN_WRITE)) await this.write(`${visibleJsonLines(batch)}\n`)
   }
 
   /** Builds only the form that is printed, because a list may have millions of values. */

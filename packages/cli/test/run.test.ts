@@ -163,8 +163,10 @@ describe('format.ts', () => {
     expect((await pinset(['pin', 'ls'])).stdout).toContain(`${text} | ${shown} | PIN`)
     expect((await pinset(['status'])).stdout).toBe(`${shown}\t${text}\t3 of 3\t\n`)
     expect((await pinset(['status', text])).stdout).toContain(`${text} | ${shown}:\n`)
-    const json = await pinset(['pin', 'ls', '--json'])
-    expect(json.stdout.trimEnd()).not.toMatch(/[\p{Cc}\u2028\u202e]/u)
-    expect(jsonLines(json)[0]?.['name']).toBe(name)
+    for (const command of ['pin ls --json', 'status --json', 'state export']) {
+      const json = await pinset(command.split(' '))
+      expect(json.stdout.trimEnd()).not.toMatch(/[\p{Cc}\u2028\u202e]/u)
+      expect(jsonLines(json)[0]?.['name']).toBe(name)
+    }
   })
 })

@@ -235,6 +235,12 @@ export interface PinCalls {
    * ```
    */
   pins(options?: ListOptions): AsyncIterable<Pin>
+  /** The long lists as the API sends them: one text of JSON for each item. Much faster, if you only pass the items on. */
+  readonly jsonLines: {
+    pins(options?: Omit<ListOptions, 'onRevision'>): AsyncIterable<string>
+    exportRequests(options?: ReadOptions): AsyncIterable<string>
+    statusAll(...options: Parameters<PinCalls['statusAll']>): AsyncIterable<string>
+  }
   /** Counts the pins that match the filters. Without a filter, this reads no pins. */
   countPins(options?: ReadOptions & PinFilters): Promise<number>
   /**

@@ -151,6 +151,11 @@ function pinCalls(http: Http): PinCalls {
     },
     status: (cid, options) => http.value(REST.status, { ...options, cid }),
     statusAll: (options) => http.lines(REST.statusAll, { ...options, allPeers: options?.filter && true }),
+    jsonLines: {
+      pins: (options) => http.jsonLines(REST.pins, options),
+      exportRequests: (options) => http.jsonLines(REST.exportRequests, options),
+      statusAll: (options) => http.jsonLines(REST.statusAll, { ...options, allPeers: options?.filter && true }),
+    },
     recover: (cid, options) => http.value(REST.recover, { ...options, cid }),
     recoverAll: (options) => createOperation(http.lines(REST.recoverAll, options)),
   }

@@ -7,7 +7,7 @@
 import type { Format, Json, Options, ParametersOf, QueryOf, RouteDefinition } from '@pinset/endpoints'
 import { PATH_PARAMETERS } from '@pinset/endpoints'
 import { CorruptError, InvalidRequestError, messageOf, type WriteOptions, type Written } from '@pinset/interface'
-import { readLines } from '@pinset/model'
+import { type Line, readLines } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { cutShort, errorFromResponse, unreachable } from './errors.ts'
@@ -52,6 +52,7 @@ const MAX_LINE_CHARACTERS = 16 * 1024 * 1024
 
 /** A stream of events ends after this time without data. The API sends something every 10 seconds. */
 const MAX_IDLE_MS = 30_000
+const EVENT_PREFIX = 'data: '
 
 export class Http {
   readonly #init: HttpInit
@@ -99,25 +100,45 @@ export class Http {
   }
 
   /** The response as a stream of values. @param body - a function for an upload, so that its source is opened only when the caller reads the response. */
-  async *lines<Path extends string, Query extends Options, Body, Item>(
+  lines<Path extends string, Query extends Options, Body, Item>(
     endpoint: RouteDefinition<Path, Query, Body, Item>,
     input?: NoInfer<Input<Path, Query>>,
     body?: NoInfer<Body> | (() => Upload),
   ): AsyncGenerator<Item> {
+    return this.#lines(endpoint, input ?? {}, body, (format, { text }) => itemOf(format, text) as Item)
+  }
+
+  /** The lines of the response as they arrive. Only a line that may show a failure is parsed: the first one, an incomplete one, and an error. */
+  jsonLines<Path extends string, Query extends Options, Item>(
+    ...[endpoint, input]: Request<Path, Query, null, Item>
+  ): AsyncGenerator<string> {
+    return this.#lines(endpoint, input ?? {}, null, (format, { text, line, isComplete }) => {
+      if (line === 1 || !isComplete || text.startsWith('{"stream_error"')) itemOf(format, text)
+      return text
+    })
+  }
+
+  async *#lines<Value>(
+    endpoint: RouteDefinition,
+    input: Settings,
+    body: unknown,
+    read: (format: Json<unknown>, line: Line) => Value,
+  ): AsyncGenerator<Value> {
     const { response } = endpoint
     if (response.kind !== 'lines' && response.kind !== 'events')
       throw new TypeError(`${endpoint.path} does not answer with lines`)
-    const prefix = response.kind === 'events' ? 'data: ' : ''
     const upload = toUpload(endpoint, body)
     try {
-      const res = await this.#send(endpoint, input ?? {}, upload, { 'x-pinset-stream-errors': 'inline' })
+      const res = await this.#send(endpoint, input, upload, { 'x-pinset-stream-errors': 'inline' })
       const lines = readLines(this.#chunks(res, endpoint), {
         maxCharacters: MAX_LINE_CHARACTERS,
         toError: (problem) => new CorruptError(`the response of ${endpoint.path} is invalid: ${problem}`),
       })
-      for await (const { text, isComplete } of lines)
-        if (text.startsWith(prefix) && (isComplete || prefix === ''))
-          yield itemOf(response.format, text.slice(prefix.length))
+      for await (const line of lines) {
+        if (response.kind === 'lines') yield read(response.format, line)
+        else if (line.isComplete && line.text.startsWith(EVENT_PREFIX))
+          yield read(response.format, { ...line, text: line.text.slice(EVENT_PREFIX.length) })
+      }
     } catch (error) {
       throw upload?.failure ?? error
     }

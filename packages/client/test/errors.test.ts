@@ -1,3 +1,4 @@
+import { PIN } from '@pinset/endpoints'
 import type { RequestListener } from 'node:http'
 import { describe, expect, it } from 'vitest'
 
@@ -66,6 +67,19 @@ describe('errors.ts', () => {
 
     await expect(read).rejects.toThrow('the peers cannot be listed any further')
     expect(seen).toEqual(PEERS.slice(0, 2))
+  })
+
+  it('unparsed lines throw for an error, a line that is cut off, and the response of another server', async () => {
+    const { pin } = await client.pin('bafkqaaa')
+    const line = JSON.stringify(PIN.write(pin))
+    const read = (body: string): Promise<unknown> =>
+      Array.fromAsync(createClient({ url: 'http://peer', fetch: async () => new Response(body) }).jsonLines.pins())
+
+    expect(await Array.fromAsync(client.jsonLines.pins())).toContain(line)
+    expect(await read(`${line}\n\n${line}\n`)).toEqual([line, line])
+    await expect(read(`${line}\n{"stream_error":{"code":500,"message":"m"}}\n`)).rejects.toThrow(/^m$/u)
+    await expect(read(`${line}\n${line.slice(0, -1)}`)).rejects.toThrow('not JSON')
+    await expect(read('<html>\n')).rejects.toThrow('not JSON')
   })
 
   it('streams and files throw when their connection breaks', async () => {

@@ -11,6 +11,7 @@ import {
   type PeerId,
   type PeerVerification,
   type Pin,
+  type PinInfo,
   type PinProgress,
   type PinRequest,
 } from '@pinset/interface'
@@ -177,8 +178,9 @@ const AWAY_PEER = renamed({
   seen_with_copy: ['seenWithCopyMs', optional(unixTime)],
 })
 
-/** The status of a pin on each peer. */
-export const PIN_STATUS: Json<Omit<GlobalPinInfo, 'revision'>> = message('PinStatus', {
+const AWAY_PEERS = format<NonNullable<GlobalPinInfo['away']>>(byPeer(AWAY_PEER))
+
+const PIN_STATUS_SCHEMA = renamed({
   cid,
   name: text,
   allocations: peerIds,
@@ -189,8 +191,46 @@ export const PIN_STATUS: Json<Omit<GlobalPinInfo, 'revision'>> = message('PinSta
   metadata,
   peer_map: ['peers', byPeer(STATUS_ON_PEER)],
   /** Addition: the peers that may be away, and do not respond. */
-  away: optional(byPeer(AWAY_PEER)),
+  away: optional(AWAY_PEERS.schema),
 })
+
+/** The status of a pin on each peer. Like a pin, it is written without its schema, and a test compares the results. */
+export const PIN_STATUS: Json<Omit<GlobalPinInfo, 'revision'>> = {
+  ...format(PIN_STATUS_SCHEMA, 'PinStatus'),
+  write: (info) => ({
+    cid: cidText(info.cid),
+    name: info.name,
+    allocations: info.allocations,
+    origins: info.origins,
+    visibility: info.visibility,
+    bytes: info.bytes,
+    created: timeToText(info.createdMs),
+    metadata: Object.keys(info.metadata).length === 0 ? null : info.metadata,
+    peer_map: Object.fromEntries(info.peers.map((peer) => [peer.peerId, statusToJson(peer)])),
+    away: info.away && AWAY_PEERS.write(info.away),
+  }),
+}
+
+function statusToJson(info: PinInfo): unknown {
+  const { copy, progress } = info
+  return {
+    peername: info.peerName,
+    ipfs_peer_id: info.ipfsPeerId || undefined,
+    ipfs_peer_addresses: info.ipfsAddresses.length === 0 ? undefined : info.ipfsAddresses,
+    status: info.status,
+    timestamp: timeToText(info.timestampMs),
+    error: info.error,
+    error_code: info.errorCode,
+    attempt_count: info.attemptCount,
+    priority_pin: info.priorityPin,
+    progress: progress && PROGRESS.write(progress),
+    copy: copy && {
+      state: copy.state,
+      size: copy.bytes,
+      checked: copy.checkedMs === undefined ? undefined : timeToText(copy.checkedMs),
+    },
+  }
+}
 
 /** A file or directory that `POST /add` has imported. */
 export interface AddedRoot extends AddedEntry {

@@ -154,6 +154,27 @@ describe('formats.ts', () => {
     )
   })
 
+  it('PIN_STATUS writes the same JSON as its schema', () => {
+    const figures = { bytes: fc.nat(), checkedMs: fc.nat() }
+    const copy = fc.record({ state: fc.constant('complete' as const), ...figures }, { requiredKeys: ['state'] })
+    const ofPeer = fc.record({ errorCode: fc.constant('ERR_IPFS'), copy }, { requiredKeys: [] })
+    const away = fc.constant([{ peerId: PEER_ID, peerName: 'a', ipfsPeerId: '', seenWithCopyMs: 1 }])
+    const ofPin = fc.record(
+      { visibility: fc.constant('private' as const), bytes: fc.nat(), away },
+      { requiredKeys: [] },
+    )
+    fc.assert(
+      fc.property(info, ofPin, ofPeer, (required, morePin, morePeer) => {
+        const value = {
+          ...required,
+          ...morePin,
+          peers: required.peers.map((each) => Object.assign({}, each, morePeer)),
+        }
+        expect(JSON.stringify(PIN_STATUS.write(value))).toBe(JSON.stringify(z.encode(PIN_STATUS.schema, value)))
+      }),
+    )
+  })
+
   it('metadata keeps names that have a meaning in JavaScript', () => {
     const text = '{"__proto__":"a","constructor":"b"}'
     const [sample] = fc.sample(pin, 1) as [Pin]

@@ -80,9 +80,9 @@ async function listPins(context: Context): Promise<void> {
   if (context.options.owner !== undefined)
     throw new CommandError('`pinset pin ls` lists the CIDs of all owners; use `pinset ls --owner`')
   const { client, signal } = context
-  const pins = client.pins({ signal })
-  if (context.isTerminal) await printTable(context, pins)
-  else await context.printAll(pins, PIN.write, pinText)
+  if (context.json) await context.printJsonLines(client.jsonLines.pins({ signal }))
+  else if (context.isTerminal) await printTable(context, client.pins({ signal }))
+  else await context.printAll(client.pins({ signal }), PIN.write, pinText)
 }
 
 async function printTable(context: Context, all: AsyncIterable<Row>): Promise<void> {

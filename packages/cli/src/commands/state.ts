@@ -1,18 +1,17 @@
 /** `pinset state`. */
 import { EXPORTED_REQUEST } from '@pinset/endpoints'
 import type { ExportedRequest } from '@pinset/interface'
-import { countText } from '@pinset/model'
+import { countText, inBatches } from '@pinset/model'
 import { Command } from 'commander'
 import { stat } from 'node:fs/promises'
 
 import { CommandError } from '../command-error.ts'
 import { stoppedPeer } from '../connection/target.ts'
-import type { Context } from '../context.ts'
+import { type Context, LINES_IN_WRITE } from '../context.ts'
 import { writeFileOnce } from '../files/write-file.ts'
 import { example } from '../options/arguments.ts'
+import { visibleJsonLines } from '../output/format.ts'
 import { importCommand } from './import.ts'
-
-const CHUNK_CHARACTERS = 65_536
 
 export function stateCommand(context: Context): Command {
   const exportState = new Command('export')
@@ -35,13 +34,13 @@ async function exportPins(context: Context, path: string | undefined): Promise<v
   const directory = stoppedPeer(context.options, context.io.env)
   const pins =
     directory === null
-      ? context.client.exportRequests({ signal })
-      : (await context.io.loadPeer()).storedPins({ directory, signal })
+      ? context.client.jsonLines.exportRequests({ signal })
+      : requestsToLines((await context.io.loadPeer()).storedPins({ directory, signal }))
   let count = 0
   const chunks = async function* (): AsyncGenerator<Uint8Array> {
-    for await (const lines of linesOf(pins)) {
+    for await (const lines of inBatches(pins, LINES_IN_WRITE)) {
       // A list that is cut off must not end with a line break. Then `--replace` refuses it.
-      yield Buffer.from(`${count === 0 ? '' : '\n'}${lines.join('\n')}`)
+      yield Buffer.from(`${count === 0 ? '' : '\n'}${visibleJsonLines(lines)}`)
       count += lines.length
       context.progress.show(`wrote ${countText(count, 'pin')}`)
     }
@@ -62,17 +61,6 @@ async function exportPins(context: Context, path: string | undefined): Promise<v
   context.note(`wrote ${countText(count, 'pin')}${where}${source}`)
 }
 
-async function* linesOf(pins: AsyncIterable<ExportedRequest>): AsyncGenerator<readonly string[]> {
-  let lines: string[] = []
-  let characters = 0
-  for await (const pin of pins) {
-    const line = JSON.stringify(EXPORTED_REQUEST.write(pin))
-    lines.push(line)
-    characters += line.length
-    if (characters < CHUNK_CHARACTERS) continue
-    yield lines
-    lines = []
-    characters = 0
-  }
-  if (lines.length > 0) yield lines
+async function* requestsToLines(requests: AsyncIterable<ExportedRequest>): AsyncGenerator<string> {
+  for await (const request of requests) yield JSON.stringify(EXPORTED_REQUEST.write(request))
 }

@@ -67,12 +67,14 @@ async function status(context: Context, wanted: readonly string[], flags: Status
   }
   const wantsList = context.json || flags.all === true || local || flags.filter !== undefined
   if (!wantsList && (await needsSummary(context))) return await printStatusSummary(context, members)
-  const all = client.statusAll({
+  const selection = {
     signal,
     local,
     ...(flags.filter === undefined ? {} : { filter: flags.filter }),
     ...(cids.length === 0 ? {} : { cids }),
-  })
+  }
+  if (context.json) return await context.printJsonLines(client.jsonLines.statusAll(selection))
+  const all = client.statusAll(selection)
   const isFiltered = flags.filter !== undefined
   const silent = silentNames(members.filter((member) => !isSpare(member)))
   const nothing = ['no pin has this status', ...silent.map((name) => `${name} does not answer`)].join('; ')

@@ -26,8 +26,14 @@ export function visible(text: string): string {
 
 /** JSON may contain characters that a terminal interprets. This function escapes them. */
 export function visibleJson(value: unknown): string {
-  return JSON.stringify(value).replaceAll(
-    /[\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu,
+  return visibleJsonLines([JSON.stringify(value)])
+}
+
+/** Joins lines that are JSON already, and escapes them like `visibleJson`. */
+export function visibleJsonLines(texts: readonly string[]): string {
+  return texts.join('\n').replaceAll(
+    // oxlint-disable-next-line no-control-regex -- all control characters except the line break
+    /[\0-\t\v-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu,
     (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
   )
 }
