@@ -4,16 +4,16 @@
  *
  *     npm run bench -- writes
  *     npm run bench -- writes --callers 16 --seconds 5 --runs 5
- *     npm run bench -- writes --pins 40000 --beside etcd      a larger first burst, and only one other system
+ *     npm run bench -- writes --burst 100000 --beside etcd    a larger burst, and only one other system
  *
- * Each run has a new cluster, and the other systems do not run meanwhile. It begins with a burst of `--pins` identity CIDs, which also lets
- * JavaScript get compiled. Each later load begins when the nodes have pinned everything. At the end, each machine must list every acknowledged pin.
+ * Each run has a new cluster, and the other systems do not run meanwhile. It begins with `--pins` identity CIDs. Then Pinset and etcd get a burst of
+ * `--burst` more, for which IPFS Cluster would need minutes. Each load begins when the nodes have pinned everything. At the end, each machine must list every acknowledged pin.
  * Requests are made before the clock runs. `--quick` uses tiny sizes. Needs Linux and etcd; IPFS Cluster needs Kubo.
  */
 import { parseArgs } from 'node:util'
 
 import { TestCluster } from '../test/end-to-end/harness.ts'
-import { type Comparison, count, figureText, record, takeTurns } from './support/comparison.ts'
+import { type Comparison, count, figureText, record, spreadText, takeTurns } from './support/comparison.ts'
 import { EtcdCluster } from './support/etcd.ts'
 import { ipfsClusterVersion, startIpfsCluster } from './support/ipfs-cluster.ts'
 import { LoadProcess, type Measured } from './support/load-process.ts'
@@ -35,6 +35,7 @@ const { values } = parseArgs({
   options: {
     callers: { type: 'string', default: '256' },
     pins: { type: 'string' },
+    burst: { type: 'string' },
     seconds: { type: 'string' },
     runs: { type: 'string' },
     beside: { type: 'string' },
@@ -43,6 +44,7 @@ const { values } = parseArgs({
 })
 const callers = count('--callers', values.callers, 1000)
 const pins = Math.max(KNOWN, count('--pins', values.pins ?? (values.quick ? '1000' : '2000'), 1_000_000))
+const burstPins = count('--burst', values.burst ?? (values.quick ? '1000' : '40000'), 1_000_000)
 const seconds = count('--seconds', values.seconds ?? (values.quick ? '1' : '2'), 60)
 const runs = count('--runs', values.runs ?? (values.quick ? '1' : '2'), 100)
 const installed = OTHERS.filter((name) => name === 'etcd' || ipfsClusterVersion() !== null)
@@ -54,6 +56,10 @@ interface Run {
   /** From the first request of the burst until all nodes have pinned it. */
   readonly pinnedSeconds: number
   readonly mebibytes: number
+  /** At the end of the burst. Like the reads, it is not measured for IPFS Cluster. */
+  readonly burstMebibytes: number
+  /** From the last response of the burst until all nodes have pinned it. */
+  readonly burstPinnedSeconds: number
   readonly oneClient: Measured
   readonly identity: Measured
   readonly follower: Measured
@@ -65,16 +71,30 @@ interface Run {
 type Row = readonly [title: string, unit: string, conditions: string, figure: (run: Run) => number, only?: Other]
 
 const many = `${callers} clients`
-const burst = `${figureText(pins)} identity CIDs`
+const first = `${figureText(pins)} identity CIDs`
+const burst = `${figureText(burstPins)} identity CIDs`
 const rows: readonly Row[] = [
   ['Pins of identity CIDs', 'pins/s', many, (run) => run.identity.perSecond],
   ['Pins of absent CIDs', 'pins/s', many, (run) => run.absent.perSecond],
   ['Pins through a follower', 'pins/s', `identity CIDs, ${many}`, (run) => run.follower.perSecond],
   ['Pin latency, one client', 'ms', 'identity CIDs, median', (run) => run.oneClient.p50Ms],
   ['Pin latency under load', 'ms', `identity CIDs, 99th percentile, ${many}`, (run) => run.identity.p99Ms],
-  ['Until all nodes have pinned', 's', `${burst}, from the first request`, (run) => run.pinnedSeconds, 'IPFS Cluster'],
+  ['Until all nodes have pinned', 's', `${first}, from the first request`, (run) => run.pinnedSeconds, 'IPFS Cluster'],
   ['Linearizable reads', 'reads/s', many, (run) => run.readsPerSecond, 'etcd'],
-  ["Memory of the leader's machine", 'MiB', `at the end of ${burst}, without mapped files`, (run) => run.mebibytes],
+  [
+    "Memory of the leader's machine",
+    'MiB',
+    `at the end of ${burst}, without mapped files`,
+    (run) => run.burstMebibytes,
+    'etcd',
+  ],
+  [
+    "Memory of the leader's machine",
+    'MiB',
+    `at the end of ${first}, without mapped files`,
+    (run) => run.mebibytes,
+    'IPFS Cluster',
+  ],
 ]
 
 await using resources = new AsyncDisposableStack()
@@ -92,8 +112,11 @@ for (const other of others) {
     record({ title, other, unit, better, conditions, ours, theirs })
   }
 }
+const waits = spreadText(results('Pinset').map((run) => run.burstPinnedSeconds))
+say(`After the burst of ${burst}, all are pinned on three peers of Pinset within ${waits} s`)
 
-async function measureRun(system: PinSystem, hasReads: boolean): Promise<Run> {
+/** @param doesAll - also measure the burst and the reads. */
+async function measureRun(system: PinSystem, doesAll: boolean): Promise<Run> {
   const load = new PinLoad(system, generator)
   /** @returns the seconds that the nodes still needed. */
   const finish = async (): Promise<number> => {
@@ -103,9 +126,13 @@ async function measureRun(system: PinSystem, hasReads: boolean): Promise<Run> {
     if (system.api !== 'etcd') say(`    pinned on all nodes ${waited.toFixed(1)} s later`)
     return waited
   }
-  const first = print(`burst of ${pins}`, await load.write('identity', { callers, requests: pins }))
-  const mebibytes = mebibytesOf((await system.machines())[0]?.pids ?? [], 'RssAnon')
-  const pinnedSeconds = pins / first.perSecond + (await finish())
+  const measureMemory = async (): Promise<number> => mebibytesOf((await system.machines())[0]?.pids ?? [], 'RssAnon')
+  const { perSecond } = print(`first ${pins}`, await load.write('identity', { callers, requests: pins }))
+  const mebibytes = await measureMemory()
+  const pinnedSeconds = pins / perSecond + (await finish())
+  if (doesAll) print(`burst of ${burstPins}`, await load.write('identity', { callers, requests: burstPins }))
+  const burstMebibytes = await measureMemory()
+  const burstPinnedSeconds = await finish()
   const oneClient = print('one client', await load.write('identity', { callers: 1, seconds }))
   await finish()
   const identity = print('identity CIDs', await load.write('identity', { callers, seconds }))
@@ -113,14 +140,24 @@ async function measureRun(system: PinSystem, hasReads: boolean): Promise<Run> {
   const follower = print('through a follower', await load.write('identity', { callers, seconds, via: 'follower' }))
   await finish()
   let readsPerSecond = Number.NaN
-  if (hasReads) {
+  if (doesAll) {
     await load.read({ callers, requests: 2 * KNOWN })
     readsPerSecond = print('reads', await load.read({ callers, seconds })).perSecond
   }
   // Absent CIDs are last, because the nodes never stop searching for them.
   const absent = print('absent CIDs', await load.write('absent', { callers, seconds }))
   say(`  each machine lists all ${await load.check()} acknowledged pins`)
-  return { pinnedSeconds, mebibytes, oneClient, identity, follower, absent, readsPerSecond }
+  return {
+    pinnedSeconds,
+    mebibytes,
+    burstMebibytes,
+    burstPinnedSeconds,
+    oneClient,
+    identity,
+    follower,
+    absent,
+    readsPerSecond,
+  }
 }
 
 function print(title: string, measured: Measured): Measured {

@@ -71,6 +71,7 @@ const GO_AWAY = 7
 const ACKNOWLEDGED = 1
 const END_STREAM = 1
 const END_HEADERS = 4
+const MAX_FRAME_BYTES = 16_384
 
 function frame(type: number, flags: number, stream: number, payload: Uint8Array): Buffer {
   const bytes = Buffer.allocUnsafe(9 + payload.length)
@@ -129,9 +130,12 @@ export class GrpcConnection {
     body[0] = 0
     body.writeUInt32BE(message.length, 1)
     body.set(message, 5)
-    this.#socket.write(
-      Buffer.concat([frame(HEADERS, END_HEADERS, stream, this.#headers), frame(DATA, END_STREAM, stream, body)]),
-    )
+    const frames = [frame(HEADERS, END_HEADERS, stream, this.#headers)]
+    for (let at = 0; at < body.length; at += MAX_FRAME_BYTES) {
+      const end = at + MAX_FRAME_BYTES
+      frames.push(frame(DATA, end < body.length ? 0 : END_STREAM, stream, body.subarray(at, end)))
+    }
+    this.#socket.write(Buffer.concat(frames))
   }
 
   close(): void {

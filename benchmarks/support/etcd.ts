@@ -1,4 +1,4 @@
-/** Three members of etcd with default settings on this machine (Debian: etcd-server). */
+/** Three members of etcd with default settings on this machine (Debian: etcd-server, and etcd-client for `etcdctl`). */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'

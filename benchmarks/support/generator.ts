@@ -1,11 +1,11 @@
 /** A separate process that sends requests to peers of Pinset or IPFS Cluster, and to members of etcd, like other programs do. */
 import { GrpcConnection, HttpConnection } from './connections.ts'
+import { putRequest, rangeRequest } from './etcd-requests.ts'
 import { serveRuns, type Work } from './load-process.ts'
 import { cidOfNumber, KNOWN } from './pins.ts'
 
 /** Callers on one HTTP/2 connection. */
 const CALLERS_PER_CONNECTION = 16
-const VALUE = Buffer.alloc(200, 'v')
 
 serveRuns<Buffer>(async ({ work, callers, requests, first }) => {
   if (work.kind === 'pin' || work.kind === 'read') {
@@ -41,14 +41,6 @@ function httpRequest(work: Work, number: number): Buffer {
   return Buffer.from(`${line} HTTP/1.1\r\nHost: 127.0.0.1:${work.port}\r\n${length}\r\n`)
 }
 
-/** A PutRequest or RangeRequest of etcd. See `rpc.proto` there. */
-function etcdRequest(work: Work, number: number): Buffer {
-  const key = Buffer.from(cidOfNumber(number, work.content).toString())
-  if (work.kind === 'etcd put') return Buffer.concat([bytesField(1, key), bytesField(2, VALUE)])
-  return bytesField(1, key)
-}
-
-function bytesField(number: number, value: Buffer): Buffer {
-  const length = value.length < 128 ? [value.length] : [(value.length & 127) | 128, value.length >> 7]
-  return Buffer.concat([Uint8Array.of((number << 3) | 2, ...length), value])
+function etcdRequest({ kind, content }: Work, number: number): Buffer {
+  return (kind === 'etcd put' ? putRequest : rangeRequest)(cidOfNumber(number, content))
 }
