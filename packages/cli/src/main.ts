@@ -5,7 +5,7 @@ import type { Writable } from 'node:stream'
 import { isatty } from 'node:tty'
 
 import { exitCodeOf, STOP_SIGNALS } from './command-error.ts'
-import { tuneHeap } from './heap.ts'
+import { keepTicksFast, tuneHeap } from './heap.ts'
 import type { Io } from './io.ts'
 import { run } from './run.ts'
 
@@ -45,6 +45,7 @@ export async function main(): Promise<void> {
 }
 
 async function loadPeer(): ReturnType<Io['loadPeer']> {
+  keepTicksFast()
   const peer = await import('@pinset/peer')
   tuneHeap()
   return peer
