@@ -67,7 +67,7 @@ export interface Call<Path extends string = string, Query extends Options = Opti
   readonly onlyOwner: string | undefined
   /** The caller has reached an open endpoint, and is not authenticated. */
   readonly isAnonymous: boolean
-  /** Aborted when the client disconnects, the deadline passes or the API stops. */
+  /** Aborted when the client disconnects, the deadline passes or the API stops. Work that goes on after the response must not use it. */
   readonly signal: AbortSignal
   /** For a call with `onlyOwner`, it has only the pins of this owner. */
   readonly cluster: Cluster
@@ -86,7 +86,7 @@ export type Handlers<Table extends Readonly<Record<string, RouteDefinition>>> = 
 
 export interface Endpoint {
   readonly route: RouteDefinition
-  handle(call: Call): Promise<ApiResponse> | ApiResponse
+  handle(this: void, call: Call): Promise<ApiResponse> | ApiResponse
 }
 
 /** What one port serves. */
@@ -114,7 +114,7 @@ export interface FinishedRequest {
 
 /** A response with one value. @param source - its revision becomes the header `X-Pinset-Revision`. */
 export function json<Item>(value: Item, source: Partial<Written> = {}, headers?: ResponseHeaders): ApiResponse<Item> {
-  return { kind: 'json', headers: { ...revisionHeader(source), ...headers }, value }
+  return { kind: 'json', headers: Object.assign(revisionHeader(source), headers), value }
 }
 
 /** The response to a write that has no other result than its revision. */

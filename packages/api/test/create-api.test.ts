@@ -1,7 +1,7 @@
 import { silentLogger } from '@pinset/interface'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
-import { Agent, request as httpRequest, type Server } from 'node:http'
+import { Agent, type ClientRequest, request as httpRequest, type Server } from 'node:http'
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
@@ -94,6 +94,28 @@ describe('create-api.ts', () => {
     await once(signal, 'abort')
 
     expect(signal.aborted).toBe(true)
+  })
+
+  it('a client that disconnects aborts no other request, also after earlier requests have ended', async () => {
+    await using fixture = await startApi()
+    const { cluster, url } = fixture
+    const target = `${url}/pins/${await cidText('a')}`
+    await send(target, { method: 'POST' })
+    cluster.hang = true
+    const begin = async (): Promise<readonly [ClientRequest, AbortSignal]> => {
+      cluster.calls.length = 0
+      const request = httpRequest(target, { method: 'POST', agent: false }).on('error', () => {})
+      request.end()
+      await until(() => cluster.calls.length === 1)
+      return [request, signalOf(cluster)]
+    }
+    const [leaving, aborted] = await begin()
+    const [, running] = await begin()
+    leaving.destroy()
+    await once(aborted, 'abort')
+    const [, later] = await begin()
+
+    expect([running.aborted, later.aborted]).toEqual([false, false])
   })
 
   it('requests above the limit get 503, but /health still answers', async () => {

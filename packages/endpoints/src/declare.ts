@@ -6,10 +6,12 @@ import type { Permission } from '@pinset/interface'
 
 import { type CamelCase, type Infer, type Json, toCamelCase } from './format.ts'
 import { CID_TEXT, type Parameter, PEER_ID, TEXT } from './parameter.ts'
+import { cidFromText } from './values.ts'
 
 /** The values that a path can contain. `*` is the rest of the path. */
 export const PATH_PARAMETERS = {
-  cid: CID_TEXT,
+  // The schema would call the same function, and take longer than it.
+  cid: { ...CID_TEXT, read: cidFromText },
   peer: PEER_ID,
   domain: TEXT,
   name: TEXT,
@@ -53,7 +55,11 @@ export function listProperties(options: Options): ReadonlyMap<string, string> {
 /** Creates a function that copies only these options from an object that has others too. */
 export function createPicker<Query extends Options>(options: Query): (given: object) => QueryOf<Query> {
   const wanted = new Set(listProperties(options).values())
-  return (given) => Object.fromEntries(Object.entries(given).filter(([name]) => wanted.has(name))) as QueryOf<Query>
+  return (given) => {
+    const picked: Record<string, unknown> = {}
+    for (const name in given) if (wanted.has(name)) picked[name] = given[name as keyof object]
+    return picked as QueryOf<Query>
+  }
 }
 
 /** The body of a successful response. */

@@ -63,18 +63,26 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
   app.decorateRequest('user', null)
   app.decorateRequest('token', '')
   app.decorateRequest('isAnonymous', false)
-  app.addHook('onRequest', async (request, reply) => {
+  app.addHook('onRequest', (request, reply, done) => {
     const { scope = 'read', deadline = 'default' } = request.route ?? {}
+    const admitted = (recheck: Recheck): void => {
+      if (deadline !== 'default') {
+        const timer = setInterval(() => abortIfRefused(request, recheck), options.heartbeatMs)
+        reply.onClose(() => clearInterval(timer))
+      }
+      done()
+    }
     if (scope === 'open') {
       const user = findUser(credentialsOf(request.headers), options)
       request.isAnonymous = isShutOut(user, options) || (user === null && mustLogIn(request, options))
       request.caller = request.isAnonymous ? strangerCaller(request.raw) : userCaller(user)
-      return
+      done()
+    } else if (scope === 'link') admitLink(request, options).then(admitted, done)
+    else {
+      const given = credentialsOf(request.headers)
+      if (given === null) admitted(admitWithoutToken(request, options))
+      else admitToken(request, given, scope, options).then(admitted, done)
     }
-    const recheck = await (scope === 'link' ? admitLink(request, options) : admitToken(request, scope, options))
-    if (deadline === 'default') return
-    const timer = setInterval(() => abortIfRefused(request, recheck), options.heartbeatMs)
-    reply.onClose(() => clearInterval(timer))
   })
 })
 
@@ -86,29 +94,49 @@ function isShutOut(user: User | null, { cluster }: Options): boolean {
   return cluster.users.isLocalOnly && user?.name !== LOCAL_USER
 }
 
-async function admitToken(request: FastifyRequest, scope: Permission, options: Options): Promise<Recheck> {
+function checkNotShutOut(user: User | null, options: Options): void {
+  if (isShutOut(user, options)) throw new UnauthorizedError(REMOVED)
+}
+
+function admitWithoutToken(request: FastifyRequest, options: Options): Recheck {
+  request.caller = userCaller(null)
+  checkNotShutOut(null, options)
+  if (mustLogIn(request, options)) throw new UnauthorizedError(howToLogIn(options))
+  return () => checkNotShutOut(null, options)
+}
+
+async function admitToken(
+  request: FastifyRequest,
+  sent: Credentials,
+  scope: Permission,
+  options: Options,
+): Promise<Recheck> {
   const needsToken = mustLogIn(request, options)
-  const given = await withToken(request, needsToken, options)
+  const given = await withToken(request, sent, needsToken, options)
   // Some clients must send a made-up secret. But the token of a removed user must not become that of an administrator.
-  const needsUser = needsToken || given?.token.startsWith('pinset_') === true
+  const needsUser = needsToken || given.token.startsWith('pinset_')
   const check = (user: User | null): void => {
-    if (isShutOut(user, options)) throw new UnauthorizedError(REMOVED)
+    checkNotShutOut(user, options)
     if (user !== null) checkScope(user, scope)
-    else if (needsUser) throw new UnauthorizedError(given === null ? howToLogIn(options) : WRONG_TOKEN)
+    else if (needsUser) throw new UnauthorizedError(WRONG_TOKEN)
   }
   request.user = findUser(given, options)
-  request.token = given?.token ?? ''
+  request.token = given.token
   request.caller = userCaller(request.user)
   if (request.user !== null) await request.server.limitCaller(request)
-  else if (needsToken && given !== null) await request.server.limitWrongTokens(request)
+  else if (needsToken) await request.server.limitWrongTokens(request)
   check(request.user)
   return () => check(findUser(given, options))
 }
 
-/** The credentials of the request, with a right password replaced by its token. */
-async function withToken(request: FastifyRequest, needsToken: boolean, options: Options): Promise<Credentials | null> {
-  const given = credentialsOf(request.headers)
-  if (given === null || given.name === null || findUser(given, options) !== null) return given
+/** The same credentials, with a right password replaced by its token. */
+async function withToken(
+  request: FastifyRequest,
+  given: Credentials,
+  needsToken: boolean,
+  options: Options,
+): Promise<Credentials> {
+  if (given.name === null || findUser(given, options) !== null) return given
   // People choose passwords that can be guessed. So an address that has guessed too often gets no more checks.
   if (needsToken) await request.server.limitWrongTokens(request, { increment: false })
   const token = await options.cluster.users.tokenOfPassword(given.name, given.token, clientAddress(request.raw))

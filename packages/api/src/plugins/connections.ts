@@ -1,13 +1,13 @@
 /**
  * Closes connections that keep the server waiting, so that silent clients cannot block the API.
  *
- * - A client has limited time to send headers (`headersTimeout` of Node.js). See also `deadlines.ts` and `slow-readers.ts`.
+ * - A client has limited time to send headers (`headersTimeout` of Node.js). See also `lifetime.ts` and `slow-readers.ts`.
  * - The number of connections is limited. At the limit, the server accepts the new one, and closes a silent connection of the address that has the most.
  * - A connection may have only a few unfinished requests. Browsers and proxies have one.
  */
 import type { FastifyReply } from 'fastify'
 import { fastifyPlugin } from 'fastify-plugin'
-import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { Server as TlsServer } from 'node:tls'
@@ -19,89 +19,75 @@ import { networkOf } from '../limits/callers.ts'
 export const MAX_HEADER_BYTES = 16_384
 const MAX_PIPELINED_REQUESTS = 8
 
+interface Connection {
+  /** With TLS, the socket below the encryption. */
+  readonly socket: Socket
+  readonly address: string
+  /** When it was opened, or its last request has ended. */
+  idleSinceMs: number
+  unfinishedRequests: number
+  /** The response that has the socket now. */
+  response: ServerResponse | null
+  /** The same response, once its handler has begun. */
+  handled: ServerResponse | null
+}
+
 /** Keeps at most `maxConnections` open, and responds to bytes that are not a request. */
 export const connections = fastifyPlugin<ApiSettings>(async (app, { maxConnections, lingerMs }) => {
-  const open = new Map<string, Socket>()
-  const waiting = new WaitingConnections()
-  app.server.on('connection', (socket: Socket) => {
+  const { server } = app
+  const open = new Map<string, Connection>()
+  const bySocket = new WeakMap<Duplex, Connection>()
+  server.on('connection', (socket: Socket) => {
     const id = connectionId(socket)
-    open.set(id, socket)
-    waiting.opened(socket)
-    socket.once('close', () => {
-      if (open.get(id) === socket) open.delete(id)
-      waiting.closed(socket)
-    })
-    if (open.size <= maxConnections) return
-    const closed = waiting.nextToClose() ?? socket
-    waiting.delete(closed)
-    closed.destroy()
+    const [address, idleSinceMs] = [networkOf(socket.remoteAddress), performance.now()]
+    const connection = { socket, address, idleSinceMs, unfinishedRequests: 0, response: null, handled: null }
+    open.set(id, connection)
+    socket.once('close', () => open.get(id) === connection && open.delete(id))
+    if (open.size > maxConnections) (chooseSilent(open.values()) ?? socket).destroy()
   })
-  limitPipelining(app.server)
-  closeQueuedResponses(app.server)
-  // From now until the end of the response, the client waits for the server.
+  server.on(server instanceof TlsServer ? 'secureConnection' : 'connection', (socket: Socket) => {
+    const connection = open.get(connectionId(socket))
+    if (connection === undefined) return void socket.destroy()
+    bySocket.set(socket, connection)
+    limitPipelining(socket, connection)
+  })
+  server.prependListener('request', ({ socket }: IncomingMessage, response: ServerResponse) => {
+    const connection = bySocket.get(socket)
+    if (connection === undefined) return
+    if (response.socket === null) closeWhileQueued(response, socket)
+    else connection.response = response
+    response.on('close', () => {
+      connection.unfinishedRequests -= 1
+      connection.idleSinceMs = performance.now()
+      if (connection.response === response) connection.response = connection.handled = null
+    })
+  })
   app.addHook('preHandler', (request, reply, done) => {
-    const socket = open.get(connectionId(request.socket))
-    if (socket === undefined || reply.raw.socket === null) return done()
-    waiting.delete(socket)
-    reply.raw.once('prefinish', () => socket.destroyed || waiting.add(socket))
+    const connection = bySocket.get(request.socket)
+    if (connection?.response === reply.raw) connection.handled = reply.raw
     done()
   })
-
-  const newestResponses = new WeakMap<Duplex, ServerResponse>()
-  app.server.prependListener('request', (_request: IncomingMessage, response: ServerResponse) => {
-    if (response.socket !== null) newestResponses.set(response.socket, response)
-  })
   // A complete request may have changed something. So it gets its own response, whatever follows it.
-  app.server.on('clientError', (error, socket) => {
-    const response = newestResponses.get(socket)
-    if (response === undefined || response.closed) refuseConnection(error, socket, lingerMs)
+  server.on('clientError', (error, socket) => {
+    const response = bySocket.get(socket)?.response ?? null
+    if (response === null) refuseConnection(error, socket, lingerMs)
     else if (response.req.complete) response.once('close', () => closeSoon(socket, lingerMs))
     else socket.destroy()
   })
 })
 
-/** The connections that wait for their client. */
-class WaitingConnections {
-  readonly #clients = new Map<string, Client>()
-  readonly #clientOf = new WeakMap<Socket, Client>()
-
-  opened(socket: Socket): void {
-    const address = networkOf(socket.remoteAddress)
-    const client = this.#clients.get(address) ?? { address, open: 0, waiting: new Set() }
-    client.open += 1
-    this.#clients.set(address, client)
-    this.#clientOf.set(socket, client)
-    this.add(socket)
-  }
-
-  closed(socket: Socket): void {
-    const client = this.#clientOf.get(socket)
-    this.delete(socket)
-    if (client !== undefined && (client.open -= 1) === 0) this.#clients.delete(client.address)
-  }
-
-  add(socket: Socket): void {
-    this.#clientOf.get(socket)?.waiting.add(socket)
-  }
-
-  delete(socket: Socket): void {
-    this.#clientOf.get(socket)?.waiting.delete(socket)
-  }
-
-  /** The connection to close at the limit: the longest wait of the address with the most waiting connections. */
-  nextToClose(): Socket | undefined {
-    let most = new Set<Socket>()
-    for (const { waiting } of this.#clients.values()) if (waiting.size > most.size) most = waiting
-    const [longest] = most
-    return longest
-  }
+/** The connection to close at the limit: the longest wait of the address that has the most connections which wait for their client. */
+function chooseSilent(all: Iterable<Connection>): Socket | undefined {
+  const waiting = [...all].filter((connection) => !connection.socket.destroyed && !waitsForServer(connection))
+  let most: readonly Connection[] = []
+  for (const own of Map.groupBy(waiting, ({ address }) => address).values()) if (own.length > most.length) most = own
+  let [longest] = most
+  for (const each of most) if (each.idleSinceMs < (longest?.idleSinceMs ?? 0)) longest = each
+  return longest?.socket
 }
 
-interface Client {
-  readonly address: string
-  open: number
-  /** The longest wait first. */
-  readonly waiting: Set<Socket>
+function waitsForServer({ handled }: Connection): boolean {
+  return handled !== null && !handled.writableEnded
 }
 
 /** Reads and drops the rest of a refused request for `lingerMs`. If the connection closed at once, the client would not get the response. */
@@ -122,38 +108,28 @@ export function discardRest(reply: FastifyReply, lingerMs: number): void {
  * Node.js has no option for this limit, and its event `request` cannot stop the parser. So this function wraps the undocumented callback
  * `parser.onIncoming`, whose result -1 does. If a release of Node.js changes the callback, `public-gateway.test.ts` fails.
  */
-function limitPipelining(server: Server): void {
+function limitPipelining(socket: Socket, connection: Connection): void {
   type OnIncoming = (request: IncomingMessage, keepAlive: boolean) => number
-  const unfinished = new WeakMap<Socket, number>()
-  const count = (socket: Socket): number => unfinished.get(socket) ?? 0
-  server.on(server instanceof TlsServer ? 'secureConnection' : 'connection', (socket: Socket) => {
-    const { parser } = socket as Socket & { readonly parser?: { onIncoming?: OnIncoming } }
-    const onIncoming = parser?.onIncoming
-    if (parser === undefined || onIncoming === undefined) return
-    parser.onIncoming = (request, keepAlive) => {
-      unfinished.set(socket, count(socket) + 1)
-      if (count(socket) <= MAX_PIPELINED_REQUESTS) return onIncoming(request, keepAlive)
-      socket.destroy()
-      return -1
-    }
-  })
-  server.prependListener('request', ({ socket }, response) => {
-    response.on('finish', () => unfinished.set(socket, count(socket) - 1))
-  })
+  const { parser } = socket as Socket & { readonly parser?: { onIncoming?: OnIncoming } }
+  const onIncoming = parser?.onIncoming
+  if (parser === undefined || onIncoming === undefined) return
+  parser.onIncoming = (request, keepAlive) => {
+    connection.unfinishedRequests += 1
+    if (connection.unfinishedRequests <= MAX_PIPELINED_REQUESTS) return onIncoming(request, keepAlive)
+    socket.destroy()
+    return -1
+  }
 }
 
 /** Node.js 22 never closes a response that waits behind another one when its connection ends. Its request would stay in all limits for ever. */
-function closeQueuedResponses(server: Server): void {
-  server.prependListener('request', ({ socket }, response) => {
-    if (response.socket !== null) return
-    const close = (): void => {
-      if (!response.closed) Object.assign(response.destroy(), { _closed: true }).emit('close')
-    }
-    // Newer versions close the response themselves in the next tick.
-    const onClose = (): void => void setImmediate(close)
-    socket.once('close', onClose)
-    response.once('socket', () => socket.off('close', onClose))
-  })
+function closeWhileQueued(response: ServerResponse, socket: Socket): void {
+  const close = (): void => {
+    if (!response.closed) Object.assign(response.destroy(), { _closed: true }).emit('close')
+  }
+  // Newer versions close the response themselves in the next tick.
+  const onClose = (): void => void setImmediate(close)
+  socket.once('close', onClose)
+  response.once('socket', () => socket.off('close', onClose))
 }
 
 /** With TLS, a request has another socket object than its TCP connection. Both have the same addresses. */

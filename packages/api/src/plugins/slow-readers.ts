@@ -1,4 +1,5 @@
 import { fastifyPlugin } from 'fastify-plugin'
+import type { ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
 
 import type { ApiSettings } from '../api-init.ts'
@@ -12,16 +13,19 @@ declare module 'fastify' {
 
 /** Closes the connection of a client that reads nothing for `slowReaderMs`. A client that still sends its upload may read later. */
 export const slowReaders = fastifyPlugin<ApiSettings>(async (app, { slowReaderMs }) => {
+  /** The end of the response may still be in the buffer of the socket. */
+  function watchEnd(this: ServerResponse): void {
+    const { socket } = this
+    if (socket === null || socket.writableLength === 0) return
+    socket.setTimeout(slowReaderMs)
+    // Run before the listener of Node.js, which sets the timeout for the next request.
+    this.prependOnceListener('finish', () => socket.setTimeout(0))
+  }
+
   app.decorateReply('watchReader')
   app.addHook('onSend', ({ route, socket }, reply, payload, done) => {
     const { raw } = reply
-    // The end of the response may still be in the buffer of the socket.
-    raw.once('prefinish', () => {
-      if (socket.writableLength === 0) return
-      socket.setTimeout(slowReaderMs)
-      // Run before the listener of Node.js, which sets the timeout for the next request.
-      raw.prependOnceListener('finish', () => socket.setTimeout(0))
-    })
+    raw.on('prefinish', watchEnd)
     if (!(payload instanceof Readable)) return done()
 
     let timer: NodeJS.Timeout | undefined

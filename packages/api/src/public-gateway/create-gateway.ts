@@ -26,9 +26,8 @@ import { type Policy, serve } from '../gateway/serve.ts'
 import { visitorCaller } from '../limits/callers.ts'
 import { concurrencyLimits } from '../plugins/concurrency-limits.ts'
 import { connections, discardRest, MAX_HEADER_BYTES } from '../plugins/connections.ts'
-import { deadlines } from '../plugins/deadlines.ts'
 import { DEFAULT_HEADERS } from '../plugins/default-headers.ts'
-import { gracefulShutdown } from '../plugins/graceful-shutdown.ts'
+import { lifetime } from '../plugins/lifetime.ts'
 import { metrics } from '../plugins/metrics.ts'
 import { requestContext } from '../plugins/request-context.ts'
 import { slowReaders } from '../plugins/slow-readers.ts'
@@ -102,8 +101,7 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
     request.caller = visitorCaller(request.raw)
     done()
   })
-  for (const plugin of [connections, gracefulShutdown, concurrencyLimits, deadlines, slowReaders])
-    app.register(plugin, options)
+  for (const plugin of [connections, lifetime, concurrencyLimits, slowReaders]) app.register(plugin, options)
   app.route({
     method: METHODS,
     url: ROUTE.path,

@@ -89,11 +89,11 @@ function writeOptions({ query, headers, actor, signal }: PinCall | UnpinCall): W
 
 async function pin(cid: CID, call: PinCall): Promise<ApiResponse<Pin>> {
   const { cluster } = call
-  const { ifNewest, ...given } = chosenOptions(call)
+  const given = chosenOptions(call)
   const options = writeOptions(call)
-  const isVersion = call.query.newVersion === true || ifNewest !== undefined || given.pinUpdate !== undefined
+  const isVersion = call.query.newVersion === true || given.ifNewest !== undefined || given.pinUpdate !== undefined
   const committed = isVersion
-    ? await cluster.addVersion({ ...given, cid, ifNewest }, options)
+    ? await cluster.addVersion({ ...given, cid }, options)
     : await cluster.pin({ ...DEFAULT_PIN_OPTIONS, ...given, cid }, options)
   const outcome = pinnedOrThrow(committed.outcome, cid)
   return json(outcome.pin, committed, {

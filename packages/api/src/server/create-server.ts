@@ -18,10 +18,9 @@ import { certificateReload, readCertificate } from '../plugins/certificate.ts'
 import { concurrencyLimits } from '../plugins/concurrency-limits.ts'
 import { connections, MAX_HEADER_BYTES } from '../plugins/connections.ts'
 import { cors } from '../plugins/cors.ts'
-import { deadlines } from '../plugins/deadlines.ts'
 import { defaultHeaders } from '../plugins/default-headers.ts'
 import { fetchMetadata } from '../plugins/fetch-metadata.ts'
-import { gracefulShutdown } from '../plugins/graceful-shutdown.ts'
+import { lifetime } from '../plugins/lifetime.ts'
 import { metrics } from '../plugins/metrics.ts'
 import { rateLimit } from '../plugins/rate-limit.ts'
 import { requestContext } from '../plugins/request-context.ts'
@@ -29,12 +28,13 @@ import { slowReaders } from '../plugins/slow-readers.ts'
 import type { Api, ApiComponents } from './api.ts'
 import { errorHandler, notFoundHandler } from './error-handler.ts'
 import { listenError } from './listen-error.ts'
-import { routes, SCHEMA_COMPILERS } from './routes.ts'
+import { routes } from './routes.ts'
 
 /** The options of all servers. */
 export const FASTIFY_OPTIONS = {
-  schemaController: { compilersFactory: SCHEMA_COMPILERS },
-  // The plugins `connections` and `gracefulShutdown` do this work.
+  // No route has a JSON schema. With these compilers, Fastify never loads ajv, which needs 20 MB.
+  schemaController: { compilersFactory: { buildValidator: noCompiler, buildSerializer: noCompiler } },
+  // The plugins `connections` and `lifetime` do this work.
   clientErrorHandler() {},
   return503OnClosing: false,
   // Fastify's own HEAD routes would read a whole file.
@@ -78,7 +78,7 @@ function createApp(definition: ApiDefinition, components: ApiComponents, setting
     routerOptions: {
       ignoreTrailingSlash: true,
       maxParamLength: MAX_HEADER_BYTES,
-      // The schema of the route parses the text.
+      // The handler of the route parses the text.
       querystringParser: (text) => ({ text }),
     },
     rewriteUrl: (request) => definition.rewriteUrl?.(request) ?? request.url ?? '',
@@ -94,15 +94,14 @@ function createApp(definition: ApiDefinition, components: ApiComponents, setting
   app.register(metrics, options)
   app.register(defaultHeaders)
   app.register(connections, options)
+  app.register(lifetime, options)
   app.register(certificateReload, options)
   app.register(fetchMetadata, options)
   app.register(cors, options)
   app.register(rateLimit, options)
   app.register(authentication, options)
   app.register(auditLog, options)
-  app.register(gracefulShutdown, options)
   app.register(concurrencyLimits, options)
-  app.register(deadlines, options)
   app.register(slowReaders, options)
   app.register(fastifyStatic, { serve: false, cacheControl: false, contentType: false, acceptRanges: false })
   app.register(routes, { ...options, definition })
@@ -126,6 +125,10 @@ export function createNodeServer(handler: RequestListener, { tls, headersMs }: A
   // `isProxied` needs all headers. Their total size is limited.
   server.maxHeadersCount = 0
   return server
+}
+
+function noCompiler(): never {
+  throw new TypeError('routes have no JSON schema; declare their formats in @pinset/endpoints')
 }
 
 /** `HOST:PORT`, as a client on this machine can use it. */

@@ -37,41 +37,48 @@ const UNREAD_UPLOAD_BYTES = 8 * 1024 * 1024
 const MAX_ARRAY_ITEMS = 100_000
 
 /**
- * Sets the status and the headers, and resolves with the value that the route handler must return.
+ * Sets the status and the headers, and returns what the route handler must return. For a stream, this is a promise.
  *
  * @throws the error of a source that fails before its first item.
  */
-export async function sendResponse(reply: FastifyReply, response: ApiResponse, init: SendInit): Promise<unknown> {
-  const head = (status: number): FastifyReply => reply.code(status).headers(response.headers ?? {})
-  const json = (status: number, text: string): string => {
-    if (!head(status).hasHeader('content-type')) reply.type(JSON_TYPE)
-    return text
-  }
+export function sendResponse(reply: FastifyReply, response: ApiResponse, init: SendInit): unknown {
   switch (response.kind) {
     case 'json':
-      return json(response.status ?? 200, serialize(reply, response.value))
+      return asJson(reply, response, serialize(reply, response.value))
     case 'text':
-      return json(response.status ?? 200, response.text)
+      return asJson(reply, response, response.text)
     case 'array':
-      return json(200, await collect(reply, response.items))
+      return collect(reply, response.items).then((text) => asJson(reply, response, text))
     case 'empty':
-      return head(response.status ?? 204).send()
+      return setHead(reply, response, 204).send()
     case 'buffer':
-      head(response.status)
+      setHead(reply, response)
       return response.bytes
     case 'file':
-      return head(200).sendFile(response.path, response.root)
+      return setHead(reply, response).sendFile(response.path, response.root)
     case 'lines':
-      return await sendLines(reply, response, linesFraming(reply), init)
+      return sendLines(reply, response, linesFraming(reply), init)
     case 'events':
-      return await sendLines(reply, { ...response, heartbeat: true }, eventsFraming(reply, response), init)
+      return sendLines(reply, { ...response, heartbeat: true }, eventsFraming(reply, response), init)
     case 'bytes':
-      return await sendBytes(reply, response, init)
+      return sendBytes(reply, response, init)
   }
 }
 
-function serialize(reply: FastifyReply, item: unknown): string {
-  return reply.serialize(item) as string
+type Head = Pick<ResponseOf<'json'>, 'status' | 'headers'>
+
+function setHead(reply: FastifyReply, { status, headers = {} }: Head, usualStatus = 200): FastifyReply {
+  return reply.code(status ?? usualStatus).headers(headers)
+}
+
+function asJson(reply: FastifyReply, head: Head, text: string): string {
+  setHead(reply.type(JSON_TYPE), head)
+  return text
+}
+
+/** Writes the item in the format that the route declares. */
+function serialize({ request: { route } }: FastifyReply, item: unknown): string {
+  return JSON.stringify(route !== undefined && 'format' in route.response ? route.response.format.write(item) : item)
 }
 
 /** @throws {CommitOutcomeUnknownError} when a write fails after some items. These items have taken effect. */

@@ -42,15 +42,16 @@ export async function logPinAgain(
 ): Promise<Committed<PinOutcome>> {
   const { signal } = options
   if (hasFactors(request) && !mayReplace(request, options)) return await log.logPin(request, options)
-  const readAndWrite = async (reading: ReadOptions): Promise<Committed<PinOutcome>> =>
-    await write(log, request, await read(log, request, options, reading), options)
   // A write can have only one condition, and an idempotency key would store a conflict as its result. So read the newest state first.
   if ((options.idempotencyKey ?? options.ifModifiedIndex ?? options.ifNameUnchangedSince) !== undefined)
-    return await readAndWrite({ consistency: 'linearizable', signal })
-  const known = isUnknown ? {} : await read(log, request, options, { signal })
-  const condition = { ifModifiedIndex: known.record?.modifiedIndex ?? 0, ifNameUnchangedSince: known.newest?.revision }
-  const first = await write(log, request, known, { ...options, ...condition })
-  return first.outcome.kind === 'conflict' ? await readAndWrite({ minRevision: first.revision, signal }) : first
+    return await readAndWrite(log, request, options, { consistency: 'linearizable', signal })
+  const known: Present = isUnknown ? {} : await read(log, request, options, { signal })
+  const ifModifiedIndex = known.record?.modifiedIndex ?? 0
+  const first = await (known.record === undefined
+    ? log.logPin(request, { ...options, ifModifiedIndex })
+    : write(log, request, known, { ...options, ifModifiedIndex, ifNameUnchangedSince: known.newest?.revision }))
+  if (first.outcome.kind !== 'conflict') return first
+  return await readAndWrite(log, request, options, { minRevision: first.revision, signal })
 }
 
 /** A request without replication factors gets those of `same`, or else those of all requests of its owner for this CID. */
@@ -76,6 +77,15 @@ function hasFactors({ replicationFactorMin, replicationFactorMax }: PinRequest):
 /** Whether the request would replace a version with its CID, and keep the date of this version. */
 function mayReplace({ name, createdMs }: PinRequest, { isNew = false }: PinWriteOptions): boolean {
   return name !== '' && !createdMs && !isNew
+}
+
+async function readAndWrite(
+  log: Log,
+  request: PinRequest,
+  options: PinWriteOptions,
+  reading: ReadOptions,
+): Promise<Committed<PinOutcome>> {
+  return await write(log, request, await read(log, request, options, reading), options)
 }
 
 async function read(log: Log, request: PinRequest, options: PinWriteOptions, reading: ReadOptions): Promise<Present> {

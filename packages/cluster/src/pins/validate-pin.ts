@@ -79,7 +79,8 @@ const UNPRINTABLE = /[\p{Cc}\p{Cs}\u2028\u2029]/u
 
 /** @throws {InvalidRequestError} */
 export function checkText(what: string, text: string, limit: number): void {
-  const [unprintable] = UNPRINTABLE.exec(text) ?? []
+  if (text === '') return
+  const unprintable = UNPRINTABLE.exec(text)?.[0]
   if (unprintable !== undefined) {
     refuse(
       `${what} contains the unprintable character U+${unprintable.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`,

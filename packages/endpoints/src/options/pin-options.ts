@@ -74,7 +74,9 @@ export const VERSION_OPTIONS = {
 
 /** Copies only the options of `VERSION_OPTIONS`. */
 export const pickVersionOptions = createPicker(VERSION_OPTIONS)
-const pickPinOptions = createPicker(PIN_OPTIONS)
+/** The other options are those of a pin already. */
+const { replication: _replication, 'expire-in': _expireIn, 'shard-size': _shardSize, ...PLAIN_OPTIONS } = PIN_OPTIONS
+const pickPlainOptions = createPicker(PLAIN_OPTIONS)
 
 /**
  * Only the options that the query names.
@@ -83,12 +85,12 @@ const pickPinOptions = createPicker(PIN_OPTIONS)
  * @throws {InvalidRequestError} when the pin would expire at once, or the metadata is reserved. The cluster checks the other limits.
  */
 export function chosenPinOptions(query: QueryOf<typeof PIN_OPTIONS>, nowMs: number): Partial<PinOptions> {
-  const { replication, expireInMs, shardSize: _ignored, ...options } = pickPinOptions(query)
+  const { replication, expireInMs } = query
   if (expireInMs !== undefined && expireInMs < 1000)
     throw new InvalidRequestError('option expire-in is invalid: it takes a duration of at least 1s')
   return {
     ...(expireInMs !== undefined && { expireAtMs: nowMs + expireInMs }),
-    ...options,
+    ...pickPlainOptions(query),
     ...(replication !== undefined && { replicationFactorMin: replication, replicationFactorMax: replication }),
   }
 }
