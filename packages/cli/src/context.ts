@@ -13,7 +13,7 @@ import { ProgressLine } from './output/progress-line.ts'
 import { type Column, tableLines, wrapped } from './output/table.ts'
 
 const EXPLAIN_AFTER_MS = 3000
-export const LINES_IN_WRITE = 128
+export const LINES_IN_WRITE = 256
 
 export interface GlobalOptions {
   readonly data?: string

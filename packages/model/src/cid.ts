@@ -12,6 +12,8 @@ const BASE32_DIGITS = Array.from('abcdefghijklmnopqrstuvwxyz234567', (digit) => 
 
 let shared = new Uint8Array(SHARED_BYTES)
 let sharedEnd = 0
+/** The characters of the last text of a CID. */
+const textCodes = [base32.prefix.charCodeAt(0)]
 
 /** A CID from a copy of its bytes. @throws {Error} when they are no CID. */
 export function cidFromBytes(bytes: Uint8Array): CID {
@@ -31,12 +33,13 @@ export function cidText(cid: CID): string {
   const { version, bytes } = cid
   if (version === 0 || bytes.length > MAX_ARGUMENTS) return cid.toString()
   // `base32.encode` makes a string for each digit, which is 2 KB of garbage for a CID.
-  const codes = [base32.prefix.charCodeAt(0)]
-  for (let bit = 0; bit < bytes.length * 8; bit += 5) {
+  const digits = Math.ceil((bytes.length * 8) / 5)
+  if (textCodes.length !== digits + 1) textCodes.length = digits + 1
+  for (let digit = 1, bit = 0; digit <= digits; digit += 1, bit += 5) {
     const twoBytes = ((bytes[bit >> 3] ?? 0) << 8) | (bytes[(bit >> 3) + 1] ?? 0)
-    codes.push(BASE32_DIGITS[(twoBytes >> (11 - (bit & 7))) & 31] ?? 0)
+    textCodes[digit] = BASE32_DIGITS[(twoBytes >> (11 - (bit & 7))) & 31] ?? 0
   }
-  return String.fromCharCode(...codes)
+  return String.fromCharCode(...textCodes)
 }
 
 /** A key for maps and sets. It is made much faster than `cid.toString()`, and sorts like the pinset. */
