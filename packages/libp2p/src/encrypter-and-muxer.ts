@@ -1,7 +1,7 @@
-/** Noise and yamux, with their patches. */
-import { noise } from '@chainsafe/libp2p-noise'
-import { yamux } from '@chainsafe/libp2p-yamux'
 import type { ConnectionEncrypter, StreamMuxerFactory } from '@libp2p/interface'
+/** Noise and yamux, with their patches. */
+import { noise } from '@libp2p/noise'
+import { yamux } from '@libp2p/yamux'
 import { createHash } from 'node:crypto'
 
 import { endNegotiation, limitNegotiation } from './patches/read-limits.ts'

@@ -7,7 +7,7 @@ type EncryptOutbound = (this: { connectionEncrypters: Map<string, Encrypter> }, 
 /**
  * Adds an encrypter that dials offer last, and that inbound connections cannot choose.
  *
- * Patches the upgrader of libp2p 3.3.11, which has one list for both directions.
+ * Patches the upgrader of libp2p 3.5.2, which has one list for both directions.
  */
 export function offerOnlyOutbound(upgrader: Upgrader, encrypter: Encrypter): void {
   const encrypt = Reflect.get(upgrader, '_encryptOutbound') as EncryptOutbound

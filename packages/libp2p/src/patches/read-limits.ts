@@ -1,7 +1,7 @@
 /**
  * Limits the bytes that libp2p itself reads from another node. Without a limit, another node could make this process hang.
  *
- * Patches `AbstractMessageStream` of @libp2p/utils 7.4.1, as libp2p 3.3.11 uses it.
+ * Patches `AbstractMessageStream` of @libp2p/utils 7.4.6, as libp2p 3.5.2 uses it.
  */
 import { type MessageStream, StreamMessageEvent } from '@libp2p/interface'
 import type { AbstractMessageStream } from '@libp2p/utils'

@@ -6,7 +6,7 @@ const WINDOW_UPDATE = 1
 /**
  * Make yamux send a window update only when the other side has used half of its window.
  *
- * @chainsafe/libp2p-yamux 8.0.1 sends an update after every data frame, so each small message causes a second one. Go's yamux waits as well. The next update
+ * @libp2p/yamux 8.0.3 sends an update after every data frame, so each small message causes a second one. Go's yamux waits as well. The next update
  * includes those that were held back, so the other side may always send at least half of the window.
  */
 export function holdWindowUpdates(connection: MessageStream, windowBytes: number): void {
