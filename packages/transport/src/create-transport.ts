@@ -1,11 +1,12 @@
 /** Creates the transport over libp2p. */
-import type { PrivateKey } from '@libp2p/interface'
+import type { Libp2p, PrivateKey } from '@libp2p/interface'
 import { InvalidRequestError, type Logger } from '@pinset/interface'
 
 import { SECRET_BYTES } from './keys.ts'
 import { DEFAULT_LIMITS } from './limits.ts'
 import { parseMultiaddr } from './multiaddrs.ts'
 import { createLibp2pNetwork } from './network/libp2p-network.ts'
+import { SharedNetwork } from './network/shared-network.ts'
 import { NetworkTransport } from './transport.ts'
 import type { NetworkTransportInit, Transport } from './transport.ts'
 
@@ -27,8 +28,16 @@ export interface TransportInit extends NetworkTransportInit {
   readonly mdns?: boolean
 }
 
+/** The settings of a transport on the libp2p node of a program. All members of a cluster must use this kind of transport, or none. */
+export interface SharedNodeTransportInit extends NetworkTransportInit {
+  /** A started node. Its peer id and its addresses are those of the transport. `stop()` leaves it running. */
+  readonly libp2p: Libp2p
+  /** Each has 32 bytes. Another peer must prove one of them before it can use a protocol of the transport. */
+  readonly secrets: readonly Uint8Array[]
+}
+
 /**
- * Creates a libp2p node with TCP, noise and yamux. It neither listens nor dials before `start()`.
+ * Creates a transport. Without `libp2p`, it gets a node of its own, with TCP, noise and yamux. It neither listens nor dials before `start()`.
  *
  * @throws {InvalidRequestError} when an address or a secret is invalid.
  * @example
@@ -40,13 +49,20 @@ export interface TransportInit extends NetworkTransportInit {
  * await transport.start(consensus.admission)
  * ```
  */
-export async function createTransport({ logger }: TransportComponents, init: TransportInit): Promise<Transport> {
-  const { privateKey, secrets, mdns = false } = init
+export async function createTransport(
+  { logger }: TransportComponents,
+  init: TransportInit | SharedNodeTransportInit,
+): Promise<Transport> {
+  const { secrets } = init
   if (secrets.some(({ length }) => length !== SECRET_BYTES))
     throw new InvalidRequestError(`a secret does not have ${SECRET_BYTES} bytes`)
+  const limits = { ...DEFAULT_LIMITS, ...init.limits }
+  if ('libp2p' in init)
+    return new NetworkTransport({ network: new SharedNetwork({ ...init, limits }, logger), logger }, init)
+  const { privateKey, mdns = false } = init
   const listen = init.listen.map((address) => parseMultiaddr(address).address)
   const announce = (init.announce ?? []).map((address) => parseMultiaddr(address).address)
-  const { pendingLinks: maxPending, handshakeMs } = { ...DEFAULT_LIMITS, ...init.limits }
+  const { pendingLinks: maxPending, handshakeMs } = limits
   const network = await createLibp2pNetwork(
     { privateKey, secrets, listen, announce, maxPending, handshakeMs, mdns },
     logger,

@@ -8,7 +8,7 @@ export { decodeRaftFrame, encodeRaftMessage, type StreamedMessage } from './code
 export { type RpcFrame, rpcFrame } from './codec/rpc-codec.ts'
 export { type SnapshotFrame, snapshotFrame } from './codec/snapshot-codec.ts'
 export { createTransport } from './create-transport.ts'
-export type { TransportComponents, TransportInit } from './create-transport.ts'
+export type { SharedNodeTransportInit, TransportComponents, TransportInit } from './create-transport.ts'
 export type { AddressBook } from './links/direct-dialer.ts'
 export {
   generatePrivateKey,

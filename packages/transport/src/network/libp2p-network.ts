@@ -14,11 +14,11 @@ import { isLocal, parsePeerMultiaddr, withoutPeerId } from '../multiaddrs.ts'
 import { NoticeLog } from '../notice-log.ts'
 import { CircuitRelay, endCircuits, type RelayComponents, relayOf } from './circuit-relay.ts'
 import { listenFailure, ownAddressError } from './dial-failure.ts'
-import { Libp2pByteStream } from './libp2p-stream.ts'
+import { Libp2pByteStream, openStream, STREAM_LIMITS } from './libp2p-stream.ts'
 import { startDiscovery } from './local-discovery.ts'
 import { PROTOCOLS } from './network.ts'
 import type { ByteStream, DiscoveryInit, Link, Network, NetworkHandler, PeerAddress, Protocol } from './network.ts'
-import { dialInParallel } from './parallel-dial.ts'
+import { dialInParallel, limitDial } from './parallel-dial.ts'
 import { TICKET_BYTES, TUNNEL_PREFIX } from './tickets.ts'
 
 export interface Libp2pNetworkInit {
@@ -36,8 +36,6 @@ export interface Libp2pNetworkInit {
 
 /** `ConnectionManager` limits the connections. libp2p cannot tell members from non-members. */
 const MAX_CONNECTIONS = Number.POSITIVE_INFINITY
-/** High, because libp2p resets streams above the limit without an error, and replaced streams still count for a moment. */
-const MAX_STREAMS_PER_PROTOCOL = 64
 const CLOSE_TIMEOUT_MS = 1_000
 /** With the default of 16 MiB, yamux aborts a paused stream at 4 MiB, and a snapshot delays heartbeats by hundreds of milliseconds. */
 const STREAM_WINDOW_BYTES = 256 * 1024
@@ -123,7 +121,7 @@ class Libp2pNetwork implements Network {
       await this.#node.handle(
         PROTOCOLS[protocol],
         (stream, connection) => handler.onStream(protocol, new Libp2pByteStream(stream), this.#linkOf(connection)),
-        { maxInboundStreams: MAX_STREAMS_PER_PROTOCOL, maxOutboundStreams: MAX_STREAMS_PER_PROTOCOL },
+        STREAM_LIMITS,
       )
     }
     await this.#relay.start()
@@ -150,23 +148,15 @@ class Libp2pNetwork implements Network {
     const dialOne = async (address: MultiaddrText, stop: AbortSignal, onResponse: () => void): Promise<Connection> => {
       if (this.#node.services.network.addresses().some((own) => String(own) === address)) throw ownAddressError()
       const target = multiaddr(`${address}/p2p/${peer}`)
-      stop.throwIfAborted()
-      // The signal stays with the socket, so nothing may abort it after the dial.
-      const dialling = new AbortController()
-      const options = { signal: dialling.signal }
-      const abort = (): void =>
-        dialling.abort(stop.reason ?? new DOMException('the dial has timed out', 'TimeoutError'))
-      const timer = setTimeout(abort, timeoutMs)
-      stop.addEventListener('abort', abort)
       this.#onDialed.set(String(target), onResponse)
       try {
         // The dial queue of libp2p dials the addresses of a peer one after another. But only it can resolve `/dnsaddr`.
-        return address.startsWith('/dnsaddr/')
-          ? await this.#node.dial(target, { ...options, force: true })
-          : await this.#components.transportManager.dial(target, options)
+        return await limitDial(stop, timeoutMs, (signal) =>
+          address.startsWith('/dnsaddr/')
+            ? this.#node.dial(target, { signal, force: true })
+            : this.#components.transportManager.dial(target, { signal }),
+        )
       } finally {
-        clearTimeout(timer)
-        stop.removeEventListener('abort', abort)
         this.#onDialed.delete(String(target))
       }
     }
@@ -247,11 +237,7 @@ class Libp2pLink implements Link {
   }
 
   async openStream(protocol: Protocol, signal: AbortSignal): Promise<ByteStream> {
-    const stream = await this.connection.newStream([PROTOCOLS[protocol]], {
-      signal,
-      maxOutboundStreams: MAX_STREAMS_PER_PROTOCOL,
-    })
-    return new Libp2pByteStream(stream)
+    return await openStream(this.connection, protocol, signal)
   }
 
   endCircuits(): void {

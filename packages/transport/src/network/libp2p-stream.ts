@@ -1,9 +1,15 @@
 /** Adapts a libp2p stream to `ByteStream`. */
-import type { Stream } from '@libp2p/interface'
+import type { Connection, Stream } from '@libp2p/interface'
 
-import type { ByteStream, ByteStreamHandler } from './network.ts'
+import { type ByteStream, type ByteStreamHandler, type Protocol, PROTOCOLS } from './network.ts'
 
 const CLOSE_TIMEOUT_MS = 5_000
+/** For each protocol. High, because libp2p resets streams above the limit without an error, and replaced streams still count for a moment. */
+export const STREAM_LIMITS = { maxInboundStreams: 64, maxOutboundStreams: 64 }
+
+export async function openStream(connection: Connection, protocol: Protocol, signal: AbortSignal): Promise<ByteStream> {
+  return new Libp2pByteStream(await connection.newStream(PROTOCOLS[protocol], { ...STREAM_LIMITS, signal }))
+}
 
 export class Libp2pByteStream implements ByteStream {
   readonly #stream: Stream

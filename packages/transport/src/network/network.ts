@@ -1,7 +1,7 @@
 /**
  * What the transport needs from a network: connections to authenticated peers, and streams on them.
  *
- * There are two implementations: libp2p, and a network in memory for tests.
+ * There are three implementations: a libp2p node of the transport, the libp2p node of a program, and a network in memory for tests.
  */
 import type { MultiaddrText, PeerId } from '@pinset/interface'
 import type { Socket } from 'node:net'

@@ -14,6 +14,25 @@ const HANDSHAKE_DELAY_MS = 2_000
 /** Dials one address. Calls `onResponse` when the TCP connection is made. */
 type DialOne<Connection> = (address: MultiaddrText, signal: AbortSignal, onResponse: () => void) => Promise<Connection>
 
+/** Gives `dial` a signal that is never aborted after its end, because libp2p leaves the signal with the socket. */
+export async function limitDial<Result>(
+  stop: AbortSignal,
+  timeoutMs: number,
+  dial: (signal: AbortSignal) => Promise<Result>,
+): Promise<Result> {
+  stop.throwIfAborted()
+  const dialling = new AbortController()
+  const abort = (): void => dialling.abort(stop.reason ?? new DOMException('the dial has timed out', 'TimeoutError'))
+  const timer = setTimeout(abort, timeoutMs)
+  stop.addEventListener('abort', abort)
+  try {
+    return await dial(dialling.signal)
+  } finally {
+    clearTimeout(timer)
+    stop.removeEventListener('abort', abort)
+  }
+}
+
 /** @throws an error that says what happened at each address. */
 export async function dialInParallel<Connection>(
   { peer, addresses }: { readonly peer: PeerId; readonly addresses: readonly MultiaddrText[] },
