@@ -5,6 +5,7 @@ import { yamux } from '@libp2p/yamux'
 import { createHash } from 'node:crypto'
 
 import { endNegotiation, limitNegotiation } from './patches/read-limits.ts'
+import { awaitLengthsQuietly, joinWrites } from './patches/small-messages.ts'
 import { holdWindowUpdates } from './patches/window-updates.ts'
 
 type NoiseComponents = Parameters<ReturnType<typeof noise>>[0]
@@ -28,7 +29,7 @@ export function createEncrypter(components: NoiseComponents, secret?: Uint8Array
   return limitHandshake(encrypter)
 }
 
-/** Lifts the read limit for the handshake, which has its own limits, and sets it again for the negotiation of the muxer. */
+/** Lifts the read limit for the handshake, which has its own limits, and sets it again for the negotiation of the muxer. Also makes small messages cheaper. */
 export function limitHandshake(encrypter: ConnectionEncrypter): ConnectionEncrypter {
   for (const method of ['secureInbound', 'secureOutbound'] as const) {
     const secure = encrypter[method].bind(encrypter)
@@ -36,6 +37,8 @@ export function limitHandshake(encrypter: ConnectionEncrypter): ConnectionEncryp
       endNegotiation(connection)
       const secured = await secure(connection, options)
       limitNegotiation(secured.connection)
+      joinWrites(connection)
+      awaitLengthsQuietly(secured.connection)
       return secured
     }
   }

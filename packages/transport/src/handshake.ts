@@ -1,13 +1,10 @@
-/**
- * The handshake of every stream. Each side sends a first frame that says who it is, and either side can refuse the other.
- *
- * Before the handshake succeeds, only short frames are accepted.
- */
-import { type Admission, NotAdmittedError, type PeerId, type StreamIdentity } from '@pinset/interface'
+/** The handshake of every stream. Each side sends a first frame that says who it is, and either side can refuse the other. */
+import { NotAdmittedError, type PeerId } from '@pinset/interface'
 
 import { type Hello, helloResponseFrame, helloFrame } from './codec/hello-codec.ts'
 import type { FrameStream } from './frame-stream.ts'
-import type { Processes } from './processes.ts'
+import type { Protocol } from './network/network.ts'
+import type { ProtocolContext } from './protocol-context.ts'
 
 const PROTOCOL_VERSION = 1
 
@@ -16,14 +13,16 @@ export interface Side {
   readonly hello: Hello
 }
 
-export function helloOf(identity: StreamIdentity, own: Pick<Hello, 'release' | 'processId'>): Hello {
-  const { clusterId, epoch, storageId } = identity
-  const { release, processId } = own
-  return { protocolVersion: PROTOCOL_VERSION, clusterId, epoch, storageId, release, processId }
+export function ownSide({ localPeer, admission, release, processId }: ProtocolContext): Side {
+  const { clusterId, epoch, storageId } = admission.identity()
+  return {
+    peer: localPeer,
+    hello: { protocolVersion: PROTOCOL_VERSION, clusterId, epoch, storageId, release, processId },
+  }
 }
 
 /** @returns a message if the protocol versions differ; otherwise null. */
-export function versionMismatch(a: Side, b: Side): string | null {
+function versionMismatch(a: Side, b: Side): string | null {
   if (a.hello.protocolVersion === b.hello.protocolVersion) return null
   const [older, newer] = a.hello.protocolVersion < b.hello.protocolVersion ? [a, b] : [b, a]
   const { peer } = older
@@ -44,45 +43,73 @@ export function clusterMismatch(a: Side, b: Side): string | null {
   )
 }
 
-/** The handshake of the side that opened the stream. @throws {NotAdmittedError} with the reason of the side that refused. */
+/** One end of a new stream. Only RPC streams are open to peers of other clusters, and to peers that `Admission` refuses. */
+interface NewStream {
+  readonly protocol: Protocol
+  readonly frames: FrameStream
+  readonly peer: PeerId
+}
+
+/** The handshake of the side that opened the stream. A failure aborts the stream. @throws {NotAdmittedError} with the reason of the side that refused. */
 export async function greet(
-  { processes, admission }: { readonly processes: Processes; readonly admission: Admission },
-  { frames, own, peer }: { readonly frames: FrameStream; readonly own: Side; readonly peer: PeerId },
+  context: ProtocolContext,
+  { protocol, frames, peer }: NewStream,
   signal: AbortSignal,
-): Promise<Side> {
-  const askedAtStep = processes.ask()
-  frames.send(helloFrame.encode(own.hello))
-  const response = helloResponseFrame.decode(await frames.next(signal))
-  const other: Side = { peer, hello: response.hello }
-  processes.responded(peer, other.hello, askedAtStep)
-  if (response.isDuplicate) admission.duplicated(peer)
-  if (response.refusal !== '') throw new NotAdmittedError(`${peer} refused: ${response.refusal}`)
-  const reason = versionMismatch(own, other) ?? processes.refusal(peer, other.hello)
-  if (reason !== null) throw new NotAdmittedError(reason)
-  return other
+): Promise<{ readonly own: Side; readonly other: Side }> {
+  const { admission, processes } = context
+  try {
+    const own = ownSide(context)
+    const askedAtStep = processes.ask()
+    frames.send(helloFrame.encode(own.hello))
+    const response = helloResponseFrame.decode(await frames.next(signal))
+    const other: Side = { peer, hello: response.hello }
+    processes.responded(peer, other.hello, askedAtStep)
+    if (response.isDuplicate) admission.duplicated(peer)
+    if (response.refusal !== '') throw new NotAdmittedError(`${peer} refused: ${response.refusal}`)
+    const reason =
+      versionMismatch(own, other) ??
+      processes.refusal(peer, other.hello) ??
+      (protocol === 'rpc' ? null : clusterMismatch(own, other))
+    if (reason !== null) throw new NotAdmittedError(reason)
+    return { own, other }
+  } catch (err) {
+    frames.abort(err as Error)
+    throw err
+  }
 }
 
-export async function receiveGreeting(frames: FrameStream, peer: PeerId, signal: AbortSignal): Promise<Side> {
-  return { peer, hello: helloFrame.decode(await frames.next(signal)) }
-}
-
-/** Accept the stream. */
-export function welcome(frames: FrameStream, own: Side): void {
-  frames.send(helloResponseFrame.encode({ hello: own.hello, refusal: '', isDuplicate: false }))
-}
-
-/** Refuse the stream. Resolves once the other side has closed it, or the signal is aborted. */
-export async function refuse(
-  frames: FrameStream,
-  own: Side,
-  { reason, isDuplicate = false }: { readonly reason: string; readonly isDuplicate?: boolean },
-  signal: AbortSignal,
-): Promise<void> {
-  frames.send(helloResponseFrame.encode({ hello: own.hello, refusal: reason, isDuplicate }))
+/** The handshake of the side that got the stream. @returns null if this side has refused the stream; it is closed then. */
+export async function admit(context: ProtocolContext, { protocol, frames, peer }: NewStream): Promise<Side | null> {
+  const { limits, logger, notices, processes } = context
+  const signal = AbortSignal.timeout(limits.handshakeMs)
+  const other: Side = { peer, hello: helloFrame.decode(await frames.next(signal)) }
+  const own = ownSide(context)
+  const refusal = protocol === 'rpc' ? versionMismatch(own, other) : refuseMember(context, own, other)
+  const isDuplicate = refusal !== null && processes.refusal(peer, other.hello) !== null
+  frames.send(helloResponseFrame.encode({ hello: own.hello, refusal: refusal ?? '', isDuplicate }))
+  if (refusal === null) return other
+  // Members may open streams before this peer knows that it was added.
+  if (protocol === 'raft' && own.hello.clusterId === null)
+    logger.debug('A Raft stream came too early', { peer, refusal })
+  else notices.warn(peer, `${protocol} in ${refusal}`, `A peer was refused: ${refusal}`)
   frames.finish()
   try {
+    // The other side reads the refusal, and then closes the stream.
     for (;;) await frames.next(signal)
   } catch (err) {
     if (signal.aborted) frames.abort(err as Error)
+    return null
   }
+}
+
+/** @returns why the other peer may not open Raft and snapshot streams, for people; null if it may. */
+function refuseMember({ admission, processes }: ProtocolContext, own: Side, other: Side): string | null {
+  const { clusterId, storageId } = other.hello
+  if (own.hello.clusterId === null && clusterId !== null) admission.contacted(other.peer)
+  return (
+    versionMismatch(own, other) ??
+    clusterMismatch(own, other) ??
+    processes.refusal(other.peer, other.hello) ??
+    admission.refusal(other.peer, storageId)
+  )
 }

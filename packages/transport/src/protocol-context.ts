@@ -1,11 +1,11 @@
 /** What the Raft, snapshot and RPC protocols share. */
 import type { Admission, Logger, PeerId } from '@pinset/interface'
 
-import type { Side } from './handshake.ts'
-import { helloOf } from './handshake.ts'
+import { FrameStream, type FrameStreamInit } from './frame-stream.ts'
 import type { TransportLimits } from './limits.ts'
 import type { ConnectionManager } from './links/connection-manager.ts'
 import type { MemberLinks } from './links/member-links.ts'
+import type { ByteStream, Protocol } from './network/network.ts'
 import type { NoticeLog } from './notice-log.ts'
 import type { Processes } from './processes.ts'
 import type { TrafficMeters } from './traffic.ts'
@@ -29,6 +29,20 @@ export interface ProtocolContext {
   readonly stopping: AbortSignal
 }
 
-export function ownSide(context: ProtocolContext): Side {
-  return { peer: context.localPeer, hello: helloOf(context.admission.identity(), context) }
+/** Until `allowFrames` is called after the handshake, the stream accepts only short frames. */
+export function createFrameStream(
+  { limits, traffic, stopping }: ProtocolContext,
+  protocol: Protocol,
+  stream: ByteStream,
+  init: Pick<FrameStreamInit, 'maxQueuedBytes' | 'onClose'> & Partial<FrameStreamInit>,
+): FrameStream {
+  const { maxHelloBytes: maxFrameBytes, maxSendBytes, outboxFrames: maxQueuedFrames } = limits
+  return new FrameStream(stream, {
+    maxFrameBytes,
+    maxSendBytes,
+    maxQueuedFrames,
+    traffic: traffic[protocol],
+    stopping,
+    ...init,
+  })
 }

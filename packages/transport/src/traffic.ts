@@ -17,9 +17,10 @@ class Meter {
   #updatedMs = performance.now()
 
   add(bytes: number): void {
+    const nowMs = performance.now()
     this.#bytes += bytes
-    this.#recentBytes = this.#recentAt(performance.now()) + bytes
-    this.#updatedMs = performance.now()
+    this.#recentBytes = this.#recentAt(nowMs) + bytes
+    this.#updatedMs = nowMs
   }
 
   get bytes(): number {

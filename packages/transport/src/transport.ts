@@ -283,21 +283,9 @@ export class NetworkTransport implements Transport {
   }
 
   #accept(protocol: Protocol, stream: ByteStream, link: Link): void {
-    if (this.#stopping.signal.aborted) {
-      stream.abort(new Error('the transport has stopped'))
-      return
-    }
-    switch (protocol) {
-      case 'rpc':
-        this.#server.accept(stream, link)
-        break
-      case 'raft':
-        if (this.#raft === null) stream.abort(new Error('this peer takes no part in Raft'))
-        else this.#raft.accept(stream, link)
-        break
-      case 'snapshot':
-        if (this.#snapshots === null) stream.abort(new Error('this peer takes no part in Raft'))
-        else this.#snapshots.accept(stream, link)
-    }
+    const receiver = { rpc: this.#server, raft: this.#raft, snapshot: this.#snapshots }[protocol]
+    if (this.#stopping.signal.aborted) stream.abort(new Error('the transport has stopped'))
+    else if (receiver === null) stream.abort(new Error('this peer takes no part in Raft'))
+    else receiver.accept(stream, link)
   }
 }

@@ -5,15 +5,13 @@
  */
 import type { PeerId } from '@pinset/interface'
 
-import { admissionRefusal } from '../admission-refusal.ts'
 import type { Hello } from '../codec/hello-codec.ts'
 import { decodeRaftFrame } from '../codec/raft-codec.ts'
 import type { StreamedMessage } from '../codec/raft-codec.ts'
-import { FrameStream } from '../frame-stream.ts'
-import { receiveGreeting, refuse, welcome } from '../handshake.ts'
+import type { FrameStream } from '../frame-stream.ts'
+import { admit } from '../handshake.ts'
 import type { ByteStream, Link } from '../network/network.ts'
-import type { ProtocolContext } from '../protocol-context.ts'
-import { ownSide } from '../protocol-context.ts'
+import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 
 interface Inbound {
   readonly frames: FrameStream
@@ -32,22 +30,16 @@ export class RaftReceiver {
   }
 
   accept(stream: ByteStream, link: Link): void {
-    const { limits, logger, stopping, traffic } = this.#context
+    const { limits, logger } = this.#context
     const peer = link.remotePeer
-    const frames = new FrameStream(stream, {
-      maxFrameBytes: limits.maxHelloBytes,
-      maxSendBytes: limits.maxSendBytes,
-      maxQueuedBytes: limits.maxFrameBytes,
-      maxQueuedFrames: 16,
-      traffic: traffic.raft,
-      stopping,
+    const frames = createFrameStream(this.#context, 'raft', stream, {
+      maxQueuedBytes: limits.maxHelloBytes,
       onClose: (reason) => {
         if (this.#inbound.get(peer)?.frames === frames) this.#inbound.delete(peer)
         if (reason !== null) logger.debug('A Raft stream ended', { peer, reason: reason.message })
       },
     })
-    const signal = AbortSignal.any([stopping, AbortSignal.timeout(limits.handshakeMs)])
-    this.#admit(frames, link, signal).catch((err: unknown) => frames.abort(err as Error))
+    this.#admit(frames, link).catch((err: unknown) => frames.abort(err as Error))
   }
 
   hasStream(peer: PeerId): boolean {
@@ -64,21 +56,9 @@ export class RaftReceiver {
     }
   }
 
-  async #admit(frames: FrameStream, link: Link, signal: AbortSignal): Promise<void> {
-    const { notices, processes } = this.#context
-    const other = await receiveGreeting(frames, link.remotePeer, signal)
-    const own = ownSide(this.#context)
-    const refusal = admissionRefusal(this.#context, other)
-    if (refusal !== null) {
-      // Members may open streams before this peer knows that it was added.
-      if (own.hello.clusterId === null)
-        this.#context.logger.debug('A Raft stream came too early', { peer: other.peer, refusal })
-      else notices.warn(other.peer, `raft in ${refusal}`, `A peer was refused: ${refusal}`)
-      const isDuplicate = processes.refusal(other.peer, other.hello) !== null
-      await refuse(frames, own, { reason: refusal, isDuplicate }, signal)
-      return
-    }
-    welcome(frames, own)
+  async #admit(frames: FrameStream, link: Link): Promise<void> {
+    const other = await admit(this.#context, { protocol: 'raft', frames, peer: link.remotePeer })
+    if (other === null) return
     frames.allowFrames(this.#context.limits.maxFrameBytes)
     this.#inbound.get(other.peer)?.frames.abort(new Error('a newer stream has taken its place'))
     const inbound: Inbound = { frames, link, hello: other.hello }

@@ -7,13 +7,11 @@
 import { NotAdmittedError, type PeerId } from '@pinset/interface'
 
 import { KEEP_ALIVE_FRAME } from '../codec/raft-codec.ts'
-import { FrameStream } from '../frame-stream.ts'
-import { clusterMismatch, greet } from '../handshake.ts'
-import type { Side } from '../handshake.ts'
+import type { FrameStream } from '../frame-stream.ts'
+import { greet } from '../handshake.ts'
 import type { OwnReport } from '../links/member-links.ts'
 import type { Link } from '../network/network.ts'
-import type { ProtocolContext } from '../protocol-context.ts'
-import { ownSide } from '../protocol-context.ts'
+import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 
 const RETRY_MIN_MS = 50
 const FAILURES_WORTH_A_WARNING = 4
@@ -169,7 +167,7 @@ export class RaftSender {
   }
 
   async #connect(attempt: Attempt): Promise<void> {
-    const { limits, links, notices, stopping, traffic } = this.#context
+    const { limits, links, notices, stopping } = this.#context
     const signal = AbortSignal.any([
       attempt.abort.signal,
       stopping,
@@ -177,26 +175,11 @@ export class RaftSender {
     ])
     const link = await links.acquire(this.#peer, 'backoff')
     attempt.link = link
-    const own = ownSide(this.#context)
-    const stream = await link.openStream('raft', signal)
-    const frames = new FrameStream(stream, {
-      maxFrameBytes: limits.maxHelloBytes,
-      maxSendBytes: limits.maxSendBytes,
+    const frames = createFrameStream(this.#context, 'raft', await link.openStream('raft', signal), {
       maxQueuedBytes: limits.outboxBytes,
-      maxQueuedFrames: limits.outboxFrames,
-      traffic: traffic.raft,
-      stopping,
       onClose: (reason) => this.#closed(frames, reason),
     })
-    let other: Side
-    try {
-      other = await greet(this.#context, { frames, own, peer: this.#peer }, signal)
-      const reason = clusterMismatch(own, other)
-      if (reason !== null) throw new NotAdmittedError(reason)
-    } catch (err) {
-      frames.abort(err as Error)
-      throw err
-    }
+    const { other } = await greet(this.#context, { protocol: 'raft', frames, peer: this.#peer }, signal)
     if (this.#state.kind !== 'opening' || this.#state.attempt !== attempt) {
       frames.abort(new Error('the stream is not wanted any more'))
       return

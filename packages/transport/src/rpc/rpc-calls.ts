@@ -14,23 +14,23 @@ import {
 
 import type { Link } from '../network/network.ts'
 import type { ProtocolContext } from '../protocol-context.ts'
-import { RpcChannel } from './rpc-channel.ts'
+import { type Call, RpcChannel } from './rpc-channel.ts'
 import { errorToFailure, failureToError, RemoteError } from './rpc-errors.ts'
 import type { RpcServer } from './rpc-server.ts'
-
-type AnyMethod = Pick<RpcMethod<never, unknown>, 'name' | 'policy' | 'timeoutMs'>
 
 export class RpcCalls {
   readonly #context: ProtocolContext
   readonly #server: RpcServer
   readonly #channels = new Map<PeerId, RpcChannel>()
   readonly #opening = new Map<Link, Promise<RpcChannel>>()
-  /** The peer of each pending call of a quick method. */
-  readonly #quickCalls = new Map<Deadline, PeerId>()
+  readonly #calls = new Set<Call>()
 
   constructor(context: ProtocolContext, server: RpcServer) {
     this.#context = context
     this.#server = server
+    context.stopping.addEventListener('abort', () => {
+      for (const call of this.#calls) this.#giveUp(call, context.stopping.reason as Error)
+    })
   }
 
   /** @param connect - gets the connection for the call. */
@@ -48,23 +48,27 @@ export class RpcCalls {
       throw new InvalidRequestError(
         `the request of ${method.name} has ${body.byteLength} bytes, over the limit of ${this.#context.limits.maxBodyBytes}`,
       )
-    const deadline = new Deadline(method, peer, this.#context.stopping, signal)
-    if (method.isQuick === true) this.#quickCalls.set(deadline, peer)
+    const call: Call = { peer, method, body, response: Promise.withResolvers(), cancel: null }
+    const timer = setTimeout(() => {
+      this.#giveUp(call, new DOMException(`${peer} did not answer within ${method.timeoutMs / 1000} s`, 'TimeoutError'))
+    }, method.timeoutMs)
+    const onAbort = (): void => this.#giveUp(call, signal?.reason as Error)
+    signal?.addEventListener('abort', onAbort)
+    this.#calls.add(call)
     try {
-      const run =
-        peer === this.#context.localPeer
-          ? this.#callSelf(method, body, deadline.signal)
-          : this.#callPeer(peer, method, body, connect, deadline.signal)
-      return decodeResponse(peer, method, await deadline.race(run))
+      const sending = peer === this.#context.localPeer ? this.#callSelf(call) : this.#callPeer(call, connect)
+      sending.catch(call.response.reject)
+      return decodeResponse(peer, method, await call.response.promise)
     } finally {
-      deadline.clear()
-      this.#quickCalls.delete(deadline)
+      clearTimeout(timer)
+      signal?.removeEventListener('abort', onAbort)
+      this.#calls.delete(call)
     }
   }
 
   /** The peer is gone. Other calls go on until its connection is closed, because they may have started long work. */
   endQuickCalls(peer: PeerId, error: Error): void {
-    for (const [deadline, called] of this.#quickCalls) if (called === peer) deadline.abort(error)
+    for (const call of this.#calls) if (call.peer === peer && call.method.isQuick === true) this.#giveUp(call, error)
   }
 
   /** The peer has another connection. New calls use it; old ones end on the old connection. */
@@ -75,11 +79,18 @@ export class RpcCalls {
     if (link !== null) channel.retire()
   }
 
-  async #callSelf(method: AnyMethod, body: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+  #giveUp(call: Call, reason: Error): void {
+    if (!this.#calls.delete(call)) return
+    call.response.reject(reason)
+    call.cancel?.(reason)
+  }
+
+  async #callSelf(call: Call): Promise<void> {
+    const handling = new AbortController()
+    call.cancel = (reason) => handling.abort(reason)
     try {
-      return await this.#server.callSelf(method.name, body, signal)
+      call.response.resolve(await this.#server.callSelf(call.method.name, call.body, handling.signal))
     } catch (err) {
-      signal.throwIfAborted()
       // The caller gets the same error classes as from another peer.
       const failure = errorToFailure(err)
       const error = failureToError(failure)
@@ -87,27 +98,21 @@ export class RpcCalls {
     }
   }
 
-  async #callPeer(
-    peer: PeerId,
-    method: AnyMethod,
-    body: Uint8Array,
-    connect: () => Promise<Link>,
-    signal: AbortSignal,
-  ): Promise<Uint8Array> {
-    let channel = await this.#open(peer, connect, signal)
-    if (method.policy === 'member' && channel.mismatch !== null) {
+  async #callPeer(call: Call, connect: () => Promise<Link>): Promise<void> {
+    let channel = await this.#open(await connect())
+    if (call.method.policy === 'member' && channel.mismatch !== null) {
       // One of the two may have joined the cluster since the stream was opened.
-      this.#channels.delete(peer)
+      this.#channels.delete(call.peer)
       channel.retire()
-      channel = await this.#open(peer, connect, signal)
+      channel = await this.#open(await connect())
       if (channel.mismatch !== null) throw new NotAdmittedError(channel.mismatch)
     }
-    return await channel.call({ method: method.name, timeoutMs: method.timeoutMs, body }, signal)
+    // The caller may have given up in the meantime.
+    if (this.#calls.has(call)) channel.send(call)
   }
 
-  async #open(peer: PeerId, connect: () => Promise<Link>, signal: AbortSignal): Promise<RpcChannel> {
-    const link = await connect()
-    signal.throwIfAborted()
+  async #open(link: Link): Promise<RpcChannel> {
+    const peer = link.remotePeer
     const open = this.#channels.get(peer)
     if (open?.isOpen === true && open.link === link) return open
     let opening = this.#opening.get(link)
@@ -131,45 +136,6 @@ export class RpcCalls {
       if (err instanceof NotAdmittedError) throw err
       throw new PeerUnreachableError(`${peer} could not be called: ${messageOf(err)}`, peer, { cause: err })
     }
-  }
-}
-
-/** A signal that is aborted by the caller, the timeout, or the end of the transport. */
-class Deadline {
-  readonly #controller = new AbortController()
-  readonly #sources: readonly AbortSignal[]
-  readonly #timer: NodeJS.Timeout
-  readonly #onAbort = (event: Event): void => this.#controller.abort((event.target as AbortSignal).reason)
-
-  constructor(method: AnyMethod, peer: PeerId, stopping: AbortSignal, signal: AbortSignal | undefined) {
-    this.#sources = signal === undefined ? [stopping] : [stopping, signal]
-    for (const source of this.#sources) source.addEventListener('abort', this.#onAbort)
-    this.#timer = setTimeout(() => {
-      this.#controller.abort(
-        new DOMException(`${peer} did not answer within ${method.timeoutMs / 1000} s`, 'TimeoutError'),
-      )
-    }, method.timeoutMs)
-  }
-
-  get signal(): AbortSignal {
-    return this.#controller.signal
-  }
-
-  abort(reason: Error): void {
-    this.#controller.abort(reason)
-  }
-
-  async race<Value>(run: Promise<Value>): Promise<Value> {
-    const ended = Promise.withResolvers<never>()
-    const onAbort = (): void => ended.reject(this.signal.reason as Error)
-    this.signal.addEventListener('abort', onAbort)
-    run.catch(() => undefined)
-    return await Promise.race([run, ended.promise])
-  }
-
-  clear(): void {
-    clearTimeout(this.#timer)
-    for (const source of this.#sources) source.removeEventListener('abort', this.#onAbort)
   }
 }
 

@@ -1,58 +1,55 @@
 /** The stream for all calls to one peer. */
-import { CorruptError, OverloadedError, type PeerId, PeerUnreachableError } from '@pinset/interface'
+import { CorruptError, OverloadedError, type PeerId, PeerUnreachableError, type RpcMethod } from '@pinset/interface'
 
 import { rpcFrame } from '../codec/rpc-codec.ts'
-import { FrameStream } from '../frame-stream.ts'
+import type { FrameStream } from '../frame-stream.ts'
 import { clusterMismatch, greet } from '../handshake.ts'
-import type { Side } from '../handshake.ts'
 import { ENVELOPE_BYTES } from '../limits.ts'
 import type { ByteStream, Link } from '../network/network.ts'
-import type { ProtocolContext } from '../protocol-context.ts'
-import { ownSide } from '../protocol-context.ts'
+import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 import { failureToError } from './rpc-errors.ts'
 
-export interface CallInit {
-  readonly method: string
-  readonly timeoutMs: number
+/** A call that waits for its response. It has no `AbortSignal`, because creating one takes longer than the rest of a call. */
+export interface Call {
+  readonly peer: PeerId
+  readonly method: Omit<RpcMethod<never, unknown>, 'request' | 'response'>
   readonly body: Uint8Array
-}
-
-interface Pending {
-  readonly resolve: (body: Uint8Array) => void
-  readonly reject: (err: Error) => void
+  readonly response: PromiseWithResolvers<Uint8Array>
+  /** Tells the handler that the caller has given up. Null until the request is on its way. */
+  cancel: ((reason: Error) => void) | null
 }
 
 export class RpcChannel {
   readonly link: Link
   readonly #context: ProtocolContext
-  readonly #own: Side
   readonly #frames: FrameStream
-  readonly #pending = new Map<number, Pending>()
-  #other: Side | null = null
+  readonly #pending = new Map<number, Call>()
+  #mismatch: string | null = null
   #nextId = 1
   #release: (() => void) | null = null
   #retired = false
 
   static async open(context: ProtocolContext, link: Link, signal: AbortSignal): Promise<RpcChannel> {
-    const own = ownSide(context)
-    const channel = new RpcChannel(context, link, own, await link.openStream('rpc', signal))
-    await channel.#greet(signal)
+    const channel = new RpcChannel(context, link, await link.openStream('rpc', signal))
+    const frames = channel.#frames
+    const { own, other } = await greet(context, { protocol: 'rpc', frames, peer: link.remotePeer }, signal)
+    channel.#mismatch = clusterMismatch(own, other)
+    frames.allowFrames(context.limits.maxBodyBytes + ENVELOPE_BYTES)
+    frames.receive(
+      (frame) => channel.#received(frame),
+      () => frames.abort(new Error('the other side ended the stream')),
+    )
     return channel
   }
 
-  private constructor(context: ProtocolContext, link: Link, own: Side, stream: ByteStream) {
+  private constructor(context: ProtocolContext, link: Link, stream: ByteStream) {
     this.#context = context
     this.link = link
-    this.#own = own
-    const { limits, traffic } = context
-    this.#frames = new FrameStream(stream, {
-      maxFrameBytes: limits.maxHelloBytes,
-      maxSendBytes: limits.maxSendBytes,
-      maxQueuedBytes: limits.rpcOutboxBytes,
-      maxQueuedFrames: limits.outboxFrames,
-      traffic: traffic.rpc,
-      stopping: context.stopping,
-      onClose: (reason) => this.#closed(reason),
+    this.#frames = createFrameStream(context, 'rpc', stream, {
+      maxQueuedBytes: context.limits.rpcOutboxBytes,
+      onClose: (reason) => {
+        for (const id of this.#pending.keys()) this.#take(id)?.reject(unreachable(link.remotePeer, reason))
+      },
     })
   }
 
@@ -62,63 +59,35 @@ export class RpcChannel {
 
   /** Why the two peers did not belong to the same cluster when the stream was opened; null if they did. */
   get mismatch(): string | null {
-    return this.#other === null ? null : clusterMismatch(this.#own, this.#other)
+    return this.#mismatch
   }
 
-  /** @throws the error of the handler, {PeerUnreachableError}, {OverloadedError}, or the reason of the signal. */
-  async call(init: CallInit, signal: AbortSignal): Promise<Uint8Array> {
-    signal.throwIfAborted()
-    const { limits } = this.#context
-    if (this.#pending.size >= limits.rpcOutboundCalls)
-      throw new OverloadedError(`${this.#pending.size} calls to ${this.link.remotePeer} are in flight`)
+  /** Sends the request, and later settles the response of the call. @throws {PeerUnreachableError | OverloadedError} */
+  send(call: Call): void {
+    const { peer, method, body } = call
+    if (this.#pending.size >= this.#context.limits.rpcOutboundCalls)
+      throw new OverloadedError(`${this.#pending.size} calls to ${peer} are in flight`)
     const id = this.#takeId()
-    if (!this.#frames.send(rpcFrame.encode({ kind: 'request', id, ...init }))) {
-      if (this.isOpen) throw new OverloadedError(`${this.link.remotePeer} does not read its requests fast enough`)
-      throw unreachable(this.link.remotePeer, null)
+    if (
+      !this.#frames.send(
+        rpcFrame.encode({ kind: 'request', id, method: method.name, timeoutMs: method.timeoutMs, body }),
+      )
+    ) {
+      if (this.isOpen) throw new OverloadedError(`${peer} does not read its requests fast enough`)
+      throw unreachable(peer, null)
     }
     this.#release ??= this.#context.links.hold(this.link)
-    return await new Promise<Uint8Array>((resolve, reject) => {
-      const onAbort = (): void => {
-        this.#frames.send(rpcFrame.encode({ kind: 'cancel', id }))
-        this.#take(id)?.reject(signal.reason as Error)
-      }
-      const settle = (): void => signal.removeEventListener('abort', onAbort)
-      this.#pending.set(id, {
-        resolve: (body) => {
-          settle()
-          resolve(body)
-        },
-        reject: (err) => {
-          settle()
-          reject(err)
-        },
-      })
-      signal.addEventListener('abort', onAbort)
-    })
+    this.#pending.set(id, call)
+    call.cancel = () => {
+      this.#frames.send(rpcFrame.encode({ kind: 'cancel', id }))
+      this.#take(id)
+    }
   }
 
   /** Accept no new calls, and close the stream once the others have their responses. */
   retire(): void {
     if (this.#pending.size === 0) this.#frames.finish()
     else this.#retired = true
-  }
-
-  async #greet(signal: AbortSignal): Promise<void> {
-    try {
-      this.#other = await greet(
-        this.#context,
-        { frames: this.#frames, own: this.#own, peer: this.link.remotePeer },
-        signal,
-      )
-    } catch (err) {
-      this.#frames.abort(err as Error)
-      throw err
-    }
-    this.#frames.allowFrames(this.#context.limits.maxBodyBytes + ENVELOPE_BYTES)
-    this.#frames.receive(
-      (frame) => this.#received(frame),
-      () => this.#frames.abort(new Error('the other side ended the stream')),
-    )
   }
 
   #received(bytes: Uint8Array): void {
@@ -136,15 +105,15 @@ export class RpcChannel {
     }
   }
 
-  #take(id: number): Pending | undefined {
-    const pending = this.#pending.get(id)
+  #take(id: number): Call['response'] | undefined {
+    const call = this.#pending.get(id)
     this.#pending.delete(id)
     if (this.#pending.size === 0) {
       this.#release?.()
       this.#release = null
       if (this.#retired) this.#frames.finish()
     }
-    return pending
+    return call?.response
   }
 
   #takeId(): number {
@@ -152,10 +121,6 @@ export class RpcChannel {
       this.#nextId = this.#nextId === 0xffff_ffff ? 1 : this.#nextId + 1
     } while (this.#pending.has(this.#nextId))
     return this.#nextId
-  }
-
-  #closed(reason: Error | null): void {
-    for (const id of this.#pending.keys()) this.#take(id)?.reject(unreachable(this.link.remotePeer, reason))
   }
 }
 

@@ -16,13 +16,11 @@ import {
 import { InvariantViolation } from '@pinset/raft'
 
 import { type RpcFrame, rpcFrame } from '../codec/rpc-codec.ts'
-import { FrameStream } from '../frame-stream.ts'
-import { clusterMismatch, receiveGreeting, refuse, versionMismatch, welcome } from '../handshake.ts'
-import type { Side } from '../handshake.ts'
+import type { FrameStream } from '../frame-stream.ts'
+import { admit, clusterMismatch, ownSide, type Side } from '../handshake.ts'
 import { ENVELOPE_BYTES } from '../limits.ts'
 import type { ByteStream, Link } from '../network/network.ts'
-import type { ProtocolContext } from '../protocol-context.ts'
-import { ownSide } from '../protocol-context.ts'
+import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 import { errorToFailure, RemoteError, UNKNOWN_METHOD } from './rpc-errors.ts'
 
 interface Served {
@@ -35,8 +33,7 @@ interface Session {
   readonly frames: FrameStream
   readonly other: Side
   readonly calls: Map<number, AbortController>
-  readonly hold: () => () => void
-  release: (() => void) | null
+  readonly link: Link
 }
 
 type Request = Extract<RpcFrame, { kind: 'request' }>
@@ -80,48 +77,30 @@ export class RpcServer {
   }
 
   accept(stream: ByteStream, link: Link): void {
-    const { limits, stopping, logger, traffic } = this.#context
+    const { limits, links, logger } = this.#context
     const calls = new Map<number, AbortController>()
     const isMember = this.#context.admission.isMember(link.remotePeer)
-    const frames = new FrameStream(stream, {
-      maxFrameBytes: limits.maxHelloBytes,
-      maxSendBytes: limits.maxSendBytes,
+    const frames = createFrameStream(this.#context, 'rpc', stream, {
       maxQueuedBytes: isMember ? limits.rpcOutboxBytes : limits.maxSendBytes,
-      maxQueuedFrames: limits.outboxFrames,
-      traffic: traffic.rpc,
       // A spare connection must stay open while a long request or response is on its way.
-      onProgress: () => this.#context.links.hold(link)(),
-      stopping,
+      onProgress: () => links.hold(link)(),
       onClose: (reason) => {
         for (const call of calls.values()) call.abort(reason ?? new Error('the caller has gone'))
       },
     })
-    const signal = AbortSignal.any([stopping, AbortSignal.timeout(limits.handshakeMs)])
-    this.#greet(frames, link, calls, signal).catch((err: unknown) => {
+    this.#admit(frames, link, calls).catch((err: unknown) => {
       logger.debug('An RPC stream could not be opened', { peer: link.remotePeer, err })
       frames.abort(err as Error)
     })
   }
 
-  async #greet(
-    frames: FrameStream,
-    link: Link,
-    calls: Map<number, AbortController>,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const other = await receiveGreeting(frames, link.remotePeer, signal)
-    const own = ownSide(this.#context)
-    const refusal = versionMismatch(own, other)
-    if (refusal !== null) {
-      this.#context.notices.warn(other.peer, `rpc in ${refusal}`, `A peer was refused: ${refusal}`)
-      await refuse(frames, own, { reason: refusal }, signal)
-      return
-    }
-    welcome(frames, own)
+  async #admit(frames: FrameStream, link: Link, calls: Map<number, AbortController>): Promise<void> {
+    const other = await admit(this.#context, { protocol: 'rpc', frames, peer: link.remotePeer })
+    if (other === null) return
     // Non-members can open many streams, so each must need little memory. The methods for non-members have short requests.
     const isMember = this.#context.admission.isMember(other.peer)
     frames.allowFrames(isMember ? this.#context.limits.maxBodyBytes + ENVELOPE_BYTES : ENVELOPE_BYTES)
-    const session: Session = { frames, other, calls, hold: () => this.#context.links.hold(link), release: null }
+    const session: Session = { frames, other, calls, link }
     frames.receive(
       (frame) => this.#received(session, rpcFrame.decode(frame)),
       () => {
@@ -147,7 +126,7 @@ export class RpcServer {
       Math.min(request.timeoutMs, MAX_TIMEOUT_MS),
     )
     session.calls.set(request.id, call)
-    session.release ??= session.hold()
+    const release = this.#context.links.hold(session.link)
     const inFlight = this.#callsByPeer.get(peer) ?? 0
     this.#callsByPeer.set(peer, inFlight + 1)
     let reply: RpcFrame
@@ -166,10 +145,7 @@ export class RpcServer {
       session.calls.delete(request.id)
       this.#callsByPeer.set(peer, (this.#callsByPeer.get(peer) ?? 1) - 1)
       if (this.#callsByPeer.get(peer) === 0) this.#callsByPeer.delete(peer)
-      if (session.calls.size === 0) {
-        session.release?.()
-        session.release = null
-      }
+      release()
     }
     if (call.signal.aborted || !session.frames.isOpen) return
     if (!session.frames.send(rpcFrame.encode(reply))) throw new Error('the caller does not read its responses')

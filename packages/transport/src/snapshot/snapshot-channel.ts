@@ -6,10 +6,10 @@
  */
 
 import { type SnapshotFrame, snapshotFrame } from '../codec/snapshot-codec.ts'
-import { FrameStream } from '../frame-stream.ts'
+import type { FrameStream } from '../frame-stream.ts'
 import { ENVELOPE_BYTES } from '../limits.ts'
 import type { ByteStream } from '../network/network.ts'
-import type { ProtocolContext } from '../protocol-context.ts'
+import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 import { Mailbox } from './mailbox.ts'
 
 /** High, because all chunks of a window may be tiny. */
@@ -31,13 +31,9 @@ export class SnapshotChannel {
     this.#context = context
     const { limits } = context
     this.#gone.promise.catch(() => undefined)
-    this.frames = new FrameStream(stream, {
-      maxFrameBytes: limits.maxHelloBytes,
-      maxSendBytes: limits.maxSendBytes,
+    this.frames = createFrameStream(context, 'snapshot', stream, {
       maxQueuedBytes: 2 * (limits.maxBodyBytes + ENVELOPE_BYTES),
       maxQueuedFrames: MAX_WAITING_FRAMES,
-      traffic: context.traffic.snapshot,
-      stopping: context.stopping,
       onClose: (reason) => {
         if (this.#watch !== null) clearInterval(this.#watch)
         const failure = reason ?? new Error('the other side closed the stream')

@@ -6,11 +6,9 @@
 import type { PeerId } from '@pinset/interface'
 import type { InstallSnapshot, SnapshotResponse, SnapshotSink } from '@pinset/raft'
 
-import { admissionRefusal } from '../admission-refusal.ts'
-import { receiveGreeting, refuse, welcome } from '../handshake.ts'
+import { admit } from '../handshake.ts'
 import type { ByteStream, Link } from '../network/network.ts'
 import type { ProtocolContext } from '../protocol-context.ts'
-import { ownSide } from '../protocol-context.ts'
 import { SnapshotChannel } from './snapshot-channel.ts'
 
 export type OnSnapshot = (message: InstallSnapshot) => Promise<SnapshotResponse>
@@ -25,11 +23,10 @@ export class SnapshotReceiver {
   }
 
   accept(stream: ByteStream, link: Link): void {
-    const { limits, links, notices, stopping } = this.#context
+    const { links, notices } = this.#context
     const channel = new SnapshotChannel(stream, this.#context)
     const release = links.hold(link)
-    const signal = AbortSignal.any([stopping, AbortSignal.timeout(limits.handshakeMs)])
-    this.#admit(channel, link, signal)
+    this.#serve(channel, link.remotePeer)
       .catch((err: unknown) => {
         const { message } = err as Error
         notices.warn(link.remotePeer, 'snapshot opening', `A snapshot stream could not be opened: ${message}`)
@@ -38,19 +35,8 @@ export class SnapshotReceiver {
       .finally(release)
   }
 
-  async #admit(channel: SnapshotChannel, link: Link, signal: AbortSignal): Promise<void> {
-    const other = await receiveGreeting(channel.frames, link.remotePeer, signal)
-    const refusal = admissionRefusal(this.#context, other)
-    if (refusal !== null) {
-      this.#context.notices.warn(other.peer, `snapshot in ${refusal}`, `A peer was refused: ${refusal}`)
-      await refuse(channel.frames, ownSide(this.#context), { reason: refusal }, signal)
-      return
-    }
-    welcome(channel.frames, ownSide(this.#context))
-    await this.#serve(channel, other.peer)
-  }
-
   async #serve(channel: SnapshotChannel, peer: PeerId): Promise<void> {
+    if ((await admit(this.#context, { protocol: 'snapshot', frames: channel.frames, peer })) === null) return
     channel.open()
     this.#context.links.heard(peer)
     try {

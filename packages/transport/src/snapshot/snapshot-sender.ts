@@ -6,9 +6,8 @@
 import { InvalidRequestError, messageOf, NotAdmittedError, type PeerId, PeerUnreachableError } from '@pinset/interface'
 import type { InstallSnapshot, SnapshotSendResult } from '@pinset/raft'
 
-import { clusterMismatch, greet } from '../handshake.ts'
+import { greet } from '../handshake.ts'
 import type { ProtocolContext } from '../protocol-context.ts'
-import { ownSide } from '../protocol-context.ts'
 import { SnapshotChannel } from './snapshot-channel.ts'
 
 export type OpenChunks = (resumeAfter: Uint8Array) => AsyncIterable<Uint8Array>
@@ -31,9 +30,7 @@ export async function sendSnapshot(
   try {
     const handshake = AbortSignal.any([stop, AbortSignal.timeout(context.limits.handshakeMs)])
     channel = new SnapshotChannel(await link.openStream('snapshot', handshake), context)
-    const own = ownSide(context)
-    const reason = clusterMismatch(own, await greet(context, { frames: channel.frames, own, peer }, handshake))
-    if (reason !== null) throw new NotAdmittedError(reason)
+    await greet(context, { protocol: 'snapshot', frames: channel.frames, peer }, handshake)
     return await transfer(channel, message, {
       open,
       windowBytes: context.limits.snapshotWindowBytes,
