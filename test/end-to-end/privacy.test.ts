@@ -15,6 +15,7 @@ import {
   cidOf,
   connectIpfsNode,
   connectNodeTo,
+  inlineCidOf,
   TestCluster,
   type TestPeer,
   until,
@@ -201,6 +202,30 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
     }
     await post(`/pins/${film}`)
     expect(await visibilityOf(film)).toBe('public')
+  })
+
+  it('stays private if another peer pins it in a stream of pins, right after its upload', async () => {
+    await secret((await post('/add', formOf('any private pin'))).cid)
+    for (const { access } of await Promise.all([a, b, c].map((peer) => connectIpfsNode(peer))))
+      await until('the uploads are long ago', async () => (await access.listBlocks('')).isComplete, { pauseMs: 200 })
+    let pins = 0
+    const ended = new AbortController()
+    const stream = Array.from({ length: 4 }, async () => {
+      while (!ended.signal.aborted) await post(`/pins/${inlineCidOf(`stream ${(pins += 1)}`)}`)
+    })
+    try {
+      await until('the stream runs', async () => pins > 200)
+      const added = fetch(`${b.runFile.ipfsProxy}/api/v0/add?pin=false`, {
+        method: 'POST',
+        body: formOf('in a stream'),
+      })
+      const { Hash: root } = await json<{ Hash: string }>(added)
+      expect(await post(`/pins/${root}`)).toMatchObject({ visibility: 'private' })
+      await secret(root, b)
+    } finally {
+      ended.abort()
+      await Promise.all(stream)
+    }
   })
 
   it('is not looked for outside while its only holder is down', async () => {

@@ -3,6 +3,8 @@ import type { Mutant } from './mutant.ts'
 
 const cluster = 'packages/cluster/src'
 const node = 'packages/ipfs-node/src'
+const privateContent = { file: 'packages/cluster/test/private-content.test.ts' }
+const blockLists = { file: 'packages/ipfs-node/test/block-lists.test.ts' }
 const access = { file: 'packages/ipfs-node/test/access.test.ts' }
 const gateway = { file: 'packages/cluster/test/public-content.test.ts' }
 
@@ -86,7 +88,79 @@ export const privacyMutants: readonly Mutant[] = [
     find: "(isSure && !isKnownAs('private'))",
     replace: "!isKnownAs('private')",
     harm: 'A block of a private pin is searched outside while its only holder is down.',
-    test: { file: 'packages/cluster/test/private-content.test.ts' },
+    test: privateContent,
+  },
+  {
+    id: 'content-privacy-filter-never-expires',
+    file: `${cluster}/privacy/block-filter.ts`,
+    find: 'ageMs < VALID_MS',
+    replace: 'ageMs < Infinity',
+    harm: 'A block that was uploaded after the last list is published.',
+    test: privateContent,
+  },
+  {
+    id: 'content-privacy-filter-trusts-incomplete-lists',
+    file: `${cluster}/privacy/block-filter.ts`,
+    find: 'areComplete.every(Boolean)',
+    replace: 'areComplete.some(Boolean)',
+    harm: 'A block of a running upload is published.',
+    test: privateContent,
+  },
+  {
+    id: 'content-privacy-filter-trusts-outdated-renewal',
+    file: `${cluster}/privacy/block-filter.ts`,
+    find: 'Object.assign(asked, now)',
+    replace: 'Object.assign(this.#asked, now)',
+    harm: 'The filter lacks the blocks of a member that has just come back.',
+    test: privateContent,
+  },
+  {
+    id: 'content-privacy-filter-survives-first-private-pin',
+    file: `${cluster}/privacy/private-content.ts`,
+    find: '      this.#filter.addPin(pin.cid)\n      this.#filter.invalidate()',
+    replace: '      this.#filter.addPin(pin.cid)',
+    harm: 'A block of the first private pin is published by a peer that does not hold it.',
+    test: privateContent,
+  },
+  {
+    id: 'content-privacy-filter-lacks-old-private-pins',
+    file: `${cluster}/privacy/private-content.ts`,
+    find: "if (pin.visibility === 'private') this.#filter.addPin(pin.cid)",
+    replace: '',
+    harm: 'The other CID version of a private pin is published after a restart.',
+    test: privateContent,
+  },
+  {
+    id: 'content-privacy-filter-ignores-absent-holder',
+    file: `${cluster}/privacy/private-content.ts`,
+    find: '(reachable.length === count || (await this.#haveAllPins(reachable)))',
+    replace: 'count > 0',
+    harm: 'A block of a private pin is published while its only holder is down.',
+    test: privateContent,
+  },
+  {
+    id: 'content-privacy-upload-ignores-valid-list',
+    file: `${node}/block-lists.ts`,
+    find: 'if (waitMs > 0) await delay(waitMs)',
+    replace: 'void [waitMs, delay]',
+    harm: 'A peer publishes a block that was uploaded after its last list.',
+    test: blockLists,
+  },
+  {
+    id: 'content-privacy-list-is-complete-during-upload',
+    file: `${node}/block-lists.ts`,
+    find: 'this.#admitted === 0 && ',
+    replace: '',
+    harm: 'A peer publishes the later blocks of a running upload.',
+    test: blockLists,
+  },
+  {
+    id: 'content-privacy-list-continues-old-position',
+    file: `${node}/block-lists.ts`,
+    find: 'instance === this.#instance ?',
+    replace: "instance !== '' ?",
+    harm: 'After a rebuild of the index, the filter lacks blocks.',
+    test: blockLists,
   },
   {
     id: 'content-privacy-gateway-serves-private-pins',

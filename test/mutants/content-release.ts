@@ -74,7 +74,7 @@ export const releaseMutants: readonly Mutant[] = [
   {
     id: 'content-hand-over-forgets-an-upload',
     file: `${cluster}/tracker/cursor.ts`,
-    find: ' || this.#components.isUploaded(cid)',
+    find: ' || isUploaded(pin.cid)',
     replace: '',
     harm: 'A peer does not keep an upload for the allocated peers, although it has the only copy.',
     test: handOver,

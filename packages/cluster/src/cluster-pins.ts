@@ -26,7 +26,6 @@ import { LogReserve } from './pins/log-reserve.ts'
 import { explainNoLeader, logPinAgain } from './pins/pin-again.ts'
 import { pinMany } from './pins/pin-many.ts'
 import { checkCid, checkPinOptions, checkReplication, validatePinRequest } from './pins/validate-pin.ts'
-import type { Verdict } from './privacy/private-content.ts'
 import { askMembers, type MemberResponse } from './rpc/ask-members.ts'
 import { COLLECT_GARBAGE, RECOVER, VERIFY } from './rpc/methods.ts'
 import { summarizeCopies } from './status/count-copies.ts'
@@ -98,9 +97,13 @@ function createWrites(
       checkEnoughPeers(consensus, options.replicationFactorMin)
     },
     async pin(given, options) {
-      const valid = await withSize(components, validatePinRequest(given), options)
-      await reserve.check(options)
-      const written = await counters.write(logPin(components, valid, options))
+      // An ordinary pin is proposed without waiting for anything.
+      const isUpload = options?.isUpload === true
+      const valid = isUpload
+        ? await withSize(components, validatePinRequest(given), options)
+        : validatePinRequest(given)
+      if (!reserve.hasRoom()) await reserve.check(options)
+      const written = await counters.write((isUpload ? logUpload : logPin)(components, valid, options))
       if (written.outcome.kind === 'refused') await throwIfOverQuota(consensus, valid, written.outcome.reason, options)
       return written
     },
@@ -110,7 +113,7 @@ function createWrites(
         logPins: async (pins, writing) => {
           await reserve.check(options)
           const decided = withVisibility(components, pins, writing)
-          return await counters.write(decided.then((all) => consensus.logPins(all.requests, writing)))
+          return await counters.write(decided.then((all) => consensus.logPins(all, writing)))
         },
         logUnpins: (...operation) => counters.write(consensus.logUnpins(...operation)),
         state: (...query) => consensus.state(...query),
@@ -153,9 +156,9 @@ function createWrites(
 async function withSize(
   { consensus, ipfs }: ClusterComponents,
   request: PinRequest,
-  { isUpload = false, signal }: Pick<PinWriteOptions, 'isUpload' | 'signal'> = {},
+  { signal }: AbortOptions = {},
 ): Promise<PinRequest> {
-  if (!isUpload || request.bytes !== undefined) return request
+  if (request.bytes !== undefined) return request
   const [present] = (await consensus.find([request.cid], { signal })).records
   const known = present?.pin.mode === request.mode ? present.pin.bytes : undefined
   // Without a size, the pin is like one from outside: its holders measure it.
@@ -186,47 +189,55 @@ async function throwIfOverQuota(
   throw new QuotaExceededError(message)
 }
 
+/** A request without a visibility becomes private if it is for private content. */
 async function logPin(
-  components: ClusterComponents,
+  { consensus, privateContent }: ClusterComponents,
   given: PinRequest,
   options: PinWriteOptions = {},
 ): Promise<Committed<PinOutcome>> {
-  const { consensus, tracker } = components
-  const { requests, verdicts } = await withVisibility(components, [given], options)
-  const request = requests[0] ?? given
-  if (options.isUpload !== true) return await logPinAgain(consensus, request, options, verdicts?.[0] === 'foreign')
-  // The upload needs the outcome, also if its client has left.
-  const { signal, ...rest } = options
+  if (given.visibility !== undefined) return await logPinAgain(consensus, given, options, false)
+  if (!privateContent.mayBePrivate(given.cid)) return await logPinAgain(consensus, given, options, true)
+  const [verdict] = await privateContent.check([given.cid], options).catch(explainNoLeader)
+  return await logPinAgain(
+    consensus,
+    verdict === 'private' ? makePrivate(given) : given,
+    options,
+    verdict === 'foreign',
+  )
+}
+
+/** A new upload without a visibility has that of the cluster. */
+async function logUpload(
+  { consensus, tracker }: ClusterComponents,
+  given: PinRequest,
+  { signal, ...rest }: PinWriteOptions = {},
+): Promise<Committed<PinOutcome>> {
+  const isPrivate =
+    given.visibility === undefined &&
+    consensus.status().visibility !== 'public' &&
+    ownedBy((await consensus.find([given.cid], { signal })).records[0], given.owner ?? '') === undefined
   signal?.throwIfAborted()
-  const writing = consensus.logPin(request, rest)
-  tracker.uploads.addWrite(request.cid, writing)
+  // The upload needs the outcome, also if its client has left.
+  const writing = consensus.logPin(isPrivate ? makePrivate(given) : given, rest)
+  tracker.uploads.addWrite(given.cid, writing)
   return await raceSignal(writing, signal)
 }
 
-/**
- * Sets `private` in requests without a visibility, if they are for private content or for a new upload that is private by default.
- *
- * @returns also the verdicts for these requests, unless they are uploads.
- */
+/** Does the same for a list as `logPin` does for one request. */
 async function withVisibility(
-  { consensus, privateContent }: ClusterComponents,
+  { privateContent }: ClusterComponents,
   requests: readonly PinRequest[],
-  { isUpload = false, signal }: Pick<PinWriteOptions, 'isUpload' | 'signal'> = {},
-): Promise<{ readonly requests: readonly PinRequest[]; readonly verdicts?: readonly Verdict[] | undefined }> {
-  const open = requests.filter(({ visibility }) => visibility === undefined)
-  if (open.length === 0) return { requests }
+  options?: AbortOptions,
+): Promise<readonly PinRequest[]> {
+  const open = requests.filter(({ cid, visibility }) => visibility === undefined && privateContent.mayBePrivate(cid))
   const cids = open.map(({ cid }) => cid)
-  let arePrivate: readonly boolean[]
-  const verdicts = isUpload ? undefined : await privateContent.check(cids, { signal }).catch(explainNoLeader)
-  if (verdicts !== undefined) arePrivate = verdicts.map((verdict) => verdict === 'private')
-  else if (consensus.status().visibility === 'public') return { requests }
-  else {
-    const { records } = await consensus.find(cids, { signal })
-    arePrivate = open.map(({ owner = '' }, at) => ownedBy(records[at], owner) === undefined)
-  }
-  const chosen = new Set(open.filter((_, at) => arePrivate[at]))
-  const decided = requests.map((each): PinRequest => (chosen.has(each) ? { ...each, visibility: 'private' } : each))
-  return { requests: decided, verdicts }
+  const verdicts = await privateContent.check(cids, options).catch(explainNoLeader)
+  const chosen = new Set(open.filter((_, at) => verdicts[at] === 'private'))
+  return requests.map((each) => (chosen.has(each) ? makePrivate(each) : each))
+}
+
+function makePrivate(request: PinRequest): PinRequest {
+  return { ...request, visibility: 'private' }
 }
 
 function checkEnoughPeers(

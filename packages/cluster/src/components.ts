@@ -33,7 +33,7 @@ export interface ClusterComponents {
   readonly allocator: Allocator
   readonly tracker: PinTracker
   readonly ipfs: IpfsConnector
-  readonly privateContent: Pick<PrivateContent, 'check'>
+  readonly privateContent: Pick<PrivateContent, 'check' | 'mayBePrivate'>
   readonly publicContent: Pick<PublicContent, 'parentOf'>
   readonly watch: IpfsWatch
   readonly ipfsConnections: IpfsConnections

@@ -205,7 +205,8 @@ describe('Allocator: a peer that cannot complete a pin', () => {
     consensus.put(pin)
     const history: string[] = []
     let { allocations } = pin
-    consensus.events.on('pin:apply', ({ pinned }) => {
+    consensus.events.on('pin:apply', ({ changes }) => {
+      const pinned = changes.flatMap((change) => (change.kind === 'pin' ? change.pin : []))
       allocations = pinned[0]?.allocations ?? []
       history.push(allocations.join())
     })

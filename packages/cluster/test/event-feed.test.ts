@@ -1,11 +1,19 @@
-import { type ClusterEvent, type ClusterStatus, silentLogger, type WatchOptions } from '@pinset/interface'
+import {
+  type ClusterEvent,
+  type ClusterStatus,
+  type Pin,
+  silentLogger,
+  type StoredRequest,
+  type WatchOptions,
+} from '@pinset/interface'
+import { CID } from 'multiformats/cid'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 import { EventFeed, type EventFeedInit } from '../src/events/event-feed.ts'
 import { CHANGES, type ChangesResponse } from '../src/rpc/methods.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
-import { cidOf, memberOf, pinOf } from './fakes/samples.ts'
+import { cidOf, memberOf, pinOf, requestOf } from './fakes/samples.ts'
 import { eventually } from './tracker-fixture.ts'
 
 const alice = memberOf('alice')
@@ -89,11 +97,41 @@ describe('EventFeed: changes of the pinset', () => {
     consensus.remove(one.cid)
     const reader = await new Reader({ after: 1 }).begun()
     expect(await reader.take(2)).toMatchObject([
-      { kind: 'pin', revision: 2, pin: two, isNew: true },
+      { kind: 'pin', revision: 2, pin: { ...two, cid: CID.decode(two.cid.bytes) }, isNew: true },
       { kind: 'unpin', revision: 3, cid: one.cid, name: '' },
     ])
     consensus.put(one)
     expect(await reader.next()).toMatchObject({ kind: 'pin', revision: 4, pin: one, isNew: true })
+  })
+
+  it('reports the same changes later, although it keeps them packed while nobody reads', async () => {
+    const applied: ClusterEvent[] = []
+    const end = consensus.events.on('pin:apply', ({ changes }) => applied.push(...changes))
+    const options: Partial<Pin>[] = [
+      { name: 'a name' },
+      { allocations: [alice.peerId], bytes: 7, timestampMs: 2_000 },
+      { metadata: { key: 'value' } },
+      { visibility: 'private' },
+      { mode: 'direct' },
+    ]
+    const requests: Partial<StoredRequest>[] = [
+      { owner: 'bob' },
+      { version: 2 },
+      { keep: 3 },
+      { source: 'laptop' },
+      { isPartial: true },
+      { successor: 'next' },
+    ]
+    for (const [at, option] of options.entries())
+      for (const [turn, each] of [{}, option, option].entries()) consensus.put(pinOf(`pin ${at} ${turn}`, each))
+    for (const [at, request] of requests.entries())
+      for (const [turn, each] of [{}, request, request].entries()) {
+        const pin = pinOf(`request ${at} ${turn}`)
+        consensus.put(pin, { requests: [{ ...requestOf(pin), ...each }] })
+      }
+    end()
+    const read = await (await new Reader({ after: 0 }).begun()).take(applied.length)
+    expect(JSON.parse(JSON.stringify(read))).toEqual(JSON.parse(JSON.stringify(applied)))
   })
 
   it('gives all readers the same objects, so that each event is serialised once', async () => {

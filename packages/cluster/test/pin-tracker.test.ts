@@ -1,5 +1,6 @@
 import { OverloadedError, type Pin, silentLogger } from '@pinset/interface'
 import * as fc from 'fast-check'
+import { CID } from 'multiformats/cid'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
@@ -292,8 +293,10 @@ describe('PinTracker', () => {
       await eventually(() => expect(tracker.isBehind).toBe(false))
       const [first, last] = [pinOf('first'), pinOf('last')]
       consensus.put(first)
-      const flood = { revision: 1, pinned: [], moved: [], unpinned: [], changes: [] }
-      for (let n = 0; n < 60_000; n++) consensus.emit('pin:apply', flood)
+      const changes = Array.from({ length: 100_001 }, (_, n) => {
+        return { kind: 'unpin', revision: 1, cid: CID.createV1(n, first.cid.multihash), name: '' } as const
+      })
+      consensus.emit('pin:apply', { revision: 1, changes })
       consensus.put(last)
       expect(tracker.isBehind).toBe(true)
       for (const pin of [first, last]) await becomes(pin, 'pinned')

@@ -1,12 +1,15 @@
-import type { Provenance, ReadOptions } from '@pinset/interface'
+import { DEFAULT_PIN_OPTIONS, type PeerId, type Provenance, type ReadOptions, silentLogger } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { crc32 } from 'node:zlib'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
+import { clusterPins } from '../src/cluster-pins.ts'
+import type { ClusterComponents } from '../src/components.ts'
 import { PrivateContent } from '../src/privacy/private-content.ts'
-import { PROVENANCE } from '../src/rpc/methods.ts'
+import { INFO, LIST_BLOCKS, PROVENANCE, UNFINISHED } from '../src/rpc/methods.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
-import { cidOf, memberOf, pinOf } from './fakes/samples.ts'
+import { cidOf, memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
 
 const [SELF, HOLDER] = [memberOf('self'), memberOf('holder')]
 const INNER = cidOf('an inner block')
@@ -29,8 +32,14 @@ class LaggingConsensus extends FakeConsensus {
 async function start(): Promise<{ consensus: LaggingConsensus; rpc: FakeRpc; content: PrivateContent }> {
   const [consensus, rpc] = [new LaggingConsensus(), new FakeRpc()]
   consensus.members.push(SELF, HOLDER)
-  const access = { provenance: async (cids: readonly CID[]) => cids.map((): Provenance => 'unknown') }
-  const content = new PrivateContent({ consensus, rpc, access, watch: { error: null } }, SELF.peerId)
+  const access = {
+    provenance: async (cids: readonly CID[]) => cids.map((): Provenance => 'unknown'),
+    listBlocks: () => Promise.reject(new Error('the tests respond for the nodes')),
+  }
+  const content = new PrivateContent(
+    { consensus, rpc, access, watch: { error: null }, logger: silentLogger },
+    SELF.peerId,
+  )
   await content.start()
   onTestFinished(() => content.stop())
   return { consensus, rpc, content }
@@ -66,5 +75,119 @@ describe('PrivateContent', () => {
     consensus.put({ ...DIARY, visibility: 'public' })
     await content.check([INNER])
     expect(await content.check([INNER])).toEqual(['foreign'])
+  })
+})
+
+describe('PrivateContent.mayBePrivate', () => {
+  const FILM = cidOf('film')
+  const WAIT = { timeout: 20_000, interval: 2 }
+
+  function respondWith(rpc: FakeRpc, peerId: PeerId, cids: readonly CID[], isComplete = true): void {
+    const checksums = cids.map(({ multihash }) => crc32(multihash.bytes))
+    rpc.respond(peerId, LIST_BLOCKS, () => ({ checksums, position: '', isComplete }))
+  }
+
+  /** A stream of pins. @returns those of the CIDs that may be private while the film may not. Null: all may be. */
+  function findSuspects(content: PrivateContent, ...cids: readonly CID[]): readonly CID[] | null {
+    const suspects = cids.filter((cid) => content.mayBePrivate(cid))
+    return [1, 2, 3, 4].map(() => content.mayBePrivate(FILM)).includes(true) ? null : suspects
+  }
+
+  /** Sends a stream of pins until the peer has begun three more renewals. Fails if one of the pins is not checked. */
+  async function expectDoubt(content: PrivateContent, consensus: LaggingConsensus): Promise<void> {
+    const readsStatus = vi.spyOn(consensus, 'status')
+    let wasSure = false
+    await vi.waitFor(() => {
+      wasSure ||= findSuspects(content) !== null
+      expect(wasSure || readsStatus.mock.calls.length > 3).toBe(true)
+    }, WAIT)
+    expect(wasSure).toBe(false)
+  }
+
+  async function startWithLists(): ReturnType<typeof start> {
+    const started = await start()
+    respondWith(started.rpc, SELF.peerId, [])
+    respondWith(started.rpc, HOLDER.peerId, [INNER])
+    return started
+  }
+
+  it('is true for private pins, and for the blocks of all members', async () => {
+    const { consensus, rpc, content } = await startWithLists()
+    const [own, added] = [cidOf('added without a pin'), pinOf('added', { visibility: 'private' })]
+    respondWith(rpc, SELF.peerId, [own])
+    consensus.putSilently(DIARY)
+    await vi.waitFor(() => expect(findSuspects(content)).toEqual([]), WAIT)
+    consensus.put(added)
+    consensus.remove(added.cid)
+    const cids = [DIARY.cid, INNER, own, added.cid]
+    expect(await vi.waitUntil(() => findSuspects(content, ...cids), WAIT)).toEqual(cids)
+  })
+
+  it('is true as soon as the first private pin is applied, because only its holder knows its blocks', async () => {
+    const { consensus, content } = await startWithLists()
+    await vi.waitUntil(() => {
+      if (content.mayBePrivate(INNER)) return void findSuspects(content)
+      consensus.put(DIARY)
+      return true
+    }, WAIT)
+    expect(content.mayBePrivate(INNER)).toBe(true)
+  })
+
+  it.each(['status:change', 'snapshot:install'] as const)('does not trust a list from before %s', async (event) => {
+    const { consensus, rpc, content } = await start()
+    rpc.respond(SELF.peerId, LIST_BLOCKS, () => {
+      consensus.emit(event, { ...consensus.status(), revision: 0 })
+      return { checksums: [], position: '', isComplete: true }
+    })
+    await expectDoubt(content, consensus)
+  })
+
+  it('is true while a member gets an upload', async () => {
+    const { consensus, rpc, content } = await startWithLists()
+    consensus.put(DIARY)
+    respondWith(rpc, HOLDER.peerId, [], false)
+    await expectDoubt(content, consensus)
+  })
+
+  it('is true while the only holder of a private pin is down, and false if another member has a copy', async () => {
+    const { consensus, rpc, content } = await startWithLists()
+    consensus.isReachable = false
+    rpc.respond(SELF.peerId, UNFINISHED, () => [])
+    consensus.put(DIARY)
+    await expectDoubt(content, consensus)
+    consensus.put({ ...DIARY, allocations: [SELF.peerId, HOLDER.peerId] })
+    await vi.waitUntil(() => findSuspects(content), WAIT)
+  })
+
+  it('lets an ordinary pin reach the log without a call, a read or a wait', async () => {
+    const { consensus, rpc, content } = await startWithLists()
+    consensus.put(DIARY)
+    rpc.respond(HOLDER.peerId, INFO, () => toResponse())
+    rpc.respond(HOLDER.peerId, PROVENANCE, (cids) => cids.map((cid) => (cid.equals(INNER) ? 'private' : 'unknown')))
+    const counters = { write: (write: unknown) => write }
+    const parts = withReports({ consensus, rpc, counters, privateContent: content, freeLogBytes: async () => 1e12 })
+    const init = { peerId: SELF.peerId, name: '', version: '', tags: {} }
+    const pins = clusterPins(parts as unknown as ClusterComponents, init)
+    const pin = (cid: CID) => pins.pin({ ...DEFAULT_PIN_OPTIONS, cid })
+    const proposals = vi.spyOn(consensus, 'logPin')
+    const reads = (['find', 'state', 'status'] as const).map((name) => vi.spyOn(consensus, name))
+    const countCalls = (): number => reads.reduce((sum, { mock }) => sum + mock.calls.length, rpc.calls.length)
+    let rounds = 0
+    await vi.waitFor(async () => {
+      rounds += 1
+      const [callsBefore, proposalsBefore] = [countCalls(), proposals.mock.calls.length]
+      const written = Array.from({ length: 20 }, (_, n) => pin(cidOf(`film ${rounds} ${n}`)))
+      const counts = { calls: countCalls() - callsBefore, proposals: proposals.mock.calls.length - proposalsBefore }
+      await Promise.all(written)
+      expect(counts).toEqual({ calls: 0, proposals: 20 })
+    }, WAIT)
+    expect((await pin(INNER)).outcome).toMatchObject({ pin: { visibility: 'private' } })
+  })
+
+  it('is true again when the lists are too old', async () => {
+    const { rpc, content } = await startWithLists()
+    await vi.waitUntil(() => findSuspects(content), WAIT)
+    respondWith(rpc, SELF.peerId, [], false)
+    await vi.waitFor(() => expect(content.mayBePrivate(FILM)).toBe(true), { ...WAIT, timeout: 3_000 })
   })
 })

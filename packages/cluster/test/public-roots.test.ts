@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, it, vi } from 'vitest'
 
+import { WritePace } from '../src/monitor/write-pace.ts'
 import { followPublicRoots } from '../src/privacy/public-roots.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { cidOf, pinOf } from './fakes/samples.ts'
@@ -16,6 +17,7 @@ function start(maxChanges?: number, consensus = new FakeConsensus()) {
   const calls: (readonly IpfsRoot[])[] = []
   const access: IpfsAccess = {
     provenance: async () => [],
+    listBlocks: async () => ({ checksums: [], position: '', isComplete: false }),
     publicPins: async () => [],
     undecided: ({ signal = AbortSignal.abort() } = {}) => once(signal, 'never', { signal }),
     async setRoots(changes, part) {
@@ -31,10 +33,14 @@ function start(maxChanges?: number, consensus = new FakeConsensus()) {
   const store = { instance: 'one', damagedPins: [], damagedBlocks: 0 }
   const watch = { store, onCheck: () => () => {}, check: () => new Promise<never>(() => {}) }
   const privateContent = { check: async () => [] }
-  const following = followPublicRoots({ consensus, access, watch, privateContent, logger: silentLogger }, maxChanges)
+  const pace = new WritePace()
+  const following = followPublicRoots(
+    { consensus, access, watch, privateContent, pace, logger: silentLogger },
+    maxChanges,
+  )
   const stop = (): Promise<void> => following.stop()
   void following.start()
-  return { consensus, roots, calls, [Symbol.asyncDispose]: stop }
+  return { consensus, roots, calls, pace, [Symbol.asyncDispose]: stop }
 }
 
 describe('followPublicRoots', () => {
@@ -76,6 +82,18 @@ describe('followPublicRoots', () => {
     consensus.put(pinOf('diary', { visibility: 'private' }))
     caughtUp.resolve()
     expect(early).toEqual([])
+    await vi.waitFor(() => expect([...node.roots.keys()]).toEqual([cidOf('film').toString()]), WAIT)
+  })
+
+  it('sends no new public pin during a burst, but a change to private', async () => {
+    await using node = start()
+    node.consensus.put(pinOf('diary'))
+    await vi.waitFor(() => expect(node.roots.size).toBe(1), WAIT)
+    node.pace.count(1e40)
+    node.consensus.put(pinOf('film'))
+    node.consensus.put(pinOf('diary', { visibility: 'private' }))
+    await vi.waitFor(() => expect(node.roots.size).toBe(0), WAIT)
+    node.pace.hurry()
     await vi.waitFor(() => expect([...node.roots.keys()]).toEqual([cidOf('film').toString()]), WAIT)
   })
 

@@ -22,7 +22,6 @@ import type {
   UserOutcome,
   AbortOptions,
 } from '@pinset/interface'
-import { bytesKey } from '@pinset/model'
 import { Replica, type ReplicaComponents, type ReplicaInit } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
 
@@ -74,7 +73,9 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
     this.events.on('entries:apply', ({ revision }) => {
       // A later entry has failed halfway.
       const applied = changes.splice(0).filter((change) => change.revision <= revision)
-      if (applied.length > 0) this.emitter.emit('pin:apply', describeChanges(revision, applied))
+      for (const [at, change] of applied.entries())
+        if (applied[at + 1]?.revision === change.revision) Object.assign(change, { more: true })
+      if (applied.length > 0) this.emitter.emit('pin:apply', { revision, changes: applied })
     })
   }
 
@@ -153,24 +154,5 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
     if (committed.outcome.revision === undefined) return committed as Committed<Outcome>
     const { revision, ...outcome } = committed.outcome
     return { outcome: outcome as Outcome, revision }
-  }
-}
-
-function describeChanges(revision: number, changes: readonly PinsetChange[]): ConsensusEvents['pin:apply'] {
-  const byCid = new Map<string, { readonly before: PinsetChange['before']; readonly last: PinsetChange }>()
-  for (const [at, last] of changes.entries()) {
-    if (changes[at + 1]?.revision === last.revision) Object.assign(last, { more: true })
-    const key = bytesKey((last.kind === 'pin' ? last.pin : last).cid.bytes)
-    byCid.set(key, { before: (byCid.get(key) ?? last).before, last })
-  }
-  const all = [...byCid.values()]
-  return {
-    revision,
-    pinned: all.flatMap(({ last }) => (last.kind === 'pin' ? last.pin : [])),
-    moved: all.flatMap(({ before, last }) =>
-      last.kind === 'pin' && before && before.pin.allocations.join() !== last.pin.allocations.join() ? last.pin : [],
-    ),
-    unpinned: all.flatMap(({ before, last }) => (last.kind === 'unpin' && before ? last.cid : [])),
-    changes,
   }
 }

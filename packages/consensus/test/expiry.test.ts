@@ -8,7 +8,9 @@ describe.concurrent('pins that expire', () => {
     onTestFinished(() => cluster.stop())
     const { consensus } = await cluster.follower()
     const removed: string[] = []
-    consensus.events.on('pin:apply', ({ unpinned }) => removed.push(...unpinned.map(String)))
+    consensus.events.on('pin:apply', ({ changes }) =>
+      removed.push(...changes.flatMap((each) => (each.kind === 'unpin' ? String(each.cid) : []))),
+    )
     const expiring = ['a', 'b', 'c']
     for (const text of expiring) await consensus.logPin(await requestOf(text, { expireAtMs: Date.now() + 2000 }))
     await consensus.logPin(await requestOf('later', { expireAtMs: Date.now() + 3_600_000 }))

@@ -265,9 +265,9 @@ describe.concurrent('PinsetConsensus of three peers', () => {
     const cluster = await startCluster(onTestFinished, 3)
     const follower = await cluster.follower()
     const seen: string[] = []
-    follower.consensus.events.on('pin:apply', ({ revision, pinned, unpinned }) => {
+    follower.consensus.events.on('pin:apply', ({ revision, changes }) => {
       expect(follower.status.appliedIndex).toBeGreaterThanOrEqual(revision)
-      seen.push(...pinned.map(({ name }) => `+${name}`), ...unpinned.map(() => '-'))
+      seen.push(...changes.map((change) => (change.kind === 'pin' ? `+${change.pin.name}` : '-')))
     })
     const leaders: (string | null)[] = []
     follower.consensus.events.on('leader:change', ({ leader }) => leaders.push(leader))

@@ -26,7 +26,7 @@ const MAX_REMEMBERED = 10_000
 const MAX_UNDECIDED = 128
 /** The peer needs only one pin that is still public. */
 const MAX_PUBLIC_PINS = 4
-const INSERT_ROOT = 'INSERT INTO roots (cid, multihash, codec, kind, isRecursive) VALUES (?, ?, ?, ?, ?)'
+const INSERT_ROOT = 'INSERT INTO roots (id, cid, multihash, codec, kind, isRecursive) VALUES (?, ?, ?, ?, ?, ?)'
 
 export interface AccessInit {
   /** False: all content is public, as in Kubo. */
@@ -149,7 +149,8 @@ export class Access {
       state === 'unpinned' && db.get(`SELECT 1 FROM roots WHERE cid = ? AND kind = 'public'`, cid.bytes) !== undefined
     db.run(`DELETE FROM roots WHERE cid = ? OR (multihash = ? AND kind <> 'public')`, cid.bytes, cid.multihash.bytes)
     if (state === 'private') return
-    db.run(INSERT_ROOT, cid.bytes, cid.multihash.bytes, cid.code, wasPublic ? 'foreign' : state, Number(isRecursive))
+    const kind = wasPublic ? 'foreign' : state
+    db.run(INSERT_ROOT, db.nextId(), cid.bytes, cid.multihash.bytes, cid.code, kind, Number(isRecursive))
   }
 
   /** SQLite empties a whole table at once. Deleting millions of single rows would block the node for minutes. */
@@ -158,7 +159,7 @@ export class Access {
     const sql = `SELECT cid, multihash, codec, kind, isRecursive FROM roots WHERE kind <> 'public' ORDER BY id`
     const remembered = db.all<Record<string, SQLInputValue>>(sql)
     db.run('DELETE FROM roots')
-    for (const row of remembered) db.run(INSERT_ROOT, ...Object.values(row))
+    for (const row of remembered) db.run(INSERT_ROOT, db.nextId(), ...Object.values(row))
   }
 
   /** Whether the block is a root of this kind, or below one. */

@@ -18,6 +18,7 @@ import { join } from 'node:path'
 
 import { Access } from './access.ts'
 import { Bitswap } from './bitswap/bitswap.ts'
+import { BlockLists } from './block-lists.ts'
 import { BlockStore } from './blockstore/block-store.ts'
 import { collectGarbage } from './blockstore/collect-garbage.ts'
 import { ChannelListener } from './dag-transfer/block-channel.ts'
@@ -37,6 +38,7 @@ export interface IpfsNode {
   readonly libp2p: Libp2p
   readonly store: BlockStore
   readonly access: Access
+  readonly blockLists: BlockLists
   readonly reprovider: Reprovider | undefined
   readonly bitswap: Bitswap
   readonly pins: Pins
@@ -148,7 +150,8 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
     )
     if (settings.awaitReconciliation !== true) garbage.allow()
     closers.push(() => garbage.stop())
-    return { directory, libp2p, store, access, reprovider, bitswap, pins, garbage, peering, origins, close }
+    const blockLists = new BlockLists(store.db)
+    return { directory, libp2p, store, access, blockLists, reprovider, bitswap, pins, garbage, peering, origins, close }
   } catch (err) {
     await close()
     throw err

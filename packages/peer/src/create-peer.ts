@@ -261,7 +261,7 @@ async function startAboveConsensus(
     publicContent,
     cluster,
     followMembers(all, peerId),
-    ...(access === undefined ? [] : [followPublicRoots({ ...all, access })]),
+    ...(access === undefined ? [] : [followPublicRoots({ ...all, access, pace: tracker.pace })]),
   ]
   for (const part of parts) {
     owned.push(() => part.stop())

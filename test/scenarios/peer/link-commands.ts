@@ -86,11 +86,11 @@ export class LinkCommands {
     const { events } = peer.consensus
     const tell = (text: string): void => this.#world.note(`${peer.peerId} ${text}`)
     const offs = [
-      events.on('pin:apply', ({ revision, pinned, unpinned }) =>
-        tell(
-          `applied ${revision}: +(${pinned.map(({ cid }) => nameOfCid(cid)).join(' ')}) -(${unpinned.map(nameOfCid).join(' ')})`,
-        ),
-      ),
+      events.on('pin:apply', ({ revision, changes }) => {
+        const last = new Map(changes.map((each) => [nameOfCid((each.kind === 'pin' ? each.pin : each).cid), each.kind]))
+        const list = (kind: string): string => [...last.keys()].filter((name) => last.get(name) === kind).join(' ')
+        tell(`applied ${revision}: +(${list('pin')}) -(${list('unpin')})`)
+      }),
       events.on('snapshot:install', ({ revision }) => tell(`installed a snapshot at ${revision}`)),
       events.on('leader:change', ({ leader, term }) => tell(`sees ${leader ?? 'nobody'} lead in term ${term}`)),
     ]

@@ -6,9 +6,12 @@
 import { type AbortOptions, type ClusterEvent, RevisionGoneError } from '@pinset/interface'
 import { addAbortListener } from 'node:events'
 
+import { type PackedPin, PinPacker, unpack } from './packed-pins.ts'
+
 /** Events that came together. */
 interface Batch {
-  readonly events: readonly ClusterEvent[]
+  /** The first reader unpacks them for all readers. */
+  events: readonly (ClusterEvent | PackedPin)[]
   /** The revision of the pinset after these events. */
   readonly revision: number
   readonly bytes: number
@@ -19,6 +22,7 @@ export class EventBuffer {
   /** By number. The numbers have no gaps. */
   readonly #kept = new Map<number, Batch>()
   readonly #waiting = new Set<() => void>()
+  readonly #packer = new PinPacker()
   #first = 0
   #end = 0
   #bytes = 0
@@ -32,14 +36,15 @@ export class EventBuffer {
     this.#maxBytes = maxBytes
   }
 
-  add(events: readonly ClusterEvent[]): void {
+  add(events: readonly ClusterEvent[], { isRead = true } = {}): void {
     if (events.length === 0) return
     let bytes = 0
     for (const event of events) {
       if ('revision' in event) this.#revision = event.revision
       bytes += bytesOf(event)
     }
-    this.#kept.set(this.#end, { events, revision: this.#revision, bytes })
+    const kept = isRead ? events : events.map((event) => this.#packer.pack(event))
+    this.#kept.set(this.#end, { events: kept, revision: this.#revision, bytes })
     this.#end += 1
     this.#bytes += bytes
     while (this.#bytes > this.#maxBytes) this.#removeFirst()
@@ -94,7 +99,9 @@ export class EventBuffer {
       if (batch !== undefined) {
         const isNew = next >= now
         next += 1
-        for (const event of batch.events) if (isNew || ('revision' in event && event.revision > revision)) yield event
+        const events = batch.events.map(unpack)
+        batch.events = events
+        for (const event of events) if (isNew || ('revision' in event && event.revision > revision)) yield event
       } else if (next === this.#end) await this.#more(signal)
       else
         throw new RevisionGoneError(

@@ -61,7 +61,7 @@ export class EventFeed implements Startable {
     this.#buffer.skipTo(status.appliedIndex)
     this.#compare(status)
     this.#unsubscribe.push(
-      events.on('pin:apply', ({ changes }) => this.#buffer.add(changes)),
+      events.on('pin:apply', ({ changes }) => this.#buffer.add(changes, { isRead: this.#readers > 0 })),
       events.on('snapshot:install', ({ revision }) => this.#buffer.skipTo(revision)),
       events.on('status:change', (changed) => this.#compare(changed)),
       rpc.handle(CHANGES, ({ after }, { signal }) => this.#respondWithChanges(after, signal)),

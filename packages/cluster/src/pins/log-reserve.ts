@@ -16,6 +16,8 @@ const MAX_BYTES_PER_MS = 50_000
 const MAX_VALID_MS = 10_000
 /** A write waits this long for a voter. The response then counts for later writes. */
 const WAIT_MS = 50
+/** A check that has passed counts for this part of the time in which its measurements are valid. */
+const PASS_SHARE = 0.1
 
 export interface LogReserveComponents {
   readonly consensus: Pick<Consensus, 'peers'>
@@ -29,10 +31,23 @@ export class LogReserve {
   readonly #peerId: PeerId
   readonly #waits = new Map<PeerId, Promise<void>>()
   #own = { freeBytes: Promise.resolve(Infinity), untilMs: 0 }
+  /** The last check that has passed. As in `performance.now()`. */
+  #pass = { renewMs: 0, untilMs: 0 }
 
   constructor(components: LogReserveComponents, peerId: PeerId) {
     this.#components = components
     this.#peerId = peerId
+  }
+
+  /** Whether a recent check still counts. Renews it in the background, so a stream of pins never waits. */
+  hasRoom(): boolean {
+    const nowMs = performance.now()
+    if (nowMs >= this.#pass.untilMs) return false
+    if (nowMs >= this.#pass.renewMs) {
+      this.#pass.renewMs = Infinity
+      this.check().catch(() => {}) // the next pin gets this error
+    }
+    return true
   }
 
   /** @throws {NoSpaceError} when this peer has reached the reserve, or no majority of the voters is above it. */
@@ -44,6 +59,8 @@ export class LogReserve {
       asked.map((each) => (each.peerId === this.#peerId ? this.#measure() : this.#ask(each))),
     )
     signal?.throwIfAborted()
+    const passMs = PASS_SHARE * validMs(Math.min(...free))
+    this.#pass = { renewMs: performance.now() + passMs / 2, untilMs: performance.now() + passMs }
     const full = asked.filter((_, at) => (free[at] ?? Infinity) < MIN_FREE_BYTES)
     const fullVoters = voters.filter((voter) => full.includes(voter))
     if (full.length === 0) return

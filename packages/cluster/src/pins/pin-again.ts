@@ -32,7 +32,7 @@ interface Present {
 /**
  * Like `Consensus.logPin`. The first attempt trusts the pinset of this peer, and has a condition in case this peer is behind.
  *
- * @param isUnknown - this peer has no pin for the CID. Then nothing is read.
+ * @param isUnknown - the CID is probably new. Then nothing is read before the first attempt.
  */
 export async function logPinAgain(
   log: Log,

@@ -1,6 +1,6 @@
 /**
  * Finds out whether a CID belongs to private content: an inner block of a private pin, a removed private pin, or
- * content that was added without a pin. Only the IPFS nodes know inner blocks, so the members are asked.
+ * content that was added without a pin. Only the IPFS nodes know inner blocks, so the members are asked, unless the `BlockFilter` lacks the CID.
  *
  * In doubt, a CID is private. There is doubt if a silent member may have the only copy of a private pin.
  */
@@ -9,8 +9,10 @@ import {
   type AbortOptions,
   type Consensus,
   type IpfsAccess,
+  type Logger,
   type PeerId,
   type Pin,
+  type PinsetChange,
   type Provenance,
   type Rpc,
   type Startable,
@@ -20,7 +22,8 @@ import type { CID } from 'multiformats/cid'
 import { addAbortListener } from 'node:events'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
-import { MAX_PROVENANCES, MAX_UNFINISHED, PROVENANCE, splitList, UNFINISHED } from '../rpc/methods.ts'
+import { LIST_BLOCKS, MAX_PROVENANCES, MAX_UNFINISHED, PROVENANCE, splitList, UNFINISHED } from '../rpc/methods.ts'
+import { BlockFilter } from './block-filter.ts'
 
 /** `public`: the CID has a public pin. `foreign`: the cluster does not know it as private content. */
 export type Verdict = 'private' | 'public' | 'foreign'
@@ -29,16 +32,19 @@ export interface PrivateContentComponents {
   readonly consensus: Pick<Consensus, 'events' | 'find' | 'state' | 'status'>
   readonly rpc: Rpc
   /** Undefined: the node knows nothing about privacy. */
-  readonly access: Pick<IpfsAccess, 'provenance'> | undefined
+  readonly access: Pick<IpfsAccess, 'listBlocks' | 'provenance'> | undefined
   readonly watch: Pick<IpfsWatch, 'error'>
+  readonly logger: Logger
 }
 
 /** A member that needs longer is skipped until its call has ended. So a frozen IPFS node delays few pins. */
 const RESPONSE_MS = 1_000
+const NO_BLOCKS = { checksums: [], position: '', isComplete: true }
 
 export class PrivateContent implements Startable {
   readonly #components: PrivateContentComponents
   readonly #self: PeerId
+  readonly #filter: BlockFilter
   readonly #stopped = new AbortController()
   readonly #ends: (() => void)[] = []
   readonly #queue: ({ readonly cids: readonly CID[] } & PromiseWithResolvers<readonly Verdict[]>)[] = []
@@ -56,29 +62,39 @@ export class PrivateContent implements Startable {
   constructor(components: PrivateContentComponents, self: PeerId) {
     this.#components = components
     this.#self = self
+    this.#filter = new BlockFilter(components, (signal) => this.#chooseWitnesses(signal))
   }
 
   async start(): Promise<void> {
     const { consensus, rpc } = this.#components
     this.#ends.push(
       rpc.handle(PROVENANCE, (cids, { signal }) => this.#askOwnNode(cids, signal)),
-      consensus.events.on('pin:apply', ({ pinned, moved, changes }) => {
-        this.#mayBeStale ||=
-          this.#allocations.size > 0 && (moved.length > 0 || changes.some((each) => each.kind !== 'pin' || !each.isNew))
-        for (const found of [this.#allocations, this.#scan?.found]) if (found) addAllocations(found, pinned)
-      }),
+      rpc.handle(
+        LIST_BLOCKS,
+        async (after, { signal }) => (await this.#node?.listBlocks(after, { signal })) ?? NO_BLOCKS,
+      ),
+      consensus.events.on('pin:apply', ({ changes }) => changes.forEach((change) => this.#follow(change))),
+      // This includes a new leader, and a member that has become reachable.
+      consensus.events.on('status:change', () => this.#filter.invalidate()),
       consensus.events.on('leader:change', () => void (this.#leadership = { hasCaughtUp: false })),
       consensus.events.on('snapshot:install', () => {
         this.#isScanned = false
         this.#scan = null
+        this.#filter.invalidate()
       }),
     )
+    await this.#filter.worker.start()
   }
 
   async stop(): Promise<void> {
     for (const end of this.#ends.splice(0)) end()
     this.#stopped.abort(new Error('the peer is stopping'))
-    await this.#scan?.done
+    await Promise.all([this.#filter.worker.stop(), this.#scan?.done])
+  }
+
+  /** False if `check` would certainly not say `private`. Reads only memory. */
+  mayBePrivate(cid: CID): boolean {
+    return !this.#filter.lacks(cid)
   }
 
   /**
@@ -87,18 +103,52 @@ export class PrivateContent implements Startable {
    * @throws {NoLeaderError} {RevisionTimeoutError} this peer cannot catch up, so it may not know all private pins.
    */
   async check(cids: readonly CID[], { signal }: AbortOptions = {}): Promise<readonly Verdict[]> {
-    const { consensus } = this.#components
-    const leadership = this.#leadership
-    if (!leadership.hasCaughtUp && cids.length > 0) {
-      if (absenceText(consensus.status()) !== null) return cids.map(() => 'private')
-      await consensus.find([], { consistency: 'linearizable', signal })
-      leadership.hasCaughtUp = true
-    }
+    if (cids.length === 0 || !(await this.#catchUp(signal))) return cids.map(() => 'private')
     const call = { cids, ...Promise.withResolvers<readonly Verdict[]>() }
     this.#queue.push(call)
     if (!this.#isAsking) void this.#drain()
     using _ = signal && addAbortListener(signal, () => call.reject(signal.reason))
     return await call.promise
+  }
+
+  #follow(change: PinsetChange): void {
+    if (change.before !== undefined && this.#allocations.size > 0) this.#mayBeStale = true
+    for (const pin of [change.before?.pin, change.kind === 'pin' ? change.pin : undefined]) {
+      if (pin?.visibility !== 'private') continue
+      // The node learns of a removed pin later than this peer.
+      this.#filter.addPin(pin.cid)
+      this.#filter.invalidate()
+    }
+    if (change.kind !== 'pin') return
+    addAllocations(this.#allocations, change.pin)
+    if (this.#scan !== null) addAllocations(this.#scan.found, change.pin)
+  }
+
+  /** @returns false if this peer is out of its cluster. */
+  async #catchUp(signal: AbortSignal | undefined): Promise<boolean> {
+    const { consensus } = this.#components
+    const leadership = this.#leadership
+    if (leadership.hasCaughtUp) return true
+    if (absenceText(consensus.status()) !== null) return false
+    await consensus.find([], { consistency: 'linearizable', signal })
+    return (leadership.hasCaughtUp = true)
+  }
+
+  /** The members that would be asked about a CID, and those of them that are reachable. */
+  async #chooseMembers(): Promise<{ count: number; reachable: readonly PeerId[]; hasPrivatePins: boolean }> {
+    if (!this.#isScanned) await this.#scanBriefly()
+    if (this.#isScanned && this.#allocations.size === 0)
+      return { count: 1, reachable: [this.#self], hasPrivatePins: false }
+    const { members } = this.#components.consensus.status()
+    const reachable = members.flatMap((each) => (each.reachable || each.peerId === this.#self ? each.peerId : []))
+    return { count: members.length, reachable, hasPrivatePins: true }
+  }
+
+  /** The members whose nodes together know all private blocks. Null: there is doubt. */
+  async #chooseWitnesses(signal: AbortSignal): Promise<readonly PeerId[] | null> {
+    if (!(await this.#catchUp(signal))) return null
+    const { count, reachable } = await this.#chooseMembers()
+    return this.#isScanned && (reachable.length === count || (await this.#haveAllPins(reachable))) ? reachable : null
   }
 
   async #drain(): Promise<void> {
@@ -130,18 +180,14 @@ export class PrivateContent implements Startable {
 
   async #askMembers(cids: readonly CID[]): Promise<readonly Verdict[]> {
     if (cids.length === 0) return []
-    const { consensus, rpc } = this.#components
     const { signal } = this.#stopped
-    if (!this.#isScanned) await this.#scanBriefly()
-    const hasPrivatePins = !this.#isScanned || this.#allocations.size > 0
-    const members = consensus.status().members.filter(({ peerId }) => hasPrivatePins || peerId === this.#self)
-    const responses = await this.#ask(
-      members.flatMap(({ peerId, reachable }) => (reachable || peerId === this.#self ? peerId : [])),
-      (peerId) =>
-        peerId === this.#self ? this.#askOwnNode(cids, signal) : rpc.call(peerId, PROVENANCE, cids, { signal }),
+    const { count, reachable, hasPrivatePins } = await this.#chooseMembers()
+    const responses = await this.#ask(reachable, (peerId) =>
+      peerId === this.#self
+        ? this.#askOwnNode(cids, signal)
+        : this.#components.rpc.call(peerId, PROVENANCE, cids, { signal }),
     )
-    const isSure =
-      !hasPrivatePins || responses.size === members.length || (await this.#haveAllPins([...responses.keys()]))
+    const isSure = !hasPrivatePins || responses.size === count || (await this.#haveAllPins([...responses.keys()]))
     const lists = [...responses.values()]
     return cids.map((_, at) => {
       const isKnownAs = (provenance: Provenance): boolean => lists.some((list) => list[at] === provenance)
@@ -150,9 +196,14 @@ export class PrivateContent implements Startable {
   }
 
   async #askOwnNode(cids: readonly CID[], signal: AbortSignal): Promise<readonly Provenance[]> {
+    return (await this.#node?.provenance(cids, { signal })) ?? cids.map(() => 'unknown')
+  }
+
+  /** Undefined for a Kubo. @throws when the node does not work. */
+  get #node(): PrivateContentComponents['access'] {
     const { access, watch } = this.#components
     if (watch.error !== null) throw new Error(watch.error)
-    return (await access?.provenance(cids, { signal })) ?? cids.map(() => 'unknown')
+    return access
   }
 
   /** Whether one of these members has a complete copy of each private pin. */
@@ -198,8 +249,10 @@ export class PrivateContent implements Startable {
     const found = new Map<string, Pick<Pin, 'allocations'>>()
     const scan = async (): Promise<void> => {
       for await (const { records } of pinsetPages(this.#components.consensus, { signal: this.#stopped.signal })) {
-        const pins = records.map(({ pin }) => pin)
-        addAllocations(found, pins)
+        for (const { pin } of records) {
+          addAllocations(found, pin)
+          if (pin.visibility === 'private') this.#filter.addPin(pin.cid)
+        }
       }
       if (this.#scan?.found !== found) return
       this.#allocations = found
@@ -214,9 +267,8 @@ export class PrivateContent implements Startable {
   }
 }
 
-function addAllocations(found: Map<string, Pick<Pin, 'allocations'>>, pins: readonly Pin[]): void {
-  for (const { visibility, allocations } of pins)
-    if (visibility === 'private') found.set(allocations.join(), { allocations })
+function addAllocations(found: Map<string, Pick<Pin, 'allocations'>>, { visibility, allocations }: Pin): void {
+  if (visibility === 'private') found.set(allocations.join(), { allocations })
 }
 
 async function briefly(work: Promise<unknown>): Promise<void> {

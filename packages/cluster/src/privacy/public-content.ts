@@ -80,9 +80,10 @@ export class PublicContent implements Startable {
       if (this.#isAbsent) invalidate()
     }
     this.#ends.push(
-      consensus.events.on('pin:apply', ({ changes, pinned }) => {
+      consensus.events.on('pin:apply', ({ changes }) => {
         if (changes.some((each) => each.kind !== 'pin' || !each.isNew)) invalidate()
-        else if (pinned.some((pin) => visibilityOf(pin) === 'public')) this.#blocks.outdate()
+        else if (changes.some((each) => each.kind === 'pin' && visibilityOf(each.pin) === 'public'))
+          this.#blocks.outdate()
       }),
       consensus.events.on('snapshot:install', invalidate),
       consensus.events.on('status:change', onStatus),

@@ -4,16 +4,17 @@
  * The node gets the whole pinset after each start, but only when this peer has caught up: a pin may have become
  * private while the peer was away.
  *
- * A public pin that the node learns late is only private for longer. So new public pins wait while many more arrive, and do not slow down an import.
+ * A public pin that the node learns late is only private for longer. So new public pins follow the `WritePace`, and do not slow down writes.
  */
 import { type PinsetPage, pinsetPages } from '@pinset/consensus'
 import { Worker } from '@pinset/dag'
-import type { Consensus, ConsensusEvents, IpfsAccess, IpfsRoot, Logger, Pin, Startable } from '@pinset/interface'
+import type { Consensus, IpfsAccess, IpfsRoot, Logger, Pin, PinMode, PinsetChange, Startable } from '@pinset/interface'
 import { cidKey, visibilityOf } from '@pinset/model'
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
+import type { WritePace } from '../monitor/write-pace.ts'
 import type { PrivateContent } from './private-content.ts'
 
 const RETRY_MS = 1_000
@@ -21,25 +22,23 @@ const IDLE_MS = 60_000
 const BATCH_ROOTS = 2048
 /** With more waiting changes, the node gets the whole pinset again. */
 const MAX_CHANGES = 100_000
-/** The pause after a batch of public pins grows by a millisecond for each pin that has arrived since the batch before. */
-const PAUSE_MS = { least: 20, most: 1_000 }
-/** With more new pins in one pause, the batch waits for another pause. */
-const MAX_ARRIVALS = 1_000
 
 export interface PublicRootsComponents {
   readonly consensus: Pick<Consensus, 'events' | 'ready' | 'state'>
   readonly access: IpfsAccess
   readonly watch: Pick<IpfsWatch, 'check' | 'onCheck' | 'store'>
   readonly privateContent: Pick<PrivateContent, 'check'>
+  readonly pace: WritePace
   readonly logger: Logger
 }
 
 export function followPublicRoots(components: PublicRootsComponents, maxChanges = MAX_CHANGES): Startable {
-  const { consensus, watch } = components
+  const { consensus, pace, watch } = components
   const sender = new RootSender(components, maxChanges)
   const deciding = decideReads(components, (root) => sender.isWaiting(root.cid) || sender.change(root))
   const ends = [
-    consensus.events.on('pin:apply', (applied) => sender.onApply(applied)),
+    consensus.events.on('pin:apply', ({ changes }) => sender.onApply(changes)),
+    pace.onHurry(() => sender.worker.wake()),
     consensus.events.on('snapshot:install', () => sender.beginAgain()),
     watch.onCheck(() => sender.worker.wake()),
   ]
@@ -59,14 +58,12 @@ class RootSender {
   readonly #maxChanges: number
   /** Changes that are sent at once. */
   readonly #urgent = new Map<string, IpfsRoot>()
-  /** New public pins. They are newer than the urgent changes of the same CIDs. */
-  readonly #published = new Map<string, IpfsRoot>()
+  /** The modes of new public pins. They are newer than the urgent changes of the same CIDs. */
+  readonly #published = new Map<string, PinMode>()
   /** The pages of the pinset that the node still needs. */
   #pages: AsyncIterator<PinsetPage, void> | 'all' | 'none' = 'none'
   /** The instance of the node that has forgotten the public pins of its past. */
   #instance: string | undefined
-  /** Public pins that have arrived since the last batch began. */
-  #arrivals = 0
   /** When the next batch of public pins may begin, as in `performance.now()`. */
   #nextBatchMs = 0
 
@@ -92,26 +89,24 @@ class RootSender {
     return this.#urgent.has(cidKey(cid)) || this.#published.has(cidKey(cid))
   }
 
-  onApply({ pinned, unpinned, changes }: ConsensusEvents['pin:apply']): void {
-    // A change of an existing pin may take rights away, and somebody may wait for an upload.
-    const pressing = changes.filter((each) => each.kind !== 'pin' || !each.isNew || each.isUpload)
-    const urgent = new Set(pressing.map((each) => cidKey(each.kind === 'pin' ? each.pin.cid : each.cid)))
-    for (const pin of pinned) {
-      if (pin.visibility === 'private' || (urgent.size > 0 && urgent.has(cidKey(pin.cid)))) this.change(rootOf(pin))
-      else this.#addPublic(pin)
+  onApply(changes: readonly PinsetChange[]): void {
+    for (const change of changes) {
+      if (change.kind !== 'pin') this.change({ cid: change.cid, state: 'unpinned', mode: 'recursive' })
+      else if (change.isNew && change.isUpload !== true && change.pin.visibility !== 'private')
+        this.#addPublic(change.pin)
+      // A change of an existing pin may take rights away, and somebody may wait for an upload.
+      else this.change(rootOf(change.pin))
     }
-    for (const cid of unpinned) this.change({ cid, state: 'unpinned', mode: 'recursive' })
+    this.worker.wake()
   }
 
   #addPublic(pin: Pin): void {
-    this.worker.wake()
-    this.#arrivals += 1
     if (this.#published.size >= this.#maxChanges) {
       this.#published.clear()
       this.#pages = 'all'
     }
     // A listing that has not begun will find the pin.
-    if (this.#pages !== 'all') this.#published.set(cidKey(pin.cid), rootOf(pin))
+    if (this.#pages !== 'all') this.#published.set(cidKey(pin.cid), pin.mode)
   }
 
   change(root: IpfsRoot): void {
@@ -138,7 +133,7 @@ class RootSender {
 
   /** Sends the urgent changes, and one batch of public pins if it is due. @returns when to call this again, in milliseconds. */
   async #send(signal: AbortSignal): Promise<number> {
-    const { access, watch } = this.#components
+    const { access, pace, watch } = this.#components
     const instance = watch.store?.instance
     if (instance === undefined) return IDLE_MS
     if (instance !== this.#instance) {
@@ -146,22 +141,28 @@ class RootSender {
       this.#pages = 'all'
       await access.setRoots([], 'first', { signal })
     }
-    while (this.#urgent.size > 0) await access.setRoots(takeBatch(this.#urgent), 'changes', { signal })
+    while (this.#urgent.size > 0) {
+      const roots = takeBatch(this.#urgent).map(([, root]) => root)
+      await access.setRoots(roots, 'changes', { signal })
+    }
     if (this.#published.size === 0 && this.#pages === 'none') return IDLE_MS
-    if (performance.now() >= this.#nextBatchMs) await this.#sendPublic(signal)
-    return this.#nextBatchMs - performance.now()
+    const waitMs = Math.max(pace.putOffMs(), this.#nextBatchMs - performance.now())
+    if (waitMs > 0) return waitMs
+    await this.#sendPublic(signal)
+    // A rest of the worker would delay urgent changes too.
+    this.#nextBatchMs = performance.now() + pace.gatherMs()
+    return 0
   }
 
   async #sendPublic(signal: AbortSignal): Promise<void> {
     const { access, consensus } = this.#components
-    const arrivals = this.#arrivals
-    this.#arrivals = 0
-    this.#nextBatchMs = performance.now() + (arrivals === 0 ? 0 : Math.min(PAUSE_MS.most, PAUSE_MS.least + arrivals))
-    if (arrivals > MAX_ARRIVALS) return
     // The listing begins while no urgent change waits. An older change would overwrite a page.
     if (this.#pages === 'all') this.#pages = pinsetPages(consensus, { signal })
     const pages = this.#pages
-    if (this.#published.size > 0) await access.setRoots(takeBatch(this.#published), 'changes', { signal })
+    const published = takeBatch(this.#published).map(([key, mode]): IpfsRoot => {
+      return { cid: CID.decode(Buffer.from(key, 'latin1')), state: 'public', mode }
+    })
+    if (published.length > 0) await access.setRoots(published, 'changes', { signal })
     if (pages === 'none') return
     const roots = (await pages.next()).value?.records.map(({ pin }) => rootOf(pin))
     if (roots !== undefined) await access.setRoots(roots, 'next', { signal })
@@ -169,11 +170,11 @@ class RootSender {
   }
 }
 
-function takeBatch(changes: Map<string, IpfsRoot>): readonly IpfsRoot[] {
+function takeBatch<Value>(changes: Map<string, Value>): readonly (readonly [string, Value])[] {
   const batch = []
-  for (const [key, root] of changes) {
-    changes.delete(key)
-    if (batch.push(root) === BATCH_ROOTS) break
+  for (const entry of changes) {
+    changes.delete(entry[0])
+    if (batch.push(entry) === BATCH_ROOTS) break
   }
   return batch
 }

@@ -4,6 +4,7 @@
  * A newer version may send further fields and words. It must also do without the fields that it has added.
  */
 import {
+  BLOCK_LIST_LIMITS,
   type Copy,
   COPY_STATES,
   MAX_DAMAGED_LISTED,
@@ -240,3 +241,12 @@ const provenance = word(['unknown', 'private', 'foreign'], 'private')
 
 /** See `IpfsAccess.provenance`. */
 export const PROVENANCE = call('ipfs.provenance', list(cid, MAX_PROVENANCES), list(provenance, MAX_PROVENANCES))
+
+const checksums = list(count, BLOCK_LIST_LIMITS.maxBlocks)
+
+/** See `IpfsAccess.listBlocks`. */
+export const LIST_BLOCKS = call(
+  'ipfs.list-blocks',
+  text,
+  z.object({ checksums, position: text, isComplete: z.boolean() }),
+)

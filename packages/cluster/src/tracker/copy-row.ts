@@ -120,6 +120,7 @@ export const SCHEMA = `
     END) STORED
   );
   CREATE INDEX IF NOT EXISTS waiting ON copies (queue, dueMs) WHERE queue NOT NULL AND takenFrom IS NULL;
+  CREATE INDEX IF NOT EXISTS taken ON copies (id) WHERE takenFrom NOT NULL;
   CREATE INDEX IF NOT EXISTS searched ON copies (askMs) WHERE ${IS_SEARCHED};
   CREATE INDEX IF NOT EXISTS unfinished ON copies (status, cid) WHERE status <> 'pinned';
   CREATE TABLE IF NOT EXISTS counts (

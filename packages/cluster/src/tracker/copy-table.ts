@@ -27,7 +27,8 @@ import { type SqliteError, SqliteThread, type Statement } from './sqlite-thread.
 
 /** Begins the work for a CID anew, because the pinset and the IPFS node may differ. */
 export interface NewWork {
-  readonly cid: CID
+  /** A CID, or its `rowKey`. */
+  readonly cid: CID | string
   readonly queue: FirstQueue
   /** The size in the pinset, if it is known. */
   readonly pinBytes?: number | undefined
@@ -66,11 +67,14 @@ const ROW = `json_object('key', lower(hex(cid)), ${COLUMNS.map((name) => `'${nam
 const OF_KEYS = 'FROM copies WHERE cid IN (SELECT unhex(value) FROM json_each(?1))'
 const DUE = 'FROM copies WHERE queue = ?1 AND takenFrom IS NULL AND dueMs <= ?2 ORDER BY dueMs LIMIT ?3'
 const SEARCHED = `FROM copies INDEXED BY searched WHERE ${IS_SEARCHED}`
-/** The parameters: keys and sizes as JSON, the queue, `dueMs`, the time, `search` and `damage`. An empty text keeps the value of the row. */
+/**
+ * The parameters: keys and sizes as JSON, the queue, `dueMs`, the time, `search` and `damage`. An empty text keeps the value of the row.
+ * Sorted rows take half the time, here and in the later steps.
+ */
 const BEGIN_WORK = `
   INSERT INTO copies (cid, queue, dueMs, sinceMs, changedMs, pinBytes, search, damage)
   SELECT unhex(value ->> 0), ?2, ?3, ?4, ?4, value ->> 1, iif(?5 = '', 'unknown', ?5), iif(?6 = '', 'none', ?6)
-  FROM json_each(?1) WHERE true
+  FROM json_each(?1) WHERE true ORDER BY 1
   ON CONFLICT DO UPDATE SET serial = serial + 1, queue = ?2, dueMs = ?3, sinceMs = ?4, changedMs = ?4,
     attempts = 0, error = '', errorCode = NULL, neededBytes = 0, pinBytes = iif(excluded.pinBytes > 0, excluded.pinBytes, pinBytes),
     search = iif(?5 = '' AND ?2 = 'new', search, excluded.search),
@@ -196,19 +200,26 @@ export class CopyTable {
   async begin(works: readonly NewWork[], revision = this.revision): Promise<void> {
     if (works.length === 0 && revision === this.revision) return
     const statements: Statement[] = []
-    const keys: string[] = []
-    for (const group of Map.groupBy(works, (work) =>
-      [work.queue, work.isUrgent, work.search, work.damage].join(),
-    ).values()) {
-      const { queue, isUrgent = false, search = '', damage = '' } = group[0] as NewWork
-      const dueMs = -this.nowMs - (isUrgent ? URGENT_MS : 0)
-      const items = group.map(({ cid, pinBytes = 0 }) => [rowKey(cid), pinBytes] as const)
-      for (const [key] of items) keys.push(key)
+    const { nowMs } = this
+    const keys = new Set<string>()
+    const groups = Map.groupBy(works, ({ queue, isUrgent, search, damage }, at) => {
+      return `${queue}${isUrgent}${search}${damage}${at >= works.length - PAGE_ROWS}`
+    })
+    const lastPage = new Set(works.slice(-PAGE_ROWS))
+    for (const group of groups.values()) {
+      const first = group[0] as NewWork
+      const { queue, isUrgent = false, search = '', damage = '' } = first
+      // The newest pins of a long list must not wait for the others.
+      const dueMs = -nowMs - (isUrgent ? URGENT_MS : 0) - (lastPage.has(first) ? 1 : 0)
+      const items = group.map(
+        ({ cid, pinBytes = 0 }) => [typeof cid === 'string' ? cid : rowKey(cid), pinBytes] as const,
+      )
+      for (const [key] of items) keys.add(key)
       statements.push([BEGIN_WORK, JSON.stringify(items), queue, dueMs, Date.now(), search, damage])
     }
     this.revision = revision
-    const taken = `SELECT ${ROW} ${OF_KEYS} AND takenFrom NOT NULL`
-    const rows = await this.#write<StoredRow>(...statements, [taken, JSON.stringify(keys)])
+    const taken = await this.#write<StoredRow>(...statements, [`SELECT ${ROW} FROM copies WHERE takenFrom NOT NULL`])
+    const rows = taken.filter(({ key }) => keys.has(key))
     if (rows.length > 0) this.#init.onInterrupt(rows)
   }
 
@@ -293,7 +304,7 @@ export class CopyTable {
 }
 
 /** The key of a CID in a `Row`. */
-function rowKey({ bytes }: CID): string {
+export function rowKey({ bytes }: CID): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('hex')
 }
 

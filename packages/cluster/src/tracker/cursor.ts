@@ -5,11 +5,11 @@
  */
 import { pinsetPages } from '@pinset/consensus'
 import { Worker } from '@pinset/dag'
-import type { Consensus, ConsensusEvents, Logger, PinRecord } from '@pinset/interface'
-import { cidKey } from '@pinset/model'
+import type { Consensus, ConsensusEvents, Logger, PinRecord, PinsetChange } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import type { CopyTable, NewWork } from './copy-table.ts'
+import type { WritePace } from '../monitor/write-pace.ts'
+import { type CopyTable, type NewWork, rowKey } from './copy-table.ts'
 import { BATCH_ROWS, beganIn, type Jobs } from './jobs.ts'
 import type { TrackerSettings } from './tracker-settings.ts'
 
@@ -17,26 +17,15 @@ export interface CursorComponents {
   readonly consensus: Pick<Consensus, 'events' | 'find' | 'state' | 'status' | 'unapplied'>
   readonly table: CopyTable
   readonly jobs: Jobs
+  /** The cursor counts the changes for it. */
+  readonly pace: WritePace
   /** Whether this CID is the root of an upload to this peer. */
   readonly isUploaded: (cid: CID) => boolean
   readonly logger: Logger
 }
 
-type Applied = ConsensusEvents['pin:apply']
-/** `isLive`: this peer had caught up when the event came. */
-type Received = Applied & { readonly isLive: boolean }
-
-/** While the pinset changes, each step uses at most this part of the time. Then writes come first, and batches fill. */
-const BUSY_SHARE = 0.1
-/** The pinset counts as changing for this time after an event. An import has few events, so each change adds to the time. */
-const BUSY_MS = 20
-const BUSY_MS_PER_CHANGE = 0.5
-const MAX_BUSY_MS = 1_000
-/** Each step has a fixed cost. So in a steady stream of changes, they gather for this time, and then pass all steps together. */
-const GATHER_MS = 400
-/** A stream has at least about this many events in `GATHER_MS`. */
-const STREAM_EVENTS = 6
-const MAX_UNWRITTEN_CHANGES = 50_000
+/** A burst ends the wait for the table at this number of changed pins. At twice the number, the cursor drops them, and searches the pinset later. */
+const MAX_PUT_OFF_PINS = 50_000
 
 export class Cursor {
   readonly #components: CursorComponents
@@ -44,12 +33,12 @@ export class Cursor {
   readonly #writer: Worker
   readonly #searcher: Worker
   readonly #unsubscribe: (() => void)[] = []
-  #events: Received[] = []
-  #unwrittenChanges = 0
-  #lastEventMs = -Infinity
-  #busyUntilMs = 0
-  /** The number of events at `#lastEventMs`, with exponential decay. */
-  #eventCount = 0
+  /** The work that the table lacks, by its key. It holds no pins or CIDs, because they are dear for the garbage collector. */
+  #works = new Map<string, NewWork>()
+  /** The revision of the last event in `#works`. */
+  #receivedRevision = 0
+  /** False if `#works` has only new pins of unknown size. They count as queued also without a row. */
+  #changesCounts = false
   /** The table has the changes up to this revision, except those in `#missed`. */
   #revision = 0
   #missed: { readonly after: number; readonly upTo: number } | null = null
@@ -60,15 +49,18 @@ export class Cursor {
   constructor(components: CursorComponents, settings: TrackerSettings) {
     this.#components = components
     this.#settings = settings
-    const { logger } = components
-    const write = (): Promise<number> => this.flush().then(() => Infinity)
-    this.#writer = new Worker({ task: 'follow the pinset', logger, share: this.share, minRestMs: this.gatherMs }, write)
+    const { logger, pace } = components
+    const init = { task: 'follow the pinset', logger, share: pace.share, minRestMs: pace.gatherMs }
+    this.#writer = new Worker({ ...init, subscribe: () => [pace.onHurry(() => this.#writer.wake())] }, async () => {
+      const putOffMs = this.#works.size < MAX_PUT_OFF_PINS ? pace.putOffMs() : 0
+      return putOffMs > 0 ? putOffMs : await this.flush().then(() => Infinity)
+    })
     this.#searcher = new Worker({ task: 'search the pinset for changes', logger }, (signal) => this.#findMissed(signal))
   }
 
   async start(): Promise<void> {
     const { consensus, table } = this.#components
-    this.#unapplied = new Set((await consensus.unapplied()).pins()?.map(({ cid }) => cidKey(cid)))
+    this.#unapplied = new Set((await consensus.unapplied()).pins()?.map(({ cid }) => rowKey(cid)))
     this.#unsubscribe.push(
       consensus.events.on('pin:apply', (event) => this.#receive(event)),
       consensus.events.on('snapshot:install', ({ revision }) => this.#miss(revision)),
@@ -87,12 +79,6 @@ export class Cursor {
     await Promise.all([written, this.#writer.stop(), this.#searcher.stop()])
   }
 
-  /** For `WorkerInit.share`. */
-  readonly share = (): number => (performance.now() < this.#busyUntilMs ? BUSY_SHARE : 1)
-
-  /** For `WorkerInit.minRestMs`. 0 unless the pinset changes in a steady stream. */
-  readonly gatherMs = (): number => (this.#countRecentEvents() >= STREAM_EVENTS ? GATHER_MS : 0)
-
   /** The cursor has missed changes, and still searches for them. */
   get isBehind(): boolean {
     return this.#missed !== null
@@ -106,61 +92,66 @@ export class Cursor {
   }
 
   /** Writes the changes of all events. Every later request to the table sees them, also without waiting for this call. */
-  async flush(revision = this.#events.at(-1)?.revision ?? 0): Promise<void> {
+  async flush(revision = this.#receivedRevision): Promise<void> {
     const { jobs, table } = this.#components
-    const works = new Map<string, NewWork>()
-    for (const event of this.#events) this.#collect(event, works)
-    this.#events = []
-    this.#unwrittenChanges = 0
+    const works = this.#takeWorks()
     this.#revision = Math.max(this.#revision, revision)
     // After a power cut, the table may be ahead of the pinset. The reconciler needs to know that.
     const known = Math.max(this.#missed?.after ?? this.#revision, jobs.hasCaughtUp ? 0 : table.revision)
-    await table.begin([...works.values()], known)
+    await table.begin(works, known)
   }
 
-  /** Runs for each batch of Raft, so it does nothing for each pin. */
-  #receive(event: Applied): void {
-    this.#events.push({ ...event, isLive: this.#components.jobs.hasCaughtUp })
-    this.#unwrittenChanges += event.changes.length + 1
-    this.#eventCount = this.#countRecentEvents() + 1
-    this.#lastEventMs = performance.now()
-    this.#busyUntilMs = this.#lastEventMs + Math.min(BUSY_MS + event.changes.length * BUSY_MS_PER_CHANGE, MAX_BUSY_MS)
-    if (this.#unwrittenChanges > MAX_UNWRITTEN_CHANGES) this.#miss(event.revision)
+  /** Like `flush`, for a caller that needs only the counts of the table. Members ask for them also during a burst. */
+  flushForCounts(): void {
+    if (this.#changesCounts) void this.flush()
+  }
+
+  /** Runs on Raft's thread for each batch. */
+  #receive({ changes, revision }: ConsensusEvents['pin:apply']): void {
+    this.#components.pace.count(changes.length)
+    for (const change of changes) this.#collect(change)
+    this.#receivedRevision = revision
+    if (this.#works.size > 2 * MAX_PUT_OFF_PINS) this.#miss(revision)
     this.#writer.wake()
   }
 
-  #countRecentEvents(): number {
-    return this.#eventCount * Math.exp((this.#lastEventMs - performance.now()) / GATHER_MS)
+  #collect(change: PinsetChange): void {
+    const { isUploaded, jobs, pace } = this.#components
+    const key = rowKey(change.kind === 'pin' ? change.pin.cid : change.cid)
+    if (change.kind !== 'pin') return this.#add({ cid: key, queue: 'unpin' })
+    const { pin, before, isNew, isUpload = false } = change
+    if (isUpload) pace.hurry()
+    if (!this.#settings.isAllocatedHere(pin)) {
+      const wasMoved = before !== undefined && before.pin.allocations.join() !== pin.allocations.join()
+      const mayBeStored = wasMoved || isUploaded(pin.cid) || (!jobs.hasCaughtUp && this.#unapplied.has(key))
+      if (mayBeStored) this.#add({ cid: key, queue: 'hand-over' })
+      return
+    }
+    const earlier = isNew ? undefined : this.#works.get(key)
+    let search = earlier === undefined || earlier.queue === 'new' ? earlier?.search : 'unknown'
+    // A peer that catches up sees old pins as new ones.
+    if (isNew || isUpload) search = jobs.hasCaughtUp && !isUpload ? 'new' : 'unknown'
+    const isUrgent = isUpload || earlier?.isUrgent
+    this.#add({ cid: key, queue: 'new', pinBytes: pin.bytes, search, isUrgent })
   }
 
-  #collect({ pinned, moved, unpinned, changes, isLive }: Received, works: Map<string, NewWork>): void {
-    const wasMoved = new Set(moved)
-    for (const pin of pinned) {
-      const { cid, bytes: pinBytes } = pin
-      const key = cidKey(cid)
-      const mayBeStored = wasMoved.has(pin) || this.#components.isUploaded(cid) || (!isLive && this.#unapplied.has(key))
-      const earlier = works.get(key)
-      const search = earlier === undefined || earlier.queue === 'new' ? earlier?.search : 'unknown'
-      if (this.#settings.isAllocatedHere(pin))
-        works.set(key, { cid, queue: 'new', pinBytes, search, isUrgent: earlier?.isUrgent })
-      else if (mayBeStored) works.set(key, { cid, queue: 'hand-over' })
-    }
-    for (const cid of unpinned) works.set(cidKey(cid), { cid, queue: 'unpin' })
-    for (const change of changes) {
-      if (change.kind !== 'pin' || (!change.isNew && change.isUpload !== true)) continue
-      const key = cidKey(change.pin.cid)
-      const work = works.get(key)
-      // A peer that catches up sees old pins as new ones.
-      const search = isLive && change.isUpload !== true ? 'new' : 'unknown'
-      if (work?.queue === 'new') works.set(key, { ...work, search, isUrgent: change.isUpload })
-    }
+  #add(work: NewWork & { readonly cid: string }): void {
+    this.#works.set(work.cid, work)
+    this.#changesCounts ||= work.search !== 'new' || work.pinBytes !== undefined
+  }
+
+  #takeWorks(): readonly NewWork[] {
+    const works = [...this.#works.values()]
+    this.#works = new Map()
+    this.#receivedRevision = 0
+    this.#changesCounts = false
+    return works
   }
 
   /** Searches for the changes after `#revision`. @param upTo - Infinity if the pinset has to tell the end. */
   #miss(upTo: number): void {
     this.#missed = { after: this.#missed?.after ?? this.#revision, upTo: Math.max(upTo, this.#missed?.upTo ?? 0) }
-    this.#events = []
-    this.#unwrittenChanges = 0
+    this.#takeWorks()
     this.#searcher.wake()
   }
 

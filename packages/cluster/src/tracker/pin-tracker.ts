@@ -16,6 +16,7 @@ import type { CID } from 'multiformats/cid'
 
 import type { IpfsConnections } from '../monitor/ipfs-connections.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
+import { WritePace } from '../monitor/write-pace.ts'
 import type { Changes, PinInfoResponse } from '../rpc/methods.ts'
 import { Attempts } from './attempts.ts'
 import { pinWaiting } from './batches.ts'
@@ -62,6 +63,7 @@ interface Subject {
  */
 export class PinTracker implements Startable {
   readonly uploads: Uploads
+  readonly pace = new WritePace()
   readonly #components: PinTrackerComponents
   readonly #settings: TrackerSettings
   readonly #parts: StepComponents & { readonly verifier: Verifier }
@@ -91,9 +93,11 @@ export class PinTracker implements Startable {
       },
     })
     const jobs = new Jobs({ ...components, table }, settings, onChanged)
-    const cursor = new Cursor({ ...components, table, jobs, isUploaded: (cid) => this.uploads.has(cid) }, settings)
+    const { pace } = this
+    const isUploaded = (cid: CID): boolean => this.uploads.has(cid)
+    const cursor = new Cursor({ ...components, table, jobs, pace, isUploaded }, settings)
     const quotas = new QuotaGuard(components, { onStop: () => this.#steps.watchQuotas(), signal })
-    const base = { ...components, table, jobs, cursor, quotas }
+    const base = { ...components, table, jobs, cursor, pace, quotas }
     const sources = new Sources(base, settings)
     const attempts = new Attempts({ ...base, sources, onProgress: onChanged, onFree: wake }, settings)
     const reconciler = new Reconciler(base, { intervalMs: settings.reconcileIntervalMs, onReconciled: wake, signal })
@@ -187,8 +191,9 @@ export class PinTracker implements Startable {
    * @param remote - the number of pins that only other peers have to hold.
    */
   async counts(held: number, remote = 0): Promise<PinCounts> {
-    const { attempts, reconciler, watch } = this.#parts
-    const counts = await this.#table.counts()
+    const { attempts, cursor, reconciler, table, watch } = this.#parts
+    cursor.flushForCounts()
+    const counts = await table.counts()
     const unconfirmed = watch.error === null ? 'pin_queued' : 'pin_error'
     const complete = reconciler.isCompared ? 'pinned' : unconfirmed
     return countStatuses(counts, attempts.running.values(), { held, remote, complete })
@@ -316,6 +321,8 @@ export class PinTracker implements Startable {
   async #recorded(subjects: readonly Subject[]): Promise<readonly PinInfoResponse[]> {
     const { watch, ipfsConnections } = this.#components
     const { attempts, cursor, jobs } = this.#parts
+    if (subjects.length === 0) return []
+    this.pace.hurry()
     const table = this.#table
     const areNew = subjects.map(({ record }) => record !== undefined && cursor.isNew(record))
     const rows = await table.find(subjects.map(({ cid }) => cid))

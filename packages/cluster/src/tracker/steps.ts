@@ -3,6 +3,7 @@ import { Worker } from '@pinset/dag'
 import type { Consensus, IpfsConnector, Logger, Rpc, Startable } from '@pinset/interface'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
+import type { WritePace } from '../monitor/write-pace.ts'
 import type { Attempts } from './attempts.ts'
 import { fetchSmall, pinAndUnpin } from './batches.ts'
 import type { CopyTable } from './copy-table.ts'
@@ -23,6 +24,7 @@ export interface StepComponents {
   readonly rpc: Pick<Rpc, 'call'>
   readonly table: CopyTable
   readonly cursor: Cursor
+  readonly pace: WritePace
   readonly jobs: Jobs
   readonly sources: Sources
   readonly attempts: Attempts
@@ -44,19 +46,22 @@ const ASK_AGAIN_SHARE = 0.1
 const SCRUB_RETRY_MS = 5_000
 
 export function createSteps(parts: StepComponents, settings: TrackerSettings): Steps {
-  const { attempts, cursor, jobs, logger, quotas, reconciler, scrubber, sources, table, watch } = parts
-  /** A worker that runs `step` while the IPFS node works and `waitMs` returns 0. */
+  const { attempts, jobs, logger, pace, quotas, reconciler, scrubber, sources, table, watch } = parts
+  /** A worker that runs `round` while the IPFS node works, and no burst of writes puts it off. */
+  const whenFree = (task: string, round: (signal: AbortSignal) => Promise<number>, share = (): number => 1): Worker => {
+    const subscribe = (): (() => void)[] => [pace.onHurry(() => worker.wake())]
+    const worker = new Worker({ task, logger, share, subscribe }, async (signal) =>
+      watch.store === null ? Infinity : pace.putOffMs() || (await round(signal)),
+    )
+    return worker
+  }
+  /** Such a worker that runs `step` while `waitMs` returns 0. */
   const whenDue = (
     task: string,
     waitMs: () => number,
     step: (signal: AbortSignal) => Promise<void>,
-    share = cursor.share,
-  ): Worker =>
-    new Worker({ task, logger, share }, async (signal) => {
-      if (watch.store === null) return Infinity
-      if (waitMs() === 0) await step(signal)
-      return waitMs()
-    })
+    share = pace.share,
+  ): Worker => whenFree(task, async (signal) => waitMs() || (await step(signal).then(waitMs)), share)
   /** Infinity before this peer has caught up. */
   const whenCaughtUp = (queue: Parameters<CopyTable['waitMs']>[0]): number =>
     jobs.hasCaughtUp ? table.waitMs(queue) : Infinity
@@ -95,9 +100,7 @@ export function createSteps(parts: StepComponents, settings: TrackerSettings): S
         (signal) => jobs.runDue(queue, signal, (batch, revision) => reportSizes(parts, batch, { revision, signal })),
       ),
     ),
-    new Worker({ task: 'fetch pins', logger }, async (signal) =>
-      watch.store === null ? Infinity : await attempts.fillSlots(signal),
-    ),
+    whenFree('fetch pins', (signal) => attempts.fillSlots(signal)),
   ]
   const quotaWatch = new Worker({ task: 'read the quotas', logger }, async () => {
     await table.begin((await quotas.takeFitting()).map((cid) => ({ cid, queue: 'new' })))

@@ -9,6 +9,7 @@ import { CommitOutcomeUnknownError, type Consensus, type Lease, type Logger, typ
 import { cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
+import type { WritePace } from '../monitor/write-pace.ts'
 import type { Queue, Row } from './copy-row.ts'
 import type { CopyTable, NewWork } from './copy-table.ts'
 import type { Cursor } from './cursor.ts'
@@ -18,7 +19,8 @@ export interface UploadsComponents {
   readonly consensus: Pick<Consensus, 'find' | 'ready'>
   readonly table: CopyTable
   readonly jobs: Pick<Jobs, 'firstQueue'>
-  readonly cursor: Pick<Cursor, 'flush' | 'gatherMs' | 'isNew'>
+  readonly cursor: Pick<Cursor, 'flush' | 'isNew'>
+  readonly pace: Pick<WritePace, 'gatherMs'>
   readonly logger: Logger
 }
 
@@ -52,9 +54,9 @@ export class Uploads {
   constructor(components: UploadsComponents, signal: AbortSignal) {
     this.#components = components
     this.#signal = signal
-    const { cursor, logger } = components
+    const { logger, pace } = components
     const minRestMs = (): number => {
-      const restMs = cursor.gatherMs()
+      const restMs = pace.gatherMs()
       this.#restsUntilMs = performance.now() + restMs
       return restMs
     }
@@ -102,7 +104,7 @@ export class Uploads {
       const ended = { lease, roots: lease.roots, isFresh: true, looked: Promise.withResolvers<void>() }
       this.#ended.add(ended)
       this.#worker.wake()
-      const isGathering = this.#components.cursor.gatherMs() > 0 || performance.now() < this.#restsUntilMs
+      const isGathering = this.#components.pace.gatherMs() > 0 || performance.now() < this.#restsUntilMs
       if (!isGathering) await ended.looked.promise
     }
   }

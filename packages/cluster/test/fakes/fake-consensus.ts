@@ -92,17 +92,13 @@ export class FakeConsensus implements Consensus {
     pin: Pin,
     { isUpload = false, owner = '', requests = [requestOf(pin, owner)] as readonly StoredRequest[] } = {},
   ): void {
-    const before = this.#pins.get(pin.cid.toString())?.pin.allocations
+    const before = this.#pins.get(pin.cid.toString())
     this.putSilently(pin, requests)
-    const moved = before === undefined || before.join() === pin.allocations.join() ? [] : [pin]
     const revision = this.#revision
     const change = { revision, pin, requests, owners: ownersOf(requests), isNew: before === undefined }
     this.emit('pin:apply', {
       revision,
-      pinned: [pin],
-      moved,
-      unpinned: [],
-      changes: [{ kind: 'pin', ...change, ...(isUpload && { isUpload }) }],
+      changes: [{ kind: 'pin', ...change, ...(before && { before }), ...(isUpload && { isUpload }) }],
     })
   }
 
@@ -112,11 +108,15 @@ export class FakeConsensus implements Consensus {
     const revision = this.#revision
     this.emit('pin:apply', {
       revision,
-      pinned: [],
-      moved: [],
-      unpinned: [cid],
       changes: [
-        { kind: 'unpin', revision, cid, name: record?.pin.name ?? '', owners: ownersOf(record?.requests ?? []) },
+        {
+          kind: 'unpin',
+          revision,
+          cid,
+          name: record?.pin.name ?? '',
+          owners: ownersOf(record?.requests ?? []),
+          ...(record && { before: record }),
+        },
       ],
     })
   }

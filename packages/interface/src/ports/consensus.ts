@@ -120,20 +120,8 @@ export interface PinsetView extends AsyncDisposable {
 
 /** The events of `Consensus.events`, by name. */
 export interface ConsensusEvents extends ReplicaEvents {
-  /**
-   * Pins that one batch of log entries has changed, as they are after the batch. Listeners may miss events, so they also have to compare with the
-   * pinset.
-   */
-  'pin:apply': {
-    readonly revision: number
-    /** New pins, and pins with other options or allocations. */
-    readonly pinned: readonly Pin[]
-    /** The pins in `pinned` that had other allocations before. */
-    readonly moved: readonly Pin[]
-    readonly unpinned: readonly CID[]
-    /** Every single change, also those that a later change of the same batch has replaced. */
-    readonly changes: readonly PinsetChange[]
-  }
+  /** Every change of one batch of log entries, in order. Listeners may miss events, so they also have to compare with the pinset. */
+  'pin:apply': { readonly revision: number; readonly changes: readonly PinsetChange[] }
 }
 
 /** The replicated pinset. Every method works on every peer. Followers forward writes to the leader. */

@@ -14,12 +14,27 @@ export interface IpfsRoot {
 /** What a node knows about a block. `private`: it has or had the block, and nothing says that the block is public. */
 export type Provenance = 'private' | 'foreign' | 'unknown'
 
+/** The limit for the blocks in one `BlockList`, and how long a complete list stays valid. */
+export const BLOCK_LIST_LIMITS = { maxBlocks: 4096, validMs: 500 } as const
+
+/** One page of all blocks that a node has, had or has seen a link to. The provenance of other blocks is `unknown`. */
+export interface BlockList {
+  /** The CRC-32 of each multihash. */
+  readonly checksums: readonly number[]
+  /** The next page begins after this position. */
+  readonly position: string
+  /** No block is left. For `validMs`, the node stores only the blocks of pins: uploads and reads from other nodes wait. */
+  readonly isComplete: boolean
+}
+
 /** Only the built-in node has this port. It forgets the public pins when it restarts. */
 export interface IpfsAccess {
   /** @param part - `first` and `next` are pages of the whole pinset. `first` makes the node forget all public pins. */
   setRoots(roots: readonly IpfsRoot[], part: 'first' | 'next' | 'changes', options?: AbortOptions): Promise<void>
   /** One value for each CID, in order. Asks no other node. */
   provenance(cids: readonly CID[], options?: AbortOptions): Promise<readonly Provenance[]>
+  /** @param after - the position of the last page. With any other text, the list begins again. */
+  listBlocks(after: string, options?: AbortOptions): Promise<BlockList>
   /** Some of the recursive public pins that contain this CID, as the node knows them. Asks no other node. */
   publicPins(cid: CID, options?: AbortOptions): Promise<readonly CID[]>
   /** Blocks that somebody reads, and that no member sends. Waits up to ten seconds for one. */

@@ -74,6 +74,7 @@ export class BuiltInConnector implements IpfsConnector {
   readonly access: IpfsAccess = {
     setRoots: (roots, part, options) => this.#call('setRoots', { roots, part }, options),
     provenance: (cids, options) => this.#call('provenance', { cids }, options),
+    listBlocks: (after, options) => this.#call('listBlocks', { after }, options),
     publicPins: (cid, options) => this.#call('publicPins', { cid }, options),
     undecided: (options) => this.#call('undecided', {}, options),
   }

@@ -1,5 +1,6 @@
 /** The calls of the built-in node, declared once for the node and for its adapter. The port explains those that have a method with the same name. */
 import type {
+  BlockList,
   CompleteCopy,
   Fetched,
   ImportStats,
@@ -70,6 +71,7 @@ export interface NodeCalls {
 
   setRoots(request: { readonly roots: readonly IpfsRoot[]; readonly part: 'first' | 'next' | 'changes' }): void
   provenance(request: Cids): readonly Provenance[]
+  listBlocks(request: { readonly after: string }): BlockList
   publicPins(request: { readonly cid: CID }): readonly CID[]
   undecided(request: object): readonly CID[]
 }

@@ -99,9 +99,10 @@ export class BlockIndex {
   /** The row of a block. Creates the row if necessary. */
   reserve(cid: CID): Pick<BlockRow, 'id' | 'pending'> {
     const { bytes } = cid.multihash
+    const insert = 'INSERT INTO blocks (id, multihash, codec) VALUES (?, ?, ?)'
     return (
       this.#db.get('SELECT id, pending FROM blocks WHERE multihash = ? AND codec = ?', bytes, cid.code) ?? {
-        id: this.#db.run('INSERT INTO blocks (multihash, codec) VALUES (?, ?)', bytes, cid.code).lastInsertRowid,
+        id: this.#db.run(insert, this.#db.nextId(), bytes, cid.code).lastInsertRowid,
         pending: 1,
       }
     )
@@ -285,7 +286,7 @@ export class BlockIndex {
     const { lastInsertRowid: id } = this.#db.run(
       `REPLACE INTO blocks (id, multihash, codec, pack, start, length, dagBytes, checkedMs, leasedMs, isLinked, pending)
         VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, 1, 0)`,
-      rows[0]?.id ?? null,
+      rows[0]?.id ?? this.#db.nextId(),
       multihash.bytes,
       code,
       pack,

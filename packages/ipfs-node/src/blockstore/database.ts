@@ -98,6 +98,7 @@ export class Database {
   readonly #clockOffsetMs: number
   readonly #clockTimer: NodeJS.Timeout
   #savedMs: number
+  #lastId: number
   #commitTimer: NodeJS.Timeout | undefined
   #isWorking = false
   /** After one write has failed, all commits happen at once. A quota or a bad disk does not show in the free space. */
@@ -126,6 +127,8 @@ export class Database {
     }
     this.#inode = statSync(this.#path).ino
     this.#savedMs = this.get<{ ms: number }>('SELECT ms FROM clock')?.ms ?? 0
+    const ids = 'SELECT max(id) AS id FROM blocks UNION ALL SELECT max(id) FROM roots'
+    this.#lastId = Math.max(...this.all<{ id: number | null }>(ids).map(({ id }) => id ?? 0))
     this.#clockOffsetMs = this.#savedMs - performance.now()
     this.#clockTimer = setInterval(() => this.#tryCommit(), SAVE_CLOCK_MS).unref()
   }
@@ -140,6 +143,11 @@ export class Database {
   /** The clock of leases: how long this index has been open, over all starts. So a wrong date cannot make a block look older than it is. */
   nowMs(): number {
     return Math.floor(this.#clockOffsetMs + performance.now())
+  }
+
+  /** The id for a new row of `blocks` or `roots`. `BlockLists` needs ids that only grow, and SQLite uses the ids of deleted rows again. */
+  nextId(): number {
+    return (this.#lastId += 1)
   }
 
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- only the caller knows the columns of its query

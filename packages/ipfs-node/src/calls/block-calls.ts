@@ -58,6 +58,7 @@ export function createBlockHandlers(
     readBlocks: (request, call) => readBlocks(node, request, call),
     release: ({ lease }) => leases.release(lease),
     async importBlocks({ lease }, call) {
+      using _ = await node.blockLists.admitBlocks()
       const transfer = store.begin()
       try {
         let roots: readonly CID[] = []
@@ -84,7 +85,8 @@ export function createBlockHandlers(
 }
 
 /** Fetched blocks are safe from garbage collection until the call ends. */
-async function readBlocks({ store, bitswap }: IpfsNode, request: CallRequest<'readBlocks'>, call: Call): Promise<void> {
+async function readBlocks(node: IpfsNode, request: CallRequest<'readBlocks'>, call: Call): Promise<void> {
+  const { store, bitswap, blockLists } = node
   const { cids, waitMs, offline, checksHashes } = request
   const fetch = { transfer: store.begin(), session: new Session() }
   // The signal ends only the wait for other nodes, so a slow disk does not look like a missing block.
@@ -95,7 +97,9 @@ async function readBlocks({ store, bitswap }: IpfsNode, request: CallRequest<'re
     if (bytes !== undefined && (!checksHashes || isBlockOf(cid, bytes))) return bytes
     // This read records the damage.
     const stored = await store.get(cid)
-    return stored ?? (offline ? undefined : await bitswap.get(cid, { ...fetch, signal }))
+    if (stored !== undefined || offline) return stored
+    using _ = await blockLists.admitBlocks()
+    return await bitswap.get(cid, { ...fetch, signal })
   }
   try {
     for await (const chunk of writeBlockStream(cids, read, { waitMs, signal: call.signal })) await call.write(chunk)

@@ -14,7 +14,7 @@ import type { IpfsNode } from '../node.ts'
 import { parsePeerAddress } from '../routing/peering.ts'
 import type { Handlers } from './call-server.ts'
 
-type AccessCalls = 'setRoots' | 'provenance' | 'publicPins' | 'undecided'
+type AccessCalls = 'setRoots' | 'provenance' | 'listBlocks' | 'publicPins' | 'undecided'
 
 const UNDECIDED_WAIT_MS = 10_000
 
@@ -82,7 +82,7 @@ export function createSwarmHandlers({ libp2p, access, peering }: IpfsNode): Hand
   }
 }
 
-export function createAccessHandlers({ access, reprovider }: IpfsNode): Handlers<AccessCalls> {
+export function createAccessHandlers({ access, blockLists, reprovider }: IpfsNode): Handlers<AccessCalls> {
   return {
     setRoots({ roots, part }) {
       const changes = roots.map(({ cid, state, mode }) => ({ cid, state, isRecursive: mode === 'recursive' }))
@@ -91,6 +91,7 @@ export function createAccessHandlers({ access, reprovider }: IpfsNode): Handlers
       if (part === 'changes') for (const { cid, state } of roots) if (state === 'public') reprovider?.announce(cid)
     },
     provenance: ({ cids }) => cids.map((cid) => access.provenance(cid)),
+    listBlocks: ({ after }) => blockLists.list(after),
     publicPins: ({ cid }) => access.publicPins(cid),
     undecided: async (_, { signal }) =>
       (await access.takeUndecided(UNDECIDED_WAIT_MS, signal)).map((text) => CID.parse(text)),

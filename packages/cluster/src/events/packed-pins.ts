@@ -1,0 +1,56 @@
+/**
+ * Keeps the events of new pins small while nobody reads them. Such an event has about twenty objects, and each one that outlives its request is dear
+ * for the garbage collector. New pins mostly have the same options, so they share an earlier event as their model.
+ */
+import type { ClusterEvent, Pin, PinsetChange, StoredRequest } from '@pinset/interface'
+import { cidKey, haveSameOptions, mergeRequests } from '@pinset/model'
+import { CID } from 'multiformats/cid'
+
+interface Model {
+  readonly event: Extract<PinsetChange, { kind: 'pin' }>
+  readonly request: StoredRequest
+}
+
+export interface PackedPin extends Pick<StoredRequest, 'createdMs' | 'name'>, Pick<Pin, 'allocations'> {
+  readonly kind: 'packed'
+  readonly model: Model
+  readonly key: string
+  readonly revision: number
+  readonly more: boolean
+  readonly bytes: number | undefined
+}
+
+export class PinPacker {
+  #model: Model | undefined
+
+  /** Returns other events, and each new model, as they are. */
+  pack(event: ClusterEvent): ClusterEvent | PackedPin {
+    if (event.kind !== 'pin' || !event.isNew || event.isUpload === true || event.requests?.length !== 1) return event
+    const model = this.#model
+    const request = event.requests[0] as StoredRequest
+    if (model === undefined || model.event.actor !== event.actor || !areAlike(model.request, request)) {
+      this.#model = { event, request }
+      return event
+    }
+    const { revision, more = false } = event
+    const { cid, name, createdMs } = request
+    const { allocations, bytes } = event.pin
+    return { kind: 'packed', model, key: cidKey(cid), revision, more, name, createdMs, allocations, bytes }
+  }
+}
+
+export function unpack(packed: ClusterEvent | PackedPin): ClusterEvent {
+  if (packed.kind !== 'packed') return packed
+  const { model, key, revision, more, name, createdMs, allocations, bytes } = packed
+  const { more: _, ...event } = model.event
+  const cid = CID.decode(new Uint8Array(Buffer.from(key, 'latin1')))
+  const requests = [{ ...model.request, cid, name, createdMs }]
+  const pin = mergeRequests(requests, { allocations, ...(bytes !== undefined && { bytes }) })
+  return { ...event, revision, pin, requests, ...(more && { more }) }
+}
+
+function areAlike(a: StoredRequest, b: StoredRequest): boolean {
+  const isSameVersion = a.version === b.version && a.keep === b.keep && a.successor === b.successor
+  const isSameSource = a.owner === b.owner && a.source === b.source && a.isPartial === b.isPartial
+  return isSameVersion && isSameSource && haveSameOptions(a, b)
+}

@@ -1,0 +1,95 @@
+/**
+ * A Bloom filter of everything that may be private: the private pins, and all blocks that the IPFS nodes know.
+ *
+ * The filter only counts while the lists of these nodes are valid, and the nodes accept no upload meanwhile. So this peer asks for lists only
+ * during a stream of pins.
+ */
+import { Worker } from '@pinset/dag'
+import { BLOCK_LIST_LIMITS, type Logger, type PeerId, type Rpc } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+import { crc32 } from 'node:zlib'
+
+import { LIST_BLOCKS } from '../rpc/methods.ts'
+
+/** 4 MiB. A new CID is a false positive in 0.3 % of the cases with a million blocks, and in 20 % with ten million. */
+const INDEX_BITS = 25
+/** The filter is renewed once in each window that has this many lookups. */
+const STREAM = { lookups: 4, windowMs: 150 }
+/** The clock of a node may be a little faster. */
+const VALID_MS = 0.9 * BLOCK_LIST_LIMITS.validMs
+const PAGES_PER_ROUND = 16
+
+export class BlockFilter {
+  readonly worker: Worker
+  readonly #rpc: Pick<Rpc, 'call'>
+  readonly #bits = new Uint8Array(2 ** (INDEX_BITS - 3))
+  readonly #positions = new Map<PeerId, string>()
+  /** When the last complete lists were asked for. `invalidate` replaces it, so a renewal that runs meanwhile changes the old object. */
+  #asked = { monotonicMs: -Infinity, unixMs: 0 }
+  #window = { untilMs: 0, lookups: 0 }
+
+  /** @param chooseMembers - the members whose nodes together know all private blocks. Null: there is doubt. */
+  constructor(
+    { rpc, logger }: { readonly rpc: Pick<Rpc, 'call'>; readonly logger: Logger },
+    chooseMembers: (signal: AbortSignal) => Promise<readonly PeerId[] | null>,
+  ) {
+    this.#rpc = rpc
+    const init = { task: 'list the blocks of the members', logger, firstAfterMs: Infinity, retryMs: Infinity }
+    this.worker = new Worker({ ...init, share: () => 0.5 }, async (signal) => {
+      const asked = this.#asked
+      const now = { monotonicMs: performance.now(), unixMs: Date.now() }
+      const members = await chooseMembers(signal)
+      if (members === null) return Infinity
+      const areComplete = await Promise.all(members.map((peerId) => this.#addBlocks(peerId, signal)))
+      if (areComplete.every(Boolean)) Object.assign(asked, now)
+      return Infinity
+    })
+  }
+
+  /** True only if it is certain that no private pin and no IPFS node has the hash of this CID. */
+  lacks({ multihash }: CID): boolean {
+    const nowMs = performance.now()
+    if (nowMs >= this.#window.untilMs) this.#window = { untilMs: nowMs + STREAM.windowMs, lookups: 0 }
+    if ((this.#window.lookups += 1) === STREAM.lookups) this.worker.wake()
+    // The monotonic clock stops while the machine sleeps.
+    const ageMs = Math.max(nowMs - this.#asked.monotonicMs, Date.now() - this.#asked.unixMs)
+    return ageMs < VALID_MS && !toIndexes(crc32(multihash.bytes)).every((index) => this.#hasBit(index))
+  }
+
+  addPin({ multihash }: CID): void {
+    this.#add(crc32(multihash.bytes))
+  }
+
+  /** Call this when `chooseMembers` may have another result. */
+  invalidate(): void {
+    this.#asked = { monotonicMs: -Infinity, unixMs: 0 }
+  }
+
+  /** @returns whether the list of this member is complete. */
+  async #addBlocks(peerId: PeerId, signal: AbortSignal): Promise<boolean> {
+    for (let page = 0; page < PAGES_PER_ROUND; page += 1) {
+      const list = await this.#rpc.call(peerId, LIST_BLOCKS, this.#positions.get(peerId) ?? '', { signal })
+      for (const checksum of list.checksums) this.#add(checksum)
+      this.#positions.set(peerId, list.position)
+      if (list.checksums.length < BLOCK_LIST_LIMITS.maxBlocks) return list.isComplete
+    }
+    return false
+  }
+
+  #add(checksum: number): void {
+    for (const index of toIndexes(checksum))
+      this.#bits[index >>> 3] = (this.#bits[index >>> 3] ?? 0) | (1 << (index & 7))
+  }
+
+  #hasBit(index: number): boolean {
+    return ((this.#bits[index >>> 3] ?? 0) & (1 << (index & 7))) !== 0
+  }
+}
+
+/** The two bits of a block. The factors are odd, and mix all bits of the checksum into the upper ones. */
+function toIndexes(checksum: number): readonly number[] {
+  return [
+    Math.imul(checksum, 0x9e37_79b1) >>> (32 - INDEX_BITS),
+    Math.imul(checksum, 0x85eb_ca6b) >>> (32 - INDEX_BITS),
+  ]
+}
