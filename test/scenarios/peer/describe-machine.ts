@@ -2,23 +2,18 @@
 import type { Row, StateMeta, StoredRequest } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 
-import { listCids } from '../../../packages/consensus/src/codec/command-codec.ts'
+import { listCids, type PinsetCommand } from '../../../packages/consensus/src/codec/command-codec.ts'
 import { domainRow } from '../../../packages/consensus/src/codec/domain-codec.ts'
-import { type Operation } from '../../../packages/consensus/src/codec/entry-codec.ts'
-import { decodePin, type OperationOutcome } from '../../../packages/consensus/src/codec/pin-codec.ts'
+import type { OperationOutcome } from '../../../packages/consensus/src/codec/pin-codec.ts'
+import { type CommandOutcome, NAMES } from '../../../packages/consensus/src/machine/apply-command.ts'
+import { EXPIRIES, EXPIRY_QUEUE, IDEMPOTENCY_KEYS } from '../../../packages/consensus/src/machine/idempotency-table.ts'
 import { decodeUsage } from '../../../packages/consensus/src/machine/owner-table.ts'
 import { decodePinRecord } from '../../../packages/consensus/src/machine/pin-table.ts'
-import type { AppliedOperation } from '../../../packages/consensus/src/machine/rows.ts'
-import {
-  decodeExpiryQueue,
-  decodeExpiryRow,
-  decodeIdempotencyRow,
-  decodeNameRow,
-  decodeOriginRow,
-  EXPIRY_QUEUE_KEY,
-} from '../../../packages/consensus/src/machine/rows.ts'
+import { TOTALS } from '../../../packages/consensus/src/machine/totals.ts'
+import type { DecodedEntry } from '../../../packages/replica/src/codec/entry-codec.ts'
 import { membershipOf } from '../../../packages/replica/src/codec/membership-codec.ts'
-import type { AppliedEntry } from '../../../packages/replica/src/state/apply-entry.ts'
+import type { AppliedEntry, CommandResult } from '../../../packages/replica/src/state/apply-entry.ts'
+import { ORIGINS } from '../../../packages/replica/src/state/origins.ts'
 import { describeTime, nameOfCid, nameOfKey, short, START_MS } from './names.ts'
 
 export function describeOutcome(outcome: OperationOutcome): string {
@@ -40,22 +35,29 @@ export function describeOutcome(outcome: OperationOutcome): string {
   }
 }
 
-function describeOperation(operation: Operation): string {
-  const { kind, envelope } = operation
-  const { peerId, storageId, serial } = envelope.requestId
-  const what = kind === 'domain' ? operation.change.kind : listCids(operation).map(nameOfCid).join(' ')
-  return `${kind} ${what} by ${peerId}${storageId === 's1' ? '' : `@${storageId}`}/${serial}`
+function describeCommand({ request }: PinsetCommand): string {
+  return `${request.kind} ${request.kind === 'domain' ? request.change.kind : listCids(request).map(nameOfCid).join(' ')}`
 }
 
-function describeApplied({ operation, outcome, revision, repeated }: AppliedOperation): string {
-  return `${describeOperation(operation)}: ${describeOutcome(outcome)}${repeated ? ` (decided before, at ${revision})` : ''}`
+function describeResult(result: CommandResult<CommandOutcome>): string {
+  if (result.kind !== 'applied') return `not applied: ${result.kind}`
+  const { revision } = result.outcome
+  return `${describeOutcome(result.outcome)}${revision === undefined ? '' : ` (decided before, at ${revision})`}`
 }
 
-/** Prints one line per operation, or one line for another kind of entry. */
-export function describeEntry({ term, index, operations, membership }: AppliedEntry): readonly string[] {
-  if (operations.length > 0) return operations.map((each) => `${term}/${index} ${describeApplied(each)}`)
-  if (membership === null) return [`${term}/${index} noop`]
-  return [`${term}/${index} members ${describeMembers(membership.next.members)}`]
+/** Prints one line per command, or one line for another kind of entry. */
+export function describeEntry(
+  { entry: { term, index }, content }: DecodedEntry<PinsetCommand>,
+  { groups }: AppliedEntry<CommandOutcome>,
+): readonly string[] {
+  if (content.kind === 'noop') return [`${term}/${index} noop`]
+  if (content.kind === 'membership') return [`${term}/${index} members ${describeMembers(content.next.members)}`]
+  return groups.flatMap(([{ peerId, storageId, serials, commands }, results]) =>
+    results.map((result, at) => {
+      const by = `${peerId}${storageId === 's1' ? '' : `@${storageId}`}/${serials[at]}`
+      return `${term}/${index} ${describeCommand(commands[at] as PinsetCommand)} by ${by}: ${describeResult(result)}`
+    }),
+  )
 }
 
 function describeMembers(members: readonly { peerId: string; storageId: string; suffrage: string }[]): string {
@@ -64,11 +66,11 @@ function describeMembers(members: readonly { peerId: string; storageId: string; 
     .join(' ')
 }
 
-export function describeMeta(meta: StateMeta): string {
+export function describeMeta(meta: StateMeta, pins?: number): string {
   const members = meta.membership.length === 0 ? '' : describeMembers(membershipOf(meta.membership).members)
   return (
     `applied=${meta.appliedTerm}/${meta.appliedIndex} head=${short(meta.head)} digest=${short(meta.digest)} ` +
-    `pins=${meta.pinCount} time=${describeTime(meta.committedTimeMs)} version=${meta.operationVersion} ` +
+    `${pins === undefined ? '' : `pins=${pins} `}time=${describeTime(meta.committedTimeMs)} version=${meta.operationVersion} ` +
     `membership@${meta.membershipIndex}=(${members})`
   )
 }
@@ -86,19 +88,16 @@ export function describeRow({ table, key, value }: Row): string {
       return `owner ${JSON.stringify(owner)} pins=${pins} bytes=${bytes}`
     }
     case 'name':
-      return `name ${Buffer.from(key).toString('hex')} modified=${decodeNameRow(value).modifiedIndex}`
+      return `name ${Buffer.from(key).toString('hex')} modified=${NAMES.decode(value, key)}`
     case 'origin': {
-      const { lowWater, open } = decodeOriginRow(value)
-      const responses = [...open].map(([serial, { kind, revision }]) => `${serial}:${kind}@${revision}`)
-      return `origin ${textOf(key).replace('\0', '@')} low=${lowWater} open=(${responses.join(' ')})`
+      const { lowWater, offsets } = ORIGINS.decode(value, key)
+      const serials = describeNumbers(offsets.map((offset) => lowWater + offset))
+      return `origin ${textOf(key).replace('\0', '@')} low=${lowWater} applied=(${serials})`
     }
-    case 'request': {
-      const serial = Number(Buffer.from(key.subarray(-8)).readBigUInt64BE())
-      const pin = decodePin(value)
-      return `request ${textOf(key.subarray(0, -9)).replace('\0', '@')}/${serial} removed ${nameOfCid(pin.cid)} name=${JSON.stringify(pin.name)}`
-    }
+    case 'totals':
+      return `totals pins=${TOTALS.decode(value, key).pins}`
     case 'idempotency': {
-      const { revision, outcome, dueMs } = decodeIdempotencyRow(value)
+      const { revision, outcome, dueMs } = IDEMPOTENCY_KEYS.decode(value, key)
       return `idempotency ${nameOfKey(key)} ${outcome.kind}@${revision} due=${describeTime(dueMs)}`
     }
     case 'user':
@@ -107,8 +106,16 @@ export function describeRow({ table, key, value }: Row): string {
       const { owner, name } = domainRow.decode(value)
       return `domain ${textOf(key)} serves ${owner}:${name}`
     }
-    case 'expiry':
-      return describeExpiry(key, value)
+    case 'expiry': {
+      const row = EXPIRIES.decode(value, key)
+      return `expiry ${Buffer.from(key).readDoubleBE()} ${nameOfKey(row.key)} due=${describeTime(row.dueMs)}`
+    }
+    case 'expiry-queue': {
+      const { head, tail, headDueMs, timeMs } = EXPIRY_QUEUE.decode(value, key)
+      return `expiry-queue [${head}, ${tail})${head === tail ? '' : ` due=${describeTime(headDueMs)}`} time=${describeTime(timeMs)}`
+    }
+    default:
+      throw new Error(`unknown table ${table}`)
   }
 }
 
@@ -117,13 +124,11 @@ function describeRequest({ owner, name, createdMs }: StoredRequest): string {
   return `${owner}:${name}@${createdMs < START_MS ? createdMs : `+${createdMs - START_MS}ms`}`
 }
 
-function describeExpiry(key: Uint8Array, value: Uint8Array): string {
-  if (key.length === EXPIRY_QUEUE_KEY.key.length) {
-    const { head, tail, headDueMs } = decodeExpiryQueue(value)
-    return `expiry queue [${head}, ${tail})${head === tail ? '' : ` due=${describeTime(headDueMs)}`}`
-  }
-  const row = decodeExpiryRow(value)
-  return `expiry ${Number(Buffer.from(key.subarray(1)).readBigUInt64BE())} ${nameOfKey(row.key)} due=${describeTime(row.dueMs)}`
+/** `1 2 5..9` */
+function describeNumbers(numbers: readonly number[]): string {
+  const isInner = (number: number): boolean => numbers.includes(number - 1) && numbers.includes(number + 1)
+  const words = numbers.toSorted((a, b) => a - b).map((number) => (isInner(number) ? '.' : number))
+  return words.join(' ').replaceAll(/( \.)+ /g, '..')
 }
 
 function textOf(bytes: Uint8Array): string {

@@ -1,5 +1,5 @@
 /** Commands for faults of the disks. */
-import { decodePinRow, encodePinRow, pinRowKey } from '../../../packages/consensus/src/machine/rows.ts'
+import { PINS } from '../../../packages/consensus/src/machine/pin-table.ts'
 import { entryKey } from '../../../packages/storage/src/log/log-records.ts'
 import { decodeRowValue, rowKeyToKey, rowToPut } from '../../../packages/storage/src/state/state-records.ts'
 import type { Command } from '../scenario-file.ts'
@@ -74,15 +74,15 @@ function phaseOf(command: Command): DiskPhase {
 
 /** Changes the name of a pin on disk, with a correct checksum, like a program with a bug. */
 function tamper(command: Command, peer: ScenarioPeer): string {
-  const rowKey = pinRowKey(cidOf(command.argument('CID')))
+  const rowKey = { table: PINS.name, key: cidOf(command.argument('CID')).bytes }
   const key = rowKeyToKey(rowKey)
   const database = peer.disk.databases().find((name) => name.includes('/state-')) ?? ''
   const record = peer.disk.records(database).find((each) => Buffer.compare(each.key, key) === 0)
   if (record === undefined) throw command.mistake('there is no such pin')
-  const row = decodePinRow(decodeRowValue(key, record.value, database))
+  const row = PINS.decode(decodeRowValue(key, record.value, database), rowKey.key)
   const name = command.option('name') ?? 'tampered'
   const requests = row.requests.map((request) => ({ ...request, name }))
-  const put = rowToPut({ ...rowKey, value: encodePinRow({ ...row, requests }) })
+  const put = rowToPut({ ...rowKey, value: PINS.encode({ ...row, requests }) })
   if (put.kind === 'put') peer.disk.putRecord(database, key, put.value)
   return ''
 }

@@ -2,9 +2,10 @@
 import type { Member } from '@pinset/interface'
 import { CONSENSUS_METHODS } from '@pinset/replica'
 
-import { encodeBatch, encodeOperation, type Envelope } from '../../../packages/consensus/src/codec/entry-codec.ts'
+import { toCommand } from '../../../packages/consensus/src/codec/command-codec.ts'
 import type { Command } from '../scenario-file.ts'
 import { lastIdOf } from './describe-peers.ts'
+import { operationsEntry } from './machine-entries.ts'
 import { cidOf, START_MS } from './names.ts'
 import type { ScenarioPeer } from './scenario-peer.ts'
 
@@ -58,23 +59,12 @@ function append(command: Command, from: ScenarioPeer, to: ScenarioPeer): string 
   const kind = command.flag('membership') ? 'membership' : 'operations'
   const { storageId } = to.consensus.admission.identity()
   const requestId = { peerId: to.peerId, storageId, startedMs: 0, serial: 1_000, lowWater: 0 }
-  const fingerprint = new Uint8Array(32)
-  const envelope: Envelope = {
-    requestId,
-    fingerprint,
-    actor: '',
-    ifNameUnchangedSince: null,
-    isNew: false,
-    isUpload: false,
-    timeMs: START_MS,
-    ifModifiedIndex: null,
-    idempotencyKey: null,
-  }
+  const index = prev.index + 1
+  const unpin = (name: string) => toCommand({ kind: 'unpin', removal: { cid: cidOf(name) } }, {})
   const data =
     cid === undefined
       ? new TextEncoder().encode('no entry of ours')
-      : encodeBatch([encodeOperation({ kind: 'unpin', version: 1, envelope, removal: { cid: cidOf(cid) } })])
-  const index = prev.index + 1
+      : operationsEntry({ term, index, timeMs: START_MS }, [{ command: unpin(cid), requestId, version: 1 }]).data
   from.network?.send({
     kind: 'appendEntries',
     from: from.peerId,

@@ -3,17 +3,11 @@ import { type Member, type PeerId, NO_MEMBERS } from '@pinset/interface'
 import { requestIdOf } from '@pinset/model'
 import type { Entry, EntryKind } from '@pinset/raft'
 
-import {
-  encodeBatch,
-  encodeOperation,
-  type Envelope,
-  type Operation,
-} from '../../../packages/consensus/src/codec/entry-codec.ts'
-import { parseIdempotencyKey } from '../../../packages/consensus/src/codec/fields.ts'
+import { commandCodec, type PinsetCommand, toCommand } from '../../../packages/consensus/src/codec/command-codec.ts'
 import { type PinsetRequest, toLoggedRequest } from '../../../packages/consensus/src/codec/pin-codec.ts'
-import { fingerprintOf } from '../../../packages/consensus/src/codec/rpc-messages.ts'
 import { type RequestId } from '../../../packages/replica/src/codec/fields.ts'
 import { encodeMembershipEntry } from '../../../packages/replica/src/codec/membership-codec.ts'
+import { commandsEntry } from '../../../packages/replica/test/support/samples.ts'
 import type { Command } from '../scenario-file.ts'
 import { cidOf, keyOf, ON_ALL_PEERS } from './names.ts'
 
@@ -24,12 +18,21 @@ export interface EntryPlace {
   readonly timeMs: number
 }
 
+/** A command with its id, and the version that its entry needs. */
+export interface Operation {
+  readonly command: PinsetCommand
+  readonly requestId: RequestId
+  readonly version: number
+}
+
 export function entryOf({ term, index }: EntryPlace, kind: EntryKind, data: Uint8Array = new Uint8Array(0)): Entry {
   return { term, index, kind, data }
 }
 
 export function operationsEntry(place: EntryPlace, operations: readonly Operation[]): Entry {
-  return entryOf(place, 'operations', encodeBatch(operations.map(encodeOperation)))
+  const commands = operations.map(({ requestId, command }) => [requestId, commandCodec.encode(command)] as const)
+  const version = Math.max(...operations.map((each) => each.version))
+  return { ...commandsEntry(place.index, commands, { timeMs: place.timeMs, version }), term: place.term }
 }
 
 /** `a b:learner c@s2`: the peer, its role and its database. */
@@ -83,24 +86,20 @@ export function membershipEntry(
  *
  * Also reads `publish HOST name=site owner=alice replace` and `unpublish HOST`.
  */
-export function readOperation(command: Command, timeMs: number): Operation {
+export function readOperation(command: Command): Operation {
   const request = readRequest(command)
-  const version = command.integer('version') ?? 1
-  const ifModifiedIndex = command.integer('if') ?? null
   const key = command.option('key')
-  const isNew = command.flag('new')
-  const envelope: Envelope = {
-    actor: '',
-    isNew,
-    isUpload: false,
-    requestId: readRequestId(command),
-    idempotencyKey: key === undefined ? null : parseIdempotencyKey(keyOf(key)),
-    fingerprint: fingerprintOf({ request, ifModifiedIndex, isNew }),
-    timeMs,
-    ifModifiedIndex,
-    ifNameUnchangedSince: command.integer('name-since') ?? null,
+  const options = {
+    isNew: command.flag('new'),
+    ifModifiedIndex: command.integer('if'),
+    ifNameUnchangedSince: command.integer('name-since'),
+    ...(key !== undefined && { idempotencyKey: keyOf(key) }),
   }
-  return { ...request, version, envelope }
+  return {
+    command: toCommand(request, options),
+    requestId: readRequestId(command),
+    version: command.integer('version') ?? 1,
+  }
 }
 
 function readRequest(command: Command): PinsetRequest {

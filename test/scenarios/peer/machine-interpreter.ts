@@ -7,21 +7,24 @@
  * - `keys 40 from=1`: applies an entry in which a pins x 40 times. The serials and idempotency keys begin with 1. Prints only the last operation.
  * - `together` with one of these commands per indented line: applies several entries in one write.
  * - `clock 5m`: sets the clock of the leader. `term 2`: sets the term of the next entries.
- * - `pass 5m`: lets the clock run until this time, with one empty entry per minute. Prints only the state at the end.
+ * - `pass 5m`: lets the clock run until this time, with one command per minute that changes no pin. Its serials begin with 1001. Prints only the state at the end.
  * - `rows [table]`: prints the state. `regroup`: applies all entries again, in groups of other sizes.
  * - `admit …`: prints the decision of the leader before it proposes a write. `decode …`: see wire-numbers.ts. `send`, `receive …`: see
  *   snapshot-words.ts.
  */
-import type { StateStore } from '@pinset/interface'
+import { NO_MEMBERS, type StateStore } from '@pinset/interface'
 import type { Entry } from '@pinset/raft'
+import type { PrepareContext } from '@pinset/replica'
 import { createStorage, openStorage, type Storage } from '@pinset/storage'
 import { MemoryDisk } from '@pinset/storage/testing'
 
-import { decodeEntries } from '../../../packages/consensus/src/codec/entry-codec.ts'
-import { loadRows } from '../../../packages/consensus/src/machine/loaded-rows.ts'
-import { type Applied, applyEntries } from '../../../packages/consensus/src/machine/machine.ts'
-import { admitProposal } from '../../../packages/consensus/src/writes/proposer.ts'
+import { readQueue } from '../../../packages/consensus/src/machine/idempotency-table.ts'
+import { createPinsetMachine } from '../../../packages/consensus/src/machine/machine.ts'
+import { TOTALS } from '../../../packages/consensus/src/machine/totals.ts'
+import { EntryCodec } from '../../../packages/replica/src/codec/entry-codec.ts'
 import { whyTooOld } from '../../../packages/replica/src/membership/quorum.ts'
+import { AppliedState } from '../../../packages/replica/src/state/applied-state.ts'
+import { applyEntry } from '../../../packages/replica/src/state/apply-entry.ts'
 import type { Interpreter } from '../golden.ts'
 import { Command } from '../scenario-file.ts'
 import { describeEntry, describeMeta, describeRow } from './describe-machine.ts'
@@ -39,6 +42,7 @@ import { decodeNumber } from './wire-numbers.ts'
 
 /** `regroup` applies all entries again in groups of these sizes. 0: all at once. */
 const GROUPINGS = [1, 2, 3, 0]
+const MACHINE = createPinsetMachine()
 
 export async function createMachineInterpreter(): Promise<Interpreter> {
   return new MachineInterpreter(await freshStorage())
@@ -56,6 +60,7 @@ class MachineInterpreter implements Interpreter {
   readonly #snapshots: SnapshotWords
   #timeMs = START_MS
   #term = 1
+  #passSerial = 1000
 
   constructor(storage: Storage) {
     this.#storage = storage
@@ -75,7 +80,7 @@ class MachineInterpreter implements Interpreter {
       case 'regroup':
         return this.#regroup()
       case 'admit':
-        return admit(command, this.#timeMs)
+        return admit(command)
       case 'decode':
         return decodeNumber(command)
       case 'send':
@@ -117,20 +122,18 @@ class MachineInterpreter implements Interpreter {
         const count = command.toInteger(command.argument('count'))
         const from = command.integer('from') ?? 1
         const lines = Array.from({ length: count }, (_, number) => `pin x by=a/${from + number} key=k${from + number}`)
-        const operations = lines.map((line) =>
-          readOperation(new Command(command.file, command.line, line, []), this.#timeMs),
-        )
+        const operations = lines.map((line) => readOperation(new Command(command.file, command.line, line, [])))
         return operationsEntry(place, operations)
       }
       case 'entry': {
-        const operations = inner(command).map((each) => readOperation(each, place.timeMs))
+        const operations = inner(command).map((each) => readOperation(each))
         return operationsEntry(place, operations)
       }
       case 'pin':
       case 'unpin':
       case 'publish':
       case 'unpublish':
-        return operationsEntry(place, [readOperation(command, place.timeMs)])
+        return operationsEntry(place, [readOperation(command)])
       default:
         throw command.mistake(`unknown command ${command.verb}`)
     }
@@ -139,19 +142,15 @@ class MachineInterpreter implements Interpreter {
   async #pass(untilMs: number): Promise<string> {
     while (this.#timeMs < untilMs) {
       this.#timeMs = Math.min(this.#timeMs + 60_000, untilMs)
-      await this.#apply([this.#entry(new Command('', 0, 'unpin x by=stranger/1', []), 0)])
+      await this.#apply([this.#entry(new Command('', 0, `unpin nothing by=a/${++this.#passSerial}`, []), 0)])
     }
-    return describeMeta(this.#storage.state.meta)
+    return describeState(this.#storage.state)
   }
 
   async #apply(entries: readonly Entry[]): Promise<string> {
-    const { applied, stopped } = await applyTo(this.#storage.state, entries)
+    const lines = await applyTo(this.#storage.state, entries)
     this.#entries.push(...entries)
-    return [
-      ...(applied?.entries ?? []).flatMap(describeEntry),
-      ...(stopped === null ? [] : [`stopped: ${stopped.message}`]),
-      describeMeta(this.#storage.state.meta),
-    ].join('\n')
+    return [...lines, describeState(this.#storage.state)].join('\n')
   }
 
   async #rows(table: string | undefined): Promise<string> {
@@ -172,22 +171,29 @@ class MachineInterpreter implements Interpreter {
       for (let at = 0; at < this.#entries.length; at += step) {
         await applyTo(storage.state, this.#entries.slice(at, at + step))
       }
-      lines.push(`${size === 0 ? 'all at once' : `by ${size}`}: ${describeMeta(storage.state.meta)}`)
+      lines.push(`${size === 0 ? 'all at once' : `by ${size}`}: ${describeState(storage.state)}`)
       await storage.close()
     }
     return lines.join('\n')
   }
 }
 
-async function applyTo(
-  state: StateStore,
-  entries: readonly Entry[],
-): Promise<{ readonly applied: Applied | null; readonly stopped: Error | null }> {
-  const { decoded, stopped } = decodeEntries(entries)
-  if (decoded.length === 0) return { applied: null, stopped }
-  const applied = applyEntries(state.meta, decoded, await loadRows(state, state.meta, decoded))
-  await state.write(applied.write, { sync: true })
-  return { applied, stopped }
+/** Applies the entries in one write. @returns what has become of them. */
+async function applyTo(store: StateStore, entries: readonly Entry[]): Promise<readonly string[]> {
+  const { decoded, stopped } = new EntryCodec(MACHINE).decodeEntries(entries)
+  const state = new AppliedState(store)
+  const lines = decoded.flatMap((each) =>
+    describeEntry(
+      each,
+      state.transaction(() => applyEntry(MACHINE, state, each)),
+    ),
+  )
+  await state.write({ sync: true })
+  return stopped === null ? lines : [...lines, `stopped: ${stopped.message}`]
+}
+
+function describeState(store: StateStore): string {
+  return describeMeta(store.meta, new AppliedState(store).get(TOTALS, '')?.pins ?? 0)
 }
 
 /** Each indented line as a separate command. */
@@ -195,28 +201,28 @@ function inner(command: Command): readonly Command[] {
   return command.lines().map((line) => new Command(command.file, command.line, line, []))
 }
 
-/** `admit by=a/1 members=(a b) versions=(2 1) keys=999999 key=k1 needs=2` */
-function admit(command: Command, timeMs: number): string {
+/** `admit members=(a b) versions=(2 1) needs=2`, or `admit key=k1 keys=999999 quiet=1m`. `quiet` is the time since the last command. */
+async function admit(command: Command): Promise<string> {
   const versions = command.list('versions') ?? []
   const members = (command.list('members') ?? ['a']).map((word, at) => ({
     ...readMember(word),
     supportedVersion: command.toInteger(versions[at] ?? '1'),
   }))
-  const context = { members, idempotencyKeys: command.integer('keys') ?? 0 }
-  const needs = command.integer('needs') ?? 1
-  const line = new Command(
-    command.file,
-    command.line,
-    `pin x by=${command.option('by') ?? 'a/1'}${keyWord(command)}`,
-    [],
-  )
-  const tooOld = whyTooOld(members, needs)
+  const tooOld = whyTooOld(members, command.integer('needs') ?? 1)
   if (tooOld !== null) return `not proposed: ${tooOld}`
-  const refusal = admitProposal(readOperation(line, timeMs).envelope, context)
-  return refusal === null ? 'proposed' : `not proposed: ${refusal.name}: ${refusal.message}`
-}
-
-function keyWord(command: Command): string {
+  const queue = { ...readQueue(undefined), tail: command.integer('keys') ?? 0, timeMs: START_MS }
+  const context: PrepareContext = {
+    timeMs: START_MS + parseDuration(command.option('quiet') ?? '0s'),
+    membership: { ...NO_MEMBERS, members },
+    get: async () => [],
+    all: <Value>() => new Map([['', queue as Value]]),
+  }
   const key = command.option('key')
-  return key === undefined ? '' : ` key=${key}`
+  const line = new Command(command.file, command.line, `unpin x${key === undefined ? '' : ` key=${key}`}`, [])
+  try {
+    await MACHINE.prepare?.(readOperation(line).command, context)
+    return 'proposed'
+  } catch (err) {
+    return `not proposed: ${String(err)}`
+  }
 }

@@ -85,7 +85,7 @@ export class ScenarioPeer implements Owner {
   set disk(disk: MemoryDisk) {
     this.#disk = disk
     disk.intercept = ({ database, phase }) => this.#pass(database, phase)
-    disk.interceptRead = ({ database }) => this.#pass(database, 'read')
+    disk.interceptRead = ({ database, isBlocking }) => (isBlocking ? undefined : this.#pass(database, 'read'))
   }
 
   get address(): string {

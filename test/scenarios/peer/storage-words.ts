@@ -78,11 +78,6 @@ export function metaAt(index: number, term: number): StateMeta {
     membershipIndex: 1,
     committedTimeMs: index,
     operationVersion: 1,
-    pinCount: 1,
-    allocatedPins: 0,
-    everywhereBytes: 0,
-    everywhereUnknownSizes: 0,
-    allocatedPeers: [],
   }
 }
 
@@ -193,6 +188,7 @@ export function watchedEnvironment(inner: KeyValueEnvironment, note: (line: stri
       return store.path
     },
     get: (key) => store.get(key),
+    getSync: (key) => store.getSync(key),
     getMany: (keys) => store.getMany(keys),
     range: (range) => store.range(range),
     batch: (operations, options) => {

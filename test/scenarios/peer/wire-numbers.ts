@@ -6,13 +6,14 @@
 import { EMPTY_STATE_META } from '@pinset/interface'
 import type { Message } from '@pinset/raft'
 
-import { decodeOperation, encodeOperation } from '../../../packages/consensus/src/codec/entry-codec.ts'
+import { commandCodec } from '../../../packages/consensus/src/codec/command-codec.ts'
+import { EntryCodec } from '../../../packages/replica/src/codec/entry-codec.ts'
 import { decodeMembershipEntry } from '../../../packages/replica/src/codec/membership-codec.ts'
 import { CONSENSUS_METHODS } from '../../../packages/replica/src/codec/rpc-codec.ts'
 import { decodeChunk, encodeChunk } from '../../../packages/replica/src/snapshot/chunks.ts'
 import { decodeRaftFrame, encodeRaftMessage } from '../../../packages/transport/src/codec/raft-codec.ts'
 import { Command } from '../scenario-file.ts'
-import { membershipEntry, readMember, readOperation } from './machine-entries.ts'
+import { membershipEntry, operationsEntry, readMember, readOperation } from './machine-entries.ts'
 import { START_MS } from './names.ts'
 
 interface Sample {
@@ -31,14 +32,18 @@ function raft(message: Exclude<Message, { kind: 'installSnapshot' }>): Pick<Samp
 }
 
 const SAMPLES: Readonly<Record<string, Sample>> = {
-  operation: {
-    bytes: () => encodeOperation(readOperation(new Command('', 0, 'pin x by=a/2 low=1 if=1', []), START_MS)),
-    decode: decodeOperation,
-    fields: { version: [2], serial: [3, 2, 3], 'low-water': [3, 2, 4], time: [3, 4], 'if-modified': [3, 5] },
+  batch: {
+    bytes: () => operationsEntry(place, [readOperation(new Command('', 0, 'pin x by=a/2 low=1 if=1', []))]).data,
+    decode: (data) => {
+      const { decoded, stopped } = new EntryCodec(commandCodec).decodeEntries([{ ...place, kind: 'operations', data }])
+      if (stopped !== null) throw stopped.cause
+      return decoded
+    },
+    fields: { version: [1], time: [2], 'low-water': [3, 4], serial: [3, 5], 'if-modified': [3, 6, 3] },
   },
   membership: {
     bytes: () => membershipEntry(place, [readMember('a')]).data,
-    decode: decodeMembershipEntry,
+    decode: (bytes) => decodeMembershipEntry(bytes, 1),
     fields: { version: [1], 'supported-version': [2, 7], time: [3, 5], serial: [3, 3, 3] },
   },
   checkpoint: {
@@ -114,18 +119,23 @@ function replaceField(bytes: Uint8Array, [field, ...inner]: readonly number[], v
     if (number !== field) {
       parts.push(bytes.subarray(at, end))
     } else if (inner.length === 0) {
-      parts.push(encodeNumber(number, value))
+      const isPacked = type === BYTES && !value.includes('.')
+      parts.push(isPacked ? encodeBytes(tag.value, writeVarint(BigInt(value))) : encodeNumber(number, value))
       isFound = true
     } else {
       const length = readVarint(bytes, tag.next)
       const replaced = replaceField(bytes.subarray(length.next, end), inner, value)
-      parts.push(writeVarint(tag.value), writeVarint(BigInt(replaced.length)), replaced)
+      parts.push(encodeBytes(tag.value, replaced))
       isFound = true
     }
     at = end
   }
   if (!isFound) throw new Error(`the message has no field ${field}`)
   return Buffer.concat(parts)
+}
+
+function encodeBytes(tag: bigint, bytes: Uint8Array): Uint8Array {
+  return Buffer.concat([writeVarint(tag), writeVarint(BigInt(bytes.length)), bytes])
 }
 
 function encodeNumber(field: number, value: string): Uint8Array {

@@ -1,5 +1,5 @@
 /** The indexes of a peer contain exactly the keys of its pins. */
-import { type IndexKey, type Row, STATE_INDEXES, type StateStore } from '@pinset/interface'
+import { type IndexKey, type Row, type StateStore } from '@pinset/interface'
 import type { NodeId } from '@pinset/raft'
 
 import { Violation } from './violation.ts'
@@ -15,7 +15,7 @@ export async function checkIndexes(
   for await (const rows of snapshot.rows({ table: 'pin' })) {
     for (const key of rows.flatMap(keysOf)) missing.add(textOf(key))
   }
-  for (const index of STATE_INDEXES.filter((each) => each !== 'version')) {
+  for (const index of ['due', 'name', 'owner', 'successor']) {
     for await (const keys of snapshot.indexKeys({ index })) {
       const unknown = keys.map((key) => textOf({ index, key })).find((text) => !missing.delete(text))
       if (unknown !== undefined) throw new Violation('indexes', `${node} has the key ${unknown}, which no pin has`)

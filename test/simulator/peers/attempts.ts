@@ -42,14 +42,6 @@ export const harmless: ReadonlySet<string> = new Set([
   'RefusedError',
   'StoppedError',
 ])
-/** Decided, but without a look at whether an earlier attempt has had an effect. */
-const withoutEffect = new Set<string>([
-  REFUSALS.keyAhead,
-  REFUSALS.notMember,
-  REFUSALS.tooManyOpen,
-  REFUSALS.serialForgotten,
-  REFUSALS.serialOfAnotherRequest,
-])
 
 /** The options of a pin in one word; equal for equal options. */
 export function contentOf({ mode, metadata, replicationFactorMin, expireAtMs }: PinOptions): string {
@@ -138,7 +130,8 @@ function judge(
       if (reason === REFUSALS.recursiveToDirect) {
         return responded({ kind: 'refused', revision })
       }
-      if (!withoutEffect.has(reason)) {
+      // This refusal does not look at whether an earlier attempt has had an effect.
+      if (reason !== REFUSALS.keyAhead) {
         throw new Violation('own answer', `refused at ${revision}: ${reason}`)
       }
       return { kind: 'nothing', detail: `refused: ${reason}` }

@@ -159,7 +159,7 @@ export class DiskControl {
         return undefined
       }
       const { slow, mean } = this.#world.readOptions
-      if (process.random.chance(slow)) {
+      if (!read.isBlocking && process.random.chance(slow)) {
         return process.delay(process.random.exponential(mean)).then(() => this.#readEnds(read))
       }
       this.#readEnds(read)

@@ -290,6 +290,9 @@ export class SimulatedPeer implements Observed {
       createCore: (init, found) => (this.#core = new ObservedCore(world, this, process, init, found)),
       complains: (message, details) => this.#complains(process, message, details),
     })
+    consensus.events.on('entries:apply', () => {
+      if (process.alive && world.swarm.comparesOften) this.guard(() => this.states.shown(consensus.status()))
+    })
     this.#storage = storage
     this.consensus = consensus
     this.transport = transport

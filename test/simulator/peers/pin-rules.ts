@@ -1,5 +1,5 @@
 /** Shows all changes of the pinset to the invariants about allocated peers, expiry and repinning. */
-import type { Entry, NodeId } from '@pinset/raft'
+import type { Entry } from '@pinset/raft'
 
 import { checkExpired } from '../invariants/expired-pins.ts'
 import { LeaderTasks } from '../invariants/leader-duties.ts'
@@ -30,14 +30,14 @@ export class PinRules {
   changed({ term }: Entry, { operation, cid, before, after }: PinsetChange): void {
     const pin = strongest(after)
     if (pin !== null) checkAllocations(pin)
-    const { requestId, ifModifiedIndex } = operation.envelope
-    const node: NodeId = requestId.peerId
-    const leaderTask = this.#leaderTasks.committed(
-      { node, kind: operation.kind, cid: cid.toString(), ifModifiedIndex },
-      term,
-    )
+    const {
+      request: { kind },
+      peerId: node,
+      ifModifiedIndex,
+    } = operation
+    const leaderTask = this.#leaderTasks.committed({ node, kind, cid: cid.toString(), ifModifiedIndex }, term)
     if (leaderTask === null) return
-    if (operation.kind !== 'unpin') return this.#world.count('pin moved')
+    if (kind !== 'unpin') return this.#world.count('pin moved')
     for (const request of before.requests)
       if (!after.requests.includes(request)) checkExpired(request, leaderTask.passedMs)
     this.#world.count('pin expired')

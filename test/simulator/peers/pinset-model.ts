@@ -6,25 +6,20 @@
  * - A used idempotency key never takes effect again, even if clocks are wrong.
  * - A pin request keeps its creation time, and fits into the quota of its owner.
  */
-import {
-  type Membership,
-  NO_MEMBERS,
-  type OwnerUsage,
-  type Pin,
-  type QuotaChange,
-  type StateWrite,
-} from '@pinset/interface'
+import type { OwnerUsage, Pin, QuotaChange, StateWrite } from '@pinset/interface'
 import type { Entry, Index, NodeId } from '@pinset/raft'
 import { CID } from 'multiformats/cid'
 import { crc32 } from 'node:zlib'
 
-import { decodeEntries, type Envelope, type Operation } from '../../../packages/consensus/src/codec/entry-codec.ts'
-import { IDEMPOTENCY_LIMITS } from '../../../packages/consensus/src/codec/limits.ts'
+import { commandCodec, type PinsetCommand } from '../../../packages/consensus/src/codec/command-codec.ts'
+import { IDEMPOTENCY_LIMITS, OPERATION_VERSION } from '../../../packages/consensus/src/codec/limits.ts'
 import type { LoggedRequest, LoggedUpdate, Removal } from '../../../packages/consensus/src/codec/pin-codec.ts'
 import { decodePinRecord } from '../../../packages/consensus/src/machine/pin-table.ts'
-import { Violation } from '../invariants/violation.ts'
 import { checkWanted, NOT_WANTED, recount, strongest, type Wanted } from '../invariants/wanted-pins.ts'
+import { CommittedCommands, type Logged } from './committed-commands.ts'
 import { exceedsQuota, idOf, withAllocations, withoutRequests, withRequest } from './request-model.ts'
+
+type Operation = Logged<PinsetCommand>
 
 /** The state of a CID since the entry `at`. */
 export interface Version extends Wanted {
@@ -53,12 +48,9 @@ export class PinsetModel {
   readonly #lastCreatedMs = new Map<string, number>()
   /** The last entry that has written a name, by the hash of the name. */
   readonly #names = new Map<number, Index>()
-  readonly #lowWater = new Map<string, number>()
-  /** Operations that were answered. */
-  readonly #responded = new Set<string>()
+  readonly #commands: CommittedCommands<PinsetCommand>
   readonly #usedKeys = new Set<string>()
   readonly #count: (event: string) => void
-  #membership: Membership = NO_MEMBERS
   #committedTimeMs = 0
   /** Of the entry that is applied now. */
   #index = 0
@@ -67,27 +59,21 @@ export class PinsetModel {
   /** @param count - is told of rare events. */
   constructor(count: (event: string) => void) {
     this.#count = count
+    this.#commands = new CommittedCommands({ ...commandCodec, version: OPERATION_VERSION }, count)
   }
 
   /** The next committed entry. @returns what it has changed. */
   apply(entry: Entry): readonly PinsetChange[] {
     this.#index = entry.index
     this.#changes = []
-    const [decoded] = decodeEntries([entry]).decoded
-    if (decoded === undefined) {
-      throw new Violation('pinset', `the committed entry ${entry.index} cannot be read`)
+    for (const operation of this.#commands.next(entry)) {
+      this.#passTime(operation.timeMs)
+      if (operation.idempotency === null || this.#useKey(operation.idempotency.key)) this.#operate(operation)
     }
-    const { content } = decoded
-    if (content.kind === 'membership') {
-      this.#passTime(content.membership.cause.timeMs)
-      this.#membership = content.membership.next
-    } else if (content.kind === 'operations') {
-      for (const operation of content.operations) if (this.#admit(operation.envelope)) this.#operate(operation)
-      this.#changedAt.set(
-        entry.index,
-        this.#changes.map(({ cid }) => cid),
-      )
-    }
+    this.#changedAt.set(
+      entry.index,
+      this.#changes.map(({ cid }) => cid),
+    )
     return this.#changes
   }
 
@@ -128,7 +114,7 @@ export class PinsetModel {
     return { owner, ...recount(this.wantedAt(index), owner), maxPins, maxBytes }
   }
 
-  /** The time of the newest entries. */
+  /** The time of the newest commands. */
   get committedTimeMs(): number {
     return this.#committedTimeMs
   }
@@ -140,23 +126,6 @@ export class PinsetModel {
 
   versionAt(cid: CID, index = Infinity): Version {
     return this.versionsOf(cid).findLast(({ at }) => at <= index) ?? never
-  }
-
-  /** Whether the operation is new, and comes from a member. */
-  #admit({ requestId, idempotencyKey, timeMs }: Envelope): boolean {
-    this.#passTime(timeMs)
-    const origin = originOf(requestId)
-    if (!this.#membership.members.some((member) => originOf(member) === origin)) {
-      return false
-    }
-    const lowWater = Math.max(this.#lowWater.get(origin) ?? 0, requestId.lowWater)
-    this.#lowWater.set(origin, lowWater)
-    const request = `${origin} ${requestId.serial}`
-    if (requestId.serial <= lowWater || this.#responded.has(request)) {
-      return false
-    }
-    this.#responded.add(request)
-    return idempotencyKey === null || this.#useKey(idempotencyKey)
   }
 
   /** Time goes back by more than a minute, or not at all. */
@@ -177,32 +146,32 @@ export class PinsetModel {
   }
 
   #operate(operation: Operation): void {
-    const { ifModifiedIndex: condition } = operation.envelope
+    const { request, ifModifiedIndex: condition } = operation
     const indexOf = ({ cid }: { readonly cid: CID }): Index => this.versionAt(cid).modifiedIndex
     const isExactly = (target: { readonly cid: CID }): boolean => condition === null || condition === indexOf(target)
     const isUnchanged = (target: { readonly cid: CID }): boolean => condition === null || condition >= indexOf(target)
     const times = new Map<string, number>()
-    switch (operation.kind) {
+    switch (request.kind) {
       case 'pin':
-        if (isExactly(operation.pin)) this.#pinName(operation, operation.pin)
+        if (isExactly(request.pin)) this.#pinName(operation, request.pin)
         return
       case 'unpin':
-        if (isExactly(operation.removal)) this.#unpin(operation, operation.removal)
+        if (isExactly(request.removal)) this.#unpin(operation, request.removal)
         return
       case 'pin-many':
-        for (const pin of operation.pins.filter(isUnchanged))
+        for (const pin of request.pins.filter(isUnchanged))
           if (condition === null || condition === 0 || indexOf(pin) > 0) this.#pin(operation, pin, times)
         return
       case 'unpin-many':
-        for (const removal of operation.removals.filter(isUnchanged)) this.#unpin(operation, removal)
+        for (const removal of request.removals.filter(isUnchanged)) this.#unpin(operation, removal)
         return
       case 'update-many':
-        for (const update of operation.updates.filter(isUnchanged)) this.#update(operation, update)
+        for (const update of request.updates.filter(isUnchanged)) this.#update(operation, update)
         return
       case 'domain':
         return
       case 'user':
-        if (operation.change.kind === 'set-quota') this.#setQuota(operation.change.owner, operation.change.quota)
+        if (request.change.kind === 'set-quota') this.#setQuota(request.change.owner, request.change.quota)
     }
   }
 
@@ -214,7 +183,7 @@ export class PinsetModel {
 
   #pinName(operation: Operation, pin: LoggedRequest): void {
     const name = pin.name === '' ? -1 : crc32(`${pin.owner}\0${pin.name}`) % 65_536
-    if ((this.#names.get(name) ?? 0) > (operation.envelope.ifNameUnchangedSince ?? Infinity))
+    if ((this.#names.get(name) ?? 0) > (operation.ifNameUnchangedSince ?? Infinity))
       this.#count('request: name has changed')
     else if (this.#pin(operation, pin, new Map()) && name !== -1) this.#names.set(name, this.#index)
   }
@@ -222,9 +191,9 @@ export class PinsetModel {
   /** @param times - the creation time that this operation has given, by owner. @returns whether the pin has changed. */
   #pin(operation: Operation, pin: LoggedRequest, times: Map<string, number>): boolean {
     const { cid, owner } = pin
-    const { timeMs } = operation.envelope
+    const { timeMs } = operation
     const before = this.versionAt(cid)
-    const after = withRequest(before, pin, operation.envelope, () => {
+    const after = withRequest(before, pin, operation, () => {
       const nextMs = Math.max(timeMs, (this.#lastCreatedMs.get(owner) ?? 0) + 1)
       if (!times.has(owner)) times.set(owner, Math.min(nextMs, timeMs + 10_000))
       this.#lastCreatedMs.set(owner, times.get(owner) as number)
@@ -260,7 +229,7 @@ export class PinsetModel {
   #update(operation: Operation, update: LoggedUpdate): void {
     const before = this.versionAt(update.cid)
     if (before.requests.length === 0) return
-    const moved = withAllocations(before, update, this.#membership)
+    const moved = withAllocations(before, update, this.#commands.membership)
     const after = moved === null ? before : { ...moved, modifiedIndex: this.#index }
     if (update.bytes !== undefined) this.#count('request: size is known')
     this.#write(operation, update.cid, { ...after, bytes: update.bytes ?? before.bytes })
@@ -272,8 +241,4 @@ export class PinsetModel {
     versions.push({ ...after, at: this.#index })
     this.#pins.set(text(cid.bytes), versions)
   }
-}
-
-function originOf({ peerId, storageId }: { readonly peerId: string; readonly storageId: string }): string {
-  return `${peerId} ${storageId}`
 }

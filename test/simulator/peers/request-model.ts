@@ -2,7 +2,7 @@
 import type { Membership, OwnerUsage, PeerId, StoredRequest } from '@pinset/interface'
 import { hash } from 'node:crypto'
 
-import type { Envelope } from '../../../packages/consensus/src/codec/entry-codec.ts'
+import type { PinsetCommand } from '../../../packages/consensus/src/codec/command-codec.ts'
 import type { LoggedRequest, LoggedUpdate, Removal } from '../../../packages/consensus/src/codec/pin-codec.ts'
 import { isRecursive, NOT_WANTED, recount, requestText, strongest, type Wanted } from '../invariants/wanted-pins.ts'
 
@@ -14,7 +14,7 @@ export function idOf({ cid, owner, name, createdMs }: StoredRequest): string {
 export function withRequest(
   before: Wanted,
   { allocations, bytes, ...given }: LoggedRequest,
-  { isNew, isUpload }: Envelope,
+  { isNew, isUpload }: PinsetCommand,
   nextMs: () => number,
 ): Wanted | null {
   const versions = before.requests.filter(({ owner, name }) => owner === given.owner && name === given.name)

@@ -42,6 +42,7 @@ export const required: readonly string[] = [
     `partition ${mode}, asymmetric`,
   ]),
   ...noise.kinds.map((kind) => `noise: ${kind}`),
+  'command in the log twice',
   'vote moved',
   'pause, leader',
   'clock jumps back',

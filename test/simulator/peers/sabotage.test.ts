@@ -54,8 +54,8 @@ function changedState(storage: ReplicaStorage, change: (write: StateWrite) => St
         get meta() {
           return state.meta
         },
+        get: (key) => state.get(key),
         getMany: (keys) => state.getMany(keys),
-        getManyAt: (keys) => state.getManyAt(keys),
         write: (write, options) => state.write(change(write), options),
         snapshot: () => state.snapshot(),
       }
@@ -115,7 +115,10 @@ describe('simulatePeers, with a broken storage', () => {
         get state(): StateStore {
           const { state } = storage
           return but(state, {
-            getMany: (keys) => (++reads === 20 ? Promise.reject(new Error('unreadable')) : state.getMany(keys)),
+            get: (key) => {
+              if (++reads === 20) throw new Error('unreadable')
+              return state.get(key)
+            },
           })
         },
       })
@@ -128,7 +131,15 @@ describe('simulatePeers, with a broken storage', () => {
       but(storage, {
         get state(): StateStore {
           const { state } = storage
-          return but(state, { getMany: (keys) => state.getMany(keys).catch(() => keys.map(() => undefined)) })
+          return but(state, {
+            get: (key) => {
+              try {
+                return state.get(key)
+              } catch {
+                return undefined
+              }
+            },
+          })
         },
       })
     const failing = (swarm: Swarm): Swarm => ({ ...swarm, faults: { ...swarm.faults, readFailure: 0.3 * second } })

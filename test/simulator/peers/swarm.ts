@@ -103,6 +103,8 @@ export interface Swarm {
   readonly heartbeatMs: number
   readonly raft: Omit<RaftInit, 'id' | 'random' | 'decodeMembership' | 'electionTicks' | 'heartbeatTicks'>
   readonly limits: Partial<ReplicaLimits>
+  /** Compare the digest after each step of applying. Otherwise only at each write, so that rows change many times before they are hashed. */
+  readonly comparesOften: boolean
   /** See `AllocatorInit`. */
   readonly repinAfterMs: number
   readonly network: NetworkOptions
@@ -117,7 +119,7 @@ export interface Swarm {
 export const quickReads: ReadOptions = { slow: 0, mean: 0, atOnce: Infinity }
 
 /**
- * @param ofReads - separate random numbers for reads, so that the other settings do not change.
+ * @param ofReads - separate random numbers for reads and the state, so that the other settings do not change.
  * @param ofNonMembers - separate random numbers for strangers.
  * @param ofPins - separate random numbers for the options of pins.
  */
@@ -141,7 +143,8 @@ export function swarmFrom(random: Random, ofReads: Random, ofNonMembers: Random,
     heartbeatMs,
     electionTimeoutMs: heartbeatMs * random.pick([4, 10, 10]),
     raft: raftSettings(random),
-    limits: consensusLimits(random),
+    limits: { ...consensusLimits(random), writeBehindMs: ofReads.pick([0, 5, 50, 50, 500, 10_000]) },
+    comparesOften: ofReads.chance(0.5),
     repinAfterMs: ofPins.pick([500, 1_000, 3_000, 600_000]),
     network: {
       delayMin: random.pick([0, 100, millisecond, 5 * millisecond]),

@@ -95,13 +95,10 @@ export class WatchedStorage implements ReplicaStorage {
       get meta() {
         return inner.meta
       },
+      get: (key) => inner.get(key),
       getMany: async (keys) => {
-        await control.reading(process)
-        return await inner.getMany(keys)
-      },
-      getManyAt: async (keys) => {
-        await control.reading(process)
-        return await inner.getManyAt(keys)
+        const [values] = await Promise.all([inner.getMany(keys), control.reading(process)])
+        return values
       },
       write: async (write, options) => {
         await inner.write(write, options)

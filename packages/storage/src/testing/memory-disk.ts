@@ -31,6 +31,8 @@ export interface DiskRead {
   readonly database: string
   /** Whether the read is from a snapshot. */
   readonly isOfSnapshot: boolean
+  /** Such a read can fail, but it waits for no promise. */
+  readonly isBlocking: boolean
   /** Counts the reads of the disk. The first one is 1. */
   readonly number: number
 }
@@ -208,7 +210,8 @@ export class MemoryDisk {
       table: () => database.table,
       mostPerChunk: () => this.mostPerChunk,
       assertAlive,
-      read: (isOfSnapshot) => this.interceptRead?.({ database: name, isOfSnapshot, number: ++this.#reads }),
+      read: (isOfSnapshot, isBlocking = false) =>
+        this.interceptRead?.({ database: name, isOfSnapshot, isBlocking, number: ++this.#reads }),
       write: async (operations, sync) => {
         assertAlive()
         await this.#write(name, database, operations, sync, assertAlive)

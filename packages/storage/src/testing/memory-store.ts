@@ -142,7 +142,7 @@ interface StoreBacking {
   /** @throws the disk has crashed since the database was opened. */
   assertAlive(): void
   /** The read ends when the promise resolves, or at once. */
-  read(isOfSnapshot: boolean): Promise<void> | undefined
+  read(isOfSnapshot: boolean, isBlocking?: boolean): Promise<void> | undefined
   write(operations: readonly BatchOperation[], sync: boolean): Promise<void>
   onClose(): void
 }
@@ -169,6 +169,7 @@ export class MemoryStore extends MemoryReader implements KeyValueStore {
 
   getSync(key: Uint8Array): Uint8Array | undefined {
     this.assertOpen()
+    void this.#backing.read(false, true)?.catch(() => {})
     return this.#backing.table().get(key)?.slice()
   }
 
