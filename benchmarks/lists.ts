@@ -5,8 +5,9 @@
  *     npm run bench -- lists --pins 50000 --runs 5
  *
  * Pinset runs `pinset state import` and `pinset pin ls --json`. The pins are of content that nobody has. etcd gets transactions over gRPC, and
- * `etcdctl` lists its keys and values as JSON. The import counts all machines until they are quiet again, so work that is put off counts too. The
- * list counts the leader's machine. Commands count, but the sender of the transactions does not. `--quick` uses tiny sizes. Needs Linux and etcd.
+ * `etcdctl` lists its keys and values as JSON. The import counts all machines until they have applied the list. A second figure adds the work that
+ * follows, until the machines are quiet or `--wait` seconds are over. The list counts the leader's machine. Commands count, but the sender of the
+ * transactions does not. `--quick` uses tiny sizes. Needs Linux and etcd.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -31,11 +32,16 @@ const PUTS_IN_TRANSACTION = 128
 const TRANSACTIONS_UNDER_WAY = 4
 /** The nodes never stop searching for absent CIDs, so a quiet cluster still uses this part of a core. */
 const QUIET_CORES = 0.25
-const MAX_QUIET_WAIT_SECONDS = 120
 
 const { values } = parseArgs({
-  options: { pins: { type: 'string' }, runs: { type: 'string' }, quick: { type: 'boolean', default: false } },
+  options: {
+    pins: { type: 'string' },
+    wait: { type: 'string' },
+    runs: { type: 'string' },
+    quick: { type: 'boolean', default: false },
+  },
 })
+const waitSeconds = count('--wait', values.wait ?? (values.quick ? '5' : '180'), 3600)
 const pins = count('--pins', values.pins ?? (values.quick ? '5000' : '200000'), 2_000_000)
 const runs = count('--runs', values.runs ?? (values.quick ? '1' : '2'), 100)
 
@@ -54,6 +60,7 @@ const results = await alternate(runs, async (side) => {
 })
 for (const [title, part] of [
   ['CPU time to import a pin', 'imported'],
+  ['The same, with the work afterwards', 'settled'],
   ['CPU time to list a pin', 'listed'],
 ] as const) {
   const [ours, theirs] = [results.ours.map((run) => run[part]), results.theirs.map((run) => run[part])]
@@ -62,7 +69,11 @@ for (const [title, part] of [
 }
 
 /** @returns µs of CPU time for each pin. */
-async function measureRun({ system, importAll, listCommand }: Side): Promise<Record<'imported' | 'listed', number>> {
+async function measureRun({
+  system,
+  importAll,
+  listCommand,
+}: Side): Promise<Record<'imported' | 'settled' | 'listed', number>> {
   const machines = await system.machines()
   const pids = machines.flatMap((machine) => machine.pids)
   const measure = async (title: string, counted: readonly number[], work: () => Promise<unknown>): Promise<number> => {
@@ -71,15 +82,17 @@ async function measureRun({ system, importAll, listCommand }: Side): Promise<Rec
     say(`  ${title}: ${seconds.toFixed(1)} s; µs for each pin, of the command and each process: ${parts}`)
     return (cpuSeconds * 1e6) / pins
   }
-  await untilQuiet(pids)
-  const imported =
-    (await measure('import', pids, importAll)) + (await measure('until quiet', pids, () => untilQuiet(pids)))
-  const listed = await measure('list', machines[0]?.pids ?? [], () => runToEnd(...listCommand))
+  const imported = await measure('import', pids, importAll)
+  const settled = imported + (await measure('afterwards', pids, () => untilQuiet(pids)))
+  const nodes = machines.flatMap((machine) => machine.pids.slice(1))
+  const listed = await whileSuspended(nodes, () =>
+    measure('list', machines[0]?.pids ?? [], () => runToEnd(...listCommand)),
+  )
   for (const machine of machines) {
     const { size } = await machine.listed()
     if (size !== pins) throw new Error(`a machine lists ${size} pins instead of ${pins}`)
   }
-  return { imported, listed }
+  return { imported, settled, listed }
 }
 
 async function startPinset(stack: AsyncDisposableStack): Promise<Side> {
@@ -131,6 +144,17 @@ async function startEtcd(stack: AsyncDisposableStack): Promise<Side> {
   }
 }
 
+/** The peers wait for suspended IPFS nodes, so their search for the content does not count as a part of `work`. */
+async function whileSuspended<Result>(pids: readonly number[], work: () => Promise<Result>): Promise<Result> {
+  for (const pid of pids) process.kill(pid, 'SIGSTOP')
+  try {
+    await delay(1000)
+    return await work()
+  } finally {
+    for (const pid of pids) process.kill(pid, 'SIGCONT')
+  }
+}
+
 /** Runs a command, and drops its output. */
 async function runToEnd(program: string, ...args: readonly string[]): Promise<void> {
   const [code] = (await once(spawn(program, args, { stdio: ['ignore', 'ignore', 'inherit'] }), 'close')) as [number]
@@ -138,7 +162,7 @@ async function runToEnd(program: string, ...args: readonly string[]): Promise<vo
 }
 
 async function untilQuiet(pids: readonly number[]): Promise<void> {
-  for (let second = 0; second < MAX_QUIET_WAIT_SECONDS; second += 1)
+  for (let second = 0; second < waitSeconds; second += 1)
     if ((await measureCost(pids, () => delay(1000))).cpuSeconds < QUIET_CORES) return
-  say(`  the machines are still busy after ${MAX_QUIET_WAIT_SECONDS} s`)
+  say(`  the machines are still busy after ${waitSeconds} s`)
 }

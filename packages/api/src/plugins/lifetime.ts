@@ -100,7 +100,8 @@ class RunningRequests {
 
   #checkLater(): void {
     const { deadlineMs, findContentMs } = this.#settings
-    this.#timer ??= setTimeout(() => this.#check(), Math.min(deadlineMs / 10, findContentMs / 10, MAX_CHECK_MS)).unref()
+    if (this.#timer !== null) return
+    this.#timer = setTimeout(() => this.#check(), Math.min(deadlineMs / 10, findContentMs / 10, MAX_CHECK_MS)).unref()
   }
 
   #check(): void {
