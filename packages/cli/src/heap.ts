@@ -7,7 +7,7 @@ const CHECK_MS = 500
 /** If the old generation grows by this much between two checks, the young generation is too small for the work. */
 const MANY_SURVIVORS_BYTES = 2 << 20
 /** Both halves together. */
-const MAX_YOUNG_BYTES = 64 << 20
+const MAX_YOUNG_BYTES = 32 << 20
 
 const keptTicks: object[] = []
 
