@@ -16,7 +16,7 @@ const MAX_BUSY_MS = 1_000
 const GATHER_MS = 400
 /** A stream has at least about this many events in `GATHER_MS`, and a burst this many changes. */
 const STREAM_EVENTS = 6
-const BURST_CHANGES = 100
+const BURST_CHANGES = 50
 /** A longer burst counts as a stream. This time is saved up again between bursts. */
 const MAX_PUT_OFF_MS = 30_000
 const HURRY_MS = 2_000
