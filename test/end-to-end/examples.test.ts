@@ -19,9 +19,9 @@ async function run(name: string, cwd = REPOSITORY, variables: Record<string, str
 }
 
 describe('examples', () => {
-  it('each example has a test here', () => {
+  it('each example has a test here, or in test/installation/library.test.ts', () => {
     const files = readdirSync(EXAMPLES).filter((name) => name.endsWith('.ts'))
-    expect(files.toSorted()).toEqual(['client.ts', 'consensus.ts', 'embed-peer.ts'])
+    expect(files.toSorted()).toEqual(['client.ts', 'consensus.ts', 'embed-peer.ts', 'key-value.ts'])
   })
 
   it('client.ts adds, reads and unpins a file', async () => {

@@ -3,9 +3,24 @@
  *
  * @module @pinset/consensus
  */
+export {
+  CommitOutcomeUnknownError,
+  CorruptError,
+  DEFAULT_PIN_OPTIONS,
+  InvalidRequestError,
+  LockedError,
+  NoLeaderError,
+  NotFoundError,
+  OverloadedError,
+  RefusedError,
+  RevisionTimeoutError,
+  StoppedError,
+} from '@pinset/interface'
+export { parseCid } from '@pinset/model'
 export { IDEMPOTENCY_LIMITS, OPERATION_VERSION } from './codec/limits.ts'
 export type { Allocate, AllocationRequest } from './machine/complete-pin.ts'
 export type { Admit } from './machine/machine.ts'
 export { PinsetConsensus, type PinsetConsensusComponents } from './pinset-consensus.ts'
 export { type PinsetPage, pinsetPages } from './pinset-pages.ts'
+export { startPinset, type StartPinsetOptions } from './start-pinset.ts'
 export { readStoredPinset, type StoredPinset } from './stored-pinset.ts'

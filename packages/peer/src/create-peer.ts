@@ -16,14 +16,13 @@ import {
   releaseOldVersions,
 } from '@pinset/cluster'
 import { type Config, OFF } from '@pinset/config'
-import { PinsetConsensus } from '@pinset/consensus'
+import { type Admit, PinsetConsensus } from '@pinset/consensus'
 import type { Cluster, IpfsRpc, LeaderTask, Logger, PeerId } from '@pinset/interface'
 import { BuiltInConnector, KuboConnector } from '@pinset/ipfs-connector'
 import { isAllocatedTo, parseDuration } from '@pinset/model'
-import { type Clock, type JoinInit } from '@pinset/replica'
-import { LevelEnvironment, openStorage, StateFile, type Storage } from '@pinset/storage'
+import { isEmpty, type JoinInit, openDirectory, type OpenedDirectory, type Owned } from '@pinset/replica'
+import { LevelEnvironment } from '@pinset/storage'
 import { createTransport, type Transport } from '@pinset/transport'
-import { randomInt } from 'node:crypto'
 import { join } from 'node:path'
 
 import { deleteWhenJoined, readInvitation } from './auth/invitation-text.ts'
@@ -32,21 +31,18 @@ import { RemovalMarker } from './auth/removal-marker.ts'
 import { ClusterUsers, localToken } from './auth/users.ts'
 import { startBackups } from './backups/backups.ts'
 import { forgetBlocksAtRemovals } from './block-cache.ts'
-import { type Bootstrap, isEmpty, joinByList } from './bootstrap/bootstrap.ts'
+import { type Bootstrap, joinByList } from './bootstrap/bootstrap.ts'
 import { ownListedAddress } from './bootstrap/peer-list.ts'
 import { journalChanges } from './journal.ts'
 import { Counters } from './metrics/counters.ts'
 import { metricsText } from './metrics/metrics-text.ts'
-import { openAddressBook } from './repo/address-book.ts'
 import { ClusterSecret } from './repo/cluster-secret.ts'
 import type { DataDirectory } from './repo/data-directory.ts'
-import { freeBytesOf, startDiskCheck, waitForWritableDisk } from './repo/disk-check.ts'
+import { freeBytesOf, waitForWritableDisk } from './repo/disk-check.ts'
 import { readIpfsSecret } from './repo/ipfs-secret.ts'
 import { type Identity, readClusterKey, writeClusterKey } from './repo/keys.ts'
 import { recallPorts, rememberPorts } from './repo/ports-file.ts'
-import { startSteadyClock } from './repo/steady-clock.ts'
 import { startIpfsNode } from './start-ipfs.ts'
-import type { Owned } from './stop-all.ts'
 import { VERSION } from './version.ts'
 
 export interface CreatePeerOptions {
@@ -55,6 +51,7 @@ export interface CreatePeerOptions {
   readonly identity: Identity
   readonly logger: Logger
   readonly bootstrap?: Bootstrap | undefined
+  readonly admit?: Admit | undefined
 }
 
 /** A peer whose parts run. The HTTP API is separate. */
@@ -73,15 +70,6 @@ export interface Peer {
   readonly ended: Promise<'damaged' | 'is-writable' | 'founds'>
   /** As `Consensus.whileLeading`. */
   readonly whileLeading: (leaderTask: LeaderTask) => void
-}
-
-const clock: Clock = {
-  nowMs: () => performance.now(),
-  wallMs: () => Date.now(),
-  setTimer: (delayMs, callback) => {
-    const timer = setTimeout(callback, delayMs)
-    return () => clearTimeout(timer)
-  },
 }
 
 const ASKS_TO_JOIN = 'This peer is not in a cluster yet. It asks the peers in its invitation'
@@ -105,28 +93,26 @@ interface Ground extends Record<'rpc' | 'dialer' | 'links', Transport> {
  * @param owned - gets each started part. The caller stops them, also if a later part fails to start.
  */
 export async function createPeer(options: CreatePeerOptions, owned: Owned): Promise<Peer> {
-  const { directory, config, identity, logger } = options
+  const { directory, config, identity, logger, admit } = options
   const { peerId } = identity
   const counters = new Counters()
   const ended = Promise.withResolvers<Awaited<Peer['ended']>>()
   // The IPFS node starts at the same time as the other parts.
   const ipfsNode = startIpfsNode(options, owned)
-  const storage = await openDatabase(options, counters, owned)
-  const files = { environment: new LevelEnvironment(directory.path), logger }
-  const time = { file: new StateFile(files, 'clock.json'), knownMs: storage.state.meta.committedTimeMs }
-  const steadyClock = await startSteadyClock({ clock, logger }, time)
-  owned.push(steadyClock.stop)
-  const { transport, joining, start } = await openNetwork(options, storage, () => ended.resolve('founds'), owned)
+  const environment = new LevelEnvironment(directory.path, { onSync: (durationMs) => counters.diskSynced(durationMs) })
+  const opened = await openDirectory({ environment, logger }, owned)
+  const { storage, clock, steadyMs, random } = opened
+  const { transport, joining, start } = await openNetwork(options, opened, () => ended.resolve('founds'), owned)
   const network = { raftTransport: transport, rpc: transport, dialer: transport, links: transport }
   const consensus = new PinsetConsensus(
-    { ...network, storage, clock, steadyMs: steadyClock.nowMs, logger, allocate: (pin) => allocator.allocate(pin) },
+    { ...network, storage, clock, steadyMs, logger, admit, allocate: (pin) => allocator.allocate(pin) },
     {
       peerId,
       name: config.name,
       site: config.tags['site'] ?? '',
       electionTimeoutMs: parseDuration(config.cluster.electionTimeout),
       heartbeatMs: parseDuration(config.cluster.heartbeat),
-      random: () => randomInt(2 ** 48 - 1) / 2 ** 48,
+      random,
       join: joining,
       limits: config.log,
     },
@@ -142,7 +128,7 @@ export async function createPeer(options: CreatePeerOptions, owned: Owned): Prom
   await consensus.start()
   await consensus.leadAlone()
 
-  const ground = { ...network, ...files, consensus, reports, allocator, counters }
+  const ground = { ...network, environment, logger, consensus, reports, allocator, counters }
   const { tracker, ...parts } = await startAboveConsensus(options, ground, await ipfsNode, owned)
   owned.push(async () => endJournal())
   const report = (): void => ended.resolve('is-writable')
@@ -155,16 +141,13 @@ export async function createPeer(options: CreatePeerOptions, owned: Owned): Prom
 /** Creates the transport, and finds out how this peer joins its cluster. @param onFound - called when this peer may create the cluster. */
 async function openNetwork(
   { directory, config, identity: { privateKey }, logger, bootstrap }: CreatePeerOptions,
-  storage: Storage,
+  { storage, addressBook }: OpenedDirectory,
   onFound: () => void,
   owned: Owned,
 ): Promise<{ transport: Transport; joining: JoinInit | null; start: (consensus: PinsetConsensus) => Promise<void> }> {
   const { listen: wanted, announce: given, mdns, uploadBytesPerSecond, electionTimeout } = config.cluster
   const invitation = await readInvitation(directory)
   const listen = await recallPorts(directory, wanted)
-  const environment = new LevelEnvironment(directory.path)
-  const addressBook = await openAddressBook(new StateFile({ environment, logger }, 'addresses.json'))
-  owned.push(() => addressBook.close())
   const listed = bootstrap !== undefined && invitation === null && isEmpty(storage) ? bootstrap : null
   // The operator may have corrected the prepared secret since the last start.
   if (listed !== null) await writeClusterKey(directory, listed.secret)
@@ -184,25 +167,6 @@ async function openNetwork(
     if (announce.length === 0) await rememberPorts(directory, wanted, transport.listenAddresses())
   }
   return { transport, joining, start }
-}
-
-async function openDatabase(
-  { directory, logger }: CreatePeerOptions,
-  counters: Counters,
-  owned: Owned,
-): Promise<Storage> {
-  const environment = new LevelEnvironment(directory.path, { onSync: (durationMs) => counters.diskSynced(durationMs) })
-  const storage = await openStorage(environment)
-  owned.push(() => storage.close())
-  if (storage.setAside !== null) {
-    logger.error(
-      'This peer does not use its former database any more. It joins its cluster again with a new one, and gets all pins from there',
-      { reason: storage.setAside, formerDatabase: `${directory.consensus}.set-aside` },
-    )
-  }
-  const diskCheck = startDiskCheck(storage, logger)
-  owned.push(() => diskCheck.stop())
-  return storage
 }
 
 async function startAboveConsensus(

@@ -3,6 +3,7 @@
  *
  * @module @pinset/peer
  */
+export type { Admit } from '@pinset/consensus'
 export { storedPins } from './backups/stored-pins.ts'
 export type { BootstrapOptions } from './bootstrap/bootstrap.ts'
 export { type InitializedPeer, type InitMode, initPeer, type InitPeerOptions } from './offline/init-peer.ts'

@@ -12,6 +12,7 @@ import {
 } from '@pinset/api'
 import { apiAddress, DEFAULT_GATEWAY, OFF } from '@pinset/config'
 import { pageDirectory } from '@pinset/dashboard'
+import type { Owned } from '@pinset/replica'
 import { X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { hostname, networkInterfaces } from 'node:os'
@@ -19,7 +20,6 @@ import { resolve } from 'node:path'
 
 import type { CreatePeerOptions, Peer } from './create-peer.ts'
 import { type ApiName, recallPort, rememberPort } from './repo/ports-file.ts'
-import type { Owned } from './stop-all.ts'
 
 /** A missing URL means that the peer does not have this API. */
 export interface ApiUrls {

@@ -3,6 +3,7 @@ import { type Config, OFF } from '@pinset/config'
 import type { Logger } from '@pinset/interface'
 import { IpfsNodeProcess } from '@pinset/ipfs-node'
 import { parseBytes, parseDuration } from '@pinset/model'
+import type { Owned } from '@pinset/replica'
 import { randomUUID } from 'node:crypto'
 import { mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
@@ -10,7 +11,6 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 
 import type { DataDirectory } from './repo/data-directory.ts'
-import type { Owned } from './stop-all.ts'
 
 /** macOS allows 103 bytes, Linux 107. */
 const MAX_SOCKET_PATH_BYTES = 103

@@ -1,6 +1,8 @@
 /** Runs the peer of a data directory: takes the lock, starts the parts and the HTTP API, and writes `run.json`. */
 import { type Environment, settingVariables, unknownVariables } from '@pinset/config'
+import type { Admit } from '@pinset/consensus'
 import type { Cluster, LeaderTask, Logger, PeerId } from '@pinset/interface'
+import { type Owned, stopAll } from '@pinset/replica'
 import { lockDirectory } from '@pinset/storage'
 import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
@@ -15,7 +17,6 @@ import { REOPEN_PAUSE_MS } from './repo/disk-check.ts'
 import { readIdentity } from './repo/keys.ts'
 import { RestartPauses } from './restart-pauses.ts'
 import { type ApiUrls, startApis } from './start-apis.ts'
-import { type Owned, stopAll } from './stop-all.ts'
 
 /** After so many failed restarts in a row, the peer ends. */
 const MAX_RESTARTS = 12
@@ -29,6 +30,8 @@ export interface StartPeerOptions {
    * are empty. A peer with data starts as usual.
    */
   readonly bootstrap?: BootstrapOptions | undefined
+  /** Your own rule for pins. It runs on the leader, so give the same rule to every peer. @default accepts every pin */
+  readonly admit?: Admit | undefined
   readonly logger: Logger
   /** Environment variables such as `PINSET_API_LISTEN`. They count more than `config.json`. @default none */
   readonly env?: Environment
@@ -84,7 +87,7 @@ export interface RunFile extends ApiUrls {
  */
 export async function startPeer(options: StartPeerOptions): Promise<RunningPeer> {
   const directory = dataDirectory(options.directory)
-  const { logger, env = {} } = options
+  const { logger, admit, env = {} } = options
   const owned: Owned = []
   try {
     const bootstrap = options.bootstrap && parseBootstrap(options.bootstrap)
@@ -98,7 +101,7 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
     owned.push(() => lock.release())
     const identity = await readIdentity(directory)
     checkIdentity(identity.peerId, file, directory)
-    const init = { directory, config, identity, logger, bootstrap, environment: settingVariables(env) }
+    const init = { directory, config, identity, logger, admit, bootstrap, environment: settingVariables(env) }
     let parts = await startParts(init, options.signal)
     const leaderTasks: LeaderTask[] = []
     const stopping = new AbortController()

@@ -1,9 +1,9 @@
 import type { PeerId } from '@pinset/interface'
+import { parsePreparedSecret } from '@pinset/replica'
 import { describe, expect, it } from 'vitest'
 
 import { type Finding, nextStep } from '../src/bootstrap/founding-rule.ts'
 import { ownListedAddress, parsePeerList } from '../src/bootstrap/peer-list.ts'
-import { parsePreparedSecret } from '../src/repo/prepared-secret.ts'
 
 const empty = (address: string, peerId = address): Finding => ({ kind: 'empty', address, peerId: peerId as PeerId })
 

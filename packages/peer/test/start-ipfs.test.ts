@@ -1,10 +1,10 @@
 import { silentLogger } from '@pinset/interface'
+import { type Owned, stopAll } from '@pinset/replica'
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
 import { chooseSocket } from '../src/start-ipfs.ts'
-import { type Owned, stopAll } from '../src/stop-all.ts'
 
 describe('chooseSocket()', () => {
   const longPath = `/${'long'.repeat(30)}`

@@ -7,8 +7,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
+import { createClient } from '../../client/src/index.ts'
 import { cidOf } from '../../cluster/test/fakes/samples.ts'
-import { initPeer, startPeer } from '../src/index.ts'
+import { type Admit, initPeer, startPeer } from '../src/index.ts'
 
 describe('startPeer()', () => {
   let parent: string
@@ -64,6 +65,41 @@ describe('startPeer()', () => {
     expect(await asked.promise).toBe(`/routing/v1/providers/${cidOf('photos').toString()}`)
     await peer.stop()
     server.close()
+  })
+
+  it('refuses pins by the rule of the program, with its reason in the response of the leader and of a follower @long', async () => {
+    const admit: Admit = ({ name }) => (name.endsWith('.exe') ? `${name} is a program` : undefined)
+    await using running = new AsyncDisposableStack()
+    await init(join(parent, 'leader'))
+    const leader = await startPeer({ directory: join(parent, 'leader'), logger: silentLogger, admit })
+    running.defer(() => leader.stop())
+    const { token } = await createClient({ url: leader.api }).invite({
+      name: '',
+      expireAtMs: Date.now() + 3_600_000,
+      mayBeAway: false,
+    })
+    const ports = { listen: ['/ip4/127.0.0.1/tcp/0'], api: '127.0.0.1:0' }
+    await initPeer({ directory: join(parent, 'follower'), name: 'follower', mode: { kind: 'join', token }, ...ports })
+    // Without a rule here, the reason can only come from the leader.
+    const follower = await startPeer({ directory: join(parent, 'follower'), logger: silentLogger })
+    running.defer(() => follower.stop())
+    await follower.cluster.ready()
+
+    const post = async (url: string, body?: string | FormData): Promise<string> => {
+      const response = await fetch(url, { method: 'POST', body: body ?? null })
+      return `${response.status} ${await response.text()}`
+    }
+    const [refused, accepted] = [cidOf('virus').toString(), cidOf('photos').toString()]
+    const upload = new FormData()
+    upload.append('file', new Blob(['MZ']), 'up.exe')
+    for (const { api } of [leader, follower]) {
+      expect(await post(`${api}/pins/${refused}?name=a.exe`)).toMatch(/^409 .*a\.exe is a program/u)
+      expect(await post(`${api}/pins?name=list.exe`, `${refused}\n`)).toContain('list.exe is a program')
+      expect(await post(`${api}/add?name=up.exe`, upload)).toContain('up.exe is a program')
+      expect(await post(`${api}/pins/${accepted}?name=photos`)).toMatch(/^200 /u)
+    }
+    const pins = await Array.fromAsync(createClient({ url: follower.api }).pins())
+    expect(pins.map(({ name }) => name)).toEqual(['photos'])
   })
 
   it('runs a function while this peer leads', async () => {

@@ -3,6 +3,18 @@
  *
  * @module @pinset/replica
  */
+export {
+  CommitOutcomeUnknownError,
+  CorruptError,
+  InvalidRequestError,
+  LockedError,
+  NoLeaderError,
+  NotFoundError,
+  OverloadedError,
+  RefusedError,
+  RevisionTimeoutError,
+  StoppedError,
+} from '@pinset/interface'
 export * as logField from './codec/fields.ts'
 export { LOG_LIMITS, UpgradeRequiredError } from './codec/limits.ts'
 export {
@@ -20,6 +32,11 @@ export { newestMembership, readWholeLog, recoverCluster } from './recovery.ts'
 export { type ProposeOptions, Replica } from './replica.ts'
 export { DEFAULT_LIMITS } from './settings.ts'
 export type { JoinInit, ReplicaInit, ReplicaLimits } from './settings.ts'
+export { type Founder, foundIfEmpty, isEmpty } from './start/found.ts'
+export { openDirectory, type OpenedDirectory } from './start/open-directory.ts'
+export { parsePreparedSecret, preparedInvitation, type PreparedSecret } from './start/prepared-secret.ts'
+export * from './start/start-replica.ts'
+export { type Owned, stopAll } from './start/stop-all.ts'
 export type * from './state-machine.ts'
 export { StateMachineError } from './state/apply-entry.ts'
 export { clusterIdOf, extendChain } from './state/digests.ts'

@@ -19,8 +19,8 @@ import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
 
+import { atEnd } from '../at-end.ts'
 import { syncDirectory } from '../repo/data-directory.ts'
-import { atEnd } from '../stop-all.ts'
 
 /** The pause after the start, after a failure, and while there are no pins. People often import a long list right after the first start. */
 const RETRY_MS = 600_000

@@ -4,7 +4,7 @@ import { exportedRequests } from '@pinset/endpoints'
 import type { AbortOptions, ExportedRequest } from '@pinset/interface'
 import { LevelEnvironment, lockDirectory, openStorage, type Storage } from '@pinset/storage'
 
-import { atEnd } from '../stop-all.ts'
+import { atEnd } from '../at-end.ts'
 
 /**
  * All pin requests after the last entry of the log, in the order of their CIDs. The last entries may not be committed.

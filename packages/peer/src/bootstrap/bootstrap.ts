@@ -1,11 +1,10 @@
 /** The unattended start: a peer without data asks the listed addresses until it can join their cluster, or may create it. */
 import { type Logger, messageOf, type MultiaddrText, RefusedError, type RpcMethod } from '@pinset/interface'
 import { createCodec, field, pb } from '@pinset/protocol'
-import { CONSENSUS_METHODS, type JoinInit } from '@pinset/replica'
+import { CONSENSUS_METHODS, isEmpty, type JoinInit, parsePreparedSecret, type PreparedSecret } from '@pinset/replica'
 import type { Storage } from '@pinset/storage'
 import { peerAt, type Transport } from '@pinset/transport'
 
-import { parsePreparedSecret, type PreparedSecret } from '../repo/prepared-secret.ts'
 import { type Finding, nextStep } from './founding-rule.ts'
 import { MAX_LISTED_PEERS, parsePeerList } from './peer-list.ts'
 
@@ -48,11 +47,6 @@ const CONFIRM_EMPTY: RpcMethod<readonly string[], readonly string[]> = {
 /** @throws {InvalidRequestError} */
 export function parseBootstrap({ peers, secret }: BootstrapOptions): Bootstrap {
   return { peers: parsePeerList(peers), ...parsePreparedSecret(secret) }
-}
-
-/** A peer that has only lost its database is not empty: it knows that a cluster exists. */
-export function isEmpty({ identity, rejoin }: Components['storage']): boolean {
-  return identity.clusterId === null && rejoin === null
 }
 
 /** How an empty peer joins. @param onFound - is called when this peer may create the cluster. */

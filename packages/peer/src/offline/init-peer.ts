@@ -16,17 +16,18 @@ import {
   writeConfigFile,
 } from '@pinset/config'
 import { OPERATION_VERSION } from '@pinset/consensus'
-import { InvalidRequestError, type PeerId, type StoredInvitation } from '@pinset/interface'
-import { foundCluster } from '@pinset/replica'
-import { createStorage, LevelEnvironment, lockDirectory, openStorage, readClusterFile } from '@pinset/storage'
+import { InvalidRequestError, type PeerId } from '@pinset/interface'
+import { foundCluster, type Founder, foundIfEmpty } from '@pinset/replica'
+import { createStorage, LevelEnvironment, lockDirectory, readClusterFile } from '@pinset/storage'
 import { generateSecret, parseMultiaddr, parseSecret } from '@pinset/transport'
 import { randomUUID } from 'node:crypto'
 import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { basename, join } from 'node:path'
 
+import { atEnd } from '../at-end.ts'
 import { type InvitationText, invitationToToken, tokenToInvitation } from '../auth/invitation-text.ts'
-import { type Bootstrap, isEmpty } from '../bootstrap/bootstrap.ts'
+import type { Bootstrap } from '../bootstrap/bootstrap.ts'
 import { hasPeer, newSettings, withInitSettings } from '../repo/config.ts'
 import {
   dataDirectory,
@@ -38,8 +39,6 @@ import {
   writeFileAtomic,
 } from '../repo/data-directory.ts'
 import { createIdentity, readIdentity, writeClusterKey } from '../repo/keys.ts'
-import { preparedInvitation } from '../repo/prepared-secret.ts'
-import { atEnd } from '../stop-all.ts'
 import { ipfsHint } from './ipfs-hint.ts'
 
 /** How a new peer gets its cluster. */
@@ -149,12 +148,7 @@ export async function foundPrepared(
   { path }: DataDirectory,
   { peerId, config, bootstrap }: { readonly peerId: PeerId; readonly config: Config; readonly bootstrap: Bootstrap },
 ): Promise<boolean> {
-  const storage = await openStorage(new LevelEnvironment(path))
-  await using _ = atEnd(() => storage.close())
-  if (!isEmpty(storage)) return false
-  const { storageId } = storage.identity
-  await storage.found(found(peerId, storageId, bootstrap.secret, config, [preparedInvitation(bootstrap)]))
-  return true
+  return await foundIfEmpty(new LevelEnvironment(path), describeFounder(peerId, config), bootstrap)
 }
 
 interface NewPeer {
@@ -263,10 +257,9 @@ async function build(
   if (invitation !== null) await writeFileAtomic(building.invitation, `${invitationToToken(invitation)}\n`, 0o600)
   const { peerId } = await createIdentity(building)
   const storageId = randomUUID()
-  await createStorage(new LevelEnvironment(building.path), {
-    storageId,
-    cluster: mode.kind === 'found' ? found(peerId, storageId, secret, config) : null,
-  })
+  const member = { ...describeFounder(peerId, config), storageId, addresses: [] }
+  const cluster = mode.kind === 'found' ? { ...foundCluster({ member, secret, timeMs: Date.now() }), epoch: 1 } : null
+  await createStorage(new LevelEnvironment(building.path), { storageId, cluster })
   await writeConfigFile({ ...withSetting(file, { path: ['peerId'] }, peerId), path: building.config })
   for (const piece of PIECES)
     if (piece !== 'invitation' || invitation !== null)
@@ -278,14 +271,6 @@ async function build(
   return peerId
 }
 
-function found(
-  peerId: PeerId,
-  storageId: string,
-  secret: Uint8Array,
-  config: Config,
-  invitations: readonly StoredInvitation[] = [],
-): ReturnType<typeof foundCluster> & { epoch: number } {
-  const labels = { name: config.name, site: config.tags['site'] ?? '' }
-  const member = { peerId, storageId, ...labels, addresses: [], supportedVersion: OPERATION_VERSION }
-  return { ...foundCluster({ member, secret, invitations, timeMs: Date.now() }), epoch: 1 }
+function describeFounder(peerId: PeerId, { name, tags }: Config): Founder {
+  return { peerId, name, site: tags['site'] ?? '', supportedVersion: OPERATION_VERSION }
 }

@@ -14,11 +14,11 @@ import { nameOf } from '@pinset/model'
 import { CONSENSUS_METHODS, newestMembership, recoverCluster as beginAlone } from '@pinset/replica'
 import { createTransport } from '@pinset/transport'
 
+import { atEnd } from '../at-end.ts'
 import { openStoppedPeer } from '../backups/stored-pins.ts'
 import { checkIdentity, readConfig } from '../repo/config.ts'
 import { dataDirectory } from '../repo/data-directory.ts'
 import { type Identity, readIdentity } from '../repo/keys.ts'
-import { atEnd } from '../stop-all.ts'
 import { VERSION } from '../version.ts'
 
 /** The time for the other members to respond. Busy machines sometimes need more than 3 seconds. */

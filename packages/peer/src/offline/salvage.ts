@@ -10,10 +10,10 @@ import { basename, join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 
+import { atEnd } from '../at-end.ts'
 import { backupsIn } from '../backups/backups.ts'
 import { storedPins } from '../backups/stored-pins.ts'
 import { dataDirectory } from '../repo/data-directory.ts'
-import { atEnd } from '../stop-all.ts'
 
 const MAX_LINE_CHARACTERS = 16 << 20
 /** The parts of a data directory that `storedPins` reads. */

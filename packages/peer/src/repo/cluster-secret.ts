@@ -12,11 +12,11 @@ import {
   RefusedError,
   type Startable,
 } from '@pinset/interface'
+import { preparedInvitation, type PreparedSecret } from '@pinset/replica'
 import { generateSecret } from '@pinset/transport'
 
 import type { DataDirectory } from './data-directory.ts'
 import { readClusterKey, writeClusterKey } from './keys.ts'
-import { preparedInvitation, type PreparedSecret } from './prepared-secret.ts'
 
 export interface ClusterSecretComponents {
   readonly consensus: Pick<Consensus, 'changeSettings' | 'events' | 'settings' | 'status'>

@@ -1,29 +1,13 @@
 /** Watches the disk of the database while the peer runs. */
 import { Worker } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
-import type { Storage } from '@pinset/storage'
 import { randomBytes } from 'node:crypto'
 import { rm, statfs, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 
-const PAUSE_MS = 60_000
 export const REOPEN_PAUSE_MS = 5_000
 /** To open, the two databases need up to 16 MB. */
 const FREE_SPACE_BYTES = 32e6
-/** Each round checks the new files. The first round, and then one round per day, checks all files. */
-const ROUNDS_PER_DAY = 24 * 60
-
-/** Compares the files of the database with their checksums, because LevelDB does not check them. */
-export function startDiskCheck(storage: Pick<Storage, 'check'>, logger: Logger): Worker {
-  let round = 0
-  const init = { task: 'check the files of the database', logger, firstAfterMs: PAUSE_MS, retryMs: PAUSE_MS }
-  const worker = new Worker(init, async (signal) => {
-    await storage.check({ all: ++round % ROUNDS_PER_DAY === 0, signal })
-    return PAUSE_MS
-  })
-  void worker.start()
-  return worker
-}
 
 /** Calls `report` when a database has stopped because of a failed write, and all paths accept writes again. */
 export function waitForWritableDisk(

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { startSteadyClock, type SteadyClock } from '../src/repo/steady-clock.ts'
+import { startSteadyClock, type SteadyClock } from '../../src/start/steady-clock.ts'
 
 const HOUR_MS = 3_600_000
 const YEAR = 365 * 24
@@ -18,7 +18,7 @@ let wallMs: number
 async function start(): Promise<void> {
   const clock = { nowMs: () => runMs, wallMs: () => wallMs, setTimer: () => () => {} }
   const file = new StateFile({ environment: new LevelEnvironment(directory), logger: silentLogger }, 'clock.json')
-  steady = await startSteadyClock({ clock, logger: silentLogger }, { file, knownMs: 0 })
+  steady = await startSteadyClock(clock, { file, knownMs: 0 })
 }
 
 /** @returns how many hours the steady clock is behind the clock of the system afterwards. */

@@ -4,11 +4,11 @@
  * Only the time during which the peer runs is certain. So a shutdown or a suspend is a jump too: it looks the same as a start with a wrong clock. A file
  * keeps the time and the rest of the wait across restarts.
  */
-import { Worker } from '@pinset/dag'
-import type { Logger } from '@pinset/interface'
-import type { Clock } from '@pinset/replica'
 import type { StateFile } from '@pinset/storage'
 import * as z from 'zod'
+
+import type { Clock } from '../ports.ts'
+import { repeat } from './repeat.ts'
 
 const DAY_MS = 86_400_000
 /** Smaller jumps count at once. */
@@ -35,7 +35,7 @@ export interface SteadyClock {
 
 /** @param knownMs - the last time that this peer knows if there is no file. 0: none. */
 export async function startSteadyClock(
-  { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
+  clock: Clock,
   { file, knownMs }: { readonly file: StateFile; readonly knownMs: number },
 ): Promise<SteadyClock> {
   let reading = (await file.read((json) => storedReading.parse(json))) ?? {
@@ -50,14 +50,13 @@ export async function startSteadyClock(
     reading = advance(reading, readAtMs - beforeMs, clock.wallMs())
     return Math.floor(reading.timeMs)
   }
-  const save = async (): Promise<number> => {
+  const save = async (): Promise<void> => {
     nowMs()
     await file.write(reading)
-    return SAVE_PAUSE_MS
   }
-  const worker = new Worker({ task: 'write down the time', clock, logger }, save)
-  await worker.start()
-  return { nowMs, stop: async () => void (await worker.stop().then(save)) }
+  void save()
+  const stopSaving = repeat(clock, SAVE_PAUSE_MS, save)
+  return { nowMs, stop: () => stopSaving().then(save) }
 }
 
 function advance(before: Reading, elapsedMs: number, wallMs: number): Reading {

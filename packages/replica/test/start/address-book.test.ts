@@ -5,14 +5,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { openAddressBook } from '../src/repo/address-book.ts'
-import { dataDirectory } from '../src/repo/data-directory.ts'
+import { openAddressBook } from '../../src/start/address-book.ts'
 
 describe('openAddressBook()', () => {
   it('has the newest addresses after a restart, and none if the file is damaged', async () => {
-    const directory = dataDirectory(await mkdtemp(join(tmpdir(), 'pinset-addresses-')))
-    onTestFinished(() => rm(directory.path, { recursive: true }))
-    const environment = new LevelEnvironment(directory.path)
+    const directory = await mkdtemp(join(tmpdir(), 'pinset-addresses-'))
+    onTestFinished(() => rm(directory, { recursive: true }))
+    const environment = new LevelEnvironment(directory)
     const file = new StateFile({ environment, logger: silentLogger }, 'addresses.json')
     const book = await openAddressBook(file)
     const at = (port: number): Map<PeerId, string> => new Map([['bob' as PeerId, `/dns4/bob.example/tcp/${port}`]])
@@ -21,7 +20,7 @@ describe('openAddressBook()', () => {
     expect((await openAddressBook(file)).lastGood).toEqual(at(3))
 
     for (const damaged of ['{"bob', 'null', '{"bob":7}', '{"bob":"somewhere"}']) {
-      await writeFile(join(directory.path, 'addresses.json'), damaged)
+      await writeFile(join(directory, 'addresses.json'), damaged)
       expect((await openAddressBook(file)).lastGood.size).toBe(0)
     }
   })

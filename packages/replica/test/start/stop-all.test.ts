@@ -1,8 +1,7 @@
-import { messageOf, silentLogger } from '@pinset/interface'
+import { silentLogger } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { explainUnwritable } from '../src/repo/data-directory.ts'
-import { atEnd, stopAll } from '../src/stop-all.ts'
+import { stopAll } from '../../src/start/stop-all.ts'
 
 describe('stop-all.ts', () => {
   it('stopAll() stops each part once in reverse order, even after one has failed to stop', async () => {
@@ -25,17 +24,5 @@ describe('stop-all.ts', () => {
 
     expect(stopped).toEqual(['run.json', 'api', 'lock'])
     expect(errors).toEqual([new Error('it does not stop')])
-  })
-})
-
-describe('atEnd', () => {
-  it('does not hide the first error if the clean-up fails too', async () => {
-    const write = async (): Promise<void> => {
-      await using _ = atEnd(() => Promise.reject(new Error('cannot clean up')))
-      throw Object.assign(new Error('cannot write'), { code: 'EROFS' })
-    }
-    const error = await write().catch((err: unknown) => err)
-    expect(messageOf(error)).toBe('cannot write')
-    expect(messageOf(explainUnwritable('data', error))).toContain('the file system is read-only')
   })
 })

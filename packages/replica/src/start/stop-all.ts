@@ -14,8 +14,3 @@ export async function stopAll(owned: Owned, logger: Logger): Promise<void> {
     }
   }
 }
-
-/** For `await using`: calls the function when the block ends. */
-export function atEnd(close: () => Promise<void>): AsyncDisposable {
-  return { [Symbol.asyncDispose]: close }
-}

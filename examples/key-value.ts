@@ -1,0 +1,84 @@
+/**
+ * A replicated key-value store. Each process is one node, and takes GET, PUT and DELETE for `/KEY`. `GET /` shows the cluster.
+ *
+ *     export SECRET=$(openssl rand -hex 32)
+ *     node key-value.ts --directory a --http 8001 --listen /ip4/127.0.0.1/tcp/9001
+ *     node key-value.ts --directory b --http 8002 --listen /ip4/127.0.0.1/tcp/9002 --join ADDRESS_THAT_A_PRINTS
+ *     curl -X PUT -d blue localhost:8002/colour && curl localhost:8001/colour
+ */
+import { InvalidRequestError, startReplica, type StateMachine, type Table } from '@pinset/replica'
+import { once } from 'node:events'
+import { createServer, type IncomingMessage } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { text } from 'node:stream/consumers'
+import { parseArgs } from 'node:util'
+
+/** Null deletes the key. */
+type Command = { readonly key: string; readonly value: string | null }
+
+const values: Table<string> = {
+  name: 'values',
+  encode: (value) => Buffer.from(value),
+  decode: (bytes) => Buffer.from(bytes).toString(),
+}
+
+/** The outcome of a command is the former value. */
+const machine: StateMachine<Command, string | undefined> = {
+  tables: [values],
+  encode: (command) => Buffer.from(JSON.stringify(command)),
+  decode(bytes) {
+    const { key, value } = JSON.parse(Buffer.from(bytes).toString()) as Record<string, unknown>
+    if (typeof key !== 'string' || Buffer.byteLength(key) > 1024) throw new Error('a key has at most 1024 bytes')
+    if (typeof value !== 'string' && value !== null) throw new Error('a value is a text')
+    return { key, value }
+  },
+  keys: ({ key }) => [[values, key]],
+  apply({ key, value }, { rows }) {
+    const before = rows.get(values, key)
+    rows.set(values, key, value ?? undefined)
+    return before
+  },
+}
+
+const { values: flags } = parseArgs({
+  options: {
+    directory: { type: 'string', default: 'key-value-data' },
+    http: { type: 'string', default: '0' },
+    listen: { type: 'string', default: '/ip4/127.0.0.1/tcp/0' },
+    join: { type: 'string', multiple: true },
+  },
+})
+const node = await startReplica({
+  directory: flags.directory,
+  listen: [flags.listen],
+  secret: process.env['SECRET'] ?? '',
+  mode: flags.join === undefined ? { kind: 'found' } : { kind: 'join', addresses: flags.join },
+  machine,
+  // The log is very short here, so that you soon see a new node get a snapshot.
+  limits: { compactAfterEntries: 100, trailingEntries: 10 },
+})
+const { replica } = node
+replica.events.on('snapshot:install', ({ revision }) => console.log(`got a snapshot of revision ${revision}`))
+
+async function respond(request: IncomingMessage): Promise<readonly [status: number, body: string]> {
+  const key = decodeURIComponent(request.url?.slice(1) ?? '')
+  if (key === '') return [200, JSON.stringify(replica.status())]
+  if (request.method === 'PUT' || request.method === 'DELETE') {
+    const { outcome } = await replica.propose({ key, value: request.method === 'PUT' ? await text(request) : null })
+    return [200, outcome ?? '']
+  }
+  const [value] = (await replica.get(values, [key], { consistency: 'linearizable' })).values
+  return value === undefined ? [404, 'no such key'] : [200, value]
+}
+
+const server = createServer((request, response) => {
+  void respond(request)
+    .catch((error: unknown) => [error instanceof InvalidRequestError ? 400 : 503, String(error)] as const)
+    .then(([status, body]) => response.writeHead(status).end(body))
+})
+await once(server.listen(Number(flags.http), '127.0.0.1'), 'listening')
+console.log(`http://127.0.0.1:${(server.address() as AddressInfo).port} ${node.addresses.join(' ')}`)
+
+await Promise.race([once(process, 'SIGINT'), once(process, 'SIGTERM')])
+server.close()
+await node.stop()

@@ -1,0 +1,69 @@
+/** Opens what a replica keeps in its directory. The caller has locked the directory. */
+import type { Logger } from '@pinset/interface'
+import { type LevelEnvironment, openStorage, StateFile, type Storage } from '@pinset/storage'
+import type { AddressBook } from '@pinset/transport'
+import { randomInt } from 'node:crypto'
+import { join } from 'node:path'
+
+import type { Clock } from '../ports.ts'
+import { openAddressBook } from './address-book.ts'
+import { repeat } from './repeat.ts'
+import { startSteadyClock } from './steady-clock.ts'
+import type { Owned } from './stop-all.ts'
+
+const CHECK_PAUSE_MS = 60_000
+/** Each check reads the new files. The first check, and then one check per day, reads all files. */
+const CHECKS_PER_DAY = 24 * 60
+
+const clock: Clock = {
+  nowMs: () => performance.now(),
+  wallMs: () => Date.now(),
+  setTimer: (delayMs, callback) => {
+    const timer = setTimeout(callback, delayMs)
+    return () => clearTimeout(timer)
+  },
+}
+
+/** What a replica and its transport get from their directory and their computer. */
+export interface OpenedDirectory {
+  readonly storage: Storage
+  readonly clock: Clock
+  readonly steadyMs: () => number
+  readonly random: () => number
+  readonly addressBook: AddressBook
+}
+
+/** @param owned - gets each opened part. The caller stops them, also if a later part fails. */
+export async function openDirectory(
+  { environment, logger }: { readonly environment: LevelEnvironment; readonly logger: Logger },
+  owned: Owned,
+): Promise<OpenedDirectory> {
+  const storage = await openStorage(environment)
+  owned.push(() => storage.close())
+  if (storage.setAside !== null) {
+    logger.error(
+      'This peer does not use its former database any more. It joins its cluster again with a new one, and gets all data from there',
+      { reason: storage.setAside, formerDatabase: join(environment.location, 'consensus.set-aside') },
+    )
+  }
+  owned.push(startDiskCheck(storage, logger))
+  const time = {
+    file: new StateFile({ environment, logger }, 'clock.json'),
+    knownMs: storage.state.meta.committedTimeMs,
+  }
+  const steadyClock = await startSteadyClock(clock, time)
+  owned.push(steadyClock.stop)
+  const addressBook = await openAddressBook(new StateFile({ environment, logger }, 'addresses.json'))
+  owned.push(() => addressBook.close())
+  return { storage, clock, steadyMs: steadyClock.nowMs, random: () => randomInt(2 ** 48 - 1) / 2 ** 48, addressBook }
+}
+
+/** Compares the files of the database with their checksums, because LevelDB does not check them. */
+function startDiskCheck(storage: Storage, logger: Logger): () => Promise<void> {
+  let checks = 0
+  return repeat(clock, CHECK_PAUSE_MS, async (signal) => {
+    await storage
+      .check({ all: ++checks % CHECKS_PER_DAY === 0, signal })
+      .catch((err: unknown) => logger.debug('Cannot check the files of the database', { err }))
+  })
+}

@@ -1,0 +1,162 @@
+/** Starts a replica with its storage and its transport, from a directory, multiaddrs and a secret. */
+import { InvalidRequestError, type Logger, type MultiaddrText, type PeerId, silentLogger } from '@pinset/interface'
+import { createStorage, hasStorage, LevelEnvironment, lockDirectory, readClusterFile } from '@pinset/storage'
+import {
+  createTransport,
+  parsePeerMultiaddr,
+  peerIdOf,
+  type SharedNodeTransportInit,
+  type TransportInit,
+} from '@pinset/transport'
+import { randomUUID } from 'node:crypto'
+
+import type { ReplicaComponents } from '../ports.ts'
+import { Replica } from '../replica.ts'
+import { type JoinInit, type ReplicaInit, timingOf } from '../settings.ts'
+import type { StateMachine } from '../state-machine.ts'
+import { foundIfEmpty } from './found.ts'
+import { claimDirectory, openKey } from './identity.ts'
+import { openDirectory } from './open-directory.ts'
+import { parsePreparedSecret } from './prepared-secret.ts'
+import { type Owned, stopAll } from './stop-all.ts'
+
+/** How a node gets its cluster. A node that has a cluster ignores this, so every start can have the same mode. */
+export type StartMode =
+  /** Create a new cluster. Give this mode to one node only, and change it if this node loses its directory. */
+  | { readonly kind: 'found' }
+  /** Ask these members until one of them adds this node. Each address ends in `/p2p/<peerId>`. */
+  | { readonly kind: 'join'; readonly addresses: readonly MultiaddrText[] }
+  /** Wait until a member calls `addPeer`. */
+  | { readonly kind: 'wait' }
+
+/** The libp2p node: a new one that listens on these multiaddrs, or a started node of your program. All members must make the same choice. */
+export type StartNetwork =
+  | {
+      /** Port 0 takes a free port, and another one at the next start. */
+      readonly listen: readonly MultiaddrText[]
+      /** Where the other members reach this node. @default the addresses in `listen` */
+      readonly announce?: readonly MultiaddrText[]
+    }
+  | Pick<SharedNodeTransportInit, 'libp2p'>
+
+/** The settings that all kinds of node have. */
+export interface StartSettings extends Pick<ReplicaInit, 'site' | 'electionTimeoutMs' | 'heartbeatMs' | 'limits'> {
+  /** For the key and the database of this node. It is created if it is missing. Never copy it, and never put an old copy back. */
+  readonly directory: string
+  /** 64 random hex digits, the same on all nodes. Whoever has them can join the cluster. */
+  readonly secret: string
+  readonly mode: StartMode
+  /** A name for people. A node that joins with the name of a member that is off replaces this member. @default none */
+  readonly name?: string
+  /** @default warnings and errors go to the console */
+  readonly logger?: Logger
+}
+
+/** The options of `startReplica`, without the state machine. */
+export type StartOptions = StartSettings & StartNetwork
+
+/** A node in this process. Call `stop()` before the process ends. */
+export interface RunningNode<Node> {
+  readonly replica: Node
+  readonly peerId: PeerId
+  /** Where this node listens. Each address ends in `/p2p/<peerId>`. */
+  readonly addresses: readonly MultiaddrText[]
+  /** Lets another node lead, stops all parts, and unlocks the directory. Idempotent. */
+  stop(): Promise<void>
+}
+
+/** Makes a kind of replica, such as `PinsetConsensus`. */
+export interface NodeFactory<Node> {
+  /** See `StateMachine.version`. */
+  readonly version: number
+  create(components: Omit<ReplicaComponents, 'machine'>, init: ReplicaInit): Node
+}
+
+/** How the transport gets its libp2p node. */
+type NodeOptions = Pick<TransportInit, 'privateKey' | 'listen' | 'announce'> | Pick<SharedNodeTransportInit, 'libp2p'>
+type StartableNode = Pick<Replica<unknown, unknown>, 'admission' | 'start' | 'leadAlone' | 'stop'>
+
+// oxlint-disable-next-line no-console -- Without a logger, nobody would learn why a node cannot join.
+const CONSOLE: Logger = { ...silentLogger, warn: console.warn, error: console.error }
+
+/**
+ * Starts one node of a replicated state machine. Resolves when the node listens and can serve local reads. `replica.ready()` also waits until it is a
+ * member and has a leader. If the start fails, nothing keeps running, and the directory is unlocked.
+ *
+ * @throws {InvalidRequestError} when an option is wrong, or the directory belongs to another node.
+ * @throws {LockedError} when another node uses the directory.
+ * @throws {CorruptError} when the database is damaged, and no other member can replace it.
+ * @example
+ * ```ts
+ * const node = await startReplica({ directory, listen: ['/ip4/0.0.0.0/tcp/9096'], secret, mode: { kind: 'found' }, machine })
+ * const { outcome } = await node.replica.propose(command)
+ * await node.stop()
+ * ```
+ */
+export async function startReplica<Command, Outcome>(
+  options: StartOptions & { readonly machine: StateMachine<Command, Outcome> },
+): Promise<RunningNode<Replica<Command, Outcome>>> {
+  const { machine } = options
+  return await startNode(options, {
+    version: machine.version ?? 1,
+    create: (components, init) => new Replica({ ...components, machine }, init),
+  })
+}
+
+/** As `startReplica`, for a subclass of `Replica`. */
+export async function startNode<Node extends StartableNode>(
+  options: StartOptions,
+  factory: NodeFactory<Node>,
+): Promise<RunningNode<Node>> {
+  const { directory, mode, name = '', site = '', logger = CONSOLE } = options
+  const prepared = parsePreparedSecret(options.secret)
+  const join = mode.kind === 'join' ? parseJoin(mode.addresses, prepared.ticket) : null
+  const { electionTimeoutMs } = timingOf(options)
+  const owned: Owned = []
+  try {
+    const lock = await lockDirectory(directory)
+    owned.push(() => lock.release())
+    const environment = new LevelEnvironment(directory)
+    const { peerId, ...network } = await openIdentity(environment, options)
+    if (!(await hasStorage(environment))) await createStorage(environment, { storageId: randomUUID(), cluster: null })
+    // A node that knows its cluster need not open its database twice.
+    if (mode.kind === 'found' && (await readClusterFile(environment)) === null)
+      await foundIfEmpty(environment, { peerId, name, site, supportedVersion: factory.version }, prepared)
+
+    const { addressBook, random, ...parts } = await openDirectory({ environment, logger }, owned)
+    const secrets = [prepared.secret]
+    const transport = await createTransport({ logger }, { ...network, secrets, addressBook, electionTimeoutMs })
+    owned.push(() => transport.stop())
+    const replica = factory.create(
+      { ...parts, raftTransport: transport, rpc: transport, dialer: transport, logger },
+      { ...options, peerId, name, random, join },
+    )
+    await transport.start(replica.admission)
+    owned.push(() => replica.stop())
+    await replica.start()
+    await replica.leadAlone()
+    let stopped: Promise<void> | undefined
+    return { replica, peerId, addresses: transport.listenAddresses(), stop: () => (stopped ??= stopAll(owned, logger)) }
+  } catch (error) {
+    await stopAll(owned, logger)
+    throw error
+  }
+}
+
+function parseJoin(addresses: readonly MultiaddrText[], ticket: Uint8Array): JoinInit {
+  if (addresses.length === 0) throw new InvalidRequestError('the mode "join" needs the address of at least one member')
+  return { addresses: addresses.map((address) => parsePeerMultiaddr(address).text), ticket }
+}
+
+async function openIdentity(
+  environment: LevelEnvironment,
+  network: StartNetwork,
+): Promise<{ readonly peerId: PeerId } & NodeOptions> {
+  if ('libp2p' in network) {
+    const peerId = network.libp2p.peerId.toString() as PeerId
+    await claimDirectory(environment, peerId)
+    return { peerId, libp2p: network.libp2p }
+  }
+  const privateKey = await openKey(environment)
+  return { peerId: peerIdOf(privateKey), privateKey, listen: network.listen, announce: network.announce ?? [] }
+}

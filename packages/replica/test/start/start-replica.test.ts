@@ -1,0 +1,172 @@
+import { CommitOutcomeUnknownError, InvalidRequestError, LockedError, silentLogger } from '@pinset/interface'
+import { createNode } from '@pinset/libp2p'
+import { once } from 'node:events'
+import { existsSync } from 'node:fs'
+import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { type AddressInfo, createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished } from 'vitest'
+
+import { type StartNetwork, startReplica, type StartSettings, type StateMachine, type Table } from '../../src/index.ts'
+
+const sums: Table<number> = { name: 'sums', encode: (sum) => Uint8Array.of(sum), decode: ([sum = 0]) => sum }
+const machine: StateMachine<number, number> = {
+  tables: [sums],
+  encode: (summand) => Uint8Array.of(summand),
+  decode: ([summand = 0]) => summand,
+  apply(summand, { rows }) {
+    const sum = (rows.get(sums, 'sum') ?? 0) + summand
+    rows.set(sums, 'sum', sum)
+    return sum
+  },
+}
+type Settings = Partial<StartSettings & { machine: typeof machine }>
+const ANY_PORT = { listen: ['/ip4/127.0.0.1/tcp/0'] }
+
+/** The directory does not exist yet. */
+async function newDirectory(): Promise<string> {
+  const parent = await mkdtemp(join(tmpdir(), 'pinset-replica-'))
+  onTestFinished(() => rm(parent, { recursive: true }))
+  return join(parent, 'node')
+}
+
+async function start(directory: string, settings: Settings = {}, network: StartNetwork = ANY_PORT) {
+  const usual = { secret: 'ab'.repeat(32), mode: { kind: 'found' }, logger: silentLogger } as const
+  const node = await startReplica({ ...usual, machine, ...settings, ...network, directory })
+  onTestFinished(() => node.stop())
+  return node
+}
+
+async function ownNode() {
+  const node = await createNode(ANY_PORT)
+  onTestFinished(() => node.stop())
+  await node.start()
+  return node
+}
+
+describe('startReplica()', () => {
+  it('keeps the key, the cluster and the state across a restart', async () => {
+    const directory = await newDirectory()
+    const first = await start(directory)
+    await first.replica.propose(2)
+    const { clusterId } = first.replica.status()
+    await first.stop()
+
+    const second = await start(directory)
+    expect([second.peerId, second.replica.status().clusterId]).toEqual([first.peerId, clusterId])
+    expect((await second.replica.propose(3)).outcome).toBe(5)
+    expect((await stat(join(directory, 'replica.json'))).mode & 0o777).toBe(0o600)
+  })
+
+  it('applies the command that has halted a node when the corrected program starts', async () => {
+    const directory = await newDirectory()
+    const apply: typeof machine.apply = (summand, context) => {
+      const sum = machine.apply(summand, context)
+      if (summand === 13) throw new Error('unlucky')
+      return sum
+    }
+    const broken = await start(directory, { machine: { ...machine, apply } })
+    await broken.replica.propose(1)
+    await expect(broken.replica.propose(13)).rejects.toThrow(CommitOutcomeUnknownError)
+    expect(broken.replica.status().haltedReason).toContain('unlucky')
+    await broken.stop()
+
+    const corrected = await start(directory)
+    expect((await corrected.replica.propose(1)).outcome).toBe(15)
+  })
+
+  it('joins by address, or waits to be added @long', async () => {
+    const founder = await start(await newDirectory())
+    const joining = await start(await newDirectory(), { mode: { kind: 'join', addresses: founder.addresses } })
+    await joining.replica.ready()
+    const waiting = await start(await newDirectory(), { mode: { kind: 'wait' } })
+    expect(waiting.replica.status().relation).toBe('joining')
+    await joining.replica.addPeer(waiting.addresses[0] ?? '')
+    await waiting.replica.ready()
+
+    await joining.replica.propose(1)
+    expect((await waiting.replica.propose(1)).outcome).toBe(2)
+  })
+
+  it('says why it cannot join with another secret @long', async () => {
+    const founder = await start(await newDirectory())
+    const warned = Promise.withResolvers<unknown>()
+    await start(await newDirectory(), {
+      secret: 'cd'.repeat(32),
+      mode: { kind: 'join', addresses: founder.addresses },
+      logger: { ...silentLogger, warn: (_message, fields) => warned.resolve(fields?.['err']) },
+    })
+    expect(String(await warned.promise)).toContain('secret')
+    expect(founder.replica.peers().membership.members).toHaveLength(1)
+  })
+
+  it('joins again with a new database after it has lost the old one @long', async () => {
+    const directory = await newDirectory()
+    const founder = await start(directory)
+    const mode = { kind: 'join', addresses: founder.addresses } as const
+    const others = [await start(await newDirectory(), { mode }), await start(await newDirectory(), { mode })]
+    await expect
+      .poll(async () => JSON.parse(await readFile(join(directory, 'cluster.json'), 'utf8')), { timeout: 15_000 })
+      .toMatchObject({ canRejoin: true })
+    await founder.replica.propose(7)
+    await founder.stop()
+    await rm(join(directory, 'consensus'), { recursive: true })
+
+    const again = await start(directory)
+    await again.replica.ready()
+    expect(again.replica.status().clusterId).toBe(others[0]?.replica.status().clusterId)
+    expect((await again.replica.propose(1)).outcome).toBe(8)
+  }, 60_000)
+
+  it('refuses a directory that is in use', async () => {
+    const directory = await newDirectory()
+    const running = await start(directory)
+    await expect(start(directory)).rejects.toThrow(LockedError)
+    expect((await running.replica.propose(1)).outcome).toBe(1)
+  })
+
+  it('releases the directory if it cannot listen', async () => {
+    const server = createServer().listen(0, '127.0.0.1')
+    onTestFinished(() => void server.close())
+    await once(server, 'listening')
+    const listen = [`/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}`]
+    const directory = await newDirectory()
+    await expect(start(directory, {}, { listen })).rejects.toThrow(/in use/u)
+    expect((await (await start(directory)).replica.propose(1)).outcome).toBe(1)
+  })
+
+  it.each<[Partial<StartSettings>, RegExp]>([
+    [{ secret: 'password' }, /64 hex digits/u],
+    [{ mode: { kind: 'join', addresses: [] } }, /at least one member/u],
+    [{ mode: { kind: 'join', addresses: ['/ip4/127.0.0.1/tcp/1'] } }, /\/p2p\/.* is missing/u],
+  ])('refuses %j before it writes anything', async (settings, message) => {
+    const directory = await newDirectory()
+    await expect(start(directory, settings)).rejects.toThrow(message)
+    expect(existsSync(directory)).toBe(false)
+  })
+
+  it('makes no new key for an old database', async () => {
+    const directory = await newDirectory()
+    await (await start(directory)).stop()
+    await writeFile(join(directory, 'replica.json'), '{"peerId"')
+    await expect(start(directory)).rejects.toThrow(/replica\.json is damaged/u)
+    await rm(join(directory, 'replica.json'))
+    await expect(start(directory)).rejects.toThrow(/has a database, but no replica\.json/u)
+  })
+
+  it('uses the libp2p node of a program, and refuses another node for the same directory @long', async () => {
+    const [one, other] = [await ownNode(), await ownNode()]
+    const directory = await newDirectory()
+    const founder = await start(directory, {}, { libp2p: one })
+    const mode = { kind: 'join', addresses: founder.addresses } as const
+    const joining = await start(await newDirectory(), { mode }, { libp2p: other })
+    await joining.replica.ready()
+    expect((await joining.replica.propose(4)).outcome).toBe(4)
+    await founder.stop()
+
+    expect([founder.peerId, one.status]).toEqual([one.peerId.toString(), 'started'])
+    await expect(start(directory, {}, { libp2p: other })).rejects.toThrow(/the same private key/u)
+    await expect(start(directory)).rejects.toThrow(InvalidRequestError)
+  })
+})
