@@ -85,13 +85,14 @@ async function measureRun({
   const imported = await measure('import', pids, importAll)
   const settled = imported + (await measure('afterwards', pids, () => untilQuiet(pids)))
   const nodes = machines.flatMap((machine) => machine.pids.slice(1))
-  const listed = await whileSuspended(nodes, () =>
-    measure('list', machines[0]?.pids ?? [], () => runToEnd(...listCommand)),
-  )
-  for (const machine of machines) {
-    const { size } = await machine.listed()
-    if (size !== pins) throw new Error(`a machine lists ${size} pins instead of ${pins}`)
-  }
+  const listed = await whileSuspended(nodes, async () => {
+    const microseconds = await measure('list', machines[0]?.pids ?? [], () => runToEnd(...listCommand))
+    for (const machine of machines) {
+      const { size } = await machine.listed()
+      if (size !== pins) throw new Error(`a machine lists ${size} pins instead of ${pins}`)
+    }
+    return microseconds
+  })
   return { imported, settled, listed }
 }
 
