@@ -39,7 +39,7 @@ import { SnapshotReception } from './snapshot/receive.ts'
 import { SnapshotSender } from './snapshot/send.ts'
 import type { StateMachine } from './state-machine.ts'
 import type { Position } from './state/applied-state.ts'
-import { type AppliedEntry, checkStateVersion } from './state/apply-entry.ts'
+import { type AppliedEntry, checkStateVersion, checkTables } from './state/apply-entry.ts'
 import { clusterStatus, describeQuorum } from './status.ts'
 import { Conditions, toError } from './waiting.ts'
 
@@ -108,6 +108,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     this.timing = timingOf(init)
     this.#dialer = components.dialer
     this.#handler = handler
+    checkTables(machine)
     checkStateVersion(storage.state.meta, machine)
     this.conditions = new Conditions(clock, this.limits.maxWaiters)
     this.#soft = { role: 'follower', term: boot.hardState.term, leader: null }
@@ -235,7 +236,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   }
 
   async start(): Promise<void> {
-    const reading = this.applier.state.loadTables(this.machine.tables)
+    const reading = this.applier.load()
     this.#background.add(reading.catch(() => {})) // So `stop` waits until nobody uses the storage.
     await reading
     if (this.#isStopped) return

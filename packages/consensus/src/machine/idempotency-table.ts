@@ -8,9 +8,9 @@
  * ignores entries that are up to a minute behind. It goes back only when an entry is further behind: then a wrong clock was corrected. Keys age by
  * a minute at most between two commands. So they do not expire early because of a wrong clock.
  */
-import { CorruptError } from '@pinset/interface'
+import { CorruptError, OverloadedError } from '@pinset/interface'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
-import { logField, type Rows, type Table } from '@pinset/replica'
+import { logField, type PrepareContext, type Rows, type Table } from '@pinset/replica'
 import * as z from 'zod'
 
 import type { PinsetCommand } from '../codec/command-codec.ts'
@@ -49,6 +49,19 @@ export const EXPIRY_QUEUE: Table<ExpiryQueue> = { name: 'expiry-queue', inMemory
 
 export function readQueue(row: ExpiryQueue | undefined): ExpiryQueue {
   return row ?? { head: 0, tail: 0, headDueMs: 0, skippedMs: 0, timeMs: 0 }
+}
+
+/**
+ * Only commands move committed time and delete keys. So a full table accepts a key when an old one is due, or when time has stood still.
+ *
+ * @throws {OverloadedError}
+ */
+export function checkRoomForKey(context: PrepareContext): void {
+  const queue = readQueue(context.all(EXPIRY_QUEUE).get(''))
+  const count = queue.tail - queue.head
+  if (count < IDEMPOTENCY_LIMITS.maxKeys || queue.headDueMs <= agingMs(queue)) return
+  if (Math.abs(context.timeMs - queue.timeMs) >= CLOCK_STEP_MS) return
+  throw new OverloadedError(`${count} idempotency keys are kept and no more fit; repeat later, or without a key`)
 }
 
 /** Moves committed time to the time of an entry, and deletes some expired keys. */

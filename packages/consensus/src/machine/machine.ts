@@ -1,13 +1,13 @@
 /** The pinset as a state machine: LogPin, LogUnpin, and the changes of users and domains. */
-import { OverloadedError, type PinRequest, type PinsetChange, RefusedError } from '@pinset/interface'
+import { type PinRequest, type PinsetChange, RefusedError } from '@pinset/interface'
 import type { PrepareContext, StateMachine } from '@pinset/replica'
 
 import { commandCodec, listCids, type PinsetCommand } from '../codec/command-codec.ts'
-import { IDEMPOTENCY_LIMITS, OPERATION_VERSION } from '../codec/limits.ts'
+import { OPERATION_VERSION } from '../codec/limits.ts'
 import { applyCommand, type CommandOutcome, NAMES } from './apply-command.ts'
 import { type Allocate, completePins } from './complete-pin.ts'
 import { DOMAINS } from './domain-table.ts'
-import { EXPIRIES, EXPIRY_QUEUE, IDEMPOTENCY_KEYS, readQueue } from './idempotency-table.ts'
+import { checkRoomForKey, EXPIRIES, EXPIRY_QUEUE, IDEMPOTENCY_KEYS } from './idempotency-table.ts'
 import { OWNERS } from './owner-table.ts'
 import { PINS } from './pin-table.ts'
 import { TOTALS } from './totals.ts'
@@ -56,11 +56,4 @@ function prepareCommand(
     ...command,
     request: request.kind === 'pin' ? { kind: 'pin', pin: pins[0] ?? request.pin } : { kind: 'pin-many', pins },
   }))
-}
-
-/** @throws {OverloadedError} */
-function checkRoomForKey(context: PrepareContext): void {
-  const { head, tail } = readQueue(context.all(EXPIRY_QUEUE).get(''))
-  if (tail - head < IDEMPOTENCY_LIMITS.maxKeys) return
-  throw new OverloadedError(`${tail - head} idempotency keys are kept and no more fit; repeat later, or without a key`)
 }

@@ -13,6 +13,7 @@ import type { ReplicaLimits } from '../settings.ts'
 import type { RowName, StateMachine } from '../state-machine.ts'
 import { AppliedState } from '../state/applied-state.ts'
 import { type AppliedEntry, applyEntry, StateMachineError } from '../state/apply-entry.ts'
+import { ORIGINS } from '../state/origins.ts'
 import { toError } from '../waiting.ts'
 import { type Checkpoint, CHECKPOINT_ENTRIES, Checkpoints, entriesToCheckpoint } from './checkpoints.ts'
 
@@ -56,6 +57,7 @@ export class Applier<Command, Outcome> {
   readonly #init: ApplierInit
   readonly #checkpoints = new Checkpoints()
   #state: AppliedState
+  #loading: Promise<void> | null = null
   /** Committed entries that wait. */
   #entries: Entry[] = []
   /** The received state that the peer has to switch to. */
@@ -103,6 +105,11 @@ export class Applier<Command, Outcome> {
     return this.#checkpoints.list(this.meta())
   }
 
+  /** Loads the tables in memory, once. No entry is applied before. */
+  load(): Promise<void> {
+    return (this.#loading ??= this.#loadTables(this.#state))
+  }
+
   apply(entries: readonly Entry[]): void {
     for (const entry of entries) this.#entries.push(entry)
     this.#start()
@@ -136,10 +143,12 @@ export class Applier<Command, Outcome> {
     }
   }
 
-  /** Open the present state. */
+  /** Open the present state. @throws {StoppedError} the state machine cannot encode it. */
   async openSnapshot(): Promise<StateSnapshot> {
-    return await this.read(({ store }) => {
+    return await this.read(({ store, position }) => {
       this.#writeChanges()
+      if (store.meta.appliedIndex < position.appliedIndex)
+        throw new StoppedError('this peer has halted, because its state cannot be encoded; ask another peer')
       return store.snapshot()
     })
   }
@@ -162,6 +171,10 @@ export class Applier<Command, Outcome> {
     await this.#writing
   }
 
+  #loadTables(state: AppliedState): Promise<void> {
+    return state.loadTables([ORIGINS, ...this.#components.machine.tables])
+  }
+
   #start(): void {
     if (this.#isRunning || this.#closed) return
     this.#isRunning = true
@@ -170,8 +183,8 @@ export class Applier<Command, Outcome> {
 
   async #run(): Promise<void> {
     try {
-      // Leave the turn of the driver first: listeners may call it.
-      await Promise.resolve()
+      // This also leaves the turn of the driver: listeners may call it.
+      await this.load()
       while (!this.#closed && (this.#snapshot !== null || this.#entries.length > 0)) {
         const snapshot = this.#snapshot
         this.#snapshot = null
@@ -284,10 +297,10 @@ export class Applier<Command, Outcome> {
   }
 
   async #restore({ index, term }: SnapshotMeta): Promise<void> {
-    const { storage, machine, handler, logger, input } = this.#components
+    const { storage, handler, logger, input } = this.#components
     await storage.adoptState()
     const state = new AppliedState(storage.state)
-    await state.loadTables(machine.tables)
+    await this.#loadTables(state)
     const { appliedIndex, appliedTerm } = state.position
     invariant(
       appliedIndex === index && appliedTerm === term && index >= this.#reportedIndex,

@@ -51,6 +51,10 @@ export class AppliedState implements Rows {
   readonly #digest: StateDigest
   /** The changes of the running transaction, with the values before them. */
   #undo: (readonly [Cell, unknown])[] = []
+  /** A read of the running transaction has failed. */
+  #readError: unknown
+  /** Null before `loadTables`. */
+  #tables: ReadonlySet<Table<unknown>> | null = null
   readonly #inMemory = new Map<Table<unknown>, ReadonlyMap<string, unknown>>()
 
   constructor(store: StateStore) {
@@ -71,6 +75,7 @@ export class AppliedState implements Rows {
 
   /** Call this before the first transaction. */
   async loadTables(tables: readonly Table<unknown>[]): Promise<void> {
+    this.#tables = new Set(tables)
     await using snapshot = await this.store.snapshot()
     for (const table of tables.filter(({ inMemory }) => inMemory === true)) {
       const values = new Map<string, unknown>()
@@ -92,6 +97,8 @@ export class AppliedState implements Rows {
   }
 
   set<Value>(table: Table<Value>, key: Key, value: Value | undefined): void {
+    if (this.#tables?.has(table) === false)
+      throw new TypeError(`the table ${table.name} is unknown; add it to the tables of the state machine`)
     const cell = this.#load(table, key)
     this.#undo.push([cell, cell.value])
     cell.value = value
@@ -123,18 +130,20 @@ export class AppliedState implements Rows {
     })
   }
 
-  /** Runs `change`. If it throws, nothing has changed. */
+  /** Runs `change`. If it throws, or a read fails, nothing has changed. */
   transaction<Result>(change: () => Result): Result {
     const { position } = this
     try {
       const result = change()
+      if (this.#readError !== undefined) throw this.#readError
       this.#updateInMemory()
       return result
     } catch (err) {
       for (const [cell, value] of this.#undo.toReversed()) cell.value = value
       this.position = position
-      throw err
+      throw this.#readError ?? err
     } finally {
+      this.#readError = undefined
       this.#undo = []
     }
   }
@@ -197,7 +206,17 @@ export class AppliedState implements Rows {
     const older = this.#find(table, id)
     if (older !== undefined) return this.#add(table, id, older.key, older.bytes, older.value)
     const rowKey = toRowKey(table, key)
-    return this.#add(table, id, rowKey.key, this.store.get(rowKey))
+    return this.#add(table, id, rowKey.key, this.#read(rowKey))
+  }
+
+  /** The error is not the fault of the state machine, which must not go on without the row either. */
+  #read(key: RowKey): Uint8Array | undefined {
+    try {
+      return this.store.get(key)
+    } catch (err) {
+      this.#readError = err
+      throw err
+    }
   }
 
   #add(

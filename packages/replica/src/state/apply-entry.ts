@@ -2,7 +2,7 @@
  * Applies one committed entry. The result depends only on the state and the entry. So all peers have the same state at the same index, however
  * many entries each of them applies or writes at a time.
  */
-import { CorruptError, DataLossError, messageOf, type StateMeta } from '@pinset/interface'
+import { CorruptError, messageOf, type StateMeta, TABLE_NAME } from '@pinset/interface'
 import { invariant } from '@pinset/raft'
 
 import type { CommandGroup, DecodedEntry } from '../codec/entry-codec.ts'
@@ -11,7 +11,7 @@ import { type MembershipEntry, membershipOrNone } from '../codec/membership-code
 import type { ApplyContext, StateMachine } from '../state-machine.ts'
 import type { AppliedState } from './applied-state.ts'
 import { extendChain } from './digests.ts'
-import { claimSerials } from './origins.ts'
+import { claimSerials, ORIGINS } from './origins.ts'
 
 /** What has become of a command. */
 export type CommandResult<Outcome> =
@@ -55,7 +55,20 @@ export function checkStateVersion(
   }
 }
 
-/** Call this in a transaction. @throws {StateMachineError} {DataLossError} */
+/** @throws {TypeError} a table cannot have its name. */
+export function checkTables({ tables }: Pick<StateMachine<unknown, unknown>, 'tables'>): void {
+  const names = tables.map(({ name }) => name)
+  for (const [at, name] of names.entries()) {
+    if (!TABLE_NAME.test(name))
+      throw new TypeError(
+        `"${name}" cannot name a table; use up to 32 small letters, digits and hyphens, with a letter first`,
+      )
+    if (name === ORIGINS.name) throw new TypeError(`the table name "${name}" is reserved; choose another one`)
+    if (names.indexOf(name) < at) throw new TypeError(`the table name "${name}" is used twice; choose another one`)
+  }
+}
+
+/** Call this in a transaction. @throws {StateMachineError} {CorruptError} */
 export function applyEntry<Command, Outcome>(
   machine: StateMachine<Command, Outcome>,
   state: AppliedState,
@@ -97,7 +110,6 @@ function applyGroup<Command, Outcome>(
       areNew[at] ? { kind: 'applied', outcome: machine.apply(command, context) } : { kind: 'repeated' },
     )
   } catch (err) {
-    const isDamage = err instanceof DataLossError || err instanceof CorruptError
-    throw isDamage ? err : new StateMachineError(`at entry ${context.index}`, err)
+    throw err instanceof CorruptError ? err : new StateMachineError(`at entry ${context.index}`, err)
   }
 }

@@ -31,7 +31,7 @@ export function withUnwritten(snapshot: KeyValueSnapshot, batches: readonly Unwr
       const stored = await snapshot.getMany(keys)
       return keys.map(toText).map((key, at) => {
         const newer = batches.findLast(({ byKey }) => byKey.has(key))?.byKey.get(key)
-        return newer === undefined ? stored[at] : newer.kind === 'put' ? newer.value : undefined
+        return newer === undefined ? stored[at] : newer.kind === 'put' ? copy(newer).value : undefined
       })
     },
     range: (range = {}) => readRange(snapshot, range, selectOperations(batches, range)),
@@ -55,7 +55,10 @@ async function* readRange(
   newer: ReadonlyMap<string, BatchOperation>,
 ): AsyncGenerator<readonly KeyValue[], void, void> {
   const { limit = Infinity, chunkEntries = DEFAULT_CHUNK_ENTRIES } = range
-  const puts = [...newer.values()].filter((each) => each.kind === 'put').sort(compareKeys)
+  const puts = [...newer.values()]
+    .filter((each) => each.kind === 'put')
+    .map(copy)
+    .sort(compareKeys)
   let left = limit
   const toChunks = function* (entries: readonly KeyValue[]): Generator<readonly KeyValue[]> {
     const wanted = entries.slice(0, left)
@@ -71,6 +74,11 @@ async function* readRange(
     if (left === 0) return
   }
   yield* toChunks(puts)
+}
+
+/** Readers get plain arrays of their own, as from the disk. */
+function copy({ key, value }: KeyValue): KeyValue {
+  return { key: new Uint8Array(key), value: new Uint8Array(value) }
 }
 
 function compareKeys(a: Pick<KeyValue, 'key'>, b: Pick<KeyValue, 'key'>): number {
