@@ -46,7 +46,10 @@ function simulator(name: string, packages: readonly string[]): Catcher {
 
 /** The fastest ones first. */
 export const catchers: readonly Catcher[] = [
-  suite('scenarios', ['raft', 'storage', 'consensus'], 'scenarios', ['/scenarios/raft/', '/scenarios/peer/']),
+  suite('scenarios', ['raft', 'storage', 'replica', 'consensus'], 'scenarios', [
+    '/scenarios/raft/',
+    '/scenarios/peer/',
+  ]),
   suite('storage', ['storage'], 'storage', [
     '/log/',
     '/state/',
@@ -59,7 +62,7 @@ export const catchers: readonly Catcher[] = [
   suite('pins', ['cluster'], 'cluster', ['/hand-over', '/pin-many']),
   suite('users', ['peer'], 'peer', ['/users']),
   simulator('raft', ['raft']),
-  simulator('peers', ['raft', 'model', 'storage', 'consensus', 'cluster']),
+  simulator('peers', ['raft', 'model', 'storage', 'replica', 'consensus', 'cluster']),
 ]
 
 /** The unit tests of the package. They are only for information. */

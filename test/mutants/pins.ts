@@ -1,6 +1,7 @@
 /** Mutants of what the leader does with pins: it chooses allocated peers, repins, and removes expired pins. */
 import type { Mutant } from './mutant.ts'
 
+const replica = 'packages/replica/src'
 const consensus = 'packages/consensus/src'
 const cluster = 'packages/cluster/src'
 
@@ -35,36 +36,36 @@ export const pinMutants: readonly Mutant[] = [
   },
   {
     id: 'a-expiry-undoes-changes',
-    file: `${consensus}/writes/expiry.ts`,
+    file: `${consensus}/expiry.ts`,
     find: ' ifModifiedIndex: modifiedIndex,',
     replace: '',
     harm: 'A pin is removed right after a user has given it more time.',
   },
   {
     id: 'a-expiry-by-one-clock',
-    file: `${consensus}/writes/expiry.ts`,
+    file: `${consensus}/expiry.ts`,
     find: 'Math.max(0, clocks.passedMs())',
     replace: 'Math.max(0, clock.wallMs())',
     harm: 'A leader with a wrong clock removes pins that have to stay.',
   },
   {
     id: 'a-duties-outlive-the-leadership',
-    file: `${consensus}/leader-tasks.ts`,
+    file: `${replica}/leader-tasks.ts`,
     find: 'this.#ending?.abort(NOT_LEADING)',
     replace: 'if (this.#leaderTasks.size === 0) this.#ending?.abort(NOT_LEADING)',
     harm: 'Several peers repin and expire at the same time, from different knowledge.',
   },
   {
     id: 'a-old-index-keys-stay',
-    file: `${consensus}/machine/pin-index.ts`,
-    find: '    deletes.push(...old.values())\n',
+    file: `${replica}/state/applied-state.ts`,
+    find: '  for (const key of unused.values()) index.deletes.push(key)\n',
     replace: '',
     harm: 'A pin is removed at its old time, although a user has given it more time.',
   },
   {
     id: 'a-pins-of-old-holders-are-counted',
-    file: `${consensus}/machine/pin-index.ts`,
-    find: '    if (before !== undefined) count(before, -1)\n',
+    file: `${consensus}/machine/pin-table.ts`,
+    find: '    if (before !== undefined) countPin(rows, before.pin, -1)\n',
     replace: '',
     harm: 'A peer that leaves never seems to be free of pins, so `pinset peers rm` does not end.',
   },

@@ -15,12 +15,12 @@ function stateOf({ disk }: TestPeer): string {
   return name
 }
 
-/** The row of a pin. */
+/** The row of a pin, once it is on the disk. */
 async function pinRow(peer: TestPeer, name: string): Promise<Uint8Array> {
   const { bytes } = await cidOf(name)
-  const row = peer.disk.records(stateOf(peer)).find(({ key }) => Buffer.from(key).includes(Buffer.from(bytes)))
-  if (row === undefined) throw new Error(`there is no pin of ${name}`)
-  return row.key
+  const findRow = () =>
+    peer.disk.records(stateOf(peer)).find(({ key }) => Buffer.from(key).includes(Buffer.from(bytes)))
+  return (await until(findRow)).key
 }
 
 function flipLastEntry({ disk }: TestPeer): void {

@@ -2,7 +2,8 @@
 import { openStorage } from '@pinset/storage'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { newestMembership, readWholeLog, recoverCluster } from '../../replica/src/recovery.ts'
+import { newestMembership, recoverCluster } from '../../replica/src/recovery.ts'
+import { readStoredPinset } from '../src/stored-pinset.ts'
 import { invitationOf, ticketOf } from './fakes/samples.ts'
 import { namesIn, requestOf, TestCluster, type TestPeer, until } from './support/test-cluster.ts'
 
@@ -76,7 +77,7 @@ describe('recoverCluster()', () => {
     await leader.crash()
 
     const storage = await openStorage(leader.disk.mount(), { mayReplace: false })
-    expect(await readWholeLog(storage)).toMatchObject({ meta: { pinCount: 1 } })
+    expect(await readStoredPinset(storage)).toMatchObject({ count: 1 })
     expect(newestMembership(storage).members).toHaveLength(3)
     await storage.close()
     await recover(leader)

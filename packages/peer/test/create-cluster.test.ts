@@ -81,7 +81,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
         freeLogBytes: async () => 1e12,
         tracker,
         ipfs,
-        privateContent: { check: async (cids) => cids.map(() => 'foreign') },
+        privateContent: { check: async (cids) => cids.map(() => 'foreign'), mayBePrivate: () => true },
         publicContent: { parentOf: async () => undefined },
         watch,
         ipfsConnections: new IpfsConnections({ ipfs, dialer, logger: silentLogger }, init),

@@ -1,8 +1,8 @@
 import { type LeaderTask, silentLogger } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { realClock } from '../../consensus/test/support/test-cluster.ts'
 import { LeaderTasks } from '../src/leader-tasks.ts'
+import { realClock } from './support/test-replicas.ts'
 
 /** Writes down when it begins and ends. */
 function recorder(log: string[]): LeaderTask {

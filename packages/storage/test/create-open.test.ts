@@ -51,11 +51,6 @@ describe.each(['MemoryDisk', 'LevelEnvironment'])('createStorage on %s', (adapte
       digest: new Uint8Array(32),
       committedTimeMs: 0,
       operationVersion: 0,
-      pinCount: 0,
-      allocatedPins: 0,
-      everywhereBytes: 0,
-      everywhereUnknownSizes: 0,
-      allocatedPeers: [],
     }
     expect(storage.state.meta).toEqual(meta(0, empty))
     const snapshot = await storage.state.snapshot()

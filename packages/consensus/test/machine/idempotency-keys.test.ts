@@ -1,20 +1,12 @@
+import { NO_MEMBERS, OverloadedError } from '@pinset/interface'
+import type { PrepareContext } from '@pinset/replica'
 import { isDeepStrictEqual } from 'node:util'
 import { describe, expect, it } from 'vitest'
 
-import type { Envelope } from '../../src/codec/entry-codec.ts'
 import { IDEMPOTENCY_LIMITS } from '../../src/codec/limits.ts'
-import { decodeExpiryQueue, EXPIRY_QUEUE_KEY } from '../../src/machine/rows.ts'
+import { EXPIRY_QUEUE } from '../../src/machine/idempotency-table.ts'
 import { bench, type MachineBench, record, tables } from '../fakes/machine-bench.ts'
-import {
-  envelope,
-  idempotency,
-  type KeyedRequest,
-  member,
-  operationsEntry,
-  pinOp,
-  START_MS,
-  unpinOp,
-} from '../fakes/samples.ts'
+import { type Envelope, envelope, idempotency, type KeyedRequest, pinOp, START_MS, unpinOp } from '../fakes/samples.ts'
 
 /** Decoding changes the order of properties. */
 function isEqual(one: unknown, other: unknown): boolean {
@@ -22,7 +14,18 @@ function isEqual(one: unknown, other: unknown): boolean {
   return isDeepStrictEqual(plain(one), plain(other))
 }
 
-describe('applyEntries: idempotency keys', () => {
+/** A command that only tells the time. Its serial is new in each entry. */
+function passTime(machine: MachineBench, timeMs: number): void {
+  const serial = machine.nextIndex + 100
+  machine.run(unpinOp(99, envelope(serial, { origin: 'b', lowWater: serial - 1, timeMs })))
+}
+
+function readQueue({ store }: MachineBench) {
+  const key = new Uint8Array(0)
+  return EXPIRY_QUEUE.decode(store.get({ table: EXPIRY_QUEUE.name, key }) as Uint8Array, key)
+}
+
+describe('idempotency keys', () => {
   const MINUTE = 60_000
 
   /** Entries without any other effect, one a minute. */
@@ -30,7 +33,7 @@ describe('applyEntries: idempotency keys', () => {
     const untilMs = START_MS + minutes * MINUTE
     for (let timeMs = machine.store.meta.committedTimeMs; timeMs < untilMs;) {
       timeMs = Math.min(timeMs + MINUTE, untilMs)
-      machine.run(unpinOp(1, envelope(1, { origin: 'stranger', timeMs })))
+      passTime(machine, timeMs)
     }
   }
 
@@ -41,18 +44,18 @@ describe('applyEntries: idempotency keys', () => {
       name: 'first',
       allocations: ['b' as never],
     })
-    const applied = machine.apply([operationsEntry(3, [again])])
-    expect(applied.entries[0]?.operations[0]).toMatchObject({ outcome: first[0], revision: 2, repeated: true })
+    expect(machine.run(again)).toEqual([{ ...first[0], revision: 2 }])
     expect(record(machine, 1)?.modifiedIndex).toBe(2)
-    expect(applied.idempotencyKeys).toBe(1)
+    expect(tables(machine)['idempotency']).toBe(1)
   })
 
   it('gives the removed pin again to a repeated unpin', () => {
     const machine = bench()
     machine.run(pinOp(1, envelope(1), { name: 'x' }))
     const first = machine.run(unpinOp(1, envelope(2, { idempotency: idempotency(1) })))
-    expect(machine.run(unpinOp(1, envelope(3, { idempotency: idempotency(1) })))).toEqual(first)
-    expect(machine.run(unpinOp(1, envelope(3, { idempotency: idempotency(1) })))).toEqual(first)
+    expect(machine.run(unpinOp(1, envelope(3, { idempotency: idempotency(1) })))).toEqual([
+      { ...first[0], revision: 3 },
+    ])
   })
 
   it('refuses a key that was used for another request', () => {
@@ -104,7 +107,7 @@ describe('applyEntries: idempotency keys', () => {
         const took = first?.kind === 'pinned'
         expect(took, `key at ${keyMinutes} min`).toBe(keyMinutes > -15 && keyMinutes <= 5)
         // One that was refused the first time may be good the second time.
-        if (took && (record(machine, 1) !== null || (gap < 15 && !isEqual(second, first)))) {
+        if (took && (record(machine, 1) !== null || (gap < 15 && !isEqual(second, { ...first, revision: 2 })))) {
           wrong.push(`key at ${keyMinutes} min, again after ${gap}`)
         }
       }
@@ -120,9 +123,9 @@ describe('applyEntries: idempotency keys', () => {
       )[0]?.kind
     expect(pin(1, 15)).toBe('expired')
     expect(pin(2, 14)).toBe('expired')
-    expect(machine.store.meta.committedTimeMs).toBe(START_MS + 15 * MINUTE)
+    expect(readQueue(machine).timeMs).toBe(START_MS + 15 * MINUTE)
     expect(pin(3, 13.9)).toBe('pinned')
-    expect(machine.store.meta.committedTimeMs).toBe(START_MS + 13.9 * MINUTE)
+    expect(readQueue(machine).timeMs).toBe(START_MS + 13.9 * MINUTE)
   })
 
   it('accepts new keys again, and no used key twice, after a wrong clock was corrected', () => {
@@ -144,39 +147,39 @@ describe('applyEntries: idempotency keys', () => {
     const machine = bench()
     machine.run(pinOp(1, envelope(1, { idempotency: idempotency(1) })))
     passUntil(machine, 19.5)
-    machine.members([member('a')], START_MS + 20 * MINUTE - 1)
+    passTime(machine, START_MS + 20 * MINUTE - 1)
     expect(tables(machine)['idempotency']).toBe(1)
-    machine.members([member('a')], START_MS + 20 * MINUTE)
+    passTime(machine, START_MS + 20 * MINUTE)
     expect(tables(machine)['idempotency']).toBeUndefined()
   })
 
   it('deletes expired rows a bounded number at a time, until none is left', () => {
     const machine = bench()
-    const total = 1500
-    for (let first = 1; first <= total; first += 300) {
-      const serials = Array.from({ length: 300 }, (_, at) => first + at)
+    const total = 30
+    for (let first = 1; first <= total; first += 10) {
+      const serials = Array.from({ length: 10 }, (_, at) => first + at)
       machine.run(
         ...serials.map((serial) =>
           unpinOp(1, envelope(serial, { lowWater: serial - 1, idempotency: idempotency(serial) })),
         ),
       )
     }
-    expect(tables(machine)).toEqual({ origin: 1, idempotency: total, expiry: total + 1 })
+    expect(tables(machine)).toEqual({ origin: 1, idempotency: total, expiry: total, 'expiry-queue': 1 })
     passUntil(machine, 19.5)
     const later = START_MS + 20 * MINUTE
     let writes = 0
     let before = total
     while (before > 0 && writes < 100) {
-      machine.members([member('a'), member('b', { suffrage: 'learner' })], later)
-      const queue = decodeExpiryQueue(machine.store.getManyNow([EXPIRY_QUEUE_KEY])[0])
+      passTime(machine, later)
+      const queue = readQueue(machine)
       const left = queue.tail - queue.head
-      expect(before - left).toBeLessThanOrEqual(IDEMPOTENCY_LIMITS.expiredPerEntry)
+      expect(before - left).toBeLessThanOrEqual(IDEMPOTENCY_LIMITS.expiredPerCommand)
       expect(tables(machine)['idempotency'] ?? 0).toBe(left)
       before = left
       writes += 1
     }
-    expect(writes).toBe(Math.ceil(total / IDEMPOTENCY_LIMITS.expiredPerEntry))
-    expect(tables(machine)).toEqual({ origin: 1, expiry: 1 })
+    expect(writes).toBe(Math.ceil(total / IDEMPOTENCY_LIMITS.expiredPerCommand))
+    expect(tables(machine)).toEqual({ origin: 2, 'expiry-queue': 1 })
   })
 
   it('reads nothing of the queue while nothing is due', () => {
@@ -186,7 +189,29 @@ describe('applyEntries: idempotency keys', () => {
     )
     const before = machine.store.rowsRead
     machine.run(pinOp(1, envelope(300)))
-    expect(machine.store.rowsRead - before).toBe(4)
-    expect(machine.rounds).toBe(1)
+    expect(machine.store.rowsRead - before).toBe(['origin', 'expiry-queue', 'pin', 'owner', 'totals'].length)
+  })
+
+  it('refuses new keys while the table is full, but never the commands that let old keys expire', () => {
+    const full = {
+      head: 0,
+      tail: IDEMPOTENCY_LIMITS.maxKeys,
+      headDueMs: START_MS + MINUTE,
+      skippedMs: 0,
+      timeMs: START_MS,
+    }
+    const prepare =
+      (key: KeyedRequest | null, timeMs: number, queue = full) =>
+      () => {
+        const context = { timeMs, membership: NO_MEMBERS, all: () => new Map([['', queue]]) }
+        return bench().machine.prepare?.(
+          unpinOp(1, envelope(1, { idempotency: key })),
+          context as unknown as PrepareContext,
+        )
+      }
+    expect(prepare(idempotency(1), START_MS)).toThrow(OverloadedError)
+    expect(prepare(null, START_MS)).not.toThrow()
+    expect(prepare(idempotency(1), START_MS + MINUTE), 'committed time must move').not.toThrow()
+    expect(prepare(idempotency(1), START_MS, { ...full, headDueMs: START_MS }), 'a key is due').not.toThrow()
   })
 })

@@ -12,12 +12,14 @@ import type { Entry } from '@pinset/raft'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
+import type { CommandResult } from '../../../replica/src/state/apply-entry.ts'
 import { extendChain, StateDigest } from '../../../replica/src/state/digests.ts'
-import type { Operation } from '../../src/codec/entry-codec.ts'
+import type { PinsetCommand } from '../../src/codec/command-codec.ts'
+import type { CommandOutcome } from '../../src/machine/apply-command.ts'
+import { EXPIRIES, EXPIRY_QUEUE, readQueue } from '../../src/machine/idempotency-table.ts'
 import { listIndexKeys } from '../../src/machine/pin-index.ts'
 import { decodePinRecord } from '../../src/machine/pin-table.ts'
-import type { AppliedOperation } from '../../src/machine/rows.ts'
-import { decodeExpiryQueue, decodeExpiryRow, decodeOriginRow, EXPIRY_QUEUE_KEY } from '../../src/machine/rows.ts'
+import { findSum } from '../../src/machine/totals.ts'
 import { MachineBench } from '../fakes/machine-bench.ts'
 import {
   cidOf,
@@ -27,6 +29,7 @@ import {
   loggedOf,
   member,
   membershipEntry,
+  type Operation,
   operationsEntry,
   pinOp,
   START_MS,
@@ -112,12 +115,11 @@ function operationOf(plan: OperationPlan, timeMs: number): Operation {
   const at = envelope(serial, { origin, storageId, lowWater, ifModifiedIndex, isNew, idempotency, timeMs })
   const { owner, bytes, allocatedPeers: allocations } = plan
   const cids = [cidOf(cid), cidOf(cid + 1)]
-  const common = { version: 1, envelope: at }
   const selector = plan.isNew ? { owner } : {}
   if (plan.update && key === null)
-    return { ...common, kind: 'update-many', updates: cids.map((cid) => ({ cid, bytes, allocations })) }
+    return { ...at, request: { kind: 'update-many', updates: cids.map((cid) => ({ cid, bytes, allocations })) } }
   if (plan.unpin && plan.many && key === null)
-    return { ...common, kind: 'unpin-many', removals: cids.map((cid) => ({ cid, ...selector })) }
+    return { ...at, request: { kind: 'unpin-many', removals: cids.map((cid) => ({ cid, ...selector })) } }
   if (plan.unpin) return unpinOp(cid, at, selector)
   const options = {
     name: plan.name,
@@ -131,7 +133,7 @@ function operationOf(plan: OperationPlan, timeMs: number): Operation {
     allocations,
   } as const
   if (!plan.many || key !== null) return pinOp(cid, at, options)
-  return { ...common, kind: 'pin-many', pins: [loggedOf(cid, options), loggedOf(cid + 1, options)] }
+  return { ...at, request: { kind: 'pin-many', pins: [loggedOf(cid, options), loggedOf(cid + 1, options)] } }
 }
 
 function logOf(plans: readonly EntryPlan[]): readonly Entry[] {
@@ -140,6 +142,7 @@ function logOf(plans: readonly EntryPlan[]): readonly Entry[] {
     member('a'),
     ...(b === null ? [] : [member('b', { storageId: b })]),
     ...(c === null ? [] : [member('c', { storageId: c, suffrage: 'learner' })]),
+    member('clock'),
   ]
   const entries: Entry[] = [membershipEntry(1, members('s1', 's1'))]
   for (const plan of plans) {
@@ -148,11 +151,12 @@ function logOf(plans: readonly EntryPlan[]): readonly Entry[] {
       continue
     }
     if (plan.kind !== 'noop' && plan.minutes > 3) {
-      // Time passes: operations without any other effect, one a minute.
-      const operations = Array.from({ length: plan.minutes }, (_, minute) =>
-        unpinOp(1, envelope(1, { origin: 'stranger', timeMs: timeMs + minute * MINUTE })),
-      )
-      entries.push({ ...operationsEntry(entries.length + 1, operations), term: entries.length + 1 })
+      // Time passes: commands without any other effect, one a minute.
+      for (let minute = 0; minute < plan.minutes; minute++) {
+        const index = entries.length + 1
+        const at = envelope(index, { origin: 'clock', lowWater: index - 1, timeMs: timeMs + minute * MINUTE })
+        entries.push({ ...operationsEntry(index, [unpinOp(99, at)]), term: index })
+      }
     }
     const index = entries.length + 1
     if (plan.kind === 'noop') {
@@ -172,6 +176,12 @@ function logOf(plans: readonly EntryPlan[]): readonly Entry[] {
   return entries
 }
 
+interface AppliedOperation {
+  readonly request: string
+  readonly command: PinsetCommand
+  readonly result: CommandResult<CommandOutcome>
+}
+
 interface Result {
   readonly rows: readonly string[]
   readonly meta: StateMeta
@@ -183,17 +193,17 @@ interface Result {
 function applyIn(log: readonly Entry[], sizes: readonly number[]): Result {
   const machine = new MachineBench()
   const operations: AppliedOperation[] = []
-  const history: PinsetChange[] = []
   let at = 0
   for (let write = 0; at < log.length; write++) {
     const size = sizes.length === 0 ? log.length : (sizes[write % sizes.length] ?? 1)
-    const applied = machine.apply(log.slice(at, at + size))
-    for (const entry of applied.entries) operations.push(...entry.operations)
-    history.push(...applied.history)
+    for (const [group, results] of machine.apply(log.slice(at, at + size)).flatMap(({ groups }) => groups)) {
+      const [request, command] = [`${group.peerId} ${group.storageId} ${group.serials.join()}`, group.commands[0]]
+      for (const result of results) operations.push({ request, command: command as PinsetCommand, result })
+    }
     at += size
   }
   const rows = machine.store.ordered().map(({ table, key, value }) => `${table} ${hex(key)} ${hex(value)}`)
-  return { rows, meta: machine.store.meta, operations, history, machine }
+  return { rows, meta: machine.store.meta, operations, history: machine.changes, machine }
 }
 
 function hex(bytes: Uint8Array): string {
@@ -210,9 +220,7 @@ describe('machine: every log', () => {
           expect(other.rows).toEqual(one.rows)
           expect(other.meta).toEqual(one.meta)
           expect(other.history).toEqual(one.history)
-          expect(other.operations.map(({ outcome, revision, repeated }) => ({ outcome, revision, repeated }))).toEqual(
-            one.operations.map(({ outcome, revision, repeated }) => ({ outcome, revision, repeated })),
-          )
+          expect(other.operations).toEqual(one.operations)
         }
       }),
       { numRuns: 200 },
@@ -257,41 +265,24 @@ describe('machine: every log', () => {
         const log = logOf(plans)
         const { meta, machine } = applyIn(log, [size])
         const digest = new StateDigest(new Uint8Array(32))
-        const counts = {
-          pin: 0,
-          origin: 0,
-          request: 0,
-          idempotency: 0,
-          expiry: 0,
-          owner: 0,
-          name: 0,
-          user: 0,
-          domain: 0,
-        }
-        let removedPins = 0
         const queued: string[] = []
         const keys: string[] = []
         const stored: Pin[] = []
-        const indexed = ['version 03']
+        const indexed: string[] = []
         for (const row of machine.store.ordered()) {
           digest.add(row)
-          counts[row.table] += 1
           if (row.table === 'pin') {
             const record = decodePinRecord(row.value)
             const { pin } = record
             indexed.push(...listIndexKeys(record).map(({ index, key }) => `${index} ${hex(key)}`))
             stored.push(pin)
           }
-          if (row.table === 'origin')
-            removedPins += [...decodeOriginRow(row.value).open.values()].filter(
-              ({ kind }) => kind === 'unpinned',
-            ).length
           if (row.table === 'idempotency') keys.push(hex(row.key))
-          if (row.table === 'expiry' && row.key[0] === 1) queued.push(hex(decodeExpiryRow(row.value).key))
+          if (row.table === 'expiry') queued.push(hex(EXPIRIES.decode(row.value, row.key).key))
         }
         expect(hex(meta.digest)).toBe(hex(digest.bytes()))
         expect(hex(meta.head)).toBe(hex(log.reduce(extendChain, EMPTY_STATE_META.head)))
-        expect(meta.pinCount).toBe(counts.pin)
+        expect(machine.totals.pins).toBe(stored.length)
         expect([...machine.store.index.keys()].sort()).toEqual(indexed.sort())
         const sumOf = (isHeld: (allocations: readonly PeerId[]) => boolean): SizeSum & { readonly pins: number } => {
           const sizes = stored.filter(({ allocations }) => isHeld(allocations)).map(({ bytes }) => bytes)
@@ -303,17 +294,13 @@ describe('machine: every log', () => {
           }
         }
         const held = (['a', 'b'] as PeerId[]).map((peerId) => ({ peerId, ...sumOf((peers) => peers.includes(peerId)) }))
-        expect(meta.allocatedPeers).toEqual(held.filter((allocatedPeer) => allocatedPeer.pins > 0))
-        expect({
-          pins: meta.pinCount - meta.allocatedPins,
-          bytes: meta.everywhereBytes,
-          unknownSizes: meta.everywhereUnknownSizes,
-        }).toEqual(sumOf((peers) => peers.length === 0))
-        expect(counts.request).toBe(removedPins)
+        expect(machine.totals.sums.filter(({ peerId }) => peerId !== '')).toEqual(held.filter((each) => each.pins > 0))
+        expect(findSum(machine.totals)).toMatchObject(sumOf((peers) => peers.length === 0))
         expect(queued.sort()).toEqual(keys.sort())
-        const queue = decodeExpiryQueue(machine.store.getManyNow([EXPIRY_QUEUE_KEY])[0])
+        const queueRow = machine.store.ordered().find(({ table }) => table === EXPIRY_QUEUE.name)
+        const queue = readQueue(queueRow && EXPIRY_QUEUE.decode(queueRow.value, queueRow.key))
         expect(queue.tail - queue.head).toBe(queued.length)
-        pins += counts.pin
+        pins += stored.length
       }),
       { numRuns: 500 },
     )
@@ -329,66 +316,22 @@ describe('machine: every log', () => {
         const requests = new Set<string>()
         const keys = new Set<string>()
         const twice: string[] = []
-        for (const { operation, outcome, repeated: again } of operations) {
-          if (again) repeated += 1
-          const took = !again && (outcome.kind === 'unpinned' || (outcome.kind === 'pinned' && outcome.changed))
-          if (!took) continue
-          const { requestId, idempotencyKey } = operation.envelope
-          const request = `${requestId.peerId} ${requestId.storageId} ${requestId.serial}`
-          // b and c may leave and come back, which forgets what they asked; a never leaves.
-          if (requestId.peerId === 'a' && requests.has(request)) twice.push(request)
+        for (const { request, command, result } of operations) {
+          if (result.kind === 'repeated') repeated += 1
+          if (result.kind !== 'applied') continue
+          if (requests.has(request)) twice.push(request)
           requests.add(request)
-          if (idempotencyKey !== null) {
-            if (keys.has(hex(idempotencyKey))) twice.push(hex(idempotencyKey))
-            keys.add(hex(idempotencyKey))
-          }
+          const { outcome } = result
+          const hasChanged = outcome.kind === 'unpinned' || (outcome.kind === 'pinned' && outcome.changed)
+          if (!hasChanged || outcome.revision !== undefined || command.idempotency === null) continue
+          const key = hex(command.idempotency.key)
+          if (keys.has(key)) twice.push(key)
+          keys.add(key)
         }
         expect(twice).toEqual([])
       }),
       { numRuns: 300 },
     )
     expect(repeated).toBeGreaterThan(50)
-  })
-
-  it('changes the digest with every byte of table, key and value, and with nothing else', () => {
-    const row = { table: 'pin', key: Uint8Array.of(1, 2), value: Uint8Array.of(3) } as const
-    const digests = [
-      row,
-      { ...row, table: 'origin' as const },
-      { ...row, key: Uint8Array.of(1), value: Uint8Array.of(2, 3) },
-      { ...row, value: Uint8Array.of(4) },
-    ].map((each) => {
-      const digest = new StateDigest(new Uint8Array(32))
-      digest.add(each)
-      return hex(digest.bytes())
-    })
-    expect(new Set(digests).size).toBe(4)
-    const there = new StateDigest(new Uint8Array(32).fill(0xff))
-    there.add(row)
-    there.remove(row)
-    expect(hex(there.bytes())).toBe('ff'.repeat(32))
-  })
-
-  it('sums modulo 2²⁵⁶ as whole numbers do, over many carries', () => {
-    fc.assert(
-      fc.property(
-        fc.array(fc.tuple(fc.nat(50), fc.boolean()), { maxLength: 60 }),
-        fc.uint8Array({ minLength: 32, maxLength: 32 }),
-        (steps, start) => {
-          const digest = new StateDigest(start)
-          let sum = BigInt(`0x${hex(start)}`)
-          for (const [number, add] of steps) {
-            const row = { table: 'pin', key: Uint8Array.of(number), value: new Uint8Array(0) } as const
-            const alone = new StateDigest(new Uint8Array(32))
-            alone.add(row)
-            const value = BigInt(`0x${hex(alone.bytes())}`)
-            sum += add ? value : -value
-            if (add) digest.add(row)
-            else digest.remove(row)
-          }
-          expect(BigInt(`0x${hex(digest.bytes())}`)).toBe(BigInt.asUintN(256, sum))
-        },
-      ),
-    )
   })
 })

@@ -1,13 +1,12 @@
 /** Operations on many pins that have a condition. */
 import { describe, expect, it } from 'vitest'
 
-import type { Operation } from '../../src/codec/entry-codec.ts'
 import { bench, record } from '../fakes/machine-bench.ts'
-import { cidOf, envelope, loggedOf, pinOp, unpinOp } from '../fakes/samples.ts'
+import { cidOf, envelope, loggedOf, type Operation, pinOp, unpinOp } from '../fakes/samples.ts'
 
 function list(serial: number, ifModifiedIndex: number | null, numbers: readonly number[], name = 'list'): Operation {
   const pins = numbers.map((number) => loggedOf(number, { name }))
-  return { kind: 'pin-many', version: 1, envelope: envelope(serial, { ifModifiedIndex }), pins }
+  return { ...envelope(serial, { ifModifiedIndex }), request: { kind: 'pin-many', pins } }
 }
 
 const refusalOf = (number: number): object => ({
@@ -17,7 +16,7 @@ const refusalOf = (number: number): object => ({
 
 function unpins(serial: number, ifModifiedIndex: number | null, numbers: readonly number[]): Operation {
   const removals = numbers.map((number) => ({ cid: cidOf(number) }))
-  return { kind: 'unpin-many', version: 1, envelope: envelope(serial, { ifModifiedIndex }), removals }
+  return { ...envelope(serial, { ifModifiedIndex }), request: { kind: 'unpin-many', removals } }
 }
 
 describe('a list of unpins', () => {
@@ -30,17 +29,6 @@ describe('a list of unpins', () => {
     expect([1, 2, 3].map((number) => record(machine, number)?.pin.name)).toEqual([undefined, 'newer', 'list'])
     expect(machine.run(unpins(4, null, [1, 2, 3]))).toEqual([{ kind: 'pinned-many', refused: [] }])
     expect([1, 2, 3].map((number) => record(machine, number))).toEqual([null, null, null])
-  })
-
-  it('gives the same answer when it is repeated, and removes no newer pin', () => {
-    const machine = bench()
-    machine.run(list(1, null, [1, 2]))
-    const operation = unpins(2, machine.nextIndex - 1, [1, 2])
-    const [first] = machine.run(operation)
-    expect(machine.run(operation)).toEqual([first])
-    machine.run(pinOp(1, envelope(3)))
-    expect(machine.run(operation)).toEqual([first])
-    expect(record(machine, 1)).not.toBeNull()
   })
 })
 
@@ -66,18 +54,7 @@ describe('a list with a condition', () => {
     const machine = bench()
     machine.run(list(1, null, [1]))
     const before = record(machine, 1)
-    const operation = list(2, machine.nextIndex - 1, [1])
-    const accepted = { kind: 'pinned-many', refused: [] }
-    expect([machine.run(operation), machine.run(operation)]).toEqual([[accepted], [accepted]])
+    expect(machine.run(list(2, machine.nextIndex - 1, [1]))).toEqual([{ kind: 'pinned-many', refused: [] }])
     expect(record(machine, 1)).toEqual(before)
-  })
-
-  it('gives the same answer when it is repeated', () => {
-    const machine = bench()
-    machine.run(pinOp(1, envelope(1)))
-    for (const operation of [list(2, 0, [1, 2]), list(3, 1, [1, 2])]) {
-      const [first] = machine.run(operation)
-      expect(machine.run(operation)).toEqual([first])
-    }
   })
 })

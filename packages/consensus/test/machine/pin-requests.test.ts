@@ -3,11 +3,10 @@ import { REQUEST_LIMITS, type StoredRequest } from '@pinset/interface'
 import { requestIdOf } from '@pinset/model'
 import { describe, expect, it } from 'vitest'
 
-import type { Operation } from '../../src/codec/entry-codec.ts'
-import type { LoggedRequest, LoggedUpdate, OperationOutcome } from '../../src/codec/pin-codec.ts'
+import type { LoggedRequest, LoggedUpdate } from '../../src/codec/pin-codec.ts'
 import { REFUSALS } from '../../src/machine/refusals.ts'
 import { bench, type MachineBench, record, usage } from '../fakes/machine-bench.ts'
-import { cidOf, envelope, operationsEntry, peer, pinOp, START_MS, unpinOp } from '../fakes/samples.ts'
+import { cidOf, envelope, type Operation, peer, pinOp, START_MS, unpinOp } from '../fakes/samples.ts'
 
 const [a, b, c] = [peer('a'), peer('b'), peer('c')]
 const EVERYWHERE = { replicationFactorMin: -1, replicationFactorMax: -1 }
@@ -24,12 +23,13 @@ function add(serial: number, options: Partial<LoggedRequest>, at: Parameters<typ
 
 function update(serial: number, fields: Partial<LoggedUpdate>): Operation {
   const updates = [{ cid: cidOf(1), allocations: [], ...fields }]
-  return { kind: 'update-many', version: 1, envelope: envelope(serial), updates }
+  return { ...envelope(serial), request: { kind: 'update-many', updates } }
 }
 
 const requestsOf = (machine: MachineBench): readonly StoredRequest[] => record(machine, 1)?.requests ?? []
 const idOf = (machine: MachineBench, at: number): string => requestIdOf(requestsOf(machine).at(at) as StoredRequest)
-const timeOf = (outcome: OperationOutcome): unknown => (outcome.kind === 'pinned' ? outcome.request.createdMs : outcome)
+const timeOf = (outcome: ReturnType<MachineBench['run']>[number]): unknown =>
+  outcome.kind === 'pinned' ? outcome.request.createdMs : outcome
 
 describe('the requests for one CID', () => {
   it('give the pin the strongest of their options, until they are removed', () => {
@@ -115,18 +115,6 @@ describe('creation times', () => {
     expect(outcomes.map(timeOf)).toEqual([START_MS, START_MS + 1, START_MS, START_MS + 1, START_MS, 7, START_MS + 99])
     expect(requestsOf(machine)).toHaveLength(5)
   })
-
-  it('are in the response to a repeated operation, whatever has become of the request', () => {
-    const machine = bench()
-    const version = (serial: number, timeMs = START_MS): Operation =>
-      add(serial, { name: 'site', metadata: { serial: `${serial}` } }, { isNew: true, timeMs })
-    const [first] = machine.run(version(1), version(2))
-    const { request } = first as { readonly request: StoredRequest }
-    const again = version(1, START_MS + 500)
-    expect(machine.run(again), 'a newer version has the same CID').toMatchObject([{ request }])
-    machine.run(unpinOp(1, envelope(3)))
-    expect(machine.run(again), 'the request is gone').toMatchObject([{ request }])
-  })
 })
 
 describe('a condition on a name', () => {
@@ -144,8 +132,8 @@ describe('sizes', () => {
   it('cause no event, and count once for each owner', () => {
     const machine = bench()
     machine.run(add(1, { owner: 'alice' }), add(2, { owner: 'alice', name: 'again' }), add(3, { owner: 'bob' }))
-    const { history, pinned } = machine.apply([operationsEntry(machine.nextIndex, [update(4, { bytes: 100 })])])
-    expect([history, pinned]).toEqual([[], []])
+    machine.run(update(4, { bytes: 100 }))
+    expect(machine.changes).toHaveLength(3)
     expect(record(machine, 1)).toMatchObject({ pin: { bytes: 100 }, modifiedIndex: 2 })
     expect(usage(machine, 'alice')).toMatchObject({ pins: 2, bytes: 100 })
     expect(usage(machine, 'bob')).toMatchObject({ pins: 1, bytes: 100 })

@@ -23,6 +23,7 @@ import { foundCluster } from '../../../replica/src/membership/next-membership.ts
 import type { Clock } from '../../../replica/src/ports.ts'
 import { type ReplicaLimits, type JoinInit } from '../../../replica/src/settings.ts'
 import { OPERATION_VERSION } from '../../src/codec/limits.ts'
+import type { Admit } from '../../src/machine/machine.ts'
 import { PinsetConsensus } from '../../src/pinset-consensus.ts'
 import { invitationOf, ticketOf } from '../fakes/samples.ts'
 
@@ -50,6 +51,7 @@ export interface TestPeerOptions {
   readonly name?: string
   readonly limits?: Partial<ReplicaLimits>
   readonly join?: JoinInit | null
+  readonly admit?: Admit
 }
 
 export class TestPeer {
@@ -110,6 +112,7 @@ export class TestPeer {
         dialer: transport,
         clock: realClock,
         logger,
+        admit: this.options.admit,
         allocate: ({ present, max }) => {
           const all = this.#cluster.peers.map(({ peerId }) => peerId)
           return [...new Set([...present, ...all])].slice(0, max).toSorted()

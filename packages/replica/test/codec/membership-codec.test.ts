@@ -32,7 +32,7 @@ describe('membership-codec', () => {
 
   it('decodeMembershipEntry() requires an upgrade for what it does not know, but who takes part can still be read', () => {
     for (const newer of [changed({ version: 2 }), changed({ cause: { requestId: good.cause.requestId, op: 8 } })]) {
-      expect(() => decodeMembershipEntry(newer)).toThrow(UpgradeRequiredError)
+      expect(() => decodeMembershipEntry(newer, 1)).toThrow(UpgradeRequiredError)
       expect(toRaftMembership(newer)).toEqual({ voters: ['a'], learners: ['b'] })
     }
   })

@@ -1,281 +1,274 @@
-import { CorruptError, silentLogger, type StateMeta, type StateWrite } from '@pinset/interface'
-import type { Input, SnapshotMeta } from '@pinset/raft'
+import { CorruptError, silentLogger, type StateWrite, StoppedError } from '@pinset/interface'
+import type { Entry, Input, SnapshotMeta } from '@pinset/raft'
 import { describe, expect, it } from 'vitest'
 
-import { encodeBatch } from '../../../consensus/src/codec/entry-codec.ts'
+import { EntryCodec } from '../../src/codec/entry-codec.ts'
 import { Applier, type ApplierInit } from '../../src/driver/applier.ts'
 import { CHECKPOINT_ENTRIES } from '../../src/driver/checkpoints.ts'
 import { DEFAULT_LIMITS } from '../../src/settings.ts'
 import { MemoryStateStore } from '../fakes/memory-state-store.ts'
-import { microtasks } from '../support/manual-scheduler.ts'
-import { entryOf, envelope, member, membershipEntry, operationsEntry, pinOp } from '../support/samples.ts'
+import { NOTES, notes, SETTINGS, writeEntry } from '../support/notes-machine.ts'
+import { commandsEntry, entryOf, member, membershipEntry } from '../support/samples.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
 class RecordingStore extends MemoryStateStore {
-  readonly writes: { readonly appliedIndex: number; readonly sync: boolean }[] = []
-  failure: Error | null = null
+  /** Such as `7` or `7 synced`. */
+  readonly writes: string[] = []
+  /** Each write ends with this promise. */
+  ending = Promise.resolve()
 
-  override write(write: StateWrite, options: { readonly sync: boolean } = { sync: false }): Promise<void> {
-    this.writes.push({ appliedIndex: write.meta.appliedIndex, sync: options.sync })
-    return this.failure === null ? super.write(write) : Promise.reject(this.failure)
+  override write(write: StateWrite, { sync } = { sync: false }): Promise<void> {
+    this.writes.push(`${write.meta.appliedIndex}${sync ? ' synced' : ''}`)
+    this.writeNow(write)
+    return this.ending
+  }
+
+  /** Writes end when the test says so. */
+  hold(): PromiseWithResolvers<void> {
+    const held = Promise.withResolvers<void>()
+    this.ending = held.promise
+    return held
   }
 }
 
-function setUp(init: Partial<ApplierInit> = {}) {
-  const store = new RecordingStore()
+const SNAPSHOT: SnapshotMeta = { id: 's', term: 1, index: 99, membership: new Uint8Array(0), membershipIndex: 0 }
+const founding = membershipEntry(1, [member('a')])
+
+function setUp(init: Partial<ApplierInit> = {}, store = new RecordingStore()) {
   const inputs: Input[] = []
   const told: string[] = []
   const floor = { index: Infinity }
   const clock = new VirtualClock()
-  const callers = { wait: true }
-  const storage = { state: store, adoptState: async () => {} }
+  const received = new RecordingStore()
+  received.meta = { ...received.meta, appliedIndex: SNAPSHOT.index, appliedTerm: SNAPSHOT.term }
+  const storage = { state: store, adoptState: async () => void (storage.state = received) }
   const applier = new Applier(
     {
       storage,
+      machine: notes,
+      codec: new EntryCodec(notes),
       clock,
-      isAwaited: () => callers.wait,
       logger: silentLogger,
       input: (input) => inputs.push(input),
       compactFloor: () => floor.index,
       handler: {
-        applied: ({ entries }) => told.push(`applied ${entries.map(({ index }) => index).join(' ')}`),
-        restored: ({ appliedIndex }) => told.push(`restored ${appliedIndex}`),
+        applied: (entries) => told.push(`applied ${entries.map(({ index }) => index).join(' ')}`),
+        restored: () => told.push('restored'),
         failed: (cause) => told.push(`failed ${cause.name}`),
       },
     },
     { ...DEFAULT_LIMITS, baseIndex: 0, ...init },
   )
-  return { applier, store, storage, inputs, told, floor, clock, callers }
+  const apply = async (...entries: readonly Entry[]): Promise<void> => {
+    applier.apply(entries)
+    await settle()
+  }
+  return { applier, apply, store, inputs, told, floor, clock }
 }
 
-const pins = (index: number, serial = index) => operationsEntry(index, [pinOp(index, envelope(serial))])
+const settle = () => new Promise((resolve) => setImmediate(resolve))
+const writes = (from: number, to: number) => Array.from({ length: to - from + 1 }, (_, at) => writeEntry(from + at))
 const compacted = (inputs: readonly Input[]) =>
   inputs.flatMap((input) => (input.kind === 'compact' ? [input.index] : []))
 
-async function settle(applier: Applier): Promise<void> {
-  await microtasks()
-  await microtasks()
-  expect(applier.meta).toBeDefined()
-}
-
 describe('Applier', () => {
-  it('apply() lets what was handed out meanwhile share one write, in order', async () => {
-    const { applier, store, inputs, told } = setUp()
-    applier.apply([membershipEntry(1, [member('a')])])
-    applier.apply([pins(2), pins(3)])
-    applier.apply([entryOf(4, 'noop')])
-    await settle(applier)
-    expect(store.writes.map(({ appliedIndex }) => appliedIndex)).toEqual([1, 4])
-    expect(told).toEqual(['applied 1', 'applied 2 3 4'])
-    expect(inputs).toEqual([
-      { kind: 'applied', index: 1 },
-      { kind: 'applied', index: 4 },
-    ])
-    applier.apply([pins(5)])
-    await settle(applier)
-    expect(applier.meta.appliedIndex).toBe(5)
-  })
-
-  it('apply() gathers entries for a moment while no caller waits', async () => {
-    const { applier, clock, callers, told } = setUp()
-    callers.wait = false
-    applier.apply([membershipEntry(1, [member('a')])])
-    applier.apply([pins(2)])
-    await settle(applier)
-    expect(told).toEqual([])
-    clock.advance(20)
-    await settle(applier)
-    expect(told).toEqual(['applied 1 2'])
-    applier.apply([pins(3)])
-    applier.hurry()
-    await settle(applier)
-    expect(told).toEqual(['applied 1 2', 'applied 3'])
+  it('apply() reports entries at once, and writes them together a moment later', async () => {
+    const { apply, store, inputs, told, clock } = setUp()
+    await apply(founding)
+    await apply(...writes(2, 3))
+    clock.advance(DEFAULT_LIMITS.writeBehindMs - 1)
+    await apply(entryOf(4, 'noop'))
+    expect(told).toEqual(['applied 1', 'applied 2 3', 'applied 4'])
+    expect(inputs).toEqual([1, 3, 4].map((index) => ({ kind: 'applied', index })))
+    expect(store.writes).toEqual(['1 synced'])
+    clock.advance(1)
+    expect(store.writes).toEqual(['1 synced', '4'])
     expect(clock.timerCount).toBe(0)
   })
 
-  it('apply() cuts a write at its limit and goes on with the rest', async () => {
-    const { applier, store } = setUp({ maxWriteBytes: 1 })
-    applier.apply([membershipEntry(1, [member('a')]), pins(2), pins(3), pins(4), pins(5)])
-    await settle(applier)
-    expect(store.writes.map(({ appliedIndex }) => appliedIndex)).toEqual([1, 2, 3, 4, 5])
+  it('apply() cuts a step at its limit and goes on with the rest', async () => {
+    const { apply, told } = setUp()
+    await apply(founding, ...[2, 3, 4].map((index) => writeEntry(index, { key: 'a', value: 'x'.repeat(30_000) })))
+    expect(told).toEqual(['applied 1 2 3', 'applied 4'])
   })
 
-  it('apply() ends a write at a checkpoint, whatever waits', async () => {
-    const { applier, store } = setUp()
-    applier.apply([membershipEntry(1, [member('a')])])
-    applier.apply(Array.from({ length: 2 * CHECKPOINT_ENTRIES }, (_, at) => entryOf(at + 2, 'noop')))
-    for (let turn = 0; turn < 5; turn += 1) await settle(applier)
-    expect(store.writes.map(({ appliedIndex }) => appliedIndex)).toEqual([
-      1,
-      CHECKPOINT_ENTRIES,
-      2 * CHECKPOINT_ENTRIES,
-      2 * CHECKPOINT_ENTRIES + 1,
-    ])
+  it('apply() ends a step at a checkpoint, whatever waits', async () => {
+    const { applier, apply } = setUp()
+    await apply(founding, ...Array.from({ length: 2 * CHECKPOINT_ENTRIES }, (_, at) => entryOf(at + 2, 'noop')))
+    expect(applier.checkpoints().map(({ index }) => index)).toEqual([1024, 2048, 2049])
   })
 
-  it('apply() stops for good right before an operation that only a newer version knows', async () => {
-    const { applier, told } = setUp()
-    // number 9, version 7
-    const newer = entryOf(3, 'operations', encodeBatch([Uint8Array.of(0x08, 9, 0x10, 7)]))
-    applier.apply([membershipEntry(1, [member('a')]), pins(2), newer, pins(4)])
-    applier.apply([pins(5)])
-    await settle(applier)
-    applier.apply([pins(6)])
-    await settle(applier)
+  it('apply() writes many rows without the timer', async () => {
+    const { apply, store } = setUp()
+    await apply(founding)
+    await apply(...writes(2, 3000))
+    expect(store.writes).toHaveLength(2)
+  })
+
+  it('apply() waits for the disk when several writes are under way', async () => {
+    const { apply, store, clock, told } = setUp()
+    await apply(founding)
+    const disk = store.hold()
+    for (const entry of writes(2, 9)) {
+      await apply(entry)
+      clock.advance(DEFAULT_LIMITS.writeBehindMs)
+    }
+    expect(told.at(-1)).toBe('applied 7')
+    disk.resolve()
+    await settle()
+    expect(told.at(-1)).toBe('applied 8 9')
+  })
+
+  it('apply() stops for good right before an entry that only a newer version knows', async () => {
+    const { applier, apply, told } = setUp()
+    await apply(founding, writeEntry(2), commandsEntry(3, [], { version: 7 }), writeEntry(4))
+    await apply(writeEntry(5))
     expect(told).toEqual(['applied 1 2', 'failed UpgradeRequiredError'])
-    expect(applier.meta.appliedIndex).toBe(2)
+    expect(applier.meta().appliedIndex).toBe(2)
   })
 
-  it('apply() tells nobody of an index whose write failed', async () => {
-    const { applier, store, inputs, told } = setUp()
-    store.failure = new Error('EIO')
-    applier.apply([membershipEntry(1, [member('a')])])
-    await settle(applier)
-    expect(told).toEqual(['failed Error'])
-    expect(inputs).toEqual([])
-    expect(applier.meta.appliedIndex).toBe(0)
+  it('apply() syncs a membership, and a table that asks for it, before it reports them', async () => {
+    const { apply, store, told } = setUp()
+    for (const entry of [founding, writeEntry(2), membershipEntry(3, [member('a')]), writeEntry(4)]) await apply(entry)
+    const disk = store.hold()
+    await apply(writeEntry(5, { key: 'a', value: '1', isSetting: true }))
+    expect(told.at(-1)).toBe('applied 4')
+    disk.resolve()
+    await settle()
+    await apply(writeEntry(6))
+    expect(store.writes).toEqual(['1 synced', '3 synced', '5 synced'])
   })
 
-  it('supersede() begins no write of the old state any more, whatever was handed out or is being read', async () => {
-    const { applier, store, storage, told } = setUp({ maxWriteBytes: 1 })
-    const done = Promise.withResolvers<void>()
-    const write = store.write.bind(store)
-    store.write = async (...args) => {
-      await write(...args)
-      await done.promise
-    }
-    const received = new MemoryStateStore()
-    received.meta = { ...store.meta, appliedIndex: 9, appliedTerm: 1 } satisfies StateMeta
-    storage.adoptState = async () => {
-      storage.state = received as RecordingStore
-    }
-    applier.apply([membershipEntry(1, [member('a')]), pins(2), pins(3)])
-    await settle(applier)
+  it('apply() tells nobody of an index whose sync has failed', async () => {
+    const { apply, store, inputs, told } = setUp()
+    const disk = store.hold()
+    await apply(founding)
+    disk.reject(new Error('EIO'))
+    await settle()
+    expect([told, inputs]).toEqual([['failed Error'], []])
+  })
+
+  it('apply() waits until the tables in memory are loaded: a message can arrive before the start', async () => {
+    const setting = (index: number, key: string, value: string | null) =>
+      writeEntry(index, { key, value, isSetting: true })
+    const { apply, store } = setUp()
+    await apply(founding, setting(2, 'kept', '1'), setting(3, 'revoked', '1'))
+    const restarted = setUp({}, store)
+    await restarted.apply(setting(4, 'revoked', null))
+    expect([...restarted.applier.state.all(SETTINGS).keys()]).toEqual(['kept'])
+  })
+
+  it('stop() writes what was applied', async () => {
+    const { applier, apply, store, clock } = setUp()
+    await apply(founding)
+    await apply(writeEntry(2))
+    await applier.stop()
+    expect([store.writes, clock.timerCount]).toEqual([['1 synced', '2'], 0])
+  })
+
+  it('supersede() lets no later write of the old state begin, whatever waits or is being read', async () => {
+    const { applier, apply, store, told, clock } = setUp()
+    await apply(founding)
+    await apply(writeEntry(2))
+    const read = Promise.withResolvers<[]>()
+    store.getMany = () => read.promise
+    await apply(...writes(3, 20))
+    await apply(writeEntry(21))
     applier.supersede()
-    done.resolve()
-    await settle(applier)
-    applier.restore({ id: 's', term: 1, index: 9, membership: new Uint8Array(0), membershipIndex: 0 })
-    await settle(applier)
-    expect(store.writes.map(({ appliedIndex }) => appliedIndex)).toEqual([1])
-    expect(told).toEqual(['applied 1', 'restored 9'])
-    storage.state = store
-    applier.apply([entryOf(10, 'noop')])
-    applier.supersede()
-    await settle(applier)
-    expect(store.writes).toHaveLength(1)
+    const before = [...store.writes]
+    read.resolve([])
+    await settle()
+    clock.advance(DEFAULT_LIMITS.writeBehindMs)
+    applier.restore(SNAPSHOT)
+    await settle()
+    expect(store.writes).toEqual(before)
+    expect(told).toEqual(['applied 1', 'applied 2', 'restored'])
   })
 
-  it('supersede() passes over what the old state cannot give any more; without it, applying stops', async () => {
-    const reading = (isSuperseded: boolean) => {
-      const { applier, store, storage, told } = setUp()
-      const read = Promise.withResolvers<never>()
-      store.getMany = () => read.promise
-      const received = new MemoryStateStore()
-      received.meta = { ...store.meta, appliedIndex: 9, appliedTerm: 1 } satisfies StateMeta
-      storage.adoptState = async () => {
-        storage.state = received as RecordingStore
-      }
-      applier.apply([membershipEntry(1, [member('a')]), pins(2)])
-      if (isSuperseded) applier.supersede()
-      return { applier, told, fail: () => read.reject(new CorruptError('row')) }
+  it.each([
+    [false, 'failed CorruptError'],
+    [true, 'restored'],
+  ])('a failed read matters only in a state that is still needed (superseded: %s)', async (isSuperseded, end) => {
+    const { applier, apply, store, told } = setUp()
+    const read = Promise.withResolvers<never>()
+    store.getMany = () => read.promise
+    await apply(founding, ...writes(2, 20))
+    if (isSuperseded) {
+      applier.supersede()
+      applier.restore(SNAPSHOT)
     }
-    const stopped = reading(false)
-    stopped.fail()
-    await settle(stopped.applier)
-    expect(stopped.told).toEqual(['failed CorruptError'])
-    const superseded = reading(true)
-    superseded.applier.restore({ id: 's', term: 1, index: 9, membership: new Uint8Array(0), membershipIndex: 0 })
-    superseded.fail()
-    await settle(superseded.applier)
-    expect(superseded.told).toEqual(['restored 9'])
+    read.reject(new CorruptError('row'))
+    await settle()
+    expect(told).toEqual([end])
   })
 
-  it('openSnapshot() waits for the telling of a write that it has seen before it was done', async () => {
-    const { applier, store, inputs } = setUp()
-    const done = Promise.withResolvers<void>()
-    store.write = (write) => {
-      store.writeNow(write)
-      return done.promise
-    }
-    applier.apply([membershipEntry(1, [member('a')])])
-    await settle(applier)
-    let opened = 0
-    const opening = applier.openSnapshot().then(({ meta }) => (opened = meta.appliedIndex))
-    await settle(applier)
-    expect(opened).toBe(0)
-    done.resolve()
-    await opening
-    expect(opened).toBe(1)
-    expect(inputs).toEqual([{ kind: 'applied', index: 1 }])
-  })
-
-  it('openSnapshot() gives nothing of a write that has failed', async () => {
+  it('read() reads the new state if a snapshot replaces the old one meanwhile', async () => {
     const { applier, store } = setUp()
-    const done = Promise.withResolvers<void>()
-    store.write = (write) => {
-      store.writeNow(write)
-      return done.promise
-    }
-    applier.apply([membershipEntry(1, [member('a')])])
-    await settle(applier)
-    const opening = applier.openSnapshot()
-    done.reject(new Error('EIO'))
+    const keys = [...'123456789']
+    store.getMany = () => Promise.reject(new StoppedError('closed'))
+    await expect(applier.read((state) => state.getMany(NOTES, keys))).rejects.toThrow('closed')
+    const read = Promise.withResolvers<never>()
+    store.getMany = () => read.promise
+    const reading = applier.read((state) => state.getMany(NOTES, keys))
+    applier.restore(SNAPSHOT)
+    await settle()
+    read.reject(new StoppedError('closed'))
+    expect(await reading).toHaveLength(keys.length)
+  })
+
+  it('openSnapshot() has everything that was applied', async () => {
+    const { applier, apply } = setUp()
+    await apply(founding)
+    await apply(writeEntry(2))
+    expect((await applier.openSnapshot()).meta.appliedIndex).toBe(2)
+  })
+
+  it('openReportedSnapshot() waits until the core knows its index', async () => {
+    const { applier, apply, store, inputs } = setUp()
+    const disk = store.hold()
+    await apply(founding)
+    const opening = applier.openReportedSnapshot().then(() => [...inputs])
+    await settle()
+    disk.resolve()
+    expect(await opening).toEqual([{ kind: 'applied', index: 1 }])
+  })
+
+  it('openReportedSnapshot() gives nothing of a sync that has failed', async () => {
+    const { applier, apply, store } = setUp()
+    const disk = store.hold()
+    await apply(founding)
+    const opening = applier.openReportedSnapshot()
+    disk.reject(new Error('EIO'))
     await expect(opening).rejects.toThrow('the state at 1 is not applied')
   })
 
-  it('a write that holds a membership is synced, others are not', async () => {
-    const { applier, store } = setUp({ maxWriteBytes: 1 })
-    applier.apply([membershipEntry(1, [member('a')]), pins(2), pins(3), pins(4), membershipEntry(5, [member('a')])])
-    await settle(applier)
-    expect(store.writes).toEqual([
-      { appliedIndex: 1, sync: true },
-      { appliedIndex: 2, sync: false },
-      { appliedIndex: 3, sync: false },
-      { appliedIndex: 4, sync: false },
-      { appliedIndex: 5, sync: true },
-    ])
-  })
-
   it('the log is compacted after a synced write, less the trailing entries, and not past the floor', async () => {
-    const { applier, store, inputs, floor } = setUp({ compactAfterEntries: 10, trailingEntries: 3 })
-    applier.apply([membershipEntry(1, [member('a')]), ...Array.from({ length: 9 }, (_, at) => pins(at + 2))])
-    await settle(applier)
+    const { apply, store, inputs, floor } = setUp({ compactAfterEntries: 10, trailingEntries: 3 })
+    await apply(founding, ...writes(2, 10))
     expect(compacted(inputs)).toEqual([])
     floor.index = 6
-    applier.apply([pins(11)])
-    await settle(applier)
-    expect(compacted(inputs)).toEqual([6])
-    expect(store.writes.at(-1)).toEqual({ appliedIndex: 11, sync: true })
+    await apply(writeEntry(11))
     floor.index = Infinity
-    applier.apply(Array.from({ length: 6 }, (_, at) => pins(at + 12)))
-    await settle(applier)
+    await apply(...writes(12, 17))
     expect(compacted(inputs)).toEqual([6, 14])
-    const synced = store.writes.flatMap(({ appliedIndex, sync }) => (sync ? [appliedIndex] : []))
-    expect(synced).toEqual([10, 11, 17])
+    expect(store.writes).toEqual(['10 synced', '11 synced', '17 synced'])
   })
 
   it('the log is compacted by bytes too, and keeps at most half of it then', async () => {
-    const { applier, inputs } = setUp({ compactAfterBytes: 1_000 })
-    applier.apply([membershipEntry(1, [member('a')]), ...Array.from({ length: 19 }, (_, at) => pins(at + 2))])
-    await settle(applier)
+    const { apply, inputs } = setUp({ compactAfterBytes: 500 })
+    await apply(founding, ...writes(2, 20))
     expect(compacted(inputs)).toEqual([10])
   })
 
-  it('restore() follows what was handed out before, and the state never goes back', async () => {
-    const { applier, store, storage, inputs, told } = setUp()
-    const received = new MemoryStateStore()
-    received.meta = { ...store.meta, appliedIndex: 9, appliedTerm: 1 } satisfies StateMeta
-    storage.adoptState = async () => {
-      storage.state = received as RecordingStore
-    }
-    const snapshot: SnapshotMeta = { id: 's', term: 1, index: 9, membership: new Uint8Array(0), membershipIndex: 0 }
-    applier.apply([membershipEntry(1, [member('a')])])
-    applier.restore(snapshot)
-    await settle(applier)
-    expect(told).toEqual(['applied 1', 'restored 9'])
-    expect(inputs.at(-1)).toEqual({ kind: 'applied', index: 9 })
-    applier.restore({ ...snapshot, index: 4 })
-    await settle(applier)
+  it('restore() reports the new index, and the state never goes back', async () => {
+    const { applier, apply, inputs, told } = setUp()
+    await apply(founding)
+    applier.restore(SNAPSHOT)
+    await settle()
+    expect(told).toEqual(['applied 1', 'restored'])
+    expect(inputs.at(-1)).toEqual({ kind: 'applied', index: SNAPSHOT.index })
+    applier.restore({ ...SNAPSHOT, index: 4 })
+    await settle()
     expect(told.at(-1)).toBe('failed InvariantViolation')
   })
 })

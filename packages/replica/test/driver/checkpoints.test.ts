@@ -19,11 +19,10 @@ describe('Checkpoints', () => {
 
   it('lists the last checkpoints and the newest state', () => {
     const checkpoints = new Checkpoints()
-    checkpoints.applied(metaAt(5))
     expect(indexes(checkpoints, 5)).toEqual([5])
-    checkpoints.applied(metaAt(CHECKPOINT_ENTRIES))
+    checkpoints.add(metaAt(CHECKPOINT_ENTRIES))
     expect(indexes(checkpoints, CHECKPOINT_ENTRIES)).toEqual([CHECKPOINT_ENTRIES])
-    for (let nth = 2; nth <= 20; nth += 1) checkpoints.applied(metaAt(nth * CHECKPOINT_ENTRIES))
+    for (let nth = 2; nth <= 20; nth += 1) checkpoints.add(metaAt(nth * CHECKPOINT_ENTRIES))
     const listed = indexes(checkpoints, 20 * CHECKPOINT_ENTRIES + 7)
     expect(listed).toHaveLength(17)
     expect(listed[0]).toBe(5 * CHECKPOINT_ENTRIES)

@@ -39,7 +39,7 @@ export class MemoryStateStore implements StateStore {
     for (const key of index?.deletes ?? []) this.index.delete(textOfKey(key))
     for (const key of index?.puts ?? []) this.index.set(textOfKey(key), key)
     for (const key of deletes) this.rows.delete(rowId(key))
-    for (const row of puts) this.rows.set(rowId(row), row)
+    for (const row of puts) this.rows.set(rowId(row), { ...row, key: Uint8Array.from(row.key) })
     this.meta = meta
   }
 

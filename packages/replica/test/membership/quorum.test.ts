@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 
-import { whyNeeded } from '../../src/membership/quorum.ts'
+import { agreedVersion, whyNeeded, whyTooOld } from '../../src/membership/quorum.ts'
 import { member, peer } from '../support/samples.ts'
 
 /** Who can be removed while these do not answer. */
@@ -28,5 +28,14 @@ describe('whyNeeded', () => {
       'without peer-b, only 2 of 4 voters could be reached and nothing could be written. ' +
         'Start peer-d or peer-e again, or remove it first if it is gone for good',
     )
+  })
+})
+
+describe('versions', () => {
+  it('whyTooOld() names the members that cannot apply a version', () => {
+    const members = [member('a', { name: 'zoe' }), member('b', { name: 'bob' }), member('c', { supportedVersion: 2 })]
+    expect(whyTooOld(members, 1)).toBeNull()
+    expect(whyTooOld(members, 2)).toMatch(/newer release of Pinset on bob and zoe;/)
+    expect(agreedVersion(members)).toBe(1)
   })
 })

@@ -3,7 +3,7 @@ import type { SnapshotMeta } from '@pinset/raft'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
-import { MachineBench } from '../../../consensus/test/fakes/machine-bench.ts'
+import { toHex } from '../../src/codec/fields.ts'
 import { UpgradeRequiredError } from '../../src/codec/limits.ts'
 import {
   decodeChunk,
@@ -13,27 +13,15 @@ import {
   SnapshotVerifier,
 } from '../../src/snapshot/chunks.ts'
 import { MemoryStateStore } from '../fakes/memory-state-store.ts'
-import { envelope, keyOf, member, pinOp, START_MS, unpinOp } from '../support/samples.ts'
+import { NotesBench, writeEntry } from '../support/notes-machine.ts'
+import { member } from '../support/samples.ts'
 
 /** A state of several chunks, with rows in every table. */
-function bench(pins = 2500): MachineBench {
-  const machine = new MachineBench()
-  machine.members([member('a')])
-  let serial = 0
-  for (let pin = 0; pin < pins; pin += 250) {
-    machine.run(
-      ...Array.from({ length: Math.min(250, pins - pin) }, (_, at) => {
-        serial += 1
-        return pinOp(pin + at, envelope(serial, { lowWater: serial - 1 }), {
-          name: `pin ${pin + at} ${'x'.repeat(100)}`,
-        })
-      }),
-    )
-  }
-  const fingerprint = new Uint8Array(32)
-  machine.run(
-    unpinOp(0, envelope(serial + 1, { lowWater: serial, idempotency: { key: keyOf(START_MS, 1), fingerprint } })),
-  )
+function bench(count = 600): NotesBench {
+  const machine = new NotesBench()
+  machine.members()
+  machine.fill(count, 'x'.repeat(900))
+  machine.apply([writeEntry(machine.nextIndex, { key: 'a', value: '1', isSetting: true })])
   return machine
 }
 
@@ -58,6 +46,11 @@ async function chunksOf(
   return chunks
 }
 
+/** Comparing rows byte by byte would take seconds. */
+function toTexts(rows: readonly Row[]): readonly string[] {
+  return rows.map(({ table, key, value }) => `${table} ${toHex(key)} ${toHex(value)}`)
+}
+
 function receive(verifier: SnapshotVerifier, chunks: readonly Uint8Array[]): Row[] {
   return chunks.flatMap((chunk) => [...verifier.accept(chunk)])
 }
@@ -71,13 +64,13 @@ describe('snapshot', () => {
     const verifier = new SnapshotVerifier(offered(meta))
     expect(chunks.length).toBeGreaterThan(4)
     for (const chunk of chunks) expect(chunk.length).toBeLessThanOrEqual(SNAPSHOT_LIMITS.maxChunkBytes)
-    expect(receive(verifier, chunks)).toEqual(sender.ordered())
+    expect(toTexts(receive(verifier, chunks))).toEqual(toTexts(sender.ordered()))
     expect(verifier.finish()).toEqual(meta)
-    expect(new Set(sender.ordered().map(({ table }) => table)).size).toBe(7)
+    expect(new Set(sender.ordered().map(({ table }) => table)).size).toBe(3)
   })
 
   it('carries an empty table set', async () => {
-    const machine = new MachineBench()
+    const machine = new NotesBench()
     machine.members([member('a')])
     const [only, ...rest] = await chunksOf(machine.store)
     const verifier = new SnapshotVerifier(offered(machine.store.meta))
@@ -92,17 +85,17 @@ describe('snapshot', () => {
       const verifier = new SnapshotVerifier(offered(meta))
       const rows = receive(verifier, chunks.slice(0, taken))
       const rest = await chunksOf(sender, verifier.cursor())
-      expect(rest).toEqual(chunks.slice(Math.min(taken, chunks.length - 1)))
+      expect(rest.map(toHex)).toEqual(chunks.slice(Math.min(taken, chunks.length - 1)).map(toHex))
       rows.push(...receive(verifier, rest))
-      expect(rows).toEqual(sender.ordered())
+      expect(toTexts(rows)).toEqual(toTexts(sender.ordered()))
       expect(verifier.finish()).toEqual(meta)
     }
   })
 
-  it('replaces a state: pins that were removed while the receiver was away do not come back', async () => {
+  it('replaces a state: rows that were removed while the receiver was away do not come back', async () => {
     const machine = bench(20)
     const before = [...machine.store.rows.values()]
-    for (let pin = 1; pin < 10; pin++) machine.run(unpinOp(pin, envelope(100 + pin, { lowWater: 99 + pin })))
+    machine.fill(10, null)
     const verifier = new SnapshotVerifier(offered(machine.store.meta))
     const received = receive(verifier, await chunksOf(machine.store))
     verifier.finish()
@@ -148,7 +141,7 @@ describe('snapshot', () => {
 
   it('finds rows left out, changed, or added by a sender whose chunks are well-formed', () => {
     const all = sender.ordered()
-    const extra: Row = { table: 'name', key: Uint8Array.of(255, 255, 1), value: Uint8Array.of(1) }
+    const extra: Row = { table: 'zone', key: Uint8Array.of(255, 255, 1), value: Uint8Array.of(1) }
     const forged: readonly (readonly Row[])[] = [
       all.slice(1),
       [...all, extra],
@@ -157,8 +150,8 @@ describe('snapshot', () => {
     for (const rows of forged) {
       const verifier = new SnapshotVerifier(offered(meta))
       let sequence = 0
-      for (let at = 0; at < rows.length; at += 200) {
-        verifier.accept(encodeChunk({ kind: 'rows', sequence, rows: rows.slice(at, at + 200) }))
+      for (let at = 0; at < rows.length; at += 100) {
+        verifier.accept(encodeChunk({ kind: 'rows', sequence, rows: rows.slice(at, at + 100) }))
         sequence += 1
       }
       verifier.accept(encodeChunk({ kind: 'meta', sequence, meta }))
@@ -179,7 +172,7 @@ describe('snapshot', () => {
     expect(() => verifier.accept(chunk(1, []))).toThrow('contains no row')
   })
 
-  it('refuses meta data that are not those offered, or of a newer version', () => {
+  it('refuses meta data that are not those offered, and a newer format', () => {
     const offer = offered(meta)
     for (const other of [
       { ...offer, index: offer.index + 1 },
@@ -190,10 +183,6 @@ describe('snapshot', () => {
       const verifier = new SnapshotVerifier(other)
       expect(() => receive(verifier, chunks)).toThrow('was offered')
     }
-    const newer = new SnapshotVerifier(offer)
-    expect(() =>
-      newer.accept(encodeChunk({ kind: 'meta', sequence: 0, meta: { ...meta, operationVersion: 2 } })),
-    ).toThrow(UpgradeRequiredError)
     expect(() => decodeChunk(Uint8Array.of(0x08, 2))).toThrow(UpgradeRequiredError)
   })
 

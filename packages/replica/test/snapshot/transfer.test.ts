@@ -9,24 +9,17 @@ import {
 import type { Input, InstallSnapshot, SnapshotMeta, SnapshotSink } from '@pinset/raft'
 import { describe, expect, it } from 'vitest'
 
-import { MachineBench } from '../../../consensus/test/fakes/machine-bench.ts'
 import { encodeSnapshot } from '../../src/snapshot/chunks.ts'
 import { SnapshotReception } from '../../src/snapshot/receive.ts'
 import { SnapshotSender, toSnapshotMeta } from '../../src/snapshot/send.ts'
 import { microtasks } from '../support/manual-scheduler.ts'
-import { envelope, pinOp } from '../support/samples.ts'
+import { notes, NotesBench } from '../support/notes-machine.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
-function benchWithPins(): MachineBench {
-  const bench = new MachineBench()
+function filledBench(): NotesBench {
+  const bench = new NotesBench()
   bench.members()
-  for (let batch = 0; batch < 8; batch += 1) {
-    bench.run(
-      ...Array.from({ length: 100 }, (_, at) =>
-        pinOp(batch * 100 + at, envelope(batch * 100 + at + 1, { lowWater: batch * 100 })),
-      ),
-    )
-  }
+  bench.fill(20, 'x'.repeat(10_000))
   return bench
 }
 
@@ -69,6 +62,7 @@ function setUpReceiver() {
   const core = { accepts: true }
   const reception = new SnapshotReception({
     storage: { receiveState },
+    machine: notes,
     clock,
     logger: silentLogger,
     input: (input) => inputs.push(input),
@@ -89,7 +83,7 @@ function setUpReceiver() {
 describe('SnapshotReception', () => {
   it('offer() is refused when the core does not take it', async () => {
     const { core, reception, receivers, reports } = setUpReceiver()
-    const bench = new MachineBench()
+    const bench = new NotesBench()
     core.accepts = false
     expect((await reception.offer(offer(toSnapshotMeta(bench.store.meta, 'x')))).kind).toBe('refused')
     expect(receivers).toEqual([])
@@ -98,7 +92,7 @@ describe('SnapshotReception', () => {
 
   it('a broken stream goes on after the last chunk, and all rows are there once', async () => {
     const { accepted, receivers, reports } = setUpReceiver()
-    const bench = benchWithPins()
+    const bench = filledBench()
     const snapshot = await bench.store.snapshot()
     const message = offer(toSnapshotMeta(snapshot.meta, 'x'))
     const first = await accepted(message)
@@ -128,7 +122,7 @@ describe('SnapshotReception', () => {
 
   it('a snapshot is received even if its stream breaks off at the end: the next stream is refused', async () => {
     const { accepted, receivers, slow, reports, reception } = setUpReceiver()
-    const snapshot = await benchWithPins().store.snapshot()
+    const snapshot = await filledBench().store.snapshot()
     const message = offer(toSnapshotMeta(snapshot.meta, 'x'))
     const finish = Promise.withResolvers<void>()
     slow.finish = finish.promise
@@ -147,7 +141,7 @@ describe('SnapshotReception', () => {
 
   it('an older stream reports no failure once the core has accepted the snapshot again', async () => {
     const { accepted, slow, reports, reception } = setUpReceiver()
-    const snapshot = await benchWithPins().store.snapshot()
+    const snapshot = await filledBench().store.snapshot()
     const message = offer(toSnapshotMeta(snapshot.meta, 'x'))
     const finish = Promise.withResolvers<void>()
     slow.finish = finish.promise
@@ -166,7 +160,7 @@ describe('SnapshotReception', () => {
 
   it('a snapshot that another one replaces while it is being finished is not reported', async () => {
     const { accepted, receivers, slow, reports } = setUpReceiver()
-    const snapshot = await benchWithPins().store.snapshot()
+    const snapshot = await filledBench().store.snapshot()
     const finish = Promise.withResolvers<void>()
     slow.finish = finish.promise
     const { sink } = await accepted(offer(toSnapshotMeta(snapshot.meta, 'x')))
@@ -183,7 +177,7 @@ describe('SnapshotReception', () => {
 
   it('a damaged chunk is refused, reported, and never resumed', async () => {
     const { accepted, receivers, reports, clock } = setUpReceiver()
-    const snapshot = await benchWithPins().store.snapshot()
+    const snapshot = await filledBench().store.snapshot()
     const message = offer(toSnapshotMeta(snapshot.meta, 'x'))
     const { sink } = await accepted(message)
     for await (const chunk of encodeSnapshot(snapshot, 'x', new Uint8Array(0))) {
@@ -201,7 +195,7 @@ describe('SnapshotReception', () => {
 
   it('end() without all chunks fails and says so', async () => {
     const { accepted, reports } = setUpReceiver()
-    const snapshot = await benchWithPins().store.snapshot()
+    const snapshot = await filledBench().store.snapshot()
     const { sink } = await accepted(offer(toSnapshotMeta(snapshot.meta, 'x')))
     const ended = sink.end()
     await expect(ended).rejects.toThrow('without its meta data')
@@ -209,9 +203,17 @@ describe('SnapshotReception', () => {
     expect(reports()).toEqual(['snapshotReceiveFailed'])
   })
 
+  it('end() refuses a state of a newer version', async () => {
+    const { store } = filledBench()
+    store.meta = { ...store.meta, operationVersion: 2 }
+    const { sink } = await setUpReceiver().accepted(offer(toSnapshotMeta(store.meta, 'x')))
+    for await (const chunk of encodeSnapshot(await store.snapshot(), 'x', new Uint8Array(0))) await sink.write(chunk)
+    await expect(sink.end()).rejects.toThrow('a newer release')
+  })
+
   it('another snapshot replaces a broken one, whose rows are deleted', async () => {
     const { accepted, receivers } = setUpReceiver()
-    const snapshot = await benchWithPins().store.snapshot()
+    const snapshot = await filledBench().store.snapshot()
     const { sink } = await accepted(offer(toSnapshotMeta(snapshot.meta, 'x')))
     sink.abort(new Error('broken'))
     await accepted(offer(toSnapshotMeta(snapshot.meta, 'y')))
@@ -222,7 +224,7 @@ describe('SnapshotReception', () => {
     const { slow, reception, receivers } = setUpReceiver()
     const open = Promise.withResolvers<void>()
     slow.open = open.promise
-    const response = reception.offer(offer(toSnapshotMeta(new MachineBench().store.meta, 'x')))
+    const response = reception.offer(offer(toSnapshotMeta(new NotesBench().store.meta, 'x')))
     await microtasks()
     const stopped = reception.stop().then(() => receivers.map(({ state }) => state))
     await microtasks()
@@ -233,7 +235,7 @@ describe('SnapshotReception', () => {
 
   it('what is not resumed in time is deleted', async () => {
     const { accepted, receivers, clock } = setUpReceiver()
-    const snapshot = await benchWithPins().store.snapshot()
+    const snapshot = await filledBench().store.snapshot()
     const { sink } = await accepted(offer(toSnapshotMeta(snapshot.meta, 'x')))
     sink.abort(new Error('broken'))
     clock.advance(1_000)
@@ -247,7 +249,7 @@ function setUpSender() {
   const inputs: Input[] = []
   const transfers: { message: InstallSnapshot; settle: (result: 'received' | 'broken') => void }[] = []
   const handles = { opened: 0, closed: 0 }
-  const bench = benchWithPins()
+  const bench = filledBench()
   const sender = new SnapshotSender({
     id: 'a',
     holdMs: 1_000,

@@ -1,57 +1,61 @@
-import { NO_MEMBERS } from '@pinset/interface'
+import { NO_MEMBERS, RefusedError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { askedOf } from '../../../consensus/src/codec/rpc-messages.ts'
 import { type LeaderResponse } from '../../src/codec/rpc-messages.ts'
 import type { MemberClocks } from '../../src/peers/member-clocks.ts'
 import { Conditions } from '../../src/waiting.ts'
 import { Proposer } from '../../src/writes/proposer.ts'
+import { NOTES, notes, type NotesMachine } from '../support/notes-machine.ts'
 import { partOfReplica } from '../support/part-of-replica.ts'
-import { loggedOf, peer } from '../support/samples.ts'
+import { member, requestId } from '../support/samples.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
 /** A new leader that does not apply its log. */
 function setUp(maxQueuedOperations: number) {
   const clock = new VirtualClock()
   const conditions = new Conditions(clock, 10)
+  const prepare: NotesMachine['prepare'] = (write, context) => context.get(NOTES, [write.key]).then(() => write)
   const replica = partOfReplica({
+    machine: { ...notes, prepare },
     clock,
     conditions,
-    driver: { onTurnBegins: () => {} },
+    driver: { onTurnBegins: () => {}, wake: () => {} },
     limits: { maxQueuedOperations, leaderWaitMs: 1000 },
-    peerset: { newest: { index: 1, membership: NO_MEMBERS } },
+    peerset: { newest: { index: 1, membership: { ...NO_MEMBERS, members: [member('a')] } } },
     status: () => ({ commitIndex: 7 }),
     isLeader: true,
     term: 2,
     meta: { appliedTerm: 1 },
   })
-  const proposer = new Proposer(replica, {} as MemberClocks, {
-    allocate: () => [],
-    scheduler: { schedule: (task) => task() },
-  })
+  const proposer = new Proposer(replica, { nowMs: () => 0 } as MemberClocks)
   const responses: (LeaderResponse | null)[] = []
-  const submit = (number: number): void => {
-    const pin = loggedOf(number, { replicationFactorMin: 1, replicationFactorMax: 1 })
-    const requestId = { peerId: peer('a'), storageId: 's1', startedMs: 0, serial: number, lowWater: 0 }
+  const submit = (serial: number, id = requestId(serial)): void => {
     const at = responses.push(null) - 1
-    proposer.submit({ ...askedOf({ kind: 'pin', pin }, {}), requestId }, (response) => (responses[at] = response))
+    proposer.submit({ command: { key: 'a', value: '1' }, requestId: id }, (response) => (responses[at] = response))
   }
   return { submit, responses, clock, conditions }
 }
 
 describe('Proposer', () => {
-  it('takes no request for now when too many wait for their present pins', () => {
+  it('takes no request for now when too many are being prepared', () => {
     const { submit, responses } = setUp(2)
-    for (const number of [1, 2, 3, 4]) submit(number)
-    expect(responses).toEqual([null, null, null, { kind: 'not-now', detail: '2 operations wait on the leader' }])
+    for (const number of [1, 2, 3]) submit(number)
+    expect(responses).toEqual([null, null, { kind: 'not-now', detail: '2 operations wait on the leader' }])
   })
 
-  it('does not choose allocated peers from a state that is too old', async () => {
+  it('prepares no command with a state that is too old', async () => {
     const { submit, responses, clock, conditions } = setUp(2)
     submit(1)
     clock.advance(1000)
     conditions.check()
     await new Promise((resolve) => setImmediate(resolve))
     expect(responses).toEqual([{ kind: 'not-now', detail: 'the leader has not applied its log yet' }])
+  })
+
+  it('refuses a request of a peer or a database that is not a member', () => {
+    const { submit, responses } = setUp(2)
+    for (const other of [{ peerId: 'b' }, { storageId: 's2' }]) submit(1, requestId(1, other))
+    const refused = { kind: 'refused', error: expect.any(RefusedError) }
+    expect(responses).toEqual([refused, refused])
   })
 })

@@ -1,36 +1,42 @@
-import { CommitOutcomeUnknownError, InvalidRequestError, NoLeaderError, RefusedError } from '@pinset/interface'
+import {
+  CommitOutcomeUnknownError,
+  DataLossError,
+  InvalidRequestError,
+  NoLeaderError,
+  RefusedError,
+} from '@pinset/interface'
 import { beforeEach, describe, expect, it } from 'vitest'
 
-import type { OperationOutcome } from '../../../consensus/src/codec/pin-codec.ts'
-import { askedOf } from '../../../consensus/src/codec/rpc-messages.ts'
-import { REFUSALS, refused } from '../../../consensus/src/machine/refusals.ts'
 import { LOG_LIMITS } from '../../src/codec/limits.ts'
 import { type LeaderResponse } from '../../src/codec/rpc-messages.ts'
-import type { AppliedEntry } from '../../src/state/apply-entry.ts'
+import type { CommandResult } from '../../src/state/apply-entry.ts'
 import { Requests, type Sent } from '../../src/writes/requests.ts'
 import { Serials } from '../../src/writes/serials.ts'
 import { partOfReplica } from '../support/part-of-replica.ts'
-import { loggedOf, peer } from '../support/samples.ts'
+import { peer } from '../support/samples.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
 interface Sending {
   readonly leader: string
-  readonly request: Sent
+  readonly request: Sent<unknown>
   readonly respond: (response: LeaderResponse) => void
 }
 
+const APPLIED = { kind: 'applied', outcome: 'done' } as const
 const removal = { change: { kind: 'rm-peer', peerId: peer('c'), force: false } } as const
 
 describe('Requests', () => {
   let clock: VirtualClock
   let leader: string | null
   let sent: Sending[]
-  let requests: Requests
+  let requests: Requests<unknown>
+  let halts: Error[]
 
   beforeEach(async () => {
     clock = new VirtualClock()
     leader = 'b'
     sent = []
+    halts = []
     let floor = 1
     const serials = new Serials(async ({ count, above }) => {
       const first = Math.max(floor, above + 1)
@@ -43,6 +49,7 @@ describe('Requests', () => {
         peerId: peer('a'),
         storage: { identity: { storageId: 's1' } },
         clock,
+        driver: { halt: (cause: Error) => halts.push(cause) },
         random: () => 0.5,
         limits: { maxPendingCalls: 10_000, leaderWaitMs: 1000 },
         retryDelayMs: 100,
@@ -57,26 +64,26 @@ describe('Requests', () => {
     )
   })
 
-  function pin(number: number) {
-    const asked = askedOf({ kind: 'pin', pin: loggedOf(number) }, {})
-    const ended = requests.ask(asked)
+  function write(number: number) {
+    const ended = requests.ask({ command: number })
     ended.catch(() => {})
     return ended
   }
 
-  /** This peer applies the request of this sending at `index`. A request has id and fingerprint under the names of the envelope. */
+  /** This peer applies the request of this sending at `index`. */
   function apply(
     sending: Sending | undefined,
     index: number,
-    outcome: OperationOutcome = { kind: 'not-pinned' },
+    result: CommandResult<unknown> = APPLIED,
+    other = {},
   ): void {
-    const operation = { envelope: sending?.request } as never
-    const applied = { operation, outcome, revision: index, repeated: false }
-    requests.applied([{ term: 1, index, operations: [applied], membership: null } satisfies AppliedEntry])
+    const { serial, ...origin } = (sending as Sending).request.requestId
+    const group = { ...origin, ...other, serials: [serial], commands: [null] }
+    requests.applied([{ index, groups: [[group, [result]]], membership: null }])
   }
 
   it('is answered by the own log, whatever the leader says', async () => {
-    const ended = pin(1)
+    const ended = write(1)
     apply(sent[0], 7)
     expect(await ended).toMatchObject({ revision: 7 })
     sent.at(-1)?.respond({ kind: 'not-now', detail: 'too late' })
@@ -84,7 +91,7 @@ describe('Requests', () => {
   })
 
   it('sends a request again with the same id: to another leader at once, without a response after a pause', () => {
-    void pin(1)
+    void write(1)
     leader = 'c'
     requests.sendAll()
     sent.at(-1)?.respond({ kind: 'lost', detail: 'the connection broke' })
@@ -97,7 +104,7 @@ describe('Requests', () => {
   })
 
   it('says that nothing has changed only when no attempt can be in a log', async () => {
-    const [never, maybe] = [pin(1), pin(2)]
+    const [never, maybe] = [write(1), write(2)]
     sent[0]?.respond({ kind: 'not-now', detail: 'busy' })
     sent[1]?.respond({ kind: 'taken' })
     leader = null
@@ -108,7 +115,7 @@ describe('Requests', () => {
   })
 
   it('passes on a refusal, unless an earlier attempt may have taken effect', async () => {
-    const [refused, maybe] = [pin(1), pin(2)]
+    const [refused, maybe] = [write(1), write(2)]
     sent[0]?.respond({ kind: 'refused', error: new InvalidRequestError('too large') })
     await expect(refused).rejects.toThrow(InvalidRequestError)
     requests.sendAll()
@@ -118,7 +125,7 @@ describe('Requests', () => {
 
   it('has as many open writes as the state can remember, whatever a change of the membership does meanwhile', () => {
     void requests.ask(removal).catch(() => {})
-    for (let number = 0; number < LOG_LIMITS.maxOpenRequests + 10; number++) void pin(number)
+    for (let number = 0; number < LOG_LIMITS.maxOpenRequests + 10; number++) void write(number)
     expect(sent.length).toBe(1 + LOG_LIMITS.maxOpenRequests)
     for (let at = 1; at <= 10; at++) apply(sent[at], 10 + at)
     expect(sent.length).toBe(11 + LOG_LIMITS.maxOpenRequests)
@@ -129,29 +136,29 @@ describe('Requests', () => {
   })
 
   it('sends a change of the members at once, however many writes wait', () => {
-    for (let number = 0; number < 10_000; number++) void pin(number)
+    for (let number = 0; number < 10_000; number++) void write(number)
     void requests.ask(removal).catch(() => {})
     expect(sent.at(-1)?.request).toMatchObject(removal)
   })
 
   it('ends when this peer is removed: the removal itself is done, the rest is not', async () => {
     const itself = requests.ask({ change: { kind: 'rm-peer', peerId: peer('a'), force: false } })
-    const write = pin(1)
+    const written = write(1)
     requests.removed(9)
     expect(await itself).toEqual({ outcome: null, revision: 9 })
-    await expect(write).rejects.toThrow(CommitOutcomeUnknownError)
+    await expect(written).rejects.toThrow(CommitOutcomeUnknownError)
   })
 
   it('is sent again after an attempt that had no effect because this peer was no member', async () => {
-    const [added, gone] = [pin(1), pin(2)]
-    apply(sent[0], 7, refused(REFUSALS.notMember))
-    apply(sent[1], 8, refused(REFUSALS.notMember))
+    const [added, gone] = [write(1), write(2)]
+    apply(sent[0], 7, { kind: 'not-member' })
+    apply(sent[1], 8, { kind: 'not-member' })
     clock.advance(200)
     requests.tick()
     expect(sent.map(({ request }) => request.requestId.serial)).toEqual([1, 2, 1, 2])
     apply(sent[2], 9)
     expect(await added).toMatchObject({ revision: 9 })
-    apply(sent[3], 10, refused(REFUSALS.notMember))
+    apply(sent[3], 10, { kind: 'not-member' })
     requests.removed(10)
     await expect(gone).rejects.toThrow(RefusedError)
   })
@@ -162,7 +169,7 @@ describe('Requests', () => {
     const startedMs = requestId?.startedMs ?? 0
     const applyRemoval = (startedMs: number, index: number): void => {
       const cause = { op: 'rm-peer', requestId: { ...requestId, startedMs } }
-      requests.applied([{ term: 1, index, operations: [], membership: { cause } as never }])
+      requests.applied([{ index, groups: [], membership: { cause } as never }])
     }
     applyRemoval(startedMs - 1, 5)
     applyRemoval(startedMs, 9)
@@ -175,5 +182,31 @@ describe('Requests', () => {
     giveUp.abort(new Error('enough'))
     await expect(ended).rejects.toThrow('enough')
     expect(requests.count).toBe(0)
+  })
+
+  it('is not answered by the same serial of another peer, database or start', () => {
+    void write(1)
+    for (const other of [{ peerId: 'b' }, { storageId: 's2' }, { startedMs: 1 }]) apply(sent[0], 7, APPLIED, other)
+    expect(requests.count).toBe(1)
+  })
+
+  it('sends a request again after a snapshot; its outcome is unknown if the snapshot has contained it', async () => {
+    const [contained, later] = [write(1), write(2)]
+    requests.restored()
+    apply(sent[2], 7, { kind: 'repeated' })
+    apply(sent[3], 8)
+    await expect(contained).rejects.toThrow(CommitOutcomeUnknownError)
+    expect(await later).toEqual({ outcome: 'done', revision: 8 })
+    expect(halts).toEqual([])
+  })
+
+  it('halts if the cluster knows a serial that this peer has never seen applied', () => {
+    void write(1)
+    apply(sent[0], 7)
+    apply(sent[0], 8, { kind: 'repeated' })
+    expect(halts).toEqual([])
+    void write(2)
+    apply(sent[1], 9, { kind: 'repeated' })
+    expect(halts).toEqual([expect.any(DataLossError)])
   })
 })

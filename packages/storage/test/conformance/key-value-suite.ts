@@ -102,9 +102,10 @@ export function keyValueSuite(name: string, makeEnvironment: () => Promise<KeyVa
   })
 
   describe(`${name}: store`, () => {
-    it('get() and getMany() return values in order, and undefined for missing keys', async () => {
+    it('get(), getSync() and getMany() return values in order, and undefined for missing keys', async () => {
       const { store } = await openNumbers(3)
       expect(await store.get(bytes(9))).toBeUndefined()
+      expect([store.getSync(bytes(2)), store.getSync(bytes(9))]).toEqual([bytes(2, 2), undefined])
       expect(await store.getMany([bytes(2), bytes(9), bytes(0)])).toEqual([bytes(2, 2), undefined, bytes(0, 0)])
       await store.close()
     })

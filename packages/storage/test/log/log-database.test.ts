@@ -265,7 +265,7 @@ describe('Raft log', () => {
         storage.state.write({ puts: [], deletes: [], meta: meta(1) }, { sync: false }),
       ).rejects.toBeInstanceOf(StorageFailedError)
       expect(disk.counts.writes).toBe(writes)
-      expect((await storage.state.snapshot()).meta.appliedIndex).toBe(0)
+      expect((await storage.state.snapshot()).meta.appliedIndex, 'what was applied stays readable').toBe(1)
       await storage.close()
     },
   )

@@ -29,13 +29,13 @@ describe('StateDatabase', () => {
       NO_SYNC,
     )
     await storage.state.write(
-      { puts: [row('c', '4')], deletes: [row('a', '')], meta: meta(1, { pinCount: 9 }) },
+      { puts: [row('c', '4')], deletes: [row('a', '')], meta: meta(1, { committedTimeMs: 9 }) },
       NO_SYNC,
     )
 
     expect(disk.counts.writes).toBe(before + 2)
-    expect(storage.state.meta).toEqual(meta(1, { pinCount: 9 }))
-    const keys = [row('c', ''), row('a', ''), row('a', '', 'expiry'), row('b', '', 'origin'), row('b', '')]
+    expect(storage.state.meta).toEqual(meta(1, { committedTimeMs: 9 }))
+    const keys = [row('c', ''), row('a', ''), row('a', '', 'expiry'), row('b', '', 'quota'), row('b', '')]
     expect(await storage.state.getMany(keys)).toEqual([text('4'), undefined, text('3'), undefined, text('2')])
   })
 
@@ -102,6 +102,7 @@ describe('StateDatabase', () => {
     disk.flipByte(STATE, rowKeyToKey(row('b', '')), 4)
     const message = /row pin\/62 in memory\/consensus\/state-1 has a wrong checksum/
     await expect(storage.state.getMany([row('a', ''), row('b', '')])).rejects.toThrow(message)
+    expect(() => storage.state.get(row('b', ''))).toThrow(message)
     const snapshot = await storage.state.snapshot()
     await expect(collect(snapshot.rows())).rejects.toThrow(message)
     expect(await storage.state.getMany([row('a', '')])).toEqual([text('a')])
@@ -129,7 +130,7 @@ describe.each(['MemoryDisk', 'LevelEnvironment'])('StateSnapshot on %s', (adapte
     const puts: Row[] = []
     for (let at = 0; at < 600; at++) puts.push(row(String(at).padStart(4, '0'), `value ${at}`))
     for (let at = 0; at < 100; at++)
-      puts.push({ ...row(`o${String(at).padStart(3, '0')}`, '', 'origin'), value: new Uint8Array(5000).fill(at) })
+      puts.push({ ...row(`o${String(at).padStart(3, '0')}`, '', 'quota'), value: new Uint8Array(5000).fill(at) })
     await storage.state.write({ puts, deletes: [], meta: meta(1) }, NO_SYNC)
     return { storage, puts }
   }
@@ -151,10 +152,11 @@ describe.each(['MemoryDisk', 'LevelEnvironment'])('StateSnapshot on %s', (adapte
     }
     expect(found).toEqual(puts)
     expect(snapshot.meta).toEqual(meta(1))
-    expect(await storage.state.getManyAt([row('0000', ''), row('z', '')])).toEqual({
-      appliedIndex: 2,
-      values: [text('changed'), text('new')],
-    })
+    expect(['0000', '0001', 'z'].map((key) => storage.state.get(row(key, '')))).toEqual([
+      text('changed'),
+      undefined,
+      text('new'),
+    ])
     await snapshot.close()
     await storage.close()
   })
@@ -165,9 +167,9 @@ describe.each(['MemoryDisk', 'LevelEnvironment'])('StateSnapshot on %s', (adapte
     expect(await collect(snapshot.rows({ table: 'pin', after: row('0597', '') }))).toEqual(puts.slice(598, 600))
     expect(await collect(snapshot.rows({ table: 'pin', after: row('05975', '') }))).toEqual(puts.slice(598, 600))
     expect(await collect(snapshot.rows({ after: row('0598', ''), limit: 3 }))).toEqual(puts.slice(599, 602))
-    expect(await collect(snapshot.rows({ table: 'origin', limit: 2 }))).toEqual(puts.slice(600, 602))
+    expect(await collect(snapshot.rows({ table: 'quota', limit: 2 }))).toEqual(puts.slice(600, 602))
     expect(await collect(snapshot.rows({ table: 'request' }))).toEqual([])
-    await expect(collect(snapshot.rows({ table: 'pin', after: row('a', '', 'origin') }))).rejects.toBeInstanceOf(
+    await expect(collect(snapshot.rows({ table: 'pin', after: row('a', '', 'quota') }))).rejects.toBeInstanceOf(
       InvariantViolation,
     )
     await snapshot.close()

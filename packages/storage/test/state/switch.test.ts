@@ -206,7 +206,12 @@ describe('receive, switch, adopt', () => {
 
   it('finish() refuses invalid metadata', async () => {
     const { storage } = await memoryPeer()
-    for (const change of [{ head: text('short') }, { appliedTerm: 0 }, { membershipIndex: 101 }, { pinCount: -1 }]) {
+    for (const change of [
+      { head: text('short') },
+      { appliedTerm: 0 },
+      { membershipIndex: 101 },
+      { committedTimeMs: -1 },
+    ]) {
       const receiver = await storage.receiveState()
       await expect(receiver.finish(meta(100, change))).rejects.toThrow(
         `meta data of the state.${Object.keys(change)[0]}`,

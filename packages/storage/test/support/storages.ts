@@ -1,5 +1,5 @@
 /** Data and storages for the tests of this package. */
-import type { Row, StateMeta, StateTable } from '@pinset/interface'
+import type { Row, StateMeta } from '@pinset/interface'
 import type { Entry, LogBase, PersistOp, SnapshotMeta } from '@pinset/raft'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -44,15 +44,10 @@ export const meta = (appliedIndex: number, change: Partial<StateMeta> = {}): Sta
   membershipIndex: appliedIndex === 0 ? 0 : 1,
   committedTimeMs: 1_700_000_000_000 + appliedIndex,
   operationVersion: 1,
-  pinCount: 3,
-  allocatedPins: 0,
-  everywhereBytes: 0,
-  everywhereUnknownSizes: 0,
-  allocatedPeers: [],
   ...change,
 })
 
-export const row = (key: string, value: string, table: StateTable = 'pin'): Row => ({
+export const row = (key: string, value: string, table = 'pin'): Row => ({
   table,
   key: text(key),
   value: text(value),

@@ -1,8 +1,8 @@
 import type { ClusterStatus, MemberStatus, PeerId } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { describeQuorum } from '../../replica/src/status.ts'
-import { member } from './fakes/samples.ts'
+import { describeQuorum } from '../src/status.ts'
+import { member } from './support/samples.ts'
 
 function statusOf(leader: string | null, reachable: readonly string[]): ClusterStatus {
   const members = ['a', 'b', 'c'].map((name): MemberStatus => ({

@@ -1,11 +1,11 @@
 import { OverloadedError, type StateSnapshot, StoppedError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { Reader } from '../../replica/src/reads.ts'
-import { Conditions } from '../../replica/src/waiting.ts'
-import { MemoryStateStore } from '../../replica/test/fakes/memory-state-store.ts'
-import { partOfReplica } from '../../replica/test/support/part-of-replica.ts'
-import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
+import { Reader } from '../src/reads.ts'
+import { Conditions } from '../src/waiting.ts'
+import { MemoryStateStore } from './fakes/memory-state-store.ts'
+import { partOfReplica } from './support/part-of-replica.ts'
+import { VirtualClock } from './support/virtual-clock.ts'
 
 /** A state whose snapshots are opened when the test says so. */
 class SlowState extends MemoryStateStore {
@@ -27,7 +27,6 @@ class SlowState extends MemoryStateStore {
 
 function setUp(maxViews = 2) {
   const state = new SlowState()
-  const storage: { state: MemoryStateStore } = { state }
   const clock = new VirtualClock()
   const reader = new Reader(
     partOfReplica({
@@ -38,14 +37,14 @@ function setUp(maxViews = 2) {
       leader: null,
       appliedIndex: 0,
       conditions: new Conditions(clock, 10),
-      storage,
+      applier: { openSnapshot: () => state.snapshot() },
       limits: { revisionWaitMs: 1000, leaderWaitMs: 1000, maxViews },
       retryDelayMs: 10,
       describeQuorum: () => '',
     }),
     { call: () => Promise.reject(new Error('nobody leads')) },
   )
-  return { reader, state, storage }
+  return { reader, state }
 }
 
 const settle = () => new Promise((resolve) => setImmediate(resolve))
@@ -53,7 +52,7 @@ const settle = () => new Promise((resolve) => setImmediate(resolve))
 describe('Reader', () => {
   it('close() waits for a view that is being opened, which is closed and not given out', async () => {
     const { reader, state } = setUp()
-    const view = reader.state().catch((err: unknown) => err)
+    const view = reader.view({}).catch((err: unknown) => err)
     await settle()
     const closed = reader.close().then(() => expect(state.open.size).toBe(0))
     state.opening[0]?.()
@@ -64,33 +63,24 @@ describe('Reader', () => {
 
   it('views that are being opened count among those that are open', async () => {
     const { reader, state } = setUp(2)
-    const views = [reader.state(), reader.state()]
+    const views = [reader.view({}), reader.view({})]
     await settle()
-    await expect(reader.state()).rejects.toBeInstanceOf(OverloadedError)
+    await expect(reader.view({})).rejects.toBeInstanceOf(OverloadedError)
     for (const open of state.opening) open()
     for (const view of await Promise.all(views)) await view.close()
-    const third = reader.state()
+    const third = reader.view({})
     await settle()
     state.opening[2]?.()
     await (await third).close()
-  })
-
-  it('find() reads the new state if a snapshot replaces the old one meanwhile', async () => {
-    const { reader, state, storage } = setUp()
-    state.getManyAt = async () => {
-      storage.state = new MemoryStateStore()
-      throw new StoppedError('the old state is closed')
-    }
-    expect(await reader.find([])).toEqual({ revision: 0, records: [] })
   })
 
   it('a view that cannot be opened leaves its place to others', async () => {
     const { reader, state } = setUp(1)
     const snapshot = state.snapshot.bind(state)
     state.snapshot = () => Promise.reject(new Error('EIO'))
-    await expect(reader.state()).rejects.toThrow('EIO')
+    await expect(reader.view({})).rejects.toThrow('EIO')
     state.snapshot = snapshot
-    const view = reader.state()
+    const view = reader.view({})
     await settle()
     state.opening[0]?.()
     await (await view).close()

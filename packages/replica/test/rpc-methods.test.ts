@@ -2,25 +2,12 @@ import { InvalidRequestError, RefusedError, type RpcMethod } from '@pinset/inter
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
-import { LOG_LIMITS } from '../../replica/src/codec/limits.ts'
-import type { Newcomer } from '../../replica/src/codec/membership-change.ts'
-import { CONSENSUS_METHODS } from '../../replica/src/codec/rpc-codec.ts'
-import { type LeaderResponse } from '../../replica/src/codec/rpc-messages.ts'
-import { countForOneCall } from '../../replica/src/writes/forwarder.ts'
-import { decodeProposedOperation, encodeProposedOperation } from '../src/codec/rpc-codec.ts'
-import { fingerprintOf, type ProposedOperation } from '../src/codec/rpc-messages.ts'
-import {
-  cidOf,
-  DECODED_OR_REFUSED,
-  invitationOf,
-  keyOf,
-  loggedOf,
-  member,
-  peer,
-  START_MS,
-  ticketOf,
-  verdict,
-} from './fakes/samples.ts'
+import { LOG_LIMITS } from '../src/codec/limits.ts'
+import type { Newcomer } from '../src/codec/membership-change.ts'
+import { CONSENSUS_METHODS } from '../src/codec/rpc-codec.ts'
+import { type LeaderResponse } from '../src/codec/rpc-messages.ts'
+import { countForOneCall } from '../src/writes/forwarder.ts'
+import { DECODED_OR_REFUSED, invitationOf, member, peer, ticketOf, verdict } from './support/samples.ts'
 
 const bytes = (value: number): Uint8Array => new Uint8Array(32).fill(value)
 const newcomer: Newcomer = {
@@ -33,27 +20,8 @@ const newcomer: Newcomer = {
 }
 const clusterId = 'ab'.repeat(32)
 const requestId = { peerId: 'a', storageId: 's1', startedMs: 0, serial: 7, lowWater: 3 }
-const request = loggedOf(1, { name: 'x', metadata: { k: 'v' } })
-const pinIt = proposed({
-  requestId,
-  idempotencyKey: keyOf(START_MS, 1),
-  ifModifiedIndex: 0,
-  actor: 'alice',
-  ifNameUnchangedSince: 0,
-  isNew: true,
-  isUpload: true,
-  request: { kind: 'pin', pin: request },
-})
-const unpinIt = proposed({
-  requestId,
-  idempotencyKey: null,
-  ifModifiedIndex: null,
-  actor: '',
-  ifNameUnchangedSince: null,
-  isNew: false,
-  isUpload: false,
-  request: { kind: 'unpin', removal: { cid: cidOf(1) } },
-})
+const { serial, ...origin } = requestId
+const group = { ...origin, serials: [serial, 5], commands: [Uint8Array.of(1), new Uint8Array(0)] }
 const replies: readonly LeaderResponse[] = [
   { kind: 'taken' },
   { kind: 'unchanged', revision: 3 },
@@ -90,11 +58,7 @@ const samples: readonly [RpcMethod<never, never>, readonly unknown[], readonly u
       { clusterId, epoch: 1, index: 0, members: [], appliedIndex: 0, appliedTerm: 0 },
     ],
   ),
-  sample(
-    CONSENSUS_METHODS.propose,
-    [{ operations: [pinIt, unpinIt].map(encodeProposedOperation) }, { operations: [] }],
-    [replies],
-  ),
+  sample(CONSENSUS_METHODS.propose, [group], [replies]),
   sample(CONSENSUS_METHODS.confirmLeader, [null], [{ ...record, appliedIndex: 3, appliedTerm: 1 }]),
   sample(CONSENSUS_METHODS.readIndex, [null], [17]),
   sample(
@@ -128,10 +92,6 @@ const samples: readonly [RpcMethod<never, never>, readonly unknown[], readonly u
     replies,
   ),
 ]
-
-function proposed(operation: Omit<ProposedOperation, 'fingerprint'>): ProposedOperation {
-  return { ...operation, fingerprint: fingerprintOf(operation) }
-}
 
 function sample<Request, Response>(
   method: RpcMethod<Request, Response>,
@@ -195,32 +155,25 @@ describe('rpc-methods', () => {
 
   it('propose refuses more than a batch, and a serial that is too far ahead', () => {
     const { request: codec } = CONSENSUS_METHODS.propose
-    expect(decodeProposedOperation(encodeProposedOperation(pinIt))).toEqual(pinIt)
-    const operations = Array.from({ length: LOG_LIMITS.maxBatchOperations + 1 }, () => Uint8Array.of(1))
-    expect(() => codec.encode({ operations })).toThrow('propose.operations')
-    const tooFar = { ...unpinIt, requestId: { ...requestId, serial: 2 ** 40 } }
-    expect(() => encodeProposedOperation(tooFar)).toThrow('serial')
+    const serials = Array.from({ length: LOG_LIMITS.maxBatchCommands + 1 }, (_, at) => at + 4)
+    expect(() => codec.encode({ ...origin, serials, commands: serials.map(() => Uint8Array.of(1)) })).toThrow(
+      'more than 1000',
+    )
+    expect(() => codec.encode({ ...group, serials: [4, 2 ** 40] })).toThrow('propose.serials')
   })
 
   it('countForOneCall() takes what one call accepts', () => {
-    const large: ProposedOperation = {
-      ...pinIt,
-      request: {
-        kind: 'pin',
-        pin: {
-          ...request,
-          metadata: Object.fromEntries(Array.from({ length: 20 }, (_, at) => [`k${at}`, 'x'.repeat(1000)])),
-        },
-      },
+    const commands = Array.from({ length: 30 }, () => new Uint8Array(20_000))
+    const encode = (count: number): Uint8Array => {
+      const sent = commands.slice(0, count)
+      return CONSENSUS_METHODS.propose.request.encode({
+        ...origin,
+        serials: sent.map((_, at) => at + 4),
+        commands: sent,
+      })
     }
-    const operations = Array.from({ length: 30 }, () => encodeProposedOperation(large))
-    const count = countForOneCall(operations.map((encoded) => ({ encoded })))
-    expect(count).toBeGreaterThan(5)
-    expect(count).toBeLessThan(30)
-    const { request: codec } = CONSENSUS_METHODS.propose
-    expect(codec.encode({ operations: operations.slice(0, count) }).length).toBeLessThanOrEqual(
-      LOG_LIMITS.maxBatchBytes,
-    )
-    expect(() => codec.encode({ operations })).toThrow(InvalidRequestError)
+    const count = countForOneCall(commands.map((encoded) => ({ encoded })))
+    expect(encode(count).length).toBeLessThanOrEqual(LOG_LIMITS.maxBatchBytes)
+    expect(() => encode(count + 1)).toThrow(InvalidRequestError)
   })
 })
