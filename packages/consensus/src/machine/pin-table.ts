@@ -39,7 +39,9 @@ const pinRow = createCodec(
 )
 
 function encodePinRow(row: PinRow): Uint8Array {
-  return pinRow.encode({ ...row, createdIndex: row.createdIndex ?? 0, cid: (row.requests[0] as StoredRequest).cid })
+  const { requests, allocations, bytes, modifiedIndex, createdIndex = 0 } = row
+  const { cid } = requests[0] as StoredRequest
+  return pinRow.encode({ cid, requests, allocations, bytes, modifiedIndex, createdIndex })
 }
 
 /** @throws {CorruptError} */
