@@ -36,5 +36,8 @@ if (!existsSync(output) || !readFileSync(output, 'utf8').startsWith(heading)) {
   for (const option of ['--dts', '--no-comments'])
     execFileSync(process.execPath, [pbjs, ...OPTIONS, option, '--out', output, ...sources], { stdio: ['ignore', 2, 2] })
   const code = readFileSync(output, 'utf8').replaceAll(SKIP_WRONG_TYPE, () => REFUSE_WRONG_TYPE)
+  // The types import a package that they do not use, and that `@pinset/protocol` does not install.
+  const types = output.replace(/js$/u, 'd.ts')
+  writeFileSync(types, readFileSync(types, 'utf8').replace('import Long = require("long");\n', ''))
   writeFileSync(output, heading + SET_UP + code)
 }
