@@ -79,19 +79,6 @@ export function createCodec<Message, Schema extends z.ZodType>(
   return createPlainCodec(name, type, mapping, options)
 }
 
-/** Stands in for a class of `pb`. Each message is an object, so that a newer version can add fields beside a list. */
-const JSON_MESSAGE: MessageClass<unknown> = {
-  prototype: undefined,
-  encode: (body) => ({ finish: () => Buffer.from(JSON.stringify({ body })) }),
-  decode: (bytes) => (JSON.parse(UTF8.decode(bytes)) as { readonly body?: unknown }).body,
-}
-const UTF8 = new TextDecoder('utf-8', { fatal: true })
-
-/** As `createCodec`, for a message that is sent as JSON and has no `.proto` file. The decoder ignores unknown fields. */
-export function createJsonCodec<Value>(name: string, schema: z.ZodType<Value>): MessageCodec<Value> {
-  return createCodec(name, JSON_MESSAGE, schema as never)
-}
-
 /** As `createCodec`, with two functions instead of a schema. They throw any error to refuse a value. Use this only where zod is too slow. */
 export function createPlainCodec<Message, Value>(
   name: string,

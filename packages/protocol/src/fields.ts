@@ -22,8 +22,8 @@ export function int({ min = 0, max = Number.MAX_SAFE_INTEGER }: Range = {}): z.Z
 /** The limits count bytes. */
 export function bytes({ min = 0, max = Infinity }: Range = {}): z.ZodType<Uint8Array, Uint8Array> {
   return checked(
-    ({ length }) => length >= min && length <= max,
-    ({ length }) => `${length} bytes, must be ${min} to ${max}`,
+    (value) => value instanceof Uint8Array && value.length >= min && value.length <= max,
+    (value) => (value instanceof Uint8Array ? `${value.length} bytes, must be ${min} to ${max}` : 'not bytes'),
   )
 }
 

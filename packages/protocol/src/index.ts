@@ -4,7 +4,8 @@
  * `pb` has the classes that protobufjs generates from `proto/*.proto`. They check no limits, so use them through `createCodec`.
  */
 export { pinset as pb } from '../generated/messages.js'
-export { createCodec, createJsonCodec, createPlainCodec, type MessageCodec, type ValueOf } from './codec.ts'
+export { declareCall } from './calls.ts'
+export { createCodec, createPlainCodec, type MessageCodec, type ValueOf } from './codec.ts'
 export { countFields } from './count-fields.ts'
 export * as field from './fields.ts'
 export { stateMeta } from './state-meta.ts'

@@ -21,15 +21,15 @@ import {
   type RpcMethod,
 } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
-import { field } from '@pinset/protocol'
+import { declareCall, field } from '@pinset/protocol'
 import * as z from 'zod'
 
 import { failureText } from '../rpc/ask-members.ts'
-import { batch, call, cids, splitList, word } from '../rpc/methods.ts'
+import { batch, cids, splitList, word } from '../rpc/methods.ts'
 import type { PinTracker } from '../tracker/pin-tracker.ts'
 
 /** Kubo needs two requests for each CID that it has not pinned. */
-const TIMEOUT_MS = 60_000
+const SLOW = { timeoutMs: 60_000 }
 const SIZE_TIMEOUT_MS = 30_000
 
 const mode = word(['recursive', 'direct'], 'direct')
@@ -37,13 +37,13 @@ const wanted = z.object({ cid: field.jsonCid, mode })
 const holding = z.object({ mode, isAdoptable: z.boolean() })
 
 /** How the IPFS node of a member has pinned each CID. Null: not at all. */
-const HOLDINGS = call('ipfs.holdings', cids, batch(holding.nullable()), TIMEOUT_MS)
+const HOLDINGS = declareCall('ipfs.holdings', cids, batch(holding.nullable()), SLOW)
 
 /** The size of each pin. Null: not known in time. */
-const ESTIMATE = call('ipfs.estimate-sizes', batch(wanted), batch(field.int().nullable()), TIMEOUT_MS)
+const ESTIMATE = declareCall('ipfs.estimate-sizes', batch(wanted), batch(field.int().nullable()), SLOW)
 
 /** See `PinTracker.adopt`. Returns the adopted CIDs. */
-const ADOPT = call('tracker.adopt', z.object({ cids, minRevision: field.int() }), cids, TIMEOUT_MS)
+const ADOPT = declareCall('tracker.adopt', z.object({ cids, minRevision: field.int() }), cids, SLOW)
 
 export const NO_ADOPTION: AdoptionReport = { adopted: 0, surplus: 0, absent: 0, copies: 0, bytes: 0, unmeasured: 0 }
 

@@ -1,8 +1,4 @@
-/**
- * Calls between members that do not belong to consensus. Each message is the JSON of its schema.
- *
- * A newer version may send further fields and words. It must also do without the fields that it has added.
- */
+/** Calls between members that do not belong to consensus. A newer version may send further words. */
 import {
   BLOCK_LIST_LIMITS,
   type Copy,
@@ -11,9 +7,8 @@ import {
   MAX_GARBAGE_LISTED,
   MAX_NEIGHBOURS_LISTED,
   PIN_STATUSES,
-  type RpcMethod,
 } from '@pinset/interface'
-import { createJsonCodec, field, type ValueOf } from '@pinset/protocol'
+import { declareCall, field, type ValueOf } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
@@ -30,18 +25,7 @@ export const MAX_CHANGED_PINS = 512
 export const MAX_PROVENANCES = 1024
 
 const MAX_ADDRESSES = 256
-const DAY_MS = 24 * 3_600_000
-
-/** @param timeoutMs - how long the caller waits for a method that is not quick. */
-export function call<Request, Response>(
-  name: string,
-  request: z.ZodType<Request>,
-  response: z.ZodType<Response>,
-  timeoutMs?: number,
-): RpcMethod<Request, Response> {
-  const codecs = { request: createJsonCodec(name, request), response: createJsonCodec(name, response) }
-  return { name, policy: 'member', ...codecs, timeoutMs: timeoutMs ?? 5_000, isQuick: timeoutMs === undefined }
-}
+const ONE_DAY = { timeoutMs: 24 * 3_600_000 }
 
 /** Divides a list into parts that fit into one message each. */
 export function splitList<Item>(items: readonly Item[], size = MAX_CIDS_PER_REQUEST): readonly (readonly Item[])[] {
@@ -143,7 +127,7 @@ const peerResponse = z.object({
 export type PeerResponse = ValueOf<typeof peerResponse>
 
 /** The report of a member. Only `MemberReports` calls this. */
-export const INFO = call('peer.info', infoRequest, peerResponse)
+export const INFO = declareCall('peer.info', infoRequest, peerResponse)
 
 const copy = z.object({ state: text as z.ZodType<Copy['state']>, bytes: claimedBytes, checkedMs: optional(count) })
 const pinInfo = z.object({
@@ -163,16 +147,18 @@ export type PinInfoResponse = ValueOf<typeof pinInfo>
 const infos = batch(pinInfo)
 
 /** One response for each CID of the request, in the same order. */
-export const STATUS = call('tracker.status', cids, infos)
+export const STATUS = declareCall('tracker.status', cids, infos)
 
 /** Does the same as `STATUS`, but `pinned` means that the bytes were read and hashed within `maxAgeMs`. See `PinTracker.check`. */
-export const CHECK = call('tracker.check', batch(z.object({ cid, maxAgeMs: count })), infos, 15_000)
+export const CHECK = declareCall('tracker.check', batch(z.object({ cid, maxAgeMs: count })), infos, {
+  timeoutMs: 15_000,
+})
 
 /** Those of the CIDs whose content nobody ever had, as far as the member can tell. See `Search`. */
-export const NEVER_FOUND = call('tracker.never-found', cids, cids)
+export const NEVER_FOUND = declareCall('tracker.never-found', cids, cids)
 
 /** Those of the CIDs whose whole content the member has verified. See `PinTracker.complete`. */
-export const COMPLETE = call('tracker.complete', cids, cids)
+export const COMPLETE = declareCall('tracker.complete', cids, cids)
 
 const changesResponse = z.object({
   /** Ask for the changes after this number next time. */
@@ -189,19 +175,19 @@ export type ChangesResponse = ValueOf<typeof changesResponse>
 export type Changes = Omit<ChangesResponse, 'revision' | 'infos'>
 
 /** Pins of a member whose status has changed. See `ChangedPins.since`. */
-export const CHANGES = call('tracker.changes', z.object({ after: count }), changesResponse)
+export const CHANGES = declareCall('tracker.changes', z.object({ after: count }), changesResponse)
 
-export const RECOVER = call('tracker.recover', cid, z.null())
+export const RECOVER = declareCall('tracker.recover', cid, z.null())
 
 /** CIDs that the member still has to pin or unpin, in order. A list with fewer than `MAX_UNFINISHED` CIDs is the last one. */
-export const UNFINISHED = call(
+export const UNFINISHED = declareCall(
   'tracker.unfinished',
   z.object({ statuses: list(status, PIN_STATUSES.length), after: cid.nullable() }),
   list(cid, MAX_UNFINISHED),
 )
 
 /** The last index of the member's log when it last heard from this peer. */
-export const LAST_SEEN = call('peer.last-seen', z.object({ peerId }), count)
+export const LAST_SEEN = declareCall('peer.last-seen', z.object({ peerId }), count)
 
 const pinsLeft = z.object({
   /** Pins that the peer still holds, at this revision of the pinset. */
@@ -213,39 +199,39 @@ const pinsLeft = z.object({
 export type PinsLeft = ValueOf<typeof pinsLeft>
 
 /** Asks the leader to move the pins of a peer to others, because this peer will be removed. */
-export const LEAVE = call('allocation.leave', z.object({ peerId }), pinsLeft)
+export const LEAVE = declareCall('allocation.leave', z.object({ peerId }), pinsLeft)
 
 const changes = list(z.object({ peerId, pins: field.int({ min: -(2 ** 40), max: 2 ** 40 }) }), 4096)
 const plan = z.object({ pins: count, copies: count, bytes: count, unknownSizes: count, changes })
 
 /** Asks the leader to plan new allocations of all pins, and to carry them out unless `dryRun` is true. */
-export const REBALANCE = call('allocation.rebalance', z.object({ dryRun: z.boolean() }), plan, DAY_MS)
+export const REBALANCE = declareCall('allocation.rebalance', z.object({ dryRun: z.boolean() }), plan, ONE_DAY)
 
 /** Asks the leader to let this voter lead, or the one with the newest log. Returns the new leader, if it is known. */
-export const TRANSFER = call('cluster.transfer', peerId.nullable(), peerId.nullable(), 30_000)
+export const TRANSFER = declareCall('cluster.transfer', peerId.nullable(), peerId.nullable(), { timeoutMs: 30_000 })
 
 const garbage = z.object({ blocks: count, cids: list(cid, MAX_GARBAGE_LISTED), freedBytes: count.nullable() })
 
 /** Deletes unpinned content. */
-export const COLLECT_GARBAGE = call('ipfs.collectGarbage', z.null(), garbage, DAY_MS)
+export const COLLECT_GARBAGE = declareCall('ipfs.collectGarbage', z.null(), garbage, ONE_DAY)
 
 const verification = z.object({ blocks: count, repaired: count, lost: list(cid, MAX_DAMAGED_LISTED), missing: count })
 
 /** Checks the content of these pins, or of all pins. */
-export const VERIFY = call('ipfs.verify', cids, verification, DAY_MS)
+export const VERIFY = declareCall('ipfs.verify', cids, verification, ONE_DAY)
 
 /** Sends a CID, and returns a recursive public pin that contains it, if the member knows one. */
-export const PUBLIC_PARENT = call('ipfs.public-parent', cid, cid.nullable())
+export const PUBLIC_PARENT = declareCall('ipfs.public-parent', cid, cid.nullable())
 
 const provenance = word(['unknown', 'private', 'foreign'], 'private')
 
 /** See `IpfsAccess.provenance`. */
-export const PROVENANCE = call('ipfs.provenance', list(cid, MAX_PROVENANCES), list(provenance, MAX_PROVENANCES))
+export const PROVENANCE = declareCall('ipfs.provenance', list(cid, MAX_PROVENANCES), list(provenance, MAX_PROVENANCES))
 
 const checksums = list(count, BLOCK_LIST_LIMITS.maxBlocks)
 
 /** See `IpfsAccess.listBlocks`. */
-export const LIST_BLOCKS = call(
+export const LIST_BLOCKS = declareCall(
   'ipfs.list-blocks',
   text,
   z.object({ checksums, position: text, isComplete: z.boolean() }),

@@ -3,12 +3,11 @@
  * queue of its own. So pins that nobody has delay no other pin.
  */
 import type { Consensus, IpfsConnector, PeerId, Pin, Rpc } from '@pinset/interface'
-import { field } from '@pinset/protocol'
+import { declareCall, field } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
-import { call } from '../rpc/methods.ts'
 import type { Row, RowFields } from './copy-row.ts'
 import type { CopyTable } from './copy-table.ts'
 import { BATCH_ROWS, type Job, type Jobs } from './jobs.ts'
@@ -28,7 +27,7 @@ export interface SourcesComponents {
 const positions = field.list(field.int(), BATCH_ROWS)
 
 /** The positions of the CIDs whose first blocks the IPFS node of a member has. `small` has those that a batch can fetch. */
-export const HAS_ROOTS = call(
+export const HAS_ROOTS = declareCall(
   'tracker.has-roots',
   field.list(field.jsonCid, BATCH_ROWS),
   z.object({ ipfsId: field.text({ max: 4096 }), small: positions, large: positions }),

@@ -1,6 +1,6 @@
 /** The unattended start: a peer without data asks the listed addresses until it can join their cluster, or may create it. */
-import { type Logger, messageOf, type MultiaddrText, RefusedError, type RpcMethod } from '@pinset/interface'
-import { createCodec, field, pb } from '@pinset/protocol'
+import { type Logger, messageOf, type MultiaddrText, RefusedError } from '@pinset/interface'
+import { declareCall, field } from '@pinset/protocol'
 import { CONSENSUS_METHODS, isEmpty, type JoinInit, parsePreparedSecret, type PreparedSecret } from '@pinset/replica'
 import type { Storage } from '@pinset/storage'
 import { peerAt, type Transport } from '@pinset/transport'
@@ -29,20 +29,11 @@ interface Components {
 /** Interval between log messages that say why the peer waits. */
 const REMINDER_MS = 60_000
 
-const list = createCodec(
-  'bootstrap',
-  pb.BootstrapList,
-  field.single('peers', field.list(field.text({ min: 1, max: 1024 }), MAX_LISTED_PEERS)),
-)
+/** Multiaddrs without peer ids, sorted. */
+const list = field.list(field.text({ min: 1, max: 1024 }), MAX_LISTED_PEERS)
 
 /** Both sides send their list. Fails if the other peer has ever belonged to a cluster. */
-const CONFIRM_EMPTY: RpcMethod<readonly string[], readonly string[]> = {
-  name: 'bootstrap.confirm-empty',
-  policy: 'open',
-  request: list,
-  response: list,
-  timeoutMs: 10_000,
-}
+const CONFIRM_EMPTY = declareCall('bootstrap.confirm-empty', list, list, { policy: 'open', timeoutMs: 10_000 })
 
 /** @throws {InvalidRequestError} */
 export function parseBootstrap({ peers, secret }: BootstrapOptions): Bootstrap {

@@ -14,9 +14,8 @@ import {
   type PeerId,
   PeerUnreachableError,
   type Rpc,
-  type RpcMethod,
 } from '@pinset/interface'
-import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import { declareCall, field, type ValueOf } from '@pinset/protocol'
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import * as z from 'zod'
@@ -65,21 +64,21 @@ interface TunnelsComponents {
 }
 
 const openRequest = z.object({
+  /** The member whose IPFS node has dialled. */
   from: field.peerId,
+  /** The member whose IPFS node is dialled. If it is not the receiver, the receiver is the relay. */
   to: field.peerId,
+  /** The TCP connection begins with `TUNNEL_PREFIX` and these random bytes. */
   ticket: field.bytes({ min: TICKET_BYTES, max: TICKET_BYTES }),
+  /** The caller connects after the response. Otherwise the receiver connects before it responds. */
   callerConnects: z.boolean(),
 })
 type OpenRequest = ValueOf<typeof openRequest>
 
 /** Asks a member for one leg. It responds when it has the other socket: to its IPFS node, or the second leg. */
-export const OPEN_TUNNEL: RpcMethod<OpenRequest, null> = {
-  name: 'tunnel.open',
-  policy: 'member',
-  request: createCodec('tunnel.open', pb.OpenTunnelRequest, openRequest),
-  response: { encode: () => new Uint8Array(0), decode: () => null },
+export const OPEN_TUNNEL = declareCall('tunnel.open', openRequest, z.null(), {
   timeoutMs: 60_000, // `tunnelSetUpMs` ends the call earlier.
-}
+})
 
 /** A tunnel that ends sooner has not worked: the nodes may have refused each other. */
 const GOOD_TUNNEL_MS = 1_000

@@ -1,0 +1,36 @@
+import { CorruptError } from '@pinset/interface'
+import * as fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import * as z from 'zod'
+
+import { declareCall, field } from '../src/index.ts'
+
+const { request } = declareCall('test', z.object({ name: field.text({ max: 99 }), ticket: field.bytes() }), z.null())
+const json = (body: unknown): Uint8Array => Buffer.from(JSON.stringify({ body }))
+
+describe('a call', () => {
+  it('keeps bytes, and text that looks like their mark', () => {
+    const name = fc.constantFrom('', '$bytes', '{"$bytes":"AA=="}')
+    fc.assert(
+      fc.property(fc.record({ name, ticket: fc.uint8Array() }), (value) => {
+        expect(request.decode(request.encode(value))).toEqual(value)
+        expect(request.decode(request.encode({ ...value, ticket: Buffer.from(value.ticket) }))).toEqual(value)
+      }),
+    )
+  })
+
+  it.each([['AA=='], [[0]], [{ length: 1 }], [{ $bytes: 1 }], [null]])('refuses %j as bytes', (ticket) => {
+    expect(() => request.decode(json({ name: '', ticket }))).toThrow(CorruptError)
+  })
+
+  it('ignores the fields of a newer version', () => {
+    const decoded = request.decode(json({ name: 'a', ticket: { $bytes: 'AQ==' }, newer: 1 }))
+
+    expect(decoded).toEqual({ name: 'a', ticket: Uint8Array.of(1) })
+  })
+
+  it('is only for members and quick, unless it has other limits', () => {
+    expect(declareCall('a', z.null(), z.null())).toMatchObject({ policy: 'member', isQuick: true })
+    expect(declareCall('a', z.null(), z.null(), { timeoutMs: 1 })).toMatchObject({ policy: 'member', isQuick: false })
+  })
+})
