@@ -6,7 +6,6 @@ export { createPinningService } from './pinning-service/create-pinning-service.t
 export { createGateway } from './public-gateway/create-gateway.ts'
 export { ERROR_STATUS } from './failure.ts'
 export { Shares } from './limits/shares.ts'
-export { isLoopback } from './limits/loopback.ts'
 export type { FinishedRequest } from './endpoint.ts'
 export type { Api, ApiComponents } from './server/api.ts'
 export { ApiListenError } from './server/listen-error.ts'

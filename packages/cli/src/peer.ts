@@ -3,44 +3,8 @@
  *
  * @module pinset
  */
-export { ApiError, ApiUnreachableError, createClient, type PinsetClient } from '@pinset/client'
-export {
-  CommitOutcomeUnknownError,
-  CorruptError,
-  DEFAULT_PIN_OPTIONS,
-  DataLossError,
-  InvalidRequestError,
-  IpfsError,
-  LockedError,
-  NoLeaderError,
-  NoSpaceError,
-  NotAdmittedError,
-  NotFoundError,
-  OverloadedError,
-  PeerUnreachableError,
-  PinsetError,
-  RefusedError,
-  RevisionGoneError,
-  RevisionTimeoutError,
-  StoppedError,
-  UnauthorizedError,
-  silentLogger,
-} from '@pinset/interface'
+export * from '@pinset/client'
+export { DEFAULT_PIN_OPTIONS, silentLogger } from '@pinset/interface'
 export { parseCid } from '@pinset/model'
-export type {
-  AddedEntry,
-  AddSource,
-  Cluster,
-  ClusterEvent,
-  ClusterStatus,
-  LeaderTask,
-  GlobalPinInfo,
-  Logger,
-  PeerId,
-  Pin,
-  PinInfo,
-  PinOptions,
-  PinRequest,
-  PinStatus,
-} from '@pinset/interface'
+export type { AddedEntry, Cluster, LeaderTask, Logger, PinRequest } from '@pinset/interface'
 export * from '@pinset/peer'

@@ -1,5 +1,6 @@
 /** The errors of the client, and how to create them from responses. */
 import { tryErrorOfCode } from '@pinset/interface'
+import { isLoopback } from '@pinset/model'
 
 /** Fields of every error that the API has sent. */
 export interface FailureFields {
@@ -79,7 +80,7 @@ function adviceFor(code: string, url: string): string | null {
   if (UNTRUSTED.test(code))
     return 'this machine does not trust its certificate; set NODE_EXTRA_CA_CERTS to the file of the certificate'
   if (code !== 'ECONNREFUSED') return null
-  return isThisMachine(url)
+  return isLoopback(new URL(url).hostname)
     ? 'no peer runs there; start it with `pinset start`, or create one with `pinset init`'
     : 'unless its setting api.listen says otherwise, a peer answers only programs on its own machine; open a tunnel with `ssh -L 9094:127.0.0.1:9094 HOST` and use http://127.0.0.1:9094'
 }
@@ -109,10 +110,6 @@ export function cutShort(url: string, error: unknown, write: boolean): Error {
     ? 'the request may have taken effect; check the current state, or repeat it'
     : 'the log of that peer says why; repeat the request, or ask another peer'
   return new ApiUnreachableError(`the API at ${url} did not finish its response: ${advice}`, write, { cause: error })
-}
-
-function isThisMachine(url: string): boolean {
-  return /^(?:localhost|127\.[\d.]+|\[::1\])$/u.test(new URL(url).hostname)
 }
 
 function innermost(error: unknown): { code: string; message: string } {

@@ -6,6 +6,7 @@ import type {
   NewUser as CompleteNewUser,
   PeerId,
   Pin,
+  PinListOptions as ListWriteOptions,
   PinOptions,
   ReadOptions,
   VersionOptions,
@@ -143,16 +144,11 @@ export type PinListSource =
   | Iterable<Uint8Array | CidInput | (Partial<PinOptions> & { readonly cid: CidInput })>
   | AsyncIterable<Uint8Array | CidInput | (Partial<PinOptions> & { readonly cid: CidInput })>
 
-/** The options of `pinMany`. */
-export interface PinListOptions extends AbortOptions {
-  /** Refuse to change pins that somebody has changed after this revision. */
-  readonly unchangedSince?: number
-  /** Remove the requests that are not in the list, unless somebody has changed their pin meanwhile. */
-  readonly replace?: boolean
-  /** Only report what would change. */
-  readonly dryRun?: boolean
-  /** Keep the pins where the IPFS nodes have them, and take over the unnamed pins of the Kubos. Needs the scope `admin`. */
-  readonly adopt?: boolean
+/** The options of `pinMany`. `adopt` needs the scope `admin`. */
+export interface PinListOptions extends Pick<
+  ListWriteOptions,
+  'unchangedSince' | 'replace' | 'dryRun' | 'adopt' | 'signal'
+> {
   /** The owner of all requests, whatever the list says. Empty: the administrators. Only an administrator may name another user. */
   readonly owner?: string | undefined
 }

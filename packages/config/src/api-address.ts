@@ -13,12 +13,3 @@ export function apiAddress(text: string): { readonly host: string; readonly port
   }
   return { host: match[1] ?? match[2] ?? '', port }
 }
-
-export function isApiAddress(text: string): boolean {
-  try {
-    apiAddress(text)
-    return true
-  } catch {
-    return false
-  }
-}

@@ -3,11 +3,11 @@
  *
  * To rename a setting, or to change the form of its values, see `FORMAT_VERSION` in `config-file.ts`.
  */
-import { parseBytes, parseDuration } from '@pinset/model'
+import { attempt, parseBytes, parseDuration } from '@pinset/model'
 import { hostname } from 'node:os'
 import * as z from 'zod/mini'
 
-import { isApiAddress } from './api-address.ts'
+import { apiAddress } from './api-address.ts'
 import { type Description, group, type Kind, OFF, setting, SETTINGS, valueFromText } from './setting.ts'
 
 function text(values: string, accepts: (value: string) => boolean): Kind<string> {
@@ -20,11 +20,8 @@ function integer(min: number, max: number): Kind<number> {
 
 function duration(min: string, max: string): Kind<string> {
   return text(`a duration from ${min} to ${max}`, (value) => {
-    try {
-      return parseDuration(value) >= parseDuration(min) && parseDuration(value) <= parseDuration(max)
-    } catch {
-      return false
-    }
+    const ms = attempt(() => parseDuration(value))
+    return ms !== undefined && ms >= parseDuration(min) && ms <= parseDuration(max)
   })
 }
 
@@ -41,6 +38,7 @@ const FLAG = { values: 'true or false', schema: z.boolean() }
 const NAME = text('a text of at most 255 bytes', (value) => Buffer.byteLength(value) <= 255)
 const SIZE = text('a size from 1MB to 1PB', (value) => parseBytes(value) >= 1e6 && parseBytes(value) <= 1e15)
 const FILE = text('the path of a file', () => true)
+const isApiAddress = (value: string): boolean => attempt(() => apiAddress(value)) !== undefined
 const HTTP_API = text('an address HOST:PORT', isApiAddress)
 const HTTP_API_OR_OFF = text(`an address HOST:PORT, or ${OFF}`, (value) => value === OFF || isApiAddress(value))
 const durationOrOff = (least: string): Kind<string> =>

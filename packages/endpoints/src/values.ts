@@ -1,6 +1,6 @@
 /** Reads and writes the text forms of ids and times. */
 import { CorruptError, InvalidRequestError, type PeerId } from '@pinset/interface'
-import { parseCid } from '@pinset/model'
+import { attempt, parseCid } from '@pinset/model'
 import { base58btc } from 'multiformats/bases/base58'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
@@ -62,11 +62,8 @@ function decodedPeerId(text: string): PeerId {
 
 /** @throws {InvalidRequestError} when the text is not a CID. */
 export function cidFromText(text: string): CID {
-  try {
-    if (text.length <= 512) return parseCid(text)
-  } catch {
-    // The error is thrown below.
-  }
+  const cid = text.length <= 512 ? attempt(() => parseCid(text)) : undefined
+  if (cid !== undefined) return cid
   throw new InvalidRequestError(`not a CID: ${JSON.stringify(text.slice(0, 80))}; a CID looks like bafy… or Qm…`)
 }
 

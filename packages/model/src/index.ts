@@ -6,6 +6,7 @@
 export * from './absence.ts'
 export * from './add-source.ts'
 export * from './amounts.ts'
+export * from './attempt.ts'
 export * from './cid.ts'
 export * from './copies.ts'
 export * from './duration.ts'

@@ -50,7 +50,12 @@ export function isPrivateAddress(address: MultiaddrText): boolean {
   )
 }
 
-/** Whether only this machine reaches a URL with this host name. */
-export function isLoopback(hostname: string): boolean {
-  return /^(?:localhost|127\.[\d.]+|\[::1\])$/u.test(hostname)
+/** Whether a host name or an IP address means this machine. */
+export function isLoopback(host: string): boolean {
+  return /^(?:(?:.*\.)?localhost|127(?:\.\d{1,3}){3}|::1|\[::1\])$/u.test(host)
+}
+
+/** The same for a multiaddr. */
+export function isLoopbackAddress(address: string): boolean {
+  return /^\/(?:ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/u.test(address)
 }

@@ -12,6 +12,7 @@ import {
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
+import { attempt } from './attempt.ts'
 import { cidText, parseCid } from './cid.ts'
 
 const REQUEST_ID = /^(\w{1,256})-[0-9a-f]{16}$/u
@@ -28,11 +29,7 @@ export function requestIdOf({ cid, owner, name, createdMs }: IndexedRequest): Pi
 /** Null if the text is not the id of a request. */
 export function cidOfRequestId(id: string): CID | null {
   const text = REQUEST_ID.exec(id)?.[1]
-  try {
-    return text === undefined ? null : parseCid(text)
-  } catch {
-    return null
-  }
+  return text === undefined ? null : (attempt(() => parseCid(text)) ?? null)
 }
 
 /**

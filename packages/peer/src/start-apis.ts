@@ -8,10 +8,10 @@ import {
   createGateway,
   createIpfsProxy,
   createPinningService,
-  isLoopback,
 } from '@pinset/api'
 import { apiAddress, DEFAULT_GATEWAY, OFF } from '@pinset/config'
 import { pageDirectory } from '@pinset/dashboard'
+import { isLoopback } from '@pinset/model'
 import type { Owned } from '@pinset/replica'
 import { X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'

@@ -1,4 +1,5 @@
 /** The media type of a file, for browsers. */
+import { attempt, sampleToText } from '@pinset/model'
 import { lookup } from 'mrmime'
 
 /** The type of a file is found from its first bytes. */
@@ -16,26 +17,13 @@ export async function typeOfContent(bytes: Uint8Array): Promise<string> {
   const { fileTypeFromBuffer } = await import('file-type') // loading takes 70 ms, and few requests need this
   const binary = await fileTypeFromBuffer(bytes)
   if (binary !== undefined) return binary.mime
-  const text = tryDecode(bytes)
-  if (text === undefined || text.includes('\0')) return 'application/octet-stream'
+  const text = sampleToText(bytes)
+  if (text === null) return 'application/octet-stream'
   if (/^\s*<(?:!doctype html|html)\b/iu.test(text)) return 'text/html; charset=utf-8'
   return isJson(text, bytes.length < SAMPLE_BYTES) ? 'application/json' : 'text/plain; charset=utf-8'
 }
 
 function isJson(text: string, isWhole: boolean): boolean {
   if (!isWhole) return /^[\s[]*\{\s*"[^"\n]*"\s*:/u.test(text)
-  try {
-    return /^\s*[[{]/u.test(text) && JSON.parse(text) !== undefined
-  } catch {
-    return false
-  }
-}
-
-function tryDecode(bytes: Uint8Array): string | undefined {
-  try {
-    // The sample may end within a character.
-    return new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: true })
-  } catch {
-    return undefined
-  }
+  return /^\s*[[{]/u.test(text) && attempt((): unknown => JSON.parse(text)) !== undefined
 }

@@ -1,10 +1,10 @@
 /** Decides which caller a request counts against in the limits. Names of users have no colon, so they differ from the names of groups. */
 import { normalizeIP } from '@fastify/rate-limit'
 import { LOCAL_USER, type User } from '@pinset/interface'
+import { isLoopback } from '@pinset/model'
 import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
 
-import { isLoopback } from './loopback.ts'
 import { type Caller, LOCAL_ADMINISTRATOR } from './shares.ts'
 
 type RequestHead = Pick<IncomingMessage, 'headers' | 'socket'>

@@ -10,8 +10,7 @@ import {
   type ReadOptions,
   type StoredRequest,
 } from '@pinset/interface'
-import { cidOfRequestId, findRequests, requestIdOf } from '@pinset/model'
-import type { CID } from 'multiformats/cid'
+import { attempt, cidOfRequestId, findRequests, requestIdOf } from '@pinset/model'
 
 import { type Call, type Handlers, json } from '../endpoint.ts'
 import { pinnedOrThrow, unpinnedOrThrow } from '../outcomes.ts'
@@ -65,24 +64,16 @@ async function find(
   { cluster, owner, signal }: Asking,
 ): Promise<readonly [StoredRequest, ...StoredRequest[]]> {
   const ofId = cidOfRequestId(id)
-  const cid = ofId ?? tryCid(id)
+  const cid = ofId ?? attempt(() => cidFromText(id))
   const isMeant = (request: StoredRequest): boolean =>
     request.owner === owner && request.successor === undefined && (ofId === null || requestIdOf(request) === id)
   // Behind a load balancer, another peer may have added the request just now.
   for (const consistency of ['local', 'linearizable'] satisfies ReadOptions['consistency'][]) {
-    const [record] = cid === null ? [] : (await cluster.find([cid], { consistency, signal })).records
+    const [record] = cid === undefined ? [] : (await cluster.find([cid], { consistency, signal })).records
     const [newest, ...older] = record?.requests.filter(isMeant).toSorted((a, b) => b.createdMs - a.createdMs) ?? []
     if (newest !== undefined) return [newest, ...older]
   }
   throw noRequest(id)
-}
-
-function tryCid(text: string): CID | null {
-  try {
-    return cidFromText(text)
-  } catch {
-    return null
-  }
 }
 
 function noRequest(id: string): NotFoundError {

@@ -6,7 +6,7 @@
  */
 import type { RequestStatus } from '@pinset/endpoints'
 import type { Cluster, GlobalPinInfo, IndexedRequest, PeerId, Pin, PinInfo, PinStatus } from '@pinset/interface'
-import { countCopies, countStatuses, FETCHING_STATUSES } from '@pinset/model'
+import { countCopies, countStatuses, FETCHING_STATUSES, isLoopbackAddress } from '@pinset/model'
 
 const MAX_DELEGATES = 20
 const DELEGATES_PER_PEER = 5
@@ -36,13 +36,11 @@ export function detailsOf(info: GlobalPinInfo): string {
 /** Addresses of the IPFS nodes that will hold the pin. Only a client on the same machine can use the loopback addresses, so they come last. */
 export function delegatesOf(info: GlobalPinInfo): readonly string[] {
   const addresses = allocatedPeersOf(info).flatMap(({ ipfsAddresses }) =>
-    ipfsAddresses.toSorted((a, b) => Number(isLoopback(a)) - Number(isLoopback(b))).slice(0, DELEGATES_PER_PEER),
+    ipfsAddresses
+      .toSorted((a, b) => Number(isLoopbackAddress(a)) - Number(isLoopbackAddress(b)))
+      .slice(0, DELEGATES_PER_PEER),
   )
   return [...new Set(addresses)].slice(0, MAX_DELEGATES)
-}
-
-function isLoopback(address: string): boolean {
-  return /^\/(?:ip4\/127\.|ip6\/::1\/)/u.test(address)
 }
 
 /** What the peers say about the pins of these requests, by CID. */

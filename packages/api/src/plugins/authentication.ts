@@ -19,7 +19,7 @@ import {
   UnauthorizedError,
   type User,
 } from '@pinset/interface'
-import { includesScope, ownerToName } from '@pinset/model'
+import { includesScope, isLoopback, ownerToName } from '@pinset/model'
 import type { FastifyRequest } from 'fastify'
 import { fastifyPlugin } from 'fastify-plugin'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
@@ -28,7 +28,6 @@ import type { ApiSettings } from '../api-init.ts'
 import { effectOf, ForbiddenError } from '../failure.ts'
 import { contentPathFrom } from '../gateway/content-path.ts'
 import { clientAddress, linkCaller, strangerCaller, userCaller } from '../limits/callers.ts'
-import { isLoopback } from '../limits/loopback.ts'
 import { isFromThisMachine } from './fetch-metadata.ts'
 
 declare module 'fastify' {

@@ -5,12 +5,12 @@
  * - Pages of other origins cannot embed responses of the API as scripts or frames. Pinned web pages have an origin of their own, see
  *   `gateway/serve.ts`.
  */
+import { isLoopback } from '@pinset/model'
 import { fastifyPlugin } from 'fastify-plugin'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 
 import type { ApiSettings } from '../api-init.ts'
 import { ForbiddenError } from '../failure.ts'
-import { isLoopback } from '../limits/loopback.ts'
 import { isAllowedOrigin } from './cors.ts'
 
 const PROXY_HEADER = /^(?:forwarded|via|x-forwarded-.+|x-real-ip)$/u

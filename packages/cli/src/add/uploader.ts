@@ -1,6 +1,7 @@
 /** Uploads files and folders as blocks, and tries again if the connection or some blocks get lost. */
 import { type AddedRoot, ApiUnreachableError, type ClientAddOptions } from '@pinset/client'
 import { type AddedEntry, IncompleteDagError, type UnixfsOptions } from '@pinset/interface'
+import { attempt } from '@pinset/model'
 import { type Built, createBuilder, resolveOptions } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { statSync } from 'node:fs'
@@ -287,10 +288,7 @@ function ownDirectories(context: Context): SourceOptions['ownDirectories'] {
     ['the cache of this command', () => cacheDirectoryOf(context.io.env) ?? ''],
   ] as const
   return directories.flatMap(([what, pathOf]) => {
-    try {
-      return [{ what, stats: statSync(pathOf()) }]
-    } catch {
-      return []
-    }
+    const stats = attempt(() => statSync(pathOf()))
+    return stats === undefined ? [] : [{ what, stats }]
   })
 }

@@ -8,7 +8,7 @@
 import type { ClientInit, PinsetClient } from '@pinset/client'
 import { type Environment, tryReadFileSync } from '@pinset/config'
 import { type AbortOptions, type ClusterStatus } from '@pinset/interface'
-import { absenceText } from '@pinset/model'
+import { absenceText, attempt } from '@pinset/model'
 import type { RunFile } from '@pinset/peer'
 import { existsSync, readFileSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
@@ -125,22 +125,14 @@ export function findRunningPeer(directory: string): RunFile | null {
 
 /** Only the owner of the directory can read this. */
 function localToken(directory: string): string | undefined {
-  try {
-    return readFileSync(join(directory, 'local.token'), 'utf8').trim()
-  } catch {
-    return undefined
-  }
+  return attempt(() => readFileSync(join(directory, 'local.token'), 'utf8').trim())
 }
 
 function tryReadRunFile(path: string): RunFile | null {
   const text = tryReadFileSync(path)
   if (text === undefined) return null
-  try {
-    const run = JSON.parse(text) as Partial<RunFile>
-    if (Number.isSafeInteger(run.pid) && Number(run.pid) > 0 && typeof run.api === 'string') return run as RunFile
-  } catch {
-    // The error is thrown below.
-  }
+  const run = attempt(() => JSON.parse(text) as Partial<RunFile> | null) ?? {}
+  if (Number.isSafeInteger(run.pid) && Number(run.pid) > 0 && typeof run.api === 'string') return run as RunFile
   throw new CommandError(`${path} is damaged; if no peer runs there, delete it`)
 }
 

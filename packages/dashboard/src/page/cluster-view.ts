@@ -1,8 +1,9 @@
 /** What this page knows about the cluster and its machines. */
-import { follow, type PinsetClient } from '@pinset/client'
+import { follow } from '@pinset/client'
 import type { ClusterEvent, ClusterStatus, CopyCounts, PeerId, PeerInfo } from '@pinset/interface'
 import { computed, signal } from '@preact/signals'
 
+import { client } from './session.ts'
 import { blocked } from './summary.ts'
 import { repeat, together } from './together.ts'
 
@@ -10,7 +11,6 @@ import { repeat, together } from './together.ts'
 const REFRESH_MS = 10_000
 
 export class ClusterView {
-  readonly #client: PinsetClient
   readonly status = signal<ClusterStatus | null>(null)
   /** What each member says about itself. */
   readonly peers = signal<ReadonlyMap<PeerId, PeerInfo>>(new Map())
@@ -24,17 +24,13 @@ export class ClusterView {
   /** Nothing can be written now. */
   readonly isBlocked = computed(() => this.status.value === null || blocked(this.status.value) !== null)
 
-  constructor(client: PinsetClient) {
-    this.#client = client
-  }
-
   /** Follows the cluster until the signal is aborted. Connects again when the connection is lost. */
   async follow(onEvent: (event: ClusterEvent) => void, signal: AbortSignal): Promise<void> {
     const readStatus = together(50, (limit) => this.readStatus(AbortSignal.any([signal, limit])))
     // This asks every machine, and events come several times a second while content arrives.
     const readPeers = together(700, (limit) => this.#readPeers(AbortSignal.any([signal, limit])))
     repeat(REFRESH_MS, readPeers, signal)
-    for await (const event of follow(() => this.#client, { signal })) {
+    for await (const event of follow(() => client, { signal })) {
       this.contact.value = event.kind === 'lost' ? 'lost' : 'live'
       if (event.kind === 'lost') continue
       onEvent(event)
@@ -44,7 +40,7 @@ export class ClusterView {
   }
 
   async readStatus(signal: AbortSignal): Promise<void> {
-    this.status.value = await this.#client.cluster({ signal })
+    this.status.value = await client.cluster({ signal })
   }
 
   async #readPeers(signal: AbortSignal): Promise<void> {
@@ -53,11 +49,11 @@ export class ClusterView {
   }
 
   async #readCopies(signal: AbortSignal): Promise<void> {
-    this.copies.value = await this.#client.copies({ signal })
+    this.copies.value = await client.copies({ signal })
   }
 
   async #readInfos(signal: AbortSignal): Promise<void> {
-    for await (const peer of this.#client.peers({ signal }))
+    for await (const peer of client.peers({ signal }))
       this.peers.value = new Map([...this.peers.value, [peer.id, peer]])
   }
 }

@@ -1,6 +1,7 @@
 /** Short messages about what the person has just done. */
 import { signal } from '@preact/signals'
 
+import { type Part } from './session.ts'
 import { reasonOf } from './text.ts'
 
 interface Notice {
@@ -13,7 +14,7 @@ interface Notice {
 /** Long enough to read the message and to undo. */
 const SHOWN_MS = 12_000
 
-export class Notices {
+class Notices {
   readonly current = signal<Notice | null>(null)
   #timer: ReturnType<typeof setTimeout> | undefined
 
@@ -61,3 +62,5 @@ export class Notices {
     return notice
   }
 }
+
+export const notices: Part<Notices> = new Notices()

@@ -1,8 +1,8 @@
 /** The connection to the peer that has sent this page, and the credentials of the person who uses it. */
-import { createClient, type PinsetClient } from '@pinset/client'
+import { createClient } from '@pinset/client'
 import type { Permission, User } from '@pinset/interface'
-import { includesScope } from '@pinset/model'
-import { signal } from '@preact/signals'
+import { attempt, includesScope } from '@pinset/model'
+import { type ReadonlySignal, type Signal, signal } from '@preact/signals'
 
 export interface Credentials {
   /** Only a password needs a name. Empty: `token` is a token. */
@@ -13,19 +13,19 @@ export interface Credentials {
 /** The browser forgets this when the tab is closed. One host may serve several clusters below different paths. */
 const STORAGE_KEY = `pinset-credentials ${location.pathname}`
 
-export class Session {
-  readonly client: PinsetClient
-  readonly credentials = signal(saved())
+/** Everybody reads the signals of a part, but only the part changes them. */
+export type Part<Class> = {
+  readonly [Key in keyof Class]: Class[Key] extends Signal<infer Value> ? ReadonlySignal<Value> : Class[Key]
+}
+
+class Session {
+  readonly credentials = signal(attempt(saved) ?? null)
   /** True if the peer has refused a request because it needs other credentials. */
   readonly isLocked = signal(false)
   /** The message with which the peer has refused the credentials. Empty: there is none. */
   readonly refusal = signal('')
   /** The name is empty until the peer has said who this person is. An empty owner means the administrators. */
   readonly user = signal<Pick<User, 'name' | 'owner' | 'scope'>>({ name: '', owner: '', scope: 'pin' })
-
-  constructor(url: string) {
-    this.client = createClient({ url, fetch: (input, init) => this.fetch(input, init) })
-  }
 
   /** `read`: open content, and make links to it. `pin`: remove pins. `admin`: invite machines and manage users. */
   may(permission: Permission): boolean {
@@ -36,7 +36,7 @@ export class Session {
   async askScope(): Promise<void> {
     try {
       await this.#replacePassword()
-      this.user.value = await this.client.me()
+      this.user.value = await client.me()
     } catch {
       // The peer still refuses what this person may not do.
     }
@@ -72,7 +72,7 @@ export class Session {
   async #replacePassword(): Promise<void> {
     const given = this.credentials.value
     if (given === null || given.token.startsWith('pinset_')) return
-    const token = await this.client.token()
+    const token = await client.token()
     if (token !== '' && token !== given.token && this.credentials.value === given) this.signIn({ name: '', token })
   }
 
@@ -99,9 +99,12 @@ export class Session {
 }
 
 function saved(): Credentials | null {
-  try {
-    return JSON.parse(sessionStorage.getItem(STORAGE_KEY) ?? 'null') as Credentials | null
-  } catch {
-    return null
-  }
+  return JSON.parse(sessionStorage.getItem(STORAGE_KEY) ?? 'null') as Credentials | null
 }
+
+export const session: Part<Session> = new Session()
+// A reverse proxy may serve the peer below a path, such as /pinset/.
+export const client = createClient({
+  url: new URL('.', location.href).href,
+  fetch: (url, init) => session.fetch(url, init),
+})

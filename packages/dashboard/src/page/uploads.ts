@@ -4,7 +4,7 @@ import { numberText } from '@pinset/model'
 import { signal } from '@preact/signals'
 
 import type { Chosen, ChosenFile } from './chosen-files.ts'
-import type { Session } from './session.ts'
+import { client, session } from './session.ts'
 import { reasonOf } from './text.ts'
 
 export interface Upload {
@@ -21,18 +21,14 @@ export interface Upload {
   readonly controller: AbortController
 }
 
-type Connection = Pick<Session, 'client' | 'authorization' | 'responded'>
-
 export class Uploads {
-  readonly #session: Connection
   /** Without the finished ones. */
   readonly all = signal<readonly Upload[]>([])
   readonly #onAdded: (name: string, root: AddedRoot) => void
   #isRunning = false
   #nextId = 0
 
-  constructor(session: Connection, onAdded: (name: string, root: AddedRoot) => void) {
-    this.#session = session
+  constructor(onAdded: (name: string, root: AddedRoot) => void) {
     this.#onAdded = onAdded
   }
 
@@ -102,8 +98,7 @@ export class Uploads {
         sentBytes: Math.min(sentBytes, totalBytes),
         state: sentBytes < totalBytes ? 'sending' : 'storing',
       })
-    const { client } = this.#session
-    const uploader = createClient({ url: client.url, fetch: fetchWithProgress(this.#session, onProgress) })
+    const uploader = createClient({ url: client.url, fetch: fetchWithProgress(onProgress) })
     const entries = files.map(({ path, file }) =>
       file instanceof File ? { path, content: file, attributes: { mtimeMs: file.lastModified } } : { path },
     )
@@ -138,7 +133,7 @@ function missingText(missing: ReadonlySet<ChosenFile>, added = ''): string {
 }
 
 /** A `fetch` that reports how many bytes of the body were sent. Only `XMLHttpRequest` knows this. */
-function fetchWithProgress(session: Connection, onProgress: (sentBytes: number) => void): typeof fetch {
+function fetchWithProgress(onProgress: (sentBytes: number) => void): typeof fetch {
   return async (input, init = {}) => {
     return await new Promise<Response>((resolve, reject) => {
       const request = new XMLHttpRequest()

@@ -37,14 +37,18 @@ export interface PinRequest extends PinOptions {
 
 /** A request in the replicated pinset. Its replication factors are never 0. */
 export interface StoredRequest extends PinRequest {
+  /** Empty: the administrators. */
   readonly owner: string
   /**
-   * Never changes: a new request replaces a version with a future date. The cluster gives each request of an owner a later millisecond than the one before. Equal times come from imported dates, from one
+   * Unix milliseconds. Never changes: a new request replaces a version with a future date. The cluster gives each request of an owner a later millisecond than the one before. Equal times come from imported dates, from one
    * list of pins, or from more than 1,000 requests per second for a long time.
    */
   readonly createdMs: number
+  /** The number among the versions of its name, from 1. 0: the request has no name. */
   readonly version: number
+  /** How many complete versions of the name stay when a new one is added. 0: all. */
   readonly keep: number
+  /** The folder that was added, as `host:/absolute/path`. Empty: not known. */
   readonly source: string
   readonly isPartial: boolean
   readonly bytes?: undefined

@@ -1,15 +1,10 @@
 /** Forms of content that callers may pass to `add()`. */
-import type { FileAttributes } from './ipfs-connector.ts'
+import type { AddEntry } from './ipfs-connector.ts'
 
-/** A file or directory to add. */
-export interface AddSourceEntry {
-  /** Relative, with `/` between its parts. Directories come before what they contain. */
-  readonly path: string
+/** A file, symbolic link or directory to add. Directories come before what they contain. */
+export interface AddSourceEntry extends Omit<AddEntry, 'content'> {
   /** Missing for a directory. A string is stored as UTF-8. In a browser, each file is a `Blob`. */
   readonly content?: string | Uint8Array | Blob | Iterable<Uint8Array> | AsyncIterable<Uint8Array>
-  /** Makes the entry a symbolic link. It has no content. */
-  readonly linkTarget?: string
-  readonly attributes?: FileAttributes | undefined
 }
 
 /**

@@ -3,29 +3,16 @@ import type { CID } from 'multiformats/cid'
 
 import type { WriteOptions, Written } from '../options.ts'
 import type { PeerId } from '../peer.ts'
-import type { PinWriteOptions } from '../pins/pin-request.ts'
+import type { PinRequestId, PinWriteOptions, StoredRequest } from '../pins/pin-request.ts'
 import type { PinOptions } from '../pins/pin.ts'
 import type { Visibility } from '../visibility.ts'
 import type { PinOutcome } from './consensus.ts'
 import type { Committed } from './replication.ts'
 
 /** A pin request, as lists show it. */
-export interface ListedRequest extends PinOptions {
+export interface ListedRequest extends Omit<StoredRequest, 'successor' | 'bytes' | 'holders'> {
   /** The CID, a hyphen and 16 hexadecimal digits. It never changes. */
-  readonly id: string
-  readonly cid: CID
-  /** Empty: the administrators. */
-  readonly owner: string
-  /** Unix milliseconds. It never changes. */
-  readonly createdMs: number
-  /** The number among the versions of its name, from 1. 0: the request has no name. */
-  readonly version: number
-  /** How many complete versions of the name stay when a new one is added. 0: all. */
-  readonly keep: number
-  /** The folder that was added, as `host:/absolute/path`. Empty: not known. */
-  readonly source: string
-  /** Some files of the folder could not be read. */
-  readonly isPartial: boolean
+  readonly id: PinRequestId
   /** The id of another request. The cluster removes this request when the content of the other one is verified. */
   readonly successor: string | null
   /** The size of all blocks. Null: not known yet. */
@@ -49,13 +36,13 @@ export interface ListedName extends Pick<
 export interface VersionOptions {
   /** Empty: the administrators. Only an administrator may name another owner. @default the owner of the caller */
   readonly owner?: string | undefined
-  /** See `ListedRequest.keep`. Later versions inherit it. */
+  /** See `StoredRequest.keep`. Later versions inherit it. */
   readonly keep?: number | undefined
-  /** See `ListedRequest.source`. At most 1 KiB. */
+  /** See `StoredRequest.source`. At most 1 KiB. */
   readonly source?: string | undefined
   /** Add the version although the newest version has another `source`. */
   readonly isNewSource?: boolean | undefined
-  /** See `ListedRequest.isPartial`. A partial version never replaces another version. */
+  /** See `PinRequest.isPartial`. A partial version never replaces another version. */
   readonly isPartial?: boolean | undefined
   /** Add the version only if the newest version of the name has this CID. Null: only if the name has no version. */
   readonly ifNewest?: CID | null | undefined

@@ -28,7 +28,7 @@ import { basename, join } from 'node:path'
 import { atEnd } from '../at-end.ts'
 import { type InvitationText, invitationToToken, tokenToInvitation } from '../auth/invitation-text.ts'
 import type { Bootstrap } from '../bootstrap/bootstrap.ts'
-import { hasPeer, newSettings, withInitSettings } from '../repo/config.ts'
+import { hasPeer, type InitSettings, newSettings, withInitSettings } from '../repo/config.ts'
 import {
   dataDirectory,
   type DataDirectory,
@@ -51,19 +51,9 @@ export type InitMode =
   | { readonly kind: 'wait'; readonly secret: string }
 
 /** The options of `initPeer`. They are those of `pinset init`. */
-export interface InitPeerOptions {
+export interface InitPeerOptions extends InitSettings {
   /** The data directory. It must be missing, empty, or have only a prepared `config.json`, unless `force` or `ifMissing` is true. */
   readonly directory: string
-  /** @default the name of this machine */
-  readonly name?: string | undefined
-  /** Properties of the peer, such as `site: berlin`. At most 8, with at most 64 bytes in each key and value. */
-  readonly tags?: Readonly<Record<string, string>> | undefined
-  /** @default ['/ip4/0.0.0.0/tcp/9096'] */
-  readonly listen?: readonly string[] | undefined
-  /** `HOST:PORT`. @default '127.0.0.1:9094' */
-  readonly api?: string | undefined
-  /** The RPC API of an existing IPFS node, to be used instead of the built-in node. */
-  readonly ipfs?: string | undefined
   /** If the directory already contains a peer, move its files to another directory. @default false */
   readonly force?: boolean | undefined
   /** If the directory already contains a peer, change nothing and return that peer. @default false */

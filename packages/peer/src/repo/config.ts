@@ -12,16 +12,22 @@ import {
   withSetting,
 } from '@pinset/config'
 import { InvalidRequestError, type PeerId } from '@pinset/interface'
+import { isLoopbackAddress } from '@pinset/model'
 import { existsSync } from 'node:fs'
 
 import { dataDirectory, type DataDirectory } from './data-directory.ts'
 
+/** The options of a new peer that become settings. */
 export interface InitSettings {
+  /** @default the name of this machine */
   readonly name?: string | undefined
-  readonly tags?: Config['tags'] | undefined
+  /** Properties of the peer, such as `site: berlin`. At most 8, with at most 64 bytes in each key and value. */
+  readonly tags?: Readonly<Record<string, string>> | undefined
+  /** @default ['/ip4/0.0.0.0/tcp/9096'] */
   readonly listen?: readonly string[] | undefined
+  /** `HOST:PORT`. @default '127.0.0.1:9094' */
   readonly api?: string | undefined
-  /** The RPC API of an existing IPFS node. */
+  /** The RPC API of an existing IPFS node, to be used instead of the built-in node. */
   readonly ipfs?: string | undefined
 }
 
@@ -46,7 +52,7 @@ export function newSettings({ name, tags, listen = [], api, ipfs }: InitSettings
   }
   if (ipfs !== undefined) settings['ipfs'] = { api: ipfs }
   else if (listen.length > 0)
-    settings['ipfs'] = { listen: listen.map(ipfsListenBeside), ...(listen.every(isLocal) && { routing: [] }) }
+    settings['ipfs'] = { listen: listen.map(ipfsListenBeside), ...(listen.every(isLoopbackAddress) && { routing: [] }) }
   return settings
 }
 
@@ -71,10 +77,6 @@ export async function hasPeer(path: string): Promise<boolean> {
   const isUnfinished = existsSync(dataDirectory(building).config)
   if (!isUnfinished && (existsSync(identity) || existsSync(consensus))) return true
   return (await readConfigFile(config))?.fields['peerId'] !== undefined
-}
-
-function isLocal(address: string): boolean {
-  return /^\/(?:ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/.test(address)
 }
 
 /** An address on this machine, some ports above the API. Any free port if the API has one, too. */

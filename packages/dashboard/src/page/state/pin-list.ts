@@ -3,12 +3,13 @@
  *
  * A short list begins with the newest pin. A long list has the order of the API, which is by name.
  */
-import type { ListedName, PinsetClient } from '@pinset/client'
+import type { ListedName } from '@pinset/client'
 import type { ClusterEvent, DomainStatus, OwnedName } from '@pinset/interface'
 import { countCopies } from '@pinset/model'
 import { signal } from '@preact/signals'
 
 import { ipfsAddressIn } from '../address.ts'
+import { client } from '../session.ts'
 import { reasonOf } from '../text.ts'
 import { together } from '../together.ts'
 
@@ -39,7 +40,6 @@ const CHANGES_MS = 250
 const MAX_PAUSE_MS = 5000
 
 export class PinList {
-  readonly #client: PinsetClient
   readonly filter = signal<Filter>({ kind: 'everything' })
   /** Null: not read yet. After `find`, the old page stays until the new one has arrived. */
   readonly page = signal<NamePage | null>(null)
@@ -63,12 +63,8 @@ export class PinList {
 
   /** Domains have no events. */
   readonly refreshDomains = together(CHANGES_MS, async (signal) => {
-    this.#domains.value = await Array.fromAsync(this.#client.domains({ signal }))
+    this.#domains.value = await Array.fromAsync(client.domains({ signal }))
   })
-
-  constructor(client: PinsetClient) {
-    this.#client = client
-  }
 
   findDomains({ name, owner }: OwnedName): readonly DomainStatus[] {
     return this.#domains.value.filter((domain) => domain.name === name && domain.owner === owner)
@@ -138,7 +134,7 @@ export class PinList {
     }
     if (!this.#isLong) {
       const selection = cids === null ? { search } : { cids }
-      const rows = await Array.fromAsync(this.#client.names({ ...selection, limit: MAX_SHORT_ROWS + 1, signal }))
+      const rows = await Array.fromAsync(client.names({ ...selection, limit: MAX_SHORT_ROWS + 1, signal }))
       if (rows.length <= MAX_SHORT_ROWS || cids !== null)
         return page(rows.sort((a, b) => b.createdMs - a.createdMs).slice(number * PAGE_ROWS), rows.length)
       // The list was short until now, so the earlier pages had another order.
@@ -146,7 +142,7 @@ export class PinList {
       return { ...page(rows, null), number: 0 }
     }
     const after = this.#before.at(-1)
-    return page(await Array.fromAsync(this.#client.names({ search, after, limit: PAGE_ROWS + 1, signal })), null)
+    return page(await Array.fromAsync(client.names({ search, after, limit: PAGE_ROWS + 1, signal })), null)
   }
 
   /** Null: the filter selects by name. */
@@ -156,7 +152,7 @@ export class PinList {
       return address === null ? null : address.startsWith('/') ? [] : [address]
     }
     const cids = []
-    for await (const info of this.#client.statusAll({ filter: ['error', 'pinning', 'queued'], signal })) {
+    for await (const info of client.statusAll({ filter: ['error', 'pinning', 'queued'], signal })) {
       if (filter.onlyWithoutCopy === true && countCopies(info).isReachable) continue
       if (cids.push(info.cid.toString()) === MAX_INCOMPLETE) break
     }

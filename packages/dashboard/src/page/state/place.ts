@@ -1,6 +1,7 @@
 /** The part of the page's address after `#`, such as `#name=photos&version=2&path=summer&file=sea.jpg`. So Back, reload and bookmarks work. */
 import { cidFromText } from '@pinset/endpoints'
 import type { ListedName } from '@pinset/interface'
+import { attempt } from '@pinset/model'
 
 /** A folder or a file in one version of a name. */
 export interface Place {
@@ -30,11 +31,8 @@ export function hashToPlace(hash: string): Place | null {
     path: text('path').split('/').filter(isAddressable).join('/'),
     file: text('file'),
   }
-  try {
-    return place.name !== '' && place.cid === '' ? place : { ...place, cid: cidFromText(place.cid).toString() }
-  } catch {
-    return null
-  }
+  if (place.name !== '' && place.cid === '') return place
+  return attempt(() => ({ ...place, cid: cidFromText(place.cid).toString() })) ?? null
 }
 
 export function placeToHash({ name, owner, cid, version, path, file }: Place): string {

@@ -1,9 +1,10 @@
 /** Removes a request only when the person can no longer take this back. So the request and its content are untouched after "Undo". */
-import type { ListedRequest, PinsetClient } from '@pinset/client'
+import type { ListedRequest } from '@pinset/client'
 import type { ClusterEvent } from '@pinset/interface'
 import { signal } from '@preact/signals'
 
-import type { Notices } from '../notices.ts'
+import { notices } from '../notices.ts'
+import { client } from '../session.ts'
 import { reasonOf } from '../text.ts'
 
 interface Removal {
@@ -15,15 +16,8 @@ interface Removal {
 }
 
 export class Removals {
-  readonly #client: PinsetClient
-  readonly #notices: Pick<Notices, 'show'>
   /** By request id. A removed request stays here, because a list may be older than its removal. */
   readonly #all = signal<ReadonlyMap<string, Removal>>(new Map())
-
-  constructor(client: PinsetClient, notices: Pick<Notices, 'show'>) {
-    this.#client = client
-    this.#notices = notices
-  }
 
   /** Whether lists leave this request out. */
   has(id: string): boolean {
@@ -36,7 +30,7 @@ export class Removals {
     const onEnd = (): void => {
       if (this.has(id)) void this.#finish(id, removal, title)
     }
-    this.#notices.show(`Removing ${title}${remark}`, { action: { label: 'Undo', run: () => this.cancel(id) }, onEnd })
+    notices.show(`Removing ${title}${remark}`, { action: { label: 'Undo', run: () => this.cancel(id) }, onEnd })
     this.#all.value = new Map([...this.#all.value, [id, removal]])
   }
 
@@ -62,10 +56,10 @@ export class Removals {
         await Promise.resolve()
         throw new Error('its pin has changed in the meantime; remove it again if you do not need it')
       }
-      removal.revision = (await this.#client.rmRequest(id)).revision
+      removal.revision = (await client.rmRequest(id)).revision
     } catch (error) {
       this.cancel(id)
-      this.#notices.show(`${title} was not removed. ${reasonOf(error)}`)
+      notices.show(`${title} was not removed. ${reasonOf(error)}`)
     }
   }
 }

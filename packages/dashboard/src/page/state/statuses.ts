@@ -1,8 +1,8 @@
 /** The status of the pins that are on the screen. */
-import type { PinsetClient } from '@pinset/client'
 import type { ClusterEvent, GlobalPinInfo } from '@pinset/interface'
 import { signal } from '@preact/signals'
 
+import { client } from '../session.ts'
 import { repeat, together } from '../together.ts'
 
 const ASK_MS = 100
@@ -10,15 +10,10 @@ const ASK_MS = 100
 const REFRESH_MS = 5000
 
 export class Statuses {
-  readonly #client: PinsetClient
   /** By CID. */
   readonly all = signal<ReadonlyMap<string, GlobalPinInfo>>(new Map())
   #cids: readonly string[] = []
   readonly #askSoon = together(ASK_MS, (signal) => this.#ask(signal))
-
-  constructor(client: PinsetClient) {
-    this.#client = client
-  }
 
   /** Follows only these CIDs, until the signal is aborted. */
   show(cids: readonly string[], signal: AbortSignal): void {
@@ -41,7 +36,7 @@ export class Statuses {
 
   async #ask(signal: AbortSignal): Promise<void> {
     if (this.#cids.length === 0) return
-    const infos = await Array.fromAsync(this.#client.statusAll({ cids: this.#cids, signal }))
+    const infos = await Array.fromAsync(client.statusAll({ cids: this.#cids, signal }))
     this.all.value = new Map(infos.map((info) => [info.cid.toString(), info]))
   }
 }

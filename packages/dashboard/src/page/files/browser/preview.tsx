@@ -3,7 +3,7 @@
  *
  * Texts, including HTML, become text nodes. Browsers run no scripts in `img`, `audio` and `video`. A new tab gets the sandbox of the gateway.
  */
-import { bytesText } from '@pinset/model'
+import { bytesText, sampleToText } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 
@@ -99,15 +99,5 @@ async function readSample(url: string, signal: AbortSignal): Promise<Sample> {
   const bytes = await response.arrayBuffer().catch((cause: unknown) => {
     throw new Error('the machine could not send the file; its log says why', { cause })
   })
-  return { type: response.headers.get('content-type') ?? '', text: tryDecode(bytes.slice(0, MAX_TEXT_BYTES)) }
-}
-
-function tryDecode(bytes: ArrayBuffer): string | null {
-  try {
-    // The sample may end within a character.
-    const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: true })
-    return text.includes('\0') ? null : text
-  } catch {
-    return null
-  }
+  return { type: response.headers.get('content-type') ?? '', text: sampleToText(bytes.slice(0, MAX_TEXT_BYTES)) }
 }
