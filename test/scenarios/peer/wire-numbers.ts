@@ -19,8 +19,8 @@ import { START_MS } from './names.ts'
 interface Sample {
   readonly bytes: () => Uint8Array
   readonly decode: (bytes: Uint8Array) => unknown
-  /** The numbers of the nested fields, the outer field first. */
-  readonly fields: Readonly<Record<string, readonly number[]>>
+  /** The numbers of the nested fields, the outer field first. In a message of JSON: the name of the field. */
+  readonly fields: Readonly<Record<string, readonly number[] | string>>
 }
 
 const place = { term: 1, index: 2, timeMs: START_MS }
@@ -53,12 +53,12 @@ const SAMPLES: Readonly<Record<string, Sample>> = {
         timeMs: 7,
       }),
     decode: (bytes) => CONSENSUS_METHODS.checkpoints.response.decode(bytes),
-    fields: { index: [1, 1], time: [2] },
+    fields: { index: 'index', time: 'timeMs' },
   },
   'read-index': {
     bytes: () => CONSENSUS_METHODS.readIndex.response.encode(5),
     decode: (bytes) => CONSENSUS_METHODS.readIndex.response.decode(bytes),
-    fields: { index: [1] },
+    fields: { index: 'body' },
   },
   chunk: {
     bytes: () =>
@@ -93,13 +93,22 @@ export function decodeNumber(command: Command): string {
   const path = sample?.fields[command.option('field') ?? '']
   const value = command.option('value') ?? ''
   if (sample === undefined || path === undefined) throw command.mistake('no such message or field')
-  const bytes = replaceField(sample.bytes(), path, value)
+  const bytes =
+    typeof path === 'string' ? replaceInJson(sample.bytes(), path, value) : replaceField(sample.bytes(), path, value)
   try {
     const decoded = sample.decode(bytes)
     return `taken${value.includes('.') ? `: ${JSON.stringify(decoded)}` : ''}`
   } catch (error) {
     return error instanceof Error ? `${error.name}: ${error.message}` : String(error)
   }
+}
+
+function replaceInJson(bytes: Uint8Array, name: string, value: string): Uint8Array {
+  return Buffer.from(
+    Buffer.from(bytes)
+      .toString()
+      .replace(new RegExp(`(?<="${name}":)\\d+`), value),
+  )
 }
 
 const VARINT = 0

@@ -1,41 +1,37 @@
 /** The changes of the membership that somebody can ask for. */
-import type { MultiaddrText, PeerId, SettingsChange, VoteSetting } from '@pinset/interface'
+import { TICKET_BYTES } from '@pinset/interface'
+import { field, pb, type ValueOf } from '@pinset/protocol'
+import * as z from 'zod'
+
+import { invitedName, peerId, storageId } from './fields.ts'
+import { invitation, newcomer, replicationFactors, secret, vote } from './membership-codec.ts'
 
 /** What a peer reports about itself. */
-export interface Newcomer {
-  readonly peerId: PeerId
-  readonly storageId: string
-  readonly name: string
-  readonly site: string
-  readonly addresses: readonly MultiaddrText[]
-  readonly supportedVersion: number
-}
+export type Newcomer = ValueOf<typeof newcomer>
 
-export interface AddPeer {
-  readonly kind: 'add-peer'
-  readonly newcomer: Newcomer
-  readonly mayBeAway: boolean
-  /** The peer asks for itself, with the ticket of an invitation. Empty: it has none. Null: a member adds the peer. */
-  readonly ticket: Uint8Array | null
-}
+export const ticket = field.bytes({ max: TICKET_BYTES })
 
-/** Null: the setting stays as it is. */
-export interface ChangeMember {
-  readonly kind: 'change-member'
-  readonly peerId: PeerId
-  readonly vote: VoteSetting | null
-  readonly mayBeAway: boolean | null
-}
-
-export type MembershipChange =
-  | AddPeer
+export const change = field.oneof({
+  /** `ticket`: the peer asks for itself, with the ticket of an invitation. Empty: it has none. Null: a member adds the peer. */
+  'add-peer': z.object({ newcomer, mayBeAway: z.boolean(), ticket: ticket.nullable() }),
   /** `force`: remove the peer even if the remaining voters have no quorum. */
-  | { readonly kind: 'rm-peer'; readonly peerId: PeerId; readonly force: boolean }
+  'rm-peer': z.object({ peerId, force: z.boolean() }),
   /** Only the leader asks for this, when the learner has caught up. */
-  | { readonly kind: 'promote-peer'; readonly peerId: PeerId; readonly storageId: string }
+  'promote-peer': z.object({ peerId, storageId }),
   /** Only the leader asks for this, when there is one voter too many. */
-  | { readonly kind: 'demote-peer'; readonly peerId: PeerId }
-  | ChangeMember
+  'demote-peer': ['peerId', peerId],
+  /** Null: the setting stays as it is. */
+  'change-member': z.object({ peerId, vote: vote.nullable(), mayBeAway: z.boolean().nullable() }),
   /** The name, the site, the addresses or the version of a member has changed. */
-  | { readonly kind: 'update-peer'; readonly newcomer: Newcomer }
-  | SettingsChange
+  'update-peer': ['newcomer', newcomer],
+  // `SettingsChange` describes these.
+  'set-replication': ['replication', replicationFactors],
+  'set-visibility': ['visibility', field.word(pb.Visibility)],
+  'new-secret': ['secret', secret],
+  'rm-old-secret': field.empty,
+  'add-invitation': ['invitation', invitation],
+  'rm-invitation': ['invited', invitedName],
+})
+export type MembershipChange = ValueOf<typeof change>
+export type AddPeer = Extract<MembershipChange, { kind: 'add-peer' }>
+export type ChangeMember = Extract<MembershipChange, { kind: 'change-member' }>

@@ -128,10 +128,9 @@ export function toRaftMembership(data: Uint8Array): RaftMembership {
 }
 
 /** The committed membership that admitted this peer. The peer uses it until its log has reached `index`. */
-export const admissionRecord = createCodec(
-  'admission',
-  pb.Admission,
-  z.object({ clusterId, epoch: field.int({ min: 1 }), members, index: field.int({ min: 1 }) }).check(checkMembers),
-)
-export type AdmissionRecord = ValueOf<typeof admissionRecord>
+export const admission = z
+  .object({ clusterId, epoch: field.int({ min: 1 }), members, index: field.int({ min: 1 }) })
+  .check(checkMembers)
+export type AdmissionRecord = ValueOf<typeof admission>
+const admissionRecord = createCodec('admission', pb.Admission, admission)
 export const { encode: encodeAdmissionRecord, decode: decodeAdmissionRecord } = admissionRecord

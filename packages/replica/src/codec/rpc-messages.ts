@@ -1,15 +1,19 @@
 /** Requests to the leader and its responses. */
 import {
   InvalidRequestError,
+  isErrorCode,
   NoLeaderError,
   NotAdmittedError,
   NotFoundError,
   OverloadedError,
   RefusedError,
+  tryErrorOfCode,
 } from '@pinset/interface'
+import { field, type ValueOf } from '@pinset/protocol'
+import * as z from 'zod'
 
-import type { RequestId } from './fields.ts'
-import type { MembershipChange } from './membership-change.ts'
+import { index, requestId, type RequestId } from './fields.ts'
+import { change } from './membership-change.ts'
 
 /** A command before the leader has prepared it. */
 export interface ProposedCommand<Command> {
@@ -17,23 +21,32 @@ export interface ProposedCommand<Command> {
   readonly requestId: RequestId
 }
 
-export interface ChangeMembershipRequest {
-  readonly change: MembershipChange
-  readonly requestId: RequestId
-}
+export const changeRequest = z.object({ change, requestId })
+export type ChangeMembershipRequest = ValueOf<typeof changeRequest>
+
+const detail = field.note(4096)
+const refusal = field.mapped(z.object({ code: field.text({ max: 64 }), message: detail }), {
+  encode: ({ code, message }: Error & { readonly code?: unknown }) => ({
+    code: isErrorCode(code) ? code : '',
+    message,
+  }),
+  decode: ({ code, message }) => tryErrorOfCode(code, message) ?? new RefusedError(message),
+})
 
 /** What the leader has done with a request. The outcome of the request comes later, from the log. */
-export type LeaderResponse =
+export const leaderResponse = field.oneof({
   /** The leader has appended the request to its log. The request is not committed yet. */
-  | { readonly kind: 'taken' }
+  taken: field.empty,
   /** The membership is already as requested, at this revision. */
-  | { readonly kind: 'unchanged'; readonly revision: number }
+  unchanged: ['revision', index],
   /** Nothing was proposed. Ask again, or ask another peer. */
-  | { readonly kind: 'not-now'; readonly detail: string }
+  'not-now': ['detail', detail],
   /** Nothing was proposed. The same request will be refused again. */
-  | { readonly kind: 'refused'; readonly error: Error }
+  refused: ['error', refusal],
   /** There was no response. The request may be in the log. */
-  | { readonly kind: 'lost'; readonly detail: string }
+  lost: ['detail', detail],
+})
+export type LeaderResponse = ValueOf<typeof leaderResponse>
 
 /** Turn an error of the leader, or of the call to the leader, into a response. */
 export function errorToResponse(error: Error): LeaderResponse {
