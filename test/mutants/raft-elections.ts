@@ -208,6 +208,14 @@ export const raftElectionMutants: readonly Mutant[] = [
     harm: 'After a crash of the leader, each voter votes for itself, and the cluster waits for another election.',
   },
   {
+    id: 'r-early-turns-overlap',
+    file: `${src}/election.ts`,
+    find: 'if (granted) yieldTurn(core, message.from)',
+    replace: '',
+    harm: 'On busy machines, two voters grant each other the pre-vote, and then each votes for itself.',
+    test: { file: 'packages/raft/test/lost-leader.test.ts' },
+  },
+  {
     id: 'r-early-campaign-against-a-leader-that-is-back',
     file: `${src}/election.ts`,
     find: ' || leaderOf(core) !== null) return false',

@@ -1,7 +1,7 @@
 /**
  * Elections.
  *
- * A node first asks the voters whether it could win (pre-vote). This changes nothing on the voters (P21). Only then it starts a new term and asks for
+ * A node first asks the voters whether it could win (pre-vote). This changes no term, vote or timer (P21). Only then it starts a new term and asks for
  * votes. A vote must be on disk before any message depends on it (P5, P49).
  */
 import { appendOwn } from './appending.ts'
@@ -77,6 +77,7 @@ export function handleVoteRequest(core: Core, message: RequestVote): void {
     // A granted pre-vote has the term of the request. A refused one has this node's term, which the other node may not know.
     const term = granted ? message.term : core.term
     core.outbox.send({ kind: 'preVoteResponse', from: core.id, to: message.from, term, granted })
+    if (granted) yieldTurn(core, message.from)
     return
   }
   // A repeated request changes nothing, because a leader may already be elected.
@@ -145,6 +146,16 @@ function hasEarlyTurn(core: Core): boolean {
   if (waitedTicks >= 2 * settings.electionTicks || waitedTicks % settings.heartbeatTicks !== 0) return false
   const voters = votersOf(core).filter((id) => id !== lostLeader.id)
   return voters[(waitedTicks / settings.heartbeatTicks) % voters.length] === core.id
+}
+
+/**
+ * On busy machines, the turns of two voters can overlap. Each gets the request of the other one before the response to its own request. So the voter with
+ * the larger id ends its turn here, and only one becomes a candidate. Its timer continues (P21).
+ */
+function yieldTurn(core: Core, to: NodeId): void {
+  const { role } = core
+  if (role.role !== 'pre-candidate' || core.lostLeader?.term !== core.term || to > core.id) return
+  core.role = { role: 'follower', leader: null, elapsedTicks: role.elapsedTicks, timeoutTicks: role.timeoutTicks }
 }
 
 /** Step down if no majority of the voters has responded within an election timeout. */

@@ -52,6 +52,17 @@ describe('a closed connection to the leader', () => {
     expect(cluster.leader().status).toMatchObject({ id: 'b', term: 3 })
   })
 
+  it('does not split the votes if two voters ask at the same time', () => {
+    const cluster = ledByA()
+    cluster.node('a').crash()
+    close(cluster, 'a', 'b', 'c')
+    cluster.tick('c', 1 + HEARTBEAT_TICKS)
+    cluster.tick('b')
+    expect(['b', 'c'].map((id) => cluster.node(id).status.role)).toEqual(['pre-candidate', 'pre-candidate'])
+    cluster.settle()
+    expect(cluster.leader().status).toMatchObject({ id: 'b', term: 3 })
+  })
+
   it('causes early pre-votes only for two election timeouts', () => {
     const cluster = ledByA()
     cluster.cut('b')
