@@ -2,7 +2,7 @@
 import { NotAdmittedError, type PeerId } from '@pinset/interface'
 
 import { type Hello, helloResponseFrame, helloFrame } from './codec/hello-codec.ts'
-import type { FrameStream } from './frame-stream.ts'
+import type { FrameStream } from './network/frame-stream.ts'
 import type { Protocol } from './network/network.ts'
 import type { ProtocolContext } from './protocol-context.ts'
 

@@ -1,14 +1,14 @@
 /** What the Raft, snapshot and RPC protocols share. */
 import type { Admission, Logger, PeerId } from '@pinset/interface'
 
-import { FrameStream, type FrameStreamInit } from './frame-stream.ts'
 import type { TransportLimits } from './limits.ts'
 import type { ConnectionManager } from './links/connection-manager.ts'
 import type { MemberLinks } from './links/member-links.ts'
+import { FrameStream, type FrameStreamInit } from './network/frame-stream.ts'
 import type { ByteStream, Protocol } from './network/network.ts'
+import type { TrafficMeters } from './network/traffic.ts'
 import type { NoticeLog } from './notice-log.ts'
 import type { Processes } from './processes.ts'
-import type { TrafficMeters } from './traffic.ts'
 
 export interface ProtocolContext {
   readonly localPeer: PeerId

@@ -2,10 +2,10 @@ import { CorruptError } from '@pinset/interface'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
-import { FrameStream } from '../src/frame-stream.ts'
-import type { FrameStreamInit } from '../src/frame-stream.ts'
+import { FrameStream } from '../src/network/frame-stream.ts'
+import type { FrameStreamInit } from '../src/network/frame-stream.ts'
 import type { ByteStream, ByteStreamHandler } from '../src/network/network.ts'
-import { ProtocolTraffic } from '../src/traffic.ts'
+import { ProtocolTraffic } from '../src/network/traffic.ts'
 
 /** A stream whose other end is the test. */
 class FakeStream implements ByteStream {

@@ -99,6 +99,7 @@ describe('the transport on the node of a program', () => {
     await a.transport.callAddress(addressOf(b), ping, null)
     await other.stop()
     await until('it is reported', () => a.handler.closed.includes(b.id))
+    expect(a.transport.route(b.id)).toBeNull()
   })
 
   it('aborts the streams of a stranger, who can still use the protocols of the program', async () => {

@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { generateSecret } from '../src/index.ts'
 import { createTicket, TUNNEL_PREFIX } from '../src/network/tickets.ts'
-import { ProtocolTraffic } from '../src/traffic.ts'
+import { ProtocolTraffic } from '../src/network/traffic.ts'
 import { nodeEndpoints } from '../src/tunnel/endpoints.ts'
 import { Leg } from '../src/tunnel/leg.ts'
 import { OPEN_TUNNEL } from '../src/tunnel/tunnels.ts'

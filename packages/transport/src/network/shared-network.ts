@@ -13,14 +13,14 @@ import { InvalidRequestError, type Logger, messageOf, type MultiaddrText, type P
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 
-import { FrameStream } from '../frame-stream.ts'
 import type { TransportLimits } from '../limits.ts'
 import { parseAnyMultiaddr, withoutPeerId } from '../multiaddrs.ts'
-import { ProtocolTraffic } from '../traffic.ts'
+import { FrameStream } from './frame-stream.ts'
 import { Libp2pByteStream, openStream, STREAM_LIMITS } from './libp2p-stream.ts'
 import { PROTOCOLS } from './network.ts'
 import type { Link, Network, NetworkHandler, PeerAddress, Protocol } from './network.ts'
 import { limitDial } from './parallel-dial.ts'
+import { ProtocolTraffic } from './traffic.ts'
 
 export const LINK_PROTOCOL = '/pinset/link/1'
 const OWN_PROTOCOLS: readonly string[] = [LINK_PROTOCOL, ...Object.values(PROTOCOLS)]

@@ -7,9 +7,9 @@
 import { NotAdmittedError, type PeerId } from '@pinset/interface'
 
 import { KEEP_ALIVE_FRAME } from '../codec/raft-codec.ts'
-import type { FrameStream } from '../frame-stream.ts'
 import { greet } from '../handshake.ts'
 import type { OwnReport } from '../links/member-links.ts'
+import type { FrameStream } from '../network/frame-stream.ts'
 import type { Link } from '../network/network.ts'
 import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 

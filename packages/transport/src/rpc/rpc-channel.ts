@@ -2,9 +2,9 @@
 import { CorruptError, OverloadedError, type PeerId, PeerUnreachableError, type RpcMethod } from '@pinset/interface'
 
 import { rpcFrame } from '../codec/rpc-codec.ts'
-import type { FrameStream } from '../frame-stream.ts'
 import { clusterMismatch, greet } from '../handshake.ts'
 import { ENVELOPE_BYTES } from '../limits.ts'
+import type { FrameStream } from '../network/frame-stream.ts'
 import type { ByteStream, Link } from '../network/network.ts'
 import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 import { failureToError } from './rpc-errors.ts'

@@ -16,9 +16,9 @@ import {
 import { InvariantViolation } from '@pinset/raft'
 
 import { type RpcFrame, rpcFrame } from '../codec/rpc-codec.ts'
-import type { FrameStream } from '../frame-stream.ts'
 import { admit, clusterMismatch, ownSide, type Side } from '../handshake.ts'
 import { ENVELOPE_BYTES } from '../limits.ts'
+import type { FrameStream } from '../network/frame-stream.ts'
 import type { ByteStream, Link } from '../network/network.ts'
 import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 import { errorToFailure, RemoteError, UNKNOWN_METHOD } from './rpc-errors.ts'

@@ -6,8 +6,8 @@
  */
 
 import { type SnapshotFrame, snapshotFrame } from '../codec/snapshot-codec.ts'
-import type { FrameStream } from '../frame-stream.ts'
 import { ENVELOPE_BYTES } from '../limits.ts'
+import type { FrameStream } from '../network/frame-stream.ts'
 import type { ByteStream } from '../network/network.ts'
 import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 import { Mailbox } from './mailbox.ts'

@@ -1,7 +1,7 @@
 /** What the legs of all tunnels of this peer share, because they send on the same line. */
 import { TokenBucket } from 'limiter'
 
-import type { ProtocolTraffic } from '../traffic.ts'
+import type { ProtocolTraffic } from '../network/traffic.ts'
 
 /** The smallest windows of all sending legs together. At 1 Mbit/s, they add a quarter of a second to the queue. */
 const MIN_WINDOWS_BYTES = 32 << 10

@@ -132,6 +132,7 @@ export function raftSuite(createAdapter: () => TransportAdapter): void {
       a.handler.closed.length = 0
       await b.transport.stop()
       await until('it is reported', () => a.handler.closed.includes(b.id))
+      expect(a.transport.route(b.id)).toBeNull()
     })
 
     it('send() reaches the other side again after its restart, without being told', async () => {

@@ -7,7 +7,7 @@
  */
 import { CorruptError } from '@pinset/interface'
 
-import type { ByteStream } from './network/network.ts'
+import type { ByteStream } from './network.ts'
 import type { ProtocolTraffic } from './traffic.ts'
 
 export interface FrameStreamInit {

@@ -1,7 +1,7 @@
 /** Counts the bytes of each protocol. */
 import type { Traffic } from '@pinset/interface'
 
-import { PROTOCOLS } from './network/network.ts'
+import { PROTOCOLS } from './network.ts'
 
 /** For tunnels, only the bytes of the IPFS nodes count, including relayed bytes. */
 const NAMES = { ...PROTOCOLS, tunnel: '/pinset/tunnel/1' }
