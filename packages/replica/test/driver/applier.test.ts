@@ -204,7 +204,7 @@ describe('Applier', () => {
 
   it('read() reads the new state if a snapshot replaces the old one meanwhile', async () => {
     const { applier, store } = setUp()
-    const keys = [...'123456789']
+    const keys = '123456789'.split('')
     store.getMany = () => Promise.reject(new StoppedError('closed'))
     await expect(applier.read((state) => state.getMany(NOTES, keys))).rejects.toThrow('closed')
     const read = Promise.withResolvers<never>()

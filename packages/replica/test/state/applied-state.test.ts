@@ -86,7 +86,7 @@ describe('AppliedState', () => {
           if (each === 'hash') state.meta()
           else if (each === 'write') void state.write(NO_SYNC)
           else if (each === 'finish') await Promise.resolve(unfinished.shift()?.())
-          else if (each === 'prefetch') await state.prefetch([...'abcabcabc'].map((name) => [NOTES, name]))
+          else if (each === 'prefetch') await state.prefetch('abcabcabc'.split('').map((name) => [NOTES, name]))
           else {
             const [name, value] = each
             expect(state.get(NOTES, name)).toBe(model.get(name))

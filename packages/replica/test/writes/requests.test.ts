@@ -195,9 +195,9 @@ describe('Requests', () => {
     requests.restored()
     apply(sent[2], 7, { kind: 'repeated' })
     apply(sent[3], 8)
+    expect(halts).toEqual([])
     await expect(contained).rejects.toThrow(CommitOutcomeUnknownError)
     expect(await later).toEqual({ outcome: 'done', revision: 8 })
-    expect(halts).toEqual([])
   })
 
   it('halts if the cluster knows a serial that this peer has never seen applied', () => {
