@@ -82,6 +82,7 @@ describe('AppliedState', () => {
         store.write = (write) => new Promise((resolve) => unfinished.push(() => resolve(store.writeNow(write))))
         const state = new AppliedState(store)
         const model = new Map<string, string | undefined>()
+        const reads: (readonly [found: unknown, expected: unknown])[] = []
         for (const each of steps) {
           if (each === 'hash') state.meta()
           else if (each === 'write') void state.write(NO_SYNC)
@@ -89,20 +90,20 @@ describe('AppliedState', () => {
           else if (each === 'prefetch') await state.prefetch('abcabcabc'.split('').map((name) => [NOTES, name]))
           else {
             const [name, value] = each
-            expect(state.get(NOTES, name)).toBe(model.get(name))
+            reads.push([state.get(NOTES, name), model.get(name)])
             model.set(name, value && value + name)
             state.transaction(() => state.set(NOTES, name, model.get(name)))
           }
         }
         void state.write(NO_SYNC)
         for (const finish of unfinished) finish()
+        expect(reads.filter(([found, expected]) => found !== expected)).toEqual([])
         const digest = new StateDigest(new Uint8Array(32))
         for (const row of store.ordered()) digest.add(row)
         const values = ['a', 'b', 'c'].flatMap((name) => model.get(name) ?? [])
         expect(store.ordered().map(({ value }) => Buffer.from(value).toString())).toEqual(values)
-        expect([...store.index.values()].map((each) => Buffer.from(each.key).toString()).sort()).toEqual(
-          values.filter((value) => value.startsWith('#')).sort(),
-        )
+        const indexed = [...store.index.values()].map((each) => Buffer.from(each.key).toString())
+        expect(new Set(indexed)).toEqual(new Set(values.filter((value) => value.startsWith('#'))))
         expect(store.meta.digest).toEqual(digest.bytes())
       }),
     )

@@ -11,11 +11,11 @@ const key = fc.constantFrom(...KEYS)
 const changes = fc.uniqueArray(fc.tuple(key, fc.boolean()), { selector: ([name]) => name })
 
 const run = fc.record({
-  written: fc.array(changes, { minLength: 1, maxLength: 2 }),
+  written: changes,
   unwritten: fc.array(changes, { maxLength: 3 }),
   disk: fc.constantFrom('slow write', 'slow sync', 'full'),
   mostPerChunk: fc.integer({ min: 1, max: 4 }),
-  after: fc.option(key),
+  after: fc.option(key, { freq: 2 }),
   limit: fc.constantFrom(1, 2, 3, Infinity),
 })
 
@@ -39,7 +39,8 @@ describe('a snapshot of the state', () => {
           const keys = { puts: toIndex(puts), deletes: toIndex(deletes) }
           return storage.state.write({ puts, deletes, index: keys, meta: meta(index) }, { sync: true })
         }
-        for (const each of written) await write(each)
+        await write(KEYS.map((name) => [name, true]))
+        await write(written)
         const slow = Promise.withResolvers<void>()
         disk.mostPerChunk = mostPerChunk
         disk.intercept = ({ phase }) => {
