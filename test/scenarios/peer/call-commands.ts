@@ -15,6 +15,7 @@ export class CallCommands {
   readonly verbs: ReadonlySet<string> = new Set([
     'pin',
     'unpin',
+    'pin-many',
     'fill',
     'read',
     'pins',
@@ -42,6 +43,8 @@ export class CallCommands {
       case 'pin':
       case 'unpin':
         return await this.#call(command, write(command, at()))
+      case 'pin-many':
+        return await this.#call(command, pinMany(command, at()))
       case 'fill':
         return await this.#fill(command, at())
       case 'on-pin':
@@ -152,6 +155,16 @@ function write(command: Command, peer: ScenarioPeer): Promise<string> {
     const { outcome, revision } = isPin
       ? await consensus.logPin({ ...ON_ALL_PEERS, cid, name }, options)
       : await consensus.logUnpin(cid, options)
+    return `${describeOutcome(outcome)} (revision ${revision})`
+  })
+}
+
+/** One command with so many rows that a peer reads them in the background. */
+function pinMany(command: Command, peer: ScenarioPeer): Promise<string> {
+  const prefix = command.argument('prefix')
+  const pins = Array.from({ length: 9 }, (_, at) => ({ ...ON_ALL_PEERS, cid: cidOf(`${prefix}${at + 1}`) }))
+  return peer.ask(async (consensus) => {
+    const { outcome, revision } = await consensus.logPins(pins)
     return `${describeOutcome(outcome)} (revision ${revision})`
   })
 }

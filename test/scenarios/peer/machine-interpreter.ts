@@ -210,7 +210,12 @@ async function admit(command: Command): Promise<string> {
   }))
   const tooOld = whyTooOld(members, command.integer('needs') ?? 1)
   if (tooOld !== null) return `not proposed: ${tooOld}`
-  const queue = { ...readQueue(undefined), tail: command.integer('keys') ?? 0, timeMs: START_MS }
+  const queue = {
+    ...readQueue(undefined),
+    tail: command.integer('keys') ?? 0,
+    timeMs: START_MS,
+    headDueMs: START_MS + 1,
+  }
   const context: PrepareContext = {
     timeMs: START_MS + parseDuration(command.option('quiet') ?? '0s'),
     membership: { ...NO_MEMBERS, members },

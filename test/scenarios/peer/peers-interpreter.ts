@@ -13,6 +13,7 @@
  * Calls
  * - `pin x at=b [name=] [if=] [key=] [as=r1]`, `unpin …`: sends a write to b. With `as=r1` the scenario continues, and `wait r1` waits for the
  *   result.
+ * - `pin-many x at=a`: pins x1 to x9 with one command. Peers read so many rows in the background, so `hold-disk … reads` lets them wait.
  * - `fill 10 at=a [prefix=g]`: pins 10 CIDs one after the other. `on-pin y at=a`: pins y from within a listener, as soon as there is an event.
  * - `read x at=b [linearizable]`, `pins at=b`, `add d at=a`, `remove c at=a [force]`, `transfer b at=a`, `vote c on|off|auto at=a`,
  *   `away c on|off at=a`.
