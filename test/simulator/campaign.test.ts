@@ -135,8 +135,13 @@ describe('parseCommandLine', () => {
     expect(parseCommandLine(command.split(' ').slice(4))).toMatchObject({ worlds: ['peers'], first: 7 })
   })
 
-  it('takes both worlds and a hundred seeds unless told otherwise, and no end with a time', () => {
-    expect(parseCommandLine([])).toMatchObject({ worlds: ['raft', 'peers'], first: 1, last: 100, minutes: null })
+  it('takes all worlds and a hundred seeds unless told otherwise, and no end with a time', () => {
+    expect(parseCommandLine([])).toMatchObject({
+      worlds: ['raft', 'peers', 'counters'],
+      first: 1,
+      last: 100,
+      minutes: null,
+    })
     expect(parseCommandLine(['--minutes', '0.5'])).toMatchObject({ first: 1, last: Infinity, minutes: 0.5 })
     expect(parseCommandLine(['--help'])).toBeNull()
   })
@@ -150,7 +155,7 @@ describe('parseCommandLine', () => {
     [['--minutes', '99999999'], '--minutes is a number above 0 and up to 20000'],
     [['--threads', '0'], '--threads is a whole number from 1 to 256, not "0"'],
     [['--seed', '-1'], "Option '--seed' argument is ambiguous; --help"],
-    [['--world', 'moon'], '--world is raft, peers or both, not "moon"'],
+    [['--world', 'moon'], '--world is raft, peers, counters or all, not "moon"'],
     [['--skip', 'a', '--seed', '1'], '--skip is numbers and ranges'],
     [['--skip', '3'], '--skip names faults and operations of one run'],
     [['--trace'], '--trace prints one run'],

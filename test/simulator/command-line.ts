@@ -6,13 +6,14 @@ import { Ordinals } from './ordinals.ts'
 import type { WorldName } from './run.ts'
 import { worldNames } from './worlds.ts'
 
-export const usage = `simulate [--world raft|peers|both] [--seeds A..B | --seed N] [--minutes M] …
+export const usage = `simulate [--world raft|peers|counters|all] [--seeds A..B | --seed N] [--minutes M] …
 
-  --world W       raft (the Raft core alone), peers (the full stack), or both (default), one after the other
+  --world W       raft (the Raft core alone), peers (the full stack), counters (a second state machine),
+                  or all (default), one after the other
   --seeds A..B    run these seeds (default 1..100)
   --seed N        run one seed, the same again each time
   --minutes M     run seeds upwards from the first until M minutes have passed, shared by the worlds
-  --events N      events under faults in each run (default: 5000 in raft, 2000 in peers)
+  --events N      events under faults in each run (default: 5000 in raft, 2000 in the others)
   --threads T     how many seeds run at once (default: one for each core)
   --keep-going    continue after a failure
   --without K,…   leave out whole kinds of fault, operation and noise
@@ -73,7 +74,7 @@ export function parseCommandLine(args: readonly string[]): Request | null {
   const [first, last] = single ? [integer('seed', values.seed), integer('seed', values.seed)] : range(values.seeds)
   const minutes = values.minutes === undefined ? null : minutesOf(values.minutes)
   return {
-    worlds: worldsNamed(values.world ?? 'both'),
+    worlds: worldsNamed(values.world ?? 'all'),
     first,
     last: minutes === null ? last : values.seeds === undefined ? Infinity : last,
     single,
@@ -115,9 +116,9 @@ function parse(args: readonly string[]) {
 }
 
 function worldsNamed(name: string): readonly WorldName[] {
-  const worlds = name === 'both' ? worldNames : worldNames.filter((world) => world === name)
+  const worlds = name === 'all' ? worldNames : worldNames.filter((world) => world === name)
   if (worlds.length === 0) {
-    throw new UsageError(`--world is ${worldNames.join(', ')} or both, not "${name}"`)
+    throw new UsageError(`--world is ${worldNames.join(', ')} or all, not "${name}"`)
   }
   return worlds
 }

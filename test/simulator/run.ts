@@ -1,6 +1,6 @@
 /**
- * The options and the result of a run, for both worlds: `raft` is the Raft core alone (`raft/simulate.ts`), `peers` are whole peers
- * (`peers/simulate.ts`).
+ * The options and the result of a run, for all worlds: `raft` is the Raft core alone (`raft/simulate.ts`), `peers` are whole peers
+ * (`peers/simulate.ts`), and `counters` are whole peers with a second state machine (`counters/simulate.ts`).
  */
 import type { CheckCost } from './check-costs.ts'
 import type { Coverage } from './coverage.ts'
@@ -8,7 +8,7 @@ import type { Violation } from './invariants/violation.ts'
 import type { Ordinals } from './ordinals.ts'
 import type { Occurrence } from './rhythm.ts'
 
-export type WorldName = 'raft' | 'peers'
+export type WorldName = 'raft' | 'peers' | 'counters'
 
 export interface RunOptions {
   /** Number of events before the faults end. */

@@ -1,7 +1,7 @@
-/** A common interface for both worlds. Each world is loaded only when it is needed. */
+/** A common interface for all worlds. Each world is loaded only when it is needed. */
 import type { Run, RunOptions, WorldName } from './run.ts'
 
-export const worldNames: readonly WorldName[] = ['raft', 'peers']
+export const worldNames: readonly WorldName[] = ['raft', 'peers', 'counters']
 
 export interface LoadedWorld {
   readonly defaultEvents: number
@@ -16,6 +16,10 @@ export async function loadWorld(name: WorldName): Promise<LoadedWorld> {
     const { defaultEvents, simulate } = await import('./raft/simulate.ts')
     const { required } = await import('./raft/required.ts')
     return { defaultEvents, required, run: async (seed, options) => simulate(seed, options) }
+  }
+  if (name === 'counters') {
+    const { defaultEvents, required, simulateCounters } = await import('./counters/simulate.ts')
+    return { defaultEvents, required, run: simulateCounters }
   }
   const { defaultEvents, simulatePeers } = await import('./peers/simulate.ts')
   const { required } = await import('./peers/required.ts')

@@ -27,10 +27,10 @@ import { isMember, membershipOf } from './memberships.ts'
 import { checkAgain, checkFates, checkHistories, checkLook, type Written } from './oracles.ts'
 import type { SimulatedPeer } from './peer.ts'
 import { cidOf } from './pin-options.ts'
+import type { PinsetWorld } from './pinset-world.ts'
 import { millisecond, second } from './swarm.ts'
 import { epochMs } from './wall-clock.ts'
 import { anyPeer } from './workload.ts'
-import type { World } from './world.ts'
 
 /** CIDs of nobody else. */
 const firstCid = 2_000_000
@@ -71,7 +71,7 @@ interface Slot {
 
 export class Clients {
   readonly recorder = new Recorder()
-  readonly #world: World
+  readonly #world: PinsetWorld
   readonly #swarm: ClientSwarm
   readonly #distort: Distort
   readonly #judge: 'histories' | 'log' | 'both'
@@ -80,7 +80,7 @@ export class Clients {
   readonly #written: Written[] = []
   #cids = 0
 
-  constructor(world: World, { distort, adjust, judge = 'both' }: ClientsInit = {}) {
+  constructor(world: PinsetWorld, { distort, adjust, judge = 'both' }: ClientsInit = {}) {
     const swarm = swarmOfClients(new Random(world.seed, stream))
     this.#world = world
     this.#swarm = adjust === undefined ? swarm : adjust(swarm)

@@ -4,11 +4,11 @@
  * A peer may report a problem or halt only if its disk has failed or was damaged. While it is a running member, it must not answer that it has
  * stopped.
  */
-import type { PinsetConsensus } from '@pinset/consensus'
 import { StoppedError, type LogFields } from '@pinset/interface'
 
 import { Violation } from '../invariants/violation.ts'
 import type { SimulatedPeer } from './peer.ts'
+import type { AnyReplica } from './stack.ts'
 
 /** @throws {Violation} */
 export function checkComplaint(
@@ -25,7 +25,7 @@ export function checkComplaint(
 /** @throws {Violation} */
 export function checkRefusal(
   { id, isStarting, isStopping }: SimulatedPeer,
-  consensus: PinsetConsensus,
+  consensus: AnyReplica,
   cause: unknown,
 ): void {
   const takesPart = !isStarting && !isStopping && consensus.status().haltedReason === null
@@ -35,11 +35,7 @@ export function checkRefusal(
 }
 
 /** @throws {Violation} a peer that has started shows less than its disk knew to be committed. */
-export function checkShown(
-  { id, isStopping }: SimulatedPeer,
-  consensus: PinsetConsensus,
-  committedIndex: number,
-): void {
+export function checkShown({ id, isStopping }: SimulatedPeer, consensus: AnyReplica, committedIndex: number): void {
   const { appliedIndex, haltedReason } = consensus.status()
   if (appliedIndex < committedIndex && haltedReason === null && !isStopping) {
     throw new Violation(

@@ -14,18 +14,18 @@ import { Violation } from '../invariants/violation.ts'
 import { checkWanted } from '../invariants/wanted-pins.ts'
 import type { Random } from '../random.ts'
 import type { SimulatedPeer } from './peer.ts'
+import type { PinsetWorld } from './pinset-world.ts'
 import { OWNERS } from './request-workload.ts'
 import type { Reply } from './responses.ts'
 import { millisecond } from './swarm.ts'
 import { anyPeer, type Calls } from './workload.ts'
-import type { World } from './world.ts'
 
-export function startListings(world: World, calls: Calls): void {
+export function startListings(world: PinsetWorld, calls: Calls): void {
   world.rhythms.repeat('operation', 'list', world.swarm.workload.list, (random) => list(world, calls, random))
 }
 
 /** Reads everything that a view knows, and compares it with the log. */
-export async function checkView(world: World, { name }: SimulatedPeer, view: PinsetView): Promise<void> {
+export async function checkView(world: PinsetWorld, { name }: SimulatedPeer, view: PinsetView): Promise<void> {
   const { revision } = view
   const records = await collect(view.pins())
   const requests = records.flatMap((record) => record.requests)
@@ -66,7 +66,7 @@ export async function checkView(world: World, { name }: SimulatedPeer, view: Pin
   })
 }
 
-function list(world: World, calls: Calls, random: Random): string | null {
+function list(world: PinsetWorld, calls: Calls, random: Random): string | null {
   const peer = anyPeer(world, random)
   if (peer === null) {
     return null
@@ -77,7 +77,7 @@ function list(world: World, calls: Calls, random: Random): string | null {
 }
 
 /** @param pause - in µs, before it is listed again; null: it is not. */
-function listAt(world: World, peer: SimulatedPeer, pause: number | null): Promise<Reply<void>> {
+function listAt(world: PinsetWorld, peer: SimulatedPeer, pause: number | null): Promise<Reply<void>> {
   const { process } = peer
   return peer.show(async (consensus: PinsetConsensus) => {
     const view = await consensus.state()

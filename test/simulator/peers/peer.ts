@@ -22,7 +22,7 @@ import { ObservedCore } from './observed-core.ts'
 import { Process } from './process.ts'
 import { Promises } from './promises.ts'
 import { asked, type Reply } from './responses.ts'
-import { createStack } from './stack.ts'
+import { type AnyReplica, createStack } from './stack.ts'
 import { States } from './states.ts'
 import type { SimulatedTransport } from './transport.ts'
 import { WallClock } from './wall-clock.ts'
@@ -41,7 +41,7 @@ export class SimulatedPeer implements Observed {
   storageId: string
   run = 0
   process: Process | null = null
-  consensus: PinsetConsensus | null = null
+  consensus: AnyReplica | null = null
   transport: SimulatedTransport | null = null
   /** As the core believes it. */
   log = new SimulatedLog()
@@ -226,15 +226,19 @@ export class SimulatedPeer implements Observed {
     this.isLost = false
   }
 
-  /** Ask this peer's consensus; what a crash leaves open is answered as unknown. */
-  ask<Value>(call: (consensus: PinsetConsensus) => Promise<Value>): Promise<Reply<Value>> {
-    return asked(this.process, this.consensus, call)
+  /** Ask this peer's consensus; what a crash leaves open is answered as unknown. `Running` must be what this world runs. */
+  ask<Value, Running extends AnyReplica = PinsetConsensus>(
+    call: (consensus: Running) => Promise<Value>,
+  ): Promise<Reply<Value>> {
+    return asked(this.process, this.consensus as Running | null, call)
   }
 
-  /** Ask it to show its pins. */
-  show<Value>(call: (consensus: PinsetConsensus) => Promise<Value>): Promise<Reply<Value>> {
+  /** Ask it to show its state. */
+  show<Value, Running extends AnyReplica = PinsetConsensus>(
+    call: (consensus: Running) => Promise<Value>,
+  ): Promise<Reply<Value>> {
     const { process } = this
-    return asked(process, this.consensus, async (consensus) => {
+    return asked(process, this.consensus as Running | null, async (consensus) => {
       try {
         return await call(consensus)
       } catch (err) {
@@ -285,7 +289,7 @@ export class SimulatedPeer implements Observed {
     }
     const shown = Math.min(this.promises.log.commitIndex, boot.lastIndex)
     this.guard(() => this.#found(storage, new SimulatedLog(boot.base, entries)))
-    const { transport, consensus, startAllocation } = createStack(world, this, process, {
+    const { transport, consensus, started } = createStack(world, this, process, {
       storage,
       createCore: (init, found) => (this.#core = new ObservedCore(world, this, process, init, found)),
       complains: (message, details) => this.#complains(process, message, details),
@@ -299,7 +303,7 @@ export class SimulatedPeer implements Observed {
     transport.isOpen = true
     await consensus.start()
     if (process.alive) {
-      startAllocation()
+      started()
       this.isStuck = this.isLost && consensus.status().haltedReason !== null && !this.control.canRejoin
       this.isStarting = false
       this.guard(() => checkShown(this, consensus, shown))

@@ -6,8 +6,8 @@ import type { Random } from '../random.ts'
 import { membersOf } from './memberships.ts'
 import type { SimulatedPeer } from './peer.ts'
 import { cidOf, drawOptions } from './pin-options.ts'
+import type { PinsetWorld } from './pinset-world.ts'
 import { idOf } from './request-model.ts'
-import type { World } from './world.ts'
 
 /** One name is the beginning of another, to test the keys of the indexes. */
 export const OWNERS = ['', 'al', 'alice']
@@ -19,7 +19,7 @@ export interface DrawnWrite {
 }
 
 /** A write for one CID. */
-export function drawWrite(world: World, peer: SimulatedPeer, random: Random): DrawnWrite {
+export function drawWrite(world: PinsetWorld, peer: SimulatedPeer, random: Random): DrawnWrite {
   const cid = drawCid(world, random)
   const known = drawKnown(world, random, cid)
   const owner = random.pick(OWNERS)
@@ -53,7 +53,7 @@ export function drawWrite(world: World, peer: SimulatedPeer, random: Random): Dr
 }
 
 /** A write for several CIDs, or a new quota. Some have a condition. */
-export function drawList(world: World, peer: SimulatedPeer, random: Random): DrawnWrite {
+export function drawList(world: PinsetWorld, peer: SimulatedPeer, random: Random): DrawnWrite {
   const first = random.int(world.swarm.workload.cids)
   const cids = Array.from({ length: random.between(1, 8) }, (_, at) => cidOf(first + at))
   const ifUnchangedSince = random.pick([0, Math.floor(peer.log.lastIndex / 2), undefined, undefined])
@@ -91,7 +91,7 @@ export function drawList(world: World, peer: SimulatedPeer, random: Random): Dra
 }
 
 /** Half of the writes share three CIDs, however many the seed has. */
-function drawCid(world: World, random: Random): CID {
+function drawCid(world: PinsetWorld, random: Random): CID {
   return cidOf(random.int(random.chance(0.5) ? 3 : world.swarm.workload.cids))
 }
 
@@ -99,7 +99,7 @@ function drawBytes(random: Random): number {
   return random.pick([0, 1, 10, 50, 100])
 }
 
-function drawRequest(world: World, random: Random, cid: CID): PinRequest {
+function drawRequest(world: PinsetWorld, random: Random, cid: CID): PinRequest {
   return {
     ...drawOptions(world, random),
     cid,
@@ -114,7 +114,7 @@ function drawRequest(world: World, random: Random, cid: CID): PinRequest {
 }
 
 /** As many members as the pin has allocated peers now. */
-function drawAllocations(world: World, random: Random, cid: CID): PinUpdate {
+function drawAllocations(world: PinsetWorld, random: Random, cid: CID): PinUpdate {
   const { members } = membersOf(world.checker.history.membership())
   const { length } = world.pinset.versionAt(cid).peers
   const first = random.int(members.length)
@@ -123,7 +123,7 @@ function drawAllocations(world: World, random: Random, cid: CID): PinUpdate {
 }
 
 /** A committed request for this CID. */
-function drawKnown(world: World, random: Random, cid: CID): StoredRequest | undefined {
+function drawKnown(world: PinsetWorld, random: Random, cid: CID): StoredRequest | undefined {
   const { requests } = world.pinset.versionAt(cid)
   return requests.length === 0 ? undefined : random.pick(requests)
 }

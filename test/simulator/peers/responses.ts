@@ -1,6 +1,4 @@
 /** The result of a call to a peer: a response, an error, or nothing because the process has ended. */
-import type { PinsetConsensus } from '@pinset/consensus'
-
 import type { Process } from './process.ts'
 
 export type Reply<Value> =
@@ -11,10 +9,10 @@ export type Reply<Value> =
   /** The peer was not running. */
   | { readonly kind: 'down' }
 
-export function asked<Value>(
+export function asked<Value, Running>(
   process: Process | null,
-  consensus: PinsetConsensus | null,
-  call: (consensus: PinsetConsensus) => Promise<Value>,
+  consensus: Running | null,
+  call: (consensus: Running) => Promise<Value>,
 ): Promise<Reply<Value>> {
   if (process === null || consensus === null) {
     return Promise.resolve({ kind: 'down' })

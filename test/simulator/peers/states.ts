@@ -11,7 +11,7 @@ import { Violation } from '../invariants/violation.ts'
 import type { World } from './world.ts'
 
 export class States {
-  /** As of the newest write that is done. */
+  /** As of the newest write that has begun. */
   meta: StateMeta = EMPTY_STATE_META
   readonly #world: World
   readonly #id: string
@@ -37,7 +37,8 @@ export class States {
     this.#holds(meta)
   }
 
-  written(write: StateWrite, isSynced: boolean): void {
+  /** A write begins. Views show it, even if it fails. */
+  written(write: StateWrite): void {
     const { meta } = write
     if (meta.appliedIndex <= this.meta.appliedIndex) {
       throw new Violation(
@@ -45,12 +46,13 @@ export class States {
         `${this.#id} writes a state at ${meta.appliedIndex} after one at ${this.meta.appliedIndex}`,
       )
     }
-    this.#world.pinset.written(this.#id, this.meta.appliedIndex, write)
+    this.#world.written(this.#id, this.meta.appliedIndex, write)
     this.#world.checker.monotonic.applied(this.#id, meta.appliedIndex)
     this.#holds(meta)
-    if (isSynced) {
-      this.#durableIndex = meta.appliedIndex
-    }
+  }
+
+  synced({ appliedIndex }: StateMeta): void {
+    this.#durableIndex = Math.max(this.#durableIndex, appliedIndex)
   }
 
   /** Callers can read this state, which may not be written yet. */

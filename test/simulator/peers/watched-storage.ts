@@ -101,8 +101,9 @@ export class WatchedStorage implements ReplicaStorage {
         return values
       },
       write: async (write, options) => {
+        this.#look(() => states.written(write))
         await inner.write(write, options)
-        this.#look(() => states.written(write, options.sync))
+        if (options.sync) this.#look(() => states.synced(write.meta))
       },
       snapshot: () => inner.snapshot(),
     }

@@ -1,6 +1,6 @@
-/** The requests of operators, and simple pins. Each request may fail, but all must end. */
+/** The requests of operators. Each request may fail, but all must end. */
+import { PinsetConsensus } from '@pinset/consensus'
 import type { MemberSettingsChange, PeerId } from '@pinset/interface'
-import type { CID } from 'multiformats/cid'
 
 import { LEAVE } from '../../../packages/cluster/src/rpc/methods.ts'
 import type { Random } from '../random.ts'
@@ -8,9 +8,8 @@ import type { Strike } from '../rhythm.ts'
 import { harmless } from './attempts.ts'
 import { isMember, membershipOf } from './memberships.ts'
 import type { SimulatedPeer } from './peer.ts'
-import { cidOf } from './pin-options.ts'
-import { drawList, drawWrite } from './request-workload.ts'
 import type { Reply } from './responses.ts'
+import type { AnyReplica } from './stack.ts'
 import { second } from './swarm.ts'
 import type { World } from './world.ts'
 
@@ -66,38 +65,10 @@ export function startWorkload(world: World, calls: Calls): void {
   const { workload } = world.swarm
   const start = (kind: string, mean: number, strike: Strike): void =>
     world.rhythms.repeat('operation', kind, mean, strike)
-  start('client', workload.operation, (random) => operate(world, calls, random))
   start('transfer', workload.transfer, (random) => transfer(world, calls, random))
   start('add-peer', workload.addPeer, (random) => addPeer(world, calls, random))
   start('change-vote', workload.changeVote, (random) => changeVote(world, calls, random))
   start('remove-peer', workload.removePeer, (random) => removePeer(world, calls, random))
-}
-
-function operate(world: World, calls: Calls, random: Random): string | null {
-  const { workload } = world.swarm
-  const peer = anyPeer(world, random)
-  if (peer === null) {
-    return null
-  }
-  if (random.chance(workload.read)) {
-    const consistency = random.chance(0.7) ? 'linearizable' : 'local'
-    calls.watch(`read of ${peer.name}`, read(peer, cidOf(random.int(workload.cids)), consistency))
-    return `read, ${peer.name}, ${consistency}`
-  }
-  const isList = random.chance(0.2)
-  const count = isList ? 1 : random.between(1, workload.burst)
-  for (let i = 0; i < count; i++) {
-    const { kind, send } = (isList ? drawList : drawWrite)(world, peer, random)
-    calls.watch(`${kind} at ${peer.name}`, peer.ask(send))
-  }
-  return `${isList ? 'a list' : `${count} writes`}, ${peer.name}`
-}
-
-export function read(peer: SimulatedPeer, cid: CID, consistency: 'linearizable' | 'local'): Promise<Reply<number>> {
-  return peer.show(async (consensus) => {
-    const { records } = await consensus.find([cid], { consistency })
-    return records[0]?.modifiedIndex ?? 0
-  })
 }
 
 function transfer(world: World, calls: Calls, random: Random): string | null {
@@ -108,7 +79,7 @@ function transfer(world: World, calls: Calls, random: Random): string | null {
   const to = random.chance(0.5) ? null : random.pick(world.peers)
   calls.watch(
     `transfer at ${peer.name}`,
-    peer.ask((consensus) => consensus.transferLeadership(to?.id ?? null)),
+    peer.ask((consensus: AnyReplica) => consensus.transferLeadership(to?.id ?? null)),
   )
   return `to ${to?.name ?? 'anybody'}, ${peer.name}`
 }
@@ -124,7 +95,7 @@ function addPeer(world: World, calls: Calls, random: Random): string | null {
   const newcomer = random.pick(out)
   calls.watch(
     `add-peer at ${peer.name}`,
-    peer.ask((consensus) => consensus.addPeer(newcomer.address)),
+    peer.ask((consensus: AnyReplica) => consensus.addPeer(newcomer.address)),
   )
   return `${newcomer.name}, ${peer.name}`
 }
@@ -143,8 +114,8 @@ function removePeer(world: World, calls: Calls, random: Random): string | null {
   const isForced = random.chance(0.5)
   calls.watch(
     `remove-peer at ${peer.name}`,
-    peer.ask(async (consensus) => {
-      if (!isForced) {
+    peer.ask(async (consensus: AnyReplica) => {
+      if (!isForced && consensus instanceof PinsetConsensus) {
         await movePinsAway(peer, leaves.id)
       }
       return await consensus.rmPeer(leaves.id)
@@ -175,7 +146,7 @@ function changeVote(world: World, calls: Calls, random: Random): string | null {
   const settings = random.pick(hasVote ? GIVE_VOTE : TAKE_VOTE)
   calls.watch(
     `change-vote at ${peer.name}`,
-    peer.ask((consensus) => consensus.changeMember(id, settings)),
+    peer.ask((consensus: AnyReplica) => consensus.changeMember(id, settings)),
   )
   return `${name} ${JSON.stringify(settings)}, ${peer.name}`
 }

@@ -1,13 +1,13 @@
 /**
- * One run of the whole software: virtual time, the peers, the network, the invariants, and the number of events.
+ * One run of the whole software: virtual time, the peers, the network, the invariants, and the number of events. A subclass adds the state machine.
  *
  * - Everything depends on the seed alone.
  * - An event is one input to one core, or one fault. At most half of the events are ticks.
  * - All promise callbacks run before the next event.
  * - The first violation ends the run.
  */
-import { EMPTY_STATE_META, MAX_VOTERS, type Member, type PeerId } from '@pinset/interface'
-import type { NodeId, UnreachableCause } from '@pinset/raft'
+import { EMPTY_STATE_META, MAX_VOTERS, type Member, type PeerId, type StateWrite } from '@pinset/interface'
+import type { Entry, Index, NodeId, UnreachableCause } from '@pinset/raft'
 import { type ReplicaStorage, extendChain } from '@pinset/replica'
 
 import { decodeMembershipEntry } from '../../../packages/replica/src/codec/membership-codec.ts'
@@ -25,9 +25,8 @@ import { withFleet } from './fleet.ts'
 import { firstEntry, membershipOf, membersOf } from './memberships.ts'
 import { healedClock, healedDisk, healedSlowness, noise } from './noise.ts'
 import { SimulatedPeer } from './peer.ts'
-import { PinRules } from './pin-rules.ts'
-import { PinsetModel } from './pinset-model.ts'
 import type { Process, ProcessHost } from './process.ts'
+import type { ReplicaParts, CreatedReplica } from './stack.ts'
 import { hex } from './states.ts'
 import {
   quickReads,
@@ -63,7 +62,7 @@ const ofFleet = 0x666c6565
 
 export type DistortStorage = (storage: ReplicaStorage) => ReplicaStorage
 
-export class World extends Timeline implements NetworkHost<Parcel>, ProcessHost {
+export abstract class World extends Timeline implements NetworkHost<Parcel>, ProcessHost {
   readonly seed: number
   readonly random: Random
   readonly swarm: Swarm
@@ -71,8 +70,6 @@ export class World extends Timeline implements NetworkHost<Parcel>, ProcessHost 
   readonly network: Network<Parcel>
   readonly peers: readonly SimulatedPeer[]
   readonly checker: Checker
-  readonly pinset = new PinsetModel((event) => this.count(event))
-  readonly pinRules = new PinRules(this)
   readonly digests = new EqualDigests()
   readonly crashPlan: CrashPlan | undefined
   readonly distortStorage: DistortStorage
@@ -115,6 +112,15 @@ export class World extends Timeline implements NetworkHost<Parcel>, ProcessHost 
     const ids = this.peers.map(({ id }) => id)
     this.network = new Network<Parcel>(this, this.random.fork(), ids, this.swarm.network)
   }
+
+  /** The production code with the state machine of this world, for one process of a peer. */
+  abstract createReplica(peer: SimulatedPeer, parts: ReplicaParts): CreatedReplica
+
+  /** A peer has written its state for the entries after `from`. @throws {Violation} */
+  abstract written(node: NodeId, from: Index, write: StateWrite): void
+
+  /** The next entry of the committed log, for the model. */
+  protected abstract committed(entry: Entry): void
 
   /** Make the disks and start everybody. */
   async begin(): Promise<void> {
@@ -264,9 +270,7 @@ export class World extends Timeline implements NetworkHost<Parcel>, ProcessHost 
         if (entry.kind === 'membership') this.#membershipCommitted(entry.data)
         this.#head = extendChain(this.#head, entry)
         machines.holds('the log', this.#followed, hex(this.#head))
-        for (const change of this.pinset.apply(entry)) {
-          this.pinRules.changed(entry, change)
-        }
+        this.committed(entry)
       }
     }
   }

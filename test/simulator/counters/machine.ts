@@ -1,0 +1,44 @@
+/** A second state machine, on a plain `Replica`: counters with compare-and-set. Unlike a pin, an addition shows if it is applied twice. */
+import type { StateMachine, Table } from '@pinset/replica'
+
+export type Command = { readonly id: number; readonly names: readonly string[] } &
+  /** The leader sets `seen` to the last writer of the first counter. It refuses a negative amount. */
+  (
+    | { readonly kind: 'add'; readonly amount: number; readonly seen?: number }
+    /** Changes each counter that has the value `from`. */
+    | { readonly kind: 'swap'; readonly from: number; readonly to: number }
+  )
+
+/** The values of the counters after the command. */
+export type Outcome = readonly number[]
+
+const json = {
+  encode: (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value)),
+  decode: <Value>(bytes: Uint8Array): Value => JSON.parse(Buffer.from(bytes).toString()) as Value,
+}
+
+/** A counter that is 0 has no row. */
+export const COUNTERS: Table<number> = { name: 'counter', ...json }
+/** For each counter, the id of the last command that has named it. */
+export const WRITERS: Table<number> = { name: 'writer', inMemory: true, ...json }
+
+export const counterMachine: StateMachine<Command, Outcome> = {
+  tables: [COUNTERS, WRITERS],
+  ...json,
+  keys: ({ names }) => names.map((name) => [COUNTERS, name]),
+  prepare: (command, context) => {
+    if (command.kind === 'swap') return command
+    return context.get(WRITERS, command.names.slice(0, 1)).then(([seen = 0]) => {
+      if (command.amount < 0) throw new Error('the amount is negative')
+      return { ...command, seen }
+    })
+  },
+  apply: (command, { rows }) =>
+    command.names.map((name) => {
+      const before = rows.get(COUNTERS, name) ?? 0
+      const after = command.kind === 'add' ? before + command.amount : before === command.from ? command.to : before
+      rows.set(COUNTERS, name, after === 0 ? undefined : after)
+      rows.set(WRITERS, name, command.id)
+      return after
+    }),
+}
