@@ -59,3 +59,8 @@ export function isLoopback(host: string): boolean {
 export function isLoopbackAddress(address: string): boolean {
   return /^\/(?:ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/u.test(address)
 }
+
+/** Replaces the password of a URL with `***`, for messages and logs. The URL need not be valid. Other texts stay as they are. */
+export function hidePassword(text: string): string {
+  return text.replace(/^(\w+:\/\/[^/:@]*:).*@/su, '$1***@')
+}
