@@ -3,7 +3,7 @@
  *
  * - There is one leader. All members have the same membership, log, commit index, state and digest.
  * - The right members vote, spread over the sites (`automatic-voters.ts`).
- * - Every call from before has ended.
+ * - Every call from before has ended, and every member writes what it has applied.
  * - A peer that is no member knows this, or has never been a member, or knows no member.
  */
 import type { RaftMembership } from '@pinset/raft'
@@ -31,9 +31,9 @@ export async function healAndWait(world: World, calls: Calls): Promise<void> {
   await until(world, () => (world.now < comparedAt ? 'the clocks are not compared' : null))
 }
 
-/** Waits until all calls have ended, the members agree, and `unfinished` finds nothing. */
+/** Waits until all calls have ended, the members agree and write their states, and `unfinished` finds nothing. */
 export async function settle(world: World, calls: Calls, unfinished: () => string | null = () => null): Promise<void> {
-  await until(world, () => unfinished() ?? unsettled(world) ?? unanswered(calls))
+  await until(world, () => unfinished() ?? unsettled(world) ?? unanswered(calls) ?? unwritten(world))
 }
 
 function heal(world: World): void {
@@ -134,6 +134,11 @@ function strangeness(peer: SimulatedPeer, membership: RaftMembership): string | 
   const known = [newest, log.membershipAt(Math.max(0, newest.index - 1))].flatMap(({ data }) => membersOf(data).members)
   const isMember = peer.consensus?.status().relation === 'member'
   return isMember && known.some(({ peerId }) => isIn(membership, peerId)) ? 'holds itself for a member' : null
+}
+
+function unwritten(world: World): string | null {
+  const peer = present(world).find(({ states, commitIndex }) => states.meta.appliedIndex < commitIndex)
+  return peer === undefined ? null : `${peer.name} has not written its state`
 }
 
 function unanswered(calls: Calls): string | null {
