@@ -19,6 +19,13 @@ export const consensusDriverMutants: readonly Mutant[] = [
     file: `${replica}/driver/applier.ts`,
     find: 'this.#isSuperseded = true\n    this.#entries = []',
     replace: 'this.#isSuperseded = true',
+    and: [
+      {
+        file: `${replica}/driver/applier.ts`,
+        find: '    if (this.#isSuperseded) return\n',
+        replace: '    if (this.#isSuperseded) return void (this.#isSuperseded = false)\n',
+      },
+    ],
     harm: 'Entries from before a snapshot wait to be applied after it. The peer cannot apply any more entries.',
   },
   {
