@@ -12,19 +12,21 @@ export type Command = { readonly id: number; readonly names: readonly string[] }
 /** The values of the counters after the command. */
 export type Outcome = readonly number[]
 
-const json = {
-  encode: (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value)),
-  decode: <Value>(bytes: Uint8Array): Value => JSON.parse(Buffer.from(bytes).toString()) as Value,
+function createJsonCodec<Value>(): { encode(value: Value): Uint8Array; decode(bytes: Uint8Array): Value } {
+  return {
+    encode: (value) => Buffer.from(JSON.stringify(value)),
+    decode: (bytes) => JSON.parse(Buffer.from(bytes).toString()) as Value,
+  }
 }
 
 /** A counter that is 0 has no row. */
-export const COUNTERS: Table<number> = { name: 'counter', ...json }
+export const COUNTERS: Table<number> = { name: 'counter', ...createJsonCodec<number>() }
 /** For each counter, the id of the last command that has named it. */
-export const WRITERS: Table<number> = { name: 'writer', inMemory: true, ...json }
+export const WRITERS: Table<number> = { name: 'writer', inMemory: true, ...createJsonCodec<number>() }
 
 export const counterMachine: StateMachine<Command, Outcome> = {
   tables: [COUNTERS, WRITERS],
-  ...json,
+  ...createJsonCodec<Command>(),
   keys: ({ names }) => names.map((name) => [COUNTERS, name]),
   prepare: (command, context) => {
     if (command.kind === 'swap') return command

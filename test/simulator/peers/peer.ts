@@ -227,6 +227,7 @@ export class SimulatedPeer implements Observed {
   }
 
   /** Ask this peer's consensus; what a crash leaves open is answered as unknown. `Running` must be what this world runs. */
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the caller knows its world
   ask<Value, Running extends AnyReplica = PinsetConsensus>(
     call: (consensus: Running) => Promise<Value>,
   ): Promise<Reply<Value>> {
@@ -234,6 +235,7 @@ export class SimulatedPeer implements Observed {
   }
 
   /** Ask it to show its state. */
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the caller knows its world
   show<Value, Running extends AnyReplica = PinsetConsensus>(
     call: (consensus: Running) => Promise<Value>,
   ): Promise<Reply<Value>> {
