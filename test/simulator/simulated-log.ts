@@ -258,3 +258,7 @@ export function sameLog(a: SimulatedLog, b: SimulatedLog): boolean {
   }
   return true
 }
+
+export function describeLog(log: SimulatedLog): string {
+  return `(${log.base.index}, ${log.lastIndex}] to term ${log.lastTerm}`
+}

@@ -14,7 +14,7 @@ import { createStorage, openStorage, type Storage } from '@pinset/storage'
 
 import type { Observed, StateAt } from '../invariants/checker.ts'
 import { Violation } from '../invariants/violation.ts'
-import { emptyBase, SimulatedLog, writtenCommitIndex } from '../simulated-log.ts'
+import { describeLog, emptyBase, SimulatedLog, writtenCommitIndex } from '../simulated-log.ts'
 import { checkComplaint, checkRefusal, checkShown } from './complaints.ts'
 import { DiskControl } from './disk-control.ts'
 import type { firstEntry } from './memberships.ts'
@@ -296,9 +296,6 @@ export class SimulatedPeer implements Observed {
       createCore: (init, found) => (this.#core = new ObservedCore(world, this, process, init, found)),
       complains: (message, details) => this.#complains(process, message, details),
     })
-    consensus.events.on('entries:apply', () => {
-      if (process.alive && world.swarm.comparesOften) this.guard(() => this.states.shown(consensus.status()))
-    })
     this.#storage = storage
     this.consensus = consensus
     this.transport = transport
@@ -329,7 +326,7 @@ export class SimulatedPeer implements Observed {
     if (!isKnown && !isReadOnly) {
       throw new Violation(
         'durable log',
-        `${this.id} finds ${describe(log)}, term ${hardState.term}, vote ${hardState.vote}; durable was ${describe(promises.log)}, term ${promises.hardState.term}, vote ${promises.hardState.vote}`,
+        `${this.id} finds ${describeLog(log)}, term ${hardState.term}, vote ${hardState.vote}; durable was ${describeLog(promises.log)}, term ${promises.hardState.term}, vote ${promises.hardState.vote}`,
       )
     }
     log.commitIndex = storage.log.boot.commitIndex
@@ -398,8 +395,4 @@ export class SimulatedPeer implements Observed {
       this.#world.startLater(this)
     }
   }
-}
-
-function describe(log: SimulatedLog): string {
-  return `(${log.base.index}, ${log.lastIndex}] to term ${log.lastTerm}`
 }

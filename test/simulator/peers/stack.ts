@@ -74,5 +74,8 @@ export function createStack(
       limits: swarm.limits,
     },
   })
+  replica.consensus.events.on('entries:apply', () => {
+    if (process.alive && swarm.comparesOften) peer.guard(() => peer.states.shown(replica.consensus.status()))
+  })
   return { ...replica, transport }
 }
