@@ -152,7 +152,9 @@ describe('PinTracker', () => {
 
     it('removes and hands over what a snapshot has removed and moved', async () => {
       await startTracker({ isAllocatedHere: ({ allocations }) => allocations.length === 0 })
-      const [removed, moved] = pinSome(2, 'p') as [Pin, Pin]
+      // Without a size, a row would wait for its report, and that step reads the pinset too.
+      const [removed, moved] = ['removed', 'moved'].map((name) => ({ ...pinOf(name), bytes: 1 })) as [Pin, Pin]
+      for (const pin of [removed, moved]) consensus.put(pin)
       for (const pin of [removed, moved]) await becomes(pin, 'pinned')
       // Only the rows tell of these pins now.
       vi.spyOn(ipfs, 'ownPins').mockImplementation(async function* () {})
@@ -160,6 +162,7 @@ describe('PinTracker', () => {
       consensus.putSilently({ ...moved, allocations: [memberOf('other').peerId] })
       consensus.emit('snapshot:install', { revision: consensus.status().appliedIndex })
       await becomes(removed, 'unpinned')
+      await eventually(() => expect(ipfs.calls).toContain(`unpin ${removed.cid.toString()}`))
       await eventually(async () =>
         expect(await responseFor(moved)).toMatchObject({ status: 'unpin_queued', copy: { state: 'complete' } }),
       )

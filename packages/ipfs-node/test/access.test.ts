@@ -64,6 +64,8 @@ describe('a private node', () => {
     await setRoots(node, 'public', root, 'first', 'direct')
     must(outsider.running).access.setMembers([await node.id()])
     await outsider.connect(node)
+    // The transfer of a DAG dials only the addresses of siblings.
+    outsider.peerWith(await node.address())
     await outsider.block(root)
     await expect(outsider.pin(root, { signal: AbortSignal.timeout(1_000) })).rejects.toThrow('timeout')
     expect(await outsider.hasBlocks([hidden])).toEqual([false])
