@@ -1,4 +1,5 @@
 import * as fc from 'fast-check'
+import { CID } from 'multiformats/cid'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -41,6 +42,13 @@ describe('CopyTable', () => {
     expect(await table.take('unpin', 10)).toEqual([])
     await table.finish([[row, { queue: null, mode: 'recursive' }]])
     expect(await table.take('unpin', 10)).toMatchObject([{ mode: null, status: 'unpinning' }])
+  })
+
+  it('gives CIDs that keep no large buffer in memory, because the list of changed pins keeps them', async () => {
+    // Only version 0 is a view of the bytes that it was decoded from.
+    await table.begin([work('a', { cid: CID.createV1(0x70, cidOf('a').multihash).toV0() })])
+    const [{ cid }] = (await table.take('new', 10)) as [Row]
+    expect(cid.bytes.buffer.byteLength).toBeLessThanOrEqual(1024)
   })
 
   it.each([

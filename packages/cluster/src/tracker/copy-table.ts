@@ -7,7 +7,8 @@
  * The table is a cache. If it is lost, the tracker compares the whole pinset with the IPFS node again.
  */
 import type { PinStatus } from '@pinset/interface'
-import { CID } from 'multiformats/cid'
+import { cidFromBytes } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 
@@ -246,7 +247,7 @@ export class CopyTable {
 
   readonly #withCid = (row: StoredRow): Row => {
     try {
-      return Object.assign(row, { cid: CID.decode(Buffer.from(row.key, 'hex')) })
+      return Object.assign(row, { cid: cidFromBytes(Buffer.from(row.key, 'hex')) })
     } catch {
       throw this.#database.reportDamage(`the key ${row.key} is not a CID`)
     }
