@@ -1,7 +1,7 @@
 /**
  * The latest events in memory, for any number of readers. They all read the same objects, so a reader costs little.
  *
- * When the buffer is full, the oldest events leave it. A reader that still needs one of them gets a `RevisionGoneError`.
+ * The oldest events leave the buffer when it is full, or when they are old and it has many. A reader that still needs one of them gets a `RevisionGoneError`.
  */
 import { type AbortOptions, type ClusterEvent, RevisionGoneError } from '@pinset/interface'
 import { addAbortListener } from 'node:events'
@@ -12,7 +12,14 @@ interface Batch {
   /** The revision of the pinset after these events. */
   readonly revision: number
   readonly bytes: number
+  /** Of `performance.now()`. */
+  readonly addedMs: number
 }
+
+/** A reader that has lost its connection is back within this time. Without a limit, steady work would slowly fill the whole buffer. */
+const MAX_AGE_MS = 5 * 60_000
+/** About 450 pins. So a program can ask a quiet cluster for its changes once a day. */
+const ALWAYS_KEPT_BYTES = 1 << 20
 
 export class EventBuffer {
   readonly #maxBytes: number
@@ -39,10 +46,12 @@ export class EventBuffer {
       if ('revision' in event) this.#revision = event.revision
       bytes += bytesOf(event)
     }
-    this.#kept.set(this.#end, { events, revision: this.#revision, bytes })
+    const addedMs = performance.now()
+    this.#kept.set(this.#end, { events, revision: this.#revision, bytes, addedMs })
     this.#end += 1
     this.#bytes += bytes
-    while (this.#bytes > this.#maxBytes) this.#removeFirst()
+    const isFirstOld = (): boolean => (this.#kept.get(this.#first) as Batch).addedMs < addedMs - MAX_AGE_MS
+    while (this.#bytes > this.#maxBytes || (this.#bytes > ALWAYS_KEPT_BYTES && isFirstOld())) this.#removeFirst()
     this.#wakeAll()
   }
 
