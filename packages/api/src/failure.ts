@@ -4,7 +4,7 @@
  * After 4xx, 501, 502, 503 and 507 nothing has changed. After 500 and 504 a write may have taken effect.
  */
 import type { RouteDefinition } from '@pinset/endpoints'
-import { messageOf, errorClass } from '@pinset/interface'
+import { errorClass, firstError, messageOf } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 /** A failed `write` may have taken effect, unless the error says otherwise. A `read` changes nothing. */
@@ -112,7 +112,8 @@ export interface Failure {
 }
 
 /** Turns any error into a response. @param effect - a time-out of a `write` gets the status 504. */
-export function toFailure(error: unknown, effect: Effect): Failure {
+export function toFailure(thrown: unknown, effect: Effect): Failure {
+  const error = firstError(thrown)
   const { name = 'Error', code: given, modifiedIndex, retryAfterSeconds } = (error ?? {}) as Partial<Error & Failure>
   // The code of a `DOMException` is a number.
   const code = typeof given === 'string' ? given : 'ERR_INTERNAL'

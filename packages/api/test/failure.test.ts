@@ -70,3 +70,9 @@ describe('failure.ts', () => {
     }
   })
 })
+
+it('responds with the first error if the clean-up has failed too', () => {
+  const first = Object.assign(new Error('the disk is full'), { code: 'ERR_NO_SPACE' })
+  const both = Object.assign(new Error('An error was suppressed'), { suppressed: first })
+  expect(toFailure(both, 'write')).toMatchObject({ status: 507, code: 'ERR_NO_SPACE', message: 'the disk is full' })
+})

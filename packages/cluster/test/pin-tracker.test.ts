@@ -168,6 +168,16 @@ describe('PinTracker', () => {
       )
     })
 
+    it('lets the IPFS node collect garbage only after a preparation that has succeeded', async () => {
+      const notice = Promise.withResolvers<void>()
+      const next = vi.spyOn(ipfs, 'nextCollection').mockReturnValueOnce(notice.promise)
+      await startTracker()
+      const prepare = vi.spyOn(tracker, 'reconciled').mockRejectedValueOnce(new Error('the disk is busy'))
+      notice.resolve()
+      await eventually(() => expect(next).toHaveBeenCalledTimes(2))
+      expect(prepare).toHaveBeenCalledTimes(2)
+    })
+
     it('removes an adopted pin with its CID, but adopts only what the pinset has', async () => {
       await startTracker()
       const pins = [pinOf('listed'), pinOf('not in the pinset')] as const

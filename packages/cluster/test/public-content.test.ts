@@ -138,6 +138,16 @@ describe('PublicContent with a Kubo', () => {
     await expect(running.getBlock(leaf)).rejects.toMatchObject(REFUSED)
   })
 
+  it.each([{ maxPins: 0 }, { maxBlocks: 1 }, { maxLinks: 1 }])(
+    'says "no parent" only after a whole walk: %o',
+    async (limits) => {
+      const whole = await startWithKubo()
+      expect(await whole.content.parentOf(cidOf('other'), {})).toBeUndefined()
+      const { content, leaf } = await startWithKubo(limits)
+      await expect(content.parentOf(leaf, {})).rejects.toThrow('has not read all')
+    },
+  )
+
   it('serves shared blocks for the version that remains', async () => {
     const { consensus, content, store, isServed, root, middle, leaf } = await startWithKubo({ maxPins: 0 })
     const next = store([middle, 'version 2'])

@@ -35,6 +35,8 @@ export class PublicBlocks {
   readonly #pins = new LinkCache<CID>()
   /** Another walk may find more than the last one. */
   #isOutdated = true
+  /** The last walk has stayed within its limits. */
+  #wasWhole = false
   /** When the next walk may begin, as in `performance.now()`. */
   #nextWalkMs = 0
   readonly #stopped = new AbortController()
@@ -54,6 +56,11 @@ export class PublicBlocks {
   /** While this is true, an unknown block may still turn out to be public. */
   get isWalking(): boolean {
     return this.#walk !== null
+  }
+
+  /** Whether the last walk has read all blocks of the present public pins. */
+  get isComplete(): boolean {
+    return this.#wasWhole && !this.#isOutdated && !this.isWalking
   }
 
   /** A recursive pin that contains this CID, and was public. The codec must match, because the same bytes may have other links under another codec. */
@@ -94,6 +101,7 @@ export class PublicBlocks {
   async #walkPins(work: Work, signal: AbortSignal): Promise<void> {
     const { consensus, content } = this.#components
     const { maxPins, maxBlocks, maxBytes, maxLinks } = this.#limits
+    this.#wasWhole = false
     const queue = new Map<string, { readonly pin: CID; readonly cid: CID }>()
     const enqueue = (pin: CID, cid: CID): void => {
       if (cid.code !== RAW && queue.size < maxBlocks && !queue.has(keyOf(cid))) queue.set(keyOf(cid), { pin, cid })
@@ -121,6 +129,7 @@ export class PublicBlocks {
       work.bytes += block?.byteLength ?? 0
       work.links += links.length
     }
+    this.#wasWhole = queue.size < maxBlocks
   }
 }
 

@@ -131,10 +131,11 @@ export class PublicContent implements Startable {
     }
   }
 
-  /** A recursive public pin that contains this CID, as far as the IPFS node of this peer shows it. */
+  /** A recursive public pin that contains this CID, as far as the IPFS node of this peer shows it. @throws {Error} when this is not certain. */
   async parentOf(cid: CID, options: AbortOptions): Promise<CID | undefined> {
-    const { grant, isSearching } = await this.#pinAbove(cid, undefined, options)
-    if (grant === undefined && isSearching) throw new Error('this peer still reads its public pins')
+    const { grant } = await this.#pinAbove(cid, undefined, options)
+    const isCertain = this.#hasCaughtUp && (this.#components.access !== undefined || this.#blocks.isComplete)
+    if (grant === undefined && !isCertain) throw new Error('this peer has not read all its public pins')
     return grant?.cid
   }
 

@@ -105,9 +105,13 @@ export class PinTracker implements Startable {
     this.#steps = createSteps(this.#parts, settings)
     this.uploads = new Uploads(base, signal)
     const { ipfs, logger } = components
+    let isPreparing = false
     this.#collectionGuard = new Worker({ task: 'prepare a garbage collection', logger }, async (round) => {
-      await ipfs.nextCollection({ signal: round })
+      // This call lets the waiting collection begin. So repeat a failed preparation first.
+      if (!isPreparing) await ipfs.nextCollection({ signal: round })
+      isPreparing = true
       await this.reconciled(round)
+      isPreparing = false
       return 0
     })
   }
