@@ -153,7 +153,9 @@ describe('PinTracker', () => {
 
     it('removes and hands over what a snapshot has removed and moved', async () => {
       await startTracker({ isAllocatedHere: ({ allocations }) => allocations.length === 0 })
-      const [removed, moved] = pinSome(2, 'p') as [Pin, Pin]
+      // Without a size, a row would wait for its report, and that step reads the pinset too.
+      const [removed, moved] = ['removed', 'moved'].map((name) => ({ ...pinOf(name), bytes: 1 })) as [Pin, Pin]
+      for (const pin of [removed, moved]) consensus.put(pin)
       for (const pin of [removed, moved]) await becomes(pin, 'pinned')
       // Only the rows tell of these pins now.
       vi.spyOn(ipfs, 'ownPins').mockImplementation(async function* () {})
@@ -161,9 +163,20 @@ describe('PinTracker', () => {
       consensus.putSilently({ ...moved, allocations: [memberOf('other').peerId] })
       consensus.emit('snapshot:install', { revision: consensus.status().appliedIndex })
       await becomes(removed, 'unpinned')
+      await eventually(() => expect(ipfs.calls).toContain(`unpin ${removed.cid.toString()}`))
       await eventually(async () =>
         expect(await responseFor(moved)).toMatchObject({ status: 'unpin_queued', copy: { state: 'complete' } }),
       )
+    })
+
+    it('lets the IPFS node collect garbage only after a preparation that has succeeded', async () => {
+      const notice = Promise.withResolvers<void>()
+      const next = vi.spyOn(ipfs, 'nextCollection').mockReturnValueOnce(notice.promise)
+      await startTracker()
+      const prepare = vi.spyOn(tracker, 'reconciled').mockRejectedValueOnce(new Error('the disk is busy'))
+      notice.resolve()
+      await eventually(() => expect(next).toHaveBeenCalledTimes(2))
+      expect(prepare).toHaveBeenCalledTimes(2)
     })
 
     it('removes an adopted pin with its CID, but adopts only what the pinset has', async () => {
