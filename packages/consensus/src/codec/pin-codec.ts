@@ -73,7 +73,7 @@ export const allocations = field.list(peerId, LOG_LIMITS.maxMembers)
 export const size = optional(field.int({ max: 2 ** 48 }))
 /** A request without its CID, as in the row of its pin. */
 export const rowRequest = requestOptions.extend({ name, createdMs: timeMs, version: field.int() })
-export const loggedRequest = rowRequest.extend({ cid, allocations, bytes: size })
+const loggedRequest = rowRequest.extend({ cid, allocations, bytes: size })
 const wholePin = options.extend({ cid, name, allocations, timestampMs: timeMs, bytes: size })
 
 export const { encode: encodeRequest } = createCodec('pin', pb.Pin, rowRequest)
@@ -130,7 +130,7 @@ function column<Value>(values: readonly Value[]): readonly Value[] {
   return values.some(Boolean) ? values : []
 }
 
-export const manyPins = field.mapped(pinList, {
+const manyPins = field.mapped(pinList, {
   encode: (pins: readonly LoggedRequest[]) => {
     const allocatedPeers = [...new Set(pins.flatMap((pin) => pin.allocations))].sort()
     const options: Options[] = []
@@ -169,7 +169,7 @@ export const manyPins = field.mapped(pinList, {
   },
 })
 
-export const removal = z.object({
+const removal = z.object({
   cid,
   owner: optional(owner),
   requestId: optional(pinRequestId),
@@ -177,7 +177,7 @@ export const removal = z.object({
 })
 /** Selects requests for one CID. See `UnpinWriteOptions`. */
 export type Removal = ValueOf<typeof removal>
-export const removals = field.list(removal, maxPins)
+const removals = field.list(removal, maxPins)
 
 /** @throws {InvalidRequestError} */
 export function toRemoval(removed: CID | PinRequestId, { owner }: Pick<Removal, 'owner'>): Removal {
@@ -189,7 +189,7 @@ export function toRemoval(removed: CID | PinRequestId, { owner }: Pick<Removal, 
 
 const update = z.object({ cid, bytes: size, allocations })
 export type LoggedUpdate = ValueOf<typeof update>
-export const updates = field.list(update, maxPins)
+const updates = field.list(update, maxPins)
 
 /** What a client asks for. */
 export const pinsetRequest = field.oneof({

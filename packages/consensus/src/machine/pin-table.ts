@@ -128,7 +128,8 @@ export class PinWriter {
     const ownMs = this.#createdMs.get(given.owner) ?? nextCreatedMs(rows, given.owner, timeMs)
     this.#createdMs.set(given.owner, ownMs)
     let createdMs = Math.max(given.createdMs, ownMs, 1)
-    while (row !== undefined && replacedBy({ ...given, createdMs }, row) !== undefined) createdMs += 1
+    if (row === undefined) return createdMs
+    while (replacedBy({ ...given, createdMs }, row) !== undefined) createdMs += 1
     return createdMs
   }
 

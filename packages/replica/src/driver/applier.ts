@@ -267,7 +267,7 @@ export class Applier<Command, Outcome> {
       writing = Promise.reject(new StateMachineError('to encode a row', err))
     }
     const ended = writing.catch((err: unknown) => this.#fail(toError(err)))
-    this.#writing = Promise.all([this.#writing, ended]).then(() => {})
+    this.#writing = this.#writing.then(() => ended)
     return writing
   }
 
@@ -320,7 +320,7 @@ export class Applier<Command, Outcome> {
 }
 
 /** The rows that the commands of these entries are about. */
-export function listKeys<Command>(
+function listKeys<Command>(
   machine: StateMachine<Command, unknown>,
   entries: readonly DecodedEntry<Command>[],
 ): readonly RowName[] {

@@ -121,13 +121,15 @@ export class AppliedState implements Rows {
 
   /** Reads rows in the background, if they are many. No transaction may run until the promise resolves. */
   prefetch(names: readonly RowName[]): Promise<void> | null {
-    if (names.length <= MAX_BLOCKING_READS) return null
+    return names.length <= MAX_BLOCKING_READS ? null : this.#readMissing(names)
+  }
+
+  async #readMissing(names: readonly RowName[]): Promise<void> {
     const missing = names.filter(([table, key]) => this.#find(table, toId(key)) === undefined)
     const keys = missing.map(([table, key]) => toRowKey(table, key))
-    return this.store.getMany(keys).then((stored) => {
-      for (const [at, [table, key]] of missing.entries())
-        this.#add(table, toId(key), (keys[at] as RowKey).key, stored[at])
-    })
+    const stored = await this.store.getMany(keys)
+    for (const [at, [table, key]] of missing.entries())
+      this.#add(table, toId(key), (keys[at] as RowKey).key, stored[at])
   }
 
   /** Runs `change`. If it throws, or a read fails, nothing has changed. */
@@ -188,9 +190,10 @@ export class AppliedState implements Rows {
     this.#cells = new Map()
     this.#cellCount = 0
     this.needsSync &&= !options.sync
-    return writing.then(() => {
+    const forget = (): void => {
       this.#unwritten = this.#unwritten.filter((each) => each !== cells)
-    })
+    }
+    return writing.then(forget)
   }
 
   #find(table: Table<unknown>, id: string): Cell | undefined {
