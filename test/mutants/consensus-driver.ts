@@ -84,8 +84,8 @@ export const consensusDriverMutants: readonly Mutant[] = [
   {
     id: 'c-behind-failed-write-is-forgotten',
     file: `${replica}/state/applied-state.ts`,
-    find: 'return writing.then(() => {',
-    replace: 'return writing.finally(() => {',
+    find: 'return writing.then(forget)',
+    replace: 'return writing.finally(forget)',
     harm: 'A peer with a full disk shows old rows at a new revision.',
     test: { file: 'packages/replica/test/state/applied-state.test.ts' },
   },

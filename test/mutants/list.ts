@@ -15,6 +15,7 @@ import { raftMembershipMutants } from './raft-membership.ts'
 import { requestMutants } from './requests.ts'
 import { storageFailureMutants } from './storage-failures.ts'
 import { storageMutants } from './storage.ts'
+import { transportMutants } from './transport.ts'
 import { userMutants } from './users.ts'
 
 export const mutants: readonly Mutant[] = [
@@ -23,6 +24,7 @@ export const mutants: readonly Mutant[] = [
   ...raftMembershipMutants,
   ...storageMutants,
   ...storageFailureMutants,
+  ...transportMutants,
   ...consensusMutants,
   ...consensusDriverMutants,
   ...consensusMembershipMutants,

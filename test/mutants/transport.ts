@@ -1,0 +1,33 @@
+/** Mutants that give a stranger a link on the libp2p node of a program, where only the proof of the secret keeps strangers out. */
+import type { Mutant } from './mutant.ts'
+
+const file = 'packages/transport/src/network/shared-network.ts'
+const tests = 'packages/transport/test/shared-node.test.ts'
+const replayedProof = { file: tests, name: 'gives a stranger no proof' }
+
+export const transportMutants: readonly Mutant[] = [
+  {
+    id: 't-proof-of-the-request-is-not-checked',
+    file,
+    find: "this.#secrets.find((each) => includes(request, prove(each, 'request', peer, this.localPeer)))",
+    replace: 'this.#secrets.find(() => request.length > 0)',
+    harm: 'A stranger who dials a member gets a link.',
+    test: replayedProof,
+  },
+  {
+    id: 't-proof-of-the-response-is-not-checked',
+    file,
+    find: "!this.#secrets.some((secret) => includes(response, prove(secret, 'response', peer, this.localPeer)))",
+    replace: 'response.length === 0',
+    harm: 'A stranger whom a member dials gets a link.',
+    test: replayedProof,
+  },
+  {
+    id: 't-proof-names-no-peers',
+    file,
+    find: '${step} ${from} ${to}',
+    replace: '${step}',
+    harm: 'A stranger gets a link with the proof that a member has sent to it.',
+    test: replayedProof,
+  },
+]
