@@ -15,22 +15,26 @@ const cli = join(repository, 'packages', 'cli')
 /** By compiled file: what to find, and what the next release has there. */
 const CHANGES: Readonly<Record<string, readonly (readonly [string, string])[]>> = {
   'consensus/dist/codec/limits.js': [['OPERATION_VERSION = 1', 'OPERATION_VERSION = VERSION_HERE']],
-  'consensus/dist/codec/entry-codec.js': [
-    [
-      'const MESSAGES = ',
-      `const messageOf = (kind, version) => (kind === 'unpin' && version >= 2 ? newUnpinMessage : MESSAGES[kind]);
-       const newUnpinMessage = createCodec('operation', pb.UnpinManyOperation, field.mapped(common.extend({ removals }), {
-         encode: ({ removal, ...rest }) => ({ ...rest, removals: [removal] }),
-         decode: ({ removals: [removal], ...rest }) => ({ ...rest, removal }),
-       }), maxOperation);
-       const MESSAGES = `,
-    ],
-    ['MESSAGES[operation.kind].encode(', 'messageOf(operation.kind, operation.version).encode('],
-    ['MESSAGES[kind].decode(', 'messageOf(kind, version).decode('],
-  ],
-  // As if lists of pins were new. An old peer knows them, but a new one must not send them to it.
-  'consensus/dist/codec/rpc-messages.js': [
+  'consensus/dist/codec/command-codec.js': [
+    // As if lists of pins were new. An old peer knows them, but a new one must not send them to it.
     ['ADDED_IN_VERSION = Object.freeze({})', "ADDED_IN_VERSION = Object.freeze({ 'pin-many': 2 })"],
+    // The new form begins with a byte that begins no protobuf message. So an old peer cannot read it.
+    [
+      'export const commandCodec = ',
+      `export const commandCodec = {
+         encode: (command) => (command.hasNewForm ? Uint8Array.of(7, ...oldForm.encode(command)) : oldForm.encode(command)),
+         decode: (bytes) => (bytes[0] === 7 ? { ...oldForm.decode(bytes.subarray(1)), hasNewForm: true } : oldForm.decode(bytes)),
+       };
+       const oldForm = `,
+    ],
+  ],
+  'consensus/dist/pinset-consensus.js': [
+    [
+      'const committed = await ',
+      `const proposeNewForm = () => this.propose({ ...toCommand(request, options), hasNewForm: true }, { signal: options.signal, version: 2 })
+         .catch((err) => { if (err.code !== 'ERR_REFUSED') throw err });
+       const committed = (request.kind === 'unpin' && await proposeNewForm()) || await `,
+    ],
   ],
 }
 
