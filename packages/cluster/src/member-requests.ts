@@ -51,10 +51,9 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     // Nobody can read the copies of a node that does not work.
     rpc.handle(COMPLETE, async (cids) => (components.watch.error === null ? await tracker.complete(cids) : [])),
     rpc.handle(RECOVER, (cid) => tracker.recover(cid).then(() => null)),
-    rpc.handle(COLLECT_GARBAGE, async (_, { signal }) => {
-      await tracker.reconciled(signal)
-      return await ipfs.collectGarbage({ signal })
-    }),
+    rpc.handle(COLLECT_GARBAGE, (_, { signal }) =>
+      tracker.guardCollection(() => ipfs.collectGarbage({ signal }), signal),
+    ),
     rpc.handle(VERIFY, (cids, { signal }) => tracker.verify(cids, signal)),
     rpc.handle(LEAVE, ({ peerId }) => allocator.leave(peerId)),
     rpc.handle(REBALANCE, ({ dryRun }, { signal }) => allocator.rebalance(dryRun, signal)),

@@ -32,6 +32,15 @@ describe('PinTracker in a burst of writes', () => {
     await eventually(() => expect(ipfs.pinned.size).toBe(1))
   })
 
+  it('pins at once with a Kubo, which may collect garbage at any time', async () => {
+    ipfs.ownCollections = undefined
+    await startTracker()
+    await eventually(() => expect(tracker.isBehind).toBe(false))
+    beginBurst()
+    consensus.put(film)
+    await eventually(() => expect(ipfs.pinned.size).toBe(1))
+  })
+
   it('does not count the copy of a removed pin for a new pin', async () => {
     await startTracker()
     consensus.put(film)

@@ -1,4 +1,4 @@
-import { OverloadedError, type Pin, silentLogger } from '@pinset/interface'
+import { OverloadedError, type OwnCollections, type Pin, silentLogger } from '@pinset/interface'
 import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { writeFile } from 'node:fs/promises'
@@ -171,12 +171,30 @@ describe('PinTracker', () => {
 
     it('lets the IPFS node collect garbage only after a preparation that has succeeded', async () => {
       const notice = Promise.withResolvers<void>()
-      const next = vi.spyOn(ipfs, 'nextCollection').mockReturnValueOnce(notice.promise)
+      const collections = ipfs.ownCollections as OwnCollections
+      vi.spyOn(collections, 'next').mockReturnValueOnce(notice.promise).mockResolvedValueOnce()
+      const run = vi.spyOn(collections, 'run')
       await startTracker()
       const prepare = vi.spyOn(tracker, 'reconciled').mockRejectedValueOnce(new Error('the disk is busy'))
       notice.resolve()
-      await eventually(() => expect(next).toHaveBeenCalledTimes(2))
+      await eventually(() => expect(run).toHaveBeenCalledOnce())
       expect(prepare).toHaveBeenCalledTimes(2)
+    })
+
+    it('pins the stored content of a snapshot that arrives just before a garbage collection', async () => {
+      consensus.members.push(memberOf('leader'))
+      await startTracker()
+      await eventually(() => expect(tracker.isBehind).toBe(false))
+      const pin = pinOf('from the snapshot')
+      ipfs.local.add(pin.cid.toString())
+      const find = consensus.find.bind(consensus)
+      vi.spyOn(consensus, 'find').mockImplementation(async (cids, options) => {
+        if (options?.consistency !== 'linearizable') return await find(cids, options)
+        consensus.putSilently(pin)
+        consensus.emit('snapshot:install', { revision: 1 })
+        return await find(cids, options)
+      })
+      expect(await tracker.guardCollection(async () => ipfs.pinned.size, new AbortController().signal)).toBe(1)
     })
 
     it('removes an adopted pin with its CID, but adopts only what the pinset has', async () => {

@@ -2,14 +2,20 @@ import { type IpfsAccess, type IpfsRoot, silentLogger } from '@pinset/interface'
 import * as fc from 'fast-check'
 import { once } from 'node:events'
 import { setImmediate as turn } from 'node:timers/promises'
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
+import { leaf, parent, storeAndPin } from '../../ipfs-connector/test/conformance/blocks.ts'
+import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
+import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
 import { WritePace } from '../src/monitor/write-pace.ts'
-import { followPublicRoots } from '../src/privacy/public-roots.ts'
+import { PublicContent } from '../src/privacy/public-content.ts'
+import { PublicRoots } from '../src/privacy/public-roots.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { cidOf, pinOf } from './fakes/samples.ts'
 
 const WAIT = { timeout: 20_000, interval: 2 }
+const waitForAbort: IpfsAccess['undecided'] = ({ signal = AbortSignal.abort() } = {}) =>
+  once(signal, 'never', { signal })
 
 /** `roots` has the mode of each CID that the node knows as public. `calls` has what it was told. */
 function start(maxChanges?: number, consensus = new FakeConsensus()) {
@@ -19,7 +25,7 @@ function start(maxChanges?: number, consensus = new FakeConsensus()) {
     provenance: async () => [],
     listBlocks: async () => ({ checksums: [], position: '', isComplete: false }),
     publicPins: async () => [],
-    undecided: ({ signal = AbortSignal.abort() } = {}) => once(signal, 'never', { signal }),
+    undecided: waitForAbort,
     async setRoots(changes, part) {
       await turn()
       calls.push(changes)
@@ -34,7 +40,7 @@ function start(maxChanges?: number, consensus = new FakeConsensus()) {
   const watch = { store, onCheck: () => () => {}, check: () => new Promise<never>(() => {}) }
   const privateContent = { check: async () => [] }
   const pace = new WritePace()
-  const following = followPublicRoots(
+  const following = new PublicRoots(
     { consensus, access, watch, privateContent, pace, logger: silentLogger },
     maxChanges,
   )
@@ -43,7 +49,35 @@ function start(maxChanges?: number, consensus = new FakeConsensus()) {
   return { consensus, roots, calls, pace, [Symbol.asyncDispose]: stop }
 }
 
-describe('followPublicRoots', () => {
+describe('PublicRoots', () => {
+  it('lets `parentOf` find a public pin in a burst, and right after a restart of the node', async () => {
+    const [nodes, consensus, pace] = [new TestNodes(), new FakeConsensus(), new WritePace()]
+    onTestFinished(() => nodes.close())
+    const { ipfs, directory, api, running } = await nodes.start({ isPrivate: true })
+    const watch = new IpfsWatch({ ipfs, logger: silentLogger })
+    const privateContent = { check: async () => [] }
+    // A failure of this call would tell of the restart.
+    const access: IpfsAccess = { ...ipfs.access, undecided: waitForAbort }
+    const roots = new PublicRoots({ consensus, access, watch, privateContent, pace, logger: silentLogger })
+    const content = new PublicContent({ consensus, access, roots, content: ipfs })
+    for (const part of [roots, content]) {
+      onTestFinished(() => part.stop())
+      await part.start()
+    }
+    const inner = leaf()
+    const { cid } = await storeAndPin(ipfs, parent(inner), inner)
+    // Without certainty, it throws. On a loaded machine, that may happen.
+    const findParent = (): Promise<string> => vi.waitFor(() => content.parentOf(inner.cid, {}).then(String), WAIT)
+    expect(await findParent()).toBe('undefined')
+
+    pace.count(1e40)
+    consensus.put({ ...pinOf('folder'), cid })
+    expect(await findParent()).toBe(cid.toString())
+    await running?.close()
+    await nodes.start({ directory, api, isPrivate: true })
+    expect(await findParent()).toBe(cid.toString())
+  })
+
   it('gives the node exactly the public pins in the end, also if more changes wait than it keeps', async () => {
     const step = fc.record({
       name: fc.constantFrom('a', 'b', 'c', 'd'),

@@ -35,10 +35,7 @@ describe('PinTracker: reconciliation', () => {
     consensus = new FakeConsensus()
     // Only the tests ask for health checks, so the tracker never sees that the node is down.
     watch = new IpfsWatch({ ipfs, logger: silentLogger }, { intervalMs: 3_600_000 })
-    tracker = new PinTracker(
-      { consensus, ipfs, watch, rpc: new FakeRpc(), logger: silentLogger },
-      { directory, concurrency: 2, retryDelayMs: 1, isAllocatedHere: () => true },
-    )
+    tracker = createTracker()
     await store(ipfs, root, sound, other)
     await watch.start()
   })
@@ -49,6 +46,11 @@ describe('PinTracker: reconciliation', () => {
     await rm(directory, { recursive: true })
   })
 
+  const createTracker = (): PinTracker =>
+    new PinTracker(
+      { consensus, ipfs, watch, rpc: new FakeRpc(), logger: silentLogger },
+      { directory, concurrency: 2, retryDelayMs: 1, isAllocatedHere: () => true },
+    )
   const statusOf = async ({ cid }: Pin): Promise<unknown> =>
     (await tracker.statuses([{ cid, record: (await consensus.find([cid])).records[0] }]))[0]
   const becomes = async (status: object): Promise<void> => {
@@ -80,7 +82,8 @@ describe('PinTracker: reconciliation', () => {
   ])('lets the node collect no garbage while %s', async (_, isUnreadable) => {
     const caughtUp = Promise.withResolvers<void>()
     let isKnown = false
-    if (isUnreadable) consensus.unapplied = async () => ({ pins: () => (isKnown ? [] : null), mayChange: () => true })
+    if (isUnreadable)
+      consensus.unapplied = async () => ({ lastIndex: 0, pins: () => (isKnown ? [] : null), mayChange: () => true })
     else consensus.caughtUp = caughtUp.promise
     await node.losePins()
     await watch.check()
@@ -99,6 +102,27 @@ describe('PinTracker: reconciliation', () => {
     }
     await collectGarbage()
     expect(await readable(ipfs, root, sound, other)).toEqual([true, true, true])
+  })
+
+  it.each([
+    ['collects garbage if its log has', 1],
+    ['collects no garbage if its log lacks', 0],
+  ])('cannot catch up, and %s the pins that its state has lost', async (_, lastIndex) => {
+    await startWithCopy()
+    await tracker.stop()
+    await node.losePins()
+    await watch.check()
+    const garbage = leaf()
+    await store(ipfs, garbage)
+    consensus = new FakeConsensus()
+    consensus.caughtUp = new Promise(() => {})
+    consensus.unapplied = async () => ({ lastIndex, pins: () => [pin].slice(0, lastIndex), mayChange: () => true })
+    tracker = createTracker()
+    await tracker.start()
+    await expect.poll(() => tracker.isBehind, WAIT).toBe(false)
+    const limit = AbortSignal.timeout(lastIndex === 0 ? 300 : WAIT.timeout)
+    await tracker.reconciled(limit).then(collectGarbage, () => {})
+    expect(await readable(ipfs, root, sound, other, garbage)).toEqual([true, true, true, lastIndex === 0])
   })
 
   it('pins stored content before a collection, even if its job has not ended', async () => {

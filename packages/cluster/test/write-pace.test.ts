@@ -40,6 +40,16 @@ describe('WritePace', () => {
     expect([run(100, 5_000), run(6, 0), run(100, 5_000), run(100, 0), run(100, 5_000)]).toEqual([30, 0, 5, 0, 30])
   })
 
+  it('puts nothing off until all lasting hurries have ended', () => {
+    const { pace, run } = createPace()
+    const hurries = [pace.keepHurrying(), pace.keepHurrying()]
+    const putOff = hurries.map((hurry) => {
+      using _ = hurry
+      return run(5, 5_000)
+    })
+    expect([...putOff, run(5, 5_000)]).toEqual([0, 0, 5])
+  })
+
   it('wakes the work when somebody waits for it', () => {
     const { pace, run } = createPace()
     let wakes = 0

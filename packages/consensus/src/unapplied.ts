@@ -19,6 +19,7 @@ export async function findUnapplied(
     return true
   }
   return {
+    lastIndex: commands.lastIndex,
     pins: () => (isKnown() && !commands.isLogLost() ? [...affected.pins.values()] : null),
     mayChange: (subject) => !isKnown() || (affected.subjects.size > 0 && affected.subjects.has(keyOf(subject))),
   }

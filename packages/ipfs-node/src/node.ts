@@ -146,9 +146,8 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
     closers.push(() => reprovider?.stop())
     const garbage: GarbageCollector = new GarbageCollector(
       { collect: (options) => collectGarbage(store, options), store, table: pins.table, logger },
-      settings.leaseMs,
+      settings,
     )
-    if (settings.awaitReconciliation !== true) garbage.allow()
     closers.push(() => garbage.stop())
     const blockLists = new BlockLists(store.db)
     return { directory, libp2p, store, access, blockLists, reprovider, bitswap, pins, garbage, peering, origins, close }

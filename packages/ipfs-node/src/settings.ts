@@ -19,7 +19,7 @@ export interface NodeSettings {
   readonly maxBytes?: number | undefined
   /** Blocks without a pin are deleted after the node has run for this time. @default only when their space is needed */
   readonly leaseMs?: number | undefined
-  /** Delete no block before the call `reconciled`. @default false */
+  /** Delete no block before the call `reconciled`, and only in a call of the peer. @default false */
   readonly awaitReconciliation?: boolean
   /** Keep content from outsiders. The calls `setSiblings` and `setRoots` name the members and the public pins. @default false */
   readonly isPrivate?: boolean

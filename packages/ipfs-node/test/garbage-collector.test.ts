@@ -25,7 +25,11 @@ describe('the garbage collector', () => {
     durationMs = 0
     isAlmostFull = false
     beforeEnd = Promise.resolve()
-    collector = new GarbageCollector(
+    collector = createCollector(false)
+  })
+
+  function createCollector(awaitReconciliation: boolean): GarbageCollector {
+    return new GarbageCollector(
       {
         async *collect({ neededBytes = 0, onFreed }) {
           collections += 1
@@ -41,10 +45,10 @@ describe('the garbage collector', () => {
         table: { damaged: () => [] },
         logger: silentLogger,
       },
-      LEASE_MS,
+      { leaseMs: LEASE_MS, awaitReconciliation },
     )
-    collector.allow()
-  })
+  }
+
   afterEach(async () => {
     await collector.stop()
     vi.useRealTimers()
@@ -114,5 +118,44 @@ describe('the garbage collector', () => {
     }
     await vi.advanceTimersByTimeAsync(durationMs) // the end of the last collection
     expect(collections).toBeLessThanOrEqual(21)
+  })
+
+  describe('with a peer', () => {
+    const { signal } = new AbortController()
+    beforeEach(async () => {
+      await collector.stop()
+      collector = createCollector(true)
+      collector.allow()
+    })
+
+    it('deletes nothing without a permit, although a write gives up after half a minute', async () => {
+      garbage = [GARBAGE]
+      await collector.permit(signal)
+      const writing = collector.freeUpSpace(Infinity)
+      await vi.advanceTimersByTimeAsync(30_000)
+      expect([await writing, await collector.freeUpSpace(Infinity)]).toEqual([false, false])
+      await vi.advanceTimersByTimeAsync(100 * LOOK_MS)
+      expect(collections).toBe(0)
+      await collector.next(signal)
+      await collector.permit(signal)
+      expect(garbage).toEqual([])
+
+      garbage = [GARBAGE]
+      const next = collector.freeUpSpace(Infinity)
+      await collector.permit(signal)
+      expect(await next, 'later writes wait again').toBe(true)
+    })
+
+    it('counts the time of the preparation for its share', async () => {
+      const collect = async (): Promise<void> => {
+        collector.blockAdded()
+        const writing = collector.freeUpSpace(1)
+        await vi.advanceTimersByTimeAsync(10_000)
+        await collector.permit(signal)
+        await writing
+      }
+      for (let count = 0; count < 20; count += 1) await collect()
+      expect(collections).toBe(2)
+    })
   })
 })

@@ -80,13 +80,15 @@ describe('garbage collection', () => {
         maxBytes: share * blocks.reduce((sum, { bytes }) => sum + bytes.byteLength, 0),
         freeUpSpace: () => collect(),
       })
-      const collector = new GarbageCollector({
-        collect: (options) => collectGarbage(store, options),
-        store,
-        table: { damaged: () => [] },
-        logger: silentLogger,
-      })
-      collector.allow()
+      const collector = new GarbageCollector(
+        {
+          collect: (options) => collectGarbage(store, options),
+          store,
+          table: { damaged: () => [] },
+          logger: silentLogger,
+        },
+        {},
+      )
       const collect = async (): Promise<boolean> => {
         let hasFreed = false
         for await (const _ of collector.collect({ signal, onFreed: () => void (hasFreed = true) }));

@@ -70,7 +70,15 @@ function remove(dag: Dag): Dag {
 /** Lets the node run for this time, and resolves when it has done what is due then. */
 async function pass(ms: number): Promise<void> {
   skippedMs += ms
-  await node.garbage.collectIfDue()
+  const { garbage } = node
+  const done = new AbortController()
+  // As the peer does.
+  garbage.next(done.signal).then(
+    () => garbage.permit(signal),
+    () => {},
+  )
+  await garbage.collectIfDue()
+  done.abort()
 }
 
 const countStored = (blocks: readonly Block[]): number =>

@@ -5,7 +5,6 @@ import {
   createCluster,
   followLastSeen,
   followMembers,
-  followPublicRoots,
   followSiblings,
   IpfsConnections,
   IpfsWatch,
@@ -13,6 +12,7 @@ import {
   PinTracker,
   PrivateContent,
   PublicContent,
+  PublicRoots,
   releaseOldVersions,
 } from '@pinset/cluster'
 import { type Config, OFF } from '@pinset/config'
@@ -207,7 +207,8 @@ async function startAboveConsensus(
   const backups = startBackups(ground, { directory: directory.backups, everyMs, keep: config.backups.keep })
   owned.push(() => backups.stop())
   const privateContent = new PrivateContent(shared, peerId)
-  const publicContent = new PublicContent({ ...shared, content: ipfs, removal })
+  const roots = access && new PublicRoots({ ...shared, access, privateContent, pace: tracker.pace })
+  const publicContent = new PublicContent({ ...shared, content: ipfs, roots, removal })
   const awayCopies = new AwayCopies(shared)
   const all = { ...shared, tracker, users, invitations, secret, backups, privateContent, publicContent, awayCopies }
   const metrics: Cluster['metrics'] = (options) => metricsText(all, { ...self, directory: directory.path }, options)
@@ -225,7 +226,7 @@ async function startAboveConsensus(
     publicContent,
     cluster,
     followMembers(all, peerId),
-    ...(access === undefined ? [] : [followPublicRoots({ ...all, access, pace: tracker.pace })]),
+    ...(roots === undefined ? [] : [roots]),
   ]
   for (const part of parts) {
     owned.push(() => part.stop())

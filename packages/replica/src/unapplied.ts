@@ -12,6 +12,8 @@ const READ_BYTES = 256 << 10
 
 /** What is known about the commands that were in the log at the start, but not applied. */
 export interface UnappliedCommands {
+  /** The index of the last entry that the log had. */
+  readonly lastIndex: number
   /** False if an entry could not be read. */
   readonly isComplete: boolean
   /** Whether a leader has committed or replaced all of them by now. */
@@ -39,5 +41,10 @@ export async function visitUnapplied<Command>(
     const isCompacted = replica.appliedIndex >= from
     isComplete = stopped === null && (entries.length > 0 || isCompacted)
   }
-  return { isComplete, isDecided, isLogLost: () => replica.driver.haltCause instanceof DataLossError }
+  return {
+    lastIndex: last.index,
+    isComplete,
+    isDecided,
+    isLogLost: () => replica.driver.haltCause instanceof DataLossError,
+  }
 }

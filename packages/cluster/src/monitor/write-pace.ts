@@ -3,7 +3,7 @@
  *
  * - After a lone change, the work begins at once.
  * - In a *stream* of changes, it gathers into batches, and uses a small part of the time.
- * - In a *burst*, it waits for the end, unless somebody waits for it.
+ * - In a *burst*, it waits for the end, unless somebody waits for it, or the IPFS node may collect garbage.
  */
 
 /** While the pinset changes, each step uses at most this part of the time. */
@@ -31,6 +31,7 @@ export class WritePace {
   #busyUntilMs = 0
   #burstUntilMs = -Infinity
   #hurryUntilMs = 0
+  #lastingHurries = 0
   /** How long work may still be put off, at `#lastEventMs`. */
   #creditMs = MAX_PUT_OFF_MS
 
@@ -59,6 +60,13 @@ export class WritePace {
     if (wasPutOff) for (const listener of this.#listeners) listener()
   }
 
+  /** Like `hurry`, until the result is disposed of. */
+  keepHurrying(): Disposable {
+    this.hurry()
+    this.#lastingHurries += 1
+    return { [Symbol.dispose]: () => void (this.#lastingHurries -= 1) }
+  }
+
   /** Called when work that was put off has to run before its time. */
   onHurry(listener: () => void): () => void {
     this.#listeners.add(listener)
@@ -68,7 +76,7 @@ export class WritePace {
   /** How long the work has to wait before it asks again. 0: it may run. */
   putOffMs(): number {
     const nowMs = this.#nowMs()
-    if (nowMs < this.#hurryUntilMs) return 0
+    if (nowMs < this.#hurryUntilMs || this.#lastingHurries > 0) return 0
     return Math.max(0, Math.min(this.#burstUntilMs, this.#lastEventMs + this.#creditMs) - nowMs)
   }
 

@@ -24,11 +24,14 @@ import { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
 import { PublicBlocks, type WalkLimits } from './public-blocks.ts'
+import type { PublicRoots } from './public-roots.ts'
 
 export interface PublicContentComponents {
   readonly consensus: Pick<Consensus, 'events' | 'find' | 'ready' | 'state' | 'status'>
   /** Undefined: the node has no index of links, so this peer walks the public pins. */
   readonly access: Pick<IpfsAccess, 'publicPins'> | undefined
+  /** Undefined without `access`. */
+  readonly roots?: Pick<PublicRoots, 'flush'> | undefined
   readonly content: Pick<IpfsContent, 'open'>
   /** Remembers a removal across restarts, although the log of this peer may lack it. */
   readonly removal?: { readonly isRemoved: boolean }
@@ -134,8 +137,9 @@ export class PublicContent implements Startable {
 
   /** A recursive public pin that contains this CID, as far as the IPFS node of this peer shows it. @throws {Error} when this is not certain. */
   async parentOf(cid: CID, options: AbortOptions): Promise<CID | undefined> {
+    const knowsPins = this.#hasCaughtUp && (await this.#components.roots?.flush(options))
     const { grant } = await this.#pinAbove(cid, undefined, options)
-    const isCertain = this.#hasCaughtUp && (this.#components.access !== undefined || this.#blocks.isComplete)
+    const isCertain = knowsPins ?? this.#blocks.isComplete
     if (grant === undefined && !isCertain) throw new Error('this peer has not read all its public pins')
     return grant?.cid
   }

@@ -8,10 +8,21 @@
  */
 import { type PinsetPage, pinsetPages } from '@pinset/consensus'
 import { Worker } from '@pinset/dag'
-import type { Consensus, IpfsAccess, IpfsRoot, Logger, Pin, PinMode, PinsetChange, Startable } from '@pinset/interface'
+import type {
+  AbortOptions,
+  Consensus,
+  IpfsAccess,
+  IpfsRoot,
+  Logger,
+  Pin,
+  PinMode,
+  PinsetChange,
+  Startable,
+} from '@pinset/interface'
 import { cidKey, visibilityOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
+import { raceSignal } from 'race-signal'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import type { WritePace } from '../monitor/write-pace.ts'
@@ -19,6 +30,8 @@ import type { PrivateContent } from './private-content.ts'
 
 const RETRY_MS = 1_000
 const IDLE_MS = 60_000
+/** Other peers wait five seconds for the caller of `flush`. */
+const FLUSH_MS = 3_000
 const BATCH_ROOTS = 2048
 /** With more waiting changes, the node gets the whole pinset again. */
 const MAX_CHANGES = 100_000
@@ -32,30 +45,11 @@ export interface PublicRootsComponents {
   readonly logger: Logger
 }
 
-export function followPublicRoots(components: PublicRootsComponents, maxChanges = MAX_CHANGES): Startable {
-  const { consensus, pace, watch } = components
-  const sender = new RootSender(components, maxChanges)
-  const deciding = decideReads(components, (root) => sender.isWaiting(root.cid) || sender.change(root))
-  const ends = [
-    consensus.events.on('pin:apply', ({ changes }) => sender.onApply(changes)),
-    pace.onHurry(() => sender.worker.wake()),
-    consensus.events.on('snapshot:install', () => sender.beginAgain()),
-    watch.onCheck(() => sender.worker.wake()),
-  ]
-  return {
-    start: async () => void (await Promise.all([sender.worker.start(), deciding.start()])),
-    stop: async () => {
-      for (const end of ends) end()
-      await Promise.all([sender.worker.stop(), deciding.stop()])
-    },
-  }
-}
-
-/** What the node does not know yet. */
-class RootSender {
-  readonly worker: Worker
+export class PublicRoots implements Startable {
   readonly #components: PublicRootsComponents
   readonly #maxChanges: number
+  readonly #sender: Worker
+  readonly #decider: Worker
   /** Changes that are sent at once. */
   readonly #urgent = new Map<string, IpfsRoot>()
   /** The modes of new public pins. They are newer than the urgent changes of the same CIDs. */
@@ -66,13 +60,23 @@ class RootSender {
   #instance: string | undefined
   /** When the next batch of public pins may begin, as in `performance.now()`. */
   #nextBatchMs = 0
+  /** Resolved and replaced whenever the node knows all pins. */
+  #flushed = Promise.withResolvers<void>()
 
-  constructor(components: PublicRootsComponents, maxChanges: number) {
+  constructor(components: PublicRootsComponents, maxChanges = MAX_CHANGES) {
+    const { consensus, logger, pace, watch } = components
     this.#maxChanges = maxChanges
     this.#components = components
+    this.#decider = decideReads(components, (root) => this.#isWaiting(root.cid) || this.#change(root))
+    const subscribe = (): (() => void)[] => [
+      consensus.events.on('pin:apply', ({ changes }) => this.#onApply(changes)),
+      consensus.events.on('snapshot:install', () => this.#beginAgain()),
+      pace.onHurry(() => this.#sender.wake()),
+      watch.onCheck(() => this.#sender.wake()),
+    ]
     let ready: Promise<void> | undefined
     const task = 'tell the IPFS node which pins are public'
-    this.worker = new Worker({ task, logger: components.logger, retryMs: 0 }, async (signal) => {
+    this.#sender = new Worker({ task, logger, retryMs: 0, subscribe }, async (signal) => {
       try {
         await (ready ??= components.consensus.ready({ signal }))
         return await this.#send(signal)
@@ -85,19 +89,37 @@ class RootSender {
     })
   }
 
-  isWaiting(cid: CID): boolean {
+  async start(): Promise<void> {
+    await Promise.all([this.#sender.start(), this.#decider.start()])
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#sender.stop(), this.#decider.stop()])
+  }
+
+  /** Sends the pins that wait, also to a node that has just restarted. @returns false if the node still lacks some after three seconds. */
+  async flush({ signal }: AbortOptions = {}): Promise<boolean> {
+    const { pace, watch } = this.#components
+    if ((await watch.check()).error !== '') return false
+    pace.hurry()
+    this.#sender.wake()
+    const isFlushed = this.#flushed.promise.then(() => true)
+    return await raceSignal(Promise.race([isFlushed, delay(FLUSH_MS, false, { ref: false })]), signal)
+  }
+
+  #isWaiting(cid: CID): boolean {
     return this.#urgent.has(cidKey(cid)) || this.#published.has(cidKey(cid))
   }
 
-  onApply(changes: readonly PinsetChange[]): void {
+  #onApply(changes: readonly PinsetChange[]): void {
     for (const change of changes) {
-      if (change.kind !== 'pin') this.change({ cid: change.cid, state: 'unpinned', mode: 'recursive' })
+      if (change.kind !== 'pin') this.#change({ cid: change.cid, state: 'unpinned', mode: 'recursive' })
       else if (change.isNew && change.isUpload !== true && change.pin.visibility !== 'private')
         this.#addPublic(change.pin)
       // A change of an existing pin may take rights away, and somebody may wait for an upload.
-      else this.change(rootOf(change.pin))
+      else this.#change(rootOf(change.pin))
     }
-    this.worker.wake()
+    this.#sender.wake()
   }
 
   #addPublic(pin: Pin): void {
@@ -109,9 +131,9 @@ class RootSender {
     if (this.#pages !== 'all') this.#published.set(cidKey(pin.cid), pin.mode)
   }
 
-  change(root: IpfsRoot): void {
-    this.worker.wake()
-    if (this.#urgent.size >= this.#maxChanges) this.beginAgain()
+  #change(root: IpfsRoot): void {
+    this.#sender.wake()
+    if (this.#urgent.size >= this.#maxChanges) this.#beginAgain()
     const key = cidKey(root.cid)
     // The node remembers a removed pin as private, unless it knew the pin as public.
     const wasPublic = this.#published.delete(key) || this.#urgent.get(key)?.state === 'public'
@@ -121,11 +143,11 @@ class RootSender {
   /** The node forgets all public pins, and gets the whole pinset. */
   #listAgain(): void {
     this.#instance = undefined
-    this.worker.wake()
+    this.#sender.wake()
   }
 
   /** Like `listAgain`, and drops the changes that wait. */
-  beginAgain(): void {
+  #beginAgain(): void {
     this.#urgent.clear()
     this.#published.clear()
     this.#listAgain()
@@ -145,7 +167,13 @@ class RootSender {
       const roots = takeBatch(this.#urgent).map(([, root]) => root)
       await access.setRoots(roots, 'changes', { signal })
     }
-    if (this.#published.size === 0 && this.#pages === 'none') return IDLE_MS
+    if (this.#published.size === 0 && this.#pages === 'none') {
+      // The node may have restarted meanwhile.
+      if (this.#instance !== watch.store?.instance) return 0
+      this.#flushed.resolve()
+      this.#flushed = Promise.withResolvers()
+      return IDLE_MS
+    }
     const waitMs = Math.max(pace.putOffMs(), this.#nextBatchMs - performance.now())
     if (waitMs > 0) return waitMs
     await this.#sendPublic(signal)

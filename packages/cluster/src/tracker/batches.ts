@@ -12,11 +12,12 @@ export interface BatchComponents {
   readonly ipfs: Pick<IpfsConnector, 'fetch' | 'pinStored' | 'unpin'>
   readonly table: CopyTable
   readonly jobs: Jobs
-  readonly quotas: Pick<QuotaGuard, 'areLimited'>
+  readonly quotas: Pick<QuotaGuard, 'admitStored' | 'areLimited'>
   readonly logger: Logger
 }
 
-const UNFINISHED: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error']
+/** A pin that was moved before its first step waits for a hand-over, and may have the only copy. */
+const UNFINISHED: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error', 'unpin_queued']
 
 /** Runs one batch of the queues `new` and `unpin`. The pins come first, because they may need blocks of the removed pins. */
 export async function pinAndUnpin(components: BatchComponents, signal: AbortSignal): Promise<void> {
@@ -114,8 +115,6 @@ export async function pinWaiting(
     if (after === null) return
     const fitting = rows.flatMap(({ cid, errorCode }) => (errorCode === 'ERR_NO_SPACE' ? [] : cid))
     const records = (await consensus.find(fitting, { signal })).records.filter((record) => record !== undefined)
-    const areLimited = await quotas.areLimited(records)
-    const pins = records.flatMap(({ pin }, at) => (areLimited[at] === true ? [] : pin))
-    await ipfs.pinStored(pins, { isThorough: true, signal })
+    await ipfs.pinStored(await quotas.admitStored(records, signal), { isThorough: true, signal })
   }
 }

@@ -109,13 +109,13 @@ export class PinTracker implements Startable {
     this.#steps = createSteps(this.#parts, settings)
     this.uploads = new Uploads(base, signal)
     const { ipfs, logger } = components
-    let isPreparing = false
+    const { ownCollections } = ipfs
+    // A Kubo may collect garbage at any time.
+    if (ownCollections === undefined) pace.keepHurrying()
     this.#collectionGuard = new Worker({ task: 'prepare a garbage collection', logger }, async (round) => {
-      // This call lets the waiting collection begin. So repeat a failed preparation first.
-      if (!isPreparing) await ipfs.nextCollection({ signal: round })
-      isPreparing = true
-      await this.reconciled(round)
-      isPreparing = false
+      if (ownCollections === undefined) return Infinity
+      await ownCollections.next({ signal: round })
+      await this.guardCollection(() => ownCollections.run({ signal: round }), round)
       return 0
     })
   }
@@ -294,14 +294,23 @@ export class PinTracker implements Startable {
     return await this.#parts.verifier.verifyAll(cids, signal)
   }
 
-  /** Resolves when garbage collection is safe: the node has pinned all stored content that this peer has to keep. See `Reconciler.reconciled`. */
+  /** Runs a garbage collection once it is safe. Until its end, no burst puts off the pins that protect stored content. */
+  async guardCollection<Result>(collect: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+    using _ = this.pace.keepHurrying()
+    await this.reconciled(signal)
+    return await collect()
+  }
+
+  /** Resolves when the node has pinned all stored content that this peer has to keep. See `Reconciler.reconciled`. */
   async reconciled(signal: AbortSignal): Promise<void> {
-    const { consensus, reconciler } = this.#parts
+    const { consensus, cursor, reconciler } = this.#parts
     await reconciler.reconciled(signal)
     if (consensus.leader() !== null) {
       const briefly = AbortSignal.any([signal, AbortSignal.timeout(CATCH_UP_MS)])
       await consensus.find([], { consistency: 'linearizable', signal: briefly }).catch(() => {})
     }
+    // The peer may have caught up with a snapshot, whose pins have no rows yet.
+    if (cursor.isBehind) await reconciler.reconciled(signal)
     await pinWaiting({ ...this.#parts, table: this.#table }, signal)
   }
 

@@ -10,6 +10,7 @@ import {
   type IpfsConnector,
   type Logger,
   OVER_QUOTA,
+  type Pin,
   type PinRecord,
   type PinsetView,
   QuotaExceededError,
@@ -17,6 +18,8 @@ import {
 import { cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
+
+import { measurePins } from './size-reporter.ts'
 
 export interface QuotaGuardComponents {
   readonly consensus: Pick<Consensus, 'state'>
@@ -70,6 +73,17 @@ export class QuotaGuard {
     await using view = await this.#components.consensus.state({ signal: this.#init.signal })
     const free = await freeBytesOf(view, owners.flat())
     return owners.map((payers) => payers.length > 0 && payers.every((owner) => free.get(owner) !== Infinity))
+  }
+
+  /** The pins that the node may make from stored content: those without a limit, and those whose complete content fits. */
+  async admitStored(records: readonly PinRecord[], signal: AbortSignal): Promise<readonly Pin[]> {
+    const areLimited = await this.areLimited(records)
+    const pins = records.map(({ pin }) => pin)
+    const limited = pins.filter((_, at) => areLimited[at] === true)
+    const admitted = pins.filter((_, at) => areLimited[at] === false)
+    for (const [pin, bytes] of await measurePins(this.#components.ipfs, limited, signal))
+      if (bytes !== undefined && (await this.#decide(pin.cid, { bytes, state: 'measured' }))) admitted.push(pin)
+    return admitted
   }
 
   /** Runs `fetch` while an owner of the pin has room. @throws {QuotaExceededError} Then the node has no new pin. */

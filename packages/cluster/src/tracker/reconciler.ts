@@ -172,9 +172,11 @@ export class Reconciler {
     const node = this.#node
     if (node === null) return
     const isUrgent = node.state !== 'reconciled'
-    // An old pinset lacks pins. But a peer with a full disk may never catch up, so the pinset that it had before is enough.
+    // An old pinset lacks pins. But a peer with a full disk may never catch up, so the pins that it had before are enough.
+    // The state is written later than the table, so some of them may be only in the log.
     const { revision } = await consensus.find([], { signal })
-    const isCurrent = jobs.hasCaughtUp || (this.#startRevision > 0 && revision >= this.#startRevision)
+    const known = Math.max(revision, (await consensus.unapplied()).lastIndex)
+    const isCurrent = jobs.hasCaughtUp || (this.#startRevision > 0 && known >= this.#startRevision)
     // This comes first, because these pins may enter a page of the pinset that has been compared already.
     const knowsLog = !isUrgent || (await this.#restoreUnapplied(signal))
     let found = 0

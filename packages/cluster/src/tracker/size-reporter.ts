@@ -31,7 +31,7 @@ export async function reportSizes(
   const fitting = open.filter(
     ({ pin }) => (entryBytes += pin.cid.bytes.length + UPDATE_BYTES) <= PIN_MANY_LIMITS.maxBytes,
   )
-  const measured = await measure(
+  const measured = await measurePins(
     ipfs,
     fitting.flatMap(({ pin }) => (pin.cid.code === RAW ? [] : pin)),
     signal,
@@ -50,7 +50,8 @@ export async function reportSizes(
   return batch.map(({ row }) => (waiting.has(cidKey(row.cid)) ? jobs.retry(row) : { queue: null }))
 }
 
-async function measure(
+/** The sizes of the pins that the node stores completely. */
+export async function measurePins(
   ipfs: SizeReporterComponents['ipfs'],
   pins: readonly Pin[],
   signal: AbortSignal,

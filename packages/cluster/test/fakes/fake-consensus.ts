@@ -265,7 +265,7 @@ export class FakeConsensus implements Consensus {
   }
 
   async unapplied(): ReturnType<Consensus['unapplied']> {
-    return { pins: () => [], mayChange: () => false }
+    return { lastIndex: 0, pins: () => [], mayChange: () => false }
   }
 
   async ready({ signal }: ReadOptions = {}): Promise<void> {

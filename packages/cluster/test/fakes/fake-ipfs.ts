@@ -13,12 +13,14 @@ import {
   type IpfsPin,
   type IpfsSibling,
   type IpfsState,
+  type OwnCollections,
   type Pin,
   type PinMode,
   type PinToMake,
   type WantedPin,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
+import { raceSignal } from 'race-signal'
 
 interface Fetch {
   readonly finish: () => void
@@ -49,6 +51,11 @@ export class FakeIpfs implements IpfsConnector {
   nodeId = 'ipfs'
   /** The highest number of pins that were fetched at the same time. */
   mostFetching = 0
+  /** Never collects by itself. Undefined: as a Kubo. */
+  ownCollections: OwnCollections | undefined = {
+    next: ({ signal }) => raceSignal(new Promise(() => {}), signal),
+    async run() {},
+  }
 
   async fetch(pins: readonly FetchedPin[], options: FetchOptions = {}): Promise<readonly Fetched[]> {
     this.#check()
@@ -150,9 +157,6 @@ export class FakeIpfs implements IpfsConnector {
 
   async stop(): Promise<void> {}
   async reconciled(): Promise<void> {}
-  async nextCollection({ signal }: { readonly signal: AbortSignal }): Promise<void> {
-    await new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
-  }
 
   async *add(): AsyncIterable<AddedEntry> {}
   async *blocks(): AsyncIterable<Uint8Array> {}

@@ -148,9 +148,14 @@ export interface IpfsCopies {
    * @throws {IpfsError} when the built-in node has restarted since it had this `instance`.
    */
   reconciled(instance: string, options?: AbortOptions): Promise<void>
-  /**
-   * Resolves when the node is about to collect garbage by itself. The collection waits for the next call, at most 30 seconds. Meanwhile,
-   * pin the stored content that has to stay. Kubo gives no such notice, so with Kubo only the signal ends the call.
-   */
-  nextCollection(options: { readonly signal: AbortSignal }): Promise<void>
+  /** Undefined for a Kubo: it may collect garbage at any time, and gives no notice. */
+  readonly ownCollections?: OwnCollections | undefined
+}
+
+/** The garbage collections that the built-in node wants by itself. Each one waits until the peer has pinned the stored content that has to stay. */
+export interface OwnCollections {
+  /** Resolves when a collection waits. */
+  next(options: { readonly signal: AbortSignal }): Promise<void>
+  /** Lets the waiting collection run, and resolves at its end. The signal ends the collection too. */
+  run(options: { readonly signal: AbortSignal }): Promise<void>
 }

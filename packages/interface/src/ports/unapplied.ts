@@ -20,6 +20,8 @@ export type EntrySubject =
  * There are none once a leader has committed or replaced them.
  */
 export interface UnappliedEntries {
+  /** The index of the last entry that the log had. The pinset and these entries together reach this revision. */
+  readonly lastIndex: number
   /** The CIDs that the entries pin or move to other peers. Without a `mode`, the pin keeps its mode. Null: the log is damaged, or an entry cannot be read. */
   pins(): readonly { readonly cid: CID; readonly mode: PinMode | undefined }[] | null
   /** True for every subject if an entry cannot be read. */

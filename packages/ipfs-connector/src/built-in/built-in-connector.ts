@@ -6,6 +6,7 @@ import {
   type IpfsConnector,
   NotFoundError,
   NotImplementedError,
+  type OwnCollections,
 } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
 import { walkPath } from '@pinset/unixfs'
@@ -136,8 +137,10 @@ export class BuiltInConnector implements IpfsConnector {
   readonly reconciled: IpfsConnector['reconciled'] = (instance, options) =>
     this.#call('reconciled', { instance }, options)
 
-  readonly nextCollection: IpfsConnector['nextCollection'] = ({ signal }) =>
-    this.#client.call('nextCollection', {}, { idleTimeoutMs: MAX_TIMER_MS, signal })
+  readonly ownCollections: OwnCollections = {
+    next: ({ signal }) => this.#client.call('nextCollection', {}, { idleTimeoutMs: MAX_TIMER_MS, signal }),
+    run: (options) => this.#call('runCollection', {}, options),
+  }
 
   // ---- content ----
 

@@ -58,6 +58,7 @@ export interface NodeCalls {
   verify(request: Owned<NodePin & Omit<VerifyOptions, 'signal'>>): IpfsVerification & { readonly copy: IpfsCopy }
   reconciled(request: { readonly instance: string }): void
   nextCollection(request: object): void
+  runCollection(request: object): void
   collectGarbage(request: object): IpfsGarbage
 
   has(request: Cids & { readonly blocks: boolean }): readonly boolean[]

@@ -27,7 +27,6 @@ import {
 import { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 import pLimit from 'p-limit'
-import { raceSignal } from 'race-signal'
 
 import { type ConnectorInit, DEFAULTS } from '../connector-init.ts'
 import { type BlockSource, NodeContent, readDeclaredBytes } from '../content/node-content.ts'
@@ -176,7 +175,6 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   readonly verify: IpfsConnector['verify'] = (pin, options) => this.#copies.verify(pin, options)
   readonly askOrigins: IpfsConnector['askOrigins'] = (pins, options) => this.#swarm.askOrigins(pins, options)
   readonly reconciled: IpfsConnector['reconciled'] = async () => this.#parts.leases.allowRemovals()
-  readonly nextCollection: IpfsConnector['nextCollection'] = ({ signal }) => raceSignal(new Promise(() => {}), signal)
 
   readonly ownPins: IpfsConnector['ownPins'] = (options = {}) =>
     this.#parts.pins.ownPins((wrapper) => this.#parts.leases.found(wrapper), options)

@@ -20,7 +20,7 @@ const UNDECIDED_WAIT_MS = 10_000
 
 export function createStoreHandlers(
   node: IpfsNode,
-): Handlers<'id' | 'state' | 'reconciled' | 'nextCollection' | 'collectGarbage'> {
+): Handlers<'id' | 'state' | 'reconciled' | 'nextCollection' | 'runCollection' | 'collectGarbage'> {
   const { libp2p, store, pins, garbage } = node
   /** Differs after each start of the node. */
   const instance = randomUUID()
@@ -40,6 +40,10 @@ export function createStoreHandlers(
       garbage.allow()
     },
     nextCollection: (_, { signal }) => garbage.next(signal),
+    async runCollection(_, call) {
+      call.report()
+      await garbage.permit(call.signal)
+    },
     async collectGarbage(_, call) {
       call.report()
       await store.check()

@@ -6,7 +6,7 @@
  * - Collections use at most a tenth of the time, except when a write does not fit and there is garbage for certain.
  * - The pins may be incomplete after a start: a crash can lose the newest, and a rebuilt index has none. So nothing is
  *   deleted before `allow`.
- * - The peer may know pins that the node lacks still. So it gets notice of each collection that it has not asked for.
+ * - The peer may know pins that the node lacks still. So each collection that it has not asked for waits for its `permit`.
  * - A rebuilt index lacks the links of a lost block, so the rest of its pin looks like garbage. So while a pin is damaged,
  *   leases end only for a write that does not fit, and on request.
  */
@@ -19,6 +19,7 @@ import type { BlockStore } from '../blockstore/block-store.ts'
 import type { Collected, CollectOptions } from '../blockstore/collect-garbage.ts'
 import type { Database } from '../blockstore/database.ts'
 import { NodeError } from '../errors.ts'
+import type { NodeSettings } from '../settings.ts'
 import type { PinTable } from './pin-table.ts'
 
 const LOOK_MS = 60_000
@@ -28,8 +29,8 @@ const TIME_SHARE = 10
 const MIN_LEASE_MS = 600_000
 /** A lease may last longer by this share, so that one collection ends many leases. */
 const LATE_SHARE = 0.01
-/** How long a collection waits for the peer after its notice. */
-const NOTICE_MS = 30_000
+/** How long a write waits for the peer's permit. The collection waits without a limit, because it could delete wanted content. */
+const PERMIT_MS = 30_000
 
 type Goal = Omit<CollectOptions, 'signal' | 'onFreed'>
 
@@ -45,24 +46,27 @@ export class GarbageCollector {
   readonly #leaseMs: number
   readonly #stopped = new AbortController()
   readonly #worker: Worker
+  readonly #hasPeer: boolean
   #isAllowed = false
   #isPaused = false
   #collection: Promise<void> | undefined
   #running: Promise<boolean> | undefined
-  #freed = Promise.withResolvers<true>()
+  /** Ends the wait of writes. False: the permit is late. */
+  #freed = Promise.withResolvers<boolean>()
   /** No lease began before this time. Infinity: there is none. */
   #oldestMs = 0
   /** Whether a write that does not fit can get space. New blocks may all belong to pins. */
   #hasGarbage: 'yes' | 'maybe' | 'no' = 'maybe'
   #idleUntilMs = 0
-  /** Ends the open call of `next`. */
-  #giveNotice: (() => void) | undefined
-  /** Lets the collection begin that waits for the peer. */
-  #goOn: (() => void) | undefined
+  /** Resolved while a collection waits for its permit. */
+  #wanted = Promise.withResolvers<void>()
+  #permit: PromiseWithResolvers<AbortSignal> | undefined
 
-  constructor(components: GarbageCollectorComponents, leaseMs = Infinity) {
+  constructor(components: GarbageCollectorComponents, settings: Pick<NodeSettings, 'awaitReconciliation' | 'leaseMs'>) {
     this.#components = components
-    this.#leaseMs = leaseMs
+    this.#leaseMs = settings.leaseMs ?? Infinity
+    this.#hasPeer = settings.awaitReconciliation === true
+    if (!this.#hasPeer) this.allow()
     const init = { task: 'end old leases', logger: components.logger, firstAfterMs: LOOK_MS }
     this.#worker = new Worker(init, () => this.collectIfDue().then(() => LOOK_MS))
     void this.#worker.start()
@@ -70,7 +74,6 @@ export class GarbageCollector {
 
   async stop(): Promise<void> {
     this.#stopped.abort(new Error('the IPFS node is stopping'))
-    this.#goOn?.()
     void this.#worker.stop() // A broken disk may never tell its free space.
     await this.#running
   }
@@ -84,16 +87,15 @@ export class GarbageCollector {
     this.#isAllowed = true
   }
 
-  /** See `IpfsCopies.nextCollection`. */
+  /** See `OwnCollections.next`. */
   async next(signal: AbortSignal): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#giveNotice = resolve
-    this.#goOn?.()
-    try {
-      await raceSignal(promise, signal)
-    } finally {
-      if (this.#giveNotice === resolve) this.#giveNotice = undefined
-    }
+    await raceSignal(this.#wanted.promise, signal)
+  }
+
+  /** See `OwnCollections.run`. */
+  async permit(signal: AbortSignal): Promise<void> {
+    this.#permit?.resolve(signal)
+    await this.#running
   }
 
   blockAdded(): void {
@@ -131,9 +133,10 @@ export class GarbageCollector {
     const goal = { expiredMs: -Infinity, neededBytes }
     const isPromising = this.#hasGarbage === 'yes' || (this.#hasGarbage === 'maybe' && this.#isRested)
     const isDue = this.#running !== undefined || isPromising
-    if (isDue && (await Promise.race([this.#freed.promise, this.#start(goal)]))) return true
+    const free = (): Promise<boolean> => Promise.race([this.#freed.promise, this.#start(goal)])
+    if (isDue && (await free())) return true
     // The collection that was running had another goal, or has missed pins that were removed after its beginning.
-    return this.#hasGarbage === 'yes' && (await this.#start(goal))
+    return this.#hasGarbage === 'yes' && (await free())
   }
 
   /** Ends the leases that have expired, and the oldest others if the disk is almost full. Runs every minute. Never rejects. */
@@ -177,22 +180,24 @@ export class GarbageCollector {
   }
 
   async #run(goal: Goal): Promise<boolean> {
-    const { signal } = this.#stopped
-    if (signal.aborted || !this.#isAllowed) return false
+    if (!this.#isAllowed) return false
+    const askedMs = performance.now()
+    const signal = await this.#waitForPermit()
+    if (signal.aborted) return false
     const { logger } = this.#components
-    await this.#waitForPeer()
-    const sinceMs = performance.now()
+    // The peer's work counts for the share too. But a peer that was stuck for a day must not cause a rest of nine days.
+    const sinceMs = Math.max(askedMs, performance.now() - PERMIT_MS)
     let blocks = 0
     let hasFreed = false
     const onFreed = (): void => {
       hasFreed = true
       this.#freed.resolve(true)
-      this.#freed = Promise.withResolvers<true>()
+      this.#freed = Promise.withResolvers()
     }
     try {
       for await (const _ of this.collect({ ...goal, signal, onFreed })) blocks += 1
     } catch (err) {
-      if (!this.#stopped.signal.aborted) logger.error('Garbage cannot be collected; the disk may fill up', { err })
+      if (!signal.aborted) logger.error('Garbage cannot be collected; the disk may fill up', { err })
     }
     const ms = performance.now() - sinceMs
     this.#idleUntilMs = sinceMs + ms * TIME_SHARE
@@ -204,13 +209,24 @@ export class GarbageCollector {
     return hasFreed
   }
 
-  async #waitForPeer(): Promise<void> {
-    if (this.#giveNotice === undefined) return
-    const { promise, resolve } = Promise.withResolvers<void>()
-    const timer = setTimeout(resolve, NOTICE_MS)
-    this.#goOn = resolve
-    this.#giveNotice()
-    await promise
+  /** @returns the signal of the collection. */
+  async #waitForPermit(): Promise<AbortSignal> {
+    const { signal } = this.#stopped
+    if (!this.#hasPeer) return signal
+    let isLate = false
+    const timer = setTimeout(() => {
+      isLate = true
+      this.#components.logger.warn(
+        'Garbage is not collected until the peer has pinned its stored content; see `pinset cluster status`',
+      )
+      this.#freed.resolve(false)
+    }, PERMIT_MS)
+    this.#permit = Promise.withResolvers()
+    this.#wanted.resolve()
+    const permitted = await raceSignal(this.#permit.promise, signal).catch(() => signal)
     clearTimeout(timer)
+    this.#wanted = Promise.withResolvers()
+    if (isLate) this.#freed = Promise.withResolvers()
+    return AbortSignal.any([signal, permitted])
   }
 }

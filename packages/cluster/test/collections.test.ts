@@ -1,0 +1,101 @@
+/** The pin tracker and the garbage collections of a real built-in node, while a burst of writes puts the tracker's work off. */
+import type { Block } from '@pinset/dag'
+import { type Pin, silentLogger } from '@pinset/interface'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+
+import { leaf, readable, store } from '../../ipfs-connector/test/conformance/blocks.ts'
+import { must } from '../../ipfs-connector/test/samples.ts'
+import { type TestNode, TestNodes } from '../../ipfs-node/test/test-nodes.ts'
+import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
+import { PinTracker } from '../src/tracker/pin-tracker.ts'
+import { FakeConsensus } from './fakes/fake-consensus.ts'
+import { FakeRpc } from './fakes/fake-rpc.ts'
+import { memberOf, pinOf } from './fakes/samples.ts'
+
+const WAIT = { timeout: 10_000, interval: 5 }
+const { signal } = new AbortController()
+
+let nodes: TestNodes
+let node: TestNode
+let consensus: FakeConsensus
+let watch: IpfsWatch
+let tracker: PinTracker
+
+beforeEach(async () => {
+  nodes = new TestNodes()
+  node = await nodes.start({ awaitReconciliation: true })
+  const { ipfs } = node
+  consensus = new FakeConsensus()
+  watch = new IpfsWatch({ ipfs, logger: silentLogger })
+  tracker = new PinTracker(
+    { consensus, ipfs, watch, rpc: new FakeRpc(), logger: silentLogger },
+    {
+      directory: await nodes.directory(),
+      concurrency: 2,
+      isAllocatedHere: ({ allocations }) => allocations.length === 0,
+    },
+  )
+  await watch.start()
+  await tracker.start()
+  await tracker.reconciled(signal)
+  await expect.poll(() => tracker.isBehind, WAIT).toBe(false)
+})
+afterEach(async () => {
+  await tracker.stop()
+  await watch.stop()
+  await nodes.close()
+})
+
+/** The burst lasts for half a minute. */
+function pinInBurst({ cid }: Block, options: Partial<Pin> = {}, owner = ''): void {
+  tracker.pace.count(1e40)
+  consensus.put({ ...pinOf('file', options), cid }, { owner })
+}
+
+describe.each<[string, () => Promise<unknown>]>([
+  ['on request', () => tracker.guardCollection(() => node.ipfs.collectGarbage(), signal)],
+  ['that the node wants', () => must(node.running).garbage.freeUpSpace(Infinity)],
+])('a garbage collection %s', (_, collect) => {
+  it('keeps the stored content of pins that wait, also if they have moved meanwhile', async () => {
+    const [garbage, waiting, moved] = [leaf(), leaf(), leaf()]
+    await store(node.ipfs, garbage, waiting, moved)
+    // Only the preparation can pin now.
+    vi.spyOn(tracker.pace, 'putOffMs').mockReturnValue(60_000)
+    for (const block of [waiting, moved]) pinInBurst(block)
+    pinInBurst(moved, { allocations: [memberOf('other').peerId] })
+    await collect()
+    expect(await readable(node.ipfs, garbage, waiting, moved)).toEqual([false, true, true])
+  })
+
+  it('keeps the stored content of a waiting pin that fits into its quota, and only that', async () => {
+    const [small, large] = [leaf(100), leaf(2000)]
+    await store(node.ipfs, small, large)
+    consensus.setQuota('alice', { maxBytes: 1000 })
+    vi.spyOn(tracker.pace, 'putOffMs').mockReturnValue(60_000)
+    for (const block of [small, large]) pinInBurst(block, {}, 'alice')
+    await collect()
+    expect(await readable(node.ipfs, small, large)).toEqual([true, false])
+  })
+
+  it('lets no burst put off a pin until its end', async () => {
+    const [lastStep, end] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    vi.spyOn(must(node.running).store, 'createBallast').mockImplementationOnce(async () => {
+      lastStep.resolve()
+      await end.promise
+    })
+    // Only a hurry that lasts may help.
+    vi.spyOn(tracker.pace, 'hurry').mockReturnValue()
+    const collecting = collect()
+    try {
+      await lastStep.promise
+      const block = leaf()
+      await store(node.ipfs, block)
+      pinInBurst(block)
+      await expect.poll(() => node.pinned(), WAIT).toEqual([block.cid.toString()])
+    } finally {
+      end.resolve()
+      await collecting
+    }
+    await expect.poll(() => tracker.pace.putOffMs(), WAIT).toBeGreaterThan(0)
+  })
+})
