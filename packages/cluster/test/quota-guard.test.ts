@@ -113,9 +113,9 @@ describe('a pin of unknown size', () => {
   })
 
   it('never costs a copy: a pin of the node stays, and a pin with a size is fetched', async () => {
+    await start()
     const old = pinOf('old')
     ipfs.pinned.set(old.cid.toString(), { cid: old.cid, mode: 'recursive', isOwn: true })
-    await start()
     await becomes(await pin('old', 5000), 'pinned')
     await becomes(await pin('known', 5000, 'alice', { bytes: 5000 }), 'pinned')
     expect(ipfs.calls.filter((call) => call.startsWith('unpin'))).toEqual([])
