@@ -91,7 +91,7 @@ export async function describePeer(
     tags,
     ...(gateway?.url !== undefined && { gateway: gateway.url }),
     pins,
-    addedPins: tracker.addedPins,
+    addedPins: tracker.uploads.roots,
     queuedBytes: tracker.queuedBytes,
     revision,
     logFreeBytes,

@@ -74,7 +74,7 @@ describe('PinTracker: the lease of an upload', () => {
 
   it('ends with its request if the pinset does not want the content', async () => {
     await startTracker()
-    expect([await endUpload(), tracker.addedPins]).toEqual([[false], 0])
+    expect([await endUpload(), tracker.uploads.roots]).toEqual([[false], 0])
   })
 
   it('stays while a write of its request may still be committed', async () => {

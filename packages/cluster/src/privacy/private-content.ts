@@ -5,6 +5,7 @@
  * In doubt, a CID is private. There is doubt if a silent member may have the only copy of a private pin.
  */
 import { pinsetPages } from '@pinset/consensus'
+import { waitBriefly } from '@pinset/dag'
 import {
   type AbortOptions,
   type Consensus,
@@ -238,7 +239,7 @@ export class PrivateContent implements Startable {
       pending.delete(peerId)
       this.#overdue.delete(peerId)
     }
-    await briefly(Promise.all([...pending].map(ask)))
+    await waitBriefly(Promise.all([...pending].map(ask)), RESPONSE_MS)
     for (const peerId of pending) this.#overdue.add(peerId)
     return new Map(responses)
   }
@@ -263,17 +264,10 @@ export class PrivateContent implements Startable {
       .catch(() => void (this.#mayBeStale = true))
       .finally(() => this.#scan?.found === found && (this.#scan = null))
     this.#scan = { done, found }
-    await briefly(done)
+    await waitBriefly(done, RESPONSE_MS)
   }
 }
 
 function addAllocations(found: Map<string, Pick<Pin, 'allocations'>>, { visibility, allocations }: Pin): void {
   if (visibility === 'private') found.set(allocations.join(), { allocations })
-}
-
-async function briefly(work: Promise<unknown>): Promise<void> {
-  let timer: NodeJS.Timeout | undefined
-  // After a stall of this process, the responses that have arrived are read first.
-  await Promise.race([work, new Promise((resolve) => (timer = setTimeout(() => setImmediate(resolve), RESPONSE_MS)))])
-  clearTimeout(timer)
 }

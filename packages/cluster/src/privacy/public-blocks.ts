@@ -4,11 +4,10 @@
  * It knows the links of the blocks that the gateway has served, so a client can fetch a DAG block by block. A limited walk of the public pins adds the
  * links for clients that begin inside of a pin. A result only says that the pin contains the block. The caller checks that the pin is still public.
  */
-import { LinkCache, multihashKey, pause, RAW, readableLinks } from '@pinset/dag'
+import { LinkCache, multihashKey, pause, RAW, readableLinks, waitBriefly } from '@pinset/dag'
 import type { Consensus, IpfsContent } from '@pinset/interface'
 import { visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
-import { setTimeout as delay } from 'node:timers/promises'
 
 export interface PublicBlocksComponents {
   readonly consensus: Pick<Consensus, 'state'>
@@ -92,7 +91,7 @@ export class PublicBlocks {
           this.#nextWalkMs = performance.now() + pauseAfter(work)
           this.#walk = null
         })
-      this.#waiting = Promise.race([this.#walk, delay(WAIT_MS, undefined, { ref: false })])
+      this.#waiting = waitBriefly(this.#walk, WAIT_MS)
     }
     await this.#waiting
   }

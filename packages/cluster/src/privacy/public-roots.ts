@@ -7,22 +7,11 @@
  * A public pin that the node learns late is only private for longer. So new public pins follow the `WritePace`, and do not slow down writes.
  */
 import { type PinsetPage, pinsetPages } from '@pinset/consensus'
-import { Worker } from '@pinset/dag'
-import type {
-  AbortOptions,
-  Consensus,
-  IpfsAccess,
-  IpfsRoot,
-  Logger,
-  Pin,
-  PinMode,
-  PinsetChange,
-  Startable,
-} from '@pinset/interface'
+import { waitBriefly, Worker } from '@pinset/dag'
+import type { Consensus, IpfsAccess, IpfsRoot, Logger, Pin, PinMode, PinsetChange, Startable } from '@pinset/interface'
 import { cidKey, visibilityOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
-import { raceSignal } from 'race-signal'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import type { WritePace } from '../monitor/write-pace.ts'
@@ -98,13 +87,12 @@ export class PublicRoots implements Startable {
   }
 
   /** Sends the pins that wait, also to a node that has just restarted. @returns false if the node still lacks some after three seconds. */
-  async flush({ signal }: AbortOptions = {}): Promise<boolean> {
+  async flush(): Promise<boolean> {
     const { pace, watch } = this.#components
     if ((await watch.check()).error !== '') return false
     pace.hurry()
     this.#sender.wake()
-    const isFlushed = this.#flushed.promise.then(() => true)
-    return await raceSignal(Promise.race([isFlushed, delay(FLUSH_MS, false, { ref: false })]), signal)
+    return await waitBriefly(this.#flushed.promise, FLUSH_MS)
   }
 
   #isWaiting(cid: CID): boolean {

@@ -96,7 +96,7 @@ export class PinTracker implements Startable {
     const { pace } = this
     const isUploaded = (cid: CID): boolean => this.uploads.has(cid)
     const cursor = new Cursor({ ...components, table, jobs, pace, isUploaded }, settings)
-    const quotas = new QuotaGuard(components, { onStop: () => this.#steps.watchQuotas(), signal })
+    const quotas = new QuotaGuard(components, signal)
     const base = { ...components, table, jobs, cursor, pace, quotas }
     const sources = new Sources(base, settings)
     const attempts = new Attempts({ ...base, sources, onProgress: onChanged, onFree: wake }, settings)
@@ -129,6 +129,7 @@ export class PinTracker implements Startable {
       sources.handleRequests(),
       consensus.events.on('snapshot:install', () => reconciler.compareSoon()),
       watch.onCheck(() => this.#steps.wake()),
+      this.pace.onHurry(() => this.#steps.wake()),
       watch.onChange(() => {
         this.#changed.addAll()
         if (watch.error !== null) void attempts.abort(new Error(watch.error))
@@ -206,11 +207,6 @@ export class PinTracker implements Startable {
   /** The numbers of damaged and missing copies. */
   get damage(): Pick<PinCounts, 'damaged' | 'missing'> {
     return countDamage(this.#parts.table.lastCounts)
-  }
-
-  /** See `Uploads.roots`. */
-  get addedPins(): number {
-    return this.uploads.roots
   }
 
   /** Bytes that this peer still has to fetch, as far as their sizes are known. Failed pins do not count. */

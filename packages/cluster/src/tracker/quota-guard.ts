@@ -27,12 +27,6 @@ export interface QuotaGuardComponents {
   readonly logger: Logger
 }
 
-export interface QuotaGuardInit {
-  /** Called when the first pin is stopped. */
-  readonly onStop: () => void
-  readonly signal: AbortSignal
-}
-
 /** Fetches a pin, and calls `onBytes` with the bytes that have arrived so far. */
 export type Fetch = (signal: AbortSignal, onBytes: (bytes: number) => void) => Promise<CompleteCopy>
 
@@ -53,7 +47,7 @@ const MIN_PRUNED = 256
 
 export class QuotaGuard {
   readonly #components: QuotaGuardComponents
-  readonly #init: QuotaGuardInit
+  readonly #signal: AbortSignal
   readonly #charges = new Map<string, Charge>()
   readonly #stopped = new Map<string, CID>()
   /** One decision runs at a time, so two pins cannot take the same free bytes. */
@@ -61,16 +55,16 @@ export class QuotaGuard {
   #seenRevision = 0
   #pruneAt = MIN_PRUNED
 
-  constructor(components: QuotaGuardComponents, init: QuotaGuardInit) {
+  constructor(components: QuotaGuardComponents, signal: AbortSignal) {
     this.#components = components
-    this.#init = init
+    this.#signal = signal
   }
 
   /** For each pin: whether its size is unknown, and all its owners have a byte quota. Such a pin needs `fetch`. */
   async areLimited(records: readonly PinRecord[]): Promise<readonly boolean[]> {
     const owners = records.map(payersOf)
     if (owners.every((payers) => payers.length === 0)) return records.map(() => false)
-    await using view = await this.#components.consensus.state({ signal: this.#init.signal })
+    await using view = await this.#components.consensus.state({ signal: this.#signal })
     const free = await freeBytesOf(view, owners.flat())
     return owners.map((payers) => payers.length > 0 && payers.every((owner) => free.get(owner) !== Infinity))
   }
@@ -99,7 +93,7 @@ export class QuotaGuard {
     const [whole, root] = await ipfs.copies([pin, direct], { signal })
     if (whole?.state !== 'missing') return await fetch(signal, () => {})
     await this.#require(cid, null)
-    const options = { signal: this.#init.signal }
+    const options = { signal: this.#signal }
     try {
       const copy = await this.#watch(cid, signal, fetch)
       // Stored blocks and quick fetches report no progress.
@@ -124,7 +118,7 @@ export class QuotaGuard {
   async takeFitting(): Promise<readonly CID[]> {
     if (!this.hasStopped) return []
     return await this.#inTurn(async () => {
-      await using view = await this.#components.consensus.state({ signal: this.#init.signal })
+      await using view = await this.#components.consensus.state({ signal: this.#signal })
       if (view.revision === this.#seenRevision) return []
       await this.#prune(view)
       const cids = [...this.#stopped.values()]
@@ -163,7 +157,7 @@ export class QuotaGuard {
   async #decide(cid: CID, arrived: Arrived | null): Promise<boolean> {
     return await this.#inTurn(async () => {
       const key = cidKey(cid)
-      await using view = await this.#components.consensus.state({ signal: this.#init.signal })
+      await using view = await this.#components.consensus.state({ signal: this.#signal })
       const owners = payersOf((await view.find([cid]))[0])
       const free = await freeBytesOf(view, owners)
       const known = this.#charges.get(key)
@@ -176,7 +170,6 @@ export class QuotaGuard {
       const fits = this.#fits(cid, owners, free)
       const charge = this.#charges.get(key)
       if (fits && arrived?.state === 'measured' && charge !== undefined) charge.state = 'kept'
-      if (!fits && this.#stopped.size === 0) this.#init.onStop()
       if (fits) this.#stopped.delete(key)
       else if (this.#stopped.size < MAX_WATCHED) this.#stopped.set(key, cid)
       return fits

@@ -37,8 +37,6 @@ export interface StepComponents {
 export interface Steps extends Startable {
   /** Call this when a row may have become due, or a step may have become possible. */
   wake(): void
-  /** Call this when a quota has stopped the first pin. */
-  watchQuotas(): void
 }
 
 /** Pins that nobody has may use this part of the time. */
@@ -48,13 +46,10 @@ const SCRUB_RETRY_MS = 5_000
 export function createSteps(parts: StepComponents, settings: TrackerSettings): Steps {
   const { attempts, jobs, logger, pace, quotas, reconciler, scrubber, sources, table, watch } = parts
   /** A worker that runs `round` while the IPFS node works, and no burst of writes puts it off. */
-  const whenFree = (task: string, round: (signal: AbortSignal) => Promise<number>, share = (): number => 1): Worker => {
-    const subscribe = (): (() => void)[] => [pace.onHurry(() => worker.wake())]
-    const worker = new Worker({ task, logger, share, subscribe }, async (signal) =>
+  const whenFree = (task: string, round: (signal: AbortSignal) => Promise<number>, share = (): number => 1): Worker =>
+    new Worker({ task, logger, share }, async (signal) =>
       watch.store === null ? Infinity : pace.putOffMs() || (await round(signal)),
     )
-    return worker
-  }
   /** Such a worker that runs `step` while `waitMs` returns 0. */
   const whenDue = (
     task: string,
@@ -65,6 +60,7 @@ export function createSteps(parts: StepComponents, settings: TrackerSettings): S
   /** Infinity before this peer has caught up. */
   const whenCaughtUp = (queue: Parameters<CopyTable['waitMs']>[0]): number =>
     jobs.hasCaughtUp ? table.waitMs(queue) : Infinity
+  const quotaRestMs = (): number => (quotas.hasStopped ? settings.quotaPauseMs : 0)
   const queued = [
     whenDue(
       'pin and unpin',
@@ -101,15 +97,14 @@ export function createSteps(parts: StepComponents, settings: TrackerSettings): S
       ),
     ),
     whenFree('fetch pins', (signal) => attempts.fillSlots(signal)),
+    new Worker({ task: 'read the quotas', logger, minRestMs: quotaRestMs }, async () => {
+      await table.begin((await quotas.takeFitting()).map((cid) => ({ cid, queue: 'new' })))
+      return quotas.hasStopped ? 0 : Infinity
+    }),
   ]
-  const quotaWatch = new Worker({ task: 'read the quotas', logger }, async () => {
-    await table.begin((await quotas.takeFitting()).map((cid) => ({ cid, queue: 'new' })))
-    return quotas.hasStopped ? settings.quotaPauseMs : Infinity
-  })
   const { scrub } = settings
   const all = [
     ...queued,
-    quotaWatch,
     new Worker({ task: 'ask silent members', logger }, (signal) =>
       sources.probeSilent(signal).then(() => 2 * settings.retryDelayMs),
     ),
@@ -121,6 +116,5 @@ export function createSteps(parts: StepComponents, settings: TrackerSettings): S
     start: async () => void (await Promise.all(all.map((worker) => worker.start()))),
     stop: async () => void (await Promise.all(all.map((worker) => worker.stop()))),
     wake: () => queued.forEach((worker) => worker.wake()),
-    watchQuotas: () => quotaWatch.wake(),
   }
 }

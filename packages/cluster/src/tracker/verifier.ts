@@ -1,6 +1,7 @@
 /**
  * Lets the IPFS node read and repair copies, and records the results. Hand-overs, `pinset retry`, `pinset verify --content` and the scrub all use it.
  */
+import { waitBriefly } from '@pinset/dag'
 import {
   type Consensus,
   type IpfsConnector,
@@ -89,15 +90,16 @@ export class Verifier {
     }
     await jobs.lost(losses)
     const due = stale.filter((each) => !this.#hasPassed(each))
-    await briefly(
-      due.map(({ pin, changedMs }) => this.#start(pin, () => Math.max(changedMs, Date.now() - freshMs / 10))),
+    const checks = due.map(({ pin, changedMs }) =>
+      this.#start(pin, () => Math.max(changedMs, Date.now() - freshMs / 10)),
     )
+    await waitBriefly(Promise.all(checks), WAIT_MS)
     return new Set([...fresh, ...stale.filter((each) => this.#hasPassed(each)).map(({ pin }) => pin)])
   }
 
   /** Starts a check that reads every block, and waits briefly for it. */
   async checkNow(pin: Pin): Promise<void> {
-    await briefly([this.#start(pin, Date.now)])
+    await waitBriefly(this.#start(pin, Date.now), WAIT_MS)
   }
 
   /** Checks these pins, or all copies of this peer. Reads shared blocks once. */
@@ -181,11 +183,4 @@ export class Verifier {
 
 function keyOf({ cid, mode }: Pin): string {
   return `${mode}/${cidKey(cid)}`
-}
-
-async function briefly(checks: readonly Promise<void>[]): Promise<void> {
-  const { promise, resolve } = Promise.withResolvers<void>()
-  const timer = setTimeout(resolve, WAIT_MS)
-  await Promise.race([Promise.all(checks), promise])
-  clearTimeout(timer)
 }

@@ -4,10 +4,10 @@
  * Each check opens a file. This fails on a file system that has given up, and it does not wake a sleeping disk. After an I/O error, and once a day,
  * the check also writes and syncs the file, and reads it past the cache of the system.
  */
+import { waitBriefly } from '@pinset/dag'
 import { constants } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 
 import { NodeError } from '../errors.ts'
 
@@ -54,7 +54,7 @@ export class DiskCheck {
   async check(): Promise<void> {
     if (this.#running === undefined) {
       const test = this.#test().finally(() => (this.#running = undefined))
-      this.#running = { sinceMs: performance.now(), waiting: Promise.race([test, delay(WAIT_MS, 0, { ref: false })]) }
+      this.#running = { sinceMs: performance.now(), waiting: waitBriefly(test, WAIT_MS) }
     }
     const { sinceMs, waiting } = this.#running
     if (performance.now() - sinceMs > (this.#init.hangMs ?? HANG_MS)) throw this.#error('it hangs')
