@@ -23,15 +23,15 @@ export const storageFailureMutants: readonly Mutant[] = [
   {
     id: 's-any-failure-counts-as-a-full-disk',
     file: `${src}/fail-stop.ts`,
-    find: "'code' in err && (err.code === 'ENOSPC' || err.code === 'EDQUOT')",
-    replace: "'code' in err",
+    find: "isErrno(err, 'ENOSPC', 'EDQUOT')",
+    replace: "err instanceof Error && 'code' in err",
     harm: 'The operator of a failing disk is told to free some space.',
   },
   {
     id: 's-disk-quota-counts-as-a-broken-disk',
     file: `${src}/fail-stop.ts`,
-    find: "(err.code === 'ENOSPC' || err.code === 'EDQUOT')",
-    replace: "err.code === 'ENOSPC'",
+    find: "'ENOSPC', 'EDQUOT'",
+    replace: "'ENOSPC'",
     harm: 'The operator of a peer that has reached its disk quota is not told to free some space.',
   },
   {

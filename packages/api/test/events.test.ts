@@ -94,7 +94,7 @@ describe('GET /events', () => {
     }
     const next = async (): Promise<never> => {
       await until(() => heartbeats > 3)
-      throw new RevisionTimeoutError('this peer is behind', 7)
+      throw new RevisionTimeoutError('this peer is behind')
     }
     Object.assign(cluster.users, { authenticate })
     Object.assign(cluster, { watch: () => ({ [Symbol.asyncIterator]: () => ({ next }) }) })

@@ -147,7 +147,7 @@ export abstract class FakePinset extends FakeContent implements ClusterVersions 
   async state(options: ReadOptions = {}): Promise<PinsetView> {
     await this.enter('state', options, options.signal)
     if ((options.minRevision ?? 0) > this.revision) {
-      throw new RevisionTimeoutError(`revision ${options.minRevision} is not applied here yet`, this.revision)
+      throw new RevisionTimeoutError(`revision ${options.minRevision} is not applied here yet`)
     }
     this.openViews += 1
     return viewOf([...this.records.values()], {

@@ -282,7 +282,7 @@ describe('commands/init.ts and commands/start.ts', () => {
 
   it('start prints errors for people without a stack trace', async () => {
     const startPeer: PeerModule['startPeer'] = async ({ logger }) => {
-      logger.warn('Trying again', { err: new PeerUnreachableError('no answer', null) })
+      logger.warn('Trying again', { err: new PeerUnreachableError('no answer') })
       throw new LockedError('in use')
     }
     const { stderr } = await runCommand(['start', '--data', directory], { peer: { startPeer } })

@@ -29,7 +29,7 @@ describe('errors.ts', () => {
     [new IpfsError('m'), 502],
     [new NoLeaderError('m'), 503],
     [new OverloadedError('m'), 503],
-    [new RevisionTimeoutError('m', 1), 503],
+    [new RevisionTimeoutError('m'), 503],
     [new CommitOutcomeUnknownError('m'), 504],
   ])('%s comes back as its class, with status %d', async (error, status) => {
     cluster.failures.set('pin', error)

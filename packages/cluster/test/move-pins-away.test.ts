@@ -40,7 +40,7 @@ describe('movePinsAway', () => {
 
   it('waits for the next leader when there is none, or when the leader fails', async () => {
     consensus.leaders = [null]
-    const responses = [() => Promise.reject(new PeerUnreachableError('gone', leader.peerId)), () => nothing]
+    const responses = [() => Promise.reject(new PeerUnreachableError('gone')), () => nothing]
     rpc.respond(leader.peerId, LEAVE, () => responses.shift()?.() ?? nothing)
     await move()
     expect(rpc.calls.filter((call) => call.includes(LEAVE.name))).toHaveLength(2)

@@ -1,5 +1,5 @@
 /** Reads and writes small files as a whole, and explains the errors of the system. */
-import { firstError, InvalidRequestError } from '@pinset/interface'
+import { firstError, InvalidRequestError, isErrno } from '@pinset/interface'
 import { readFileSync } from 'node:fs'
 import { open, readFile, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -53,11 +53,6 @@ function undefinedIfMissing(path: string, error: unknown): undefined {
   if (isErrno(error, 'ENOENT')) return undefined
   const advice = isErrno(error, 'EACCES', 'EPERM') ? '; run the command as the user who owns it' : ''
   throw new InvalidRequestError(`cannot read ${path}: ${describeErrno(error)}${advice}`, { cause: error })
-}
-
-export function isErrno(thrown: unknown, ...codes: readonly string[]): boolean {
-  const error = firstError(thrown)
-  return error instanceof Error && 'code' in error && typeof error.code === 'string' && codes.includes(error.code)
 }
 
 const ERRNO_WORDS: Readonly<Record<string, string>> = {

@@ -2,7 +2,6 @@
  * Errors that several packages use. Peers and clients send `code` over the network, so it never changes. The message says what is wrong and what to
  * do.
  */
-import type { PeerId } from './peer.ts'
 
 /** An error whose message says everything. Its stack trace would only help to find bugs. */
 export abstract class PinsetError extends Error {
@@ -49,13 +48,7 @@ export class QuotaExceededError extends errorClass('QuotaExceededError', 'ERR_QU
 export class CommitOutcomeUnknownError extends errorClass('CommitOutcomeUnknownError', 'ERR_COMMIT_OUTCOME_UNKNOWN') {}
 
 /** This peer could not read a state that is new enough in time. */
-export class RevisionTimeoutError extends errorClass('RevisionTimeoutError', 'ERR_REVISION_TIMEOUT') {
-  readonly appliedIndex: number
-  constructor(message: string, appliedIndex: number, options?: ErrorOptions) {
-    super(message, options)
-    this.appliedIndex = appliedIndex
-  }
-}
+export class RevisionTimeoutError extends errorClass('RevisionTimeoutError', 'ERR_REVISION_TIMEOUT') {}
 
 /** This peer does not know all changes since this revision any more. List the pins again, and follow from the revision of the list. */
 export class RevisionGoneError extends errorClass('RevisionGoneError', 'ERR_REVISION_GONE') {}
@@ -64,13 +57,7 @@ export class RevisionGoneError extends errorClass('RevisionGoneError', 'ERR_REVI
 export class StoppedError extends errorClass('StoppedError', 'ERR_STOPPED') {}
 
 /** Another peer is unreachable, or the connection ended before its response. */
-export class PeerUnreachableError extends errorClass('PeerUnreachableError', 'ERR_PEER_UNREACHABLE') {
-  readonly peerId: PeerId | null
-  constructor(message: string, peerId: PeerId | null, options?: ErrorOptions) {
-    super(message, options)
-    this.peerId = peerId
-  }
-}
+export class PeerUnreachableError extends errorClass('PeerUnreachableError', 'ERR_PEER_UNREACHABLE') {}
 
 /** The other peer refuses the connection: it belongs to another cluster, epoch or version, has another secret, or does not know this peer. */
 export class NotAdmittedError extends errorClass('NotAdmittedError', 'ERR_NOT_ADMITTED') {}
@@ -102,6 +89,12 @@ export class NotImplementedError extends errorClass('NotImplementedError', 'ERR_
 /** If a block with `using` and its clean-up both fail, JavaScript throws a `SuppressedError`. This returns the error of the block. */
 export function firstError(error: unknown): unknown {
   return error instanceof Error && 'suppressed' in error ? firstError(error.suppressed) : error
+}
+
+/** Whether this is an error of the system or of a library, with one of these codes. */
+export function isErrno(thrown: unknown, ...codes: readonly string[]): boolean {
+  const error = firstError(thrown)
+  return error instanceof Error && 'code' in error && typeof error.code === 'string' && codes.includes(error.code)
 }
 
 /** The message of any thrown value. */

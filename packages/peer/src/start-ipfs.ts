@@ -17,13 +17,10 @@ const MAX_SOCKET_PATH_BYTES = 103
 
 /** @returns the address of the node, even if the node cannot start. */
 export async function startIpfsNode(
-  {
-    directory,
-    config,
-    logger,
-  }: { readonly directory: DataDirectory; readonly config: Config; readonly logger: Logger },
+  options: { readonly directory: DataDirectory; readonly config: Config; readonly logger: Logger },
   owned: Owned,
 ): Promise<{ readonly api: string; readonly maxBytes: number | undefined; readonly node?: IpfsNodeProcess }> {
+  const { directory, config, logger } = options
   const { api: ownNode, listen, routing, dht, announcePins, deleteRemovedAfter, storageMax } = config.ipfs
   const maxBytes = storageMax === undefined ? undefined : parseBytes(storageMax)
   if (ownNode !== undefined) return { api: ownNode, maxBytes }

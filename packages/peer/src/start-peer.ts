@@ -2,15 +2,15 @@
 import { type Environment, settingVariables, unknownVariables } from '@pinset/config'
 import type { Admit } from '@pinset/consensus'
 import type { Cluster, LeaderTask, Logger, PeerId } from '@pinset/interface'
-import { type Owned, stopAll } from '@pinset/replica'
-import { lockDirectory } from '@pinset/storage'
+import { foundIfEmpty, type Owned, stopAll } from '@pinset/replica'
+import { LevelEnvironment, lockDirectory } from '@pinset/storage'
 import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import { type BootstrapOptions, parseBootstrap } from './bootstrap/bootstrap.ts'
 import { createPeer, type CreatePeerOptions, type Peer } from './create-peer.ts'
-import { foundPrepared, initPeer } from './offline/init-peer.ts'
+import { describeFounder, initPeer } from './offline/init-peer.ts'
 import { checkIdentity, readConfig } from './repo/config.ts'
 import { dataDirectory, explainUnwritable, writeFileAtomic } from './repo/data-directory.ts'
 import { REOPEN_PAUSE_MS } from './repo/disk-check.ts'
@@ -123,7 +123,8 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
         hasNewDatabase ||= reason === 'damaged'
         await stopAll(parts.owned, logger)
         if (reason === 'founds' && bootstrap !== undefined) {
-          const isFounded = await foundPrepared(directory, { peerId: identity.peerId, config, bootstrap })
+          const founder = describeFounder(identity.peerId, config)
+          const isFounded = await foundIfEmpty(new LevelEnvironment(directory.path), founder, bootstrap)
           if (isFounded) logger.info('All listed peers were empty, so this peer has created a new cluster')
         }
         parts = await restartParts(init, stopping.signal)

@@ -133,7 +133,6 @@ export class Reader {
       const { appliedIndex } = this.#replica
       throw new RevisionTimeoutError(
         `this peer has applied the log up to ${appliedIndex} and did not reach ${index} in time; try again later, or ask another peer`,
-        appliedIndex,
       )
     }
     this.#checkOpen()

@@ -5,6 +5,7 @@ import {
   type ClusterStatus,
   type Committed,
   type Emitter,
+  type KnownCluster,
   type LeaderTask,
   type MemberSettingsChange,
   type Membership,
@@ -31,9 +32,9 @@ import { haltedError, LocalReplica } from './local-replica.ts'
 import { whyTooOld } from './membership/quorum.ts'
 import { handOver, leadAlone, MembershipChanges, newcomerAt, transferLeadership } from './peers/changes.ts'
 import { ClusterMembers } from './peers/cluster-members.ts'
-import { DivergenceWatch } from './peers/compare.ts'
+import { watchDivergence } from './peers/compare.ts'
 import { Joiner } from './peers/joiner.ts'
-import { LeaderSearch } from './peers/leader-search.ts'
+import { replaceWhenLed } from './peers/leader-search.ts'
 import { describeSelf, promotions, SelfRecord } from './peers/leader-tasks.ts'
 import { MemberClocks } from './peers/member-clocks.ts'
 import type { ReplicaComponents } from './ports.ts'
@@ -80,13 +81,16 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   readonly #changes: MembershipChanges
   readonly #reader: Reader
   readonly #joiner: Joiner
-  readonly #leaderSearch: LeaderSearch
   readonly #members: ClusterMembers
   readonly #leaderTasks: LeaderTasks
   readonly #selfRecord: SelfRecord
-  readonly #divergenceWatch: DivergenceWatch
   readonly #statusWatch: StatusWatch
   readonly #stopping = new AbortController()
+  /** Resolves when the network can be used, or when this peer stops. */
+  readonly #online = Promise.withResolvers<void>()
+  /** Each function stops a background loop. */
+  readonly #loops: (() => Promise<void>)[] = []
+  #replacing: Promise<void> | null = null
   #isStarted = false
   #stopped: Promise<void> | null = null
   #endService: () => void = () => {}
@@ -109,8 +113,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
       applied: (entries) => this.#applied(entries),
       restored: () => this.#restored(),
       halted: (cause) => this.#halted(cause),
-      abandoned: (cluster, { message: reason }) =>
-        this.#leaderSearch.abandoned(cluster, () => this.emitter.emit('database:abandon', { reason })),
+      abandoned: (cluster, cause) => void (this.#replacing ??= this.#abandoned(cluster, cause)),
     })
     const clocks = new MemberClocks(replica, components.steadyMs)
     this.clocks = clocks
@@ -131,8 +134,6 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     this.#leaderTasks = new LeaderTasks(components.clock, logger, replica.timing.electionTimeoutMs)
     this.#leaderTasks.add(promotions(replica, this.#changes, this.#requests))
     this.#selfRecord = new SelfRecord(replica, self, this.#requests)
-    this.#divergenceWatch = new DivergenceWatch(replica, clocks, rpc)
-    this.#leaderSearch = new LeaderSearch(replica, rpc)
     replica.haltOnFailure()
   }
 
@@ -166,13 +167,12 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
       proposer: this.#proposer,
       changes: this.#changes,
     })
-    this.#leaderSearch.start()
+    this.#online.resolve()
     this.#members.follow()
     const { commitIndex } = replica.status()
     await replica.start()
     if (this.#stopping.signal.aborted) return
-    this.#members.start()
-    this.#divergenceWatch.start()
+    this.#loops.push(this.#members.watch(), watchDivergence(replica, this.clocks, rpc))
     const join = storage.rejoin ?? this.#init.join
     if (join) this.#joiner.start(join)
     // So the first reader sees every change that is known to be committed. If this peer halts before, it has started, too: it serves local reads.
@@ -311,16 +311,15 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     const cause = new StoppedError('this peer has stopped')
     if (this.#isStarted) await handOver(this.#replica, this.#requests)
     this.#stopping.abort(cause)
-    this.#selfRecord.close(cause)
+    this.#online.resolve()
     this.#endService()
     this.#requests.close(cause)
     this.#forwarder.close()
     this.#proposer.close(cause.message)
     await Promise.all([
       this.#joiner.stop(),
-      this.#leaderSearch.stop(),
-      this.#members.stop(),
-      this.#divergenceWatch.stop(),
+      this.#replacing,
+      ...this.#loops.map((stop) => stop()),
       this.#leaderTasks.stop(),
     ])
     await this.#reader.close(cause)
@@ -350,7 +349,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     if (nowMs >= this.#nextCheckMs) {
       this.#nextCheckMs = nowMs + timing.heartbeatMs
       this.#statusWatch.check()
-      this.#selfRecord.check(nowMs)
+      this.#selfRecord.check(nowMs, this.#stopping.signal)
     }
   }
 
@@ -396,6 +395,19 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     this.#requests.close(haltedError(cause))
     this.#components.dialer.setPeers([]) // Close the connections, so that the others do not count on this peer.
     this.#statusWatch.check()
+  }
+
+  async #abandoned(cluster: KnownCluster, { message: reason }: Error): Promise<void> {
+    const { signal } = this.#stopping
+    const { logger, rpc } = this.#components
+    await this.#online.promise
+    try {
+      await replaceWhenLed(this.#replica, rpc, cluster, signal)
+      this.emitter.emit('database:abandon', { reason })
+    } catch (err) {
+      if (!signal.aborted)
+        logger.error('this peer cannot give up its database; check the disk, and restart it', { err })
+    }
   }
 
   #bound(record: AdmissionRecord): void {

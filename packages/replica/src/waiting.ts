@@ -92,3 +92,25 @@ export async function delay(clock: Clock, delayMs: number, signal?: AbortSignal)
 export function toError(err: unknown): Error {
   return err instanceof Error ? err : new Error(String(err))
 }
+
+/** Runs `round` after each pause. The round must not throw, unless its signal is aborted. @returns a function that resolves when the last round has ended. */
+export function repeat(
+  clock: Clock,
+  pauseMs: number,
+  round: (signal: AbortSignal) => Promise<void>,
+): () => Promise<void> {
+  const stopping = new AbortController()
+  const run = async (): Promise<never> => {
+    for (;;) {
+      await delay(clock, pauseMs, stopping.signal)
+      await round(stopping.signal)
+    }
+  }
+  const ended = run().catch((err: unknown) => {
+    if (!stopping.signal.aborted) throw err
+  })
+  return async () => {
+    stopping.abort()
+    await ended
+  }
+}

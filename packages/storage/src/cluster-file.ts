@@ -6,6 +6,8 @@
  * A peer that joins again also needs the secret of the cluster. The package `peer` keeps it in `cluster.key`, because people copy that file.
  */
 import type { KnownCluster } from '@pinset/interface'
+import { isDeepStrictEqual } from 'node:util'
+import { z } from 'zod'
 
 import type { KeyValueEnvironment } from './key-value.ts'
 
@@ -20,10 +22,16 @@ const NAMES = {
 
 type DatabaseStatus = keyof typeof NAMES
 
-export interface ClusterRecord extends KnownCluster {
+const clusterRecord = z.object({
+  clusterId: z.string(),
+  epoch: z.int(),
+  addresses: z.array(z.string()).readonly(),
+  canRejoin: z.boolean(),
   /** The id of the last database of this peer. */
-  readonly storageId: string
-}
+  storageId: z.string(),
+})
+
+export type ClusterRecord = z.output<typeof clusterRecord>
 
 /** Null if there is no valid file. */
 export async function readClusterFile(environment: KeyValueEnvironment): Promise<ClusterRecord | null> {
@@ -67,7 +75,7 @@ export class ClusterFile {
   /** Store where the cluster is now. Changes nothing if the database must not be used again. */
   async remember(record: ClusterRecord): Promise<void> {
     await this.#change(async () => {
-      const isNews = this.#status === 'in-use' && JSON.stringify(record) !== JSON.stringify(this.#record)
+      const isNews = this.#status === 'in-use' && !isDeepStrictEqual(record, this.#record)
       if (isNews) await this.#write(record)
     })
   }
@@ -114,15 +122,7 @@ export class ClusterFile {
 
 function parse(content: Uint8Array): ClusterRecord | null {
   try {
-    const record = JSON.parse(new TextDecoder().decode(content)) as ClusterRecord
-    const isWhole =
-      typeof record.clusterId === 'string' &&
-      Number.isSafeInteger(record.epoch) &&
-      typeof record.canRejoin === 'boolean' &&
-      typeof record.storageId === 'string' &&
-      Array.isArray(record.addresses) &&
-      record.addresses.every((address) => typeof address === 'string')
-    return isWhole ? record : null
+    return clusterRecord.parse(JSON.parse(new TextDecoder().decode(content)))
   } catch {
     return null
   }

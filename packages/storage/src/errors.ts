@@ -4,10 +4,9 @@
 export class DatabaseMissingError extends Error {
   override readonly name = 'DatabaseMissingError'
   readonly code = 'ERR_DATABASE_MISSING'
-  readonly path: string
-  constructor(path: string, options?: ErrorOptions) {
-    super(`no database at ${path}`, options)
-    this.path = path
+
+  constructor(path: string) {
+    super(`no database at ${path}`)
   }
 }
 
@@ -15,11 +14,6 @@ export class DatabaseMissingError extends Error {
 export class StorageFormatError extends Error {
   override readonly name = 'StorageFormatError'
   readonly code = 'ERR_STORAGE_FORMAT'
-  readonly path: string
-  constructor(message: string, path: string, options?: ErrorOptions) {
-    super(message, options)
-    this.path = path
-  }
 }
 
 /** A write has failed. Nothing more is written until the storage is opened again. */

@@ -4,7 +4,7 @@
  * A failed write was never acknowledged, so the database can be opened again: `open` checks it, and writes what it finds to new files. After a read that
  * has found damage, the database must not be used again.
  */
-import { CorruptError, DataLossError, messageOf } from '@pinset/interface'
+import { CorruptError, DataLossError, isErrno, messageOf } from '@pinset/interface'
 
 import { StorageFailedError } from './errors.ts'
 
@@ -68,10 +68,5 @@ export class FailStop {
 
 /** Whether a write has failed because the disk is full. */
 export function isOutOfSpace(err: unknown): boolean {
-  return err instanceof Error && 'code' in err && (err.code === 'ENOSPC' || err.code === 'EDQUOT')
-}
-
-/** Whether the disk has reported an error, to Node.js or to LevelDB. */
-export function isIoError(err: unknown): boolean {
-  return err instanceof Error && 'code' in err && (err.code === 'EIO' || err.code === 'LEVEL_IO_ERROR')
+  return isErrno(err, 'ENOSPC', 'EDQUOT')
 }

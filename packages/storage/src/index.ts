@@ -6,7 +6,7 @@
 export { readClusterFile } from './cluster-file.ts'
 export { createStorage } from './create-storage.ts'
 export { DatabaseMissingError, StorageFailedError, StorageFormatError } from './errors.ts'
-export { isIoError, isOutOfSpace } from './fail-stop.ts'
+export { isOutOfSpace } from './fail-stop.ts'
 export type {
   BatchOperation,
   KeyValue,

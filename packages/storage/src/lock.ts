@@ -1,11 +1,11 @@
 /** Lets only one process use a data directory. */
 import { LockedError } from '@pinset/interface'
 import { tryLock, unlock } from 'fs-native-extensions'
-import { mkdir, open } from 'node:fs/promises'
+import { type FileHandle, mkdir, open } from 'node:fs/promises'
 import { join } from 'node:path'
 
 /** Node.js closes a file when no variable refers to it any more, and this would release the lock. */
-const lockedFiles = new Set<Awaited<ReturnType<typeof open>>>()
+const lockedFiles = new Set<FileHandle>()
 
 interface DirectoryLock {
   readonly path: string
@@ -25,7 +25,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   const file = await open(path, 'a+')
   try {
     if (!tryLock(file.fd)) {
-      const owner = (await readAll(file)).trim()
+      const owner = (await file.readFile('utf8')).trim()
       throw new LockedError(
         /^\d+$/.test(owner)
           ? `the peer in ${directory} is already running as process ${owner}; stop it with: kill ${owner}`
@@ -39,23 +39,12 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     throw err
   }
   lockedFiles.add(file)
-  let released: Promise<void> | null = null
-  return {
-    path,
-    release: () => {
-      released ??= (async () => {
-        await file.truncate(0)
-        unlock(file.fd)
-        lockedFiles.delete(file)
-        await file.close()
-      })()
-      return released
-    },
+  const release = async (): Promise<void> => {
+    await file.truncate(0)
+    unlock(file.fd)
+    lockedFiles.delete(file)
+    await file.close()
   }
-}
-
-async function readAll(file: Awaited<ReturnType<typeof open>>): Promise<string> {
-  const buffer = new Uint8Array(64)
-  const { bytesRead } = await file.read(buffer, 0, buffer.length, 0)
-  return new TextDecoder().decode(buffer.subarray(0, bytesRead))
+  let released: Promise<void> | undefined
+  return { path, release: () => (released ??= release()) }
 }

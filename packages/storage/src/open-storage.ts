@@ -7,14 +7,12 @@
 import { CorruptError, DataLossError, NotFoundError, type StateMeta } from '@pinset/interface'
 import { randomUUID } from 'node:crypto'
 
-import { ClusterFile } from './cluster-file.ts'
-import type { ClusterRecord } from './cluster-file.ts'
+import { ClusterFile, type ClusterRecord } from './cluster-file.ts'
 import { createStorage } from './create-storage.ts'
 import { DatabaseMissingError, StorageFormatError } from './errors.ts'
 import { FailStop } from './fail-stop.ts'
 import type { KeyValueEnvironment, KeyValueStore, OpenOptions } from './key-value.ts'
-import { bootLog, readRoots } from './log/log-boot.ts'
-import type { BootedLog } from './log/log-boot.ts'
+import { type BootedLog, bootLog, readRoots } from './log/log-boot.ts'
 import {
   CREATING_DIRECTORY,
   DIRECTORY,

@@ -19,11 +19,10 @@ import type { ClusterFile } from './cluster-file.ts'
 import { fill, newLog } from './create-storage.ts'
 import type { FailStop } from './fail-stop.ts'
 import type { CheckOptions, KeyValueEnvironment, KeyValueStore } from './key-value.ts'
-import { LogBatch } from './log/log-batch.ts'
-import type { StateView } from './log/log-batch.ts'
+import { LogBatch, type StateView } from './log/log-batch.ts'
 import type { BootedLog } from './log/log-boot.ts'
-import { LogDatabase } from './log/log-database.ts'
-import { IDENTITY_KEY, encodeIdentity } from './log/log-records.ts'
+import { type BuiltBatch, LogDatabase } from './log/log-database.ts'
+import { encodeIdentity, IDENTITY_KEY } from './log/log-records.ts'
 import { CREATING_DIRECTORY, DAMAGED_LOG, DIRECTORY, databasePath, LOG_NAME, stateName } from './names.ts'
 import { EMPTY } from './record/bytes.ts'
 import { formatOperation } from './record/format.ts'
@@ -92,11 +91,7 @@ export class PeerStorage implements Storage {
         )
       }
       const next = { storageId: identity.storageId, clusterId, epoch, admission: admission.slice() }
-      const { value, checksum } = encodeIdentity(next)
-      return {
-        operations: [{ kind: 'put', key: IDENTITY_KEY, value }],
-        state: { ...state, identity: next, head: { ...state.head, identityChecksum: checksum } },
-      }
+      return withIdentity({ operations: [], state }, next)
     })
   }
 
@@ -214,12 +209,7 @@ export class PeerStorage implements Storage {
     return this.log.commit(async (before) => {
       const batch = new LogBatch(before, this.#stateView(), () => Promise.reject(new Error('no entry is read')))
       await batch.add({ seq: 1, hardState, entries: [entry], commitIndex: entry.index })
-      const { operations, state } = batch.finish()
-      const { value, checksum } = encodeIdentity(identity)
-      return {
-        operations: [...operations, { kind: 'put', key: IDENTITY_KEY, value }],
-        state: { ...state, identity, head: { ...state.head, identityChecksum: checksum } },
-      }
+      return withIdentity(batch.finish(), identity)
     })
   }
 
@@ -271,4 +261,10 @@ export class PeerStorage implements Storage {
     const { durableAppliedIndex, meta } = this.#state
     return { appliedIndex: meta.appliedIndex, durableAppliedIndex, received: this.#received?.finished ?? null }
   }
+}
+
+function withIdentity({ operations, state }: BuiltBatch, identity: DatabaseIdentity): BuiltBatch {
+  const { value, checksum } = encodeIdentity(identity)
+  const head = { ...state.head, identityChecksum: checksum }
+  return { operations: [...operations, { kind: 'put', key: IDENTITY_KEY, value }], state: { ...state, identity, head } }
 }

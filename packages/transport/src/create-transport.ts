@@ -7,8 +7,7 @@ import { DEFAULT_LIMITS } from './limits.ts'
 import { parseMultiaddr } from './multiaddrs.ts'
 import { createLibp2pNetwork } from './network/libp2p-network.ts'
 import { SharedNetwork } from './network/shared-network.ts'
-import { NetworkTransport } from './transport.ts'
-import type { NetworkTransportInit, Transport } from './transport.ts'
+import { type NetworkTransportInit, Transport } from './transport.ts'
 
 /** What the transport uses. */
 export interface TransportComponents {
@@ -57,15 +56,10 @@ export async function createTransport(
   if (secrets.some(({ length }) => length !== SECRET_BYTES))
     throw new InvalidRequestError(`a secret does not have ${SECRET_BYTES} bytes`)
   const limits = { ...DEFAULT_LIMITS, ...init.limits }
-  if ('libp2p' in init)
-    return new NetworkTransport({ network: new SharedNetwork({ ...init, limits }, logger), logger }, init)
+  if ('libp2p' in init) return new Transport({ network: new SharedNetwork({ ...init, limits }, logger), logger }, init)
   const { privateKey, mdns = false } = init
   const listen = init.listen.map((address) => parseMultiaddr(address).address)
   const announce = (init.announce ?? []).map((address) => parseMultiaddr(address).address)
-  const { pendingLinks: maxPending, handshakeMs } = limits
-  const network = await createLibp2pNetwork(
-    { privateKey, secrets, listen, announce, maxPending, handshakeMs, mdns },
-    logger,
-  )
-  return new NetworkTransport({ network, logger }, init)
+  const network = await createLibp2pNetwork({ privateKey, secrets, listen, announce, limits, mdns }, logger)
+  return new Transport({ network, logger }, init)
 }

@@ -1,6 +1,5 @@
 /** The transport of one peer: Raft messages, snapshots, RPC, and the connections for them. */
 import {
-  type AbortOptions,
   type Admission,
   type Dialer,
   type LinkReport,
@@ -9,63 +8,29 @@ import {
   type PeerAddresses,
   type PeerId,
   type Rpc,
-  type RpcHandler,
-  type RpcMethod,
   StoppedError,
   type Traffic,
 } from '@pinset/interface'
-import {
-  type InstallSnapshot,
-  invariant,
-  type RaftTransport,
-  type RaftTransportHandler,
-  type SnapshotSendResult,
-} from '@pinset/raft'
+import { invariant, type RaftTransport, type RaftTransportHandler } from '@pinset/raft'
 import { randomUUID } from 'node:crypto'
 
 import type { StreamedMessage } from './codec/raft-codec.ts'
-import { DEFAULT_LIMITS } from './limits.ts'
-import type { TransportLimits } from './limits.ts'
+import { DEFAULT_LIMITS, type TransportLimits } from './limits.ts'
 import { ConnectionManager } from './links/connection-manager.ts'
-import type { AddressBook } from './links/direct-dialer.ts'
+import type { AddressBook, LinkContext } from './links/direct-dialer.ts'
 import { GoneMembers } from './links/gone-members.ts'
 import { MemberLinks } from './links/member-links.ts'
 import type { ByteStream, Link, Network, Protocol, Route } from './network/network.ts'
-import { createTrafficMeters, readTraffic } from './network/traffic.ts'
+import { TrafficMeters } from './network/traffic.ts'
 import { NoticeLog } from './notice-log.ts'
 import { Processes } from './processes.ts'
 import type { ProtocolContext } from './protocol-context.ts'
 import { RaftStreams } from './raft/raft-streams.ts'
 import { RpcCalls } from './rpc/rpc-calls.ts'
 import { RpcServer } from './rpc/rpc-server.ts'
-import { SnapshotReceiver } from './snapshot/snapshot-receiver.ts'
+import { receiveSnapshot } from './snapshot/snapshot-receiver.ts'
 import { sendSnapshot } from './snapshot/snapshot-sender.ts'
-import { MemberTunnels, type Tunnels } from './tunnel/tunnels.ts'
-
-/** Connects one peer with the others. */
-export interface Transport extends RaftTransport, Rpc, Dialer {
-  readonly peerId: PeerId
-  readonly tunnels: Tunnels
-  /** By the names of the protocols. */
-  traffic(): Readonly<Record<string, Traffic>>
-  /** The route of the connection in use. Null if there is no connection. */
-  route(peer: PeerId): Route | null
-  /** Calls the listener whenever the connection in use changes, even if the new one has the same route. */
-  onRouteChange(listener: (peer: PeerId) => void): void
-  /** By peer, the newest reports of this peer and of the connected members. */
-  linkReports(): ReadonlyMap<PeerId, LinkReport>
-  /** Why the last direct dial has failed, for people. Null if the peer has had a direct connection since. */
-  dialProblem(peer: PeerId): string | null
-  /**
-   * Listen and dial. Raft streams and RPC calls are refused until their handlers are set.
-   *
-   * @param admission - decides which peers may connect.
-   * @throws {InvalidRequestError} a listen address cannot be used.
-   */
-  start(admission: Admission): Promise<void>
-  /** Close everything. May be called again. A stopped transport cannot be started again. */
-  stop(): Promise<void>
-}
+import { Tunnels } from './tunnel/tunnels.ts'
 
 export interface NetworkTransportInit {
   readonly electionTimeoutMs: number
@@ -76,7 +41,7 @@ export interface NetworkTransportInit {
 }
 
 /** Before the start, nobody may connect. */
-const NOBODY: Admission = {
+export const NOBODY: Admission = {
   identity: () => ({ clusterId: null, epoch: 0, storageId: '' }),
   refusal: () => 'this peer has not started',
   isMember: () => false,
@@ -84,10 +49,10 @@ const NOBODY: Admission = {
   duplicated: () => {},
 }
 
-export class NetworkTransport implements Transport {
+/** Connects one peer with the others. */
+export class Transport implements RaftTransport, Rpc, Dialer {
   readonly peerId: PeerId
-  readonly tunnels: MemberTunnels
-  readonly #network: Network
+  readonly tunnels: Tunnels
   readonly #links: ConnectionManager
   readonly #context: ProtocolContext
   readonly #server: RpcServer
@@ -95,7 +60,7 @@ export class NetworkTransport implements Transport {
   readonly #gone: GoneMembers
   readonly #stopping = new AbortController()
   #raft: RaftStreams | null = null
-  #snapshots: SnapshotReceiver | null = null
+  #handler: RaftTransportHandler | null = null
   #isStarted = false
   #stopped: Promise<void> | null = null
 
@@ -104,32 +69,27 @@ export class NetworkTransport implements Transport {
     { electionTimeoutMs, release = 'unknown', ...init }: NetworkTransportInit,
   ) {
     this.peerId = network.localPeer
-    this.#network = network
-    const limits = { ...DEFAULT_LIMITS, ...init.limits }
-    const notices = new NoticeLog(logger)
-    const isMember = (peer: PeerId): boolean => this.#context.admission.isMember(peer)
-    const shared = { network, logger, limits, stopping: this.#stopping.signal }
-    this.#links = new ConnectionManager({ ...shared, isMember, notices, addressBook: init.addressBook })
-    this.#context = {
+    const shared: LinkContext = {
+      network,
       localPeer: network.localPeer,
       admission: NOBODY,
-      links: this.#links,
-      memberLinks: new MemberLinks({
-        ...shared,
-        electionTimeoutMs,
-        links: this.#links,
-        admission: () => this.#context.admission,
-      }),
-      limits,
+      limits: { ...DEFAULT_LIMITS, ...init.limits },
+      electionTimeoutMs,
       logger,
-      notices,
-      traffic: createTrafficMeters(),
+      notices: new NoticeLog(logger),
+      stopping: this.#stopping.signal,
+      addressBook: init.addressBook,
+    }
+    this.#links = new ConnectionManager(shared)
+    // It stays one object, so that all parts get the admission.
+    this.#context = Object.assign(shared, {
+      links: this.#links,
+      memberLinks: new MemberLinks(shared, this.#links),
+      traffic: new TrafficMeters(),
       release,
       processId: randomUUID(),
       processes: new Processes(),
-      electionTimeoutMs,
-      stopping: this.#stopping.signal,
-    }
+    })
     this.#server = new RpcServer(this.#context)
     this.#calls = new RpcCalls(this.#context, this.#server)
     this.#gone = new GoneMembers({
@@ -138,13 +98,7 @@ export class NetworkTransport implements Transport {
       isOverdue: (peer) => this.#raft?.isReceiving(peer) === true && (this.sinceHeardMs(peer) ?? 0) > electionTimeoutMs,
       onGone: (peer, error) => this.#calls.endQuickCalls(peer, error),
     })
-    this.tunnels = new MemberTunnels({
-      transport: this,
-      isMember,
-      limits,
-      logger,
-      traffic: this.#context.traffic.tunnel,
-    })
+    this.tunnels = new Tunnels(this.#context, this)
     this.#links.onChange((peer, link) => {
       this.#raft?.linkChanged(peer, link)
       this.#calls.linkChanged(peer, link)
@@ -154,15 +108,21 @@ export class NetworkTransport implements Transport {
   setHandler(handler: RaftTransportHandler): void {
     invariant(this.#raft === null, 'the Raft handler is set once')
     this.#raft = new RaftStreams(this.#context, handler)
-    this.#snapshots = new SnapshotReceiver(this.#context, (message) => handler.onSnapshot(message))
+    this.#handler = handler
     if (this.#isStarted && this.#stopped === null) this.#raft.start()
   }
 
+  /**
+   * Listen and dial. Raft streams and RPC calls are refused until their handlers are set.
+   *
+   * @param admission - decides which peers may connect.
+   * @throws {InvalidRequestError} a listen address cannot be used.
+   */
   async start(admission: Admission): Promise<void> {
     invariant(!this.#isStarted && this.#stopped === null, 'a transport is started once')
     this.#isStarted = true
     this.#context.admission = admission
-    await this.#network.start({
+    await this.#context.network.start({
       onLink: (link) => this.#links.opened(link),
       onLinkClosed: (link) => this.#links.closed(link),
       onStream: (protocol, stream, link) => this.#accept(protocol, stream, link),
@@ -175,17 +135,17 @@ export class NetworkTransport implements Transport {
     this.#gone.start(this.#stopping.signal)
   }
 
-  async stop(): Promise<void> {
-    this.#stopped ??= this.#stop()
-    await this.#stopped
+  /** Close everything. May be called again. A stopped transport cannot be started again. */
+  stop(): Promise<void> {
+    return (this.#stopped ??= this.#stop())
   }
 
   async #stop(): Promise<void> {
     this.#stopping.abort(new StoppedError('the transport has stopped'))
     this.#raft?.stop()
-    this.tunnels.stop()
+    this.tunnels.closeNonMembers()
     this.#links.stop()
-    if (this.#isStarted) await this.#network.stop()
+    if (this.#isStarted) await this.#context.network.stop()
   }
 
   send(message: StreamedMessage): void {
@@ -193,22 +153,11 @@ export class NetworkTransport implements Transport {
     this.#raft.send(message)
   }
 
-  async sendSnapshot(
-    message: InstallSnapshot,
-    open: (resumeAfter: Uint8Array) => AsyncIterable<Uint8Array>,
-    options: AbortOptions = {},
-  ): Promise<SnapshotSendResult> {
-    return await sendSnapshot(this.#context, message, open, options.signal)
-  }
+  readonly sendSnapshot: RaftTransport['sendSnapshot'] = (message, open, options) =>
+    sendSnapshot(this.#context, message, open, options?.signal)
 
-  async call<Request, Response>(
-    peer: PeerId,
-    method: RpcMethod<Request, Response>,
-    request: Request,
-    options: AbortOptions = {},
-  ): Promise<Response> {
-    return await this.#calls.call(peer, method, request, () => this.#connect(peer), options.signal)
-  }
+  readonly call: Rpc['call'] = (peer, method, request, options) =>
+    this.#calls.call(peer, method, request, () => this.#connect(peer), options?.signal)
 
   /** Does not wait for a member that is gone. It still dials, because the member may have returned. */
   async #connect(peer: PeerId): Promise<Link> {
@@ -219,25 +168,18 @@ export class NetworkTransport implements Transport {
     throw error
   }
 
-  async callAddress<Request, Response>(
-    address: MultiaddrText,
-    method: RpcMethod<Request, Response>,
-    request: Request,
-    options: AbortOptions = {},
-  ): Promise<Response> {
-    const target = this.#network.parseAddress(address)
+  readonly callAddress: Rpc['callAddress'] = async (text, method, request, options) => {
+    const { peerId, address } = this.#context.network.parseAddress(text)
     return await this.#calls.call(
-      target.peerId,
+      peerId,
       method,
       request,
-      () => this.#links.acquireAt(target.peerId, target.address),
-      options.signal,
+      () => this.#links.acquireAt(peerId, address),
+      options?.signal,
     )
   }
 
-  handle<Request, Response>(method: RpcMethod<Request, Response>, handler: RpcHandler<Request, Response>): () => void {
-    return this.#server.handle(method, handler)
-  }
+  readonly handle: Rpc['handle'] = (method, handler) => this.#server.handle(method, handler)
 
   setPeers(peers: readonly PeerAddresses[]): void {
     this.#links.setPeers(peers)
@@ -247,9 +189,10 @@ export class NetworkTransport implements Transport {
   }
 
   setSecrets(secrets: readonly Uint8Array[]): void {
-    if (this.#network.setSecrets(secrets)) this.#links.closeNonMembers()
+    if (this.#context.network.setSecrets(secrets)) this.#links.closeNonMembers()
   }
 
+  /** The route of the connection in use. Null if there is no connection. */
   route(peer: PeerId): Route | null {
     const link = this.#links.link(peer)
     if (link === null) return null
@@ -261,10 +204,12 @@ export class NetworkTransport implements Transport {
     return this.#context.memberLinks.reports()
   }
 
+  /** Why the last direct dial has failed, for people. Null if the peer has had a direct connection since. */
   dialProblem(peer: PeerId): string | null {
     return this.#links.dialer.problem(peer)
   }
 
+  /** Calls the listener whenever the connection in use changes, even if the new one has the same route. */
   onRouteChange(listener: (peer: PeerId) => void): void {
     this.#links.onChange((peer) => listener(peer))
   }
@@ -275,17 +220,19 @@ export class NetworkTransport implements Transport {
   }
 
   listenAddresses(): readonly MultiaddrText[] {
-    return this.#network.listenAddresses()
+    return this.#context.network.listenAddresses()
   }
 
+  /** By the names of the protocols. */
   traffic(): Readonly<Record<string, Traffic>> {
-    return readTraffic(this.#context.traffic)
+    return this.#context.traffic.read()
   }
 
   #accept(protocol: Protocol, stream: ByteStream, link: Link): void {
-    const receiver = { rpc: this.#server, raft: this.#raft, snapshot: this.#snapshots }[protocol]
     if (this.#stopping.signal.aborted) stream.abort(new Error('the transport has stopped'))
-    else if (receiver === null) stream.abort(new Error('this peer takes no part in Raft'))
-    else receiver.accept(stream, link)
+    else if (protocol === 'rpc') this.#server.accept(stream, link)
+    else if (this.#handler === null) stream.abort(new Error('this peer takes no part in Raft'))
+    else if (protocol === 'raft') this.#raft?.accept(stream, link)
+    else void receiveSnapshot(this.#context, this.#handler, stream, link)
   }
 }

@@ -114,7 +114,6 @@ const anyRpcFrame: fc.Arbitrary<RpcFrame> = fc.oneof(
     id: fc.nat(),
     code: someText,
     message: text,
-    fields: fc.dictionary(someText, text, { maxKeys: 4, noNullPrototype: true }),
   }),
 )
 

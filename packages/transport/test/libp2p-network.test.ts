@@ -1,16 +1,15 @@
 import { silentLogger } from '@pinset/interface'
 import { expect, it, onTestFinished } from 'vitest'
 
-import { generatePrivateKey, generateSecret } from '../src/index.ts'
+import { DEFAULT_LIMITS, generatePrivateKey, generateSecret } from '../src/index.ts'
 import { createLibp2pNetwork } from '../src/network/libp2p-network.ts'
 import type { Network } from '../src/network/network.ts'
 
 const secrets = [generateSecret()]
 
 async function start(): Promise<Network> {
-  const limits = { maxPending: 10, handshakeMs: 10_000 }
   const init = { privateKey: await generatePrivateKey(), secrets, listen: ['/ip4/127.0.0.1/tcp/0'], announce: [] }
-  const network = await createLibp2pNetwork({ ...init, ...limits }, silentLogger)
+  const network = await createLibp2pNetwork({ ...init, limits: DEFAULT_LIMITS, mdns: false }, silentLogger)
   await network.start({ onLink: () => {}, onLinkClosed: () => {}, onStream: () => {}, onTunnel: () => {} })
   onTestFinished(() => network.stop())
   return network

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 import { helloFrame } from '../src/codec/hello-codec.ts'
-import { createTransport, generatePrivateKey, generateSecret } from '../src/index.ts'
+import { createTransport, DEFAULT_LIMITS, generatePrivateKey, generateSecret } from '../src/index.ts'
 import { listenFailure } from '../src/network/dial-failure.ts'
 import { createLibp2pNetwork } from '../src/network/libp2p-network.ts'
 import type { Link, Network, Protocol } from '../src/network/network.ts'
@@ -255,8 +255,8 @@ describe('the libp2p transport', () => {
           secrets,
           listen: [],
           announce: [],
-          maxPending: 1,
-          handshakeMs: 10_000,
+          limits: DEFAULT_LIMITS,
+          mdns: false,
         }
         const nonMember = await createLibp2pNetwork(init, new FakeLogger())
         nonMembers.push(nonMember)
@@ -294,8 +294,8 @@ describe('the libp2p transport', () => {
           secrets,
           listen: [LOOPBACK],
           announce: [],
-          maxPending: 1,
-          handshakeMs: 10_000,
+          limits: DEFAULT_LIMITS,
+          mdns: false,
         },
         new FakeLogger(),
       )

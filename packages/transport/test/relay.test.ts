@@ -2,7 +2,7 @@ import type { PeerId } from '@pinset/interface'
 import { createHash, randomBytes } from 'node:crypto'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 
-import { createTransport, generatePrivateKey, generateSecret } from '../src/index.ts'
+import { createTransport, DEFAULT_LIMITS, generatePrivateKey, generateSecret } from '../src/index.ts'
 import { createLibp2pNetwork } from '../src/network/libp2p-network.ts'
 import type { Link } from '../src/network/network.ts'
 import { addressOf, Lab, type LabPeer } from './conformance/lab.ts'
@@ -136,8 +136,8 @@ describe('a relay', () => {
       secrets: [secret],
       listen: [],
       announce: [],
-      maxPending: 1,
-      handshakeMs: 10_000,
+      limits: DEFAULT_LIMITS,
+      mdns: false,
     }
     const other = await createLibp2pNetwork(init, new FakeLogger())
     onTestFinished(() => other.stop())
@@ -179,8 +179,7 @@ describe('multicast DNS', () => {
       secrets: [secret],
       listen: ['/ip4/127.0.0.1/tcp/0'],
       announce: [],
-      maxPending: 1,
-      handshakeMs: 10_000,
+      limits: DEFAULT_LIMITS,
       mdns: true,
     }
     const network = await createLibp2pNetwork({ ...init, privateKey: await generatePrivateKey() }, new FakeLogger())

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { RemoteError } from '../src/index.ts'
 import { errorToFailure, failureToError } from '../src/rpc/rpc-errors.ts'
 
-type ErrorClass = new (message: string, field?: unknown) => Error & { readonly code: string }
+type ErrorClass = new (message: string) => Error & { readonly code: string }
 
 const classes = Object.entries(domain as Record<string, unknown>).flatMap(([name, value]): [string, ErrorClass][] =>
   typeof value === 'function' && value.prototype instanceof domain.PinsetError ? [[name, value as ErrorClass]] : [],
@@ -15,9 +15,8 @@ describe('rpc-errors', () => {
     expect(classes.length).toBeGreaterThanOrEqual(13)
   })
 
-  it.each(classes)('%s comes back as the same class, with its fields', (name, Class) => {
-    const field = name === 'RevisionTimeoutError' ? 7 : '12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5'
-    const error = new Class('what happened', field)
+  it.each(classes)('%s comes back as the same class', (name, Class) => {
+    const error = new Class('what happened')
     const back = failureToError(errorToFailure(error))
     expect(back).toBeInstanceOf(Class)
     expect(back).toMatchObject({ name, code: error.code, message: 'what happened' })

@@ -206,7 +206,7 @@ export class PeerNetwork implements RaftTransport, Rpc, Dialer {
 }
 
 function unreachable(peerId: string): PeerUnreachableError {
-  return new PeerUnreachableError(`${peerId} is out of reach, or its answer was lost`, peerId as PeerId)
+  return new PeerUnreachableError(`${peerId} is out of reach, or its answer was lost`)
 }
 
 function recode<Value>(codec: Codec<Value>, value: Value): Value {

@@ -9,17 +9,16 @@
  * - No peer may ever report that two processes use copies of one data directory, because no run has such processes.
  */
 import {
-  isErrorCode,
-  NotAdmittedError,
-  PeerUnreachableError,
-  RevisionTimeoutError,
-  tryErrorOfCode,
   type AbortOptions,
+  isErrorCode,
   type MultiaddrText,
+  NotAdmittedError,
   type PeerId,
+  PeerUnreachableError,
   type Rpc,
   type RpcHandler,
   type RpcMethod,
+  tryErrorOfCode,
 } from '@pinset/interface'
 import { Processes, RemoteError, type ProcessIdentity } from '@pinset/transport'
 
@@ -92,12 +91,12 @@ export class Calls implements Rpc {
   broken(peer: PeerId): void {
     for (const { to, reject } of this.#calls.values()) {
       if (to === peer) {
-        reject(new PeerUnreachableError(`the connection to ${peer} was lost`, peer))
+        reject(new PeerUnreachableError(`the connection to ${peer} was lost`))
       }
     }
     for (const [key, controller] of this.#serving) {
       if (key.startsWith(`${peer} `)) {
-        controller.abort(new PeerUnreachableError('the caller has gone', peer))
+        controller.abort(new PeerUnreachableError('the caller has gone'))
       }
     }
   }
@@ -152,7 +151,7 @@ export class Calls implements Rpc {
     const { world, peer, identity, process } = this.#transport
     const lost = (): void =>
       process.when(() => {
-        this.#calls.get(id)?.reject(new PeerUnreachableError(`${to} could not be called`, to))
+        this.#calls.get(id)?.reject(new PeerUnreachableError(`${to} could not be called`))
       }, to)
     const askedAtStep = this.#processes.ask()
     let responding: ProcessIdentity | null = null
@@ -265,8 +264,6 @@ export class Calls implements Rpc {
 function acrossTheWire(err: unknown): Error {
   const message = err instanceof Error ? err.message : String(err)
   const code = err instanceof Error && 'code' in err ? err.code : null
-  const appliedIndex = err instanceof RevisionTimeoutError ? err.appliedIndex : 0
-  const peerId = err instanceof PeerUnreachableError ? err.peerId : null
-  const known = isErrorCode(code) ? tryErrorOfCode(code, message, { appliedIndex, peerId }) : undefined
+  const known = isErrorCode(code) ? tryErrorOfCode(code, message) : undefined
   return known ?? new RemoteError(message, 'ERR_HANDLER_FAILED', { cause: err })
 }

@@ -30,7 +30,7 @@ export class SnapshotStreams {
   broken(peer: PeerId | null): number {
     const broken = [...this.#outgoing].filter(({ to }) => peer === null || to === peer)
     for (const { to, breakOff } of broken) {
-      breakOff(new PeerUnreachableError(`the snapshot stream to ${to} was lost`, to))
+      breakOff(new PeerUnreachableError(`the snapshot stream to ${to} was lost`))
     }
     return broken.length
   }
@@ -72,7 +72,7 @@ export class SnapshotStreams {
       if (signal?.aborted === true) {
         throw err
       }
-      throw new PeerUnreachableError(`the snapshot stream to ${to} broke`, to, { cause: err })
+      throw new PeerUnreachableError(`the snapshot stream to ${to} broke`, { cause: err })
     } finally {
       this.#outgoing.delete(outgoing)
       signal?.removeEventListener('abort', onAbort)
@@ -107,7 +107,7 @@ export class SnapshotStreams {
   #atReceiver<Value>(to: PeerId, act: (receiver: SimulatedTransport) => Promise<Value>): Promise<Value> {
     const { world, peer, process } = this.#transport
     return new Promise((resolve, reject) => {
-      const failed = (): void => process.when(() => reject(new PeerUnreachableError(`${to} is out of reach`, to)), to)
+      const failed = (): void => process.when(() => reject(new PeerUnreachableError(`${to} is out of reach`)), to)
       const lost = (): void => world.schedule(world.network.delay(), failed)
       const back = (settle: () => void): void =>
         world.network.send({ from: to, to: peer.id, arrive: () => process.when(settle, to), lost })

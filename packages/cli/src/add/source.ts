@@ -3,8 +3,7 @@
  *
  * Names are bytes, and need not be UTF-8. So names and paths here are strings with one character for each byte.
  */
-import { isErrno } from '@pinset/config'
-import type { FileAttributes } from '@pinset/interface'
+import { type FileAttributes, isErrno } from '@pinset/interface'
 import ignore from 'ignore'
 import fs, { type Stats } from 'node:fs'
 import { basename, resolve } from 'node:path'

@@ -7,8 +7,6 @@
 import {
   type ClusterEvent,
   type ClusterStatus,
-  type Consensus,
-  type Logger,
   type Rpc,
   type Startable,
   StoppedError,
@@ -18,16 +16,14 @@ import {
 import { CHANGES, type ChangesResponse } from '../rpc/methods.ts'
 import type { PinTracker } from '../tracker/pin-tracker.ts'
 import { EventBuffer } from './event-buffer.ts'
-import { followStatuses } from './follow-statuses.ts'
+import { type FollowComponents, followStatuses } from './follow-statuses.ts'
 
 /** Characters. So the longest answer fits into one message. */
 const MAX_REASON = 500
 
-export interface EventFeedComponents {
-  readonly consensus: Consensus
+export interface EventFeedComponents extends FollowComponents {
   readonly tracker: Pick<PinTracker, 'changesSince' | 'statuses'>
   readonly rpc: Pick<Rpc, 'call' | 'handle'>
-  readonly logger: Logger
 }
 
 export interface EventFeedInit {

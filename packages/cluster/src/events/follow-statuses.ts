@@ -5,6 +5,12 @@ import type { CID } from 'multiformats/cid'
 
 import { CHANGES, type PinInfoResponse } from '../rpc/methods.ts'
 
+export interface FollowComponents {
+  readonly consensus: Consensus
+  readonly rpc: Pick<Rpc, 'call'>
+  readonly logger: Logger
+}
+
 export interface FollowOptions {
   /** The pause between two requests to a member. */
   readonly pauseMs: number
@@ -14,14 +20,8 @@ export interface FollowOptions {
 }
 
 /** Follows all members, also members that are added later, until the signal is aborted. */
-export function followStatuses(
-  {
-    consensus,
-    rpc,
-    logger,
-  }: { readonly consensus: Consensus; readonly rpc: Pick<Rpc, 'call'>; readonly logger: Logger },
-  { pauseMs, report, signal }: FollowOptions,
-): void {
+export function followStatuses({ consensus, rpc, logger }: FollowComponents, options: FollowOptions): void {
+  const { pauseMs, report, signal } = options
   const followed = new Map<PeerId, Worker>()
 
   const ask = async (peerId: PeerId, after: number): Promise<number> => {

@@ -2,8 +2,8 @@
 import type { AbortOptions } from '../options.ts'
 import type { MultiaddrText, PeerId } from '../peer.ts'
 
-/** Who may call a method. `open`: every peer with the cluster's secret. `member`: members of the newest membership. `self`: only this process. */
-export type RpcPolicy = 'open' | 'member' | 'self'
+/** Who may call a method. `open`: every peer with the cluster's secret. `member`: members of the newest membership. */
+export type RpcPolicy = 'open' | 'member'
 
 /** Converts a request or a response to the bytes on the wire, and back. */
 export interface Codec<Value> {

@@ -13,7 +13,7 @@ import { walkPath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
-import { type ConnectorInit, DEFAULTS } from '../connector-init.ts'
+import type { ConnectorInit } from '../connector-init.ts'
 import { type BlockSource, NodeContent } from '../content/node-content.ts'
 import { addContent, type Imported, type Upload } from '../content/uploads.ts'
 import { limitText, noCluster } from '../errors.ts'
@@ -25,21 +25,14 @@ export type BuiltInConnectorInit = ConnectorInit & CallClientInit
 /** The longest delay of a timer. */
 const MAX_TIMER_MS = 2 ** 31 - 1
 
-export class BuiltInConnector implements IpfsConnector {
+export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly #client: CallClient
-  readonly #content: NodeContent
   readonly #clusterId: () => string | null
-  readonly #limits: typeof DEFAULTS
 
   constructor(init: BuiltInConnectorInit) {
-    this.#limits = { ...DEFAULTS, ...init, maxBytes: init.maxBytes ?? Infinity }
+    super(init)
     this.#clusterId = init.clusterId
     this.#client = new CallClient(init)
-    const read =
-      (checksHashes: boolean): BlockSource =>
-      (cids, { waitMs, offline, idleTimeoutMs, signal }) =>
-        this.#client.readBlocks({ cids, waitMs, offline, checksHashes }, { idleTimeoutMs, signal })
-    this.#content = new NodeContent({ checked: read(true), unchecked: read(false) }, this.#limits)
   }
 
   async stop(): Promise<void> {
@@ -53,7 +46,7 @@ export class BuiltInConnector implements IpfsConnector {
 
   readonly state: IpfsConnector['state'] = async (options) => {
     const { storage, ...state } = await this.#call('state', {}, options)
-    const { maxBytes } = this.#limits
+    const { maxBytes } = this.limits
     const isLimited = maxBytes <= storage.usedBytes + storage.freeBytes
     return { ...state, storage: { ...storage, ...(isLimited && { limit: limitText(maxBytes) }) } }
   }
@@ -102,7 +95,7 @@ export class BuiltInConnector implements IpfsConnector {
       if (blocks !== reportedBlocks) onProgress?.({ blocks, bytes, ...total })
       reportedBlocks = blocks
     }
-    const request = { owner: this.#owner, pins, sources, stallMs: this.#limits.stallMs }
+    const request = { owner: this.#owner, pins, sources, stallMs: this.limits.stallMs }
     return await this.#call('fetch', request, { signal }, report)
   }
 
@@ -147,8 +140,8 @@ export class BuiltInConnector implements IpfsConnector {
   readonly add: IpfsConnector['add'] = (entries, options) =>
     addContent((upload) => this.#import(upload), entries, options)
 
-  readonly open: IpfsConnector['open'] = async (root, options) => this.#content.open(root, options)
-  readonly blocks: IpfsConnector['blocks'] = (cids, options) => this.#content.blocks(cids, options)
+  protected readonly readChecked = this.#createSource({ checksHashes: true })
+  protected override readonly readUnchecked = this.#createSource({ checksHashes: false })
   readonly has: IpfsConnector['has'] = (cids, options) =>
     this.#call('has', { cids, blocks: options?.blocks === true }, options)
 
@@ -162,7 +155,7 @@ export class BuiltInConnector implements IpfsConnector {
       throw new NotImplementedError(
         `the built-in IPFS node has no ${namespace === 'ipns' ? 'IPNS' : 'MFS'}; give a path that begins with /ipfs/, or let the peer use a Kubo (the setting ipfs.api)`,
       )
-    using reader = this.#content.open(parseCid(root), options)
+    using reader = await this.open(parseCid(root), options)
     const { kind, cid, cids } = await walkPath(reader.getBlock, parseCid(root), names)
     if (kind === 'block') return cid
     if (kind === 'field') throw new NotFoundError(`${path} is a value inside of a block, which has no CID of its own`)
@@ -170,14 +163,14 @@ export class BuiltInConnector implements IpfsConnector {
     throw new NotFoundError(`there is nothing at this path: no file or folder is named ${name}`)
   }
 
-  /** See `NodeContent.forgetBlocks`. */
-  forgetBlocks(): void {
-    this.#content.forgetBlocks()
+  #createSource({ checksHashes }: { readonly checksHashes: boolean }): BlockSource {
+    return (cids, { waitMs, offline, idleTimeoutMs, signal }) =>
+      this.#client.readBlocks({ cids, waitMs, offline, checksHashes }, { idleTimeoutMs, signal })
   }
 
   /** An abandoned lease ends after a fixed time, also before `reconciled`. This is safe, because the node deletes nothing until then. */
   async #import({ sections, roots, signal }: Upload): Promise<Imported> {
-    const { stallMs, abandonedMs } = this.#limits
+    const { stallMs, abandonedMs } = this.limits
     const request = { lease: randomUUID() }
     async function* car(): AsyncGenerator<Uint8Array> {
       yield carHeader([])
@@ -201,7 +194,7 @@ export class BuiltInConnector implements IpfsConnector {
     { signal }: AbortOptions = {},
     onProgress?: CallOptions['onProgress'],
   ): Promise<CallResult<Name>> {
-    return this.#client.call(name, request, { idleTimeoutMs: this.#limits.responseTimeoutMs, signal, onProgress })
+    return this.#client.call(name, request, { idleTimeoutMs: this.limits.responseTimeoutMs, signal, onProgress })
   }
 }
 

@@ -5,6 +5,7 @@ import { readNode } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 
+import { type ConnectorInit, DEFAULTS } from '../connector-init.ts'
 import { NOT_FOUND } from '../errors.ts'
 import { BlockCache } from './block-cache.ts'
 
@@ -19,31 +20,22 @@ export interface SourceOptions extends Omit<BlocksOptions, 'within'> {
 /** Gets a block stream from the node. */
 export type BlockSource = (cids: readonly CID[], options: SourceOptions) => AsyncIterable<Uint8Array>
 
-export interface BlockSources {
-  /** Sends only blocks that match their hashes, and records damage. */
-  readonly checked: BlockSource
-  /** Sends stored blocks as they are. A reader hashes them, and asks `checked` for a block that does not match. */
-  readonly unchecked?: BlockSource
-}
-
-export interface NodeContentInit {
-  readonly responseTimeoutMs: number
-  readonly stallMs: number
-}
-
 type ReadOptions = BlocksOptions & OpenOptions & Pick<SourceOptions, 'onDamaged'>
 
 const UNREADABLE = new Error('the block is missing or damaged')
 
-export class NodeContent {
+/** The base of both adapters. */
+export abstract class NodeContent {
+  /** Sends only blocks that match their hashes, and records damage. */
+  protected abstract readonly readChecked: BlockSource
+  /** Sends stored blocks as they are. A reader hashes them, and asks `readChecked` for a block that does not match. */
+  protected readonly readUnchecked?: BlockSource
+  protected readonly limits: typeof DEFAULTS
   readonly #cache = new BlockCache()
   readonly #members = new DagMembers()
-  readonly #sources: BlockSources
-  readonly #init: NodeContentInit
 
-  constructor(sources: BlockSources, init: NodeContentInit) {
-    this.#sources = sources
-    this.#init = init
+  constructor(init: ConnectorInit) {
+    this.limits = { ...DEFAULTS, ...init, maxBytes: init.maxBytes ?? Infinity }
   }
 
   /** Empties the block cache. Call this when content is removed from the pinset, or fewer people may read it. */
@@ -54,9 +46,8 @@ export class NodeContent {
   /** See `IpfsContent.blocks`. */
   async *blocks(cids: readonly CID[], options: BlocksOptions = {}): AsyncGenerator<Uint8Array> {
     const sourceOptions = this.#sourceOptions(options)
-    const { checked, unchecked = checked } = this.#sources
-    if (options.within === undefined)
-      return yield* (options.unchecked === true ? unchecked : checked)(cids, sourceOptions)
+    const source = (options.unchecked === true ? this.readUnchecked : undefined) ?? this.readChecked
+    if (options.within === undefined) return yield* source(cids, sourceOptions)
     const getBlock = this.#createReader(options, () => UNREADABLE)
     const read = (cid: CID): Promise<Uint8Array | undefined> =>
       getBlock(cid).catch((err: unknown) => (err === UNREADABLE ? undefined : Promise.reject(err as Error)))
@@ -64,7 +55,7 @@ export class NodeContent {
   }
 
   /** Most readers find all their blocks in the cache, so the connection to the node is prepared only at the first miss. */
-  open(root: CID, options: OpenOptions = {}): DagReader {
+  async open(root: CID, options: OpenOptions = {}): Promise<DagReader> {
     options.signal?.throwIfAborted()
     let node: DagReader | undefined
     let isDisposed = false
@@ -96,7 +87,7 @@ export class NodeContent {
           `Block ${block} is damaged in the IPFS node of this peer. Use another peer, and run \`pinset verify --content\` to repair it.`,
         )
       if (offline) return new NotStoredError(`this peer does not store block ${block}; ask a peer that has a copy`)
-      return new IpfsError(`Block ${block} did not arrive in ${this.#init.stallMs / 1000} s. ${NOT_FOUND}`)
+      return new IpfsError(`Block ${block} did not arrive in ${this.limits.stallMs / 1000} s. ${NOT_FOUND}`)
     }
     return {
       getBlock: this.#createReader({ pin: root, offline, onDamaged, signal: controller.signal }, unreadable),
@@ -109,7 +100,7 @@ export class NodeContent {
   }
 
   #createReader(options: ReadOptions, unreadable: (cid: CID) => Error): GetBlock {
-    const { checked, unchecked } = this.#sources
+    const { readChecked: checked, readUnchecked: unchecked } = this
     const sourceOptions = this.#sourceOptions(options)
     return createBlockReader({
       request: (cids) => checked(cids, sourceOptions),
@@ -121,7 +112,7 @@ export class NodeContent {
   }
 
   #sourceOptions(options: ReadOptions): SourceOptions {
-    const { stallMs, responseTimeoutMs } = this.#init
+    const { stallMs, responseTimeoutMs } = this.limits
     const { waitMs = stallMs, offline = false } = options
     return { ...options, waitMs, offline, idleTimeoutMs: waitMs + stallMs + responseTimeoutMs }
   }

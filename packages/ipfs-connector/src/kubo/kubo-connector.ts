@@ -28,7 +28,7 @@ import { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 import pLimit from 'p-limit'
 
-import { type ConnectorInit, DEFAULTS } from '../connector-init.ts'
+import type { ConnectorInit } from '../connector-init.ts'
 import { type BlockSource, NodeContent, readDeclaredBytes } from '../content/node-content.ts'
 import { addContent } from '../content/uploads.ts'
 import { limitText, NoResponseError, NOT_FOUND } from '../errors.ts'
@@ -60,14 +60,13 @@ const PARALLEL_FETCHES = 32
 /** Addresses that the nodes of other peers cannot use, or that only browsers need. */
 const BROWSER_TRANSPORT = /\/(?:webtransport|webrtc-direct|wss?|tls)(?:\/|$)/
 
-export class KuboConnector implements IpfsConnector, IpfsRpc {
+export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc {
   readonly #parts: KuboCopiesComponents
   readonly #rpc: RpcClient
   readonly #adopted: AdoptedPins
-  readonly #content: NodeContent
   readonly #copies: KuboCopies
   readonly #swarm: KuboSwarm
-  readonly #limits: typeof DEFAULTS
+  readonly #onDamage: KuboConnectorInit['onDamage']
   readonly #limit = new StorageLimit(() => this.#storage())
   #measuring: Promise<IpfsStorage | undefined> | undefined
   /** The program that answers, with its version. */
@@ -77,8 +76,9 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
 
   /** @throws {InvalidRequestError} when `api` is not an address. */
   constructor(init: KuboConnectorInit) {
-    const { api, authSecret, directory, logger, clusterId, onDamage, maxBytes = Infinity } = init
-    const { responseTimeoutMs, stallMs, abandonedMs } = (this.#limits = { ...DEFAULTS, ...init, maxBytes })
+    super(init)
+    const { api, authSecret, directory, logger, clusterId } = init
+    const { responseTimeoutMs, stallMs, abandonedMs } = this.limits
     const rpc = (this.#rpc = new RpcClient(api, authSecret, responseTimeoutMs))
     const scope = async (options: AbortOptions): Promise<string> =>
       `${clusterId()}/${this.#nodeId || (await this.id(options)).id}`
@@ -89,15 +89,7 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     this.#parts = { rpc, blocks, pins, leases, logger, stallMs }
     this.#copies = new KuboCopies(this.#parts)
     this.#swarm = new KuboSwarm(rpc)
-    const checked: BlockSource = (cids, options) => {
-      const onDamaged = (block: CID): void => {
-        this.#copies.damagedOnRead(block, options.pin)
-        if (options.pin !== undefined) onDamage?.(options.pin)
-        options.onDamaged?.(block)
-      }
-      return blocks.stream(cids, { ...options, onDamaged })
-    }
-    this.#content = new NodeContent({ checked }, this.#limits)
+    this.#onDamage = init.onDamage
   }
 
   async stop(): Promise<void> {
@@ -217,21 +209,23 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   readonly add: IpfsConnector['add'] = (entries, options) =>
     addContent((upload) => importToKubo(this.#parts, upload), this.#limit.upload(entries), options)
 
-  readonly open: IpfsConnector['open'] = async (root, options) => this.#content.open(root, options)
-  readonly blocks: IpfsConnector['blocks'] = (cids, options) => this.#content.blocks(cids, options)
   readonly has: IpfsConnector['has'] = (cids, options = {}) => this.#parts.blocks.has(cids, options)
 
   async resolve(path: string, { signal }: AbortOptions = {}): Promise<CID> {
-    const call = { query: { arg: path }, idleTimeoutMs: this.#limits.stallMs, idleHint: NOT_FOUND, signal }
+    const call = { query: { arg: path }, idleTimeoutMs: this.limits.stallMs, idleHint: NOT_FOUND, signal }
     const { Path } = await this.#rpc.value<{ readonly Path: string }>('resolve', call)
     const [, , cid = '', ...rest] = Path.split('/')
     if (rest.length > 0) throw new NotFoundError(`${path} is a value inside of a block, which has no CID of its own`)
     return CID.parse(cid)
   }
 
-  /** See `NodeContent.forgetBlocks`. */
-  forgetBlocks(): void {
-    this.#content.forgetBlocks()
+  protected readonly readChecked: BlockSource = (cids, options) => {
+    const onDamaged = (block: CID): void => {
+      this.#copies.damagedOnRead(block, options.pin)
+      if (options.pin !== undefined) this.#onDamage?.(options.pin)
+      options.onDamaged?.(block)
+    }
+    return this.#parts.blocks.stream(cids, { ...options, onDamaged })
   }
 
   async #fetchOne(pin: FetchedPin, onProgress: FetchOptions['onProgress'], signal: AbortSignal): Promise<CompleteCopy> {
@@ -286,8 +280,8 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     const call = { query: { 'size-only': true }, signal }
     const stat = await this.#rpc.value<{ RepoSize?: number; StorageMax?: number }>('repo/stat', call)
     const { RepoSize: usedBytes = 0, StorageMax = Infinity } = stat
-    const maxBytes = Math.min(StorageMax, this.#limits.maxBytes, Number.MAX_SAFE_INTEGER)
-    const setting = maxBytes === this.#limits.maxBytes ? undefined : "Kubo's setting Datastore.StorageMax"
+    const maxBytes = Math.min(StorageMax, this.limits.maxBytes, Number.MAX_SAFE_INTEGER)
+    const setting = maxBytes === this.limits.maxBytes ? undefined : "Kubo's setting Datastore.StorageMax"
     return { usedBytes, freeBytes: Math.max(0, maxBytes - usedBytes), limit: limitText(maxBytes, setting) }
   }
 

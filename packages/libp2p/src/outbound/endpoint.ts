@@ -44,10 +44,8 @@ export function endpointToRequestOptions({ host, family, port, name }: Endpoint)
   return { hostname: host, family, port, servername: isIP(name) === 0 ? name : '', headers }
 }
 
-interface RequestOptions {
+interface RequestOptions extends Pick<Endpoint, 'family' | 'port'> {
   readonly hostname: string
-  readonly family: number
-  readonly port: number
   readonly servername: string
   readonly headers: { readonly host: string }
 }

@@ -17,15 +17,9 @@ export function createWebSocketDialer({ logger }: Components): Dialer {
       const endpoint = multiaddrToEndpoint(remoteAddr)
       if (endpoint === undefined) throw new Error(`${remoteAddr.toString()} is not the address of a WebSocket`)
       const { hostname, port, ...target } = endpointToRequestOptions(endpoint)
-      const socket = new WebSocket(
-        `${endpoint.kind}://${hostname.includes(':') ? `[${hostname}]` : hostname}:${port}`,
-        {
-          ...target,
-          followRedirects: false,
-          maxPayload: MAX_MESSAGE_BYTES,
-          perMessageDeflate: false,
-        },
-      )
+      const url = `${endpoint.kind}://${hostname.includes(':') ? `[${hostname}]` : hostname}:${port}`
+      const limits = { followRedirects: false, maxPayload: MAX_MESSAGE_BYTES, perMessageDeflate: false }
+      const socket = new WebSocket(url, { ...target, ...limits })
       const connection = new WebSocketConnection(socket, { remoteAddr, direction: 'outbound', log })
       try {
         await once(socket, 'open', { signal: options.signal })

@@ -16,8 +16,8 @@ import {
   writeConfigFile,
 } from '@pinset/config'
 import { OPERATION_VERSION } from '@pinset/consensus'
-import { InvalidRequestError, type PeerId } from '@pinset/interface'
-import { foundCluster, type Founder, foundIfEmpty } from '@pinset/replica'
+import { InvalidRequestError, isErrno, type PeerId } from '@pinset/interface'
+import { foundCluster, type Founder } from '@pinset/replica'
 import { createStorage, LevelEnvironment, lockDirectory, readClusterFile } from '@pinset/storage'
 import { generateSecret, parseMultiaddr, parseSecret } from '@pinset/transport'
 import { randomUUID } from 'node:crypto'
@@ -27,13 +27,11 @@ import { basename, join } from 'node:path'
 
 import { atEnd } from '../at-end.ts'
 import { type InvitationText, invitationToToken, tokenToInvitation } from '../auth/invitation-text.ts'
-import type { Bootstrap } from '../bootstrap/bootstrap.ts'
 import { hasPeer, type InitSettings, newSettings, withInitSettings } from '../repo/config.ts'
 import {
   dataDirectory,
   type DataDirectory,
   explainUnwritable,
-  isErrno,
   makeDirectory,
   syncDirectory,
   writeFileAtomic,
@@ -131,14 +129,6 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
   } catch (error) {
     throw explainUnwritable(directory.path, error)
   }
-}
-
-/** Lets a stopped peer create the cluster of a prepared secret, unless the peer has joined a cluster meanwhile. @returns whether it was created. */
-export async function foundPrepared(
-  { path }: DataDirectory,
-  { peerId, config, bootstrap }: { readonly peerId: PeerId; readonly config: Config; readonly bootstrap: Bootstrap },
-): Promise<boolean> {
-  return await foundIfEmpty(new LevelEnvironment(path), describeFounder(peerId, config), bootstrap)
 }
 
 interface NewPeer {
@@ -261,6 +251,6 @@ async function build(
   return peerId
 }
 
-function describeFounder(peerId: PeerId, { name, tags }: Config): Founder {
+export function describeFounder(peerId: PeerId, { name, tags }: Config): Founder {
   return { peerId, name, site: tags['site'] ?? '', supportedVersion: OPERATION_VERSION }
 }

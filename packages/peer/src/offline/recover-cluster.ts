@@ -12,7 +12,7 @@ import {
 } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
 import { CONSENSUS_METHODS, newestMembership, recoverCluster as beginAlone } from '@pinset/replica'
-import { createTransport } from '@pinset/transport'
+import { createTransport, NOBODY } from '@pinset/transport'
 
 import { atEnd } from '../at-end.ts'
 import { openStoppedPeer } from '../backups/stored-pins.ts'
@@ -117,12 +117,10 @@ async function askOthers(
   secrets: readonly Uint8Array[],
   stream: StreamIdentity,
 ): Promise<readonly Reply[]> {
-  const nobody = { refusal: () => 'this peer does not run', isMember: () => false }
-  const admission = { ...nobody, identity: () => stream, contacted: () => {}, duplicated: () => {} }
   const init = { privateKey, secrets, listen: [], electionTimeoutMs: 1_000, release: VERSION }
   const transport = await createTransport({ logger: silentLogger }, init)
   await using _ = atEnd(() => transport.stop())
-  await transport.start(admission)
+  await transport.start({ ...NOBODY, identity: () => stream, refusal: () => 'this peer does not run' })
   const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS)
   const responses = members.map(async (member): Promise<Reply> => {
     const asked = member.addresses.map((address) =>

@@ -1,10 +1,10 @@
 /** The names of the files in a data directory, and functions to write them. */
-import { describeErrno, isErrno } from '@pinset/config'
-import { InvalidRequestError } from '@pinset/interface'
+import { describeErrno } from '@pinset/config'
+import { InvalidRequestError, isErrno } from '@pinset/interface'
 import { mkdir, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 
-export { isErrno, syncDirectory, tryReadFile, writeFileAtomic } from '@pinset/config'
+export { syncDirectory, tryReadFile, writeFileAtomic } from '@pinset/config'
 
 const FILES = {
   config: 'config.json',

@@ -23,11 +23,8 @@ export type Admission =
 export function admit(current: Membership, { newcomer, mayBeAway, ticket }: AddPeer, nowMs: number): Admission {
   const former = current.returning.find(({ peerId }) => peerId === newcomer.peerId)
   if (former !== undefined) {
-    return {
-      kind: 'admitted',
-      next: withoutReturning(current, former),
-      settings: { vote: former.vote, mayBeAway: former.mayBeAway },
-    }
+    const { vote, mayBeAway: wasAway } = former
+    return { kind: 'admitted', next: withoutReturning(current, former), settings: { vote, mayBeAway: wasAway } }
   }
   const settings = { vote: 'auto', mayBeAway } as const
   if (ticket === null) return { kind: 'admitted', next: current, settings }
@@ -53,10 +50,7 @@ function useInvitation(current: Membership, ticket: Uint8Array, by: string, nowM
   if (expireAtMs <= nowMs) return refused(`this invitation ended on ${timeText(expireAtMs)}; ${ADVICE}`)
   if (name === '' || name === PREPARED_INVITATION) return { kind: 'admitted', next: current, settings }
   const spent = { ...found, used: { by, atMs: nowMs } }
-  const next = withInvitations(
-    current,
-    invitations.map((each) => (each === found ? spent : each)),
-  )
+  const next = { ...current, invitations: invitations.map((each) => (each === found ? spent : each)) }
   return { kind: 'admitted', next, settings }
 }
 
@@ -77,7 +71,7 @@ export function addInvitation(current: Membership, invitation: StoredInvitation,
   const { maxInvitations } = INVITATION_LIMITS
   const valid = current.invitations.filter(({ expireAtMs }) => expireAtMs > passedMs)
   const kept = valid.length < maxInvitations ? valid : valid.filter(({ used }) => used === null)
-  return kept.length < maxInvitations ? withInvitations(current, [...kept, invitation]) : null
+  return kept.length < maxInvitations ? { ...current, invitations: [...kept, invitation] } : null
 }
 
 /** Null: there is no such invitation that still works. */
@@ -86,19 +80,12 @@ export function removeInvitation(current: Membership, invited: string): Membersh
   const others = invitations.filter(
     ({ name, ticketHash, used }) => used !== null || (name !== invited && invitationId(ticketHash) !== invited),
   )
-  return others.length < invitations.length ? withInvitations(current, others) : null
+  return others.length < invitations.length ? { ...current, invitations: others } : null
 }
 
 /** A removed peer may have the invitations that work for everybody. */
 export function endCommonInvitations(current: Membership): Membership {
-  return withInvitations(
-    current,
-    current.invitations.filter(({ name }) => name !== ''),
-  )
-}
-
-function withInvitations(current: Membership, invitations: readonly StoredInvitation[]): Membership {
-  return { ...current, invitations }
+  return { ...current, invitations: current.invitations.filter(({ name }) => name !== '') }
 }
 
 function timeText(milliseconds: number): string {

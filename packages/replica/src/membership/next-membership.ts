@@ -216,22 +216,8 @@ function updatePeer(current: Membership, newcomer: Newcomer): MembershipDecision
 }
 
 /** Add or replace the record of one member. */
-function changed(
-  op: MembershipOperation,
-  current: Membership,
-  { peerId, storageId, name, site, addresses, suffrage, vote, mayBeAway, supportedVersion }: Member,
-): MembershipDecision {
-  const member: Member = {
-    peerId,
-    storageId,
-    name,
-    site,
-    addresses: [...addresses],
-    suffrage,
-    vote,
-    mayBeAway,
-    supportedVersion,
-  }
+function changed(op: MembershipOperation, current: Membership, member: Member): MembershipDecision {
+  const { peerId, suffrage } = member
   const known = memberOf(current, peerId)
   if (known !== undefined && sameMember(known, member)) return { kind: 'unchanged' }
   const others = current.members.filter((other) => other.peerId !== peerId)
@@ -345,49 +331,24 @@ function otherDatabase(known: Member, storageId: string, advice: string): Member
   )
 }
 
-/** Create a cluster with one voter: its first log entry and its id, which is the hash of the entry. */
-export function foundCluster({
-  member,
-  secret,
-  timeMs,
-  invitations = [],
-}: {
+interface NewCluster {
   readonly member: Omit<Newcomer, 'site'> & { readonly site?: string }
   /** 32 random bytes. */
   readonly secret: Uint8Array
   readonly invitations?: readonly StoredInvitation[]
   readonly timeMs: number
-}): {
-  readonly entry: Entry
-  readonly clusterId: string
+}
+
+/** Create a cluster with one voter: its first log entry and its id, which is the hash of the entry. */
+export function foundCluster({ member, secret, timeMs, invitations = [] }: NewCluster): {
+  entry: Entry
+  clusterId: string
 } {
-  const { peerId, storageId, name, site = '', addresses, supportedVersion } = member
-  const data = encodeMembershipEntry({
-    version: supportedVersion,
-    next: {
-      ...NO_MEMBERS,
-      members: [
-        {
-          peerId,
-          storageId,
-          name,
-          site,
-          addresses,
-          supportedVersion,
-          suffrage: 'voter',
-          vote: 'auto',
-          mayBeAway: false,
-        },
-      ],
-      secrets: [secret],
-      invitations,
-    },
-    cause: {
-      op: 'add-peer',
-      requestId: { peerId, storageId, startedMs: timeMs, serial: 1, lowWater: 0 },
-      timeMs,
-    },
-  })
+  const { peerId, storageId, site = '', supportedVersion: version } = member
+  const founder: Member = { ...member, site, suffrage: 'voter', vote: 'auto', mayBeAway: false }
+  const next = { ...NO_MEMBERS, members: [founder], secrets: [secret], invitations }
+  const requestId = { peerId, storageId, startedMs: timeMs, serial: 1, lowWater: 0 }
+  const data = encodeMembershipEntry({ version, next, cause: { op: 'add-peer', requestId, timeMs } })
   const entry: Entry = { term: 1, index: 1, kind: 'membership', data }
   return { entry, clusterId: clusterIdOf(entry) }
 }

@@ -7,11 +7,7 @@ import { addInvitation, removeInvitation } from './invitations.ts'
 type SettingsDecision =
   | { readonly kind: 'changed'; readonly next: Membership }
   | { readonly kind: 'unchanged' }
-  | {
-      readonly kind: 'refused'
-      readonly why: 'unknown-invitation' | 'full' | 'unfinished'
-      readonly reason: string
-    }
+  | { readonly kind: 'refused'; readonly why: 'unknown-invitation' | 'full' | 'unfinished'; readonly reason: string }
 
 export function nextSettings(current: Membership, change: SettingsChange, passedMs: number): SettingsDecision {
   const { secrets } = current

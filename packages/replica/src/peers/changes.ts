@@ -21,6 +21,7 @@ import type { Dropped } from '../driver/inbox.ts'
 import type { LocalReplica } from '../local-replica.ts'
 import { encodeChange, type MembershipDecision, nextMembership } from '../membership/next-membership.ts'
 import { agreedVersion, whyNeeded } from '../membership/quorum.ts'
+import { votersOf } from '../membership/voters.ts'
 import { delay, toError, type WaitOptions } from '../waiting.ts'
 import type { MemberClocks } from './member-clocks.ts'
 
@@ -28,6 +29,14 @@ import type { MemberClocks } from './member-clocks.ts'
 const SILENT_ELECTION_TIMEOUTS = 5
 
 const NOT_LEADER: LeaderResponse = { kind: 'not-now', detail: 'this peer does not lead' }
+
+interface ChangeRequest {
+  readonly change: MembershipChange
+  readonly requestId: RequestId
+  /** The database that the added peer had when the request came. */
+  readonly replaces: string | undefined
+  readonly signal: AbortSignal | undefined
+}
 
 export class MembershipChanges {
   readonly #replica: LocalReplica
@@ -48,8 +57,8 @@ export class MembershipChanges {
   /** Put a change into the log, unless the membership is already as requested. Never rejects. */
   async make(change: MembershipChange, requestId: RequestId, signal?: AbortSignal): Promise<LeaderResponse> {
     this.#waiting += 1
-    const replaces = this.#databaseOf(change)
-    const turn = this.#last.then(() => this.#make(change, requestId, { replaces, signal }))
+    const request = { change, requestId, replaces: this.#databaseOf(change), signal }
+    const turn = this.#last.then(() => this.#make(request))
     this.#last = turn
     const response = await turn
     this.#waiting -= 1
@@ -57,17 +66,11 @@ export class MembershipChanges {
   }
 
   /** A peer that comes with another database is replaced in two steps: the old one is removed, and then the new one is added. */
-  async #make(
-    change: MembershipChange,
-    requestId: RequestId,
-    options: { readonly replaces: string | undefined; readonly signal: AbortSignal | undefined },
-  ): Promise<LeaderResponse> {
+  async #make(request: ChangeRequest): Promise<LeaderResponse> {
     const deadlineMs = this.#replica.clock.nowMs() + this.#replica.limits.leaderWaitMs
     let isFirstStepTaken = false
     for (;;) {
-      const response = await this.#step(change, requestId, { ...options, deadlineMs }).catch((err: unknown) =>
-        errorToResponse(toError(err)),
-      )
+      const response = await this.#step(request, deadlineMs).catch((err: unknown) => errorToResponse(toError(err)))
       if (response === 'again') continue
       if (response === 'goes on') {
         isFirstStepTaken = true
@@ -79,19 +82,8 @@ export class MembershipChanges {
     }
   }
 
-  async #step(
-    change: MembershipChange,
-    requestId: RequestId,
-    {
-      replaces,
-      deadlineMs,
-      signal,
-    }: {
-      readonly replaces: string | undefined
-      readonly deadlineMs: number
-      readonly signal: AbortSignal | undefined
-    },
-  ): Promise<LeaderResponse | 'goes on' | 'again'> {
+  async #step(request: ChangeRequest, deadlineMs: number): Promise<LeaderResponse | 'goes on' | 'again'> {
+    const { change, requestId, replaces, signal } = request
     const { clock, conditions, peerId, peerset, retryDelayMs } = this.#replica
     signal?.throwIfAborted()
     if (!this.#replica.isLeader) return NOT_LEADER
@@ -181,20 +173,9 @@ export class MembershipChanges {
   }
 }
 
-function refusalError(refusal: MembershipDecision & { readonly kind: 'refused' }): Error {
-  switch (refusal.why) {
-    case 'unknown-peer':
-    case 'unknown-invitation':
-      return new NotFoundError(refusal.reason)
-    case 'invalid':
-      return new InvalidRequestError(refusal.reason)
-    case 'last-voter':
-    case 'full':
-    case 'other-database':
-    case 'unfinished':
-    case 'not-invited':
-  }
-  return new RefusedError(refusal.reason)
+function refusalError({ why, reason }: MembershipDecision & { readonly kind: 'refused' }): Error {
+  if (why === 'unknown-peer' || why === 'unknown-invitation') return new NotFoundError(reason)
+  return why === 'invalid' ? new InvalidRequestError(reason) : new RefusedError(reason)
 }
 
 /** The new peer at this address, as it describes itself. @throws {InvalidRequestError} {RefusedError} it cannot be added to this cluster. */
@@ -228,8 +209,7 @@ export async function newcomerAt(
 export async function handOver(replica: LocalReplica, requests: { readonly count: number }): Promise<void> {
   const { clock, conditions, limits, logger, peerset } = replica
   const deadlineMs = clock.nowMs() + limits.handoverWaitMs
-  const voters = peerset.members.filter(({ suffrage }) => suffrage === 'voter')
-  if (!replica.isLeader || voters.length < 2) return
+  if (!replica.isLeader || votersOf(peerset.members).length < 2) return
   try {
     await transfer(replica, null, { deadlineMs })
     await conditions.until(() => requests.count === 0, { deadlineMs })

@@ -9,7 +9,7 @@ import { nameOf } from '@pinset/model'
 
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import type { LocalReplica } from '../local-replica.ts'
-import { delay } from '../waiting.ts'
+import { repeat } from '../waiting.ts'
 import type { Joiner } from './joiner.ts'
 
 /** Ask the members after so many election timeouts without a leader. */
@@ -32,13 +32,9 @@ export class ClusterMembers implements Admission {
   readonly #rpc: Pick<Rpc, 'call'>
   readonly #dialer: Pick<Dialer, 'setPeers' | 'setSecrets'>
   readonly #onNews: (index: number) => void
-  readonly #stopping = new AbortController()
-  #watching: Promise<void> | null = null
   #silentRounds = 0
 
-  /**
-   * @param onNews - is called when a member knows a newer membership, or one without this peer. Gets the log index of this membership.
-   */
+  /** @param onNews - is called when a member knows a newer membership, or one without this peer. Gets the log index of this membership. */
   constructor(replica: LocalReplica, joiner: Joiner, { rpc, dialer }: Network, onNews: (index: number) => void) {
     this.#replica = replica
     this.#joiner = joiner
@@ -84,38 +80,26 @@ export class ClusterMembers implements Admission {
     this.#dialer.setPeers([...known.values()].map((each) => ({ peerId: each.peerId, addresses: each.addresses })))
   }
 
-  /** Begin to watch whether a leader is known. */
-  start(): void {
-    this.#watching ??= this.#watch().catch((err: unknown) => {
-      if (!this.#stopping.signal.aborted) throw err
-    })
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    await this.#watching
-  }
-
-  async #watch(): Promise<void> {
+  /** Watch whether a leader is known. @returns a function that stops this. */
+  watch(): () => Promise<void> {
     const { clock, peerset, timing } = this.#replica
     // Election timeouts until the next request. The first one comes soon, because this peer may have been removed while it was down.
     let left = 1
-    for (;;) {
-      await delay(clock, timing.electionTimeoutMs, this.#stopping.signal)
+    return repeat(clock, timing.electionTimeoutMs, async (signal) => {
       left -= 1
       if (this.#replica.leader !== null) this.#setLeftBehind(false)
       if (this.#replica.leader !== null || this.identity().clusterId === null) left = PATIENCE
       else if (left === 0) {
-        await this.#ask()
+        await this.#ask(signal)
         left = peerset.relation === 'removed' ? PAUSE_WHEN_REMOVED : PAUSE
       }
-    }
+    })
   }
 
-  async #ask(): Promise<void> {
+  async #ask(signal: AbortSignal): Promise<void> {
     const others = new Map(this.#replica.peerset.known.map((member) => [member.peerId, nameOf(member)]))
     others.delete(this.#replica.peerId)
-    const epochs = await Promise.all([...others.keys()].map((peer) => this.#askOne(peer)))
+    const epochs = await Promise.all([...others.keys()].map((peer) => this.#askOne(peer, signal)))
     this.#setLeftBehind(epochs.some((epoch) => epoch !== null && epoch > this.identity().epoch))
     this.#silentRounds = epochs.some((epoch) => epoch !== null) || others.size === 0 ? 0 : this.#silentRounds + 1
     if (this.#silentRounds === MAX_SILENT_ROUNDS && this.#replica.peerset.relation !== 'removed') {
@@ -135,9 +119,8 @@ export class ClusterMembers implements Admission {
   }
 
   /** Returns the epoch of the cluster if the peer still belongs to it, otherwise 0. Null: no response. */
-  async #askOne(peer: PeerId): Promise<number | null> {
+  async #askOne(peer: PeerId, signal: AbortSignal): Promise<number | null> {
     const { peerset, logger } = this.#replica
-    const { signal } = this.#stopping
     try {
       const response = await this.#rpc.call(peer, CONSENSUS_METHODS.membership, null, { signal })
       const { clusterId, epoch } = this.identity()

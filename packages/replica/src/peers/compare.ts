@@ -9,6 +9,8 @@ import { DataLossError, type Member, type PeerId, type Rpc } from '@pinset/inter
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import type { Checkpoint } from '../driver/checkpoints.ts'
 import type { LocalReplica } from '../local-replica.ts'
+import { votersOf } from '../membership/voters.ts'
+import { repeat } from '../waiting.ts'
 import type { MemberClocks } from './member-clocks.ts'
 
 interface ToldCheckpoints {
@@ -17,77 +19,43 @@ interface ToldCheckpoints {
   readonly checkpoints: readonly Checkpoint[]
 }
 
-export class DivergenceWatch {
-  readonly #replica: LocalReplica
-  readonly #clocks: MemberClocks
-  readonly #rpc: Pick<Rpc, 'call'>
-  readonly #stopped = new AbortController()
-  readonly #told = new Set<PeerId>()
-  #cancelTimer: (() => void) | null = null
-  #comparing: Promise<void> | null = null
-
-  constructor(replica: LocalReplica, clocks: MemberClocks, rpc: Pick<Rpc, 'call'>) {
-    this.#replica = replica
-    this.#clocks = clocks
-    this.#rpc = rpc
-  }
-
-  /** Begin to compare. */
-  start(): void {
-    if (this.#stopped.signal.aborted) return
-    const { clock, timing } = this.#replica
-    this.#cancelTimer = clock.setTimer(10 * timing.electionTimeoutMs, () => {
-      this.#comparing = this.compare().finally(() => {
-        this.#comparing = null
-        this.start()
-      })
-    })
-  }
-
-  /** Idempotent. */
-  async stop(): Promise<void> {
-    this.#stopped.abort()
-    this.#cancelTimer?.()
-    this.#cancelTimer = null
-    await this.#comparing
-  }
-
-  /** Ask all other members now. Never rejects. */
-  async compare(): Promise<void> {
-    const { peerId: self, peerset, logger, driver } = this.#replica
-    const members = peerset.relation === 'member' ? peerset.members : []
-    const others = members.filter(({ peerId }) => peerId !== self)
-    const told = (await Promise.all(others.map((member) => this.#ask(member)))).filter((response) => response !== null)
-    if (this.#stopped.signal.aborted) return
-    this.#clocks.check()
-    const own = this.#replica.applier.checkpoints()
-    for (const { peerId, checkpoints: theirs } of told) {
-      const index = findDifference(own, theirs)
-      if (index === null || this.#told.has(peerId)) continue
-      this.#told.add(peerId)
-      logger.error('The states of two peers differ', { peer: peerId, index })
-    }
-    const voters = members.filter(({ suffrage }) => suffrage === 'voter').length
-    const index = indexOfMajorityAgainst(own, told, voters)
-    if (index !== null) {
-      const what = `the state of this peer at index ${index} differs from the one that a majority of the voters share`
-      driver.halt(new DataLossError(what))
-    }
-  }
-
-  async #ask({ peerId, suffrage }: Member): Promise<ToldCheckpoints | null> {
+/** Compares regularly. @returns a function that stops this. */
+export function watchDivergence(
+  replica: LocalReplica,
+  clocks: MemberClocks,
+  rpc: Pick<Rpc, 'call'>,
+): () => Promise<void> {
+  const { clock, driver, logger, memberResponses, peerset, timing } = replica
+  const logged = new Set<PeerId>()
+  const ask = async ({ peerId, suffrage }: Member, signal: AbortSignal): Promise<ToldCheckpoints | null> => {
     try {
-      const { signal } = this.#stopped
-      const { checkpoints, timeMs } = await this.#rpc.call(peerId, CONSENSUS_METHODS.checkpoints, null, { signal })
-      this.#clocks.heard(peerId, timeMs)
-      const { memberResponses, clock } = this.#replica
+      const { checkpoints, timeMs } = await rpc.call(peerId, CONSENSUS_METHODS.checkpoints, null, { signal })
+      clocks.heard(peerId, timeMs)
       memberResponses.set(peerId, { appliedIndex: checkpoints.at(-1)?.index ?? null, timeMs: clock.wallMs() })
       return { peerId, isVoter: suffrage === 'voter', checkpoints }
     } catch (err) {
-      this.#replica.logger.debug('The states could not be compared', { peer: peerId, err })
+      logger.debug('The states could not be compared', { peer: peerId, err })
       return null
     }
   }
+  return repeat(clock, 10 * timing.electionTimeoutMs, async (signal) => {
+    const members = peerset.relation === 'member' ? peerset.members : []
+    const others = members.filter(({ peerId }) => peerId !== replica.peerId)
+    const told = (await Promise.all(others.map((member) => ask(member, signal)))).filter((each) => each !== null)
+    if (signal.aborted) return
+    clocks.check()
+    const own = replica.applier.checkpoints()
+    for (const { peerId, checkpoints: theirs } of told) {
+      const index = findDifference(own, theirs)
+      if (index === null || logged.has(peerId)) continue
+      logged.add(peerId)
+      logger.error('The states of two peers differ', { peer: peerId, index })
+    }
+    const index = indexOfMajorityAgainst(own, told, votersOf(members).length)
+    if (index === null) return
+    const what = `the state of this peer at index ${index} differs from the one that a majority of the voters share`
+    driver.halt(new DataLossError(what))
+  })
 }
 
 /** The lowest index at which two peers have different checksums. Null: none. */

@@ -3,68 +3,29 @@
  *
  * If a majority has lost data, no leader can send the pinset again. Then the damaged databases are all that is left, so they stay readable.
  */
-import type { KnownCluster, MultiaddrText, Rpc } from '@pinset/interface'
+import type { KnownCluster, Rpc } from '@pinset/interface'
 
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import type { LocalReplica } from '../local-replica.ts'
 import { delay } from '../waiting.ts'
 
-type Own = Pick<LocalReplica, 'storage' | 'clock' | 'logger' | 'timing'>
-
 /** Ask again after so many election timeouts. */
 const PAUSE = 2
 
-export class LeaderSearch {
-  readonly #replica: Own
-  readonly #rpc: Pick<Rpc, 'callAddress'>
-  readonly #started = Promise.withResolvers<void>()
-  readonly #stopping = new AbortController()
-  #searching: Promise<void> | null = null
-
-  constructor(replica: Own, rpc: Pick<Rpc, 'callAddress'>) {
-    this.#replica = replica
-    this.#rpc = rpc
-  }
-
-  /** The network can be used now. */
-  start(): void {
-    this.#started.resolve()
-  }
-
-  /** Ask the members until one has a leader. Calls `onReplaceable` once the next start will create a new database. */
-  abandoned(cluster: KnownCluster, onReplaceable: () => void): void {
-    this.#searching ??= this.#search(cluster).then(onReplaceable, (err: unknown) => {
-      if (!this.#stopping.signal.aborted)
-        this.#replica.logger.error('this peer cannot give up its database; check the disk, and restart it', { err })
-    })
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    this.#started.resolve()
-    await this.#searching
-  }
-
-  async #search(cluster: KnownCluster): Promise<void> {
-    const { clock, storage, timing } = this.#replica
-    const { signal } = this.#stopping
-    await this.#started.promise
-    for (; ; await delay(clock, PAUSE * timing.electionTimeoutMs, signal)) {
-      for (const address of cluster.addresses) {
-        signal.throwIfAborted()
-        if (await this.#hasLeader(address, cluster)) return await storage.allowReplacement()
-      }
-    }
-  }
-
-  async #hasLeader(address: MultiaddrText, { clusterId }: KnownCluster): Promise<boolean> {
-    try {
-      const { signal } = this.#stopping
-      const confirmed = await this.#rpc.callAddress(address, CONSENSUS_METHODS.confirmLeader, null, { signal })
-      return confirmed.clusterId === clusterId
-    } catch (err) {
-      this.#replica.logger.debug('A member has confirmed no leader', { address, err })
-      return false
+/** Asks the members until one has a leader. Resolves once the next start will create a new database. */
+export async function replaceWhenLed(
+  { clock, logger, storage, timing }: LocalReplica,
+  rpc: Pick<Rpc, 'callAddress'>,
+  { addresses, clusterId }: KnownCluster,
+  signal: AbortSignal,
+): Promise<void> {
+  for (; ; await delay(clock, PAUSE * timing.electionTimeoutMs, signal)) {
+    for (const address of addresses) {
+      signal.throwIfAborted()
+      const confirmed = await rpc
+        .callAddress(address, CONSENSUS_METHODS.confirmLeader, null, { signal })
+        .catch((err: unknown) => logger.debug('A member has confirmed no leader', { address, err }))
+      if (confirmed?.clusterId === clusterId) return await storage.allowReplacement()
     }
   }
 }

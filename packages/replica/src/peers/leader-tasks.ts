@@ -129,7 +129,6 @@ export class SelfRecord {
   readonly #replica: LocalReplica
   readonly #self: () => Newcomer
   readonly #requests: Requests
-  readonly #stopping = new AbortController()
   #updating: Promise<void> | null = null
   #notBeforeMs = 0
 
@@ -141,20 +140,15 @@ export class SelfRecord {
   }
 
   /** Ask for an update if the record is not up to date. @param nowMs - of `clock.nowMs()`. */
-  check(nowMs: number): void {
+  check(nowMs: number, stopping: AbortSignal): void {
     const { peerset, leader } = this.#replica
-    if (this.#updating !== null || nowMs < this.#notBeforeMs || this.#stopping.signal.aborted) return
+    if (this.#updating !== null || nowMs < this.#notBeforeMs || stopping.aborted) return
     const said = peerset.relation === 'member' ? peerset.self : undefined
     if (said === undefined || leader === null) return
     const self = this.#self()
     // Keep the known addresses if this peer does not know its own.
     const now = self.addresses.length > 0 ? self : { ...self, addresses: said.addresses }
-    if (!sameMember(said, { ...said, ...now })) this.#updating = this.#update(now)
-  }
-
-  /** Ask for no more updates. */
-  close(cause: Error): void {
-    this.#stopping.abort(cause)
+    if (!sameMember(said, { ...said, ...now })) this.#updating = this.#update(now, stopping)
   }
 
   /** Resolves once the last update has ended. */
@@ -162,12 +156,12 @@ export class SelfRecord {
     await this.#updating
   }
 
-  async #update(self: Newcomer): Promise<void> {
+  async #update(self: Newcomer, stopping: AbortSignal): Promise<void> {
     const { clock, logger, timing } = this.#replica
     try {
-      await this.#requests.ask({ change: { kind: 'update-peer', newcomer: self } }, this.#stopping.signal)
+      await this.#requests.ask({ change: { kind: 'update-peer', newcomer: self } }, stopping)
     } catch (err) {
-      if (!this.#stopping.signal.aborted) {
+      if (!stopping.aborted) {
         logger.warn('the member record of this peer could not be updated; trying again', { err: toError(err) })
       }
     } finally {

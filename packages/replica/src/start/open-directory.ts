@@ -6,8 +6,8 @@ import { randomInt } from 'node:crypto'
 import { join } from 'node:path'
 
 import type { Clock } from '../ports.ts'
+import { repeat } from '../waiting.ts'
 import { openAddressBook } from './address-book.ts'
-import { repeat } from './repeat.ts'
 import { startSteadyClock } from './steady-clock.ts'
 import type { Owned } from './stop-all.ts'
 

@@ -8,7 +8,7 @@ import type { StateFile } from '@pinset/storage'
 import * as z from 'zod'
 
 import type { Clock } from '../ports.ts'
-import { repeat } from './repeat.ts'
+import { repeat } from '../waiting.ts'
 
 const DAY_MS = 86_400_000
 /** Smaller jumps count at once. */

@@ -28,7 +28,7 @@ export class MemberRpc implements Pick<Rpc, 'call'> {
     this.asked.push(to)
     method.request.decode(method.request.encode(request))
     const response = this.responses.get(to)
-    if (response === undefined) throw new PeerUnreachableError(`${to} cannot be reached`, to)
+    if (response === undefined) throw new PeerUnreachableError(`${to} cannot be reached`)
     if (response === null) {
       return new Promise((_, reject) => {
         options.signal?.addEventListener('abort', () => reject(options.signal?.reason as Error))

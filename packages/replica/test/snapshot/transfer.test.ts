@@ -1,11 +1,4 @@
-import {
-  CorruptError,
-  type PeerId,
-  PeerUnreachableError,
-  type Row,
-  silentLogger,
-  type StateReceiver,
-} from '@pinset/interface'
+import { CorruptError, PeerUnreachableError, type Row, silentLogger, type StateReceiver } from '@pinset/interface'
 import type { Input, InstallSnapshot, SnapshotMeta, SnapshotSink } from '@pinset/raft'
 import { describe, expect, it } from 'vitest'
 
@@ -265,9 +258,7 @@ function setUpSender() {
           transfers.push({
             message,
             settle: (result) =>
-              result === 'received'
-                ? resolve({ kind: 'received' })
-                : reject(new PeerUnreachableError('broken', 'b' as PeerId)),
+              result === 'received' ? resolve({ kind: 'received' }) : reject(new PeerUnreachableError('broken')),
           })
         }),
     },

@@ -3,10 +3,9 @@
  *
  * LevelDB trusts its files: it has lost writes without an error, and it has crashed. So the files are checked before LevelDB opens them.
  */
-import { CorruptError, LockedError, messageOf } from '@pinset/interface'
+import { CorruptError, isErrno, LockedError, messageOf } from '@pinset/interface'
 import type { ClassicLevel } from 'classic-level'
 import { LevelDatastore } from 'datastore-level'
-import type { FileHandle } from 'node:fs/promises'
 import { access, mkdir, open, readFile, readdir, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 
@@ -42,16 +41,8 @@ export class LevelEnvironment implements KeyValueEnvironment {
   }
 
   async list(directory: string): Promise<readonly string[] | null> {
-    try {
-      const found = await readdir(join(this.location, directory), { withFileTypes: true })
-      return found
-        .filter((entry) => entry.isDirectory())
-        .map((entry) => entry.name)
-        .sort()
-    } catch (err) {
-      if (hasCode(err, 'ENOENT')) return null
-      throw err
-    }
+    const found = await readdir(join(this.location, directory), { withFileTypes: true }).catch(nullIfMissing)
+    return found && found.flatMap((entry) => (entry.isDirectory() ? entry.name : [])).sort()
   }
 
   async open(name: string, options: OpenOptions): Promise<KeyValueStore> {
@@ -91,12 +82,7 @@ export class LevelEnvironment implements KeyValueEnvironment {
   }
 
   async readFile(name: string): Promise<Uint8Array | null> {
-    try {
-      return await readFile(join(this.location, name))
-    } catch (err) {
-      if (hasCode(err, 'ENOENT')) return null
-      throw err
-    }
+    return await readFile(join(this.location, name)).catch(nullIfMissing)
   }
 
   async writeFile(name: string, content: Uint8Array): Promise<void> {
@@ -124,10 +110,10 @@ export class LevelEnvironment implements KeyValueEnvironment {
 
 function openError(err: unknown, path: string): Error {
   const cause = err instanceof Error && err.cause !== undefined ? err.cause : err
-  if (hasCode(cause, 'LEVEL_LOCKED')) {
+  if (isErrno(cause, 'LEVEL_LOCKED')) {
     return new LockedError(`another process uses the database ${path}; stop this process first`, { cause })
   }
-  if (hasCode(cause, 'LEVEL_CORRUPTION')) {
+  if (isErrno(cause, 'LEVEL_CORRUPTION')) {
     return new CorruptError(`LevelDB cannot read ${path}: files are damaged or missing`, { cause })
   }
   if (isOutOfSpace(writeError(cause))) {
@@ -138,28 +124,20 @@ function openError(err: unknown, path: string): Error {
 }
 
 async function syncDirectory(path: string): Promise<void> {
-  let handle: FileHandle | null = null
   try {
-    handle = await open(path, 'r')
+    await using handle = await open(path, 'r')
     await handle.sync()
   } catch (err) {
     // Windows cannot open directories. It does not need this sync.
     if (process.platform !== 'win32') throw err
-  } finally {
-    await handle?.close()
   }
 }
 
 async function exists(path: string): Promise<boolean> {
-  try {
-    await access(path)
-    return true
-  } catch (err) {
-    if (hasCode(err, 'ENOENT')) return false
-    throw err
-  }
+  return (await access(path).catch(nullIfMissing)) !== null
 }
 
-function hasCode(err: unknown, code: string): boolean {
-  return err instanceof Error && 'code' in err && err.code === code
+function nullIfMissing(err: unknown): null {
+  if (isErrno(err, 'ENOENT')) return null
+  throw err
 }

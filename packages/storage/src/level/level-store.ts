@@ -14,8 +14,7 @@ import type {
 } from '../key-value.ts'
 import { DEFAULT_CHUNK_BYTES, DEFAULT_CHUNK_ENTRIES } from '../key-value.ts'
 import { plain } from '../record/bytes.ts'
-import { readManifest } from './manifest.ts'
-import type { LiveTable } from './manifest.ts'
+import { type LiveTable, readManifest } from './manifest.ts'
 import { checkTable } from './table.ts'
 
 type Database = ClassicLevel<string, Uint8Array>
@@ -170,12 +169,7 @@ export class LevelStore extends LevelReader implements KeyValueStore {
   #closing: Promise<void> | null = null
 
   /** @param onSync - called after each synced write. */
-  constructor(
-    db: Database,
-    path: string,
-    onSafe: () => Promise<void>,
-    onSync: (durationMs: number) => void = () => {},
-  ) {
+  constructor(db: Database, path: string, onSafe: () => Promise<void>, onSync: (durationMs: number) => void) {
     super(db)
     this.path = path
     this.#onSafe = onSafe

@@ -3,7 +3,7 @@
  *
  * There may be other tables that a crash has left. LevelDB does not use them, so they are not checked.
  */
-import { CorruptError } from '@pinset/interface'
+import { CorruptError, isErrno } from '@pinset/interface'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 
@@ -29,7 +29,7 @@ export async function readManifest(directory: string): Promise<Manifest> {
   if (name === undefined) throw new CorruptError(`${currentPath} is damaged: it names no manifest of LevelDB's`)
   const path = join(directory, name)
   const file = await readFile(path).catch((err: unknown) => {
-    if (!(err instanceof Error && 'code' in err && err.code === 'ENOENT')) throw err
+    if (!isErrno(err, 'ENOENT')) throw err
     throw new CorruptError(`${path}, which CURRENT names, is missing`, { cause: err })
   })
   const offset = findDamageOffset(file)

@@ -4,16 +4,13 @@
  * LevelDB has returned old data and has crashed without this check. A quick check runs before a database is opened. The data blocks take longer, so
  * they are checked while the database is in use.
  */
-import { type AbortOptions, CorruptError, messageOf } from '@pinset/interface'
-import type { FileHandle } from 'node:fs/promises'
-import { open } from 'node:fs/promises'
+import { type AbortOptions, CorruptError, isErrno, messageOf } from '@pinset/interface'
+import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 
-import { storedChecksumOf } from './encoding.ts'
-import { Cursor, MalformedError } from './encoding.ts'
-import { readManifest } from './manifest.ts'
-import type { LiveTable } from './manifest.ts'
+import { Cursor, MalformedError, storedChecksumOf } from './encoding.ts'
+import { type LiveTable, readManifest } from './manifest.ts'
 
 const FOOTER_BYTES = 48
 const MAGIC = 0xdb4775248b80fb57n
@@ -39,29 +36,17 @@ export async function checkTables(directory: string, options: TableOptions): Pro
 
 /** A missing table is no error here, because LevelDB may have deleted it. @throws {CorruptError} the table is damaged. */
 export async function checkTable(directory: string, { number, size }: LiveTable, options: TableOptions): Promise<void> {
-  const name = String(number).padStart(6, '0')
-  const file = await openFirst([join(directory, `${name}.ldb`), join(directory, `${name}.sst`)])
+  const path = join(directory, `${String(number).padStart(6, '0')}.ldb`)
+  await using file = await open(path, 'r').catch((err: unknown) => {
+    if (isErrno(err, 'ENOENT')) return null
+    throw err
+  })
   if (file === null) return
-  try {
-    const reader = new BlockReader(file.handle, file.path, size, options)
-    const { metaIndex, index } = await readFooter(reader)
-    const data = await readSpans(reader, index, 'index')
-    for (const span of await readSpans(reader, metaIndex, 'list of filters')) await reader.block(span, 'filter')
-    if (options.data) for (const span of data) await reader.block(span, 'data block')
-  } finally {
-    await file.handle.close()
-  }
-}
-
-async function openFirst(paths: readonly string[]): Promise<{ handle: FileHandle; path: string } | null> {
-  for (const path of paths) {
-    try {
-      return { handle: await open(path, 'r'), path }
-    } catch (err) {
-      if (!(err instanceof Error && 'code' in err && err.code === 'ENOENT')) throw err
-    }
-  }
-  return null
+  const reader = new BlockReader(file, path, size, options)
+  const { metaIndex, index } = await readFooter(reader)
+  const data = await readSpans(reader, index, 'index')
+  for (const span of await readSpans(reader, metaIndex, 'list of filters')) await reader.block(span, 'filter')
+  if (options.data) for (const span of data) await reader.block(span, 'data block')
 }
 
 interface Span {

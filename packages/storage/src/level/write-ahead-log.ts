@@ -33,19 +33,8 @@ export async function checkWriteAheadLogs(directory: string): Promise<void> {
 
 /** Where the first damaged record begins. Null if there is no damage, except the end that a crash can leave. */
 export function findDamageOffset(file: Uint8Array): number | null {
-  let at = 0
-  while (at < file.length) {
-    const blockEnd = Math.min(file.length, at - (at % BLOCK_BYTES) + BLOCK_BYTES)
-    const leftBytes = BLOCK_BYTES - (at % BLOCK_BYTES)
-    if (leftBytes < HEADER_BYTES) {
-      at += leftBytes
-      continue
-    }
-    const end = recordEnd(file, at, blockEnd)
-    if (end !== null) {
-      at = end
-      continue
-    }
+  for (const { at, end, blockEnd } of locateRecords(file)) {
+    if (end !== null) continue
     if (isZero(file, at, blockEnd) && !hasRecordAfter(file, blockEnd)) return null
     return isTornTail(file, at, blockEnd) ? null : at
   }
@@ -55,19 +44,27 @@ export function findDamageOffset(file: Uint8Array): number | null {
 /** The complete records of a file without damage. LevelDB's manifest has the same format. */
 export function* readLogRecords(file: Uint8Array): Generator<Uint8Array, void, void> {
   let fragments: Uint8Array[] = []
-  let at = 0
-  while (at < file.length) {
-    const leftBytes = BLOCK_BYTES - (at % BLOCK_BYTES)
-    if (leftBytes < HEADER_BYTES) {
-      at += leftBytes
-      continue
-    }
-    const end = recordEnd(file, at, Math.min(file.length, at + leftBytes))
+  for (const { at, end } of locateRecords(file)) {
     if (end === null) return
     const type = file[at + 6] ?? 0
     if (type === FULL || type === FIRST) fragments = []
     fragments.push(file.subarray(at + HEADER_BYTES, end))
     if (type === FULL || type === LAST) yield Buffer.concat(fragments)
+  }
+}
+
+/** Where each record begins and ends. Stops after the first invalid record, whose `end` is null. */
+function* locateRecords(file: Uint8Array): Generator<{ at: number; end: number | null; blockEnd: number }> {
+  for (let at: number | null = 0; at !== null && at < file.length;) {
+    const nextBlock: number = at - (at % BLOCK_BYTES) + BLOCK_BYTES
+    // The rest of a block is padding if no header fits into it.
+    if (nextBlock - at < HEADER_BYTES) {
+      at = nextBlock
+      continue
+    }
+    const blockEnd = Math.min(file.length, nextBlock)
+    const end: number | null = recordEnd(file, at, blockEnd)
+    yield { at, end, blockEnd }
     at = end
   }
 }

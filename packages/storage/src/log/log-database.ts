@@ -16,7 +16,7 @@ const PRUNE_CHUNK = 1000
 
 const MAX_READ_CHUNK_BYTES = 1024 * 1024
 
-interface BuiltBatch {
+export interface BuiltBatch {
   readonly operations: readonly BatchOperation[]
   readonly state: LogState
 }

@@ -31,7 +31,6 @@ export async function checkFormat(reader: KeyValueReader, kind: DatabaseKind, pa
   if (value === undefined) {
     throw new StorageFormatError(
       `${path} is not a ${kind} database, or is damaged: its format record is missing; nothing was changed`,
-      path,
     )
   }
   const payload = payloadOf(FORMAT_KEY, value)
@@ -40,12 +39,10 @@ export async function checkFormat(reader: KeyValueReader, kind: DatabaseKind, pa
   }
   const found = new TextDecoder().decode(payload.subarray(4))
   const version = readUint32(payload, 0)
-  if (found !== kind)
-    throw new StorageFormatError(`${path} holds a ${found} database where a ${kind} database belongs`, path)
+  if (found !== kind) throw new StorageFormatError(`${path} holds a ${found} database where a ${kind} database belongs`)
   if (version > FORMAT_VERSION) {
     throw new StorageFormatError(
       `${path} has format version ${version}, this program reads up to ${FORMAT_VERSION}: upgrade it; nothing was changed`,
-      path,
     )
   }
 }

@@ -60,8 +60,6 @@ export function decodePayload<Value>(message: MessageCodec<Value>, payload: Uint
   try {
     return message.decode(payload)
   } catch (err) {
-    throw new StorageFormatError(`${path}: ${messageOf(err)}; another version of Pinset has written it`, path, {
-      cause: err,
-    })
+    throw new StorageFormatError(`${path}: ${messageOf(err)}; another version of Pinset has written it`, { cause: err })
   }
 }

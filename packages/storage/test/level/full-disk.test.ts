@@ -27,7 +27,12 @@ async function storeWith(methodsOf: (db: Database) => Readonly<Record<string, Me
       return typeof value === 'function' ? value.bind(target) : value
     },
   })
-  const store = new LevelStore(shown, path, async () => {})
+  const store = new LevelStore(
+    shown,
+    path,
+    async () => {},
+    () => {},
+  )
   onTestFinished(() => store.close())
   return { store, path }
 }

@@ -5,24 +5,14 @@ import * as z from 'zod'
 const uint32 = field.int({ max: 0xffff_ffff })
 const name = field.text({ min: 1, max: 128 })
 
-const failure = z.object({
-  id: uint32,
-  code: name,
-  message: field.note(8192),
-  fields: field.textMap({ maxEntries: 16, maxKeyBytes: 64, maxValueBytes: 1024 }),
-})
-
 export const rpcFrame = createCodec(
   'an RPC frame',
   pb.RpcFrame,
   field.oneof({
     request: z.object({ id: uint32, method: name, timeoutMs: uint32, body: field.bytes() }),
     response: z.object({ id: uint32, body: field.bytes() }),
-    failure,
+    failure: z.object({ id: uint32, code: name, message: field.note(8192) }),
     cancel: z.object({ id: uint32 }),
   }),
 )
 export type RpcFrame = ValueOf<typeof rpcFrame>
-
-/** An error as it is sent. */
-export type RpcFailure = Omit<ValueOf<typeof failure>, 'id'>

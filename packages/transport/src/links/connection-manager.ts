@@ -4,20 +4,15 @@
  * A direct connection is better than a relayed one. Two peers can dial each other at the same time. Both then use the connection that the peer with the
  * smaller id has opened. The other connection is closed when it is not in use any more.
  */
-import type { Logger, MultiaddrText, PeerAddresses, PeerId } from '@pinset/interface'
+import type { MultiaddrText, PeerAddresses, PeerId } from '@pinset/interface'
 
 import type { Link } from '../network/network.ts'
-import { DirectDialer, type DirectDialerInit, NOT_REACHED } from './direct-dialer.ts'
+import { DirectDialer, type LinkContext, NOT_REACHED } from './direct-dialer.ts'
 
 /** A connection that ends sooner counts as a failed dial, so that the time between dials grows. */
 const GOOD_LINK_MS = 1_000
 /** Circuits of a removed member last this long, so that it gets the response to its own removal. */
 const LAST_CIRCUITS_MS = 2_000
-
-export interface LinksInit extends DirectDialerInit {
-  readonly isMember: (peer: PeerId) => boolean
-  readonly logger: Logger
-}
 
 interface OpenLink {
   readonly link: Link
@@ -46,16 +41,16 @@ export type LinkListener = (peer: PeerId, link: Link | null) => void
 
 export class ConnectionManager {
   readonly dialer: DirectDialer
-  readonly #init: LinksInit
+  readonly #context: LinkContext
   /** Only peers that have a connection. */
   readonly #peers = new Map<PeerId, PeerState>()
   readonly #listeners: LinkListener[] = []
   /** Callers that wait for any connection to a peer. */
   readonly #waiting = new Map<PeerId, Set<(link: Link) => void>>()
 
-  constructor(init: LinksInit) {
-    this.#init = init
-    this.dialer = new DirectDialer(init, (peer) => this.link(peer))
+  constructor(context: LinkContext) {
+    this.#context = context
+    this.dialer = new DirectDialer(context, (peer) => this.link(peer))
   }
 
   /** Call the listener when a peer gets another connection, or loses its last one. */
@@ -77,7 +72,8 @@ export class ConnectionManager {
     this.dialer.setPeers(peers)
     for (const peer of before.filter((each) => !this.isWanted(each))) {
       setTimeout(() => {
-        if (!this.#init.isMember(peer)) for (const { link } of this.#peers.get(peer)?.links ?? []) link.endCircuits()
+        if (!this.#context.admission.isMember(peer))
+          for (const { link } of this.#peers.get(peer)?.links ?? []) link.endCircuits()
       }, LAST_CIRCUITS_MS).unref()
     }
   }
@@ -85,7 +81,7 @@ export class ConnectionManager {
   /** Close the connections of all peers that are not members, also of a removed one that still sends messages. */
   closeNonMembers(): void {
     for (const { peer, links } of this.#peers.values())
-      if (!this.#init.isMember(peer)) for (const { link } of links) link.close()
+      if (!this.#context.admission.isMember(peer)) for (const { link } of links) link.close()
   }
 
   isWanted(peer: PeerId): boolean {
@@ -147,10 +143,7 @@ export class ConnectionManager {
   }
 
   opened(link: Link): void {
-    if (this.#init.stopping.aborted) {
-      link.close()
-      return
-    }
+    if (this.#context.stopping.aborted) return link.close()
     const state = this.#state(link.remotePeer)
     const before = this.link(link.remotePeer)
     state.links = [
@@ -159,11 +152,8 @@ export class ConnectionManager {
     ]
     if (link.relay === null) this.dialer.connected(link)
     const now = this.link(link.remotePeer)
-    this.#init.logger.debug('A connection was opened', {
-      peer: state.peer,
-      address: link.remoteAddress,
-      openedBySelf: link.openedBySelf,
-    })
+    const { remoteAddress: address, openedBySelf } = link
+    this.#context.logger.debug('A connection was opened', { peer: state.peer, address, openedBySelf })
     if (state.links.length > 1) this.#closeSpare(state)
     if (now !== before) this.#changed(state.peer, now)
     if (this.#isNonMember(state)) this.#limitNonMembers(link)
@@ -177,7 +167,7 @@ export class ConnectionManager {
     state.links = state.links.filter((other) => other !== open)
     if (state.raftLink === link) state.raftLink = null
     const now = this.link(state.peer)
-    this.#init.logger.debug('A connection was closed', { peer: state.peer, address: link.remoteAddress })
+    this.#context.logger.debug('A connection was closed', { peer: state.peer, address: link.remoteAddress })
     if (now === null) {
       if (state.spareTimer !== null) clearTimeout(state.spareTimer)
       this.#peers.delete(state.peer)
@@ -212,7 +202,7 @@ export class ConnectionManager {
   }
 
   #best(state: PeerState): OpenLink | undefined {
-    const selfIsSmaller = this.#init.network.localPeer < state.peer
+    const selfIsSmaller = this.#context.localPeer < state.peer
     const rank = ({ link, isSpare }: OpenLink): number =>
       (isSpare ? 0 : 4) + (link.relay === null ? 2 : 0) + (link.openedBySelf === selfIsSmaller ? 1 : 0)
     let best: OpenLink | undefined
@@ -222,7 +212,7 @@ export class ConnectionManager {
 
   #changed(peer: PeerId, link: Link | null): void {
     if (link !== null) {
-      const { notices, logger } = this.#init
+      const { notices, logger } = this.#context
       const said = notices.forget(peer)
       if (link.relay !== null)
         logger.info('A peer has no direct connection, so a member relays', { peer, relay: link.relay })
@@ -235,7 +225,7 @@ export class ConnectionManager {
 
   /** Close the connections that are not in use any more. The other side may have chosen another one for its Raft messages, because ours is dead: keep that. */
   #closeSpare(state: PeerState): void {
-    const { spareLinkMs, handshakeMs } = this.#init.limits
+    const { spareLinkMs, handshakeMs } = this.#context.limits
     state.spareTimer ??= setTimeout(() => {
       state.spareTimer = null
       const best = this.#best(state)
@@ -255,12 +245,12 @@ export class ConnectionManager {
   }
 
   #isNonMember(state: PeerState): boolean {
-    return !this.isWanted(state.peer) && state.raftLink === null && !this.#init.isMember(state.peer)
+    return !this.isWanted(state.peer) && state.raftLink === null && !this.#context.admission.isMember(state.peer)
   }
 
   /** Close the oldest idle connection if non-members have too many. Connections of members, and those that this peer has dialled, are never closed here. */
   #limitNonMembers(newest: Link): void {
-    const { limits, notices } = this.#init
+    const { limits, notices } = this.#context
     const open = [...this.#peers.values()]
       .filter((state) => this.#isNonMember(state))
       .flatMap((state) => state.links.filter(({ link, leaving }) => !link.openedBySelf && !leaving))

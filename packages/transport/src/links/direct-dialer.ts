@@ -1,5 +1,13 @@
 /** Knows the addresses of other peers, and dials each member until it has a direct connection. */
-import { messageOf, type MultiaddrText, type PeerAddresses, type PeerId, PeerUnreachableError } from '@pinset/interface'
+import {
+  type Admission,
+  type Logger,
+  messageOf,
+  type MultiaddrText,
+  type PeerAddresses,
+  type PeerId,
+  PeerUnreachableError,
+} from '@pinset/interface'
 
 import type { TransportLimits } from '../limits.ts'
 import { withoutPeerId } from '../multiaddrs.ts'
@@ -18,12 +26,19 @@ export interface AddressBook {
   save(lastGood: ReadonlyMap<PeerId, MultiaddrText>): void
 }
 
-export interface DirectDialerInit {
+/** What all parts of a transport share. */
+export interface LinkContext {
   readonly network: Network
-  readonly notices: NoticeLog
+  readonly localPeer: PeerId
+  /** `Transport.start` sets it. */
+  admission: Admission
   readonly limits: TransportLimits
+  readonly electionTimeoutMs: number
+  readonly logger: Logger
+  readonly notices: NoticeLog
+  /** Aborted when the transport stops. */
   readonly stopping: AbortSignal
-  readonly addressBook?: AddressBook | undefined
+  readonly addressBook: AddressBook | undefined
 }
 
 interface Target {
@@ -43,14 +58,14 @@ interface Target {
 }
 
 export class DirectDialer {
-  readonly #init: DirectDialerInit
+  readonly #context: LinkContext
   readonly #link: (peer: PeerId) => Link | null
   readonly #targets = new Map<PeerId, Target>()
   #started = false
 
   /** @param link - gets the connection in use. */
-  constructor(init: DirectDialerInit, link: (peer: PeerId) => Link | null) {
-    this.#init = init
+  constructor(context: LinkContext, link: (peer: PeerId) => Link | null) {
+    this.#context = context
     this.#link = link
   }
 
@@ -60,7 +75,7 @@ export class DirectDialer {
   }
 
   setPeers(peers: readonly PeerAddresses[]): void {
-    const { localPeer } = this.#init.network
+    const { localPeer } = this.#context
     const wanted = new Map(peers.map(({ peerId, addresses }) => [peerId, addresses.map(withoutPeerId)]))
     wanted.delete(localPeer)
     for (const target of this.#targets.values()) {
@@ -75,7 +90,7 @@ export class DirectDialer {
       target.wanted = true
       target.addresses = addresses
       if (isNew || added.length > 0) reset(target)
-      if (isNew && target.lastGood !== (this.#init.addressBook?.lastGood.get(peer) ?? null)) this.#save()
+      if (isNew && target.lastGood !== (this.#context.addressBook?.lastGood.get(peer) ?? null)) this.#save()
       // The present dial may wait a long time for the old addresses.
       if (target.dialling !== null) this.tryHint(peer, added)
       this.#schedule(target, isNew && localPeer > peer ? HEAD_START_MS : 0)
@@ -101,9 +116,9 @@ export class DirectDialer {
   async dial(peer: PeerId, patience: 'now' | 'backoff'): Promise<Link> {
     const target = this.#targets.get(peer)
     if (target === undefined || addressesOf(target).length === 0)
-      throw new PeerUnreachableError(`${peer} is not connected and its addresses are not known`, peer)
+      throw new PeerUnreachableError(`${peer} is not connected and its addresses are not known`)
     if (target.dialling === null && patience === 'backoff' && performance.now() < target.notBeforeMs)
-      throw new PeerUnreachableError(`${peer} cannot be reached; the last attempt was a moment ago`, peer)
+      throw new PeerUnreachableError(`${peer} cannot be reached; the last attempt was a moment ago`)
     return await this.#dial(target)
   }
 
@@ -122,7 +137,7 @@ export class DirectDialer {
     const target = this.#targets.get(peer)
     if (target?.wanted !== true || target.isTryingHint || addresses.length === 0 || this.#isDirect(peer)) return
     target.isTryingHint = true
-    const pauseMs = this.#init.limits.dialBackoffMaxMs / 5
+    const pauseMs = this.#context.limits.dialBackoffMaxMs / 5
     const end = (): void => void setTimeout(() => (target.isTryingHint = false), pauseMs).unref()
     this.#connect(peer, addresses).then(end, end)
   }
@@ -151,7 +166,7 @@ export class DirectDialer {
   #target(peer: PeerId): Target {
     let target = this.#targets.get(peer)
     if (target === undefined) {
-      const lastGood = this.#init.addressBook?.lastGood.get(peer) ?? null
+      const lastGood = this.#context.addressBook?.lastGood.get(peer) ?? null
       const idle = { failures: 0, notBeforeMs: 0, timer: null, dialling: null, isTryingHint: false, problem: null }
       target = { peer, addresses: [], lastGood, wanted: false, ...idle }
       this.#targets.set(peer, target)
@@ -169,14 +184,14 @@ export class DirectDialer {
     queueMicrotask(() => {
       for (const target of this.#targets.values())
         if (target.wanted && target.lastGood !== null) lastGood.set(target.peer, target.lastGood)
-      if (!this.#init.stopping.aborted) this.#init.addressBook?.save(lastGood)
+      if (!this.#context.stopping.aborted) this.#context.addressBook?.save(lastGood)
     })
   }
 
   /** Dial a member again after a while, until it has a direct connection. */
   #schedule(target: Target, atLeastMs = 0): void {
     const idle = target.timer === null && target.dialling === null && !this.#isDirect(target.peer)
-    if (!this.#started || this.#init.stopping.aborted || !target.wanted || !idle || addressesOf(target).length === 0)
+    if (!this.#started || this.#context.stopping.aborted || !target.wanted || !idle || addressesOf(target).length === 0)
       return
     const delayMs = Math.max(atLeastMs, target.notBeforeMs - performance.now())
     target.timer = setTimeout(() => {
@@ -188,7 +203,7 @@ export class DirectDialer {
   /** Only for members that this peer keeps dialling. In other cases, the caller gets the error. */
   #notReached({ peer, addresses, wanted }: Target, why: string): void {
     if (wanted && this.#link(peer) === null)
-      this.#init.notices.warn(peer, `${NOT_REACHED} ${why}`, `A peer cannot be reached: ${why}`, { addresses })
+      this.#context.notices.warn(peer, `${NOT_REACHED} ${why}`, `A peer cannot be reached: ${why}`, { addresses })
   }
 
   #dial(target: Target): Promise<Link> {
@@ -206,16 +221,16 @@ export class DirectDialer {
   }
 
   async #connect(peer: PeerId, addresses: readonly MultiaddrText[]): Promise<Link> {
-    const { network, stopping } = this.#init
+    const { network, stopping } = this.#context
     try {
-      return await network.dial(peer, addresses, stopping, this.#init.limits.dialTimeoutMs)
+      return await network.dial(peer, addresses, stopping)
     } catch (err) {
-      throw new PeerUnreachableError(`${peer} cannot be reached: ${messageOf(err)}`, peer, { cause: err })
+      throw new PeerUnreachableError(`${peer} cannot be reached: ${messageOf(err)}`, { cause: err })
     }
   }
 
   #backOff(target: Target): void {
-    const { dialBackoffMinMs, dialBackoffMaxMs, relayedBackoffMaxMs } = this.#init.limits
+    const { dialBackoffMinMs, dialBackoffMaxMs, relayedBackoffMaxMs } = this.#context.limits
     const maxMs = this.#link(target.peer) === null ? dialBackoffMaxMs : relayedBackoffMaxMs
     const delayMs = Math.min(maxMs, dialBackoffMinMs * 2 ** Math.min(target.failures, 16))
     target.failures++
@@ -224,7 +239,7 @@ export class DirectDialer {
 
   /** Drop the oldest addresses of peers that are not members. */
   #forgetOld(): void {
-    let excess = this.#targets.size - this.#init.limits.rememberedPeers
+    let excess = this.#targets.size - this.#context.limits.rememberedPeers
     for (const { peer, wanted, dialling } of this.#targets.values()) {
       if (excess <= 0) return
       if (wanted || dialling !== null || this.#link(peer) !== null) continue

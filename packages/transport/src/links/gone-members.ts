@@ -37,7 +37,7 @@ export class GoneMembers {
   errorFor(peer: PeerId): PeerUnreachableError | null {
     if ((this.#checks.get(peer) ?? 0) < SILENT_CHECKS || !this.#isSilent(peer)) return null
     const reason = this.#init.links.dialer.problem(peer) ?? 'it has stopped answering; is that machine on?'
-    return new PeerUnreachableError(`${peer} cannot be reached: ${reason}`, peer)
+    return new PeerUnreachableError(`${peer} cannot be reached: ${reason}`)
   }
 
   #isSilent(peer: PeerId): boolean {

@@ -6,12 +6,11 @@
  *
  * A circuit has one relay. Two members without a common neighbour stay disconnected.
  */
-import type { Admission, LinkReport, Logger, PeerId } from '@pinset/interface'
+import type { LinkReport, PeerId } from '@pinset/interface'
 
 import { encodeLinkReport } from '../codec/raft-codec.ts'
-import type { TransportLimits } from '../limits.ts'
-import type { Network } from '../network/network.ts'
 import type { ConnectionManager } from './connection-manager.ts'
+import type { LinkContext } from './direct-dialer.ts'
 
 /** Each member sends a query after this time for each member, so that the number of queries does not grow with the cluster. */
 const QUERY_INTERVAL_MS = 2_000
@@ -27,16 +26,6 @@ export interface OwnReport {
   readonly relayedPauseMs: number
 }
 
-interface MemberLinksInit {
-  readonly network: Network
-  readonly links: ConnectionManager
-  readonly admission: () => Admission
-  readonly limits: TransportLimits
-  readonly electionTimeoutMs: number
-  readonly logger: Logger
-  readonly stopping: AbortSignal
-}
-
 interface Outage {
   notBeforeMs: number
   failures: number
@@ -44,7 +33,8 @@ interface Outage {
 }
 
 export class MemberLinks {
-  readonly #init: MemberLinksInit
+  readonly #context: LinkContext
+  readonly #links: ConnectionManager
   /** With short ids, because a report may name a member that this peer does not know yet. */
   readonly #reports = new Map<PeerId, { readonly report: LinkReport; readonly relayedPauseMs: number }>()
   /** The members without any connection. */
@@ -54,16 +44,17 @@ export class MemberLinks {
   #lastCompleteMs = performance.now()
   #endDiscovery: (() => void) | null = null
 
-  constructor(init: MemberLinksInit) {
-    this.#init = init
-    init.links.onChange((peer, link) => {
+  constructor(context: LinkContext, links: ConnectionManager) {
+    this.#context = context
+    this.#links = links
+    links.onChange((peer, link) => {
       this.#own = null
       if (link === null) this.#reports.delete(peer)
     })
   }
 
   start(): void {
-    const { limits, stopping } = this.#init
+    const { limits, stopping } = this.#context
     this.#lastCompleteMs = performance.now()
     const timer = setInterval(() => this.#tick(performance.now()), limits.relayAfterMs / 4).unref()
     stopping.addEventListener('abort', () => clearInterval(timer))
@@ -83,58 +74,57 @@ export class MemberLinks {
   }
 
   received(peer: PeerId, report: LinkReport): void {
-    if (this.#init.links.link(peer) !== null)
+    if (this.#links.link(peer) !== null)
       this.#reports.set(peer, { report, relayedPauseMs: this.#relayedPauseMs(report) })
   }
 
   /** How much longer than on a direct connection this peer may be silent, because it has many circuits. */
   graceMs(peer: PeerId): number {
-    const { links, electionTimeoutMs } = this.#init
+    const { electionTimeoutMs } = this.#context
     const pauseMs = this.#reports.get(peer)?.relayedPauseMs
-    return pauseMs === undefined || links.link(peer)?.relay === null ? 0 : pauseMs - electionTimeoutMs / 4
+    return pauseMs === undefined || this.#links.link(peer)?.relay === null ? 0 : pauseMs - electionTimeoutMs / 4
   }
 
   /** The reports of this peer and of the connected members. */
   reports(): ReadonlyMap<PeerId, LinkReport> {
-    const { network, links } = this.#init
-    const ids = new Map([network.localPeer, ...links.dialer.wanted()].map((peer) => [shortId(peer), peer]))
+    const { localPeer } = this.#context
+    const ids = new Map([localPeer, ...this.#links.dialer.wanted()].map((peer) => [shortId(peer), peer]))
     const fullId = (short: PeerId): PeerId => ids.get(short) ?? short
     const reports = new Map([...this.#reports].map(([peer, { report }]) => [peer, mapIds(report, fullId)]))
-    return reports.set(network.localPeer, this.#ownReport())
+    return reports.set(localPeer, this.#ownReport())
   }
 
   /** At most four election timeouts, because a connection is closed after ten. */
   #relayedPauseMs(report: LinkReport): number {
     const circuits = report.filter(({ relay }) => relay !== null).length
-    return this.#init.electionTimeoutMs * Math.min(4, Math.max(1 / 4, circuits / RELAYED_KEEP_ALIVES))
+    return this.#context.electionTimeoutMs * Math.min(4, Math.max(1 / 4, circuits / RELAYED_KEEP_ALIVES))
   }
 
   #ownReport(): LinkReport {
-    const { links } = this.#init
-    return links.dialer.wanted().flatMap((peerId) => {
-      const link = links.link(peerId)
+    return this.#links.dialer.wanted().flatMap((peerId) => {
+      const link = this.#links.link(peerId)
       return link?.relay === null ? [] : [{ peerId, relay: link?.relay ?? null }]
     })
   }
 
   #tick(nowMs: number): void {
-    const { limits, network, links } = this.#init
+    const { limits, localPeer } = this.#context
     const report = this.#ownReport()
     const down = new Set(report.filter(({ relay }) => relay === null).map(({ peerId }) => peerId))
     for (const peer of this.#outages.keys()) if (!down.has(peer)) this.#outages.delete(peer)
     for (const peer of down) {
       // A direct dial gets a head start, and so does the peer with the smaller id.
-      const notBeforeMs = nowMs + limits.relayAfterMs * (network.localPeer < peer ? 1 : 2)
+      const notBeforeMs = nowMs + limits.relayAfterMs * (localPeer < peer ? 1 : 2)
       const outage = this.#outages.get(peer) ?? { notBeforeMs, failures: 0, isDialling: false }
       this.#outages.set(peer, outage)
       if (!outage.isDialling && nowMs >= outage.notBeforeMs && this.#dials < limits.relayDials) this.#dial(peer, outage)
     }
     if (report.length === 0) this.#lastCompleteMs = nowMs
-    this.#discover(nowMs - this.#lastCompleteMs >= limits.discoverAfterMs, links.dialer.wanted().length + 1)
+    this.#discover(nowMs - this.#lastCompleteMs >= limits.discoverAfterMs, this.#links.dialer.wanted().length + 1)
   }
 
   #dial(peer: PeerId, outage: Outage): void {
-    const { network, limits, logger, stopping } = this.#init
+    const { network, limits, logger, stopping } = this.#context
     const relays = this.#relaysTo(peer)
     const relay = relays[outage.failures % relays.length]
     if (relay === undefined) return
@@ -153,24 +143,24 @@ export class MemberLinks {
 
   /** The members with direct connections to both peers. Those that this peer has dialled come first: a member with an open port is rarely in a home. */
   #relaysTo(peer: PeerId): readonly PeerId[] {
-    const { links } = this.#init
     const short = shortId(peer)
     const relays = [...this.#reports]
       .filter(
-        ([relay, { report }]) => links.link(relay)?.relay === null && !report.some(({ peerId }) => peerId === short),
+        ([relay, { report }]) =>
+          this.#links.link(relay)?.relay === null && !report.some(({ peerId }) => peerId === short),
       )
-      .map(([relay]) => ({ relay, isDialled: links.link(relay)?.openedBySelf === true }))
+      .map(([relay]) => ({ relay, isDialled: this.#links.link(relay)?.openedBySelf === true }))
     return relays.sort((a, b) => Number(b.isDialled) - Number(a.isDialled)).map(({ relay }) => relay)
   }
 
   #discover(isNeeded: boolean, members: number): void {
-    const { network, links, admission } = this.#init
-    const { clusterId } = admission().identity()
+    const { network, admission } = this.#context
+    const { clusterId } = admission.identity()
     if (isNeeded && clusterId !== null) {
       this.#endDiscovery ??= network.discover({
         clusterId,
         intervalMs: members * QUERY_INTERVAL_MS,
-        onFound: (peer, addresses) => links.dialer.tryHint(peer, addresses),
+        onFound: (peer, addresses) => this.#links.dialer.tryHint(peer, addresses),
       })
     } else {
       this.#endDiscovery?.()

@@ -10,6 +10,7 @@ import type { Logger, MultiaddrText, PeerId } from '@pinset/interface'
 import { createNode, type Node } from '@pinset/libp2p'
 
 import { peerIdOf } from '../keys.ts'
+import type { TransportLimits } from '../limits.ts'
 import { isLocal, parsePeerMultiaddr, withoutPeerId } from '../multiaddrs.ts'
 import { NoticeLog } from '../notice-log.ts'
 import { CircuitRelay, endCircuits, type RelayComponents, relayOf } from './circuit-relay.ts'
@@ -26,12 +27,9 @@ export interface Libp2pNetworkInit {
   readonly secrets: readonly Uint8Array[]
   readonly listen: readonly string[]
   readonly announce: readonly string[]
-  /** Connections from other machines that are not encrypted yet. */
-  readonly maxPending: number
-  /** Time limit for the first bytes of an inbound connection. */
-  readonly handshakeMs: number
-  /** Whether to search for members in the local network. @default false */
-  readonly mdns?: boolean
+  readonly limits: TransportLimits
+  /** Whether to search for members in the local network. */
+  readonly mdns: boolean
 }
 
 /** `ConnectionManager` limits the connections. libp2p cannot tell members from non-members. */
@@ -42,18 +40,17 @@ const STREAM_WINDOW_BYTES = 256 * 1024
 
 export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logger): Promise<Network> {
   const notices = new NoticeLog(logger)
-  const onDialed = new Map<string, () => void>()
   const created = Promise.withResolvers<RelayComponents>()
   const node = await createNode({
     privateKey: init.privateKey,
     listen: init.listen,
     secrets: init.secrets,
     streamWindowBytes: STREAM_WINDOW_BYTES,
-    maxPendingConnections: init.maxPending,
+    maxPendingConnections: init.limits.pendingLinks,
     sharedProtocol: {
       prefix: TUNNEL_PREFIX,
       headerBytes: TICKET_BYTES,
-      timeoutMs: init.handshakeMs,
+      timeoutMs: init.limits.handshakeMs,
       onConnection: async (socket, ticket) => network.handler?.onTunnel(socket, ticket),
     },
     connectionManager: {
@@ -63,7 +60,7 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logge
     },
     peerStore: { maxAddressAge: Number.POSITIVE_INFINITY, maxPeerAge: Number.POSITIVE_INFINITY },
     services: { components: (components: RelayComponents) => ({ isUsed: created.resolve(components) }) },
-    onDialed: (address) => onDialed.get(address.toString())?.(),
+    onDialed: (address) => network.onDialed.get(address.toString())?.(),
     onHandshakeFailed: ({ host, address: remoteAddress }) =>
       notices.warn(
         'inbound',
@@ -72,49 +69,39 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logge
         { remoteAddress },
       ),
   })
-  const network: Libp2pNetwork = new Libp2pNetwork(node, { ...init, components: await created.promise, onDialed })
+  const network: Libp2pNetwork = new Libp2pNetwork(node, await created.promise, init)
   return network
 }
 
 class Libp2pNetwork implements Network {
   readonly localPeer: PeerId
-  readonly #node: Node
-  readonly #announce: readonly MultiaddrText[]
-  readonly #links = new WeakMap<Connection, Libp2pLink>()
-  readonly #components: RelayComponents
   /** By the address of a pending dial: what to call when the TCP connection is made. */
-  readonly #onDialed: Map<string, () => void>
+  readonly onDialed = new Map<string, () => void>()
+  handler: NetworkHandler | null = null
+  readonly #node: Node
+  readonly #components: RelayComponents
+  readonly #init: Libp2pNetworkInit
+  readonly #links = new WeakMap<Connection, Libp2pLink>()
   readonly #relay: CircuitRelay
-  readonly #mdns: boolean
   #endDiscovery: (() => Promise<void>) | null = null
-  #handler: NetworkHandler | null = null
   #ownAddresses: readonly MultiaddrText[] = []
 
-  constructor(
-    node: Node,
-    init: Libp2pNetworkInit & { readonly components: RelayComponents; readonly onDialed: Map<string, () => void> },
-  ) {
-    this.#node = node
+  constructor(node: Node, components: RelayComponents, init: Libp2pNetworkInit) {
     this.localPeer = peerIdOf(init.privateKey)
-    this.#announce = init.announce
-    this.#components = init.components
-    this.#onDialed = init.onDialed
-    this.#mdns = init.mdns ?? false
-    this.#relay = new CircuitRelay(init.components, {
-      isMember: (peer) => this.#handler?.members?.isMember(peer) ?? false,
+    this.#node = node
+    this.#components = components
+    this.#init = init
+    this.#relay = new CircuitRelay(components, {
+      isMember: (peer) => this.handler?.members?.isMember(peer) ?? false,
       directConnection: (peer) => {
-        const link = this.#handler?.members?.link(peer)
+        const link = this.handler?.members?.link(peer)
         return link instanceof Libp2pLink && link.relay === null ? link.connection : undefined
       },
     })
   }
 
-  get handler(): NetworkHandler | null {
-    return this.#handler
-  }
-
   async start(handler: NetworkHandler): Promise<void> {
-    this.#handler = handler
+    this.handler = handler
     this.#node.addEventListener('connection:open', (event) => void this.#linkOf(event.detail))
     this.#node.addEventListener('connection:close', (event) => this.#closed(event.detail))
     for (const protocol of Object.keys(PROTOCOLS) as Protocol[]) {
@@ -139,25 +126,20 @@ class Libp2pNetwork implements Network {
     await this.#node.stop()
   }
 
-  async dial(
-    peer: PeerId,
-    addresses: readonly MultiaddrText[],
-    signal: AbortSignal,
-    timeoutMs = 10_000,
-  ): Promise<Link> {
+  async dial(peer: PeerId, addresses: readonly MultiaddrText[], signal: AbortSignal): Promise<Link> {
     const dialOne = async (address: MultiaddrText, stop: AbortSignal, onResponse: () => void): Promise<Connection> => {
       if (this.#node.services.network.addresses().some((own) => String(own) === address)) throw ownAddressError()
       const target = multiaddr(`${address}/p2p/${peer}`)
-      this.#onDialed.set(String(target), onResponse)
+      this.onDialed.set(String(target), onResponse)
       try {
         // The dial queue of libp2p dials the addresses of a peer one after another. But only it can resolve `/dnsaddr`.
-        return await limitDial(stop, timeoutMs, (signal) =>
+        return await limitDial(stop, this.#init.limits.dialTimeoutMs, (signal) =>
           address.startsWith('/dnsaddr/')
             ? this.#node.dial(target, { signal, force: true })
             : this.#components.transportManager.dial(target, { signal }),
         )
       } finally {
-        this.#onDialed.delete(String(target))
+        this.onDialed.delete(String(target))
       }
     }
     return this.#linkOf(await dialInParallel({ peer, addresses: addresses.map(withoutPeerId) }, dialOne, signal))
@@ -170,7 +152,7 @@ class Libp2pNetwork implements Network {
   discover(init: DiscoveryInit): (() => void) | null {
     const addresses = (): readonly Multiaddr[] => this.#node.getMultiaddrs()
     // So a peer that listens only on loopback sends nothing into the network.
-    if (!this.#mdns || !addresses().some(isLocal)) return null
+    if (!this.#init.mdns || !addresses().some(isLocal)) return null
     const end = startDiscovery({ logger: this.#components.logger, addresses }, init)
     this.#endDiscovery = end
     return () => {
@@ -194,7 +176,7 @@ class Libp2pNetwork implements Network {
     // Without a network only loopback addresses are left. Keep the previous addresses, which the other peers know.
     if (reachable.length > 0 || this.#ownAddresses.length === 0)
       this.#ownAddresses = (reachable.length > 0 ? reachable : listening).map(String)
-    const addresses = this.#announce.length > 0 ? this.#announce : this.#ownAddresses
+    const addresses = this.#init.announce.length > 0 ? this.#init.announce : this.#ownAddresses
     return addresses.map((address) => `${address}/p2p/${this.localPeer}`)
   }
 
@@ -203,7 +185,7 @@ class Libp2pNetwork implements Network {
     if (link === undefined) {
       link = new Libp2pLink(connection)
       this.#links.set(connection, link)
-      this.#handler?.onLink(link)
+      this.handler?.onLink(link)
       // libp2p does not report the close of a connection that is closed already.
       if (connection.status !== 'open') queueMicrotask(() => this.#closed(connection))
     }
@@ -216,7 +198,7 @@ class Libp2pNetwork implements Network {
     link.closed = true
     // libp2p would remember every non-member for ever. `ConnectionManager` has the addresses of members.
     this.#node.peerStore.delete(connection.remotePeer).catch(() => {})
-    this.#handler?.onLinkClosed(link)
+    this.handler?.onLinkClosed(link)
   }
 }
 

@@ -88,8 +88,8 @@ export interface Network {
   /** Start to listen. */
   start(handler: NetworkHandler): Promise<void>
   stop(): Promise<void>
-  /** Connect to a peer and verify its identity. The error says what happened at each address. @param timeoutMs - for each address. */
-  dial(peer: PeerId, addresses: readonly MultiaddrText[], signal: AbortSignal, timeoutMs?: number): Promise<Link>
+  /** Connect to a peer and verify its identity. The error says what happened at each address. Each address gets `dialTimeoutMs`. */
+  dial(peer: PeerId, addresses: readonly MultiaddrText[], signal: AbortSignal): Promise<Link>
   /** Connect through a member that has direct connections to both peers. */
   dialRelayed(peer: PeerId, relay: PeerId, signal: AbortSignal): Promise<Link>
   /** Search the local network until the returned function is called, or the network stops. Null: this peer does not search now. */

@@ -39,31 +39,23 @@ class Meter {
 export class ProtocolTraffic {
   readonly received = new Meter()
   readonly sent = new Meter()
-}
 
-export type TrafficMeters = Readonly<Record<Protocol, ProtocolTraffic>>
-
-export function createTrafficMeters(): TrafficMeters {
-  return {
-    raft: new ProtocolTraffic(),
-    snapshot: new ProtocolTraffic(),
-    rpc: new ProtocolTraffic(),
-    tunnel: new ProtocolTraffic(),
+  read(): Traffic {
+    const { received, sent } = this
+    const rates = { receivedBytesPerSecond: received.bytesPerSecond, sentBytesPerSecond: sent.bytesPerSecond }
+    return { receivedBytes: received.bytes, sentBytes: sent.bytes, ...rates }
   }
 }
 
-export function readTraffic(meters: TrafficMeters): Readonly<Record<string, Traffic>> {
-  const protocols = Object.entries(NAMES) as [Protocol, string][]
-  return Object.fromEntries(
-    protocols.map(([protocol, name]) => {
-      const { received, sent } = meters[protocol]
-      const traffic: Traffic = {
-        receivedBytes: received.bytes,
-        sentBytes: sent.bytes,
-        receivedBytesPerSecond: received.bytesPerSecond,
-        sentBytesPerSecond: sent.bytesPerSecond,
-      }
-      return [name, traffic]
-    }),
-  )
+export class TrafficMeters {
+  readonly raft = new ProtocolTraffic()
+  readonly snapshot = new ProtocolTraffic()
+  readonly rpc = new ProtocolTraffic()
+  readonly tunnel = new ProtocolTraffic()
+
+  /** By the names of the protocols. */
+  read(): Readonly<Record<string, Traffic>> {
+    const protocols = Object.entries(NAMES) as [Protocol, string][]
+    return Object.fromEntries(protocols.map(([protocol, name]) => [name, this[protocol].read()]))
+  }
 }

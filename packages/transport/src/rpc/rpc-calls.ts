@@ -117,14 +117,12 @@ export class RpcCalls {
     if (open?.isOpen === true && open.link === link) return open
     let opening = this.#opening.get(link)
     if (opening === undefined) {
+      const { limits, links, stopping } = this.#context
       // Several callers may wait for this stream, so the signal of one caller must not end it.
-      opening = RpcChannel.open(
-        this.#context,
-        link,
-        AbortSignal.any([this.#context.stopping, AbortSignal.timeout(this.#context.limits.handshakeMs)]),
-      )
+      const signal = AbortSignal.any([stopping, AbortSignal.timeout(limits.handshakeMs)])
+      opening = RpcChannel.open(this.#context, link, signal)
         .then((channel) => {
-          if (this.#context.links.link(peer) === link) this.#channels.set(peer, channel)
+          if (links.link(peer) === link) this.#channels.set(peer, channel)
           return channel
         })
         .finally(() => this.#opening.delete(link))
@@ -134,7 +132,7 @@ export class RpcCalls {
       return await opening
     } catch (err) {
       if (err instanceof NotAdmittedError) throw err
-      throw new PeerUnreachableError(`${peer} could not be called: ${messageOf(err)}`, peer, { cause: err })
+      throw new PeerUnreachableError(`${peer} could not be called: ${messageOf(err)}`, { cause: err })
     }
   }
 }

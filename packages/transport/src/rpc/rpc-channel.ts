@@ -68,11 +68,8 @@ export class RpcChannel {
     if (this.#pending.size >= this.#context.limits.rpcOutboundCalls)
       throw new OverloadedError(`${this.#pending.size} calls to ${peer} are in flight`)
     const id = this.#takeId()
-    if (
-      !this.#frames.send(
-        rpcFrame.encode({ kind: 'request', id, method: method.name, timeoutMs: method.timeoutMs, body }),
-      )
-    ) {
+    const request = rpcFrame.encode({ kind: 'request', id, method: method.name, timeoutMs: method.timeoutMs, body })
+    if (!this.#frames.send(request)) {
       if (this.isOpen) throw new OverloadedError(`${peer} does not read its requests fast enough`)
       throw unreachable(peer, null)
     }
@@ -92,17 +89,9 @@ export class RpcChannel {
 
   #received(bytes: Uint8Array): void {
     const frame = rpcFrame.decode(bytes)
-    switch (frame.kind) {
-      case 'response':
-        this.#take(frame.id)?.resolve(frame.body)
-        break
-      case 'failure':
-        this.#take(frame.id)?.reject(failureToError(frame))
-        break
-      case 'request':
-      case 'cancel':
-        throw new CorruptError(`"${frame.kind}" came from the side that is called`)
-    }
+    if (frame.kind === 'response') this.#take(frame.id)?.resolve(frame.body)
+    else if (frame.kind === 'failure') this.#take(frame.id)?.reject(failureToError(frame))
+    else throw new CorruptError(`"${frame.kind}" came from the side that is called`)
   }
 
   #take(id: number): Call['response'] | undefined {
@@ -125,9 +114,6 @@ export class RpcChannel {
 }
 
 function unreachable(peer: PeerId, cause: Error | null): PeerUnreachableError {
-  return new PeerUnreachableError(
-    `the connection to ${peer} broke before it answered; the request may have taken effect`,
-    peer,
-    { cause },
-  )
+  const message = `the connection to ${peer} broke before it answered; the request may have taken effect`
+  return new PeerUnreachableError(message, { cause })
 }

@@ -1,7 +1,7 @@
 /**
  * Serves the RPC methods of this peer.
  *
- * Each method has a policy. `member`: only members of the same cluster may call it. `self`: only this process. `open`: every peer of the private network.
+ * Each method has a policy. `member`: only members of the same cluster may call it. `open`: every peer of the private network.
  */
 import {
   CorruptError,
@@ -52,17 +52,14 @@ export class RpcServer {
   handle<Req, Res>(method: RpcMethod<Req, Res>, handler: RpcHandler<Req, Res>): () => void {
     if (this.#methods.has(method.name))
       throw new InvariantViolation(`the RPC method ${method.name} has a handler already`)
+    const { maxBodyBytes } = this.#context.limits
     const served: Served = {
       policy: method.policy,
       run: async (body, from, signal) => {
         const response = method.response.encode(await handler(decodeBody(method, body), { from, signal }))
-        if (response.byteLength > this.#context.limits.maxBodyBytes) {
-          throw new RemoteError(
-            `the response of ${method.name} has ${response.byteLength} bytes, over the limit`,
-            'ERR_RESPONSE_TOO_LARGE',
-          )
-        }
-        return response
+        if (response.byteLength <= maxBodyBytes) return response
+        const message = `the response of ${method.name} has ${response.byteLength} bytes, over the limit`
+        throw new RemoteError(message, 'ERR_RESPONSE_TOO_LARGE')
       },
     }
     this.#methods.set(method.name, served)
@@ -136,7 +133,7 @@ export class RpcServer {
           `${this.#context.localPeer} is busy with ${inFlight} requests of this peer; repeat the request later`,
         )
       const method = this.#method(request.method)
-      this.#authorise(request.method, method, session.other)
+      if (method.policy !== 'open') this.#checkMember(session.other)
       reply = { kind: 'response', id: request.id, body: await method.run(request.body, peer, call.signal) }
     } catch (err) {
       reply = { kind: 'failure', id: request.id, ...errorToFailure(err) }
@@ -153,31 +150,17 @@ export class RpcServer {
 
   #method(name: string): Served {
     const method = this.#methods.get(name)
-    if (method === undefined)
-      throw new RemoteError(
-        `the peer is still starting, or its version of Pinset does not know ${name}`,
-        UNKNOWN_METHOD,
-      )
-    return method
+    if (method !== undefined) return method
+    throw new RemoteError(`the peer is still starting, or its version of Pinset does not know ${name}`, UNKNOWN_METHOD)
   }
 
-  /** @throws {NotAdmittedError} the policy of the method does not allow this caller. */
-  #authorise(name: string, method: Served, other: Side): void {
-    switch (method.policy) {
-      case 'open':
-        return
-      case 'self':
-        throw new NotAdmittedError(`other peers may not call ${name}`)
-      case 'member': {
-        const refusal =
-          clusterMismatch(ownSide(this.#context), other) ?? this.#context.processes.refusal(other.peer, other.hello)
-        if (refusal !== null) throw new NotAdmittedError(refusal)
-        if (!this.#context.admission.isMember(other.peer))
-          throw new NotAdmittedError(
-            `${other.peer} is not a member of the cluster, as far as ${this.#context.localPeer} knows`,
-          )
-      }
-    }
+  /** @throws {NotAdmittedError} the caller is not a member of this cluster. */
+  #checkMember(other: Side): void {
+    const { admission, localPeer, processes } = this.#context
+    const refusal = clusterMismatch(ownSide(this.#context), other) ?? processes.refusal(other.peer, other.hello)
+    if (refusal !== null) throw new NotAdmittedError(refusal)
+    if (!admission.isMember(other.peer))
+      throw new NotAdmittedError(`${other.peer} is not a member of the cluster, as far as ${localPeer} knows`)
   }
 }
 

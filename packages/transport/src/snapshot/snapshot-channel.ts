@@ -5,12 +5,13 @@
  * writing a chunk, may take `snapshotStepMs`.
  */
 
+import { Readable } from 'node:stream'
+
 import { type SnapshotFrame, snapshotFrame } from '../codec/snapshot-codec.ts'
 import { ENVELOPE_BYTES } from '../limits.ts'
 import type { FrameStream } from '../network/frame-stream.ts'
 import type { ByteStream } from '../network/network.ts'
 import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
-import { Mailbox } from './mailbox.ts'
 
 /** High, because all chunks of a window may be tiny. */
 const MAX_WAITING_FRAMES = 65_536
@@ -20,12 +21,15 @@ const CHECKS_PER_STALL = 4
 export class SnapshotChannel {
   readonly frames: FrameStream
   readonly #context: ProtocolContext
-  readonly #inbox = new Mailbox<SnapshotFrame>(MAX_WAITING_FRAMES)
+  readonly #inbox = new Readable({ objectMode: true, read() {} })
+  readonly #taken: AsyncIterator<SnapshotFrame, void> = this.#inbox.iterator()
+  /** Why no more frames will arrive. Those in the inbox can still be taken. */
+  #ended: Error | undefined
   readonly #gone = Promise.withResolvers<never>()
   /** Checks in a row without a frame. A clock would also count the time in which this process was paused. */
   #silentChecks = 0
   #waiting = false
-  #watch: NodeJS.Timeout | null = null
+  #watch: NodeJS.Timeout | undefined
 
   constructor(stream: ByteStream, context: ProtocolContext) {
     this.#context = context
@@ -35,9 +39,9 @@ export class SnapshotChannel {
       maxQueuedBytes: 2 * (limits.maxBodyBytes + ENVELOPE_BYTES),
       maxQueuedFrames: MAX_WAITING_FRAMES,
       onClose: (reason) => {
-        if (this.#watch !== null) clearInterval(this.#watch)
+        clearInterval(this.#watch)
         const failure = reason ?? new Error('the other side closed the stream')
-        this.#inbox.fail(failure)
+        this.#end(failure)
         this.#gone.reject(failure)
       },
     })
@@ -56,7 +60,7 @@ export class SnapshotChannel {
     }, snapshotStallMs / CHECKS_PER_STALL)
     this.frames.receive(
       (frame) => this.#received(frame),
-      () => this.#inbox.fail(new Error('the other side ended the snapshot stream')),
+      () => this.#end(new Error('the other side ended the snapshot stream')),
     )
   }
 
@@ -68,7 +72,9 @@ export class SnapshotChannel {
     this.#waiting = true
     this.#silentChecks = 0
     try {
-      return await this.#inbox.take()
+      const next = await this.#taken.next()
+      if (next.done === true) throw this.#ended
+      return next.value
     } finally {
       this.#waiting = false
     }
@@ -112,6 +118,14 @@ export class SnapshotChannel {
   #received(bytes: Uint8Array): void {
     this.#silentChecks = 0
     const frame = snapshotFrame.decode(bytes)
-    if (frame.kind !== 'working') this.#inbox.put(frame)
+    if (frame.kind === 'working') return
+    if (this.#inbox.readableLength >= MAX_WAITING_FRAMES)
+      throw new Error('the other side sends more frames than it may')
+    this.#inbox.push(frame)
+  }
+
+  #end(reason: Error): void {
+    if (this.#ended === undefined) this.#inbox.push(null)
+    this.#ended ??= reason
   }
 }

@@ -5,8 +5,10 @@
  */
 import { InvalidRequestError, messageOf, NotAdmittedError, type PeerId, PeerUnreachableError } from '@pinset/interface'
 import type { InstallSnapshot, SnapshotSendResult } from '@pinset/raft'
+import { addAbortListener } from 'node:events'
 
 import { greet } from '../handshake.ts'
+import type { TransportLimits } from '../limits.ts'
 import type { ProtocolContext } from '../protocol-context.ts'
 import { SnapshotChannel } from './snapshot-channel.ts'
 
@@ -25,17 +27,12 @@ export async function sendSnapshot(
   const link = await context.links.acquire(peer, 'now')
   const release = context.links.hold(link)
   let channel: SnapshotChannel | null = null
-  const onStop = (): void => channel?.abort(stop.reason as Error)
-  stop.addEventListener('abort', onStop)
+  using _ = addAbortListener(stop, () => channel?.abort(stop.reason as Error))
   try {
     const handshake = AbortSignal.any([stop, AbortSignal.timeout(context.limits.handshakeMs)])
     channel = new SnapshotChannel(await link.openStream('snapshot', handshake), context)
     await greet(context, { protocol: 'snapshot', frames: channel.frames, peer }, handshake)
-    return await transfer(channel, message, {
-      open,
-      windowBytes: context.limits.snapshotWindowBytes,
-      maxChunkBytes: context.limits.maxBodyBytes,
-    })
+    return await transfer(channel, message, open, context.limits)
   } catch (err) {
     channel?.abort(err as Error)
     stop.throwIfAborted()
@@ -45,9 +42,8 @@ export async function sendSnapshot(
       throw err
     }
     const message = messageOf(err)
-    throw new PeerUnreachableError(`the snapshot for ${peer} was not completed: ${message}`, peer, { cause: err })
+    throw new PeerUnreachableError(`the snapshot for ${peer} was not completed: ${message}`, { cause: err })
   } finally {
-    stop.removeEventListener('abort', onStop)
     release()
   }
 }
@@ -55,16 +51,11 @@ export async function sendSnapshot(
 /** The snapshot could not be read on this side. The network is not the cause. */
 class ChunkSourceError extends Error {}
 
-interface TransferInit {
-  readonly open: OpenChunks
-  readonly windowBytes: number
-  readonly maxChunkBytes: number
-}
-
 async function transfer(
   channel: SnapshotChannel,
   message: InstallSnapshot,
-  init: TransferInit,
+  open: OpenChunks,
+  limits: TransportLimits,
 ): Promise<SnapshotSendResult> {
   channel.open()
   const { id, term, index, membership, membershipIndex } = message.snapshot
@@ -75,36 +66,34 @@ async function transfer(
     return { kind: 'refused', reason: response.reason }
   }
   if (response.kind !== 'accept') throw new Error(`the snapshot got the response "${response.kind}"`)
-  await sendChunks(channel, response.resumeAfter, init)
+  await sendChunks(channel, open(response.resumeAfter)[Symbol.asyncIterator](), limits)
   channel.send({ kind: 'end' })
   for (;;) {
-    const last = await channel.take()
+    const last = await takeResponse(channel)
     if (last.kind === 'credit') continue
-    if (last.kind === 'failed') throw new Error(`the receiver could not take it: ${last.reason}`)
     if (last.kind !== 'received') throw new Error(`the end of the snapshot got the response "${last.kind}"`)
     channel.frames.finish()
     return { kind: 'received' }
   }
 }
 
-async function sendChunks(channel: SnapshotChannel, resumeAfter: Uint8Array, init: TransferInit): Promise<void> {
-  const chunks = init.open(resumeAfter)[Symbol.asyncIterator]()
+async function sendChunks(
+  channel: SnapshotChannel,
+  chunks: AsyncIterator<Uint8Array>,
+  { maxBodyBytes, snapshotWindowBytes }: TransportLimits,
+): Promise<void> {
   let onTheWay = 0
   try {
     for (;;) {
-      const next = await channel.working(nextChunk(chunks))
+      const next = await channel.working(chunks.next().catch(throwSourceError))
       if (next.done === true) return
       const bytes = next.value.byteLength
-      if (bytes > init.maxChunkBytes) {
-        throw new ChunkSourceError('', {
-          cause: new InvalidRequestError(
-            `a snapshot chunk of ${bytes} bytes is over the limit of ${init.maxChunkBytes}`,
-          ),
-        })
-      }
-      while (onTheWay > 0 && onTheWay + bytes > init.windowBytes) {
-        const frame = await channel.take()
-        if (frame.kind === 'failed') throw new Error(`the receiver could not take it: ${frame.reason}`)
+      if (bytes > maxBodyBytes)
+        throwSourceError(
+          new InvalidRequestError(`a snapshot chunk of ${bytes} bytes is over the limit of ${maxBodyBytes}`),
+        )
+      while (onTheWay > 0 && onTheWay + bytes > snapshotWindowBytes) {
+        const frame = await takeResponse(channel)
         if (frame.kind !== 'credit' || frame.bytes > onTheWay)
           throw new Error(`a chunk got the response "${frame.kind}"`)
         onTheWay -= frame.bytes
@@ -118,10 +107,12 @@ async function sendChunks(channel: SnapshotChannel, resumeAfter: Uint8Array, ini
   }
 }
 
-async function nextChunk(chunks: AsyncIterator<Uint8Array>): Promise<IteratorResult<Uint8Array>> {
-  try {
-    return await chunks.next()
-  } catch (err) {
-    throw new ChunkSourceError('', { cause: err })
-  }
+async function takeResponse(channel: SnapshotChannel): ReturnType<SnapshotChannel['take']> {
+  const frame = await channel.take()
+  if (frame.kind === 'failed') throw new Error(`the receiver could not take it: ${frame.reason}`)
+  return frame
+}
+
+function throwSourceError(cause: unknown): never {
+  throw new ChunkSourceError('', { cause })
 }

@@ -1,22 +1,18 @@
 /** Makes the TCP connections of tunnels. */
 import type { MultiaddrText } from '@pinset/interface'
+import { type Endpoint as AnyEndpoint, multiaddrToEndpoint } from '@pinset/libp2p'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 
-export interface Endpoint {
-  readonly host: string
-  readonly port: number
-  /** The IP version to which a name resolves. 0: both. */
-  readonly family: 0 | 4 | 6
-}
+export type Endpoint = Pick<AnyEndpoint, 'host' | 'port' | 'family'>
 
 /** Time limit for one of several addresses of the IPFS node, which is on this machine or near it. */
 const NEAR_MS = 2_000
 
 /** @returns null unless the address is plain TCP. */
 export function endpointOf(address: MultiaddrText): Endpoint | null {
-  const [, version, host, port] = /^\/(?:ip|dns)([46]?)\/([^/]+)\/tcp\/(\d+)(?:\/p2p\/[^/]+)?$/u.exec(address) ?? []
-  return host === undefined ? null : { host, port: Number(port), family: Number(version) as Endpoint['family'] }
+  const endpoint = multiaddrToEndpoint(address)
+  return endpoint?.kind === 'tcp' ? endpoint : null
 }
 
 /**

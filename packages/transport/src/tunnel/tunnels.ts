@@ -7,7 +7,6 @@
 import {
   type AbortOptions,
   InvalidRequestError,
-  type Logger,
   type MultiaddrText,
   NotAdmittedError,
   OverloadedError,
@@ -20,10 +19,9 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import * as z from 'zod'
 
-import type { TransportLimits } from '../limits.ts'
 import type { Route } from '../network/network.ts'
 import { createTicket, TICKET_BYTES, Tickets, TUNNEL_PREFIX } from '../network/tickets.ts'
-import type { ProtocolTraffic } from '../network/traffic.ts'
+import type { ProtocolContext } from '../protocol-context.ts'
 import { connectTo, connectToFirst, endpointOf, nodeEndpoints } from './endpoints.ts'
 import { Tunnel } from './tunnel.ts'
 import { Uplink } from './uplink.ts'
@@ -36,31 +34,9 @@ export interface TunnelExit {
   addresses(options: AbortOptions): Promise<readonly MultiaddrText[]>
 }
 
-/** Connects the IPFS node of this peer with those of the other members, through the cluster port. */
-export interface Tunnels {
-  /** Without an exit, this peer only starts and relays tunnels. */
-  setExit(exit: TunnelExit): void
-  /**
-   * A loopback address such as `/ip4/127.0.0.1/tcp/40123`. Connections to it arrive at the IPFS node of the member, or are closed if that node
-   * cannot be reached. The address stays the same until the member is removed or the transport stops.
-   *
-   * @throws {NotAdmittedError} the peer is not a member.
-   */
-  entrance(member: PeerId): Promise<MultiaddrText>
-  /** Calls the listener when a working tunnel between this peer and a member has ended. */
-  onClose(listener: (member: PeerId) => void): void
-}
-
-interface TunnelsComponents {
-  readonly transport: Pick<Rpc, 'call' | 'handle'> & {
-    readonly peerId: PeerId
-    route(peer: PeerId): Route | null
-    onRouteChange(listener: (peer: PeerId) => void): void
-  }
-  readonly isMember: (peer: PeerId) => boolean
-  readonly limits: TransportLimits
-  readonly logger: Logger
-  readonly traffic: ProtocolTraffic
+interface TunnelLinks extends Pick<Rpc, 'call' | 'handle'> {
+  route(peer: PeerId): Route | null
+  onRouteChange(listener: (peer: PeerId) => void): void
 }
 
 const openRequest = z.object({
@@ -83,8 +59,10 @@ export const OPEN_TUNNEL = declareCall('tunnel.open', openRequest, z.null(), {
 /** A tunnel that ends sooner has not worked: the nodes may have refused each other. */
 const GOOD_TUNNEL_MS = 1_000
 
-export class MemberTunnels implements Tunnels {
-  readonly #components: TunnelsComponents
+/** Connects the IPFS node of this peer with those of the other members, through the cluster port. */
+export class Tunnels {
+  readonly #context: ProtocolContext
+  readonly #transport: TunnelLinks
   readonly #self: PeerId
   readonly #uplink: Uplink
   readonly #tickets = new Tickets()
@@ -92,32 +70,39 @@ export class MemberTunnels implements Tunnels {
   readonly #entrances = new Map<PeerId, { readonly server: Server; readonly address: Promise<MultiaddrText> }>()
   readonly #listeners: ((member: PeerId) => void)[] = []
   #exit: TunnelExit | null = null
-  #isStopped = false
 
-  constructor(components: TunnelsComponents) {
-    const { transport } = components
-    this.#components = components
-    this.#self = transport.peerId
-    this.#uplink = new Uplink(components.limits.tunnelBytesPerSecond, components.traffic)
+  constructor(context: ProtocolContext, transport: TunnelLinks) {
+    this.#context = context
+    this.#transport = transport
+    this.#self = context.localPeer
+    this.#uplink = new Uplink(context.limits.tunnelBytesPerSecond, context.traffic.tunnel)
     transport.handle(OPEN_TUNNEL, (request, { from }) => this.#serve(request, from))
     // The old link may be dead without a sign, and then so are its tunnels.
     transport.onRouteChange((peer) => this.#abort((member) => member === peer, 'the link to a member has changed'))
   }
 
+  /** Without an exit, this peer only starts and relays tunnels. */
   setExit(exit: TunnelExit): void {
     this.#exit = exit
   }
 
+  /** Calls the listener when a working tunnel between this peer and a member has ended. */
   onClose(listener: (member: PeerId) => void): void {
     this.#listeners.push(listener)
   }
 
+  /**
+   * A loopback address such as `/ip4/127.0.0.1/tcp/40123`. Connections to it arrive at the IPFS node of the member, or are closed if that node
+   * cannot be reached. The address stays the same until the member is removed or the transport stops.
+   *
+   * @throws {NotAdmittedError} the peer is not a member.
+   */
   async entrance(member: PeerId): Promise<MultiaddrText> {
     this.#admit(member)
     let entrance = this.#entrances.get(member)
     if (entrance === undefined) {
       const server = createServer({ pauseOnConnect: true }, (socket) => void this.#enter(socket, member))
-      server.on('error', (err) => this.#components.logger.debug('The entrance of a tunnel has failed', { err }))
+      server.on('error', (err) => this.#context.logger.debug('The entrance of a tunnel has failed', { err }))
       const address = once(server.listen(0, '127.0.0.1'), 'listening').then(
         () => `/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}`,
       )
@@ -133,7 +118,7 @@ export class MemberTunnels implements Tunnels {
     this.#tickets.redeem(ticket, socket)
   }
 
-  /** Closes the tunnels and the entrances of all peers that are not members any more. */
+  /** Closes the tunnels and the entrances of all peers that are not members any more. Closes all if the transport has stopped. */
   closeNonMembers(): void {
     this.#abort((peer) => !this.#isAdmitted(peer), 'a member was removed')
     for (const [member, { server, address }] of this.#entrances) {
@@ -143,24 +128,18 @@ export class MemberTunnels implements Tunnels {
     }
   }
 
-  stop(): void {
-    this.#isStopped = true
-    this.closeNonMembers()
-  }
-
   /** The IPFS node of this peer has dialled the entrance to a member. */
   async #enter(socket: Socket, to: PeerId): Promise<void> {
-    const { transport, logger } = this.#components
     let tunnel: Tunnel | undefined
     socket.on('error', () => {}) // 'close' follows
     try {
-      const route = transport.route(to)
+      const route = this.#transport.route(to)
       const next = route?.kind === 'relayed' ? route.relay : to
       tunnel = this.#create(this.#self, to, [next])
       tunnel.add(socket, 'node')
       await this.#requestLeg(tunnel, next, { from: this.#self, to })
     } catch (err) {
-      logger.debug('A tunnel could not be opened', { peer: to, err })
+      this.#context.logger.debug('A tunnel could not be opened', { peer: to, err })
       socket.destroy()
       tunnel?.abort(err)
     }
@@ -185,13 +164,12 @@ export class MemberTunnels implements Tunnels {
 
   /** The side that has opened the link also opens the leg, to the same address. So a leg passes every router and firewall that the link passes. */
   async #requestLeg(tunnel: Tunnel, next: PeerId, ends: Pick<OpenRequest, 'from' | 'to'>): Promise<void> {
-    const { transport } = this.#components
-    const route = transport.route(next)
-    if (route?.kind !== 'direct') throw new PeerUnreachableError(`there is no direct link to ${next}`, next)
+    const route = this.#transport.route(next)
+    if (route?.kind !== 'direct') throw new PeerUnreachableError(`there is no direct link to ${next}`)
     const ticket = createTicket()
     const callerConnects = route.openedBySelf
     if (!callerConnects) this.#expectLeg(tunnel, ticket)
-    await transport.call(next, OPEN_TUNNEL, { ...ends, ticket, callerConnects }, { signal: tunnel.signal })
+    await this.#transport.call(next, OPEN_TUNNEL, { ...ends, ticket, callerConnects }, { signal: tunnel.signal })
     if (callerConnects) await this.#connectLeg(tunnel, next, ticket)
   }
 
@@ -200,21 +178,21 @@ export class MemberTunnels implements Tunnels {
   }
 
   async #connectLeg(tunnel: Tunnel, member: PeerId, ticket: Uint8Array): Promise<void> {
-    const route = this.#components.transport.route(member)
+    const route = this.#transport.route(member)
     const endpoint = route?.kind === 'direct' && route.openedBySelf ? endpointOf(route.remoteAddress) : null
-    if (endpoint === null) throw new PeerUnreachableError(`${this.#self} has not opened the link to ${member}`, member)
+    if (endpoint === null) throw new PeerUnreachableError(`${this.#self} has not opened the link to ${member}`)
     const socket = await connectTo(endpoint, tunnel.signal)
     socket.write(Buffer.concat([TUNNEL_PREFIX, ticket]))
     tunnel.add(socket, 'network')
   }
 
   async #connectToNode(signal: AbortSignal): Promise<Socket> {
-    if (this.#exit === null) throw new PeerUnreachableError(`${this.#self} is still starting`, this.#self)
+    if (this.#exit === null) throw new PeerUnreachableError(`${this.#self} is still starting`)
     return await connectToFirst(nodeEndpoints(await this.#exit.addresses({ signal }), this.#exit.host), signal)
   }
 
   #create(from: PeerId, to: PeerId, neighbours: readonly PeerId[]): Tunnel {
-    const { tunnelsPerPair, tunnelSetUpMs: setUpMs, tunnelIdleMs: idleTimeoutMs } = this.#components.limits
+    const { tunnelsPerPair, tunnelSetUpMs: setUpMs, tunnelIdleMs: idleTimeoutMs } = this.#context.limits
     for (const peer of [from, to, ...neighbours]) this.#admit(peer)
     if ([...this.#tunnels].filter((other) => other.connects(from, to)).length >= tunnelsPerPair)
       throw new OverloadedError(`there are ${tunnelsPerPair} tunnels from ${from} to ${to} already`)
@@ -229,7 +207,7 @@ export class MemberTunnels implements Tunnels {
   }
 
   #isAdmitted(peer: PeerId): boolean {
-    return !this.#isStopped && (peer === this.#self || this.#components.isMember(peer))
+    return !this.#context.stopping.aborted && (peer === this.#self || this.#context.admission.isMember(peer))
   }
 
   #admit(peer: PeerId): void {

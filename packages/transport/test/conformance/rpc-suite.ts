@@ -4,7 +4,6 @@ import {
   NoLeaderError,
   NotAdmittedError,
   OverloadedError,
-  type PeerId,
   PeerUnreachableError,
   RefusedError,
   RevisionTimeoutError,
@@ -75,14 +74,14 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
       })
     })
 
-    it('call() throws the class that the handler threw, with its fields', async () => {
+    it('call() throws the class that the handler threw', async () => {
       const [a, b] = await lab.pair()
       const errors = [
         new NoLeaderError('no leader'),
         new RefusedError('not now'),
         new CommitOutcomeUnknownError('who knows'),
-        new RevisionTimeoutError('too slow', 42),
-        new PeerUnreachableError('gone', 'x' as PeerId),
+        new RevisionTimeoutError('too slow'),
+        new PeerUnreachableError('gone'),
         new InvalidRequestError('bad'),
       ]
       const serve = async (position: number): Promise<null> => {
@@ -234,11 +233,8 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
 
     it('call() to oneself needs no stream, and may use every policy', async () => {
       const a = await lab.peer('a')
-      const own = method<{ text: string }, string>('test.own', { policy: 'self' })
       a.admission.current = { clusterId: null, epoch: 0, storageId: 'storage' }
-      a.transport.handle(own, async ({ text }, { from }) => `${text} ${from}`)
       a.transport.handle(echo, async ({ text }, { from }) => ({ text, from }))
-      expect(await a.transport.call(a.id, own, { text: 'me' })).toBe(`me ${a.id}`)
       expect(await a.transport.call(a.id, echo, { text: 'me' })).toEqual({ text: 'me', from: a.id })
     })
 
@@ -246,13 +242,6 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
       const a = await lab.peer('a')
       a.transport.handle(hang, async () => await new Promise(() => undefined))
       expect((await toFailure(a.transport.call(a.id, { ...hang, timeoutMs: 50 }, null))).name).toBe('TimeoutError')
-    })
-
-    it('a method with the policy self is refused to others', async () => {
-      const [a, b] = await lab.pair()
-      const own = method<null, null>('test.own', { policy: 'self' })
-      b.transport.handle(own, async () => null)
-      expect(await toFailure(a.transport.call(b.id, own, null))).toBeInstanceOf(NotAdmittedError)
     })
 
     it('a method with the policy member is refused to a peer that is none, an open one is not', async () => {
