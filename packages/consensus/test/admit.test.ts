@@ -12,7 +12,7 @@ describe("a program's own rule", () => {
     const [good, bad, other] = [await requestOf('good'), await requestOf('bad'), await requestOf('other')]
     for (const { consensus } of cluster.peers) {
       await expect(consensus.logPin(bad)).rejects.toThrow(new RefusedError('not this one'))
-      await expect(consensus.logPins([other, bad])).rejects.toThrow(RefusedError)
+      await expect(consensus.logPins([other, bad])).rejects.toThrow(`${bad.cid.toString()}: not this one`)
       await consensus.logPin(good)
       expect(await namesIn(await consensus.state())).toEqual(['good'])
     }

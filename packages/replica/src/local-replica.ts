@@ -50,6 +50,7 @@ interface ReplicaHandler<Outcome> {
   membershipChanged(): void
   /** A newer membership is committed. */
   membershipCommitted(): void
+  changed(): void
   applied(entries: readonly AppliedEntry<Outcome>[]): void
   restored(): void
   halted(cause: Error): void
@@ -157,6 +158,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
         input,
         compactFloor: () => this.#sender.floorIndex,
         handler: {
+          changed: () => handler.changed(),
           applied: (entries) => this.#applied(entries),
           restored: () => this.#restored(),
           failed: (cause) => this.driver.halt(cause),

@@ -105,11 +105,12 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
       logger.error('a listener of consensus has thrown', { err }),
     ) as typeof this.emitter
     this.#statusWatch = new StatusWatch(this.emitter, () => this.status())
-    const replica = new LocalReplica(components, init, {
+    const replica: LocalReplica<Command, Outcome> = new LocalReplica(components, init, {
       ticked: () => this.#ticked(),
       softStateChanged: (isLeaderOrTermNew) => this.#softStateChanged(isLeaderOrTermNew),
       membershipChanged: () => this.#membershipChanged(),
       membershipCommitted: () => this.#membershipCommitted(),
+      changed: () => this.emitter.emit('entries:apply', { revision: replica.appliedIndex }),
       applied: (entries) => this.#applied(entries),
       restored: () => this.#restored(),
       halted: (cause) => this.#halted(cause),
@@ -269,7 +270,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     return this.#replica.leader
   }
 
-  /** If this peer is the only voter, make it leader now, without an election timeout. Resolves once it leads. Otherwise, do nothing. */
+  /** If this peer is the only voter, make it leader now, without an election timeout. Resolves once it has applied its whole log. Otherwise, do nothing. */
   async leadAlone(): Promise<void> {
     await leadAlone(this.#replica, this.#wait(this.#stopping.signal))
   }
@@ -380,7 +381,6 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     const { peerset, meta } = this.#replica
     this.#requests.applied(entries)
     if (peerset.relation === 'removed') this.#requests.removed(meta.membershipIndex)
-    this.emitter.emit('entries:apply', { revision: meta.appliedIndex })
   }
 
   #restored(): void {

@@ -4,10 +4,7 @@ import type { IndexKey, Membership } from '@pinset/interface'
 /** The key of a row, with at most 1 KiB. A text means its bytes in UTF-8. Rows are sorted by these bytes. */
 export type Key = string | Uint8Array
 
-/**
- * A sorted map on disk. The replica keeps changed values in memory, and encodes and writes them later. So never change a value that you have
- * passed in or got back; set a new one.
- */
+/** A sorted map on disk. The replica also keeps values in memory. So never change a value that you have got from it; set a new one. */
 export interface Table<Value> {
   /** Up to 32 small letters, digits and hyphens. `origin` is reserved. */
   readonly name: string
@@ -16,10 +13,17 @@ export interface Table<Value> {
   decode(bytes: Uint8Array, key: Uint8Array): Value
   /** The entries of secondary indexes for a row. No two rows may have the same entry. Read them with `StateSnapshot.indexKeys`. */
   indexKeys?(value: Value): readonly IndexKey[]
-  /** Keep all rows in memory too, for `Replica.all`. Their keys must be texts. @default false */
+  /** Keep all rows in memory too, for `Replica.all`. Their keys must be texts. Each change copies the map, so keep the table small. @default false */
   readonly inMemory?: boolean
   /** Sync a change before the response. Then a crash cannot bring back the old row, not even until the next leader is elected. @default false */
   readonly sync?: boolean
+  /**
+   * Keep the value of `Rows.set` itself, and encode it only when it is written. This is faster. But `decode(encode(value))` must equal `value`, or
+   * the peers read different values. And if `encode` throws, the peers halt only after the command has succeeded.
+   *
+   * @default false
+   */
+  readonly encodeLater?: boolean
 }
 
 /** Names a row. */
@@ -82,7 +86,8 @@ export interface StateMachine<Command, Outcome> {
   keys?(command: Command): readonly RowName[]
   /**
    * Runs on the leader, before the log. Adds what is not deterministic, such as random numbers. Throw to refuse the command: the caller gets a
-   * `RefusedError` with the message. It can run more than once for a command, also on different leaders.
+   * `RefusedError` with the message. It can run more than once for a command, also on different leaders. A promise that takes longer than
+   * `leaderWaitMs` may be given up.
    */
   prepare?(command: Command, context: PrepareContext): Command | Promise<Command>
   /**

@@ -36,6 +36,38 @@ describe('a state that is written behind', () => {
     expect(peer.replica.status().stateDigest).toBe(stateDigest)
   })
 
+  it('is complete as soon as the only voter leads again after a crash', async () => {
+    const peer = await TestReplica.found(notes, UNWRITTEN)
+    await peer.replica.propose({ key: 'a', value: '1' })
+    await peer.crash()
+    await peer.start()
+    await peer.replica.leadAlone()
+    expect((await peer.replica.get(NOTES, ['a'])).values).toEqual(['1'])
+  })
+
+  it('gives the next command the value that it would read from the disk', async () => {
+    const peer = await TestReplica.found(notes, UNWRITTEN)
+    await peer.replica.propose({ key: 'a', value: '\uD800' })
+    expect(await peer.replica.propose({ key: 'a', value: '' })).toMatchObject({ outcome: '\uFFFD' })
+  })
+
+  it('sends the event of an entry before a read shows it, also while the entry is synced', async () => {
+    const peer = await TestReplica.found(notes, UNWRITTEN)
+    const [disk, isSyncing] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    peer.disk.intercept = ({ database }) => {
+      if (!database.includes('state')) return undefined
+      isSyncing.resolve()
+      return disk.promise
+    }
+    const told: number[] = []
+    peer.replica.events.on('entries:apply', ({ revision }) => told.push(revision))
+    const writing = peer.replica.propose({ key: 'a', value: '1', isSetting: true })
+    await isSyncing.promise
+    const [{ revision }, toldBefore] = [await peer.replica.get(SETTINGS, ['a']), [...told]]
+    disk.resolve()
+    expect([toldBefore, (await writing).revision]).toEqual([[revision], revision])
+  })
+
   it('has a change of a table with `sync` right after a crash, before there is a leader', async () => {
     const peer = await TestReplica.found(notes, UNWRITTEN)
     await peer.replica.propose({ key: 'a', value: '1', isSetting: true })
@@ -104,10 +136,22 @@ describe('a state machine that throws', () => {
     expect(await read(peer, 'a')).toEqual(['bad'])
   })
 
-  it('on a row that is too large halts its peer, which shows no older state; a corrected program goes on', async () => {
+  it('on a row that is too large halts its peer before the command', async () => {
     const apply: NotesMachine['apply'] = (write, context) =>
       notes.apply({ ...write, value: 'x'.repeat(MAX_ROW_BYTES + 1) }, context)
     const peer = await TestReplica.found({ ...notes, apply })
+    await expect(peer.replica.propose({ key: 'a', value: '1' })).rejects.toThrow('may have taken effect')
+    expect(await peer.halted()).toMatch(/failed at entry \d+: a row of the table note has \d+ bytes/)
+    expect(await list(peer)).toEqual([])
+  })
+
+  it('on a row with `encodeLater` halts its peer, which shows no older state; a corrected program goes on', async () => {
+    const table = { ...NOTES, encodeLater: true }
+    const apply: NotesMachine['apply'] = ({ key }, { rows }) => {
+      rows.set(table, key, 'x'.repeat(MAX_ROW_BYTES + 1))
+      return null
+    }
+    const peer = await TestReplica.found({ ...notes, tables: [table], apply })
     await peer.replica.propose({ key: 'a', value: '1' })
     expect(await peer.halted()).toMatch(/failed to encode a row: a row of the table note has \d+ bytes/)
     await expect(list(peer)).rejects.toThrow(StoppedError)

@@ -15,6 +15,7 @@ import { USERS } from './user-table.ts'
 
 /**
  * A program's own rule for pins. It runs on the leader before the log, for each new or changed pin request. So give the same rule to every peer.
+ * It runs again when a client repeats a request, even one that has succeeded. One refused pin makes its whole list fail.
  *
  * @returns the reason to refuse the request, which the caller gets in a `RefusedError`. Undefined: accept it.
  */
@@ -50,7 +51,8 @@ function prepareCommand(
   const given = request.kind === 'pin' ? [request.pin] : request.pins
   for (const pin of given) {
     const reason = admit?.(pin)
-    if (reason !== undefined) throw new RefusedError(reason)
+    if (reason !== undefined)
+      throw new RefusedError(request.kind === 'pin' ? reason : `${pin.cid.toString()}: ${reason}`)
   }
   return completePins(given, context, allocate, (pins) => ({
     ...command,

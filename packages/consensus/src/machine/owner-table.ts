@@ -35,7 +35,7 @@ const UNUSED: OwnerRow = Object.freeze({
 const MAX_AHEAD_MS = 10_000
 
 /** By owner. The empty owner stands for the administrators. */
-export const OWNERS: Table<OwnerRow> = { name: 'owner', ...ownerRow }
+export const OWNERS: Table<OwnerRow> = { name: 'owner', encodeLater: true, ...ownerRow }
 
 /** @param value - undefined: there is no row. @throws {CorruptError} */
 export function decodeUsage(key: Uint8Array, value: Uint8Array | undefined): OwnerUsage {

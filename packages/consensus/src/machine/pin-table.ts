@@ -52,7 +52,13 @@ function decodePinRow(value: Uint8Array): PinRow {
 }
 
 /** By the bytes of the CID. So CIDv0 and CIDv1 of the same content are different pins. */
-export const PINS: Table<PinRow> = { name: 'pin', encode: encodePinRow, decode: decodePinRow, indexKeys: listIndexKeys }
+export const PINS: Table<PinRow> = {
+  name: 'pin',
+  encode: encodePinRow,
+  decode: decodePinRow,
+  indexKeys: listIndexKeys,
+  encodeLater: true,
+}
 
 /** @throws {CorruptError} */
 export function decodePinRecord(value: Uint8Array): PinRecord {

@@ -18,7 +18,7 @@ const totalsRow = createCodec('totals row', pb.TotalsRow, z.object({ pins: field
 export type Totals = ValueOf<typeof totalsRow>
 
 /** Has one row, with an empty key. */
-export const TOTALS: Table<Totals> = { name: 'totals', inMemory: true, ...totalsRow }
+export const TOTALS: Table<Totals> = { name: 'totals', inMemory: true, encodeLater: true, ...totalsRow }
 export const NO_TOTALS: Totals = Object.freeze({ pins: 0, sums: [] })
 
 /** The pins that are allocated to this peer. Without a peer: the pins that all peers hold. */

@@ -119,7 +119,7 @@ export interface ReplicaEvents {
   'membership:change': MembershipAt
   /** The settings at the applied revision, after any of them or a member has changed. */
   'settings:change': Omit<Membership, 'members'>
-  /** The entries up to this revision are applied. */
+  /** The entries up to this revision are applied. No read shows them before this event. */
   'entries:apply': { readonly revision: number }
   /** A snapshot at this revision has replaced the whole state. */
   'snapshot:install': { readonly revision: number }

@@ -18,7 +18,9 @@ import { toError } from '../waiting.ts'
 import { type Checkpoint, CHECKPOINT_ENTRIES, Checkpoints, entriesToCheckpoint } from './checkpoints.ts'
 
 interface ApplierHandler<Outcome> {
-  /** These entries are applied and their state can be read. */
+  /** The state has changed. This call comes in the same turn as the change, so no reader sees the new state before it. */
+  changed(): void
+  /** These entries are applied, and synced if they need it. Their callers may get the responses. */
   applied(entries: readonly AppliedEntry<Outcome>[]): void
   /** A snapshot has replaced the state. */
   restored(): void
@@ -236,6 +238,7 @@ export class Applier<Command, Outcome> {
     const state = this.#state
     const { appliedIndex } = state.position
     if (appliedIndex % CHECKPOINT_ENTRIES === 0) this.#checkpoints.add(this.meta())
+    if (!this.#closed) handler.changed()
     const compact = this.#compactIndex(appliedIndex)
     // Sync before the log is compacted, because it must keep all entries that a crash could remove from the state. Sync new members, too: a peer
     // that has lost its log needs them to find its cluster.

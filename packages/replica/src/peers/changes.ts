@@ -218,12 +218,13 @@ export async function handOver(replica: LocalReplica, requests: { readonly count
   }
 }
 
-/** If this peer is the only voter, let it lead now, without an election timeout. */
+/** If this peer is the only voter, let it lead now, and apply its whole log. After a crash, the state may lack the last writes until then. */
 export async function leadAlone(replica: LocalReplica, options: WaitOptions): Promise<void> {
   if (!replica.peerset.isOnlyVoter) return
   replica.driver.input({ kind: 'campaign' })
   // If this peer halts, do not fail: callers can still read from it, and its status gives the reason.
-  await replica.conditions.until(() => replica.leader !== null, options).catch(() => {})
+  const isUpToDate = (): boolean => replica.leader !== null && replica.meta.appliedTerm === replica.term
+  await replica.conditions.until(isUpToDate, options).catch(() => {})
 }
 
 /** As the leader, let this voter lead, or another one with the newest log. Returns the peer that leads then. Null: not known. */

@@ -1,7 +1,7 @@
 /**
  * The state after the last applied entry: the rows on disk, and newer changes in memory.
  *
- * The log already has the changes on disk, so the state is written behind. Until then, a row is encoded and hashed only once, however often it changes.
+ * The log already has the changes on disk, so the state is written behind. Until then, a row is hashed only once, however often it changes.
  */
 import {
   type IndexKey,
@@ -100,8 +100,11 @@ export class AppliedState implements Rows {
     if (this.#tables?.has(table) === false)
       throw new TypeError(`the table ${table.name} is unknown; add it to the tables of the state machine`)
     const cell = this.#load(table, key)
+    // A later command must read the same value, whether the row is written by then or not.
+    const isKept = value === undefined || table.encodeLater === true
+    const stored = isKept ? value : table.decode(encodeRow(table, value), cell.key)
     this.#undo.push([cell, cell.value])
-    cell.value = value
+    cell.value = stored
     this.#unhashed.add(cell)
     if (table.sync === true) this.needsSync = true
   }
@@ -154,9 +157,7 @@ export class AppliedState implements Rows {
   meta(): StateMeta {
     for (const cell of this.#unhashed) {
       const { table, key } = cell
-      const bytes = cell.value === undefined ? undefined : table.encode(cell.value)
-      if (bytes !== undefined && bytes.length > MAX_ROW_BYTES)
-        throw new RangeError(`a row of the table ${table.name} has ${bytes.length} bytes; at most ${MAX_ROW_BYTES} fit`)
+      const bytes = cell.value === undefined ? undefined : encodeRow(table, cell.value)
       if (cell.bytes !== undefined) this.#digest.remove({ table: table.name, key, value: cell.bytes })
       if (bytes !== undefined) this.#digest.add({ table: table.name, key, value: bytes })
       cell.bytes = bytes
@@ -252,6 +253,13 @@ export class AppliedState implements Rows {
 export function toId(key: Key): string {
   if (typeof key !== 'string') return bytesKey(key)
   return Buffer.byteLength(key) === key.length ? key : bytesKey(Buffer.from(key))
+}
+
+/** @throws {RangeError} the row is too large. */
+function encodeRow<Value>(table: Table<Value>, value: Value): Uint8Array {
+  const bytes = table.encode(value)
+  if (bytes.length <= MAX_ROW_BYTES) return bytes
+  throw new RangeError(`a row of the table ${table.name} has ${bytes.length} bytes; at most ${MAX_ROW_BYTES} fit`)
 }
 
 /** @throws {RangeError} the key is too long. */

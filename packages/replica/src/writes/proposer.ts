@@ -39,7 +39,8 @@ export class Proposer<Command> {
   readonly #clocks: MemberClocks
   /** The same for all commands until the next turn of the driver. */
   #context: PrepareContext | null = null
-  #preparing = 0
+  /** The commands whose `prepare` has returned a promise, with their deadlines. The oldest is first. */
+  readonly #preparing = new Map<Respond, number>()
   #waiting: Taken<Command>[] = []
   #waitingBytes = 0
   #closed = ''
@@ -53,7 +54,8 @@ export class Proposer<Command> {
   /** Take a command. `respond` is called once: when it is in the log, or when it certainly is not. */
   submit({ requestId, command }: ProposedCommand<Command>, respond: Respond): void {
     const { machine, limits, driver } = this.#replica
-    const queued = this.#waiting.length + this.#preparing
+    if (this.#preparing.size > 0) this.#giveUpOverdue()
+    const queued = this.#waiting.length + this.#preparing.size
     if (queued >= limits.maxQueuedOperations) {
       respond({ kind: 'not-now', detail: `${queued} operations wait on the leader` })
       return
@@ -114,16 +116,28 @@ export class Proposer<Command> {
   }
 
   async #takeLater(requestId: RequestId, preparing: Promise<Command>, respond: Respond): Promise<void> {
-    this.#preparing += 1
+    const { clock, limits } = this.#replica
+    this.#preparing.set(respond, clock.nowMs() + limits.leaderWaitMs)
     try {
       const command = await preparing
+      if (!this.#preparing.has(respond)) return
       this.#checkLeading(requestId)
       this.#take(requestId, command, respond)
       this.#replica.driver.wake()
     } catch (err) {
-      respond(toRefusal(err))
+      if (this.#preparing.has(respond)) respond(toRefusal(err))
     } finally {
-      this.#preparing -= 1
+      this.#preparing.delete(respond)
+    }
+  }
+
+  /** Otherwise promises that never settle would fill the queue for ever. */
+  #giveUpOverdue(): void {
+    const nowMs = this.#replica.clock.nowMs()
+    for (const [respond, deadlineMs] of this.#preparing) {
+      if (deadlineMs >= nowMs) return
+      this.#preparing.delete(respond)
+      respond({ kind: 'not-now', detail: 'the state machine has not prepared the command in time' })
     }
   }
 

@@ -52,6 +52,7 @@ function setUp(init: Partial<ApplierInit> = {}, store = new RecordingStore()) {
       input: (input) => inputs.push(input),
       compactFloor: () => floor.index,
       handler: {
+        changed: () => {},
         applied: (entries) => told.push(`applied ${entries.map(({ index }) => index).join(' ')}`),
         restored: () => told.push('restored'),
         failed: (cause) => told.push(`failed ${cause.name}`),

@@ -43,6 +43,14 @@ describe('Proposer', () => {
     expect(responses).toEqual([null, null, { kind: 'not-now', detail: '2 operations wait on the leader' }])
   })
 
+  it('gives up a preparation that takes too long, and takes the next request', () => {
+    const { submit, responses, clock } = setUp(1)
+    submit(1)
+    clock.advance(1001)
+    submit(2)
+    expect(responses).toEqual([{ kind: 'not-now', detail: expect.stringContaining('not prepared') }, null])
+  })
+
   it('prepares no command with a state that is too old', async () => {
     const { submit, responses, clock, conditions } = setUp(2)
     submit(1)
