@@ -7,7 +7,8 @@
  *     npm run bench -- writes --burst 100000 --beside etcd    a larger burst, and only one other system
  *
  * Each run has a new cluster, and the other systems do not run meanwhile. It begins with `--pins` identity CIDs. Then Pinset and etcd get a burst of
- * `--burst` more, for which IPFS Cluster would need minutes. Each load begins when the nodes have pinned everything. At the end, each machine must list every acknowledged pin.
+ * `--burst` more, for which IPFS Cluster would need minutes. Each load begins when the nodes have pinned everything, and Pinset and etcd get a warm-up
+ * of the same kind right before it: V8 needs about 20,000 requests to compile the code of a peer. At the end, each machine must list every acknowledged pin.
  * Requests are made before the clock runs. `--quick` uses tiny sizes. Needs Linux and etcd; IPFS Cluster needs Kubo.
  */
 import { parseArgs } from 'node:util'
@@ -17,7 +18,7 @@ import { type Comparison, count, figureText, record, spreadText, takeTurns } fro
 import { EtcdCluster } from './support/etcd.ts'
 import { ipfsClusterVersion, startIpfsCluster } from './support/ipfs-cluster.ts'
 import { LoadProcess, type Measured } from './support/load-process.ts'
-import { PinLoad } from './support/pin-load.ts'
+import { type Load, PinLoad } from './support/pin-load.ts'
 import { etcdSystem, ipfsClusterSystem, pinsetSystem, type PinSystem } from './support/pin-systems.ts'
 import { KNOWN } from './support/pins.ts'
 import { mebibytesOf } from './support/usage.ts'
@@ -133,18 +134,23 @@ async function measureRun(system: PinSystem, doesAll: boolean): Promise<Run> {
   if (doesAll) print(`burst of ${burstPins}`, await load.write('identity', { callers, requests: burstPins }))
   const burstMebibytes = await measureMemory()
   const burstPinnedSeconds = await finish()
-  const oneClient = print('one client', await load.write('identity', { callers: 1, seconds }))
-  await finish()
-  const identity = print('identity CIDs', await load.write('identity', { callers, seconds }))
-  await finish()
-  const follower = print('through a follower', await load.write('identity', { callers, seconds, via: 'follower' }))
-  await finish()
+  const measureWarm = async (title: string, who: Omit<Load, 'seconds'>, warmUp: number): Promise<Measured> => {
+    if (doesAll) print(`${title}, warm-up`, await load.write('identity', { ...who, requests: Math.ceil(warmUp) }))
+    const measured = print(title, await load.write('identity', { ...who, seconds }))
+    await finish()
+    return measured
+  }
+  const oneClient = await measureWarm('one client', { callers: 1 }, burstPins / 40)
+  const identity = await measureWarm('identity CIDs', { callers }, burstPins / 4)
+  const follower = await measureWarm('through a follower', { callers, via: 'follower' }, burstPins / 2)
   let readsPerSecond = Number.NaN
   if (doesAll) {
     await load.read({ callers, requests: 2 * KNOWN })
     readsPerSecond = print('reads', await load.read({ callers, seconds })).perSecond
   }
   // Absent CIDs are last, because the nodes never stop searching for them.
+  if (doesAll)
+    print('absent CIDs, warm-up', await load.write('absent', { callers, requests: Math.ceil(burstPins / 4) }))
   const absent = print('absent CIDs', await load.write('absent', { callers, seconds }))
   say(`  each machine lists all ${await load.check()} acknowledged pins`)
   return {

@@ -34,8 +34,12 @@ const TICKS_PER_SECOND = 100
 export class LoadProcess {
   readonly #child: ChildProcess
 
-  constructor(program: string) {
-    this.#child = fork(new URL(program, import.meta.url), { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
+  constructor(program: string, ...args: readonly string[]) {
+    this.#child = fork(new URL(program, import.meta.url), args, { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
+  }
+
+  get pid(): number {
+    return this.#child.pid ?? Number.NaN
   }
 
   /** Waits for the next message. @throws when the process has ended. */

@@ -67,15 +67,17 @@ export function otherVersionOf(cid: CID): CID | undefined {
   return cid.code === DAG_PB && cid.multihash.code === SHA2_256 && cid.multihash.size === 32 ? cid.toV0() : undefined
 }
 
-/**
- * A CID of version 1 whose codec, hash function and size have one byte each, made without the general decoder; null for others. The bytes of
- * some CIDs share a buffer, because a buffer for each CID takes most of the time.
- */
+/** Whether these bytes are a CID of version 1 whose codec, hash function and size have one byte each. */
+export function isUsualCid(bytes: Uint8Array): boolean {
+  return bytes[0] === 1 && bytes[3] === bytes.length - 4 && ((bytes[1] ?? 0) | (bytes[2] ?? 0) | bytes[3]) < 128
+}
+
+/** Makes a usual CID without the general decoder; null for others. Some CIDs share a buffer, because a buffer for each CID takes most of the time. */
 function usualCid(bytes: Uint8Array): CID | null {
+  if (!isUsualCid(bytes)) return null
   const codec = bytes[1] ?? 0
   const hash = bytes[2] ?? 0
   const size = bytes.length - 4
-  if (bytes[0] !== 1 || bytes[3] !== size || (codec | hash | size) > 127) return null
   if (sharedEnd + bytes.length > SHARED_BYTES) {
     shared = new Uint8Array(SHARED_BYTES)
     sharedEnd = 0

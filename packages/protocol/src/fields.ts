@@ -1,6 +1,6 @@
 /** zod schemas for the fields of messages. The input of each is what protobufjs or `JSON.parse` returns, and the output is the domain value. */
 import { type PeerId, PIN_LIMITS } from '@pinset/interface'
-import { cidFromBytes } from '@pinset/model'
+import { cidFromBytes, isUsualCid } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
@@ -63,7 +63,8 @@ export const hash = bytes({ min: 32, max: 32 })
 export const cid: z.ZodType<CID, Uint8Array> = mapped(bytes({ min: 1, max: PIN_LIMITS.maxCidBytes }), {
   decode: (value, context) => tryDecodeCid(value) ?? refuse(context, 'not a CID'),
   // A program can create a CID object whose bytes no peer can decode.
-  encode: (value: CID, context) => (tryDecodeCid(value.bytes) === null ? refuse(context, 'not a CID') : value.bytes),
+  encode: ({ bytes }: CID, context) =>
+    isUsualCid(bytes) || tryDecodeCid(bytes) !== null ? bytes : refuse(context, 'not a CID'),
 })
 
 /** A CID in JSON: its bytes in base64. The usual text of a CID takes much longer to write and to read. */

@@ -37,8 +37,8 @@ const TAKEN: LeaderResponse = { kind: 'taken' }
 export class Proposer<Command> {
   readonly #replica: LocalReplica<Command>
   readonly #clocks: MemberClocks
-  /** The same for all commands until the next turn of the driver. */
-  #context: PrepareContext | null = null
+  /** Commands are prepared together in the next turn of the driver. Between other work, each would take three times as long. */
+  readonly #submitted: (readonly [ProposedCommand<Command>, Respond])[] = []
   /** The commands whose `prepare` has returned a promise, with their deadlines. The oldest is first. */
   readonly #preparing = new Map<Respond, number>()
   #waiting: Taken<Command>[] = []
@@ -52,28 +52,28 @@ export class Proposer<Command> {
   }
 
   /** Take a command. `respond` is called once: when it is in the log, or when it certainly is not. */
-  submit({ requestId, command }: ProposedCommand<Command>, respond: Respond): void {
-    const { machine, limits, driver } = this.#replica
+  submit(proposed: ProposedCommand<Command>, respond: Respond): void {
+    const { limits, driver } = this.#replica
     if (this.#preparing.size > 0) this.#giveUpOverdue()
-    const queued = this.#waiting.length + this.#preparing.size
+    const queued = this.#submitted.length + this.#preparing.size + this.#waiting.length
     if (queued >= limits.maxQueuedOperations) {
       respond({ kind: 'not-now', detail: `${queued} operations wait on the leader` })
       return
     }
-    driver.wake()
     try {
-      this.#checkLeading(requestId)
-      const prepared = machine.prepare === undefined ? command : machine.prepare(command, this.#prepareContext())
-      if (prepared instanceof Promise) void this.#takeLater(requestId, prepared, respond)
-      else this.#take(requestId, prepared, respond)
+      this.#checkLeading(proposed.requestId)
     } catch (err) {
       respond(toRefusal(err))
+      return
     }
+    this.#submitted.push([proposed, respond])
+    driver.wake()
   }
 
   /** Nothing more is proposed here. */
   close(detail: string): void {
     this.#closed = detail
+    for (const [, respond] of this.#submitted.splice(0)) respond({ kind: 'not-now', detail })
     for (const { respond } of this.#waiting.splice(0)) respond({ kind: 'not-now', detail })
   }
 
@@ -89,13 +89,23 @@ export class Proposer<Command> {
     }
   }
 
-  #prepareContext(): PrepareContext {
-    return (this.#context ??= {
+  #prepareSubmitted(): void {
+    const { machine, peerset, applier } = this.#replica
+    const context: PrepareContext = {
       timeMs: this.#clocks.nowMs(),
-      membership: this.#replica.peerset.newest.membership,
+      membership: peerset.newest.membership,
       get: (table, keys) => this.#readCommitted(table, keys),
-      all: (table) => this.#replica.applier.state.all(table),
-    })
+      all: (table) => applier.state.all(table),
+    }
+    for (const [{ requestId, command }, respond] of this.#submitted.splice(0)) {
+      try {
+        const prepared = machine.prepare === undefined ? command : machine.prepare(command, context)
+        if (prepared instanceof Promise) void this.#takeLater(requestId, prepared, respond)
+        else this.#take(requestId, prepared, respond)
+      } catch (err) {
+        respond(toRefusal(err))
+      }
+    }
   }
 
   async #readCommitted<Value>(table: Table<Value>, keys: readonly Key[]): Promise<readonly (Value | undefined)[]> {
@@ -160,7 +170,7 @@ export class Proposer<Command> {
   /** Propose what waits, at the beginning of a turn of the driver. */
   #proposeWaiting(): void {
     const { driver } = this.#replica
-    this.#context = null
+    if (this.#submitted.length > 0) this.#prepareSubmitted()
     while (this.#waiting.length > 0 && (driver.persisterFree || this.#waitingBytes >= MAX_ENTRY_BYTES))
       this.#propose(this.#nextEntry())
   }

@@ -15,11 +15,12 @@ function setUp(maxQueuedOperations: number) {
   const clock = new VirtualClock()
   const conditions = new Conditions(clock, 10)
   const prepare: NotesMachine['prepare'] = (write, context) => context.get(NOTES, [write.key]).then(() => write)
+  let beginTurn = (): void => {}
   const replica = partOfReplica({
     machine: { ...notes, prepare },
     clock,
     conditions,
-    driver: { onTurnBegins: () => {}, wake: () => {} },
+    driver: { onTurnBegins: (listener: () => void) => (beginTurn = listener), wake: () => beginTurn() },
     limits: { maxQueuedOperations, leaderWaitMs: 1000 },
     peerset: { newest: { index: 1, membership: { ...NO_MEMBERS, members: [member('a')] } } },
     status: () => ({ commitIndex: 7 }),
