@@ -39,7 +39,7 @@ const LONG_TEST = '@long'
 const FIRST = [
   'test/simulator/peers/{seeds-to-*,crash-points}.test.ts',
   'test/end-to-end/{pages,faults,membership,content,dashboard,files-page,file-browser,problems,recovery,backups,allocations,copies,clients}.test.ts',
-  'test/scenarios/peer/peer.test.ts',
+  'test/scenarios/peer/peers.test.ts',
   'packages/consensus/test/{lost-database,recovery}.test.ts',
   'packages/cluster/test/move-pins-away.test.ts',
   'packages/ipfs-connector/test/conformance/*.test.ts',

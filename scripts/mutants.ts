@@ -14,6 +14,7 @@ import {
   type CatcherOptions,
   type Verdict,
 } from '../test/mutants/catchers.ts'
+import { LastCatches } from '../test/mutants/last-catches.ts'
 import { mutants } from '../test/mutants/list.ts'
 import { packageOf, type Mutant } from '../test/mutants/mutant.ts'
 import { GreenSeeds, selfCheck } from '../test/mutants/self-check.ts'
@@ -119,7 +120,9 @@ if (values.out !== undefined) {
   // Check now whether the file is writable, not after an hour.
   await appendFile(values.out, '').catch((error: unknown) => fail(`--out cannot be written: ${String(error)}`))
 }
+const root = new URL('..', import.meta.url).pathname
 const green = new GreenSeeds()
+const lastCatches = new LastCatches(root)
 const copies: WorkingCopy[] = []
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => stop.abort())
 // If the reader of the output ends, as `head` does, stop and remove the copies.
@@ -137,7 +140,6 @@ try {
 
 async function main(): Promise<number> {
   const began = performance.now()
-  const root = new URL('..', import.meta.url).pathname
   for (let worker = 0; worker < workers; worker++) copies.push(await WorkingCopy.make(root))
   if (!values['skip-check']) {
     console.log('first a test run without a mutant, which takes some minutes; --skip-check skips it')
@@ -168,15 +170,20 @@ async function main(): Promise<number> {
 
 async function judge(copy: WorkingCopy, mutant: Mutant): Promise<Row> {
   const began = performance.now()
+  const last = lastCatches.get(mutant.id)
   const found: { readonly catcher: Catcher; readonly verdict: Verdict; readonly counts: boolean }[] = []
   const run = async (catcher: Catcher, counts: boolean): Promise<Verdict> => {
-    const verdict = await catcher.run(copy.directory, options)
+    const title = catcher.name === last?.catcher ? last.title : undefined
+    let verdict = await catcher.run(copy.directory, { ...options, title })
+    if (title !== undefined && verdict.kind !== 'caught') verdict = await catcher.run(copy.directory, options)
+    if (counts && verdict.kind === 'caught') lastCatches.set(mutant.id, { catcher: catcher.name, title: verdict.title })
     found.push({ catcher, verdict, counts })
     return verdict
   }
+  const isLast = ({ name }: Catcher): number => Number(name === last?.catcher)
   try {
     await copy.apply(mutant)
-    for (const catcher of catchersFor(mutant)) {
+    for (const catcher of catchersFor(mutant).toSorted((a, b) => isLast(b) - isLast(a))) {
       const { kind } = await run(catcher, true)
       if (kind === 'broken' || (kind === 'caught' && !values.every)) break
     }

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import type { NamedTest } from './mutant.ts'
 
 export type Verdict =
-  | { readonly kind: 'caught'; readonly what: string; readonly seed: number | null }
+  | { readonly kind: 'caught'; readonly what: string; readonly seed: number | null; readonly title?: string }
   | { readonly kind: 'missed' }
   /** The test did not end in time. */
   | { readonly kind: 'hang'; readonly what: string }
@@ -17,6 +17,8 @@ export interface CatcherOptions {
   /** First and last seed of a simulator. */
   readonly seeds: { readonly first: number; readonly last: number }
   readonly events: number
+  /** Run only the tests of a suite with this text in their name. */
+  readonly title?: string | undefined
   readonly signal: AbortSignal
 }
 
@@ -46,10 +48,10 @@ function simulator(name: string, packages: readonly string[]): Catcher {
 
 /** The fastest ones first. */
 export const catchers: readonly Catcher[] = [
-  suite('scenarios', ['raft', 'storage', 'replica', 'consensus'], 'scenarios', [
-    '/scenarios/raft/',
-    '/scenarios/peer/',
-  ]),
+  suite('raft-scenarios', ['raft'], 'scenarios', ['/scenarios/raft/']),
+  suite('storage-scenarios', ['storage'], 'scenarios', ['/peer/storage.test']),
+  suite('machine-scenarios', ['replica', 'consensus'], 'scenarios', ['/peer/machine.test']),
+  suite('peer-scenarios', ['raft', 'storage', 'replica', 'consensus'], 'scenarios', ['/peer/peers.test']),
   suite('storage', ['storage'], 'storage', [
     '/log/',
     '/state/',
@@ -72,11 +74,10 @@ export function unitTests(name: string): Catcher {
 
 /** The tests that a mutant names. If they find the mutant and pass without it, they run the sources. So `packages` is empty. */
 export function namedTest({ file, name }: NamedTest): Catcher {
-  const filters = name === undefined ? [file] : [file, '-t', name.replaceAll(/[^\w ]/gu, '\\$&')]
   return {
     name: name === undefined ? file : `${file} (${name})`,
     packages: [],
-    run: (directory, options) => runSuite(directory, filters, options),
+    run: (directory, options) => runSuite(directory, [file], { ...options, title: options.title ?? name }),
   }
 }
 
@@ -151,16 +152,22 @@ interface SuiteReport {
     readonly message: string
     readonly assertionResults: readonly {
       readonly fullName: string
+      readonly title: string
       readonly status: string
       readonly failureMessages: readonly string[] | null
     }[]
   }[]
 }
 
-async function runSuite(directory: string, filters: readonly string[], { signal }: CatcherOptions): Promise<Verdict> {
+async function runSuite(
+  directory: string,
+  filters: readonly string[],
+  { signal, title }: CatcherOptions,
+): Promise<Verdict> {
   const output = join(directory, 'mutant-report.json')
   await rm(output, { force: true })
-  const args = ['run', ...filters, '--bail', '1', '--maxWorkers', '1', '--reporter', 'json']
+  const only = title === undefined ? [] : ['-t', title.replaceAll(/[^\w ]/gu, '\\$&')]
+  const args = ['run', ...filters, ...only, '--bail', '1', '--maxWorkers', '1', '--reporter', 'json']
   const ended = await run(directory, [vitestOf(directory), ...args, '--outputFile', output], {
     idleTimeoutMs: SUITE_MS,
     signal,
@@ -178,13 +185,13 @@ function vitestOf(directory: string): string {
 function verdictOf(report: SuiteReport, ended: Ended): Verdict {
   for (const { name, assertionResults, message, status } of report.testResults) {
     const file = name.split('/').at(-1) as string
-    for (const { fullName, failureMessages, status: outcome } of assertionResults) {
+    for (const { fullName, title, failureMessages, status: outcome } of assertionResults) {
       if (outcome !== 'failed') continue
       const why = failureMessages?.join('\n') ?? ''
       const what = `${file}: ${fullName.trim()}`
       if (TYPING_ERRORS.some((error) => why.includes(error)))
         return { kind: 'broken', what: `${what}: ${firstLine(why)}` }
-      return /timed out in \d+ms/.test(why) ? { kind: 'hang', what } : { kind: 'caught', what, seed: null }
+      return /timed out in \d+ms/.test(why) ? { kind: 'hang', what } : { kind: 'caught', what, seed: null, title }
     }
     if (status === 'failed' && assertionResults.length === 0) {
       // The file could not be loaded, because the code of the mutant is wrong or throws at once.
