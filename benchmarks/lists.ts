@@ -32,6 +32,8 @@ const PUTS_IN_TRANSACTION = 128
 const TRANSACTIONS_UNDER_WAY = 4
 /** The nodes never stop searching for absent CIDs, so a quiet cluster still uses this part of a core. */
 const QUIET_CORES = 0.25
+/** After an import, peers put their work off for up to four seconds. */
+const QUIET_SECONDS = 5
 
 const { values } = parseArgs({
   options: {
@@ -41,7 +43,7 @@ const { values } = parseArgs({
     quick: { type: 'boolean', default: false },
   },
 })
-const waitSeconds = count('--wait', values.wait ?? (values.quick ? '5' : '180'), 3600)
+const waitSeconds = count('--wait', values.wait ?? (values.quick ? '10' : '180'), 3600)
 const pins = count('--pins', values.pins ?? (values.quick ? '5000' : '200000'), 2_000_000)
 const runs = count('--runs', values.runs ?? (values.quick ? '1' : '2'), 100)
 
@@ -163,7 +165,10 @@ async function runToEnd(program: string, ...args: readonly string[]): Promise<vo
 }
 
 async function untilQuiet(pids: readonly number[]): Promise<void> {
-  for (let second = 0; second < waitSeconds; second += 1)
-    if ((await measureCost(pids, () => delay(1000))).cpuSeconds < QUIET_CORES) return
+  for (let second = 0, quietSeconds = 0; second < waitSeconds; second += 1) {
+    const { cpuSeconds } = await measureCost(pids, () => delay(1000))
+    quietSeconds = cpuSeconds < QUIET_CORES ? quietSeconds + 1 : 0
+    if (quietSeconds === QUIET_SECONDS) return
+  }
   say(`  the machines are still busy after ${waitSeconds} s`)
 }

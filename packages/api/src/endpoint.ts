@@ -8,6 +8,15 @@ import type { Failure } from './failure.ts'
 
 export type ResponseHeaders = Readonly<Record<string, string>>
 
+/** Several lines of a response at a time, which is faster. A plain array would be the value of one line. */
+export class Page<Item> {
+  readonly items: readonly Item[]
+
+  constructor(items: readonly Item[]) {
+    this.items = items
+  }
+}
+
 /** The items are values. The server writes them in the format that the endpoint declares. */
 export type ApiResponse<Item = unknown> =
   | { readonly kind: 'json'; readonly status?: number; readonly headers?: ResponseHeaders; readonly value: Item }
@@ -17,7 +26,7 @@ export type ApiResponse<Item = unknown> =
   | {
       readonly kind: 'lines'
       readonly headers?: ResponseHeaders
-      readonly items: AsyncIterable<Item>
+      readonly items: AsyncIterable<Item | Page<Item>>
       /** The status if there are no items. @default 204 */
       readonly emptyStatus?: 200
       /** Send the headers before the first item, and empty lines while no item is ready. */
@@ -123,7 +132,7 @@ export function done(written: Written): ApiResponse<never> {
 }
 
 /** A response with one line for each item. */
-export function lines<Item>(items: AsyncIterable<Item>, source: Partial<Written> = {}): ApiResponse<Item> {
+export function lines<Item>(items: AsyncIterable<Item | Page<Item>>, source: Partial<Written> = {}): ApiResponse<Item> {
   return { kind: 'lines', headers: revisionHeader(source), items }
 }
 

@@ -49,6 +49,9 @@ export function viewOf(
         yield record
       }
     },
+    async *pages(range) {
+      for await (const record of this.pins(range)) yield [record]
+    },
     find: async (cids) => cids.map((cid) => records.find(({ pin }) => pin.cid.equals(cid))),
     async *requests(select) {
       for (const request of selectedRequests(requests(), select)) {

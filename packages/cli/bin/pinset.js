@@ -2,6 +2,7 @@
 // Plain JavaScript that also Node 12 can read: finds a Node that is new enough, then runs the program.
 import { spawn } from 'node:child_process'
 import { existsSync, readdirSync, statSync } from 'node:fs'
+import module from 'node:module'
 import { dirname, join } from 'node:path'
 import process from 'node:process'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -51,11 +52,18 @@ function isBundleCurrent() {
   return modifiedMs(bundle) > Math.max(...[page, ...parts].map(modifiedMs))
 }
 
+/** Saves a tenth of the start of a command. The usual directory is in /tmp, where other users could place code. A peer would only need more memory. */
+function cacheCompiledCode() {
+  const isOwner = process.getuid !== undefined && process.getuid() === statSync(here).uid
+  if (isOwner && !process.argv.includes('start')) module.enableCompileCache(join(here, '..', 'node_modules', '.cache'))
+}
+
 async function run() {
   if (isClone && !existsSync(join(here, '..', 'dist', 'index.js'))) {
     fail('Pinset is not built yet; run `npm ci && npm run build` in the repository')
     return
   }
+  cacheCompiledCode()
   const { main } = await import(!isClone || isBundleCurrent() ? pathToFileURL(bundle).href : '#program')
   await main()
 }

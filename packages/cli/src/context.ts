@@ -1,6 +1,5 @@
 /** The global options, the client for the API, and the output. Every command uses them. */
 import { createClient, type PinsetClient } from '@pinset/client'
-import { inBatches } from '@pinset/model'
 import { once } from 'node:events'
 
 import { CommandError, DISK_FULL, OutputClosedError } from './command-error.ts'
@@ -13,7 +12,6 @@ import { ProgressLine } from './output/progress-line.ts'
 import { type Column, tableLines, wrapped } from './output/table.ts'
 
 const EXPLAIN_AFTER_MS = 3000
-export const LINES_IN_WRITE = 256
 
 export interface GlobalOptions {
   readonly data?: string
@@ -156,8 +154,8 @@ export class Context {
   }
 
   /** Prints lines of JSON without parsing them, many in each write. */
-  async printJsonLines(lines: AsyncIterable<string>): Promise<void> {
-    for await (const batch of inBatches(lines, LINES_IN_WRITE)) await this.write(`${visibleJsonLines(batch)}\n`)
+  async printJsonLines(batches: AsyncIterable<readonly string[]>): Promise<void> {
+    for await (const batch of batches) await this.write(`${visibleJsonLines(batch)}\n`)
   }
 
   /** Builds only the form that is printed, because a list may have millions of values. */

@@ -58,7 +58,7 @@ describe('state export', () => {
     const pieces: string[] = []
     const { stdout } = await pinset(['state', 'export'], { onOutput: (piece) => pieces.push(piece) })
     expect(stdout.split('\n')).toHaveLength(303)
-    expect(pieces.map((piece) => piece.endsWith('\n'))).toEqual([false, false, true])
+    expect(pieces.filter((piece) => piece.endsWith('\n'))).toEqual(['\n'])
     await writeFile(file, pieces[0] ?? '')
     expect((await pinset(['state', 'import', '--replace', '--yes', file])).stderr).toContain('may be cut off')
   })

@@ -235,11 +235,11 @@ export interface PinCalls {
    * ```
    */
   pins(options?: ListOptions): AsyncIterable<Pin>
-  /** The long lists as the API sends them: one text of JSON for each item. Much faster, if you only pass the items on. */
+  /** The long lists as the API sends them: one text of JSON for each item, in batches. Much faster, if you only pass the items on. */
   readonly jsonLines: {
-    pins(options?: Omit<ListOptions, 'onRevision'>): AsyncIterable<string>
-    exportRequests(options?: ReadOptions): AsyncIterable<string>
-    statusAll(...options: Parameters<PinCalls['statusAll']>): AsyncIterable<string>
+    pins(options?: Omit<ListOptions, 'onRevision'>): AsyncIterable<readonly string[]>
+    exportRequests(options?: ReadOptions): AsyncIterable<readonly string[]>
+    statusAll(...options: Parameters<PinCalls['statusAll']>): AsyncIterable<readonly string[]>
   }
   /** Counts the pins that match the filters. Without a filter, this reads no pins. */
   countPins(options?: ReadOptions & PinFilters): Promise<number>

@@ -7,7 +7,7 @@
 import type { Format, Json, Options, ParametersOf, QueryOf, RouteDefinition } from '@pinset/endpoints'
 import { PATH_PARAMETERS } from '@pinset/endpoints'
 import { CorruptError, InvalidRequestError, messageOf, type WriteOptions, type Written } from '@pinset/interface'
-import { type Line, readLines } from '@pinset/model'
+import { type Line, readLineBatches } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { cutShort, errorFromResponse, unreachable } from './errors.ts'
@@ -100,48 +100,49 @@ export class Http {
   }
 
   /** The response as a stream of values. @param body - a function for an upload, so that its source is opened only when the caller reads the response. */
-  lines<Path extends string, Query extends Options, Body, Item>(
+  async *lines<Path extends string, Query extends Options, Body, Item>(
     endpoint: RouteDefinition<Path, Query, Body, Item>,
     input?: NoInfer<Input<Path, Query>>,
     body?: NoInfer<Body> | (() => Upload),
   ): AsyncGenerator<Item> {
-    return this.#lines(endpoint, input ?? {}, body, (format, { text }) => itemOf(format, text) as Item)
-  }
-
-  /** The lines of the response as they arrive. Only a line that may show a failure is parsed: the first one, an incomplete one, and an error. */
-  jsonLines<Path extends string, Query extends Options, Item>(
-    ...[endpoint, input]: Request<Path, Query, null, Item>
-  ): AsyncGenerator<string> {
-    return this.#lines(endpoint, input ?? {}, null, (format, { text, line, isComplete }) => {
-      if (line === 1 || !isComplete || text.startsWith('{"stream_error"')) itemOf(format, text)
-      return text
-    })
-  }
-
-  async *#lines<Value>(
-    endpoint: RouteDefinition,
-    input: Settings,
-    body: unknown,
-    read: (format: Json<unknown>, line: Line) => Value,
-  ): AsyncGenerator<Value> {
-    const { response } = endpoint
-    if (response.kind !== 'lines' && response.kind !== 'events')
-      throw new TypeError(`${endpoint.path} does not answer with lines`)
+    const format = lineFormat(endpoint)
     const upload = toUpload(endpoint, body)
     try {
-      const res = await this.#send(endpoint, input, upload, { 'x-pinset-stream-errors': 'inline' })
-      const lines = readLines(this.#chunks(res, endpoint), {
-        maxCharacters: MAX_LINE_CHARACTERS,
-        toError: (problem) => new CorruptError(`the response of ${endpoint.path} is invalid: ${problem}`),
-      })
-      for await (const line of lines) {
-        if (response.kind === 'lines') yield read(response.format, line)
-        else if (line.isComplete && line.text.startsWith(EVENT_PREFIX))
-          yield read(response.format, { ...line, text: line.text.slice(EVENT_PREFIX.length) })
+      for await (const lines of this.#lineBatches(endpoint, input ?? {}, upload)) {
+        for (const { text, isComplete } of lines) {
+          if (endpoint.response.kind === 'lines') yield itemOf(format, text)
+          else if (isComplete && text.startsWith(EVENT_PREFIX)) yield itemOf(format, text.slice(EVENT_PREFIX.length))
+        }
       }
     } catch (error) {
       throw upload?.failure ?? error
     }
+  }
+
+  /** The lines of the response as they arrive. Only a line that may show a failure is parsed: the first one, an incomplete one, and an error. */
+  async *jsonLines<Path extends string, Query extends Options, Item>(
+    ...[endpoint, input]: Request<Path, Query, null, Item>
+  ): AsyncGenerator<readonly string[]> {
+    for await (const lines of this.#lineBatches(endpoint, input ?? {})) {
+      const texts: string[] = []
+      try {
+        for (const { text, line, isComplete } of lines) {
+          if (line === 1 || !isComplete || text.startsWith('{"stream_error"')) itemOf(lineFormat(endpoint), text)
+          texts.push(text)
+        }
+      } finally {
+        // The caller also gets the lines before a failure.
+        if (texts.length > 0) yield texts
+      }
+    }
+  }
+
+  async *#lineBatches(endpoint: RouteDefinition, input: Settings, upload?: Upload): AsyncGenerator<readonly Line[]> {
+    const res = await this.#send(endpoint, input, upload, { 'x-pinset-stream-errors': 'inline' })
+    yield* readLineBatches(this.#chunks(res, endpoint), {
+      maxCharacters: MAX_LINE_CHARACTERS,
+      toError: (problem) => new CorruptError(`the response of ${endpoint.path} is invalid: ${problem}`),
+    })
   }
 
   async *bytes<Path extends string, Query extends Options>(
@@ -214,6 +215,11 @@ export class Http {
       await reader.cancel().catch(() => {})
     }
   }
+}
+
+function lineFormat<Item>({ path, response }: RouteDefinition<string, Options, unknown, Item>): Json<Item> {
+  if (response.kind === 'lines' || response.kind === 'events') return response.format
+  throw new TypeError(`${path} does not answer with lines`)
 }
 
 function isWrite({ method }: RouteDefinition): boolean {

@@ -75,8 +75,8 @@ describe('errors.ts', () => {
     const read = (body: string): Promise<unknown> =>
       Array.fromAsync(createClient({ url: 'http://peer', fetch: async () => new Response(body) }).jsonLines.pins())
 
-    expect(await Array.fromAsync(client.jsonLines.pins())).toContain(line)
-    expect(await read(`${line}\n\n${line}\n`)).toEqual([line, line])
+    expect((await Array.fromAsync(client.jsonLines.pins())).flat()).toContain(line)
+    expect(await read(`${line}\n\n${line}\n`)).toEqual([[line, line]])
     await expect(read(`${line}\n{"stream_error":{"code":500,"message":"m"}}\n`)).rejects.toThrow(/^m$/u)
     await expect(read(`${line}\n${line.slice(0, -1)}`)).rejects.toThrow('not JSON')
     await expect(read('<html>\n')).rejects.toThrow('not JSON')

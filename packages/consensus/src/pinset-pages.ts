@@ -47,7 +47,5 @@ async function readPage(
   options: ReadOptions,
 ): Promise<PinsetPage> {
   await using view = await consensus.state(options)
-  const records: PinRecord[] = []
-  for await (const record of view.pins(range)) records.push(record)
-  return { revision: view.revision, records }
+  return { revision: view.revision, records: (await Array.fromAsync(view.pages(range))).flat() }
 }

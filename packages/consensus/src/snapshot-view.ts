@@ -69,7 +69,16 @@ export class SnapshotView implements PinsetView {
     }
   }
 
-  async *pins({ select, after, limit = Infinity, signal }: PinsOptions = {}): AsyncGenerator<PinRecord> {
+  async *pins(options: PinsOptions = {}): AsyncGenerator<PinRecord> {
+    for await (const page of this.pages(options)) {
+      for (const record of page) {
+        options.signal?.throwIfAborted()
+        yield record
+      }
+    }
+  }
+
+  async *pages({ select, after, limit = Infinity, signal }: PinsOptions = {}): AsyncGenerator<readonly PinRecord[]> {
     this.#checkOpen()
     const chunks =
       select?.by === 'due'
@@ -80,15 +89,17 @@ export class SnapshotView implements PinsetView {
     const mayFit = rowFilter(select)
     let left = limit
     for await (const values of chunks) {
+      signal?.throwIfAborted()
+      const page: PinRecord[] = []
       for (const value of values) {
-        if (left <= 0) return
-        signal?.throwIfAborted()
-        if (!mayFit(Buffer.from(value.buffer, value.byteOffset, value.length))) continue
+        if (page.length >= left) break
+        if (select !== undefined && !mayFit(Buffer.from(value.buffer, value.byteOffset, value.length))) continue
         const record = decodePinRecord(value)
-        if (!isSelected(record, select)) continue
-        yield record
-        left -= 1
+        if (isSelected(record, select)) page.push(record)
       }
+      if (page.length > 0) yield page
+      left -= page.length
+      if (left <= 0) return
       this.#checkOpen()
     }
   }

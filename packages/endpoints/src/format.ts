@@ -13,6 +13,8 @@ export interface Format<Value, Written> {
   read(this: void, written: Written): Value
   /** Leaves out unknown properties. @throws {TypeError} with the field and the problem, if the value does not fit the schema. */
   write(this: void, value: Value): Written
+  /** For long lists: a faster way to the text `JSON.stringify(write(value))`. */
+  stringify?(this: void, value: Value): string
 }
 
 /** The format of a body. `write` returns a value for `JSON.stringify`, and `read` takes the result of `JSON.parse`. */

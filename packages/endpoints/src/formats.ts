@@ -111,6 +111,20 @@ export const PIN: Json<Pin> = {
     json['max_depth'] = pin.mode === 'direct' ? 0 : -1
     return json
   },
+  stringify: (pin) =>
+    `{"replication_factor_min":${pin.replicationFactorMin},"replication_factor_max":${pin.replicationFactorMax}` +
+    `,"name":${JSON.stringify(pin.name)},"mode":"${pin.mode}","user_allocations":${stringifyList(pin.userAllocations)}` +
+    `,"expire_at":"${timeToText(pin.expireAtMs)}"` +
+    `,"metadata":${Object.keys(pin.metadata).length === 0 ? 'null' : JSON.stringify(pin.metadata)}` +
+    `,"pin_update":${pin.pinUpdate === null ? 'null' : `"${cidText(pin.pinUpdate)}"`},"origins":${stringifyList(pin.origins)}` +
+    (pin.visibility === undefined ? '' : `,"visibility":"${pin.visibility}"`) +
+    `,"cid":"${cidText(pin.cid)}","timestamp":"${timeToText(pin.timestampMs)}"` +
+    `,"allocations":${stringifyList(pin.allocations, '[]')}${pin.bytes === undefined ? '' : `,"bytes":${pin.bytes}`}` +
+    `,"shard_size":0,"type":"pin","reference":null,"max_depth":${pin.mode === 'direct' ? 0 : -1}}`,
+}
+
+function stringifyList(list: readonly string[], ifEmpty = 'null'): string {
+  return list.length === 0 ? ifEmpty : JSON.stringify(list)
 }
 
 /** Exports and backups write millions of pins, and `z.encode` needs four times as long. A test compares the results of both. */

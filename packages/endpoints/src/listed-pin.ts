@@ -9,13 +9,14 @@ import {
   type PinRecord,
   type PinRequest,
 } from '@pinset/interface'
+import { attempt } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import * as z from 'zod/mini'
 
 import { integer, peerIds, text, unixTime } from './fields.ts'
 import { format, type Json, omitEmpty, optional, renamed } from './format.ts'
 import { OPTION_FIELDS, PIN, PIN_REQUEST, REQUEST_FIELDS } from './formats.ts'
-import { cidFromText } from './values.ts'
+import { cidFromText, timeFromText } from './values.ts'
 
 /** A line of an export: a pin of IPFS Cluster, which ignores the additional fields. They are missing if they are 0, false or empty, except `owner`. */
 export const EXPORTED_REQUEST: Json<ExportedRequest> = {
@@ -73,12 +74,13 @@ export function listedPinReader(options: Partial<PinOptions>, owners: ListOwners
   const { fallback, forced } = owners
   const defaults = { ...fieldsOf(DEFAULT_PIN_OPTIONS), timestamp: undefined, owner: fallback }
   const hasOptions = Object.keys(options).length > 0
+  const readJson = jsonReader(defaults)
   return (line) => {
     if (!line.startsWith('{')) {
       const owner = forced ?? fallback
       return { ...DEFAULT_PIN_OPTIONS, ...options, cid: cidFromText(line), owner, onlyIfAbsent: !hasOptions }
     }
-    const given = requestFromJson(line, defaults)
+    const given = readJson(objectOf(line))
     if (given === null) return null
     const request = hasOptions || forced !== undefined ? overridden(given, options, forced) : given
     if ((request.expireAtMs ?? Infinity) <= Date.now()) return null
@@ -104,6 +106,33 @@ function fieldsOf(options: PinOptions): PinFields {
   return PIN.write({ ...options, cid: NO_CID, allocations: [], timestampMs: 0 }) as PinFields
 }
 
+/** Neighbours mostly differ only in these fields. The last two are ignored. */
+const OWN_FIELDS = new Set(['cid', 'name', 'timestamp', 'allocations', 'bytes'])
+
+/** Does the same as `requestFromJson`, but checks the options of neighbours only once. */
+function jsonReader(defaults: PinFields): (given: PinFields) => PinRequest | null {
+  let model: { readonly given: PinFields; readonly request: PinRequest } | undefined
+  return (given) => {
+    const { request: similar } = model !== undefined && haveSameFields(given, model.given) ? model : {}
+    const known = similar && attempt(() => withOwnFields(similar, given))
+    if (known !== undefined) return known
+    const request = requestFromJson(given, defaults)
+    if (request !== null) model = { given, request: { ...request } }
+    return request
+  }
+}
+
+function haveSameFields(a: PinFields, b: PinFields): boolean {
+  for (const name in a) if (a[name] !== b[name] && !OWN_FIELDS.has(name)) return false
+  return Object.keys(b).every((name) => name in a)
+}
+
+/** Undefined if a field is not a text. @throws {Error} when a text is wrong. */
+function withOwnFields(similar: PinRequest, { cid, name, timestamp }: PinFields): PinRequest | undefined {
+  if (typeof cid !== 'string' || typeof name !== 'string' || typeof timestamp !== 'string') return undefined
+  return { ...similar, cid: cidFromText(cid), name, createdMs: timeFromText(timestamp) ?? 0 }
+}
+
 /**
  * Ignores fields that are null or empty, except the owner. The cluster sets the allocations and the size. It may not know the pin that was updated.
  *
@@ -111,8 +140,7 @@ function fieldsOf(options: PinOptions): PinFields {
  *
  * @returns null for the pin of a shard.
  */
-function requestFromJson(line: string, defaults: PinFields): PinRequest | null {
-  const given = objectOf(line)
+function requestFromJson(given: PinFields, defaults: PinFields): PinRequest | null {
   const json: Record<string, unknown> = { ...defaults }
   for (const name in given) {
     const value = given[name]

@@ -21,6 +21,7 @@ import {
   EVENT,
   type Json,
   type Parameter,
+  listedPinReader,
   PEER,
   peerIdFromText,
   PIN,
@@ -148,10 +149,33 @@ describe('formats.ts', () => {
       fc.property(pin, (value) => {
         const { timestampMs: _timestampMs, ...undated } = value
         expect(PIN.write(value)).toEqual(z.encode(PIN.schema, value))
+        for (const each of [value, { ...value, visibility: 'private', bytes: 0 } as const])
+          expect(PIN.stringify?.(each)).toBe(JSON.stringify(PIN.write(each)))
         for (const request of [value, undated])
           expect(PIN_REQUEST.write(request)).toEqual(z.encode(PIN_REQUEST.schema, request))
       }),
     )
+  })
+
+  it('a line of a list has the same result, whatever line is before it', () => {
+    const fields = ['cid', 'name', 'timestamp', 'mode', 'owner', 'type', 'bytes', 'unknown']
+    const values = [undefined, null, '', 7, 'direct', 'shard-pin', 'bafkqaaa', '2026-01-02T00:00:00Z']
+    const usual = { cid: 'bafkqaalb', name: 'a', timestamp: '2026-01-01T00:00:00Z' }
+    const lines = fields.flatMap((field) => values.map((value) => JSON.stringify({ ...usual, [field]: value })))
+    const readLast = (...texts: readonly string[]): unknown => {
+      const read = listedPinReader({}, { fallback: 'alice' })
+      const results = texts.map((text) => {
+        try {
+          return read(text)
+        } catch (error) {
+          return String(error)
+        }
+      })
+      return results.at(-1)
+    }
+    expect(readLast(lines.at(-8) ?? '')).toMatchObject({ name: 'a', owner: 'alice' })
+    for (const line of lines)
+      expect(lines.map((before) => readLast(before, line))).toEqual(lines.map(() => readLast(line)))
   })
 
   it('PIN_STATUS writes the same JSON as its schema', () => {

@@ -29,10 +29,15 @@ export interface ReadLinesOptions {
  * for await (const { text } of lines) console.log(JSON.parse(text))
  * ```
  */
-export async function* readLines(
+export async function* readLines(chunks: AsyncIterable<Uint8Array>, options: ReadLinesOptions): AsyncGenerator<Line> {
+  for await (const lines of readLineBatches(chunks, options)) for (const line of lines) yield line
+}
+
+/** Like `readLines`, but yields the lines of each chunk together, which is faster for long lists. No batch is empty. */
+export async function* readLineBatches(
   chunks: AsyncIterable<Uint8Array>,
   { maxCharacters, isStrict = false, toError }: ReadLinesOptions,
-): AsyncGenerator<Line> {
+): AsyncGenerator<readonly Line[]> {
   const decoder = new TextDecoder('utf-8', { fatal: isStrict })
   let line = 1
   let pending = ''
@@ -43,22 +48,24 @@ export async function* readLines(
       throw toError(`line ${line} or a later one is not text in UTF-8`)
     }
   }
-  const append = (text: string): void => {
-    pending += text
+  const checkLength = (): void => {
     if (pending.length > maxCharacters) throw toError(`line ${line} is longer than ${maxCharacters} characters`)
   }
   for await (const chunk of chunks) {
+    const lines: Line[] = []
     const parts = decode(chunk).split('\n')
-    const rest = parts.pop() ?? ''
-    for (const part of parts) {
-      append(part)
+    for (const [at, part] of parts.entries()) {
+      pending += part
+      if (at === parts.length - 1 || pending.length > maxCharacters) break
       const text = pending.trim()
-      if (text !== '') yield { text, line, isComplete: true }
+      if (text !== '') lines.push({ text, line, isComplete: true })
       pending = ''
       line += 1
     }
-    append(rest)
+    if (lines.length > 0) yield lines
+    checkLength()
   }
-  append(decode())
-  if (pending.trim() !== '') yield { text: pending.trim(), line, isComplete: false }
+  pending += decode()
+  checkLength()
+  if (pending.trim() !== '') yield [{ text: pending.trim(), line, isComplete: false }]
 }

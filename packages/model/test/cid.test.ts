@@ -1,8 +1,9 @@
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { describe, expect, it } from 'vitest'
 
-import { bytesKey, cidFromBytes, cidText, parseCid } from '../src/index.ts'
+import { attempt, bytesKey, cidFromBytes, cidText, parseCid } from '../src/index.ts'
 
 describe('cid.ts', () => {
   it.each([0, 1, 2, 3, 4, 32, 127, 128, 5000])('reads and writes a digest of %i bytes like multiformats', (length) => {
@@ -16,6 +17,16 @@ describe('cid.ts', () => {
         expect(() => cidFromBytes(cid.bytes.subarray(0, -1))).toThrow(Error)
       }
     }
+  })
+
+  it('accepts the same texts in base32 as multiformats', () => {
+    const texts = fc.string({ unit: fc.constantFrom(...'aaabeq27A1=ü'), maxLength: 6 })
+    fc.assert(
+      fc.property(fc.constantFrom('bafkqa', 'bafkqaaa', 'bafkqaal', 'bafkqaat'), texts, (start, end) => {
+        expect(attempt(() => parseCid(start + end))?.bytes).toEqual(attempt(() => CID.parse(start + end))?.bytes)
+      }),
+      { numRuns: 1000 },
+    )
   })
 })
 

@@ -100,10 +100,10 @@ cluster.statusAll = (filter) => {
 }
 cluster.state = async (options) => {
   const view = await state(options)
-  const [pins, requests] = [view.pins.bind(view), view.requests.bind(view)]
-  view.pins = (range) => {
+  const [pages, requests] = [view.pages.bind(view), view.requests.bind(view)]
+  view.pages = (range) => {
     if (range?.select?.by !== 'owner' && range?.select?.by !== 'name') scans.push(range)
-    return pins(range)
+    return pages(range)
   }
   view.requests = (select, reading) => {
     if (select.by === 'name' && select.name === undefined) scans.push(select)

@@ -10,13 +10,14 @@ import type {
   PinsOptions,
   ReadOptions,
 } from '@pinset/interface'
-import { ownedBy, visibilityOf } from '@pinset/model'
+import { inBatches, ownedBy, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { ForbiddenError } from '../failure.ts'
 
 /** Each needs about 600 bytes. */
 const MAX_SORTED_REQUESTS = 20_000
+const PINS_IN_PAGE = 256
 
 /** The whole cluster, and the owner whose pins the caller may see. */
 export interface Owned {
@@ -47,6 +48,10 @@ export async function ownVisibility(owned: Owned, cid: CID, options?: ReadOption
 export async function openOwnView(owned: Owned, options?: ReadOptions): Promise<PinsetView> {
   const { cluster, owner } = owned
   const view = await cluster.state(options)
+  const pins: PinsetView['pins'] = (range) => {
+    if (range?.select?.by === 'owner') checkOwner(owned, range.select.owner)
+    return ownPins(view, owner, range)
+  }
   return {
     revision: view.revision,
     get count(): never {
@@ -58,10 +63,8 @@ export async function openOwnView(owned: Owned, options?: ReadOptions): Promise<
     held() {
       throw needsAllPins()
     },
-    pins(range) {
-      if (range?.select?.by === 'owner') checkOwner(owned, range.select.owner)
-      return ownPins(view, owner, range)
-    },
+    pins,
+    pages: (range) => inBatches(pins(range), PINS_IN_PAGE),
     requests(select, reading) {
       if (select.by === 'successor') return ownRequests(view.requests(select, reading), owner)
       checkOwner(owned, select.owner)

@@ -13,12 +13,13 @@ export function selectsAll({ name, search, allocation, after, metadata }: PinFil
   return [name, search, allocation, after, metadata].every((option) => option === undefined)
 }
 
-/** The selected pins of a view, in the order of their CIDs. The caller closes the view. */
+/** The selected pins of a view, in pages, in the order of their CIDs. The caller closes the view. */
 export async function* selectedPins(
   view: PinsetView,
   filters: PinFilters,
   { signal }: AbortOptions,
-): AsyncGenerator<Pin> {
+  limit = Infinity,
+): AsyncGenerator<readonly Pin[]> {
   const { name, after, search = '' } = filters
   const isSelected = matcher(filters)
   const isAsciiName = /^[ -~]+$/u.test(search) && !CID_BEGINNING.test(search)
@@ -28,7 +29,13 @@ export async function* selectedPins(
     ...(name === undefined ? {} : { select: { by: 'name' as const, name } }),
     ...(after === undefined ? {} : { after }),
   }
-  for await (const { pin } of view.pins(range)) if (isSelected(pin)) yield pin
+  let left = limit
+  for await (const records of view.pages(range)) {
+    const pins = records.map(({ pin }) => pin).filter(isSelected)
+    if (pins.length > 0) yield pins.slice(0, left)
+    left -= pins.length
+    if (left <= 0) return
+  }
 }
 
 function matcher({ search = '', allocation, metadata = {} }: PinFilters): (pin: Pin) => boolean {
@@ -36,7 +43,7 @@ function matcher({ search = '', allocation, metadata = {} }: PinFilters): (pin: 
   const mayBeCid = CID_BEGINNING.test(search)
   const wanted = Object.entries(metadata)
   return (pin) =>
-    (pin.name.toLowerCase().includes(words) || (mayBeCid && cidText(pin.cid).startsWith(search))) &&
+    (search === '' || pin.name.toLowerCase().includes(words) || (mayBeCid && cidText(pin.cid).startsWith(search))) &&
     (allocation === undefined || isAllocatedTo(pin, allocation)) &&
     wanted.every(([key, value]) => pin.metadata[key] === value)
 }

@@ -2,10 +2,10 @@
 import { chosenPinOptions, cidFromText, exportedRequests, type PINS } from '@pinset/endpoints'
 import type { Pin, WriteOptions } from '@pinset/interface'
 import { DEFAULT_PIN_OPTIONS, InvalidRequestError, IpfsError, NotFoundError } from '@pinset/interface'
-import { requestIdOf, take, visibilityOf } from '@pinset/model'
+import { requestIdOf, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { type ApiResponse, type Call, type Handlers, json } from '../endpoint.ts'
+import { type ApiResponse, type Call, type Handlers, json, Page } from '../endpoint.ts'
 import { ForbiddenError } from '../failure.ts'
 import { findPin, notPinned, pinnedOrThrow, unpinnedOrThrow } from '../outcomes.ts'
 import { pinList } from '../upload/pin-list.ts'
@@ -53,21 +53,22 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
 
   exportRequests: (call) =>
     listView(call, async function* (view) {
-      for await (const record of view.pins({ signal: call.signal }))
-        for (const request of exportedRequests(record)) yield request
+      for await (const records of view.pages({ signal: call.signal })) yield new Page(records.flatMap(exportedRequests))
     }),
 
   pins(call) {
     const { filter = ['all'], limit } = call.query
     const isWanted = filter.includes('all') || filter.includes('pin')
-    return listView(call, (view) => (isWanted ? take(selectedPins(view, call.query, call), limit) : []))
+    return listView(call, async function* (view) {
+      if (isWanted) for await (const pins of selectedPins(view, call.query, call, limit)) yield new Page(pins)
+    })
   },
 
   async countPins(call) {
     await using view = await call.cluster.state(readOptions(call))
     let count = 0
     if (selectsAll(call.query) && call.onlyOwner === undefined) ({ count } = view)
-    else for await (const _ of selectedPins(view, call.query, call)) count += 1
+    else for await (const pins of selectedPins(view, call.query, call)) count += pins.length
     return json({ count }, view)
   },
 

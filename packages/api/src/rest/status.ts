@@ -1,14 +1,13 @@
 /** Handlers that show the status of pins on each peer, and try failed pins again. */
 import { type STATUS, statusesOf } from '@pinset/endpoints'
 import type { Cluster, GlobalPinInfo, PinStatus, StatusFilter } from '@pinset/interface'
-import { cidKey, inBatches, take } from '@pinset/model'
+import { cidKey, take } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { type Handlers, json, lines } from '../endpoint.ts'
 import { selectedPins, selectsAll } from './pin-selection.ts'
 import { readOptions } from './views.ts'
 
-const CIDS_IN_PAGE = 128
 const FAILED: readonly PinStatus[] = ['pin_error', 'unpin_error', 'unexpectedly_unpinned']
 
 export const STATUS_HANDLERS: Handlers<typeof STATUS> = {
@@ -50,7 +49,7 @@ async function* statusOfSelected(
 ): AsyncGenerator<GlobalPinInfo> {
   await using view = await cluster.state(options)
   const wanted = new Set(onlyCids.map(cidKey))
-  for await (const pins of inBatches(selectedPins(view, filters, options), CIDS_IN_PAGE)) {
+  for await (const pins of selectedPins(view, filters, options)) {
     const cids = pins.map(({ cid }) => cid).filter((cid) => wanted.size === 0 || wanted.has(cidKey(cid)))
     if (cids.length > 0) yield* cluster.statusAll({ ...options, cids })
   }

@@ -1,7 +1,7 @@
 /** Reads the pinset as new as the options `min-revision` and `consistency` require. */
 import type { PinsetView, ReadOptions } from '@pinset/interface'
 
-import { type ApiResponse, type Call, lines } from '../endpoint.ts'
+import { type ApiResponse, type Call, lines, type Page } from '../endpoint.ts'
 
 type ReadCall = Pick<Call, 'cluster' | 'signal'> & { readonly query: ReadOptions }
 
@@ -12,10 +12,10 @@ export function readOptions({ query: { minRevision, consistency }, signal }: Rea
 /** A response with the lines that `list` reads from one view, and with the revision of this view. The end of the response closes the view. */
 export async function listView<Item>(
   call: ReadCall,
-  list: (view: PinsetView) => AsyncIterable<Item> | Iterable<Item>,
+  list: (view: PinsetView) => AsyncIterable<Item | Page<Item>> | Iterable<Item>,
 ): Promise<ApiResponse<Item>> {
   const view = await call.cluster.state(readOptions(call))
-  const items = async function* (): AsyncGenerator<Item> {
+  const items = async function* (): AsyncGenerator<Item | Page<Item>> {
     await using open = view
     yield* list(open)
   }

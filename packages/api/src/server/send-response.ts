@@ -17,7 +17,7 @@ import type { FastifyReply } from 'fastify'
 import { addAbortListener } from 'node:events'
 import { PassThrough } from 'node:stream'
 
-import type { ApiResponse } from '../endpoint.ts'
+import { type ApiResponse, Page } from '../endpoint.ts'
 import { effectOf, toFailure } from '../failure.ts'
 import { isProxied } from '../plugins/fetch-metadata.ts'
 import { ResponseStream } from './response-stream.ts'
@@ -78,7 +78,9 @@ function asJson(reply: FastifyReply, head: Head, text: string): string {
 
 /** Writes the item in the format that the route declares. */
 function serialize({ request: { route } }: FastifyReply, item: unknown): string {
-  return JSON.stringify(route !== undefined && 'format' in route.response ? route.response.format.write(item) : item)
+  if (route === undefined || !('format' in route.response)) return JSON.stringify(item)
+  const { stringify, write } = route.response.format
+  return stringify?.(item) ?? JSON.stringify(write(item))
 }
 
 /** @throws {CommitOutcomeUnknownError} when a write fails after some items. These items have taken effect. */
@@ -116,7 +118,11 @@ function linesFraming(reply: FastifyReply): Framing {
     headers: { 'content-type': 'application/json' },
     isEager: true,
     heartbeat: '\n',
-    item: (item) => `${serialize(reply, item)}\n`,
+    item: (item) =>
+      (item instanceof Page ? item.items : [item]).reduce<string>(
+        (text, each) => `${text}${serialize(reply, each)}\n`,
+        '',
+      ),
     failure: (json) => (reply.request.headers['x-pinset-stream-errors'] === 'inline' ? `${json}\n` : ''),
   }
 }

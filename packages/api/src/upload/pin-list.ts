@@ -14,7 +14,7 @@ import {
   type PinListProgress,
   type PinOptions,
 } from '@pinset/interface'
-import { readLines } from '@pinset/model'
+import { type Line, readLineBatches } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { Call } from '../endpoint.ts'
@@ -22,7 +22,11 @@ import { bodyChunks } from './body-chunks.ts'
 
 type ListCall = Call<string, typeof PINS.pinMany.query>
 
-const MAX_LINE_CHARACTERS = 262_144
+const LINE_OPTIONS = {
+  maxCharacters: 262_144,
+  isStrict: true,
+  toError: (problem: string) => new InvalidRequestError(`${problem}; check that this is the right file`),
+}
 const MAX_REFUSED = 1000
 
 /** @param pinOptions - apply to all pins. */
@@ -42,39 +46,37 @@ export async function* pinList(call: ListCall, pinOptions: Partial<PinOptions>):
     refusedCount += 1
     hasNews = true
   }
+  /** @returns null if the line is skipped or refused. */
+  const readLine = ({ text, line, isComplete }: Line): ListedPin | null => {
+    if (replace === true && !isComplete) {
+      throw new InvalidRequestError(
+        `nothing was unpinned, because the list may be cut off: line ${line} has no line break at its end; if the list is complete, add one`,
+      )
+    }
+    if (refusedCount >= MAX_REFUSED) {
+      throw new InvalidRequestError(
+        `line ${line} and all after it were not read, because ${refusedCount} lines before it are wrong; correct the list and repeat the request`,
+      )
+    }
+    try {
+      const request = read(text)
+      if (request !== null) return checkOwner(request, onlyOwner)
+      skipped += 1
+      hasNews = true
+    } catch (error) {
+      if (replace === true && dryRun !== true)
+        throw new InvalidRequestError(`nothing was unpinned, because line ${line} is wrong: ${messageOf(error)}`)
+      refuse(line, messageOf(error))
+    }
+    return null
+  }
   const requests = async function* (): AsyncGenerator<ListedPin & { readonly line: number }> {
-    const lines = readLines(bodyChunks({ ...call, signal: AbortSignal.any([signal, reading.signal]) }), {
-      maxCharacters: MAX_LINE_CHARACTERS,
-      isStrict: true,
-      toError: (problem) => new InvalidRequestError(`${problem}; check that this is the right file`),
-    })
-    for await (const { text, line, isComplete } of lines) {
-      if (replace === true && !isComplete) {
-        throw new InvalidRequestError(
-          `nothing was unpinned, because the list may be cut off: line ${line} has no line break at its end; if the list is complete, add one`,
-        )
+    const chunks = bodyChunks({ ...call, signal: AbortSignal.any([signal, reading.signal]) })
+    for await (const lines of readLineBatches(chunks, LINE_OPTIONS)) {
+      for (const each of lines) {
+        const request = readLine(each)
+        if (request !== null) yield Object.assign(request, { line: each.line })
       }
-      if (refusedCount >= MAX_REFUSED) {
-        throw new InvalidRequestError(
-          `line ${line} and all after it were not read, because ${refusedCount} lines before it are wrong; correct the list and repeat the request`,
-        )
-      }
-      let request: ListedPin | null
-      try {
-        request = read(text)
-        if (request === null) {
-          skipped += 1
-          hasNews = true
-          continue
-        }
-        checkOwner(request, onlyOwner)
-      } catch (error) {
-        if (replace === true && dryRun !== true)
-          throw new InvalidRequestError(`nothing was unpinned, because line ${line} is wrong: ${messageOf(error)}`)
-        refuse(line, messageOf(error))
-        continue
-      }
-      yield { ...request, line }
     }
   }
   /** Its refused lines are in the order of the list. */
@@ -100,8 +102,8 @@ export async function* pinList(call: ListCall, pinOptions: Partial<PinOptions>):
   if (hasNews) yield report()
 }
 
-function checkOwner({ owner }: ListedPin, onlyOwner: string | undefined): void {
-  if (onlyOwner === undefined || owner === onlyOwner) return
+function checkOwner(request: ListedPin, onlyOwner: string | undefined): ListedPin {
+  if (onlyOwner === undefined || request.owner === onlyOwner) return request
   throw new InvalidRequestError(
     `only an administrator may import the pins of another owner; to make them your own, add --owner ${onlyOwner || LOCAL_USER}`,
   )

@@ -7,11 +7,13 @@ import { stat } from 'node:fs/promises'
 
 import { CommandError } from '../command-error.ts'
 import { stoppedPeer } from '../connection/target.ts'
-import { type Context, LINES_IN_WRITE } from '../context.ts'
+import type { Context } from '../context.ts'
 import { writeFileOnce } from '../files/write-file.ts'
 import { example } from '../options/arguments.ts'
 import { visibleJsonLines } from '../output/format.ts'
 import { importCommand } from './import.ts'
+
+const LINES_IN_WRITE = 256
 
 export function stateCommand(context: Context): Command {
   const exportState = new Command('export')
@@ -32,13 +34,13 @@ async function exportPins(context: Context, path: string | undefined): Promise<v
   const found = path === undefined ? null : await stat(path).catch(() => null)
   if (found?.isDirectory() === true) throw new CommandError(`${path} is a folder; name a file`)
   const directory = stoppedPeer(context.options, context.io.env)
-  const pins =
+  const batches =
     directory === null
       ? context.client.jsonLines.exportRequests({ signal })
       : requestsToLines((await context.io.loadPeer()).storedPins({ directory, signal }))
   let count = 0
   const chunks = async function* (): AsyncGenerator<Uint8Array> {
-    for await (const lines of inBatches(pins, LINES_IN_WRITE)) {
+    for await (const lines of batches) {
       // A list that is cut off must not end with a line break. Then `--replace` refuses it.
       yield Buffer.from(`${count === 0 ? '' : '\n'}${visibleJsonLines(lines)}`)
       count += lines.length
@@ -61,6 +63,7 @@ async function exportPins(context: Context, path: string | undefined): Promise<v
   context.note(`wrote ${countText(count, 'pin')}${where}${source}`)
 }
 
-async function* requestsToLines(requests: AsyncIterable<ExportedRequest>): AsyncGenerator<string> {
-  for await (const request of requests) yield JSON.stringify(EXPORTED_REQUEST.write(request))
+async function* requestsToLines(requests: AsyncIterable<ExportedRequest>): AsyncGenerator<readonly string[]> {
+  for await (const batch of inBatches(requests, LINES_IN_WRITE))
+    yield batch.map((request) => JSON.stringify(EXPORTED_REQUEST.write(request)))
 }

@@ -31,7 +31,10 @@ export function visibleJson(value: unknown): string {
 
 /** Joins lines that are JSON already, and escapes them like `visibleJson`. */
 export function visibleJsonLines(texts: readonly string[]): string {
-  return texts.join('\n').replaceAll(
+  const joined = texts.join('\n')
+  // This test takes half the time of the search below.
+  if (!/[^\n -~]/u.test(joined)) return joined
+  return joined.replaceAll(
     // oxlint-disable-next-line no-control-regex -- all control characters except the line break
     /[\0-\t\v-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu,
     (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,

@@ -37,6 +37,9 @@ export function viewOf(
         .sort((a, b) => Buffer.compare(a.pin.cid.bytes, b.pin.cid.bytes))
         .slice(0, limit)
     },
+    async *pages(range) {
+      for await (const record of this.pins(range)) yield [record]
+    },
     find: async (cids) => cids.map((cid) => byCid.get(cid.toString())),
     async *requests(select) {
       const all = records.flatMap(({ requests }) => requests).sort((a, b) => b.createdMs - a.createdMs)

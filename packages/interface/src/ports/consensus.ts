@@ -106,6 +106,8 @@ export interface PinsetView extends AsyncDisposable {
   held(peerId: PeerId): { readonly allocated: number; readonly everywhere: number } & SizeSum
   /** Pins in the order of their CID bytes. */
   pins(options?: PinsOptions): AsyncIterable<PinRecord>
+  /** The same pins, some hundred at a time, which is faster for long lists. No page is empty. */
+  pages(options?: PinsOptions): AsyncIterable<readonly PinRecord[]>
   /** The records of these CIDs, in order. Undefined: not pinned. */
   find(cids: readonly CID[]): Promise<readonly (PinRecord | undefined)[]>
   /** Reads only an index. `find` gives the options. */
