@@ -8,8 +8,8 @@ export const consensusDriverMutants: readonly Mutant[] = [
     id: 'c-old-state-is-written-once-its-rows-are-read',
     breaks: 'P38',
     file: `${replica}/driver/applier.ts`,
-    find: '    if (this.#isSuperseded) return\n',
-    replace: '',
+    find: 'if (this.#isSuperseded || this.#closed) return',
+    replace: 'if (this.#closed) return',
     harm: 'A slow write changes a state that a snapshot has replaced. The peer cannot apply any more entries.',
     test: { file: 'packages/replica/test/driver/applier.test.ts' },
   },
@@ -22,8 +22,8 @@ export const consensusDriverMutants: readonly Mutant[] = [
     and: [
       {
         file: `${replica}/driver/applier.ts`,
-        find: '    if (this.#isSuperseded) return\n',
-        replace: '    if (this.#isSuperseded) return void (this.#isSuperseded = false)\n',
+        find: 'if (this.#isSuperseded || this.#closed) return',
+        replace: 'if (this.#isSuperseded || this.#closed) return void (this.#isSuperseded = false)',
       },
     ],
     harm: 'Entries from before a snapshot wait to be applied after it. The peer cannot apply any more entries.',

@@ -71,8 +71,8 @@ export const consensusMutants: readonly Mutant[] = [
     id: 'c-compaction-before-the-state-is-synced',
     breaks: 'P11',
     file: `${replica}/driver/applier.ts`,
-    find: 'if (compact !== null || state.needsSync',
-    replace: 'if (state.needsSync',
+    find: '    await this.#write({ sync: true })\n    if (this.#closed ||',
+    replace: '    if (this.#closed ||',
     harm: 'The log is compacted, and then a crash removes the same entries from the state.',
   },
   {

@@ -97,7 +97,6 @@ function createWrites(
       checkEnoughPeers(consensus, options.replicationFactorMin)
     },
     async pin(given, options) {
-      // An ordinary pin is proposed without waiting for anything.
       const isUpload = options?.isUpload === true
       const valid = isUpload
         ? await withSize(components, validatePinRequest(given), options)

@@ -71,7 +71,7 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
     super({ ...components, machine }, init)
     this.whileLeading(expiry(this, this.clocks, components))
     this.events.on('entries:apply', ({ revision }) => {
-      // A later entry has failed halfway.
+      // Drop the changes of an entry that was rolled back.
       const applied = changes.splice(0).filter((change) => change.revision <= revision)
       for (const [at, change] of applied.entries())
         if (applied[at + 1]?.revision === change.revision) Object.assign(change, { more: true })

@@ -86,7 +86,7 @@ export interface StateMachine<Command, Outcome> {
   keys?(command: Command): readonly RowName[]
   /**
    * Runs on the leader, before the log. Adds what is not deterministic, such as random numbers. Throw to refuse the command: the caller gets a
-   * `RefusedError` with the message. It can run more than once for a command, also on different leaders. A promise that takes longer than
+   * `RefusedError` with the message. It can run more than once for a command, also on different leaders. On the caller's own peer, the command has not passed `decode` yet. A promise that takes longer than
    * `leaderWaitMs` may be given up.
    */
   prepare?(command: Command, context: PrepareContext): Command | Promise<Command>
@@ -94,7 +94,7 @@ export interface StateMachine<Command, Outcome> {
    * Changes the rows, and returns the outcome for the caller. It must use only its arguments: no clock, randomness, I/O or other variables. To
    * refuse a command here, return an outcome that says so.
    *
-   * If it throws, the peer halts before this command and keeps its log. Correct the program, and start the peer again.
+   * If it throws, the peer halts before the entry with this command, and keeps its log. Correct the program, and start the peer again.
    */
   apply(command: Command, context: ApplyContext): Outcome
 }

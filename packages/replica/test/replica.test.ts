@@ -51,6 +51,11 @@ describe('a state that is written behind', () => {
     expect(await peer.replica.propose({ key: 'a', value: '' })).toMatchObject({ outcome: '\uFFFD' })
   })
 
+  it('refuses to read through a copy of a table, which would miss the newest rows', async () => {
+    const { replica } = await TestReplica.found(notes, UNWRITTEN)
+    await expect(replica.get({ ...NOTES }, ['a'])).rejects.toThrow('the table note is unknown')
+  })
+
   it('sends the event of an entry before a read shows it, also while the entry is synced', async () => {
     const peer = await TestReplica.found(notes, UNWRITTEN)
     const [disk, isSyncing] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
@@ -151,7 +156,7 @@ describe('a state machine that throws', () => {
       rows.set(table, key, 'x'.repeat(MAX_ROW_BYTES + 1))
       return null
     }
-    const peer = await TestReplica.found({ ...notes, tables: [table], apply })
+    const peer = await TestReplica.found({ ...notes, tables: [table], keys: () => [], apply })
     await peer.replica.propose({ key: 'a', value: '1' })
     expect(await peer.halted()).toMatch(/failed to encode a row: a row of the table note has \d+ bytes/)
     await expect(list(peer)).rejects.toThrow(StoppedError)
@@ -190,7 +195,7 @@ describe('tables', () => {
   it('must be declared', async () => {
     const peer = await TestReplica.found({ ...notes, tables: [NOTES] })
     await expect(peer.replica.propose({ key: 'a', value: '1', isSetting: true })).rejects.toThrow(
-      'add it to the tables',
+      'is unknown; use the object',
     )
     expect(() => peer.replica.all(NOTES)).toThrow('inMemory: true')
   })

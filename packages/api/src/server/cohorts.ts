@@ -1,7 +1,7 @@
 import type { RequestListener } from 'node:http'
 
-/** With more requests, the leader would be idle while its followers write them. With fewer, the log would have more entries. */
-const MAX_COHORT = 100
+/** Requests per cohort. A larger cohort delays its log entry; a smaller one makes more entries. */
+const MAX_COHORT = 128
 
 /**
  * Handles the requests of one turn of the event loop together, after all of them were read. The code of each stage then stays in the caches of the

@@ -1,7 +1,7 @@
 /**
  * Applies committed entries to the state, in the order of the log. It is the only writer of the state.
  *
- * Callers learn about an index as soon as the state at that index can be read. The state reaches the disk a moment later; after a crash, the peer
+ * Listeners learn about an index as soon as the state at that index can be read. The state reaches the disk a moment later; after a crash, the peer
  * applies the log again.
  */
 import { type Logger, type StateMeta, type StateSnapshot, StoppedError } from '@pinset/interface'
@@ -222,7 +222,7 @@ export class Applier<Command, Outcome> {
       if (!this.#isSuperseded) throw err
       logger.warn('a state that is being replaced could not be read', { err })
     })
-    if (this.#isSuperseded) return
+    if (this.#isSuperseded || this.#closed) return
     const applied: AppliedEntry<Outcome>[] = []
     try {
       for (const each of decoded) applied.push(state.transaction(() => applyEntry(machine, state, each)))
@@ -239,18 +239,16 @@ export class Applier<Command, Outcome> {
     const { appliedIndex } = state.position
     if (appliedIndex % CHECKPOINT_ENTRIES === 0) this.#checkpoints.add(this.meta())
     if (!this.#closed) handler.changed()
-    const compact = this.#compactIndex(appliedIndex)
-    // Sync before the log is compacted, because it must keep all entries that a crash could remove from the state. Sync new members, too: a peer
-    // that has lost its log needs them to find its cluster.
-    if (compact !== null || state.needsSync || applied.some(({ membership }) => membership !== null))
-      await this.#write({ sync: true })
+    // A peer that has lost its log needs the newest members to find its cluster.
+    if (state.needsSync || applied.some(({ membership }) => membership !== null)) await this.#write({ sync: true })
     else if (state.size >= MAX_UNWRITTEN_ROWS) this.#writeChanges()
     else this.#cancelWrite ??= clock.setTimer(this.#init.writeBehindMs, () => this.#writeChanges())
     this.#reportedIndex = appliedIndex
     if (this.#closed) return
     handler.applied(applied)
     input({ kind: 'applied', index: appliedIndex })
-    if (compact !== null) this.#compact(compact)
+    const compact = this.#isSuperseded ? null : this.#compactIndex(appliedIndex)
+    if (compact !== null) this.#compact(compact).catch(() => {}) // A failed write has halted the peer.
   }
 
   /** Begin to write, if the state has changed since the last write. */
@@ -291,10 +289,14 @@ export class Applier<Command, Outcome> {
     return index > this.#baseIndex ? index : null
   }
 
-  #compact(index: Index): void {
+  /** Runs in the background. It syncs the state first, because the log must keep all entries that a crash could remove from the state. */
+  async #compact(index: Index): Promise<void> {
+    const state = this.#state
     const share = (this.#reportedIndex - index) / Math.max(1, this.#reportedIndex - this.#baseIndex)
     this.#bytesSinceBase = Math.floor(this.#bytesSinceBase * share)
     this.#baseIndex = index
+    await this.#write({ sync: true })
+    if (this.#closed || this.#state !== state) return
     this.#components.logger.debug('compacting the log', { index })
     this.#components.input({ kind: 'compact', index })
   }

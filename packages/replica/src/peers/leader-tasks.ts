@@ -1,6 +1,7 @@
 /** Membership changes that peers make by themselves: the leader promotes and demotes peers, and each peer updates its own record. */
 import type { LeaderTask, LinkReport, Member, MembershipAt, PeerId } from '@pinset/interface'
 
+import { LOG_LIMITS } from '../codec/limits.ts'
 import { type MembershipChange, type Newcomer } from '../codec/membership-change.ts'
 import type { LocalReplica } from '../local-replica.ts'
 import { sameMember } from '../membership/next-membership.ts'
@@ -121,7 +122,14 @@ export function describeSelf(
   { peerId, name, site = '', addresses = dialer.listenAddresses() }: ReplicaInit,
 ): Newcomer {
   const { storageId } = storage.identity
-  return { peerId, storageId, name, site, addresses, supportedVersion: machine.version ?? 1 }
+  return {
+    peerId,
+    storageId,
+    name,
+    site,
+    addresses: addresses.slice(0, LOG_LIMITS.maxAddressesPerMember),
+    supportedVersion: machine.version ?? 1,
+  }
 }
 
 /** Keeps the record of this peer in the membership up to date: name, site, addresses and version. */

@@ -2,7 +2,7 @@
  * Sends snapshots to followers that need entries from before the start of the log.
  *
  * The sender keeps one snapshot of the state open for each such follower, so that a broken transfer can be resumed. The log must not be
- * compacted past the index of an open snapshot. Each `needed` gets the response `snapshotOpened`, or with `snapshotSent` and
+ * compacted past the index of an open snapshot. After each `needed`, the core gets `snapshotOpened`, or `snapshotSent` with
  * `received: false`.
  */
 import type { Logger, StateMeta, StateSnapshot } from '@pinset/interface'

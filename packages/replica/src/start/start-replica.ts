@@ -1,8 +1,17 @@
 /** Starts a replica with its storage and its transport, from a directory, multiaddrs and a secret. */
-import { InvalidRequestError, type Logger, type MultiaddrText, type PeerId, silentLogger } from '@pinset/interface'
+import {
+  InvalidRequestError,
+  type Logger,
+  type Membership,
+  PREPARED_INVITATION,
+  type MultiaddrText,
+  type PeerId,
+  silentLogger,
+} from '@pinset/interface'
 import { createStorage, hasStorage, LevelEnvironment, lockDirectory, readClusterFile } from '@pinset/storage'
 import {
   createTransport,
+  parseAnyMultiaddr,
   parsePeerMultiaddr,
   peerIdOf,
   type SharedNodeTransportInit,
@@ -10,6 +19,7 @@ import {
 } from '@pinset/transport'
 import { randomUUID } from 'node:crypto'
 
+import { isPrepared } from '../membership/invitations.ts'
 import type { ReplicaComponents } from '../ports.ts'
 import { Replica } from '../replica.ts'
 import { type JoinInit, type ReplicaInit, timingOf } from '../settings.ts'
@@ -43,7 +53,7 @@ export type StartNetwork =
 export interface StartSettings extends Pick<ReplicaInit, 'site' | 'electionTimeoutMs' | 'heartbeatMs' | 'limits'> {
   /** For the key and the database of this node. It is created if it is missing. Never copy it, and never put an old copy back. */
   readonly directory: string
-  /** 64 random hex digits, the same on all nodes. Whoever has them can join the cluster. */
+  /** 64 random hex digits, the same on all nodes. Whoever has them can join the cluster. They cannot be changed later. */
   readonly secret: string
   readonly mode: StartMode
   /** A name for people. A node that joins with the name of a member that is off replaces this member. @default none */
@@ -74,14 +84,14 @@ export interface NodeFactory<Node> {
 
 /** How the transport gets its libp2p node. */
 type NodeOptions = Pick<TransportInit, 'privateKey' | 'listen' | 'announce'> | Pick<SharedNodeTransportInit, 'libp2p'>
-type StartableNode = Pick<Replica<unknown, unknown>, 'admission' | 'start' | 'leadAlone' | 'stop'>
+type StartableNode = Pick<Replica<unknown, unknown>, 'admission' | 'peers' | 'start' | 'leadAlone' | 'stop'>
 
 // oxlint-disable-next-line no-console -- Without a logger, nobody would learn why a node cannot join.
 const CONSOLE: Logger = { ...silentLogger, warn: console.warn, error: console.error }
 
 /**
  * Starts one node of a replicated state machine. Resolves when the node listens and can serve local reads. `replica.ready()` also waits until it is a
- * member and has a leader. If the start fails, nothing keeps running, and the directory is unlocked.
+ * member and has a leader. After a crash, local reads can lack the last writes until then. If the start fails, nothing keeps running, and the directory is unlocked.
  *
  * @throws {InvalidRequestError} when an option is wrong, or the directory belongs to another node.
  * @throws {LockedError} when another node uses the directory.
@@ -110,7 +120,7 @@ export async function startNode<Node extends StartableNode>(
 ): Promise<RunningNode<Node>> {
   const { directory, mode, name = '', site = '', logger = CONSOLE } = options
   const prepared = parsePreparedSecret(options.secret)
-  const join = mode.kind === 'join' ? parseJoin(mode.addresses, prepared.ticket) : null
+  const join = mode.kind === 'join' ? parseJoin(mode.addresses, prepared.ticket, options) : null
   const { electionTimeoutMs } = timingOf(options)
   const owned: Owned = []
   try {
@@ -125,12 +135,15 @@ export async function startNode<Node extends StartableNode>(
 
     const { addressBook, random, ...parts } = await openDirectory({ environment, logger }, owned)
     const secrets = [prepared.secret]
-    const transport = await createTransport({ logger }, { ...network, secrets, addressBook, electionTimeoutMs })
+    // The address book has only TCP addresses.
+    const known = 'libp2p' in network ? {} : { addressBook }
+    const transport = await createTransport({ logger }, { ...network, ...known, secrets, electionTimeoutMs })
     owned.push(() => transport.stop())
     const replica = factory.create(
       { ...parts, raftTransport: transport, rpc: transport, dialer: transport, logger },
       { ...options, peerId, name, random, join },
     )
+    checkSecret(replica.peers().membership, prepared.ticket)
     await transport.start(replica.admission)
     owned.push(() => replica.stop())
     await replica.start()
@@ -143,9 +156,19 @@ export async function startNode<Node extends StartableNode>(
   }
 }
 
-function parseJoin(addresses: readonly MultiaddrText[], ticket: Uint8Array): JoinInit {
+function parseJoin(addresses: readonly MultiaddrText[], ticket: Uint8Array, network: StartNetwork): JoinInit {
   if (addresses.length === 0) throw new InvalidRequestError('the mode "join" needs the address of at least one member')
-  return { addresses: addresses.map((address) => parsePeerMultiaddr(address).text), ticket }
+  const parse = 'libp2p' in network ? parseAnyMultiaddr : (address: string) => parsePeerMultiaddr(address).text
+  return { addresses: addresses.map(parse), ticket }
+}
+
+/** The secret in the log replaces the given one. Without this check, an operator would believe that a leaked secret is no longer valid. */
+function checkSecret(membership: Membership, ticket: Uint8Array): void {
+  if (membership.invitations.some(({ name }) => name === PREPARED_INVITATION) && !isPrepared(membership, ticket)) {
+    throw new InvalidRequestError(
+      'the cluster in this directory has another secret; start the node with that secret. To change it, create a new cluster and copy the data',
+    )
+  }
 }
 
 async function openIdentity(

@@ -97,12 +97,11 @@ export class AppliedState implements Rows {
   }
 
   set<Value>(table: Table<Value>, key: Key, value: Value | undefined): void {
-    if (this.#tables?.has(table) === false)
-      throw new TypeError(`the table ${table.name} is unknown; add it to the tables of the state machine`)
     const cell = this.#load(table, key)
     // A later command must read the same value, whether the row is written by then or not.
     const isKept = value === undefined || table.encodeLater === true
     const stored = isKept ? value : table.decode(encodeRow(table, value), cell.key)
+    if (!isKept) table.indexKeys?.(stored as Value) // If it throws, the command must fail now.
     this.#undo.push([cell, cell.value])
     cell.value = stored
     this.#unhashed.add(cell)
@@ -198,6 +197,11 @@ export class AppliedState implements Rows {
   }
 
   #find(table: Table<unknown>, id: string): Cell | undefined {
+    // Another object with the same name would find the rows on disk, but not the newer ones.
+    if (this.#tables?.has(table) === false)
+      throw new TypeError(
+        `the table ${table.name} is unknown; use the object that is in the tables of the state machine`,
+      )
     let cell = this.#cells.get(table)?.get(id)
     for (const cells of this.#unwritten) cell ??= cells.get(table)?.get(id)
     return cell

@@ -31,13 +31,13 @@ interface Taken<Command> {
 /** Some hundred commands: a peer applies them in a few milliseconds. One larger command has an entry for itself. */
 const MAX_ENTRY_BYTES = 32 * 1024
 /** The bytes for the length and the serial of a command, at most. So an entry never has more than `maxBatchCommands`. */
-const MIN_COMMAND_BYTES = Math.ceil(MAX_ENTRY_BYTES / LOG_LIMITS.maxBatchCommands)
+const COMMAND_OVERHEAD_BYTES = Math.ceil(MAX_ENTRY_BYTES / LOG_LIMITS.maxBatchCommands)
 const TAKEN: LeaderResponse = { kind: 'taken' }
 
 export class Proposer<Command> {
   readonly #replica: LocalReplica<Command>
   readonly #clocks: MemberClocks
-  /** Commands are prepared together in the next turn of the driver. Between other work, each would take three times as long. */
+  /** Commands are prepared together in the next turn of the driver, so that this code stays in the caches of the processor. */
   readonly #submitted: (readonly [ProposedCommand<Command>, Respond])[] = []
   /** The commands whose `prepare` has returned a promise, with their deadlines. The oldest is first. */
   readonly #preparing = new Map<Respond, number>()
@@ -164,7 +164,7 @@ export class Proposer<Command> {
       )
     })
     this.#waiting.push({ requestId, command, bytes, keys, respond })
-    this.#waitingBytes += bytes.length + MIN_COMMAND_BYTES
+    this.#waitingBytes += bytes.length + COMMAND_OVERHEAD_BYTES
   }
 
   /** Propose what waits, at the beginning of a turn of the driver. */
@@ -180,7 +180,7 @@ export class Proposer<Command> {
     let bytes = 0
     let count = 0
     for (const taken of this.#waiting) {
-      const size = bytes + taken.bytes.length + MIN_COMMAND_BYTES
+      const size = bytes + taken.bytes.length + COMMAND_OVERHEAD_BYTES
       if (count > 0 && (size > MAX_ENTRY_BYTES || taken.keys.some((key) => used.has(key)))) break
       for (const key of taken.keys) used.add(key)
       bytes = size

@@ -255,6 +255,18 @@ describe('Applier', () => {
     expect(store.writes).toEqual(['10 synced', '11 synced', '17 synced'])
   })
 
+  it('responses do not wait for the sync before a compaction', async () => {
+    const { apply, store, inputs, told } = setUp({ compactAfterEntries: 10, trailingEntries: 3 })
+    await apply(founding)
+    const disk = store.hold()
+    await apply(...writes(2, 11))
+    await apply(writeEntry(12))
+    expect([told.at(-1), compacted(inputs)]).toEqual(['applied 12', []])
+    disk.resolve()
+    await settle()
+    expect(compacted(inputs)).toEqual([8])
+  })
+
   it('the log is compacted by bytes too, and keeps at most half of it then', async () => {
     const { apply, inputs } = setUp({ compactAfterBytes: 500 })
     await apply(founding, ...writes(2, 20))

@@ -38,8 +38,8 @@ async function start(directory: string, settings: Settings = {}, network: StartN
   return node
 }
 
-async function ownNode() {
-  const node = await createNode(ANY_PORT)
+async function ownNode(options = ANY_PORT) {
+  const node = await createNode(options)
   onTestFinished(() => node.stop())
   await node.start()
   return node
@@ -118,6 +118,23 @@ describe('startReplica()', () => {
     expect(again.replica.status().clusterId).toBe(others[0]?.replica.status().clusterId)
     expect((await again.replica.propose(1)).outcome).toBe(8)
   }, 60_000)
+
+  it('refuses another secret for its cluster', async () => {
+    const directory = await newDirectory()
+    await (await start(directory)).stop()
+    await expect(start(directory, { secret: 'cd'.repeat(32) })).rejects.toThrow('has another secret')
+    expect((await (await start(directory)).replica.propose(1)).outcome).toBe(1)
+  })
+
+  it('lets a node of a program join that has many addresses, also of other transports @long', async () => {
+    const many = { listen: Array.from({ length: 20 }, () => '/ip4/127.0.0.1/tcp/0') }
+    const founder = await start(await newDirectory(), {}, { libp2p: await ownNode(many) })
+    const addresses = [`/ip4/127.0.0.1/udp/1/quic-v1/p2p/${founder.peerId}`, founder.addresses[0] ?? '']
+    const libp2p = await ownNode(many)
+    const joining = await start(await newDirectory(), { mode: { kind: 'join', addresses } }, { libp2p })
+    await joining.replica.ready()
+    expect((await joining.replica.propose(4)).outcome).toBe(4)
+  })
 
   it('refuses a directory that is in use', async () => {
     const directory = await newDirectory()

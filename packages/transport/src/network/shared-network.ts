@@ -111,7 +111,9 @@ export class SharedNetwork implements Network {
   listenAddresses(): readonly MultiaddrText[] {
     const all = this.#node.getMultiaddrs()
     const reachable = all.filter((address) => !isLoopback(address))
-    return (reachable.length > 0 ? reachable : all).map(String)
+    const texts = (reachable.length > 0 ? reachable : all).map(String)
+    // A member has room for only some addresses, so the direct ones come first.
+    return texts.toSorted((a, b) => Number(a.includes('/p2p-circuit')) - Number(b.includes('/p2p-circuit')))
   }
 
   /** Sends a proof for each secret. The response has the proof of the other side for one of them, or is empty. */
