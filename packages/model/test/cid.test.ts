@@ -20,7 +20,7 @@ describe('cid.ts', () => {
   })
 
   it('accepts the same texts in base32 as multiformats', () => {
-    const texts = fc.string({ unit: fc.constantFrom(...'aaabeq27A1=ü'), maxLength: 6 })
+    const texts = fc.string({ unit: fc.constantFrom(...'aaabeq27A1=ü'.split('')), maxLength: 6 })
     fc.assert(
       fc.property(fc.constantFrom('bafkqa', 'bafkqaaa', 'bafkqaal', 'bafkqaat'), texts, (start, end) => {
         expect(attempt(() => parseCid(start + end))?.bytes).toEqual(attempt(() => CID.parse(start + end))?.bytes)
