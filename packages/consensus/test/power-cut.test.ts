@@ -16,6 +16,7 @@ it('after a power cut a peer lists the acknowledged pins at once, without any ot
     await survivor.start()
     expect(survivor.status.leader).toBeNull()
     expect(await namesIn(await survivor.consensus.state())).toEqual(expect.arrayContaining(names))
+    expect((await survivor.consensus.unapplied()).lastIndex).toBe(survivor.consensus.lastIndex())
   } finally {
     await cluster.stop()
   }
