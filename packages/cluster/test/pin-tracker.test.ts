@@ -197,6 +197,19 @@ describe('PinTracker', () => {
       expect(await tracker.guardCollection(async () => ipfs.pinned.size, new AbortController().signal)).toBe(1)
     })
 
+    it('does not pin a copy again that a hand-over removes just before a garbage collection', async () => {
+      await startTracker({ retryDelayMs: 600_000, isAllocatedHere: ({ allocations }) => allocations.length === 0 })
+      const pin = pinOf('moved', { bytes: 1 })
+      ipfs.local.add(pin.cid.toString())
+      consensus.put(pin)
+      await becomes(pin, 'pinned')
+      consensus.put({ ...pin, allocations: [memberOf('other').peerId] })
+      await eventually(async () => expect(await responseFor(pin)).toMatchObject({ attemptCount: 1 }))
+      // The hand-over deletes the row only after the pin.
+      ipfs.pinned.clear()
+      expect(await tracker.guardCollection(async () => ipfs.pinned.size, new AbortController().signal)).toBe(0)
+    })
+
     it('removes an adopted pin with its CID, but adopts only what the pinset has', async () => {
       await startTracker()
       const pins = [pinOf('listed'), pinOf('not in the pinset')] as const

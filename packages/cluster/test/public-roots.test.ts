@@ -37,7 +37,8 @@ function start(maxChanges?: number, consensus = new FakeConsensus()) {
     },
   }
   const store = { instance: 'one', damagedPins: [], damagedBlocks: 0 }
-  const watch = { store, onCheck: () => () => {}, check: () => new Promise<never>(() => {}) }
+  const health = { identity: { id: 'node', addresses: [] }, error: '' } as const
+  const watch = { store, onCheck: () => () => {}, check: async () => health }
   const privateContent = { check: async () => [] }
   const pace = new WritePace()
   const following = new PublicRoots(
@@ -46,7 +47,7 @@ function start(maxChanges?: number, consensus = new FakeConsensus()) {
   )
   const stop = (): Promise<void> => following.stop()
   void following.start()
-  return { consensus, roots, calls, pace, [Symbol.asyncDispose]: stop }
+  return { consensus, access, following, roots, calls, pace, [Symbol.asyncDispose]: stop }
 }
 
 describe('PublicRoots', () => {
@@ -104,6 +105,19 @@ describe('PublicRoots', () => {
       ),
       { numRuns: 40 },
     )
+  })
+
+  it('flushes the pins that wait, although new ones arrive during each call', async () => {
+    await using node = start()
+    expect(await node.following.flush()).toBe(true)
+    const { setRoots } = node.access
+    node.access.setRoots = (...call) => {
+      node.consensus.put(pinOf(`film ${node.calls.length}`))
+      return setRoots(...call)
+    }
+    node.consensus.put(pinOf('diary'))
+    expect(await node.following.flush()).toBe(true)
+    expect(node.roots.has(cidOf('diary').toString())).toBe(true)
   })
 
   it('publishes nothing before the peer has caught up', async () => {

@@ -137,9 +137,10 @@ export class PublicContent implements Startable {
 
   /** A recursive public pin that contains this CID, as far as the IPFS node of this peer shows it. @throws {Error} when this is not certain. */
   async parentOf(cid: CID, options: AbortOptions): Promise<CID | undefined> {
-    const knowsPins = this.#hasCaughtUp && (await this.#components.roots?.flush())
+    const { roots } = this.#components
+    const isNodeCurrent = this.#hasCaughtUp && (roots === undefined || (await roots.flush()))
     const { grant } = await this.#pinAbove(cid, undefined, options)
-    const isCertain = knowsPins ?? this.#blocks.isComplete
+    const isCertain = isNodeCurrent && (roots !== undefined || this.#blocks.isComplete)
     if (grant === undefined && !isCertain) throw new Error('this peer has not read all its public pins')
     return grant?.cid
   }

@@ -49,7 +49,7 @@ export class PublicRoots implements Startable {
   #instance: string | undefined
   /** When the next batch of public pins may begin, as in `performance.now()`. */
   #nextBatchMs = 0
-  /** Resolved and replaced whenever the node knows all pins. */
+  /** Resolves when the node has got all pins that wait now. */
   #flushed = Promise.withResolvers<void>()
 
   constructor(components: PublicRootsComponents, maxChanges = MAX_CHANGES) {
@@ -155,16 +155,16 @@ export class PublicRoots implements Startable {
       const roots = takeBatch(this.#urgent).map(([, root]) => root)
       await access.setRoots(roots, 'changes', { signal })
     }
-    if (this.#published.size === 0 && this.#pages === 'none') {
-      // The node may have restarted meanwhile.
-      if (this.#instance !== watch.store?.instance) return 0
-      this.#flushed.resolve()
-      this.#flushed = Promise.withResolvers()
-      return IDLE_MS
-    }
-    const waitMs = Math.max(pace.putOffMs(), this.#nextBatchMs - performance.now())
+    const isIdle = this.#published.size === 0 && this.#pages === 'none'
+    const waitMs = isIdle ? 0 : Math.max(pace.putOffMs(), this.#nextBatchMs - performance.now())
     if (waitMs > 0) return waitMs
-    await this.#sendPublic(signal)
+    // In a stream, new pins arrive during each batch. Only later callers of `flush` wait for them.
+    const flushed = this.#pages === 'none' && this.#published.size <= BATCH_ROOTS ? this.#flushed : undefined
+    if (flushed !== undefined) this.#flushed = Promise.withResolvers()
+    if (!isIdle) await this.#sendPublic(signal)
+    // A node that has restarted meanwhile needs the whole pinset first.
+    flushed?.resolve(this.#instance === watch.store?.instance ? undefined : this.#flushed.promise)
+    if (isIdle) return IDLE_MS
     // A rest of the worker would delay urgent changes too.
     this.#nextBatchMs = performance.now() + pace.gatherMs()
     return 0

@@ -16,7 +16,7 @@ export interface BatchComponents {
   readonly logger: Logger
 }
 
-/** A pin that was moved before its first step waits for a hand-over, and may have the only copy. */
+/** Includes `unpin_queued`, because a pin can move to other peers before this peer has pinned its stored content. */
 const UNFINISHED: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error', 'unpin_queued']
 
 /** Runs one batch of the queues `new` and `unpin`. The pins come first, because they may need blocks of the removed pins. */
@@ -113,8 +113,16 @@ export async function pinWaiting(
     const rows: readonly Row[] = await table.list(UNFINISHED, after, BATCH_ROWS)
     after = rows.at(-1)?.cid ?? null
     if (after === null) return
-    const fitting = rows.flatMap(({ cid, errorCode }) => (errorCode === 'ERR_NO_SPACE' ? [] : cid))
-    const records = (await consensus.find(fitting, { signal })).records.filter((record) => record !== undefined)
-    await ipfs.pinStored(await quotas.admitStored(records, signal), { isThorough: true, signal })
+    const fitting = rows.filter(({ errorCode }) => errorCode !== 'ERR_NO_SPACE')
+    const { records } = await consensus.find(
+      fitting.map(({ cid }) => cid),
+      { signal },
+    )
+    const waiting = fitting.flatMap(({ queue, mode }, at) => {
+      const record = records[at]
+      // The node has pinned a complete copy already, and its hand-over may be removing that pin now.
+      return record === undefined || (queue === 'hand-over' && mode === record.pin.mode) ? [] : record
+    })
+    await ipfs.pinStored(await quotas.admitStored(waiting, signal), { isThorough: true, signal })
   }
 }

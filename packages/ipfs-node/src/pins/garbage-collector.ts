@@ -185,7 +185,7 @@ export class GarbageCollector {
     const signal = await this.#waitForPermit()
     if (signal.aborted) return false
     const { logger } = this.#components
-    // The peer's work counts for the share too. But a peer that was stuck for a day must not cause a rest of nine days.
+    // The rest lasts nine times as long as the work. The wait for the peer counts as work, but for at most 30 s.
     const sinceMs = Math.max(askedMs, performance.now() - PERMIT_MS)
     let blocks = 0
     let hasFreed = false
