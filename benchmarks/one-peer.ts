@@ -1,7 +1,8 @@
 /**
- * One peer with 10 million pins: the import, its memory, a restart after a stop and after a kill, and lists. The pins are of content that nobody has.
+ * One peer with 10 million pins: the import, its memory, a restart, and a full list. The pins are of content that nobody has.
  *
  *     npm run bench -- one-peer
+ *     npm run bench -- one-peer --all    also `pinset ls`, an export, and garbage collection after a kill; this takes hours
  *     npm run bench -- one-peer --pins 100000 --program OTHER/packages/cli/bin/pinset.js
  *
  * Needs Linux, and 1 GB of disk for each million pins.
@@ -18,7 +19,11 @@ import { cpuSecondsOf, memoryText, runCommand } from './support/usage.ts'
 import { say, secondsSince } from './support/watched-cluster.ts'
 
 const { values } = parseArgs({
-  options: { pins: { type: 'string', default: '10000000' }, program: { type: 'string', default: PINSET } },
+  options: {
+    pins: { type: 'string', default: '10000000' },
+    program: { type: 'string', default: PINSET },
+    all: { type: 'boolean', default: false },
+  },
 })
 const pins = Number(values.pins)
 
@@ -34,9 +39,11 @@ await run('status')
 await run('status', `photo-${pins - 1}.jpg`)
 await restart('stop')
 await run('pin', 'ls', '--json')
-await run('ls')
-await run('state', 'export', join(cluster.directory, 'export.ndjson'))
-await restart('kill')
+if (values.all) {
+  await run('ls')
+  await run('state', 'export', join(cluster.directory, 'export.ndjson'))
+  await restart('kill')
+}
 
 async function run(...args: readonly string[]): Promise<void> {
   const before = cpuSecondsOf(peer)

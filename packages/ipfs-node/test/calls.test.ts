@@ -202,7 +202,7 @@ describe('blocks', () => {
     await paused.next()
     for await (const _ of node.ipfs.blocks(cids));
     expect(reads.mock.calls.length - cids.length).toBeLessThanOrEqual(16)
-    await paused.return?.()
+    await paused.return(undefined)
   })
 
   it('end with the reason of their signal, also if it has a code', async () => {
