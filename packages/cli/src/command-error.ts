@@ -2,12 +2,7 @@
 
 import { constants } from 'node:os'
 
-export const EXIT = Object.freeze({
-  ok: 0,
-  requestProblem: 1,
-  refused: 2,
-  timedOut: 62,
-})
+export const EXIT = { ok: 0, requestProblem: 1, refused: 2, timedOut: 62 } as const
 
 export const DISK_FULL = 'the disk is full; free some space, then run the command again'
 

@@ -1,5 +1,5 @@
 /** The global options, the client for the API, and the output. Every command uses them. */
-import { createClient, type PinsetClient } from '@pinset/client'
+import { createClient, type Fetch, type PinsetClient } from '@pinset/client'
 import { once } from 'node:events'
 
 import { CommandError, DISK_FULL, OutputClosedError } from './command-error.ts'
@@ -35,8 +35,9 @@ export type OnClosedOutput = 'continue' | 'end' | 'fail'
 export class Context {
   readonly io: Io
   readonly progress: ProgressLine
-  #options: GlobalOptions = {}
-  #onClosedOutput: OnClosedOutput = 'continue'
+  /** These two are set after the command line was parsed, before the command runs. */
+  options: GlobalOptions = {}
+  onClosedOutput: OnClosedOutput = 'continue'
   #signal: AbortSignal | null = null
   #client: PinsetClient | undefined
   #names: PinNames | undefined
@@ -51,14 +52,8 @@ export class Context {
     })
   }
 
-  /** Called after the command line was parsed, before the command runs. */
-  configure(options: GlobalOptions, onClosedOutput: OnClosedOutput): void {
-    this.#onClosedOutput = onClosedOutput
-    this.#options = options
-  }
-
   get json(): boolean {
-    return this.#options.json === true
+    return this.options.json === true
   }
 
   /** A person reads the output: it goes to a terminal, and is not JSON. */
@@ -66,27 +61,23 @@ export class Context {
     return !this.json && this.io.stdout.isTTY === true
   }
 
-  get options(): GlobalOptions {
-    return this.#options
-  }
-
   get directory(): string {
-    return dataDirectoryOf(this.#options, this.io.env)
+    return dataDirectoryOf(this.options, this.io.env)
   }
 
   /** Aborted when the user interrupts the command or `--timeout` is over. */
   get signal(): AbortSignal {
-    const { timeout } = this.#options
+    const { timeout } = this.options
     this.#signal ??=
       timeout === undefined ? this.io.interrupt : AbortSignal.any([this.io.interrupt, AbortSignal.timeout(timeout)])
     return this.#signal
   }
 
   get timeoutText(): string {
-    return this.#options.timeout === undefined ? 'some minutes' : `${this.#options.timeout / 1000} s`
+    return this.options.timeout === undefined ? 'some minutes' : `${this.options.timeout / 1000} s`
   }
 
-  /** The client for the peer of this command. @throws {CommandError} when no such peer runs. */
+  /** The client for the peer of this command. Each request ends with `signal`. @throws {CommandError} when no such peer runs. */
   get client(): PinsetClient {
     return (this.#client ??= this.connect())
   }
@@ -97,20 +88,22 @@ export class Context {
   }
 
   /** Looks for the peer again, which may have restarted. @param options - may name another peer than the global options. */
-  connect(options: Pick<GlobalOptions, 'data' | 'api'> = this.#options): PinsetClient {
-    const client = createClient({ ...targetOf(options, this.io.env), fetch: fetchOverHttp })
+  connect(options: Pick<GlobalOptions, 'data' | 'api'> = this.options): PinsetClient {
+    const fetch: Fetch = (url, { signal, ...init }) =>
+      fetchOverHttp(url, { ...init, signal: signal ? AbortSignal.any([signal, this.signal]) : this.signal })
+    const client = createClient({ ...targetOf(options, this.io.env), fetch })
     if (this.progress.isShown) setTimeout(() => void this.#explainWaiting(client), EXPLAIN_AFTER_MS).unref()
     return client
   }
 
   /** The URL of the API for other machines. Undefined: the same as for this command. */
   get publicUrl(): string | undefined {
-    return targetOf(this.#options, this.io.env).publicUrl
+    return targetOf(this.options, this.io.env).publicUrl
   }
 
   /** Names the peers that are missing, because changes wait for them. */
   async #explainWaiting(client: PinsetClient): Promise<void> {
-    const status = await client.cluster({ signal: this.signal }).catch(() => null)
+    const status = await client.cluster().catch(() => null)
     if (status?.relation === 'member' && status.quorum.reachable < status.quorum.size)
       this.note(`still waiting: ${quorumText(status)}`)
   }
@@ -139,8 +132,8 @@ export class Context {
   }
 
   #handle(error: unknown): void {
-    if (!(error instanceof OutputClosedError) || this.#onClosedOutput === 'end') throw error
-    if (this.#onClosedOutput === 'fail')
+    if (!(error instanceof OutputClosedError) || this.onClosedOutput === 'end') throw error
+    if (this.onClosedOutput === 'fail')
       throw new CommandError('the output was closed before its end; send it to a file, or to a program that reads all')
   }
 

@@ -1,8 +1,8 @@
 /** The layout of `--help`. What people need every day comes first. */
 import { type Command, Help, type HelpConfiguration, Option } from 'commander'
 
-/** Commands by the heading of their group. */
-export type CommandGroups = Readonly<Record<string, readonly Command[]>>
+/** The names of commands by the heading of their group. */
+type CommandGroups = Readonly<Record<string, Readonly<Record<string, unknown>>>>
 
 /** A command with more options than this shows them in groups. */
 const MAX_UNGROUPED_OPTIONS = 6
@@ -60,23 +60,15 @@ function programHelp(program: Command, help: Help, common: CommandGroups, rare: 
     const width = Math.max(11, ...rows.map(([term]) => term.length))
     return `${heading}\n${rows.map(([term, text]) => `${help.formatItem(term, width, text, help)}\n`).join('')}`
   }
-  return [
-    `Usage: ${help.commandUsage(program)}\n`,
-    `${program.description()}\n`,
-    ...Object.entries(common).map(([heading, commands]) =>
-      section(
-        heading,
-        commands.map((command) => [command.name(), help.subcommandDescription(command)]),
-      ),
-    ),
+  const summaries = program.commands.map((command) => [command.name(), help.subcommandDescription(command)] as const)
+  const groups = Object.entries(common).map(([heading, group]) =>
     section(
-      'More commands:',
-      Object.entries(rare).map(([topic, commands]) => [topic, commands.map((command) => command.name()).join(', ')]),
+      heading,
+      summaries.filter(([name]) => name in group),
     ),
-    section(
-      'Options of all commands:',
-      program.options.map((option) => [option.flags, option.description]),
-    ),
-    ENDING,
-  ].join('\n')
+  )
+  const topics = Object.entries(rare).map(([topic, group]) => [topic, Object.keys(group).join(', ')] as const)
+  const options = program.options.map(({ flags, description }) => [flags, description] as const)
+  const sections = [...groups, section('More commands:', topics), section('Options of all commands:', options)]
+  return [`Usage: ${help.commandUsage(program)}\n`, `${program.description()}\n`, ...sections, ENDING].join('\n')
 }

@@ -1,158 +1,142 @@
 /** All commands with their options and help. */
-import { Command } from 'commander'
+import { Argument, Command as Parser, Option } from 'commander'
 import { readFileSync } from 'node:fs'
 
 import { CommandError } from './command-error.ts'
-import { addCommand } from './commands/add.ts'
-import { clusterCommand } from './commands/cluster.ts'
-import { completeCommand, completionCommand } from './commands/completion.ts'
-import { configCommand } from './commands/config.ts'
-import { duCommand } from './commands/du.ts'
-import { initCommand } from './commands/init.ts'
-import { invitationsCommand, inviteCommand } from './commands/invite.ts'
-import { ipfsCommand } from './commands/ipfs.ts'
-import { leadCommand } from './commands/lead.ts'
-import { leaveCommand } from './commands/leave.ts'
-import { linkCommand } from './commands/link.ts'
-import { idCommand, peersCommand, versionCommand } from './commands/peers.ts'
-import { pinCommand } from './commands/pin.ts'
-import { publishCommand, unpublishCommand } from './commands/publish.ts'
-import { catCommand, getCommand, lsCommand } from './commands/read.ts'
-import { rebalanceCommand } from './commands/rebalance.ts'
-import { removeCommand } from './commands/remove.ts'
-import { serviceCommand } from './commands/service.ts'
-import { startCommand } from './commands/start.ts'
-import { stateCommand } from './commands/state.ts'
-import { retryCommand, statusCommand } from './commands/status.ts'
-import { usersCommand } from './commands/users.ts'
-import { verifyCommand } from './commands/verify.ts'
-import { diffCommand, rollbackCommand, versionsCommand } from './commands/versions.ts'
-import { watchCommand } from './commands/watch.ts'
-import type { Context, GlobalOptions, OnClosedOutput } from './context.ts'
-import { type CommandGroups, helpLayout } from './help.ts'
-import { duration, example } from './options/arguments.ts'
+import type { Command, Parameter, ParameterTable } from './command.ts'
+import { ADD } from './commands/add.ts'
+import { CLUSTER } from './commands/cluster.ts'
+import { COMPLETION, createCompleteCommand } from './commands/completion.ts'
+import { CONFIG } from './commands/config.ts'
+import { DU } from './commands/du.ts'
+import { INIT } from './commands/init.ts'
+import { INVITATIONS, INVITE } from './commands/invite.ts'
+import { IPFS } from './commands/ipfs.ts'
+import { LEAD } from './commands/lead.ts'
+import { LEAVE } from './commands/leave.ts'
+import { LINK } from './commands/link.ts'
+import { ID, PEERS, VERSION } from './commands/peers.ts'
+import { PIN_GROUP } from './commands/pin.ts'
+import { PUBLISH, UNPUBLISH } from './commands/publish.ts'
+import { CAT, GET, LS } from './commands/read.ts'
+import { REBALANCE } from './commands/rebalance.ts'
+import { REMOVE } from './commands/remove.ts'
+import { SERVICE } from './commands/service.ts'
+import { START } from './commands/start.ts'
+import { STATE } from './commands/state.ts'
+import { RETRY, STATUS } from './commands/status.ts'
+import { USERS } from './commands/users.ts'
+import { VERIFY } from './commands/verify.ts'
+import { DIFF, ROLLBACK, VERSIONS } from './commands/versions.ts'
+import { WATCH } from './commands/watch.ts'
+import type { Context, GlobalOptions } from './context.ts'
+import { helpLayout } from './help.ts'
+import { duration } from './options/arguments.ts'
 
-const { version: VERSION } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')) as {
+const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')) as {
   version: string
 }
 
-/** All other commands continue. So a new command is never cut short by mistake. */
-const ON_CLOSED_OUTPUT: Readonly<Record<string, OnClosedOutput>> = {
-  'pinset cat': 'end',
-  'pinset diff': 'end',
-  'pinset ls': 'end',
-  'pinset pin ls': 'end',
-  'pinset status': 'end',
-  'pinset watch': 'end',
-  'pinset invite': 'fail',
-  'pinset state export': 'fail',
-  'pinset users add': 'fail',
+/** The help describes each of these commands. */
+const COMMON = {
+  'Everyday commands:': {
+    add: ADD,
+    status: STATUS,
+    ls: LS,
+    get: GET,
+    rm: { ...REMOVE, alias: 'remove' },
+    versions: VERSIONS,
+    rollback: ROLLBACK,
+    publish: PUBLISH,
+  },
+  'Set up a cluster:': { init: INIT, start: START, invite: INVITE, cluster: CLUSTER, users: USERS },
+}
+
+/** The help only names these commands, so that it fits on a screen. */
+const RARE = {
+  'files:': { cat: CAT, diff: DIFF, du: DU, link: LINK, pin: PIN_GROUP, unpublish: UNPUBLISH },
+  'machines:': { peers: PEERS, invitations: INVITATIONS, id: ID, leave: LEAVE, version: VERSION },
+  'operation:': { watch: WATCH, verify: VERIFY, retry: RETRY, rebalance: REBALANCE, state: STATE, ipfs: IPFS },
+  'system:': { config: CONFIG, service: SERVICE, completion: COMPLETION, lead: LEAD },
 }
 
 /** `onUsageError` gets the messages of commander about a wrong command line. */
-export function createProgram(context: Context, onUsageError: (text: string) => void): Command {
+export function createProgram(context: Context, onUsageError: (text: string) => void): Parser {
   const { stdout } = context.io
   const print = (text: string): void => void stdout.write(text)
-  const common = commonCommands(context)
-  const rare = rareCommands(context)
-  const program = new Command('pinset')
+  const program = new Parser('pinset')
     .description('Keep your files alive on several machines.')
     .option('--data <dir>', 'data directory (env PINSET_PATH, default ~/.pinset)')
     .option('--api <url>', 'use the peer at this URL (env PINSET_API, PINSET_TOKEN)')
     .option('--json', 'print JSON, one document per line')
     .option('--timeout <duration>', 'wait only this long for the response, such as 30s', duration)
-    .version(VERSION, '-V, --version', 'print the version of this program')
+    .version(version, '-V, --version', 'print the version of this program')
     .helpOption('-h, --help', 'show this help')
-    .configureHelp(helpLayout(common, rare))
-    .configureOutput({
-      writeOut: print,
-      writeErr: print,
-      outputError: onUsageError,
-    })
+    .configureHelp(helpLayout(COMMON, RARE))
+    .configureOutput({ writeOut: print, writeErr: print, outputError: onUsageError })
     .helpCommand(false) // `run` replaces it
     .exitOverride()
-    .hook('preAction', (_program, command) => {
-      const options = command.optsWithGlobals<GlobalOptions>()
-      context.configure(options, ON_CLOSED_OUTPUT[wordsOf(command)] ?? 'continue')
-      checkNotEmpty(command, options)
-    })
     .addHelpText('afterAll', ({ command }) =>
       command.parent === null ? '' : '\n`pinset --help` shows the options of all commands, such as --data and --json.',
     )
-  for (const command of [...Object.values(common), ...Object.values(rare)].flat())
-    program.addCommand(inheriting(command, program))
-  for (const command of [retryCommand(context, 'recover'), completeCommand(context, program)])
-    program.addCommand(inheriting(command, program), { hidden: true })
+  for (const commands of Object.values({ ...COMMON, ...RARE })) addCommands(program, commands, context)
+  // `ipfs-cluster-ctl` has the name `recover`.
+  addCommands(program, { recover: { ...RETRY, isHidden: true }, complete: createCompleteCommand(program) }, context)
   return program
 }
 
-function commonCommands(context: Context): CommandGroups {
-  const remove = example(removeCommand(context), 'pinset rm photos', 'pinset rm photos@2', 'pinset rm photos --keep 3')
-  return {
-    'Everyday commands:': [
-      addCommand(context),
-      statusCommand(context),
-      lsCommand(context),
-      getCommand(context),
-      remove.alias('remove'),
-      versionsCommand(context),
-      rollbackCommand(context),
-      publishCommand(context),
-    ],
-    'Set up a cluster:': [
-      initCommand(context),
-      startCommand(context),
-      inviteCommand(context),
-      clusterCommand(context),
-      usersCommand(context),
-    ],
+function addCommands(parent: Parser, commands: Readonly<Record<string, Command>>, context: Context): void {
+  for (const [name, command] of Object.entries(commands)) {
+    const { summary = '', description, usage, alias, examples = [], isDefault = false, isHidden = false, run } = command
+    const parser = parent
+      .command(name, { isDefault, hidden: isHidden })
+      .summary(summary)
+      .description(description)
+      .helpCommand(false)
+    if (usage !== undefined) parser.usage(usage)
+    if (alias !== undefined) parser.alias(alias)
+    for (const [syntax, parameter] of listParameters(command.arguments))
+      parser.addArgument(withValues(new Argument(syntax, parameter.about), parameter))
+    for (const [syntax, parameter] of listParameters(command.options)) parser.addOption(toOption(syntax, parameter))
+    const heading = `\nExample${examples.length === 1 ? '' : 's'}:`
+    if (examples.length > 0) parser.addHelpText('after', [heading, ...examples].join('\n  $ '))
+    addCommands(parser, command.commands ?? {}, context)
+    if (run === undefined) continue
+    parser.action(async (...values: unknown[]) => {
+      context.options = parser.optsWithGlobals()
+      context.onClosedOutput = command.onClosedOutput ?? 'continue'
+      checkNotEmpty(parser, context.options)
+      await run(context, ...(values as never[]))
+    })
   }
 }
 
-function rareCommands(context: Context): CommandGroups {
-  return {
-    'files:': [
-      catCommand(context),
-      diffCommand(context),
-      duCommand(context),
-      linkCommand(context),
-      pinCommand(context),
-      unpublishCommand(context),
-    ],
-    'machines:': [
-      peersCommand(context),
-      invitationsCommand(context),
-      idCommand(context),
-      leaveCommand(context),
-      versionCommand(context),
-    ],
-    'operation:': [
-      watchCommand(context),
-      verifyCommand(context),
-      retryCommand(context, 'retry'),
-      rebalanceCommand(context),
-      stateCommand(context),
-      ipfsCommand(context),
-    ],
-    'system:': [configCommand(context), serviceCommand(context), completionCommand(context), leadCommand(context)],
-  }
+function listParameters(table: ParameterTable = {}): [syntax: string, Parameter][] {
+  return Object.entries(table).map(([syntax, each]) => [syntax, typeof each === 'string' ? { about: each } : each])
 }
 
-function wordsOf(command: Command): string {
-  return command.parent === null ? command.name() : `${wordsOf(command.parent)} ${command.name()}`
+function toOption(syntax: string, parameter: Parameter): Option {
+  const { about, conflicts = [], implies, group, isHidden = false } = parameter
+  const option = new Option(syntax, about).conflicts(conflicts).hideHelp(isHidden)
+  if (implies !== undefined) option.implies(implies)
+  if (group !== undefined) option.helpGroup(group)
+  return withValues(option, parameter)
+}
+
+function withValues<Target extends Argument | Option>(
+  target: Target,
+  { parse, choices, default: usual }: Parameter,
+): Target {
+  if (choices !== undefined) target.choices(choices)
+  if (parse !== undefined) target.parseArg = parse as never
+  if (usual !== undefined) target.default(parse?.(usual, undefined as never) ?? usual, parse && usual)
+  return target
 }
 
 /** For example, `pinset init --data "$DIR"` must not use the current directory. */
-function checkNotEmpty(command: Command, { data, api }: GlobalOptions): void {
+function checkNotEmpty(command: Parser, { data, api }: GlobalOptions): void {
   // These two commands take the words of another command line, which may be empty.
   const isPassing = ['complete', 'lead'].includes(command.name())
   if (data === '' || api === '' || (command.args.includes('') && !isPassing))
     throw new CommandError('an argument is empty; perhaps a variable of your shell is not set')
-}
-
-/** Commander passes settings only to commands that it creates itself, so copy them. */
-function inheriting(command: Command, parent: Command): Command {
-  command.copyInheritedSettings(parent).helpCommand(false)
-  for (const child of command.commands) inheriting(child, command)
-  return command
 }

@@ -56,31 +56,28 @@ function tell(io: Io, json: boolean, message: string, status: number, details: r
   io.stderr.write(`${text}\n`)
 }
 
-function report(error: unknown, context: Context): number {
+/** An error of the client has one of these fields. */
+type Failure = Error & { readonly status?: number; readonly mayHaveTakenEffect?: boolean }
+
+function report(error: unknown, { io, json, timeoutText }: Context): number {
   if (error instanceof OutputClosedError) return EXIT.ok
   if (error instanceof CommanderError) return isHelp(error) ? EXIT.ok : EXIT.requestProblem
-  const { interrupt } = context.io
-  if (interrupt.aborted) return exitCodeOf(interrupt.reason)
-  const { message, code, status } = described(error, context)
-  tell(context.io, context.json, message, status, error instanceof CommandError ? error.details : [])
-  return code
-}
-
-function described(error: unknown, context: Context): { message: string; code: number; status: number } {
-  if (error instanceof CommandError) return { message: error.message, code: error.exitCode, status: 0 }
-  if (!(error instanceof Error)) return { message: String(error), code: EXIT.requestProblem, status: 0 }
-  if (error.name === 'TimeoutError') {
-    return {
-      message: `no answer within ${context.timeoutText}; check \`pinset cluster status\`, or allow more with --timeout`,
-      code: EXIT.timedOut,
-      status: 0,
-    }
-  }
-  const { status = 0, mayHaveTakenEffect } = error as {
-    readonly status?: number
-    readonly mayHaveTakenEffect?: boolean
-  }
-  const isUnknown = status === 504 || mayHaveTakenEffect === true
-  const code = isUnknown ? EXIT.timedOut : status > 0 ? EXIT.refused : EXIT.requestProblem
-  return { message: error.message === '' ? error.name : error.message, code, status }
+  if (io.interrupt.aborted) return exitCodeOf(io.interrupt.reason)
+  const {
+    name,
+    message,
+    status = 0,
+    mayHaveTakenEffect,
+  }: Failure = error instanceof Error ? error : new Error(String(error))
+  const late = `no answer within ${timeoutText}; check \`pinset cluster status\`, or allow more with --timeout`
+  tell(
+    io,
+    json,
+    name === 'TimeoutError' ? late : message || name,
+    status,
+    error instanceof CommandError ? error.details : [],
+  )
+  if (error instanceof CommandError) return error.exitCode
+  if (name === 'TimeoutError' || status === 504 || mayHaveTakenEffect === true) return EXIT.timedOut
+  return status > 0 ? EXIT.refused : EXIT.requestProblem
 }

@@ -83,13 +83,12 @@ export async function waitForStatus(
   const startMs = performance.now()
   let nextLineMs = options.isQuiet === true ? QUIET_MS : 0
   let { retries = false } = options
-  const read = { signal, ...(options.minRevision === undefined ? {} : { minRevision: options.minRevision }) }
   try {
     for (let polls = 1; ; polls += 1) {
       // A peer that is switched off must not delay a wait that needs only some peers. The limit grows, for slow networks.
       const isHurried = options.isQuiet === true && performance.now() - startMs < QUIET_MS
       const peerTimeoutMs = isHurried ? Math.round(FIRST_PEER_TIMEOUT_MS + performance.now() - startMs) : undefined
-      const info = await client.status(cid, { ...read, peerTimeoutMs })
+      const info = await client.status(cid, { minRevision: options.minRevision, peerTimeoutMs, signal })
       const waitedMs = performance.now() - startMs
       progress = progressOf(info, options)
       if (progress.done >= progress.wanted) return { info, summary: `${label}: ${progress.text}` }
@@ -211,7 +210,7 @@ export function warnOfOneDisk(context: Context, info: GlobalPinInfo, name: strin
 export async function waitForAll(context: Context, idleMs = MOST_IDLE_MS): Promise<void> {
   const { client, signal } = context
   const report = lineReporter(context)
-  const { members } = await client.cluster({ signal })
+  const { members } = await client.cluster()
   const mayMiss = new Set(members.filter(isSpare).map(({ peerId }) => peerId))
   let progress = ''
   let arrived = { pins: -1, bytes: 0 }
@@ -219,8 +218,7 @@ export async function waitForAll(context: Context, idleMs = MOST_IDLE_MS): Promi
   try {
     for (let pauseMs = FIRST_POLL_MS; ; pauseMs = Math.min(SLOWEST_POLL_MS, pauseMs * 1.5)) {
       const peers: PeerInfo[] = []
-      for await (const peer of client.peers({ signal }))
-        if (peer.pins !== null || !mayMiss.has(peer.id)) peers.push(peer)
+      for await (const peer of client.peers()) if (peer.pins !== null || !mayMiss.has(peer.id)) peers.push(peer)
       const wanted = Math.max(...peers.map(({ pins }) => (pins === null ? 0 : countProgress(pins).all)))
       const isDone = peers.every(({ pins }) => pins !== null && countProgress(pins).done === wanted)
       const isFirst = progress === ''
@@ -260,7 +258,7 @@ function arrivedOn(peers: readonly PeerInfo[]): { readonly pins: number; readonl
 }
 
 async function missingPins(context: Context): Promise<readonly string[]> {
-  const texts = (await findProblemPins(context, ['pin_error'], MOST_MISSING + 1)).map((info) => {
+  const texts = (await findProblemPins(context.client, ['pin_error'], MOST_MISSING + 1)).map((info) => {
     const { text, errors } = progressOf(info, { target: 'pinned', limit: 0 })
     return [`${info.name || info.cid.toString()}: ${text}`, ...errors].join('; ')
   })

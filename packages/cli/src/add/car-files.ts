@@ -19,7 +19,7 @@ export async function uploadCarFiles(
   paths: readonly string[],
   optionsOf: (path: string) => ClientAddOptions,
 ): Promise<Uploaded> {
-  const { client, signal } = context
+  const { client } = context
   const totalBytes = paths.reduce((sum, path) => sum + sizeOf(path), 0)
   const report = transferReporter(context, 'adding')
   let bytes = 0
@@ -37,13 +37,13 @@ export async function uploadCarFiles(
   const options = optionsOf(paths[0] ?? '')
   // One request has one name for its pins. If the names differ, each root gets its own request afterwards.
   const pinsLater = options.noPin !== true && paths.some((path) => optionsOf(path).pin?.name !== options.pin?.name)
-  const added = await client.add(files, { ...options, ...(pinsLater && { noPin: true }), format: 'car', signal })
+  const added = await client.add(files, { ...options, ...(pinsLater && { noPin: true }), format: 'car' })
   if (added.length === 0)
     throw new CommandError('nothing was pinned, because no file names a root; add all parts with one command')
   noteUnlinked(context, added[0])
   const roots: AddedRoot[] = []
   for (const root of added) {
-    const pinned = pinsLater ? await pinRoot(client, root.cid, { ...optionsOf(root.path), signal }) : root
+    const pinned = pinsLater ? await pinRoot(client, root.cid, { ...optionsOf(root.path) }) : root
     roots.push({ ...root, ...pinned, path: root.path, dagBytes: root.dagBytes })
   }
   return { roots, files: paths.length, bytes, unreadable: 0, changed: 0 }

@@ -43,19 +43,11 @@ export interface SourceOptions {
   readonly ownDirectories: readonly { readonly stats: Stats; readonly what: string }[]
 }
 
-export interface ListEvents {
-  /** @param what - what the entry is, such as a socket. */
-  readonly onSkip: (source: string, what: string) => void
-  /** The entry was deleted after its directory was listed. It is not missing. */
-  readonly onVanished: (source: string) => void
-  readonly onUnreadable: (reason: string) => void
-}
+/** Why an entry is not added. `vanished`: it was deleted after its directory was listed, so it is not missing. */
+export type Omission = 'skipped' | 'vanished' | 'unreadable'
 
-interface ReadEvents {
-  readonly onBytes: (bytes: number) => void
-  /** Gets the state of the file after its last byte was read. */
-  readonly onEnd: (stats: Stats) => void
-}
+/** Called for each entry that is not added, with a sentence for the user. */
+export type OnOmit = (why: Omission, text: string) => void
 
 /** Like `grep -r`, follows a symbolic link only if it is one of the paths. @throws {CommandError} when a path is wrong. */
 export function findPaths(paths: readonly string[]): Found[] {
@@ -85,9 +77,9 @@ export class Source {
   }
 
   /** The entries of a directory, sorted by name. @throws {UnreadableError} at once. */
-  list(directory: Found, events: ListEvents): Iterable<Found> {
+  list(directory: Found, onOmit: OnOmit): Iterable<Found> {
     const names = reading(directory.source, (path) => fs.readdirSync(path, 'latin1')).sort()
-    return this.#entries(directory, names, events)
+    return this.#entries(directory, names, onOmit)
   }
 
   /** The bytes of all files. `pause` is called for each directory. */
@@ -98,7 +90,10 @@ export class Source {
       if (!found.stats.isDirectory()) continue
       await pause()
       try {
-        bytes += await this.totalBytes(this.list(found, { onSkip() {}, onVanished() {}, onUnreadable() {} }), pause)
+        bytes += await this.totalBytes(
+          this.list(found, () => {}),
+          pause,
+        )
       } catch (error) {
         if (!(error instanceof UnreadableError)) throw error
       }
@@ -106,12 +101,12 @@ export class Source {
     return bytes
   }
 
-  /**
-   * The first `stats.size` bytes of a file. All pieces share one buffer.
-   *
-   * @throws {UnreadableError}
-   */
-  *read({ source, stats }: Found, { onBytes, onEnd }: ReadEvents): Generator<Uint8Array> {
+  /** The first `stats.size` bytes of a file. All pieces share one buffer. `onEnd` gets the state of the file after them. @throws {UnreadableError} */
+  *read(
+    { source, stats }: Found,
+    onBytes: (bytes: number) => void,
+    onEnd: (stats: Stats) => void,
+  ): Generator<Uint8Array> {
     // Without this flag, a pipe that has just replaced the file would block the command.
     const fd = reading(source, (path) => fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK))
     try {
@@ -129,7 +124,7 @@ export class Source {
     }
   }
 
-  *#entries(directory: Found, names: readonly string[], events: ListEvents): Generator<Found> {
+  *#entries(directory: Found, names: readonly string[], onOmit: OnOmit): Generator<Found> {
     for (const name of names) {
       const source = `${directory.source}/${name}`
       const path = `${directory.path}/${name}`
@@ -138,13 +133,13 @@ export class Source {
         stats = reading(source, (native) => fs.lstatSync(native))
       } catch (error) {
         if (!this.#isExcluded(path, false))
-          reportFailure(error as UnreadableError, { source, parent: directory }, events)
+          reportFailure(error as UnreadableError, { source, parent: directory }, onOmit)
         continue
       }
       if (this.#isExcluded(path, stats.isDirectory())) continue
       const what = this.#unwanted(stats)
       if (what === undefined) yield { name, source, path, stats, parent: directory }
-      else events.onSkip(toText(source), what)
+      else onOmit('skipped', `left out ${toText(source)}: it is ${what}`)
     }
   }
 
@@ -169,9 +164,10 @@ export const NOT_A_FILE = 'neither a file nor a directory'
 type Listed = Pick<Found, 'source' | 'parent'> & Partial<Pick<Found, 'stats'>>
 
 /** Reports an entry that could not be read, either as vanished or as unreadable. */
-export function reportFailure(error: UnreadableError, entry: Listed, events: ListEvents): void {
-  if (isGone(error) && wasDeleted(entry)) events.onVanished(toText(entry.source))
-  else events.onUnreadable(error.message)
+export function reportFailure(error: UnreadableError, entry: Listed, onOmit: OnOmit): void {
+  if (isGone(error) && wasDeleted(entry))
+    onOmit('vanished', `left out ${toText(entry.source)}: it was deleted meanwhile`)
+  else onOmit('unreadable', error.message)
 }
 
 function isGone(error: unknown): boolean {

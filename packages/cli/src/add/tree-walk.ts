@@ -12,7 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import {
   attributesOf,
   type Found,
-  type ListEvents,
+  type OnOmit,
   racyMs,
   refreshed,
   reportFailure,
@@ -26,7 +26,8 @@ import { type CachedDirectory, type CachedEntry, stampOf, type StatCache } from 
 /** How often a file is read if it changes meanwhile. */
 const MAX_READS = 2
 
-export interface WalkEvents extends ListEvents {
+export interface WalkEvents {
+  readonly onOmit: OnOmit
   /** A file has changed while it was read, so the added bytes may mix two versions. */
   readonly onChanged: (source: string) => void
   /** Bytes of files that were read or found in the cache. */
@@ -91,7 +92,7 @@ export class TreeWalk {
         onEntry(found, () => addedOf(found, entry), isNew ? 'new' : known.isStored ? 'stored' : 'missing')
       } catch (error) {
         if (!(error instanceof UnreadableError)) throw error
-        reportFailure(error, found, this.#init)
+        reportFailure(error, found, this.#init.onOmit)
       }
     }
     for (const name of gone) entries.delete(name)
@@ -107,7 +108,7 @@ export class TreeWalk {
 
   async #directory(found: Found, { entry, isStored }: Known): Promise<CachedEntry> {
     const { source, cache, builder } = this.#init
-    const children = source.list(found, this.#init)
+    const children = source.list(found, this.#init.onOmit)
     const directory = cache.open(found.path)
     const isComplete = isStored && entry?.cid === directory.cid
     const hasChanged = await this.#update(directory, children, isComplete)
@@ -137,13 +138,11 @@ export class TreeWalk {
       if (waitMs > 0 && waitMs < Infinity) await sleep(waitMs + 1, undefined, { signal })
       const stamp = stampOf(found.stats)
       const read = { bytes: 0, stamp: '' }
-      const pieces = source.read(found, {
-        onBytes(bytes) {
-          read.bytes += bytes
-          onBytes(bytes)
-        },
-        onEnd: (stats) => (read.stamp = stampOf(stats)),
-      })
+      const count = (bytes: number): void => {
+        read.bytes += bytes
+        onBytes(bytes)
+      }
+      const pieces = source.read(found, count, (stats) => (read.stamp = stampOf(stats)))
       const built = await builder.file(pieces, attributesOf(found.stats))
       if (read.stamp === stamp) return entryOf(built, waitMs < Infinity ? stamp : '')
       onBytes(-read.bytes)

@@ -16,6 +16,8 @@ import {
   findPaths,
   type Found,
   NOT_A_FILE,
+  type Omission,
+  type OnOmit,
   Source,
   type SourceOptions,
   toText,
@@ -71,11 +73,6 @@ interface Upload {
   sendsAll: boolean
 }
 
-interface Collected {
-  readonly events: WalkEvents
-  readonly leftOut: Readonly<Record<'skipped' | 'vanished', number>>
-}
-
 export class Uploader {
   /** The paths of each pin. */
   readonly uploads: readonly (readonly Found[])[]
@@ -102,17 +99,13 @@ export class Uploader {
   /** Builds an empty file, or folders without a file, and sends nothing. Undefined if there is content, or something cannot be read. */
   async buildEmpty(paths: readonly Found[]): Promise<Built | undefined> {
     const builder = createBuilder(this.#init.unixfs, () => this.#pause(this.#context.signal))
-    const events = {
-      onSkip() {},
-      onVanished() {},
-      onUnreadable(reason: string) {
-        throw new UnreadableError(reason)
-      },
+    const onOmit: OnOmit = (why, text) => {
+      if (why === 'unreadable') throw new UnreadableError(text)
     }
     const build = async (children: Iterable<Found>, parent?: Found): Promise<Built | undefined> => {
       const entries = []
       for (const child of children) {
-        const built = child.stats.isDirectory() ? await build(this.#source.list(child, events), child) : undefined
+        const built = child.stats.isDirectory() ? await build(this.#source.list(child, onOmit), child) : undefined
         if (built === undefined) return undefined
         entries.push({ name: Buffer.from(child.name, 'latin1'), ...built })
       }
@@ -142,16 +135,9 @@ export class Uploader {
     const isSmall = paths.length <= 1 && paths.every(({ stats }) => stats.isFile() && stats.size < MIN_CACHED_BYTES)
     const key = [paths.map(({ source }) => resolve(toText(source))), resolveOptions(this.#init.unixfs)]
     const cache = new StatCache(isSmall ? null : cacheDirectoryOf(io.env), key)
+    const upload: Upload = { paths, cache, optionsOf, seen: 0, files: [], directories: new Map(), sendsAll: false }
     try {
-      const uploaded = await this.#retrying({
-        paths,
-        cache,
-        optionsOf,
-        seen: 0,
-        files: [],
-        directories: new Map(),
-        sendsAll: false,
-      })
+      const uploaded = await this.#retrying(upload)
       this.#doneBytes += uploaded.bytes
       return uploaded
     } finally {
@@ -185,7 +171,7 @@ export class Uploader {
   async #attempt(upload: Upload): Promise<Uploaded> {
     const { unixfs, isWrapped, print } = this.#init
     const { paths, cache, optionsOf, files, directories } = upload
-    const counts: Counts = { files: 0, bytes: 0, unreadable: 0, changed: 0 }
+    const counts = { files: 0, bytes: 0, unreadable: 0, changed: 0, skipped: 0, vanished: 0 }
     const has = async (cids: readonly CID[], blocks: boolean, signal: AbortSignal): Promise<readonly boolean[]> => {
       if (upload.sendsAll || cids.length === 0) return []
       const result = await this.#context.client.has(cids, { blocks, signal })
@@ -199,7 +185,7 @@ export class Uploader {
       signal: this.#context.signal,
     })
     const { signal } = sender
-    const { leftOut, events } = this.#events(upload, counts)
+    const events = this.#events(upload, counts)
     const pause = (): Promise<void> | undefined =>
       this.#pause(signal, async () => {
         cache.saveIfDue()
@@ -210,7 +196,7 @@ export class Uploader {
     try {
       const walk = new TreeWalk({ ...events, source: this.#source, cache, builder, hasDags, pause, signal })
       const built = await walk.build(paths, isWrapped)
-      const { skipped, vanished } = leftOut
+      const { skipped, vanished } = counts
       if (skipped > MAX_NAMED) this.#note(`left out ${skipped - MAX_NAMED} more sockets, pipes or devices`)
       if (vanished > MAX_NAMED) this.#note(`left out ${vanished - MAX_NAMED} more files that were deleted meanwhile`)
       if (built === undefined) return { ...counts, roots: [] }
@@ -218,10 +204,8 @@ export class Uploader {
       await print?.([...files, ...directories.values()])
       const only = isWrapped ? undefined : paths[0]
       const contentBytes = only?.stats.isFile() === true ? counts.bytes : 0
-      return {
-        ...counts,
-        roots: [{ ...added, path: toText(only?.path ?? ''), contentBytes, dagBytes: built.dagBytes }],
-      }
+      const root = { ...added, path: toText(only?.path ?? ''), contentBytes, dagBytes: built.dagBytes }
+      return { ...counts, roots: [root] }
     } catch (error) {
       const reason: unknown = signal.aborted ? signal.reason : error
       throw reason
@@ -231,19 +215,11 @@ export class Uploader {
   }
 
   /** Counts the entries of one attempt, and collects those that have to be printed. */
-  #events(upload: Upload, counts: Counts): Collected {
+  #events(upload: Upload, counts: Counts & Record<Omission, number>): WalkEvents {
     const { isWrapped, print, printsAll } = this.#init
-    const leftOut = { skipped: 0, vanished: 0 }
-    const events: WalkEvents = {
-      onSkip: (source, what) => {
-        if ((leftOut.skipped += 1) <= MAX_NAMED) this.#note(`left out ${source}: it is ${what}`)
-      },
-      onVanished: (source) => {
-        if ((leftOut.vanished += 1) <= MAX_NAMED) this.#note(`left out ${source}: it was deleted meanwhile`)
-      },
-      onUnreadable: (reason) => {
-        counts.unreadable += 1
-        this.#note(reason)
+    return {
+      onOmit: (why, text) => {
+        if ((counts[why] += 1) <= MAX_NAMED || why === 'unreadable') this.#note(text)
       },
       onChanged: (source) => {
         counts.changed += 1
@@ -260,7 +236,6 @@ export class Uploader {
         else if (!isRepeated) upload.files.push(entry())
       },
     }
-    return { leftOut, events }
   }
 
   /** Lets the event loop and `meanwhile` run, if the command has been busy for long enough. */

@@ -1,134 +1,108 @@
 /** `pinset add`. */
 import type { AddedRoot, ClientAddOptions, ListedRequest } from '@pinset/client'
 import { ADDED, CHUNKER } from '@pinset/endpoints'
-import {
-  type AddedEntry,
-  HASH_NAMES,
-  type HashName,
-  PROFILE_NAMES,
-  type ProfileName,
-  type UnixfsOptions,
-} from '@pinset/interface'
+import { type AddedEntry, HASH_NAMES, PROFILE_NAMES, type UnixfsOptions } from '@pinset/interface'
 import { bytesText, countCopies, SAFE_COPIES, visibilityOf } from '@pinset/model'
-import { Command, Option } from 'commander'
 import { basename, resolve } from 'node:path'
 
-import { checkPlannedPins, mayHaveNewSource, type SafetyFlags, sourceOf } from '../add/safety-checks.ts'
+import { checkPlannedPins, mayHaveNewSource, sourceOf } from '../add/safety-checks.ts'
 import type { Counts, Uploaded } from '../add/uploader.ts'
 import { CommandError } from '../command-error.ts'
+import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
-import type { PinFlags } from '../options/arguments.ts'
 import {
   collected,
   duration,
-  example,
-  ifNewestOption,
-  keepOption,
-  ownerOption,
+  NAME_OPTION,
+  OWNER_OPTION,
   parsing,
   pinOptionsOf,
-  withPinFlags,
+  PLACEMENT_OPTIONS,
+  REPLICATION,
+  versionCount,
+  VISIBILITY_OPTIONS,
 } from '../options/arguments.ts'
-import { explainingConflict, ifNewestOf } from '../options/if-newest.ts'
+import { explainingConflict, IF_NEWEST_OPTION, ifNewestOf } from '../options/if-newest.ts'
 import { commandText, dateText, requestText, versionText, visible, visibleJson } from '../output/format.ts'
 import { wrapped } from '../output/table.ts'
 import { noteDomains, noteStronger, noteVainAllocations } from '../views/pin-notes.ts'
 import { checkPrivate } from '../views/still-public.ts'
 import { waitForSecondCopy, waitForStatus, warnOfOneDisk } from '../wait.ts'
 
-interface AddFlags extends PinFlags, SafetyFlags {
-  readonly keep?: number
-  readonly recursive?: boolean
-  readonly wrapWithDirectory?: boolean
-  readonly exclude?: readonly string[]
-  readonly profile?: ProfileName
-  readonly chunker?: string
-  readonly trickle?: boolean
-  readonly hash?: HashName
-  readonly rawLeaves?: boolean
-  readonly cidVersion?: '0' | '1'
-  readonly preserve: boolean
-  readonly format: 'unixfs' | 'car'
-  readonly pin: boolean
-  readonly quiet?: boolean
-  readonly quieter?: boolean
-  /** Undefined: wait for two copies. */
-  readonly wait?: boolean
-  readonly waitTimeout?: number
-}
+/** Also reads a size without `size-`. */
+const chunker = parsing((text) => CHUNKER.read(/^\d+$/u.test(text) ? `size-${text}` : text))
 
-export function addCommand(context: Context): Command {
-  const command = withPinFlags(
-    new Command('add')
-      .description(
-        'Keep files and folders on the machines of the cluster. A folder is added whole, with hidden files. Add it again to make a new version. The command ends when two machines have the content.',
-      )
-      .summary('Keep files and folders on the machines of the cluster')
-      .argument('<path...>', 'files and folders to add'),
-    null,
-  )
-    .addOption(keepOption('how many versions of the name stay from now on: a number, or all'))
-    .addOption(ifNewestOption())
-    .addOption(ownerOption())
-    .option('--new-source', 'add a version although the name came from another folder or machine')
-    .option('--allow-empty', 'add a version although the file or folder is empty now')
-    // Scripts that were written for ipfs-cluster-ctl use these two. With -r, they get its output: a line for each file.
-    .addOption(new Option('-r, --recursive').hideHelp())
-    .addOption(new Option('-H, --hidden').hideHelp())
-    .option('-w, --wrap-with-directory', 'put everything into one new directory, and pin that directory')
-    .option(
-      '--exclude <pattern>',
-      'leave out files that match this pattern, as in .gitignore; may be repeated',
-      collected,
-    )
-    .addOption(
-      new Option('--profile <name>', 'make the same CIDs as other programs with this profile; implies --no-preserve')
-        .choices(PROFILE_NAMES)
-        .implies({ preserve: false }),
-    )
-    .option(
-      '-s, --chunker <chunker>',
-      'how to cut files into blocks: size-N, or where the content changes: rabin-MIN-AVG-MAX, buzhash',
-      // Also reads a size without `size-`.
-      parsing((text) => CHUNKER.read(/^\d+$/u.test(text) ? `size-${text}` : text)),
-    )
-    .option('-t, --trickle', 'arrange the blocks of a file for reading it from the beginning to the end')
-    .addOption(new Option('--hash <function>', 'hash function of the CIDs, sha2-256 by default').choices(HASH_NAMES))
-    .option('--no-preserve', 'leave out dates and permissions; then the CIDs are the same as with `ipfs add`')
-    .addOption(
-      new Option('--raw-leaves', 'store the data of files in raw blocks; implies --no-preserve').implies({
-        preserve: false,
-      }),
-    )
-    .addOption(
-      new Option(
-        '--cid-version <version>',
-        'version of the CIDs, 0 by default; 1 with --no-preserve implies --raw-leaves',
-      ).choices(['0', '1']),
-    )
-    .addOption(
-      new Option(
-        '-f, --format <format>',
-        'car: the paths are CAR files, as `pinset get --format car` writes them; add what is in them',
-      )
-        .choices(['unixfs', 'car'])
-        .default('unixfs'),
-    )
-    .option('--no-pin', 'add the files without pinning them')
-    .option('-q, --quiet', 'print only CIDs')
-    .option('-Q, --quieter', 'print only the CIDs of the files and directories that you name')
-    .option('--wait', 'wait for all needed copies, not only for two')
-    .option('--no-wait', 'do not wait for a second peer to have the content')
-    .option('--wt, --wait-timeout <duration>', 'stop waiting for the peers after this time, such as 1m', duration)
-    .action((paths: readonly string[], flags: AddFlags) => add(context, paths, flags))
-  return example(
-    command,
+const OPTIONS = {
+  ...VISIBILITY_OPTIONS,
+  '--replication <copies>': REPLICATION,
+  ...PLACEMENT_OPTIONS,
+  ...NAME_OPTION,
+  '--keep <n>': { about: 'how many versions of the name stay from now on: a number, or all', parse: versionCount },
+  ...IF_NEWEST_OPTION,
+  ...OWNER_OPTION,
+  '--new-source': 'add a version although the name came from another folder or machine',
+  '--allow-empty': 'add a version although the file or folder is empty now',
+  // Scripts that were written for ipfs-cluster-ctl use these two. With -r, they get its output: a line for each file.
+  '-r, --recursive': { about: '', isHidden: true },
+  '-H, --hidden': { about: '', isHidden: true },
+  '-w, --wrap-with-directory': 'put everything into one new directory, and pin that directory',
+  '--exclude <pattern>': {
+    about: 'leave out files that match this pattern, as in .gitignore; may be repeated',
+    parse: collected,
+  },
+  '--profile <name>': {
+    about: 'make the same CIDs as other programs with this profile; implies --no-preserve',
+    choices: PROFILE_NAMES,
+    implies: { preserve: false },
+  },
+  '-s, --chunker <chunker>': {
+    about: 'how to cut files into blocks: size-N, or where the content changes: rabin-MIN-AVG-MAX, buzhash',
+    parse: chunker,
+  },
+  '-t, --trickle': 'arrange the blocks of a file for reading it from the beginning to the end',
+  '--hash <function>': { about: 'hash function of the CIDs, sha2-256 by default', choices: HASH_NAMES },
+  '--no-preserve': 'leave out dates and permissions; then the CIDs are the same as with `ipfs add`',
+  '--raw-leaves': {
+    about: 'store the data of files in raw blocks; implies --no-preserve',
+    implies: { preserve: false },
+  },
+  '--cid-version <version>': {
+    about: 'version of the CIDs, 0 by default; 1 with --no-preserve implies --raw-leaves',
+    choices: ['0', '1'],
+  },
+  '-f, --format <format>': {
+    about: 'car: the paths are CAR files, as `pinset get --format car` writes them; add what is in them',
+    choices: ['unixfs', 'car'],
+    default: 'unixfs',
+  },
+  '--no-pin': 'add the files without pinning them',
+  '-q, --quiet': 'print only CIDs',
+  '-Q, --quieter': 'print only the CIDs of the files and directories that you name',
+  '--wait': 'wait for all needed copies, not only for two',
+  '--no-wait': 'do not wait for a second peer to have the content',
+  '--wt, --wait-timeout <duration>': {
+    about: 'stop waiting for the peers after this time, such as 1m',
+    parse: duration,
+  },
+} as const
+
+/** Without `--wait` and `--no-wait`, `wait` is undefined. The command then waits for two copies. */
+type AddFlags = Flags<typeof OPTIONS>
+
+export const ADD: Command = {
+  summary: 'Keep files and folders on the machines of the cluster',
+  description:
+    'Keep files and folders on the machines of the cluster. A folder is added whole, with hidden files. Add it again to make a new version. The command ends when two machines have the content.',
+  arguments: { '<path...>': 'files and folders to add' },
+  options: OPTIONS,
+  examples: [
     'pinset add photos',
     'pinset add --wait --name holiday photos',
     "pinset add --exclude '*.tmp' notes",
     'pinset add --keep 30 photos',
     'pinset add -Q cat.jpg',
-  )
+  ],
+  run: add,
 }
 
 /** A root, and the name of its pin. */
@@ -172,10 +146,8 @@ async function add(context: Context, paths: readonly string[], flags: AddFlags):
   }
   if (flags.pin && isForPerson(context, flags)) {
     const owner = await names.owner()
-    await noteDomains(
-      context,
-      added.map(({ name }) => ({ owner, name })),
-    )
+    const addedNames = added.map(({ name }) => ({ owner, name }))
+    await noteDomains(context, addedNames)
   }
   const pinned = added.map(({ root: { cid }, name }) => ({ cid, label: name || cid.toString() }))
   if (flags.pin) await checkPrivate(context, flags, pinned)
@@ -192,7 +164,7 @@ async function* uploads(
 ): AsyncGenerator<Uploaded & { readonly nameOf: (root: AddedRoot) => string }> {
   const { names } = context
   const pinOptions = {
-    ...(await pinOptionsOf(context, flags)),
+    ...(await pinOptionsOf(context.client, flags)),
     owner: context.options.owner,
     keep: flags.keep,
     ifNewest: ifNewestOf(flags),
@@ -203,24 +175,19 @@ async function* uploads(
       name: nameOf(group, flags),
       source: sourceOf(group),
       isNewSource: mayHaveNewSource(group, flags) || undefined,
-      isPartial: !isWhole(counts) || undefined,
+      isPartial: (counts !== undefined && counts.unreadable + counts.changed > 0) || undefined,
     },
     noPin: !flags.pin,
   })
   const isWrapped = flags.wrapWithDirectory === true
-  const planned = (isWrapped ? [paths] : paths.map((path) => [path])).map((group) => ({
-    name: nameOf(group, flags),
-    paths: group,
-  }))
+  const groups = isWrapped ? [paths] : paths.map((path) => [path])
+  const planned = groups.map((group) => ({ name: nameOf(group, flags), paths: group }))
   if (flags.format === 'car') {
     const { uploadCarFiles } = await import('../add/car-files.ts')
     // With --name, several files are the parts of one DAG.
     const pins = flags.name === undefined ? planned : planned.slice(0, 1)
     if (flags.pin) before.push(...(await checkPlannedPins(names, pins, flags)))
-    const carOptions = (path: string): ClientAddOptions => ({
-      ...optionsOf([path]),
-      wrapWithDirectory: flags.wrapWithDirectory,
-    })
+    const carOptions = (path: string): ClientAddOptions => ({ ...optionsOf([path]), wrapWithDirectory: isWrapped })
     const uploaded = await explainingConflict(names, pins[0]?.name ?? '', flags, () =>
       uploadCarFiles(context, paths, carOptions),
     )
@@ -292,15 +259,10 @@ function failIfIncomplete({ unreadable, changed }: Counts): void {
   )
 }
 
-function isWhole(counts: Counts | undefined): boolean {
-  return counts === undefined || counts.unreadable + counts.changed === 0
-}
-
 async function waitForRoots(context: Context, added: readonly Added[], flags: AddFlags): Promise<void> {
-  const { client, signal } = context
   const ends = []
   for (const { root, name } of added) {
-    const { pin, revision } = await client.get(root.cid, { signal })
+    const { pin, revision } = await context.client.get(root.cid)
     const limit = pin.replicationFactorMin === 1 ? SAFE_COPIES : pin.replicationFactorMin
     const wait = { target: 'pinned', limit, timeoutMs: flags.waitTimeout, minRevision: revision } as const
     const end = await waitForStatus(context, { ...pin, name }, { ...wait, retries: root.wasPinned === true })
@@ -321,10 +283,8 @@ async function waitForRoots(context: Context, added: readonly Added[], flags: Ad
 function nameOf(upload: readonly string[], flags: AddFlags): string {
   const [path = ''] = upload
   const extension = flags.format === 'car' ? '.car' : ''
-  return (
-    flags.name ??
-    (upload.length === 1 ? basename(resolve(path), extension).replaceAll(/[\p{Cc}\u2028\u2029]/gu, ' ') : '')
-  )
+  const fileName = basename(resolve(path), extension).replaceAll(/[\p{Cc}\u2028\u2029]/gu, ' ')
+  return flags.name ?? (upload.length === 1 ? fileName : '')
 }
 
 function isForPerson({ json }: Context, { quiet, quieter }: AddFlags): boolean {
@@ -334,14 +294,14 @@ function isForPerson({ json }: Context, { quiet, quieter }: AddFlags): boolean {
 /** Prints all lines with one write. */
 async function printAdded(context: Context, entries: readonly AddedEntry[], flags: AddFlags): Promise<void> {
   const isShort = flags.quiet === true || flags.quieter === true
-  const lineOf = (entry: AddedEntry): string =>
-    context.json
-      ? visibleJson(ADDED.write({ allocations: [], ...entry }))
-      : wrapped(
-          isShort ? entry.cid.toString() : visible(`added ${entry.cid.toString()} ${entry.path}`),
-          context.io.stdout,
-        )
-  if (entries.length > 0) await context.write(`${entries.map(lineOf).join('\n')}\n`)
+  const lines = entries.map((entry) => {
+    if (context.json) return visibleJson(ADDED.write({ allocations: [], ...entry }))
+    return wrapped(
+      isShort ? entry.cid.toString() : visible(`added ${entry.cid.toString()} ${entry.path}`),
+      context.io.stdout,
+    )
+  })
+  if (lines.length > 0) await context.write(`${lines.join('\n')}\n`)
 }
 
 function unixfsOptions(flags: AddFlags): UnixfsOptions {

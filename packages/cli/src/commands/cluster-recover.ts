@@ -1,28 +1,25 @@
 /** `pinset cluster recover`. */
 import { countText } from '@pinset/model'
 import type { RecoveryPlan } from '@pinset/peer'
-import { Command } from 'commander'
 
 import { CommandError } from '../command-error.ts'
+import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
-import { example } from '../options/arguments.ts'
 import { dateText, quoted } from '../output/format.ts'
 import { confirm } from '../views/confirm.ts'
 
 const LIST = new Intl.ListFormat('en')
 
-export function recoverClusterCommand(context: Context): Command {
-  const command = new Command('recover')
-    .description(
-      'Rescue a cluster when most of its machines are lost for good: this peer goes on alone, with its pins. Stop it first. The other peers can then only come back as new ones.',
-    )
-    .summary('Go on alone when most peers are lost for good')
-    .option('--yes', 'do not ask')
-    .action(({ yes = false }: { readonly yes?: boolean }) => recover(context, yes))
-  return example(command, 'pinset cluster recover', 'pinset cluster recover --data /srv/alice --yes')
+export const RECOVER: Command = {
+  summary: 'Go on alone when most peers are lost for good',
+  description:
+    'Rescue a cluster when most of its machines are lost for good: this peer goes on alone, with its pins. Stop it first. The other peers can then only come back as new ones.',
+  options: { '--yes': 'do not ask' },
+  examples: ['pinset cluster recover', 'pinset cluster recover --data /srv/alice --yes'],
+  run: recover,
 }
 
-async function recover(context: Context, yes: boolean): Promise<void> {
+async function recover(context: Context, { yes = false }): Promise<void> {
   if (context.options.api !== undefined)
     throw new CommandError(
       'run this command on the machine of the peer that is left, and name its directory with --data',

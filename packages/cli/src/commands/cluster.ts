@@ -2,12 +2,12 @@
 import { CLUSTER_STATUS } from '@pinset/endpoints'
 import type { ClusterStatus, MemberStatus, ReplicationFactors, Visibility } from '@pinset/interface'
 import { absenceText, linkSentences, silentNames } from '@pinset/model'
-import { Argument, Command } from 'commander'
 import { setTimeout } from 'node:timers/promises'
 
+import type { Command } from '../command.ts'
 import { NOT_JOINED } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { example, replicationFactors } from '../options/arguments.ts'
+import { replicationFactors } from '../options/arguments.ts'
 import { findPeer } from '../options/names.ts'
 import {
   byName,
@@ -21,52 +21,61 @@ import {
   withoutPeerId,
 } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
-import { recoverClusterCommand } from './cluster-recover.ts'
+import { RECOVER } from './cluster-recover.ts'
 
 const SECRET_WAIT_MS = 5_000
 
-export function clusterCommand(context: Context): Command {
-  const status = new Command('status')
-    .description('Show the peers, their links, which one leads, and how many may fail. --json adds details.')
-    .summary('Show the peers, and how many may fail')
-    .action(() => showStatus(context))
-  const transfer = new Command('transfer')
-    .description('Let another peer lead, for example before you restart the machine of the leader')
-    .summary('Let another peer lead')
-    .argument('[peer]', 'name or id of the peer that should lead (default: the one with the newest data)')
-    .action((what?: string) => transferLeadership(context, what))
-  const replication = new Command('replication')
-    .description('Set how many peers keep a new pin, unless `pinset add` or `pinset pin add` names another number')
-    .summary('Set how many peers keep a new pin')
-    .argument('<copies>', 'a number such as 2, a range such as 2..3, or all', replicationFactors)
-    .action((factors: ReplicationFactors) => setReplication(context, factors))
-  const visibility = new Command('visibility')
-    .description('Set whether added content is private or public, unless `pinset add` has --private or --public')
-    .summary('Set whether added content is private or public')
-    .addArgument(new Argument('<visibility>', 'who gets the content').choices(['private', 'public']))
-    .action((value: Visibility) => setVisibility(context, value))
-  const secret = new Command('new-secret')
-    .description(
-      'Give the cluster a new secret while it runs, for example because a machine or an invitation was stolen. Old invitations do not work any more. If this peer was started with a prepared secret, the cluster gets that secret.',
-    )
-    .summary('Replace the secret, for example after a theft')
-    .action(() => newSecret(context))
-  return new Command('cluster')
-    .description('Show the state of the cluster, and change its settings')
-    .addCommand(example(status, 'pinset cluster status', 'pinset cluster status --json'))
-    .addCommand(example(transfer, 'pinset cluster transfer', 'pinset cluster transfer bob'))
-    .addCommand(example(secret, 'pinset peers rm stolen-laptop', 'pinset cluster new-secret'))
-    .addCommand(recoverClusterCommand(context))
-    .addCommand(
-      new Command('set')
-        .description('Change a setting of the whole cluster')
-        .addCommand(example(visibility, 'pinset cluster set visibility public'))
-        .addCommand(example(replication, 'pinset cluster set replication 2..3', 'pinset cluster set replication all')),
-    )
+export const CLUSTER: Command = {
+  description: 'Show the state of the cluster, and change its settings',
+  commands: {
+    status: {
+      summary: 'Show the peers, and how many may fail',
+      description: 'Show the peers, their links, which one leads, and how many may fail. --json adds details.',
+      examples: ['pinset cluster status', 'pinset cluster status --json'],
+      run: showStatus,
+    },
+    transfer: {
+      summary: 'Let another peer lead',
+      description: 'Let another peer lead, for example before you restart the machine of the leader',
+      arguments: { '[peer]': 'name or id of the peer that should lead (default: the one with the newest data)' },
+      examples: ['pinset cluster transfer', 'pinset cluster transfer bob'],
+      run: transferLeadership,
+    },
+    'new-secret': {
+      summary: 'Replace the secret, for example after a theft',
+      description:
+        'Give the cluster a new secret while it runs, for example because a machine or an invitation was stolen. Old invitations do not work any more. If this peer was started with a prepared secret, the cluster gets that secret.',
+      examples: ['pinset peers rm stolen-laptop', 'pinset cluster new-secret'],
+      run: newSecret,
+    },
+    recover: RECOVER,
+    set: {
+      description: 'Change a setting of the whole cluster',
+      commands: {
+        visibility: {
+          summary: 'Set whether added content is private or public',
+          description: 'Set whether added content is private or public, unless `pinset add` has --private or --public',
+          arguments: { '<visibility>': { about: 'who gets the content', choices: ['private', 'public'] } },
+          examples: ['pinset cluster set visibility public'],
+          run: setVisibility,
+        },
+        replication: {
+          summary: 'Set how many peers keep a new pin',
+          description:
+            'Set how many peers keep a new pin, unless `pinset add` or `pinset pin add` names another number',
+          arguments: {
+            '<copies>': { about: 'a number such as 2, a range such as 2..3, or all', parse: replicationFactors },
+          },
+          examples: ['pinset cluster set replication 2..3', 'pinset cluster set replication all'],
+          run: setReplication,
+        },
+      },
+    },
+  },
 }
 
 async function showStatus(context: Context): Promise<void> {
-  const status = await context.client.cluster({ signal: context.signal })
+  const status = await context.client.cluster()
   if (!context.isTerminal) return await context.print(CLUSTER_STATUS.write(status), clusterText(status))
   // Members do not respond to a removed peer, so its table would be wrong.
   const members = status.relation === 'member' ? status.members.toSorted(byName) : []
@@ -75,40 +84,35 @@ async function showStatus(context: Context): Promise<void> {
 }
 
 async function transferLeadership(context: Context, what: string | undefined): Promise<void> {
-  const { client, signal } = context
-  const to = what === undefined ? null : await findPeer(context, what)
-  const leader = await client.transferLeadership(to, { signal })
-  const { members } = await client.cluster({ signal })
+  const { client } = context
+  const to = what === undefined ? null : await findPeer(context.client, what)
+  const leader = await client.transferLeadership(to)
+  const { members } = await client.cluster()
   const name = members.find(({ peerId }) => peerId === leader)?.name || leader
-  await context.print(
-    { leader },
-    name === null ? 'another peer will lead in a moment; see `pinset cluster status`' : visible(`${name} leads now`),
-  )
+  const text = name === null ? 'another peer will lead in a moment; see `pinset cluster status`' : `${name} leads now`
+  await context.print({ leader }, visible(text))
 }
 
 async function setReplication(context: Context, factors: ReplicationFactors): Promise<void> {
-  const { client, signal } = context
-  await client.setReplication(factors, { signal })
-  await context.print(
-    { replication: factors },
-    `from now on, new pins are kept on ${replicationText(factors)}; existing pins stay where they are`,
-  )
+  await context.client.setReplication(factors)
+  const text = `from now on, new pins are kept on ${replicationText(factors)}; existing pins stay where they are`
+  await context.print({ replication: factors }, text)
 }
 
 async function setVisibility(context: Context, visibility: Visibility): Promise<void> {
-  await context.client.setDefaultVisibility(visibility, { signal: context.signal })
+  await context.client.setDefaultVisibility(visibility)
   await context.print({ visibility }, `from now on, added content is ${visibility}; existing pins stay as they are`)
 }
 
 /** Waits a moment, because members that run have the new secret within a second. */
 async function newSecret(context: Context): Promise<void> {
   const { client, signal } = context
-  await client.newSecret({ signal })
+  await client.newSecret()
   const deadlineMs = performance.now() + SECRET_WAIT_MS
-  let status = await client.cluster({ signal })
+  let status = await client.cluster()
   while (status.secretIsChanging && performance.now() < deadlineMs) {
     await setTimeout(100, undefined, { signal })
-    status = await client.cluster({ signal })
+    status = await client.cluster()
   }
   await context.print({ old_secret_works: status.secretIsChanging }, secretText(status))
 }

@@ -4,10 +4,10 @@
  */
 import { ALL_SETTINGS } from '@pinset/config'
 import { nameOf, nameToOwner, ownerToName } from '@pinset/model'
-import { Argument, Command, type Option } from 'commander'
+import type { Command as Parser, Option } from 'commander'
 
+import type { Command } from '../command.ts'
 import type { Context, GlobalOptions } from '../context.ts'
-import { example } from '../options/arguments.ts'
 import { dateText, versionText, visible } from '../output/format.ts'
 
 /** A person waits for the suggestions. A peer usually responds within 50 ms, but the machine may be busy. */
@@ -51,26 +51,31 @@ end
 complete -c pinset -f -a '(__pinset_complete)'`,
 }
 
-export function completionCommand(context: Context): Command {
-  const command = new Command('completion')
-    .description('Print a script that lets your shell complete commands, options, and the names of pins and peers.')
-    .summary('Complete commands with the Tab key')
-    .addArgument(new Argument('<shell>', 'your shell').choices(Object.keys(SCRIPTS)))
-    .action((shell: string) => context.write(`${SCRIPTS[shell]?.replaceAll(String.raw`\$`, '$')}\n`))
-  return example(
-    command,
-    `echo 'source <(pinset completion bash)' >> ~/.bashrc`,
-    `echo 'source <(pinset completion zsh)' >> ~/.zshrc`,
+export const COMPLETION: Command = {
+  summary: 'Complete commands with the Tab key',
+  description: 'Print a script that lets your shell complete commands, options, and the names of pins and peers.',
+  arguments: { '<shell>': { about: 'your shell', choices: Object.keys(SCRIPTS) } },
+  examples: [
+    "echo 'source <(pinset completion bash)' >> ~/.bashrc",
+    "echo 'source <(pinset completion zsh)' >> ~/.zshrc",
     'pinset completion fish > ~/.config/fish/completions/pinset.fish',
-  )
+  ],
+  run: (context, shell: string) => context.write(`${SCRIPTS[shell]?.replaceAll(String.raw`\$`, '$')}\n`),
 }
 
 /** Called by the scripts. Prints one suggestion on each line, with its description after a tab. */
-export function completeCommand(context: Context, program: Command): Command {
-  return new Command('complete').argument('[words...]').action(async (words: readonly string[]) => {
-    for (const { value, description } of await suggestions(context, program, words.map(unquoted)))
-      await context.write(`${visible(value)}\t${visible(description)}\n`)
-  })
+export function createCompleteCommand(program: Parser): Command {
+  return {
+    description: '',
+    arguments: { '[words...]': '' },
+    isHidden: true,
+    async run(context, typed: readonly string[]) {
+      const words = typed.map(unquoted)
+      const current = words.pop() ?? ''
+      for (const { value, description } of await suggestions(context, readWords(program, words), current))
+        if (value.startsWith(current)) await context.write(`${visible(value)}\t${visible(description)}\n`)
+    },
+  }
 }
 
 interface Suggestion {
@@ -83,34 +88,27 @@ function unquoted(word: string): string {
   return word.replace(/^["']/u, '').replaceAll(/\\(.)/gu, '$1')
 }
 
-async function suggestions(
-  context: Context,
-  program: Command,
-  words: readonly string[],
-): Promise<readonly Suggestion[]> {
-  const current = words.at(-1) ?? ''
-  const { command, parents, option, position, target } = readWords(program, words.slice(0, -1))
-  const possible = async (): Promise<readonly Suggestion[]> => {
-    if (option !== undefined) return await valuesOf(option.argChoices, option.flags, context, { ...target, current })
-    if (current.startsWith('-')) return [command, ...parents].flatMap((each) => optionsOf(each))
-    if (command.commands.length > 0)
-      return command
-        .createHelp()
-        .visibleCommands(command)
-        .map((each) => ({ value: each.name(), description: each.summary() || each.description() }))
-    const { registeredArguments } = command
-    const last = registeredArguments.at(-1)
-    const argument = registeredArguments[position] ?? (last?.variadic === true ? last : undefined)
-    return argument === undefined
-      ? []
-      : await valuesOf(argument.argChoices, `<${argument.name()}>`, context, { ...target, current })
+/** All that may come after these words. The caller picks those that begin with the `current` word. */
+async function suggestions(context: Context, line: Line, current: string): Promise<readonly Suggestion[]> {
+  const { command, parents, option, position, target } = line
+  if (option !== undefined) return await valuesOf(option.argChoices, option.flags, context, { ...target, current })
+  const help = command.createHelp()
+  if (current.startsWith('-')) {
+    const options = [command, ...parents].flatMap((each) => help.visibleOptions(each))
+    return options.map(({ long, short, description }) => ({ value: long ?? short ?? '', description }))
   }
-  return (await possible()).filter(({ value }) => value.startsWith(current))
+  if (command.commands.length > 0)
+    return help
+      .visibleCommands(command)
+      .map((each) => ({ value: each.name(), description: help.subcommandDescription(each) }))
+  const last = command.registeredArguments.at(-1)
+  const argument = command.registeredArguments[position] ?? (last?.variadic === true ? last : undefined)
+  return argument ? await valuesOf(argument.argChoices, `<${argument.name()}>`, context, { ...target, current }) : []
 }
 
 interface Line {
-  readonly command: Command
-  readonly parents: readonly Command[]
+  readonly command: Parser
+  readonly parents: readonly Parser[]
   /** The option whose value comes next. */
   readonly option: Option | undefined
   /** Of the next argument. */
@@ -118,17 +116,17 @@ interface Line {
   readonly target: Pick<GlobalOptions, 'data' | 'api' | 'owner'>
 }
 
-function readWords(program: Command, words: readonly string[]): Line {
+function readWords(program: Parser, words: readonly string[]): Line {
   let command = program
-  const parents: Command[] = []
+  const parents: Parser[] = []
   let option: Option | undefined
   let position = 0
-  const target: Record<string, string> = {}
+  const values: Record<string, string> = {}
   for (const word of words) {
     const known = [command, ...parents].flatMap(({ options }) => options)
     const subcommand = command.commands.find((each) => each.name() === word || each.aliases().includes(word))
     if (option !== undefined) {
-      target[option.attributeName()] = word
+      values[option.attributeName()] = word
       option = undefined
     } else if (word.startsWith('-')) {
       option = known.find((each) => (each.long === word || each.short === word) && each.required)
@@ -139,21 +137,9 @@ function readWords(program: Command, words: readonly string[]): Line {
       command = subcommand
     }
   }
-  const { data, api, owner } = target
-  return {
-    command,
-    parents,
-    option,
-    position,
-    target: { ...(data && { data }), ...(api && { api }), ...(owner && { owner: nameToOwner(owner) }) },
-  }
-}
-
-function optionsOf(command: Command): readonly Suggestion[] {
-  return command
-    .createHelp()
-    .visibleOptions(command)
-    .map(({ long, short, description }) => ({ value: long ?? short ?? '', description }))
+  const { data, api, owner } = values
+  const target = { ...(data && { data }), ...(api && { api }), ...(owner && { owner: nameToOwner(owner) }) }
+  return { command, parents, option, position, target }
 }
 
 /** @param placeholder - ends with the name of the value in brackets, such as `<peer>`. */
@@ -176,12 +162,11 @@ async function valuesOf(
       const { members } = await client.cluster({ signal })
       return members.map((member) => ({ value: nameOf(member), description: member.peerId }))
     }
-    if (placeholder.endsWith('<domain>')) {
-      const domains: Suggestion[] = []
-      for await (const { domain, name } of client.domains({ signal }))
-        domains.push({ value: domain, description: name })
-      return domains
-    }
+    if (placeholder.endsWith('<domain>'))
+      return await Array.fromAsync(client.domains({ signal }), ({ domain, name }) => ({
+        value: domain,
+        description: name,
+      }))
     const name = /^(.+)@\d*$/su.exec(current)?.[1]
     if (name !== undefined)
       for await (const request of client.requests({ name, owner, signal, limit: MAX_PINS }))

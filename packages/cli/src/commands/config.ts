@@ -16,13 +16,12 @@ import {
 } from '@pinset/config'
 import { messageOf } from '@pinset/interface'
 import { hidePassword } from '@pinset/model'
-import { Command } from 'commander'
 import { join } from 'node:path'
 
 import { CommandError } from '../command-error.ts'
+import type { Command } from '../command.ts'
 import { findRunningPeer } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { example } from '../options/arguments.ts'
 import { quoted, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 
@@ -32,25 +31,20 @@ const COLUMNS: readonly Column<SettingValue>[] = [
   { title: 'FROM', least: 12, cell: sourceText },
 ]
 
-export function configCommand(context: Context): Command {
-  const command = new Command('config')
-    .description(
-      'Show the settings of a peer and where they come from, or change one in config.json. Write lists with commas, and an empty list as off.',
-    )
-    .summary('Show or change the settings of a peer')
-    .argument('[setting]', 'its name such as api.listen, or a group such as api')
-    .argument('[value]', 'the new value')
-    .option('--unset', 'remove the setting from config.json, and use its default')
-    .action((name: string | undefined, value: string | undefined, { unset }: { readonly unset?: boolean }) =>
-      config(context, name, unset === true ? null : value),
-    )
-  return example(
-    command,
+export const CONFIG: Command = {
+  summary: 'Show or change the settings of a peer',
+  description:
+    'Show the settings of a peer and where they come from, or change one in config.json. Write lists with commas, and an empty list as off.',
+  arguments: { '[setting]': 'its name such as api.listen, or a group such as api', '[value]': 'the new value' },
+  options: { '--unset': 'remove the setting from config.json, and use its default' },
+  examples: [
     'pinset config',
     'pinset config api.listen 0.0.0.0:9094',
     'pinset config tags site=berlin,rack=2',
     'pinset config api.listen --unset',
-  )
+  ],
+  run: (context, name: string | undefined, value: string | undefined, { unset = false }) =>
+    config(context, name, unset ? null : value),
 }
 
 /** @param text - the new value. Null: remove the setting. Undefined: change nothing. */
@@ -72,8 +66,7 @@ async function config(context: Context, name: string | undefined, text: string |
   if (text !== undefined) {
     if (setting === undefined)
       throw new CommandError(name === undefined ? '--unset needs the name of a setting' : unknownSetting(name))
-    await change(context, { file, env, isRunning: running !== null }, setting, text)
-    return
+    return await change(context, { file, env, isRunning: running !== null }, setting, text)
   }
   const values = shownValues(file, env)
   if (setting !== undefined) {
@@ -98,25 +91,13 @@ function sourceText({ setting, from }: SettingValue): string {
   return { environment: setting.variable, file: 'config.json', default: 'default' }[from]
 }
 
-function toJson({ setting, value, from }: SettingValue): object {
-  return {
-    name: setting.name,
-    value: value ?? null,
-    from,
-    default: setting.default ?? null,
-    variable: setting.variable,
-  }
-}
-
-interface Present {
-  readonly file: ConfigFile
-  readonly env: Environment
-  readonly isRunning: boolean
+function toJson({ setting: { name, variable, default: usual = null }, value = null, from }: SettingValue): object {
+  return { name, value, from, default: usual, variable }
 }
 
 async function change(
   context: Context,
-  { file, env, isRunning }: Present,
+  { file, env, isRunning }: { readonly file: ConfigFile; readonly env: Environment; readonly isRunning: boolean },
   setting: NamedSetting,
   text: string | null,
 ): Promise<void> {
@@ -132,8 +113,7 @@ async function change(
   try {
     effectiveConfig(changed, env)
   } catch (error) {
-    context.note(`The peer cannot start with these settings yet: ${messageOf(error)}`)
-    return
+    return context.note(`The peer cannot start with these settings yet: ${messageOf(error)}`)
   }
   if (isRunning) context.note('Restart the peer to use the new value.')
 }

@@ -2,10 +2,9 @@
 import { USAGE_LINE } from '@pinset/endpoints'
 import { type Usage, USAGE_GROUPS, type UsageGroup } from '@pinset/interface'
 import { bytesText, countText, ownerToName, seesAllOwners, sizeText, sumText } from '@pinset/model'
-import { Command, Option } from 'commander'
 
+import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
-import { example } from '../options/arguments.ts'
 import { byName, NOTHING_PINNED } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 
@@ -30,23 +29,22 @@ const DISK_COLUMNS: readonly Column<Usage>[] = [
 
 const SHARED = 'SIZE counts shared blocks once for each CID, and versions share most of their blocks.'
 
-export function duCommand(context: Context): Command {
-  const command = new Command('du')
-    .description('Show how large the pins of each name, owner or peer are')
-    .addOption(new Option('--by <group>', 'what to sum by').choices(USAGE_GROUPS).default('name'))
-    .action(({ by }: { readonly by: UsageGroup }) => du(context, by))
-  return example(command, 'pinset du', 'pinset du --by peer')
+export const DU: Command = {
+  description: 'Show how large the pins of each name, owner or peer are',
+  options: { '--by <group>': { about: 'what to sum by', choices: USAGE_GROUPS, default: 'name' } },
+  examples: ['pinset du', 'pinset du --by peer'],
+  run: du,
 }
 
-async function du(context: Context, by: UsageGroup): Promise<void> {
-  const { client, signal } = context
-  const lines = client.usage(by, { signal })
+async function du(context: Context, { by }: { readonly by: UsageGroup }): Promise<void> {
+  const { client } = context
+  const lines = client.usage(by)
   if (context.json) return await context.printAll(lines, USAGE_LINE.write)
   const usages = await Array.fromAsync(lines)
   if (usages.length === 0) return context.note(NOTHING_PINNED)
   usages.sort((a, b) => b.bytes - a.bytes || byName({ name: a.name ?? '' }, { name: b.name ?? '' }))
   // The disks hold the pins of all owners, so the peer does not report them to everybody.
-  const seesDisks = seesAllOwners((await client.me({ signal })).scope)
+  const seesDisks = seesAllOwners((await client.me()).scope)
   const columns = by === 'peer' && seesDisks ? [...COLUMNS.peer, ...DISK_COLUMNS] : COLUMNS[by]
   await context.printTable(columns, usages)
   if (by === 'peer')

@@ -1,54 +1,45 @@
 /** `pinset state import`. */
 import type { PinListOptions } from '@pinset/client'
-import { type AdoptionReport, type PinListProgress } from '@pinset/interface'
+import type { AdoptionReport, PinListProgress } from '@pinset/interface'
 import { bytesText, countText, nameToOwner } from '@pinset/model'
-import { Command } from 'commander'
 
 import { CommandError, refusal } from '../command-error.ts'
+import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
 import { ListFile } from '../files/list-file.ts'
-import { example, modeOption, origins, type PinFlags, pinOptionsOf, withPinFlags } from '../options/arguments.ts'
+import { CHANGEABLE_OPTIONS, MODE_OPTION, NAME_OPTION, origins, pinOptionsOf } from '../options/arguments.ts'
 import { visible } from '../output/format.ts'
 import { confirm } from '../views/confirm.ts'
 
 /** Without `--json`, the command names so many refused lines. */
 const MOST_NAMED = 20
 
-interface ImportFlags extends PinFlags {
-  readonly replace?: boolean
-  readonly dryRun?: boolean
-  readonly yes?: boolean
-  readonly adopt?: boolean
-  readonly owner?: string
-}
+const OPTIONS = {
+  '--replace': 'also unpin what is not in the list, so that the pinset is as it was',
+  '--adopt': 'keep the content on the Kubos that have it, and take over their pins, such as those of IPFS Cluster',
+  '--owner <user>': { about: 'give all pins to this user', parse: nameToOwner },
+  '--origin <multiaddr>': { about: 'address of an IPFS node that has the content; may be repeated', parse: origins },
+  '--dry-run': 'only show what would change',
+  '-y, --yes': 'do not ask before --replace changes something',
+  ...CHANGEABLE_OPTIONS,
+  ...NAME_OPTION,
+  ...MODE_OPTION,
+} as const
 
-export function importCommand(context: Context): Command {
-  const command = withPinFlags(
-    new Command('import')
-      .description(
-        'Pin everything in a list. The list has one CID per line, or it comes from `pinset state export`, from the folder `backups` of a peer, or from `ipfs-cluster-service state export`. The options below apply to all pins of the list.',
-      )
-      .summary('Pin everything in a list, or return to an export')
-      .argument('[file]', 'the list; without a file, read standard input')
-      .option('--replace', 'also unpin what is not in the list, so that the pinset is as it was')
-      .option(
-        '--adopt',
-        'keep the content on the Kubos that have it, and take over their pins, such as those of IPFS Cluster',
-      )
-      .option('--owner <user>', 'give all pins to this user', nameToOwner)
-      .option('--origin <multiaddr>', 'address of an IPFS node that has the content; may be repeated', origins)
-      .option('--dry-run', 'only show what would change')
-      .option('-y, --yes', 'do not ask before --replace changes something'),
-    'r',
-  )
-    .addOption(modeOption())
-    .action((path: string | undefined, flags: ImportFlags) => importPins(context, path, flags))
-  return example(
-    command,
+type ImportFlags = Flags<typeof OPTIONS>
+
+export const IMPORT: Command = {
+  summary: 'Pin everything in a list, or return to an export',
+  description:
+    'Pin everything in a list. The list has one CID per line, or it comes from `pinset state export`, from the folder `backups` of a peer, or from `ipfs-cluster-service state export`. The options below apply to all pins of the list.',
+  arguments: { '[file]': 'the list; without a file, read standard input' },
+  options: OPTIONS,
+  examples: [
     'pinset state import cids.txt --replication 2',
     'pinset state import --replace --dry-run pins.ndjson',
     'pinset state import --adopt --dry-run pins.json',
-  )
+  ],
+  run: importPins,
 }
 
 async function importPins(context: Context, path = '-', flags: ImportFlags): Promise<void> {
@@ -59,7 +50,7 @@ async function importPins(context: Context, path = '-', flags: ImportFlags): Pro
   await using list = new ListFile(path, context)
   await list.open({ again: replace && !dryRun })
   const { client } = context
-  const options = await pinOptionsOf(context, flags)
+  const options = await pinOptionsOf(context.client, flags)
   const send = (how: PinListOptions): AsyncIterable<PinListProgress> =>
     client.pinMany(list.chunks(), options, { ...how, adopt, owner, signal })
   const hint = '; `pinset status` shows which peers have the content'

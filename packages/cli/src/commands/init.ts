@@ -1,65 +1,54 @@
 /** `pinset init`. */
-import { Command } from 'commander'
 import { existsSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { aborted } from 'node:util'
 
 import { CommandError } from '../command-error.ts'
+import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
 import type { Io, PeerModule } from '../io.ts'
-import { collected, example, keysAndValues, listenAddresses } from '../options/arguments.ts'
+import { collected, keysAndValues, listenAddresses } from '../options/arguments.ts'
 import { invitationFrom, textFrom } from '../options/secrets.ts'
 import { quoted } from '../output/format.ts'
 import { errorWithDataOption, withDataOption } from './start.ts'
 
-interface InitFlags {
-  readonly join?: string
-  readonly mayBeAway?: boolean
-  readonly wait?: boolean
-  readonly secret?: string
-  readonly listen?: readonly string[]
-  readonly name?: string
-  readonly tag?: readonly string[]
-  readonly force?: boolean
-  readonly ifMissing?: boolean
-  readonly ipfs?: string
-}
-
 type InitMode = NonNullable<Parameters<PeerModule['initPeer']>[0]['mode']>
 
-export function initCommand(context: Context): Command {
-  const command = new Command('init')
-    .description('Make a new peer in the data directory. It starts a new cluster, unless you use --join.')
-    .summary('Make a peer, for a new cluster or an existing one')
-    .option(
-      '--join <invitation>',
-      'join an existing cluster. The invitation is a file with the output of `pinset invite`, - for standard input, or the text itself (env PINSET_JOIN)',
-    )
-    .option('--may-be-away', 'with --join: this peer may be off for weeks, so the cluster does not rely on it')
-    .option(
-      '--listen <multiaddr>',
-      'address at which other peers reach this one (default /ip4/0.0.0.0/tcp/9096); may be repeated',
-      listenAddresses,
-    )
-    .option('--api <host:port>', 'address of the HTTP API of the new peer (default 127.0.0.1:9094)')
-    .option('--ipfs <url>', 'use your own IPFS node, such as a Kubo at http://127.0.0.1:5001, not the built-in one')
-    .option('--name <name>', 'name of the peer (default: the name of this machine)')
-    .option('--tag <key=value>', 'property of the peer, such as site=berlin; may be repeated', collected)
-    .option('--force', 'replace the old peer in the data directory; its files are moved aside, not deleted')
-    .option('--if-missing', 'succeed and change nothing if the data directory already contains a peer')
-    .optionsGroup('Options to join without an invitation:')
-    .option(
-      '--wait',
+const WITHOUT_INVITATION = 'Options to join without an invitation:'
+
+const OPTIONS = {
+  '--join <invitation>':
+    'join an existing cluster. The invitation is a file with the output of `pinset invite`, - for standard input, or the text itself (env PINSET_JOIN)',
+  '--may-be-away': 'with --join: this peer may be off for weeks, so the cluster does not rely on it',
+  '--listen <multiaddr>': {
+    about: 'address at which other peers reach this one (default /ip4/0.0.0.0/tcp/9096); may be repeated',
+    parse: listenAddresses,
+  },
+  '--api <host:port>': 'address of the HTTP API of the new peer (default 127.0.0.1:9094)',
+  '--ipfs <url>': 'use your own IPFS node, such as a Kubo at http://127.0.0.1:5001, not the built-in one',
+  '--name <name>': 'name of the peer (default: the name of this machine)',
+  '--tag <key=value>': { about: 'property of the peer, such as site=berlin; may be repeated', parse: collected },
+  '--force': 'replace the old peer in the data directory; its files are moved aside, not deleted',
+  '--if-missing': 'succeed and change nothing if the data directory already contains a peer',
+  '--wait': {
+    about:
       'wait to be added: start this peer, then run `pinset peers add` with its address on a member; needs --secret',
-    )
-    .option('--secret <file>', 'a copy of the file cluster.key of a member, or - for standard input')
-    .action((flags: InitFlags) => untilInterrupted(init(context, flags), context.io.interrupt))
-  return example(
-    command,
-    'pinset init',
-    'pinset init --join invitation',
-    'pinset init --name nas --ipfs http://127.0.0.1:5001',
-  )
+    group: WITHOUT_INVITATION,
+  },
+  '--secret <file>': {
+    about: 'a copy of the file cluster.key of a member, or - for standard input',
+    group: WITHOUT_INVITATION,
+  },
+} as const
+
+type InitFlags = Flags<typeof OPTIONS>
+
+export const INIT: Command = {
+  summary: 'Make a peer, for a new cluster or an existing one',
+  description: 'Make a new peer in the data directory. It starts a new cluster, unless you use --join.',
+  options: OPTIONS,
+  examples: ['pinset init', 'pinset init --join invitation', 'pinset init --name nas --ipfs http://127.0.0.1:5001'],
+  run: (context, flags: InitFlags) => untilInterrupted(init(context, flags), context.io.interrupt),
 }
 
 async function init(context: Context, flags: InitFlags): Promise<void> {

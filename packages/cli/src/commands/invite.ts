@@ -2,15 +2,13 @@
 import { INVITATION } from '@pinset/endpoints'
 import type { OpenInvitation } from '@pinset/interface'
 import { isPrivateAddress } from '@pinset/model'
-import { Command, Option } from 'commander'
 import { fchmodSync, fstatSync } from 'node:fs'
 
+import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
-import { example, lifetime } from '../options/arguments.ts'
+import { lifetime } from '../options/arguments.ts'
 import { dateText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
-
-const DAY_MS = 86_400_000
 
 const COLUMNS: readonly Column<OpenInvitation>[] = [
   { title: 'FOR', least: 12, cell: ({ name }) => name || 'everybody' },
@@ -24,29 +22,28 @@ interface InviteFlags {
   readonly mayBeAway?: boolean
 }
 
-export function inviteCommand(context: Context): Command {
-  const command = new Command('invite')
-    .description(
-      'Print an invitation for new peers. With a name, it works for one machine. Without a name, it works for any number of machines. It contains the secret of the cluster, so send it only to people whom you trust.',
-    )
-    .summary('Print an invitation for a new peer')
-    .argument('[name]', 'the person or machine that you invite')
-    .addOption(
-      new Option('--for <duration>', 'how long the invitation works').argParser(lifetime).default(DAY_MS, '24h'),
-    )
-    .option('--may-be-away', 'the new peer may be off for weeks, so the cluster does not rely on it')
-    .action((name: string | undefined, flags: InviteFlags) => invite(context, name ?? '', flags))
-  return example(command, 'pinset invite bob --for 7d > invitation', 'pinset invite | ssh bob pinset init --join -')
+export const INVITE: Command = {
+  summary: 'Print an invitation for a new peer',
+  description:
+    'Print an invitation for new peers. With a name, it works for one machine. Without a name, it works for any number of machines. It contains the secret of the cluster, so send it only to people whom you trust.',
+  arguments: { '[name]': 'the person or machine that you invite' },
+  options: {
+    '--for <duration>': { about: 'how long the invitation works', parse: lifetime, default: '24h' },
+    '--may-be-away': 'the new peer may be off for weeks, so the cluster does not rely on it',
+  },
+  examples: ['pinset invite bob --for 7d > invitation', 'pinset invite | ssh bob pinset init --join -'],
+  onClosedOutput: 'fail',
+  run: invite,
 }
 
-async function invite(context: Context, name: string, { for: validMs, mayBeAway = false }: InviteFlags): Promise<void> {
-  const { client, io, signal } = context
+async function invite(context: Context, name = '', { for: validMs, mayBeAway = false }: InviteFlags): Promise<void> {
+  const { client, io } = context
   // In `pinset invite > invitation`, make the file readable only by this user.
   const { fd } = io.stdout
   if (fd !== undefined && fstatSync(fd).isFile()) fchmodSync(fd, 0o600)
   const asked = { name, expireAtMs: Date.now() + validMs, mayBeAway }
-  const status = await client.cluster({ signal })
-  const { token } = await client.invite(asked, { signal })
+  const status = await client.cluster()
+  const { token } = await client.invite(asked)
   await context.print({ token }, token)
   // The guide sends the invitation to a file, and the person must still see the warning.
   if (io.stderr.isTTY !== true || context.json) return
@@ -62,30 +59,32 @@ async function invite(context: Context, name: string, { for: validMs, mayBeAway 
     )
 }
 
-export function invitationsCommand(context: Context): Command {
-  const list = new Command('ls')
-    .description('List the invitations that still work')
-    .action(() => listInvitations(context))
-  const remove = new Command('rm')
-    .description('Take back an invitation')
-    .argument('<invitation>', 'its name or id')
-    .action((invited: string) => removeInvitation(context, invited))
-  return new Command('invitations')
-    .description('List the invitations that still work, and take them back')
-    .addCommand(example(list, 'pinset invitations'), { isDefault: true })
-    .addCommand(example(remove, 'pinset invitations rm bob'))
+export const INVITATIONS: Command = {
+  description: 'List the invitations that still work, and take them back',
+  commands: {
+    ls: {
+      description: 'List the invitations that still work',
+      examples: ['pinset invitations'],
+      isDefault: true,
+      run: listInvitations,
+    },
+    rm: {
+      description: 'Take back an invitation',
+      arguments: { '<invitation>': 'its name or id' },
+      examples: ['pinset invitations rm bob'],
+      run: removeInvitation,
+    },
+  },
 }
 
 async function listInvitations(context: Context): Promise<void> {
-  const { client, signal } = context
-  const invitations = client.invitations({ signal })
+  const invitations = context.client.invitations()
   if (context.json) return await context.printAll(invitations, INVITATION.write)
   const none = 'there are no open invitations; make one with `pinset invite`'
   await context.printTable(COLUMNS, await Array.fromAsync(invitations), none)
 }
 
 async function removeInvitation(context: Context, invited: string): Promise<void> {
-  const { client, signal } = context
-  await client.rmInvitation(invited, { signal })
+  await context.client.rmInvitation(invited)
   await context.print({ removed: invited }, visible(`the invitation ${invited} does not work any more`))
 }

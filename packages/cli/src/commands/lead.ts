@@ -1,14 +1,12 @@
 /** `pinset lead`: runs a program only on the machine whose peer leads. */
 import { follow, type PinsetClient } from '@pinset/client'
 import { messageOf } from '@pinset/interface'
-import { Command, Option } from 'commander'
 
 import { runProgram, type RunningProgram } from '../child-program.ts'
 import { CommandError } from '../command-error.ts'
+import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
-import { duration, example } from '../options/arguments.ts'
-
-const KILL_AFTER_MS = 10_000
+import { duration } from '../options/arguments.ts'
 
 interface LeadFlags {
   readonly wait: boolean
@@ -18,24 +16,21 @@ interface LeadFlags {
 /** Null: not known, for example because the peer does not run. */
 type Leader = { readonly isHere: boolean; readonly term: number } | null
 
-export function leadCommand(context: Context): Command {
-  const command = new Command('lead')
-    .description(
-      'Run a command on one machine only: where the peer leads the cluster. Start `pinset lead` on every machine, for example as a service. When another peer becomes the leader, the command is stopped on the old machine and started on the new one. For a moment, or half a minute if the old peer hangs, it may run on both. The environment variable PINSET_TERM is then higher on the new one. When the command ends by itself, `pinset lead` ends with the same exit code.',
-    )
-    .summary('Run a command on one machine only')
-    .argument('<command...>', 'the command and its arguments, after --')
-    .option('--no-wait', 'where another peer leads, do nothing and end with exit code 0; for cron jobs')
-    .addOption(
-      new Option(
-        '--kill-after <duration>',
-        'to stop the command, send SIGTERM, and kill it if it still runs after this time',
-      )
-        .argParser(duration)
-        .default(KILL_AFTER_MS, '10s'),
-    )
-    .action((words: readonly string[], flags: LeadFlags) => lead(context, words, flags))
-  return example(command, 'pinset lead -- ./send-report.sh --daily', 'pinset lead --no-wait -- ./backup.sh')
+export const LEAD: Command = {
+  summary: 'Run a command on one machine only',
+  description:
+    'Run a command on one machine only: where the peer leads the cluster. Start `pinset lead` on every machine, for example as a service. When another peer becomes the leader, the command is stopped on the old machine and started on the new one. For a moment, or half a minute if the old peer hangs, it may run on both. The environment variable PINSET_TERM is then higher on the new one. When the command ends by itself, `pinset lead` ends with the same exit code.',
+  arguments: { '<command...>': 'the command and its arguments, after --' },
+  options: {
+    '--no-wait': 'where another peer leads, do nothing and end with exit code 0; for cron jobs',
+    '--kill-after <duration>': {
+      about: 'to stop the command, send SIGTERM, and kill it if it still runs after this time',
+      parse: duration,
+      default: '10s',
+    },
+  },
+  examples: ['pinset lead -- ./send-report.sh --daily', 'pinset lead --no-wait -- ./backup.sh'],
+  run: lead,
 }
 
 async function lead(context: Context, words: readonly string[], { wait, killAfter }: LeadFlags): Promise<void> {

@@ -1,28 +1,25 @@
 /** `pinset leave`. */
-import { Command } from 'commander'
 import process from 'node:process'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { CommandError } from '../command-error.ts'
+import type { Command } from '../command.ts'
 import { findRunningPeer, isAlive } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { example } from '../options/arguments.ts'
 import { removeWithReport } from './peers.ts'
 
 const LOOK_EVERY_MS = 50
 
-export function leaveCommand(context: Context): Command {
-  const command = new Command('leave')
-    .description(
-      'Take this peer out of its cluster, and stop it. Before that, other peers get its pins, and another peer leads if this one did. The files stay on this machine.',
-    )
-    .summary('Take this peer out of its cluster, and stop it')
-    .option('--force', 'leave at once, even if other peers do not have copies of all pins yet')
-    .action(({ force = false }: { readonly force?: boolean }) => leave(context, force))
-  return example(command, 'pinset leave', 'pinset leave --data /srv/bob')
+export const LEAVE: Command = {
+  summary: 'Take this peer out of its cluster, and stop it',
+  description:
+    'Take this peer out of its cluster, and stop it. Before that, other peers get its pins, and another peer leads if this one did. The files stay on this machine.',
+  options: { '--force': 'leave at once, even if other peers do not have copies of all pins yet' },
+  examples: ['pinset leave', 'pinset leave --data /srv/bob'],
+  run: leave,
 }
 
-async function leave(context: Context, force: boolean): Promise<void> {
+async function leave(context: Context, { force = false }): Promise<void> {
   const { directory, options, signal } = context
   if (options.api !== undefined)
     throw new CommandError(
@@ -30,7 +27,7 @@ async function leave(context: Context, force: boolean): Promise<void> {
     )
   const client = context.connect({ data: directory })
   const run = findRunningPeer(directory)
-  const { peerId, members, relation } = await client.cluster({ signal })
+  const { peerId, members, relation } = await client.cluster()
   if (relation === 'joining')
     throw new CommandError('this peer is in no cluster yet; to stop it, press Ctrl-C where it runs')
   if (relation === 'member') {

@@ -3,40 +3,43 @@ import { createClient } from '@pinset/client'
 import { timeToText } from '@pinset/endpoints'
 import type { IpfsLink } from '@pinset/interface'
 import { isLoopback, seesAllOwners } from '@pinset/model'
-import { Command } from 'commander'
 import type { CID } from 'multiformats/cid'
 
 import { CommandError } from '../command-error.ts'
+import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
-import { example, expireInOption, ownerOption } from '../options/arguments.ts'
+import { lifetime, OWNER_OPTION } from '../options/arguments.ts'
 import { dateText } from '../output/format.ts'
 
-const WEEK_MS = 7 * 24 * 3_600_000
-
-export function linkCommand(context: Context): Command {
-  const command = new Command('link')
-    .description(
-      'Print a link that opens a file or folder in a browser without a token. Whoever has the link sees only this file or folder.',
-    )
-    .summary('Print a link for somebody who has no token')
-    .argument('<pin[/path]>', 'NAME, NAME@VERSION or CID of a pin, and the path of a file or folder in it')
-    .addOption(expireInOption('end the link').default(WEEK_MS, '7d'))
-    .addOption(ownerOption())
-    .action((what: string, { expireIn }: { readonly expireIn: number }) => link(context, what, Date.now() + expireIn))
-  return example(command, 'pinset link photos', 'pinset link photos/cat.jpg --expire-in 30d')
+export const LINK: Command = {
+  summary: 'Print a link for somebody who has no token',
+  description:
+    'Print a link that opens a file or folder in a browser without a token. Whoever has the link sees only this file or folder.',
+  arguments: { '<pin[/path]>': 'NAME, NAME@VERSION or CID of a pin, and the path of a file or folder in it' },
+  options: {
+    '--expire-in <duration>': {
+      about: 'end the link after this time, such as 24h or 7d',
+      parse: lifetime,
+      default: '7d',
+    },
+    ...OWNER_OPTION,
+  },
+  examples: ['pinset link photos', 'pinset link photos/cat.jpg --expire-in 30d'],
+  run: link,
 }
 
-async function link(context: Context, what: string, expireAtMs: number): Promise<void> {
-  const { client, signal } = context
+async function link(context: Context, what: string, { expireIn }: { readonly expireIn: number }): Promise<void> {
+  const expireAtMs = Date.now() + expireIn
+  const { client } = context
   const { cid: root, path, name } = await context.names.findRead(what)
   const { cid, kind } = await entryAt(context, root, path)
   const base = context.publicUrl ?? client.url
   const isFolder = kind === 'directory'
   const fileName = isFolder || name === cid.toString() ? '' : `?filename=${encodeURIComponent(name)}`
   // The peer checks the link of such a user against the user's pins. So the link must name the pin.
-  const needsPin = !cid.equals(root) && !seesAllOwners((await client.me({ signal })).scope)
+  const needsPin = !cid.equals(root) && !seesAllOwners((await client.me()).scope)
   // A link is signed with the token, also if the URL of the API has a password.
-  const signer = createClient({ url: client.url, token: await client.token({ signal }) })
+  const signer = createClient({ url: client.url, token: await client.token() })
   const signed = needsPin ? signer.link(root, { expireAtMs, path }) : signer.link(cid, { expireAtMs })
   const url = `${signed.replace(client.url, base)}${isFolder ? '/' : fileName}`
   await context.print({ url, cid: cid.toString(), expire_at: timeToText(expireAtMs) }, url)
@@ -50,10 +53,10 @@ async function link(context: Context, what: string, expireAtMs: number): Promise
 }
 
 /** The link gets the CID of what the user has named. With the CID of the pin, it would show the rest of the pin too. */
-async function entryAt({ client, signal }: Context, root: CID, path: string): Promise<Pick<IpfsLink, 'cid' | 'kind'>> {
+async function entryAt({ client }: Context, root: CID, path: string): Promise<Pick<IpfsLink, 'cid' | 'kind'>> {
   const names = path.split('/')
   const name = names.pop() ?? ''
-  for await (const entry of client.list(root, { path: names.join('/'), signal })) {
+  for await (const entry of client.list(root, { path: names.join('/') })) {
     // A file is its own only entry.
     if (name === '') return entry.cid.equals(root) ? entry : { cid: root, kind: 'directory' }
     if (entry.name === name) return entry

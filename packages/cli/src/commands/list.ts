@@ -3,11 +3,11 @@ import type { ListedRequest } from '@pinset/client'
 import { LISTED_REQUEST, PIN } from '@pinset/endpoints'
 import type { PeerId, Pin } from '@pinset/interface'
 import { countText, ownerToName, sizeText, visibilityOf } from '@pinset/model'
-import { Command } from 'commander'
 
 import { CommandError } from '../command-error.ts'
+import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
-import { ownerOption, pinTypes } from '../options/arguments.ts'
+import { OWNER_OPTION, pinTypes } from '../options/arguments.ts'
 import { peerNames, someOf } from '../options/names.ts'
 import {
   byName,
@@ -32,27 +32,25 @@ interface Named extends ListedRequest {
 
 type Row = Named | Pin
 
-export function listCommand(context: Context): Command {
-  return new Command('ls')
-    .description('List all CIDs with the peers that keep them, or show everything about one pin')
-    .summary('List all CIDs, or show one pin')
-    .argument('[pin]', 'NAME, NAME@VERSION or CID of one pin')
-    .option(
-      '--filter <types>',
-      'types of pins, for scripts written for ipfs-cluster-ctl; here every pin has the type "pin"',
-      pinTypes,
-    )
-    .addOption(ownerOption())
-    .action(async (what: string | undefined, { filter = [] }: { readonly filter?: readonly string[] }) => {
-      if (filter.length > 0 && !filter.includes('all') && !filter.includes('pin')) return
-      await (what === undefined ? listPins(context) : showPin(context, what))
-    })
+export const LIST_PINS: Command = {
+  summary: 'List all CIDs, or show one pin',
+  description: 'List all CIDs with the peers that keep them, or show everything about one pin',
+  arguments: { '[pin]': 'NAME, NAME@VERSION or CID of one pin' },
+  options: {
+    '--filter <types>': {
+      about: 'types of pins, for scripts written for ipfs-cluster-ctl; here every pin has the type "pin"',
+      parse: pinTypes,
+    },
+    ...OWNER_OPTION,
+  },
+  examples: ['pinset pin ls', 'pinset pin ls --json site'],
+  onClosedOutput: 'end',
+  run: listPins,
 }
 
 /** Other programs get the owner, the name, the CID, the versions, the bytes and the date, with tabs between them. */
 export async function listNames(context: Context): Promise<void> {
-  const { client, signal } = context
-  const names = newestVersions(client.requests({ owner: context.options.owner, signal }))
+  const names = newestVersions(context.client.requests({ owner: context.options.owner }))
   if (context.isTerminal) return await printTable(context, names)
   await context.printAll(
     names,
@@ -76,20 +74,22 @@ async function* newestVersions(requests: AsyncIterable<ListedRequest>): AsyncGen
   if (newest !== undefined) yield { ...newest, versions }
 }
 
-async function listPins(context: Context): Promise<void> {
+async function listPins(context: Context, what: string | undefined, { filter = ['all'] }): Promise<void> {
+  if (filter.length > 0 && !filter.includes('all') && !filter.includes('pin')) return
+  if (what !== undefined) return await showPin(context, what)
   if (context.options.owner !== undefined)
     throw new CommandError('`pinset pin ls` lists the CIDs of all owners; use `pinset ls --owner`')
-  const { client, signal } = context
-  if (context.json) await context.printJsonLines(client.jsonLines.pins({ signal }))
-  else if (context.isTerminal) await printTable(context, client.pins({ signal }))
-  else await context.printAll(client.pins({ signal }), PIN.write, pinText)
+  const { client } = context
+  if (context.json) await context.printJsonLines(client.jsonLines.pins())
+  else if (context.isTerminal) await printTable(context, client.pins())
+  else await context.printAll(client.pins(), PIN.write, pinText)
 }
 
 async function printTable(context: Context, all: AsyncIterable<Row>): Promise<void> {
   const rows = await Array.fromAsync(all)
   const [first] = rows
   if (first === undefined) return context.note(NOTHING_PINNED)
-  const peers = await peerNames(context)
+  const peers = await peerNames(context.client)
   const nowMs = Date.now()
   const ownerOf = (row: Row): string => ('id' in row ? ownerToName(row.owner) : '')
   const addedMs = (row: Row): number => ('id' in row ? row.createdMs : row.timestampMs)
@@ -133,14 +133,14 @@ function peersText(peerIds: readonly PeerId[], peers: ReadonlyMap<PeerId, string
 
 /** Shows what the cluster does with the CID, which depends on all its requests. */
 async function showPin(context: Context, what: string): Promise<void> {
-  const { client, names, signal } = context
+  const { client, names } = context
   const { cid, request } = await names.findWhole(what)
-  const merged = (await client.get(cid, { signal })).pin
+  const merged = (await client.get(cid)).pin
   const pin = request === undefined ? merged : { ...merged, name: request.name, timestampMs: request.createdMs }
   if (!context.isTerminal) return await context.print(PIN.write(pin), pinText(pin))
   const [{ visibility, reason }, peers, requests, owner] = await Promise.all([
-    client.visibility(cid, { signal }),
-    peerNames(context),
+    client.visibility(cid),
+    peerNames(context.client),
     names.requests({ cid }),
     names.owner(),
   ])

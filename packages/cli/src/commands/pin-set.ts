@@ -2,42 +2,44 @@
 import type { ListedRequest, RequestChange } from '@pinset/client'
 import { LISTED_REQUEST } from '@pinset/endpoints'
 import { countText, visibilityOf } from '@pinset/model'
-import { Command, Option } from 'commander'
 
 import { CommandError, refusal } from '../command-error.ts'
+import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
-import type { PinFlags } from '../options/arguments.ts'
-import { keepOption, modeOption, ownerOption, pinOptionsOf, withChangeableFlags } from '../options/arguments.ts'
+import { CHANGEABLE_OPTIONS, MODE_OPTION, OWNER_OPTION, pinOptionsOf, versionCount } from '../options/arguments.ts'
 import type { FoundPin, PinNames } from '../options/pin-names.ts'
 import { commandText, dateText, replicationText, tagsText, versionText, visible } from '../output/format.ts'
 import { noteDomains, noteNewExpiry, noteStronger, noteVainAllocations } from '../views/pin-notes.ts'
 import { failIfStillPublic, findStillPublic } from '../views/still-public.ts'
 
-interface SetFlags extends PinFlags {
-  readonly expiry: boolean
-  readonly keep?: number
-  readonly all?: boolean
-}
+const OPTIONS = {
+  ...CHANGEABLE_OPTIONS,
+  '--no-expiry': { about: 'keep the pin until somebody removes it', conflicts: 'expireIn' },
+  ...MODE_OPTION,
+  '--keep <n>': {
+    about: 'keep this many versions, or all; removes older ones, now and with each new version',
+    parse: versionCount,
+  },
+  '--all': 'change all versions of the name',
+  ...OWNER_OPTION,
+} as const
 
-export function setPinCommand(context: Context): Command {
-  return withChangeableFlags(new Command('set'), 'r')
-    .description(
-      'Change the given options of a pin. A name means its newest version; later versions inherit the options, except the expiry.',
-    )
-    .summary('Change the options of a pin')
-    .argument('<pin>', 'NAME, NAME@VERSION or CID of the pin')
-    .addOption(new Option('--no-expiry', 'keep the pin until somebody removes it').conflicts('expireIn'))
-    .addOption(modeOption())
-    .addOption(keepOption('keep this many versions, or all; removes older ones, now and with each new version'))
-    .option('--all', 'change all versions of the name')
-    .addOption(ownerOption())
-    .action((what: string, flags: SetFlags) => setPin(context, what, flags))
+type SetFlags = Flags<typeof OPTIONS>
+
+export const SET_PIN: Command = {
+  summary: 'Change the options of a pin',
+  description:
+    'Change the given options of a pin. A name means its newest version; later versions inherit the options, except the expiry.',
+  arguments: { '<pin>': 'NAME, NAME@VERSION or CID of the pin' },
+  options: OPTIONS,
+  examples: ['pinset pin set site --public', 'pinset pin set photos --keep 30'],
+  run: setPin,
 }
 
 async function setPin(context: Context, what: string, flags: SetFlags): Promise<void> {
-  const { client, names, signal } = context
+  const { client, names } = context
   const change: RequestChange = {
-    ...(await pinOptionsOf(context, flags)),
+    ...(await pinOptionsOf(context.client, flags)),
     ...(flags.expiry ? {} : { expireAtMs: null }),
     ...(flags.keep === undefined ? {} : { keep: flags.keep }),
   }
@@ -47,7 +49,7 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
   const before = await requestsOf(names, found, flags)
   const changed: ListedRequest[] = []
   // The newest version comes last, because its retention may remove the others.
-  for (const { id } of before.toReversed()) changed.push((await client.changeRequest(id, change, { signal })).request)
+  for (const { id } of before.toReversed()) changed.push((await client.changeRequest(id, change)).request)
   const labelled = changed.map((request) => ({ request, cid: request.cid, label: versionText(request) }))
   const reasons = await findStillPublic(context, flags.private === true ? labelled : [])
   for (const each of labelled) {
@@ -73,8 +75,7 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
 
 /** A Kubo does not know private content. */
 async function noteKubo(context: Context): Promise<void> {
-  const { client, signal } = context
-  for await (const { ipfs } of client.peers({ signal }))
+  for await (const { ipfs } of context.client.peers())
     if (ipfs?.servesEverybody === true)
       return context.note('warning: a peer with a Kubo gives its content to every IPFS node that can reach this Kubo')
 }

@@ -1,21 +1,19 @@
 /** `pinset pin`, with `pin add` and `pin update`. */
-import { Command } from 'commander'
 
+import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
-import type { PinFlags } from '../options/arguments.ts'
 import {
+  CHANGEABLE_OPTIONS,
   content,
-  example,
-  expireInOption,
-  ifNewestOption,
-  modeOption,
+  EXPIRE_IN_OPTION,
+  MODE_OPTION,
+  NAME_OPTION,
   origins,
-  ownerOption,
+  OWNER_OPTION,
   pinOptionsOf,
-  withPinFlags,
-  withVisibilityFlags,
+  VISIBILITY_OPTIONS,
 } from '../options/arguments.ts'
-import { explainingConflict, type IfNewestFlags, ifNewestOf } from '../options/if-newest.ts'
+import { explainingConflict, IF_NEWEST_OPTION, ifNewestOf } from '../options/if-newest.ts'
 import { commandText, quoted, versionText } from '../output/format.ts'
 import {
   noteEndOfRetention,
@@ -25,65 +23,82 @@ import {
   noteVainAllocations,
 } from '../views/pin-notes.ts'
 import { checkPrivate } from '../views/still-public.ts'
-import { importCommand } from './import.ts'
-import { listCommand } from './list.ts'
-import { setPinCommand } from './pin-set.ts'
-import { removeCommand } from './remove.ts'
-import { waitAndPrint, type WaitFlags, withWaitFlags, writeOptions } from './wait-flags.ts'
+import { IMPORT } from './import.ts'
+import { LIST_PINS } from './list.ts'
+import { SET_PIN } from './pin-set.ts'
+import { REMOVE } from './remove.ts'
+import { WAIT_OPTIONS, waitAndPrint } from './wait-flags.ts'
 
-type UpdateFlags = PinFlags & WaitFlags & IfNewestFlags
+const ADD_OPTIONS = {
+  ...CHANGEABLE_OPTIONS,
+  ...NAME_OPTION,
+  ...MODE_OPTION,
+  ...OWNER_OPTION,
+  '--new-version': 'make the CID the newest version of --name, with the options of the version before',
+  '--origin <multiaddr>': {
+    about: 'address of an IPFS node that has the content; `ipfs id` prints it there; may be repeated',
+    parse: origins,
+  },
+  ...WAIT_OPTIONS,
+} as const
 
-interface AddPinFlags extends PinFlags, WaitFlags {
-  readonly newVersion?: boolean
-}
+type AddPinFlags = Flags<typeof ADD_OPTIONS>
 
-export function pinCommand(context: Context): Command {
-  const add = withPinFlags(
-    new Command('add')
-      .description('Pin a CID on the peers of the cluster')
-      .argument('<cid[/path]>', 'CID of the content, or path of a file or folder below a CID or pin', content),
-    'r',
-  )
-    .addOption(modeOption())
-    .addOption(ownerOption())
-    .option('--new-version', 'make the CID the newest version of --name, with the options of the version before')
-    .option(
-      '--origin <multiaddr>',
-      'address of an IPFS node that has the content; `ipfs id` prints it there; may be repeated',
-      origins,
-    )
-    .action((what: string, flags: AddPinFlags) => addPin(context, what, flags))
-  const update = withVisibilityFlags(new Command('update'))
-    .description(
-      'Pin a new version with the options of an old pin, on the same peers. It expires only with --expire-in. The old pin stays.',
-    )
-    .summary('Pin a new version with the options of an old pin')
-    .argument('<old>', 'name or CID of the old pin')
-    .argument('<new>', 'CID of the new content, or path of a file or folder below a CID or pin', content)
-    .option('-n, --name <name>', 'name of the new pin, if it should have another one')
-    .addOption(expireInOption())
-    .addOption(ifNewestOption())
-    .addOption(ownerOption())
-    .action((old: string, what: string, flags: UpdateFlags) => updatePin(context, old, what, flags))
-  return new Command('pin')
-    .description('Add, remove and list pins')
-    .addCommand(example(withWaitFlags(add), 'pinset pin add --name site --wait bafybei…'))
-    .addCommand(importCommand(context), { hidden: true }) // the same as `pinset state import`
-    .addCommand(example(removeCommand(context), 'pinset pin rm --wait site'))
-    .addCommand(example(withWaitFlags(update), 'pinset pin update --wait site bafybei…'))
-    .addCommand(example(setPinCommand(context), 'pinset pin set site --public', 'pinset pin set photos --keep 30'))
-    .addCommand(example(listCommand(context), 'pinset pin ls', 'pinset pin ls --json site'))
+const UPDATE_OPTIONS = {
+  ...VISIBILITY_OPTIONS,
+  '-n, --name <name>': 'name of the new pin, if it should have another one',
+  ...EXPIRE_IN_OPTION,
+  ...IF_NEWEST_OPTION,
+  ...OWNER_OPTION,
+  ...WAIT_OPTIONS,
+} as const
+
+type UpdateFlags = Flags<typeof UPDATE_OPTIONS>
+
+export const PIN_GROUP: Command = {
+  description: 'Add, remove and list pins',
+  commands: {
+    add: {
+      description: 'Pin a CID on the peers of the cluster',
+      arguments: {
+        '<cid[/path]>': { about: 'CID of the content, or path of a file or folder below a CID or pin', parse: content },
+      },
+      options: ADD_OPTIONS,
+      examples: ['pinset pin add --name site --wait bafybei…'],
+      run: addPin,
+    },
+    import: { ...IMPORT, isHidden: true },
+    rm: { ...REMOVE, examples: ['pinset pin rm --wait site'] },
+    update: {
+      summary: 'Pin a new version with the options of an old pin',
+      description:
+        'Pin a new version with the options of an old pin, on the same peers. It expires only with --expire-in. The old pin stays.',
+      arguments: {
+        '<old>': 'name or CID of the old pin',
+        '<new>': { about: 'CID of the new content, or path of a file or folder below a CID or pin', parse: content },
+      },
+      options: UPDATE_OPTIONS,
+      examples: ['pinset pin update --wait site bafybei…'],
+      run: updatePin,
+    },
+    set: SET_PIN,
+    ls: LIST_PINS,
+  },
 }
 
 async function addPin(context: Context, what: string, flags: AddPinFlags): Promise<void> {
   const { client, names } = context
-  const options = { ...(await pinOptionsOf(context, flags)), newVersion: flags.newVersion }
+  const options = { ...(await pinOptionsOf(context.client, flags)), newVersion: flags.newVersion }
   const found = await names.findContent(what)
   // Only the peer knows the CID of a path.
   const filters = typeof found === 'string' ? { name: flags.name ?? '' } : { cid: found }
   const before = flags.expireIn === undefined ? [] : await names.requests(filters)
   const { owner } = context.options
-  const { pin, revision, requestId } = await client.pin(found, { ...options, owner }, writeOptions(context, flags))
+  const { pin, revision, requestId } = await client.pin(
+    found,
+    { ...options, owner },
+    { ifModifiedIndex: flags.ifModifiedIndex },
+  )
   const after = await names.requests({ cid: pin.cid, minRevision: revision })
   const request = after.find(({ id }) => id === requestId)
   noteVainAllocations(context, flags, pin)
@@ -110,10 +125,16 @@ async function updatePin(context: Context, oldText: string, what: string, flags:
   const own = request === undefined ? await names.ownRequests(pinUpdate) : [request]
   const old = own.toSorted((a, b) => b.createdMs - a.createdMs).find(({ name }) => name !== '') ?? own[0]
   const name = flags.name ?? old?.name ?? ''
-  const options = { ...(await pinOptionsOf(context, flags)), pinUpdate, name, owner, ifNewest: ifNewestOf(flags) }
+  const options = {
+    ...(await pinOptionsOf(context.client, flags)),
+    pinUpdate,
+    name,
+    owner,
+    ifNewest: ifNewestOf(flags),
+  }
   const found = await names.findContent(what)
   const { pin, revision, version } = await explainingConflict(names, name, flags, () =>
-    client.pin(found, options, writeOptions(context, flags)),
+    client.pin(found, options, { ifModifiedIndex: flags.ifModifiedIndex }),
   )
   notePrivate(context, flags, pin)
   await checkPrivate(context, flags, [{ cid: pin.cid, label: name || pin.cid.toString() }])

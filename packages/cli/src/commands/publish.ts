@@ -2,11 +2,11 @@
 import type { DomainStatus, PeerInfo } from '@pinset/client'
 import { DOMAIN } from '@pinset/endpoints'
 import { checkSite, isLoopback, ownerToName, visibilityOf } from '@pinset/model'
-import { Command } from 'commander'
 
 import { CommandError } from '../command-error.ts'
+import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
-import { collected, example, ownerOption } from '../options/arguments.ts'
+import { collected, OWNER_OPTION } from '../options/arguments.ts'
 import { someOf } from '../options/names.ts'
 import { commandText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
@@ -21,44 +21,42 @@ const COLUMNS: readonly Column<DomainStatus>[] = [
 ]
 const CHECK_WAIT_MS = 5000
 
-interface PublishFlags {
-  readonly domain?: readonly string[]
-  readonly replace?: boolean
-  readonly force?: boolean
+const OPTIONS = {
+  '--domain <domain>': {
+    about: 'a host name, such as www.example.org or site.localhost; may be repeated',
+    parse: collected,
+  },
+  '--replace': 'also if the domain serves another name',
+  '--force': 'also if the folder has files that may have secrets, such as .env',
+  ...OWNER_OPTION,
+} as const
+
+type PublishFlags = Flags<typeof OPTIONS>
+
+export const PUBLISH: Command = {
+  summary: 'Serve a name as a web site',
+  description:
+    'Serve a name as a web site under a domain. The site follows the newest version, and everybody can read it. Without arguments, list the domains.',
+  usage: '[options] [<pin> --domain <domain>]',
+  arguments: { '[pin]': 'the name' },
+  options: OPTIONS,
+  examples: ['pinset publish site --domain www.example.org', 'pinset publish'],
+  run: (context, name: string | undefined, flags: PublishFlags) =>
+    name === undefined ? listDomains(context, flags) : publish(context, name, flags),
 }
 
-export function publishCommand(context: Context): Command {
-  const command = new Command('publish')
-    .description(
-      'Serve a name as a web site under a domain. The site follows the newest version, and everybody can read it. Without arguments, list the domains.',
-    )
-    .summary('Serve a name as a web site')
-    .usage('[options] [<pin> --domain <domain>]')
-    .argument('[pin]', 'the name')
-    .option('--domain <domain>', 'a host name, such as www.example.org or site.localhost; may be repeated', collected)
-    .option('--replace', 'also if the domain serves another name')
-    .option('--force', 'also if the folder has files that may have secrets, such as .env')
-    .addOption(ownerOption())
-    .action(async (name: string | undefined, flags: PublishFlags) => {
-      if (name !== undefined) return await publish(context, name, flags)
-      if (flags.domain !== undefined || flags.replace === true)
-        throw new CommandError('name what to publish, such as `pinset publish site --domain www.example.org`')
-      await listDomains(context)
-    })
-  return example(command, 'pinset publish site --domain www.example.org', 'pinset publish')
+export const UNPUBLISH: Command = {
+  summary: 'Stop serving a domain',
+  description: 'Stop serving a domain. The versions of its name stay pinned and public.',
+  arguments: { '<domain>': 'the host name' },
+  examples: ['pinset unpublish www.example.org'],
+  run: unpublish,
 }
 
-export function unpublishCommand(context: Context): Command {
-  const command = new Command('unpublish')
-    .description('Stop serving a domain. The versions of its name stay pinned and public.')
-    .summary('Stop serving a domain')
-    .argument('<domain>', 'the host name')
-    .action((domain: string) => unpublish(context, domain))
-  return example(command, 'pinset unpublish www.example.org')
-}
-
-async function listDomains(context: Context): Promise<void> {
-  const all = context.client.domains({ owner: context.options.owner, signal: context.signal })
+async function listDomains(context: Context, flags: PublishFlags): Promise<void> {
+  if (flags.domain !== undefined || flags.replace === true)
+    throw new CommandError('name what to publish, such as `pinset publish site --domain www.example.org`')
+  const all = context.client.domains({ owner: context.options.owner })
   if (context.json) return await context.printAll(all, DOMAIN.write)
   const none = 'nothing is published; `pinset publish NAME --domain HOST` serves a name as a web site'
   await context.printTable(COLUMNS, await Array.fromAsync(all), none)
@@ -66,7 +64,7 @@ async function listDomains(context: Context): Promise<void> {
 
 async function publish(context: Context, text: string, flags: PublishFlags): Promise<void> {
   const { domain: hosts = [], replace, force } = flags
-  const { client, options, signal } = context
+  const { client, options } = context
   const { request, hasNumber } = await context.names.findVersions(text, { isChange: true })
   const { name, owner, cid } = request
   if (hasNumber)
@@ -75,7 +73,7 @@ async function publish(context: Context, text: string, flags: PublishFlags): Pro
     )
   if (hosts.length === 0)
     throw new CommandError('add a host name, such as --domain www.example.org, or --domain site.localhost to try it')
-  const entries = client.list(cid, { signal: AbortSignal.any([signal, AbortSignal.timeout(CHECK_WAIT_MS)]) })
+  const entries = client.list(cid, { signal: AbortSignal.timeout(CHECK_WAIT_MS) })
   const { secrets, warning } = await checkSite(cid, entries)
   // Nobody can take back what a visitor has read.
   if (secrets.length > 0 && force !== true)
@@ -85,7 +83,7 @@ async function publish(context: Context, text: string, flags: PublishFlags): Pro
   const published: DomainStatus[] = []
   try {
     for (const host of hosts) {
-      const { domain } = await client.publish(name, { domain: host, owner, replace, signal })
+      const { domain } = await client.publish(name, { domain: host, owner, replace })
       published.push(domain)
       await context.print(DOMAIN.write(domain), visible(domainsText(domain)))
     }
@@ -95,7 +93,7 @@ async function publish(context: Context, text: string, flags: PublishFlags): Pro
   }
   if (warning !== '') context.note(`warning: ${name} ${warning}`)
   if (context.json) return
-  const peers = await Array.fromAsync(client.peers({ signal }))
+  const peers = await Array.fromAsync(client.peers())
   for (const line of nextSteps(published, peers)) context.note(line)
 }
 
@@ -129,12 +127,12 @@ function nextSteps(published: readonly DomainStatus[], peers: readonly PeerInfo[
 }
 
 async function unpublish(context: Context, host: string): Promise<void> {
-  const { client, names, signal } = context
-  const { domain } = await client.unpublish(host, { signal })
+  const { client, names } = context
+  const { domain } = await client.unpublish(host)
   await context.print(DOMAIN.write(domain), `${domain.domain} is not published any more`)
   if (context.json) return
   const { name, owner } = domain
-  const others = await Array.fromAsync(client.domains({ name, owner, signal }), (other) => other.domain)
+  const others = await Array.fromAsync(client.domains({ name, owner }), (other) => other.domain)
   if (others.length > 0) return context.note(`${name} is still published under ${someOf(others).join(', ')}`)
   if (!(await names.requests({ name, owner })).some((version) => visibilityOf(version) === 'public')) return
   const hide = commandText('pin set --private --all', owner === (await names.owner()) ? undefined : owner, name)

@@ -2,12 +2,12 @@
 import { LINK } from '@pinset/endpoints'
 import { type IpfsLink } from '@pinset/interface'
 import { bytesText } from '@pinset/model'
-import { Command, Option } from 'commander'
 
+import type { Command } from '../command.ts'
 import { stoppedStore } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import type * as download from '../files/download.ts'
-import { duration, example, ownerOption } from '../options/arguments.ts'
+import { BLOCK_TIMEOUT_OPTION, OWNER_OPTION } from '../options/arguments.ts'
 import { visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { listNames } from './list.ts'
@@ -20,63 +20,53 @@ const LIST_COLUMNS: readonly Column<IpfsLink>[] = [
 
 const load = (): Promise<typeof download> => import('../files/download.ts')
 
-export function getCommand(context: Context): Command {
-  const command = new Command('get')
-    .description(
-      'Write files or whole folders to disk. Saves all that can be read, and names the rest. Run it again to continue. Also reads the disk of a stopped peer.',
-    )
-    .summary('Write files or whole folders to disk')
-    .argument('<pin[/path]...>', 'NAME, NAME@VERSION or CID of a pin, and the path of a file or folder in it')
-    .option('-o, --output <path>', 'the new file or folder; with a slash at its end, the folder to write it into')
-    .option('-f, --force', 'replace files and links with other content; folders are never replaced')
-    .option('--no-limit', 'also write content that repeats the same folders very often')
-    .addOption(blockTimeoutOption())
-    .addOption(ownerOption())
-    .addOption(
-      new Option(
-        '--format <format>',
-        'unixfs: files and folders as they are; car: one file with all blocks, for `pinset add --format car`',
-      )
-        .choices(['unixfs', 'car'])
-        .default('unixfs'),
-    )
-    .action(
-      async (wanted: readonly string[], flags: download.GetFlags) => await (await load()).get(context, wanted, flags),
-    )
-  return example(
-    command,
+export const GET: Command = {
+  summary: 'Write files or whole folders to disk',
+  description:
+    'Write files or whole folders to disk. Saves all that can be read, and names the rest. Run it again to continue. Also reads the disk of a stopped peer.',
+  arguments: { '<pin[/path]...>': 'NAME, NAME@VERSION or CID of a pin, and the path of a file or folder in it' },
+  options: {
+    '-o, --output <path>': 'the new file or folder; with a slash at its end, the folder to write it into',
+    '-f, --force': 'replace files and links with other content; folders are never replaced',
+    '--no-limit': 'also write content that repeats the same folders very often',
+    ...BLOCK_TIMEOUT_OPTION,
+    ...OWNER_OPTION,
+    '--format <format>': {
+      about: 'unixfs: files and folders as they are; car: one file with all blocks, for `pinset add --format car`',
+      choices: ['unixfs', 'car'],
+      default: 'unixfs',
+    },
+  },
+  examples: [
     'pinset get photos',
     'pinset get photos@2 -o old-photos',
     'pinset get photos/cat.jpg photos/dog.jpg -o ~/Pictures/',
-  )
+  ],
+  run: async (context, wanted: string[], flags: download.GetFlags) => (await load()).get(context, wanted, flags),
 }
 
-export function blockTimeoutOption(): Option {
-  return new Option('--block-timeout <duration>', 'give up a block if other peers send nothing for this long')
-    .argParser(duration)
-    .default(10_000, '10s')
+export const LS: Command = {
+  summary: 'List the files in a folder, or all pins',
+  description: 'List the files in a pinned folder. Without a name, list all names with their newest version.',
+  arguments: { '[pin[/path]]': 'NAME, NAME@VERSION or CID of a pin, and the path of a folder in it' },
+  options: OWNER_OPTION,
+  examples: ['pinset ls', 'pinset ls photos', 'pinset ls --json photos/2024'],
+  onClosedOutput: 'end',
+  run: list,
 }
 
-export function lsCommand(context: Context): Command {
-  const command = new Command('ls')
-    .description('List the files in a pinned folder. Without a name, list all names with their newest version.')
-    .summary('List the files in a folder, or all pins')
-    .argument('[pin[/path]]', 'NAME, NAME@VERSION or CID of a pin, and the path of a folder in it')
-    .addOption(ownerOption())
-    .action(async (what?: string) => {
-      const stopped = await stoppedStore(context.options, context.io.env)
-      if (stopped !== null) {
-        const { stoppedSource, listStored, storedLinks } = await load()
-        using source = await stoppedSource(context, stopped)
-        if (what === undefined) return await listStored(context, source)
-        return await printLinks(context, storedLinks(context, source, what))
-      }
-      if (what === undefined) return await listNames(context)
-      const { client, signal } = context
-      const { cid, path } = await context.names.findRead(what)
-      await printLinks(context, client.list(cid, { path, signal }))
-    })
-  return example(command, 'pinset ls', 'pinset ls photos', 'pinset ls --json photos/2024')
+async function list(context: Context, what: string | undefined): Promise<void> {
+  const stopped = await stoppedStore(context.options, context.io.env)
+  if (stopped !== null) {
+    const { stoppedSource, listStored, storedLinks } = await load()
+    using source = await stoppedSource(context, stopped)
+    return await (what === undefined
+      ? listStored(context, source)
+      : printLinks(context, storedLinks(context, source, what)))
+  }
+  if (what === undefined) return await listNames(context)
+  const { cid, path } = await context.names.findRead(what)
+  await printLinks(context, context.client.list(cid, { path }))
 }
 
 async function printLinks(context: Context, links: AsyncIterable<IpfsLink>): Promise<void> {
@@ -93,12 +83,11 @@ function nameOf({ name, kind }: IpfsLink): string {
   return kind === 'directory' ? `${name}/` : name
 }
 
-export function catCommand(context: Context): Command {
-  const command = new Command('cat')
-    .description('Print the content of a file')
-    .argument('<pin[/path]>', 'the file: NAME, NAME@VERSION or CID of a pin, and the path of a file in it')
-    .addOption(blockTimeoutOption())
-    .addOption(ownerOption())
-    .action(async (what: string, flags: download.ReadFlags) => await (await load()).cat(context, what, flags))
-  return example(command, 'pinset cat photos/cat.jpg > cat.jpg')
+export const CAT: Command = {
+  description: 'Print the content of a file',
+  arguments: { '<pin[/path]>': 'the file: NAME, NAME@VERSION or CID of a pin, and the path of a file in it' },
+  options: { ...BLOCK_TIMEOUT_OPTION, ...OWNER_OPTION },
+  examples: ['pinset cat photos/cat.jpg > cat.jpg'],
+  onClosedOutput: 'end',
+  run: async (context, what: string, flags: download.ReadFlags) => (await load()).cat(context, what, flags),
 }

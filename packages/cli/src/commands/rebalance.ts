@@ -1,28 +1,24 @@
 /** `pinset rebalance`. */
 import type { PeerId, RebalancePlan } from '@pinset/interface'
 import { countText, sumText } from '@pinset/model'
-import { Command } from 'commander'
 
+import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
-import { example } from '../options/arguments.ts'
 import { peerNames } from '../options/names.ts'
 import { visible } from '../output/format.ts'
 
-export function rebalanceCommand(context: Context): Command {
-  const command = new Command('rebalance')
-    .description(
-      'Spread the pins over the peers again, for example after you have added a peer. Pins that all peers keep do not move.',
-    )
-    .summary('Spread the pins over the peers again')
-    .option('--dry-run', 'only show what would move')
-    .action(({ dryRun = false }: { readonly dryRun?: boolean }) => rebalance(context, dryRun))
-  return example(command, 'pinset rebalance --dry-run', 'pinset rebalance')
+export const REBALANCE: Command = {
+  summary: 'Spread the pins over the peers again',
+  description:
+    'Spread the pins over the peers again, for example after you have added a peer. Pins that all peers keep do not move.',
+  options: { '--dry-run': 'only show what would move' },
+  examples: ['pinset rebalance --dry-run', 'pinset rebalance'],
+  run: rebalance,
 }
 
-async function rebalance(context: Context, dryRun: boolean): Promise<void> {
-  const { client, signal } = context
-  const plan = await client.rebalance({ dryRun, signal })
-  await context.print(plan, planText(plan, await peerNames(context), dryRun))
+async function rebalance(context: Context, { dryRun = false }): Promise<void> {
+  const plan = await context.client.rebalance({ dryRun })
+  await context.print(plan, planText(plan, await peerNames(context.client), dryRun))
   if (!dryRun && plan.pins > 0) context.note('The peers copy the content in the background; see `pinset status`.')
 }
 

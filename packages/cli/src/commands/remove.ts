@@ -1,30 +1,24 @@
 /** `pinset rm`, and the same as `pinset pin rm`. They remove requests. The content stays while another request wants it. */
 import type { IpfsPath, ListedRequest, PinsetClient } from '@pinset/client'
 import type { Pin } from '@pinset/interface'
-import { countText, visibilityOf } from '@pinset/model'
-import { Command, Option } from 'commander'
+import { attempt, countText, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { CommandError, EXIT, refusal } from '../command-error.ts'
+import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
-import { keepOption, ownerOption } from '../options/arguments.ts'
-import { parseContent, someOf, tryParse } from '../options/names.ts'
+import { OWNER_OPTION, versionCount } from '../options/arguments.ts'
+import { parseContent, someOf } from '../options/names.ts'
 import type { FoundName, PinNames } from '../options/pin-names.ts'
 import { commandText, quoted, requestText, versionText } from '../output/format.ts'
 import { noteDomains } from '../views/pin-notes.ts'
-import { requestToPin, waitAndPrint, type WaitFlags, withWaitFlags, writeOptions } from './wait-flags.ts'
+import { WAIT_OPTIONS, waitAndPrint } from './wait-flags.ts'
 
 /** How long the command waits for the verification of a successor, without `--wait`. */
 const RELEASE_WAIT_MS = 3_000
 const RELEASE_PAUSE_MS = 100
 const FIND = { isChange: true, hint: 'nothing was removed; `pinset ls` lists the pins' }
-
-interface RemoveFlags extends WaitFlags {
-  readonly all?: boolean
-  readonly keep?: number
-  readonly successor?: string
-}
 
 type Removal =
   | { readonly kind: 'request'; readonly request: ListedRequest }
@@ -38,24 +32,28 @@ interface Removed {
   readonly revision: number
 }
 
-export function removeCommand(context: Context): Command {
-  const command = new Command('rm')
-    .description(
-      'Stop keeping files or folders on the machines of the cluster. Your own copies outside of the cluster stay. If one of several pins is not found, nothing is removed.',
-    )
-    .summary('Stop keeping files or folders')
-    .argument('<pin...>', 'NAME, NAME@VERSION, CID or path of the pin')
-    .addOption(
-      new Option('--all', 'remove all versions of a name; for a CID: the pins of all owners').conflicts('keep'),
-    )
-    .addOption(keepOption('remove all but the newest n complete versions, as soon as the newest is verified'))
-    .addOption(new Option('--old', 'the same as --keep 1').implies({ keep: 1 }))
-    .addOption(new Option('--successor <pin>', 'remove the pins as soon as this pin is verified').conflicts('keep'))
-    .addOption(ownerOption())
-    .action(async (wanted: readonly string[], flags: RemoveFlags) => {
-      await new Remover(context, flags).run(wanted)
-    })
-  return withWaitFlags(command)
+const OPTIONS = {
+  '--all': { about: 'remove all versions of a name; for a CID: the pins of all owners', conflicts: 'keep' },
+  '--keep <n>': {
+    about: 'remove all but the newest n complete versions, as soon as the newest is verified',
+    parse: versionCount,
+  },
+  '--old': { about: 'the same as --keep 1', implies: { keep: 1 } },
+  '--successor <pin>': { about: 'remove the pins as soon as this pin is verified', conflicts: 'keep' },
+  ...OWNER_OPTION,
+  ...WAIT_OPTIONS,
+} as const
+
+type RemoveFlags = Flags<typeof OPTIONS>
+
+export const REMOVE: Command = {
+  summary: 'Stop keeping files or folders',
+  description:
+    'Stop keeping files or folders on the machines of the cluster. Your own copies outside of the cluster stay. If one of several pins is not found, nothing is removed.',
+  arguments: { '<pin...>': 'NAME, NAME@VERSION, CID or path of the pin' },
+  options: OPTIONS,
+  examples: ['pinset rm photos', 'pinset rm photos@2', 'pinset rm photos --keep 3'],
+  run: (context, wanted: string[], flags: RemoveFlags) => new Remover(context, flags).run(wanted),
 }
 
 class Remover {
@@ -88,10 +86,8 @@ class Remover {
     }
     const staying = keep === undefined && successor === undefined ? new Set() : await this.#waitForRelease(removed)
     for (const each of removed) if (!staying.has(each)) await this.#report(each)
-    await noteDomains(
-      this.#context,
-      removed.flatMap(({ requests }) => requests),
-    )
+    const requests = removed.flatMap((each) => each.requests)
+    await noteDomains(this.#context, requests)
   }
 
   /** Finds all pins before one is removed, so that a wrong name changes nothing. Returns each request once. */
@@ -108,7 +104,7 @@ class Remover {
 
   async #find(text: string, isOneOfMany: boolean): Promise<readonly Removal[]> {
     const { keep, all = false } = this.#flags
-    const given = tryParse(() => parseContent(text))
+    const given = attempt(() => parseContent(text))
     if (typeof given === 'string' && keep === undefined) {
       // Only the peer can find the CID of a path.
       if (!isOneOfMany) return [{ kind: 'content', content: given, requests: [] }]
@@ -167,18 +163,18 @@ class Remover {
   }
 
   async *#remove(removal: Removal, successor: ListedRequest | undefined): AsyncGenerator<Removed> {
-    const { signal, options } = this.#context
+    const { options } = this.#context
     if (removal.kind === 'request') {
-      const { revision } = await this.#client.rmRequest(removal.request.id, { successor: successor?.id, signal })
+      const { revision } = await this.#client.rmRequest(removal.request.id, { successor: successor?.id })
       return yield { pin: requestToPin(removal.request), requests: [removal.request], revision }
     }
     if (removal.kind === 'content') {
       // Without an owner, the call of an administrator removes the requests of all owners.
       const owner = this.#flags.all === true ? options.owner : await this.#names.owner()
-      const write = { ...writeOptions(this.#context, this.#flags), owner, successor: successor?.cid }
+      const write = { ifModifiedIndex: this.#flags.ifModifiedIndex, owner, successor: successor?.cid }
       return yield { ...(await this.#client.unpin(removal.content, write)), requests: removal.requests }
     }
-    const old = await this.#client.prune(removal.name, { owner: options.owner, keep: this.#flags.keep, signal })
+    const old = await this.#client.prune(removal.name, { owner: options.owner, keep: this.#flags.keep })
     const left = removal.versions - old.length
     if (left > (this.#flags.keep ?? 1))
       this.#context.note(
@@ -259,4 +255,9 @@ class Remover {
 function labelOf(removal: Removal): string {
   if (removal.kind === 'request') return versionText(removal.request)
   return removal.kind === 'old' ? removal.name : removal.content.toString()
+}
+
+/** The pin that the cluster would have with only this request. */
+function requestToPin({ bytes: _bytes, ...request }: ListedRequest): Pin {
+  return { ...request, timestampMs: request.createdMs }
 }

@@ -1,22 +1,15 @@
 /** `pinset service` prints a unit file for systemd, with the paths of this program and of the data directory. */
-import { Command } from 'commander'
 import { realpathSync } from 'node:fs'
 import { userInfo } from 'node:os'
 import process from 'node:process'
 
-import type { Context } from '../context.ts'
-import { example } from '../options/arguments.ts'
+import type { Command } from '../command.ts'
 
-export function serviceCommand(context: Context): Command {
-  const command = new Command('service')
-    .description('Print a unit file for systemd. With this file, the peer starts together with the machine.')
-    .summary('Start the peer together with the machine')
-    .action(() => context.write(unitFile(context.directory)))
-  return example(
-    command,
-    'pinset service | sudo tee /etc/systemd/system/pinset.service',
-    'sudo systemctl enable --now pinset',
-  )
+export const SERVICE: Command = {
+  summary: 'Start the peer together with the machine',
+  description: 'Print a unit file for systemd. With this file, the peer starts together with the machine.',
+  examples: ['pinset service | sudo tee /etc/systemd/system/pinset.service', 'sudo systemctl enable --now pinset'],
+  run: (context) => context.write(unitFile(context.directory)),
 }
 
 /** Node.js may be in the home directory, where systemd does not look for programs. */

@@ -1,54 +1,44 @@
 /** `pinset start`. */
 import type { Logger } from '@pinset/interface'
-import { Command } from 'commander'
 import { execFile } from 'node:child_process'
 import process from 'node:process'
 import { aborted, promisify } from 'node:util'
 
 import { CommandError } from '../command-error.ts'
+import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
 import type { Io, PeerModule } from '../io.ts'
-import { example } from '../options/arguments.ts'
 import { invitationFrom, textFrom } from '../options/secrets.ts'
 import { quoted } from '../output/format.ts'
 
-interface StartFlags {
-  readonly init?: boolean
-  readonly peers?: string
-  readonly secret?: string
-}
-
 type Bootstrap = Parameters<PeerModule['startPeer']>[0]['bootstrap']
 
-export function startCommand(context: Context): Command {
-  const command = new Command('start')
-    .description(
-      'Run the peer of the data directory until Ctrl-C or SIGTERM. Set PINSET_LOG to debug, info, warn, error or silent to see more or less of its log.',
-    )
-    .summary('Run a peer until you press Ctrl-C')
-    .option(
-      '--init',
-      'create the peer if it is missing. It joins with the invitation in PINSET_JOIN, or else creates a new cluster',
-    )
-    .option(
-      '--peers <addresses>',
-      'create the peer if it is missing, and form or join the cluster of these machines: host names or multiaddrs, with commas between them. Use the same list everywhere (env PINSET_PEERS)',
-    )
-    .option(
-      '--secret <file>',
-      'with --peers: a file with the output of `openssl rand -hex 32`, the same on all machines (env PINSET_SECRET_FILE, or the text in PINSET_SECRET)',
-    )
-    .action((flags: StartFlags) => start(context, flags))
-  return example(
-    command,
+const OPTIONS = {
+  '--init':
+    'create the peer if it is missing. It joins with the invitation in PINSET_JOIN, or else creates a new cluster',
+  '--peers <addresses>':
+    'create the peer if it is missing, and form or join the cluster of these machines: host names or multiaddrs, with commas between them. Use the same list everywhere (env PINSET_PEERS)',
+  '--secret <file>':
+    'with --peers: a file with the output of `openssl rand -hex 32`, the same on all machines (env PINSET_SECRET_FILE, or the text in PINSET_SECRET)',
+} as const
+
+type StartFlags = Flags<typeof OPTIONS>
+
+export const START: Command = {
+  summary: 'Run a peer until you press Ctrl-C',
+  description:
+    'Run the peer of the data directory until Ctrl-C or SIGTERM. Set PINSET_LOG to debug, info, warn, error or silent to see more or less of its log.',
+  options: OPTIONS,
+  examples: [
     'pinset start',
     'PINSET_LOG=debug pinset start --data /srv/bob',
     'pinset start --peers nas,office,attic --secret /etc/pinset/secret',
-  )
+  ],
+  run: start,
 }
 
 async function start(context: Context, flags: StartFlags): Promise<void> {
-  const { interrupt } = context.io
+  const { interrupt, env } = context.io
   if (context.options.api !== undefined) {
     throw new CommandError(`\`pinset start\` takes no --api; run \`pinset config api.listen HOST:PORT\` first`)
   }
@@ -59,13 +49,7 @@ async function start(context: Context, flags: StartFlags): Promise<void> {
   let running: Awaited<ReturnType<PeerModule['startPeer']>>
   try {
     if (flags.init === true && bootstrap === undefined) await createIfMissing(context)
-    running = await startPeer({
-      directory: context.directory,
-      env: context.io.env,
-      bootstrap,
-      logger,
-      signal: interrupt,
-    })
+    running = await startPeer({ directory: context.directory, env, bootstrap, logger, signal: interrupt })
   } catch (error) {
     if (interrupt.aborted) return
     throw errorWithDataOption(error, context.options.data)
@@ -75,7 +59,7 @@ async function start(context: Context, flags: StartFlags): Promise<void> {
     await context.print({ pid: process.pid, peerId, api, addresses }, `pinset ready: ${api}`)
     if (context.isTerminal)
       context.note('Open this address in a browser on this machine. Press Ctrl-C to stop the peer.')
-    await notifyReady(context.io.env, logger)
+    await notifyReady(env, logger)
     await Promise.race([aborted(interrupt, context), running.failed])
     logger.info('Stopping', { signal: String(interrupt.reason) })
   } finally {

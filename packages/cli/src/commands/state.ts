@@ -2,31 +2,32 @@
 import { EXPORTED_REQUEST } from '@pinset/endpoints'
 import type { ExportedRequest } from '@pinset/interface'
 import { countText, inBatches } from '@pinset/model'
-import { Command } from 'commander'
 import { stat } from 'node:fs/promises'
 
 import { CommandError } from '../command-error.ts'
+import type { Command } from '../command.ts'
 import { stoppedPeer } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { writeFileOnce } from '../files/write-file.ts'
-import { example } from '../options/arguments.ts'
 import { visibleJsonLines } from '../output/format.ts'
-import { importCommand } from './import.ts'
+import { IMPORT } from './import.ts'
 
 const LINES_IN_WRITE = 256
 
-export function stateCommand(context: Context): Command {
-  const exportState = new Command('export')
-    .description(
-      'Write the whole pinset to a file, one line for each pin of each owner, in the format of IPFS Cluster. Also works while the peer is stopped. The file has no content of pins and no keys.',
-    )
-    .summary('Write the whole pinset to a file')
-    .argument('[file]', 'the file; it is replaced if it exists. Without a file, print the pins')
-    .action((path: string | undefined) => exportPins(context, path))
-  return new Command('state')
-    .description('Write the list of pins to a file, or pin everything in a list')
-    .addCommand(example(exportState, 'pinset state export pins.ndjson'))
-    .addCommand(importCommand(context))
+export const STATE: Command = {
+  description: 'Write the list of pins to a file, or pin everything in a list',
+  commands: {
+    export: {
+      summary: 'Write the whole pinset to a file',
+      description:
+        'Write the whole pinset to a file, one line for each pin of each owner, in the format of IPFS Cluster. Also works while the peer is stopped. The file has no content of pins and no keys.',
+      arguments: { '[file]': 'the file; it is replaced if it exists. Without a file, print the pins' },
+      examples: ['pinset state export pins.ndjson'],
+      onClosedOutput: 'fail',
+      run: exportPins,
+    },
+    import: IMPORT,
+  },
 }
 
 async function exportPins(context: Context, path: string | undefined): Promise<void> {

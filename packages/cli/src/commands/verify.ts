@@ -2,31 +2,26 @@
 import { PINSET_AGREEMENT, VERIFICATION } from '@pinset/endpoints'
 import { type PeerVerification, type PinsetAgreement } from '@pinset/interface'
 import { countText, nameOf } from '@pinset/model'
-import { Command } from 'commander'
 
 import { refusal } from '../command-error.ts'
+import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
-import { example, ownerOption } from '../options/arguments.ts'
+import { OWNER_OPTION } from '../options/arguments.ts'
 import { resultsText, visible } from '../output/format.ts'
 
-export function verifyCommand(context: Context): Command {
-  const command = new Command('verify')
-    .description(
-      'Ask all peers whether they have the same pins. With --content, each peer also reads the content on its disk again, compares it with its hashes, and gets damaged parts from the other peers. That may take hours.',
-    )
-    .summary('Check that all peers have the same pins, and that no content is damaged')
-    .argument('[pins...]', 'NAME, NAME@VERSION or CID; check only their content')
-    .option('--content', 'check the content, too')
-    .addOption(ownerOption())
-    .action((pins: readonly string[], { content = false }: { readonly content?: boolean }) =>
-      content || pins.length > 0 ? verifyContent(context, pins) : verifyPinset(context),
-    )
-  return example(command, 'pinset verify', 'pinset verify --content photos')
+export const VERIFY: Command = {
+  summary: 'Check that all peers have the same pins, and that no content is damaged',
+  description:
+    'Ask all peers whether they have the same pins. With --content, each peer also reads the content on its disk again, compares it with its hashes, and gets damaged parts from the other peers. That may take hours.',
+  arguments: { '[pins...]': 'NAME, NAME@VERSION or CID; check only their content' },
+  options: { '--content': 'check the content, too', ...OWNER_OPTION },
+  examples: ['pinset verify', 'pinset verify --content photos'],
+  run: (context, pins: string[], { content = false }) =>
+    content || pins.length > 0 ? verifyContent(context, pins) : verifyPinset(context),
 }
 
 async function verifyPinset(context: Context): Promise<void> {
-  const { client, signal } = context
-  const agreement = await client.verify({ signal })
+  const agreement = await context.client.verify()
   await context.print(PINSET_AGREEMENT.write(agreement), agreementText(agreement))
   if (agreement.members.some(({ pinset }) => pinset !== 'same'))
     throw refusal('not all peers have the same pins; `pinset cluster status` shows more')
@@ -48,10 +43,10 @@ function agreementText({ members, pins }: PinsetAgreement): string {
 }
 
 async function verifyContent(context: Context, pins: readonly string[]): Promise<void> {
-  const { client, names, signal } = context
+  const { client, names } = context
   const cids = await Promise.all(pins.map(async (pin) => (await names.findWhole(pin)).cid))
   context.progress.show('reading the content on all peers')
-  const peers = await client.verifyContent(cids, { signal })
+  const peers = await client.verifyContent(cids)
   context.progress.remove()
   await context.print(VERIFICATION.write(peers), resultsText(peers, contentText))
   if (peers.some(({ lost }) => lost.length > 0))

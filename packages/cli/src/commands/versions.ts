@@ -2,26 +2,25 @@
 import type { ListedRequest } from '@pinset/client'
 import { LISTED_REQUEST } from '@pinset/endpoints'
 import { countText, ownerToName, sizeText, visibilityOf } from '@pinset/model'
-import { Command, InvalidArgumentError } from 'commander'
+import { InvalidArgumentError } from 'commander'
 
 import { CommandError } from '../command-error.ts'
+import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import type { ReadFlags } from '../files/download.ts'
-import { example, ifNewestOption, ownerOption } from '../options/arguments.ts'
-import { explainingConflict, type IfNewestFlags, ifNewestOf } from '../options/if-newest.ts'
+import { BLOCK_TIMEOUT_OPTION, OWNER_OPTION } from '../options/arguments.ts'
+import { explainingConflict, IF_NEWEST_OPTION, type IfNewestFlags, ifNewestOf } from '../options/if-newest.ts'
 import { dateText, untilText, versionText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { noteDomains } from '../views/pin-notes.ts'
-import { blockTimeoutOption } from './read.ts'
 
-export function versionsCommand(context: Context): Command {
-  const command = new Command('versions')
-    .description('List the versions of a name, the oldest first. Other commands take a version as NAME@VERSION.')
-    .summary('List the versions of a name')
-    .argument('<pin>', 'the name')
-    .addOption(ownerOption())
-    .action((name: string) => listVersions(context, name))
-  return example(command, 'pinset versions photos', 'pinset get photos@2 -o old-photos')
+export const VERSIONS: Command = {
+  summary: 'List the versions of a name',
+  description: 'List the versions of a name, the oldest first. Other commands take a version as NAME@VERSION.',
+  arguments: { '<pin>': 'the name' },
+  options: OWNER_OPTION,
+  examples: ['pinset versions photos', 'pinset get photos@2 -o old-photos'],
+  run: listVersions,
 }
 
 async function listVersions(context: Context, text: string): Promise<void> {
@@ -61,34 +60,31 @@ function remarksOn(version: ListedRequest, older: readonly ListedRequest[]): str
   return remarks.filter(Boolean).join(', ')
 }
 
-export function diffCommand(context: Context): Command {
-  const command = new Command('diff')
-    .description(
-      'List the files that were added, removed or changed between two versions. With only a name, compare its last two versions.',
-    )
-    .summary('Show which files differ between two versions')
-    .argument('<old>', 'NAME, NAME@VERSION or CID, and perhaps a path in it')
-    .argument('[pin]', 'the same for the new content; by default the newest version')
-    .addOption(blockTimeoutOption())
-    .addOption(ownerOption())
-    .action(async (old: string, next: string | undefined, flags: ReadFlags) => {
-      await (await import('../files/diff.ts')).diff(context, old, next, flags)
-    })
-  return example(command, 'pinset diff photos', 'pinset diff photos@1 photos@3', 'pinset diff photos@1/2024')
+export const DIFF: Command = {
+  summary: 'Show which files differ between two versions',
+  description:
+    'List the files that were added, removed or changed between two versions. With only a name, compare its last two versions.',
+  arguments: {
+    '<old>': 'NAME, NAME@VERSION or CID, and perhaps a path in it',
+    '[pin]': 'the same for the new content; by default the newest version',
+  },
+  options: { ...BLOCK_TIMEOUT_OPTION, ...OWNER_OPTION },
+  examples: ['pinset diff photos', 'pinset diff photos@1 photos@3', 'pinset diff photos@1/2024'],
+  onClosedOutput: 'end',
+  run: async (context, old: string, next: string | undefined, flags: ReadFlags) =>
+    (await import('../files/diff.ts')).diff(context, old, next, flags),
 }
 
-export function rollbackCommand(context: Context): Command {
-  const command = new Command('rollback')
-    .description('Make the content of an old version the newest version again. This adds a version.')
-    .summary('Go back to an old version')
-    .argument('<pin>', 'NAME or NAME@VERSION')
-    .argument('[version]', 'its number; by default the last complete version with other content', versionNumber)
-    .addOption(ifNewestOption())
-    .addOption(ownerOption())
-    .action((name: string, version: number | undefined, flags: IfNewestFlags) =>
-      rollback(context, name, version, flags),
-    )
-  return example(command, 'pinset rollback site', 'pinset rollback site 3')
+export const ROLLBACK: Command = {
+  summary: 'Go back to an old version',
+  description: 'Make the content of an old version the newest version again. This adds a version.',
+  arguments: {
+    '<pin>': 'NAME or NAME@VERSION',
+    '[version]': { about: 'its number; by default the last complete version with other content', parse: versionNumber },
+  },
+  options: { ...IF_NEWEST_OPTION, ...OWNER_OPTION },
+  examples: ['pinset rollback site', 'pinset rollback site 3'],
+  run: rollback,
 }
 
 async function rollback(
@@ -97,12 +93,12 @@ async function rollback(
   number: number | undefined,
   flags: IfNewestFlags,
 ): Promise<void> {
-  const { client, names, signal } = context
+  const { client, names } = context
   const { request: found, versions, hasNumber } = await names.findVersions(text, { isChange: true })
   if (hasNumber && number !== undefined) throw new CommandError('give the version once: NAME@VERSION, or NAME VERSION')
   const { name } = found
   const version = hasNumber ? found.version : number
-  const options = { version, owner: context.options.owner, ifNewest: ifNewestOf(flags), signal }
+  const options = { version, owner: context.options.owner, ifNewest: ifNewestOf(flags) }
   const { request } = await explainingConflict(names, name, flags, () => client.rollback(name, options))
   const old = version ?? versions.find(({ cid }) => cid.equals(request.cid))?.version
   const result = versions.some(({ id }) => id === request.id)

@@ -1,56 +1,40 @@
 /** The options and the output that all commands share which change a pin. */
-import type { ListedRequest } from '@pinset/client'
 import { PIN } from '@pinset/endpoints'
-import type { Pin, WriteOptions } from '@pinset/interface'
-import type { Command } from 'commander'
+import type { Pin } from '@pinset/interface'
 
+import type { Flags } from '../command.ts'
 import type { Context } from '../context.ts'
 import { duration, integer } from '../options/arguments.ts'
 import { pinText } from '../output/format.ts'
 import { printStatus } from '../views/status-list.ts'
 import { waitForStatus } from '../wait.ts'
 
-export interface WaitFlags {
-  readonly status: boolean
-  readonly wait?: boolean
-  readonly waitLimit?: number
-  readonly waitTimeout?: number
-  readonly ifModifiedIndex?: number
-}
+export const WAIT_OPTIONS = {
+  '--ns, --no-status': 'print the pin instead of its status',
+  '-w, --wait': 'wait until the peers have finished, and show their progress',
+  '--wl, --wait-limit <n>': { about: 'with --wait: stop waiting when this many peers have finished', parse: integer },
+  '--wt, --wait-timeout <duration>': {
+    about: 'with --wait: stop waiting after this time, such as 1m',
+    parse: duration,
+  },
+  '--if-modified-index <n>': {
+    about: 'change the pin only if its modified index is still n (0: only if it does not exist yet)',
+    parse: integer,
+  },
+} as const
 
-export function withWaitFlags(command: Command): Command {
-  return command
-    .option('--ns, --no-status', 'print the pin instead of its status')
-    .option('-w, --wait', 'wait until the peers have finished, and show their progress')
-    .option('--wl, --wait-limit <n>', 'with --wait: stop waiting when this many peers have finished', integer)
-    .option('--wt, --wait-timeout <duration>', 'with --wait: stop waiting after this time, such as 1m', duration)
-    .option(
-      '--if-modified-index <n>',
-      'change the pin only if its modified index is still n (0: only if it does not exist yet)',
-      integer,
-    )
-}
-
-export function writeOptions(context: Context, { ifModifiedIndex }: WaitFlags): WriteOptions {
-  return { signal: context.signal, ifModifiedIndex }
-}
+export type WaitFlags = Flags<typeof WAIT_OPTIONS>
 
 export async function waitAndPrint(
   context: Context,
   flags: WaitFlags,
   { pin, revision, target }: { readonly pin: Pin; readonly revision: number; readonly target: 'pinned' | 'unpinned' },
 ): Promise<void> {
-  const { client, signal } = context
   // A pin is complete when it has reached its lower replication factor.
   const limit = flags.waitLimit ?? (target === 'pinned' ? pin.replicationFactorMin : -1)
   const wait = { target, limit, timeoutMs: flags.waitTimeout, minRevision: revision }
   const end = flags.wait === true ? await waitForStatus(context, pin, wait) : undefined
   if (!flags.status) await context.print(PIN.write(pin), pinText(pin))
-  else await printStatus(context, end?.info ?? (await client.status(pin.cid, { signal, minRevision: revision })))
+  else await printStatus(context, end?.info ?? (await context.client.status(pin.cid, { minRevision: revision })))
   if (end !== undefined) context.note(end.summary)
-}
-
-/** The pin that the cluster would have with only this request. */
-export function requestToPin({ bytes: _bytes, ...request }: ListedRequest): Pin {
-  return { ...request, timestampMs: request.createdMs }
 }

@@ -1,18 +1,17 @@
 /** `pinset watch`. */
 import { follow } from '@pinset/client'
 import { EVENT } from '@pinset/endpoints'
-import { Command } from 'commander'
 
+import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
-import { example } from '../options/arguments.ts'
 import { EventTexts } from '../output/event-text.ts'
 import { visible } from '../output/format.ts'
 
-export function watchCommand(context: Context): Command {
-  const command = new Command('watch')
-    .description('Show what happens in the cluster, until you press Ctrl-C')
-    .action(() => watch(context))
-  return example(command, 'pinset watch', 'pinset watch --json | grep \'"kind":"unpin"\'')
+export const WATCH: Command = {
+  description: 'Show what happens in the cluster, until you press Ctrl-C',
+  examples: ['pinset watch', 'pinset watch --json | grep \'"kind":"unpin"\''],
+  onClosedOutput: 'end',
+  run: watch,
 }
 
 /** `--timeout` ends it without an error. */

@@ -7,7 +7,7 @@
  */
 import type { ClientInit, PinsetClient } from '@pinset/client'
 import { type Environment, tryReadFileSync } from '@pinset/config'
-import { type AbortOptions, type ClusterStatus } from '@pinset/interface'
+import type { ClusterStatus } from '@pinset/interface'
 import { absenceText, attempt } from '@pinset/model'
 import type { RunFile } from '@pinset/peer'
 import { existsSync, readFileSync } from 'node:fs'
@@ -95,8 +95,8 @@ export async function stoppedStore(options: TargetOptions, env: Environment): Pr
 export const NOT_JOINED = 'this peer is not in a cluster yet; the output of `pinset start` shows why'
 
 /** @throws {CommandError} when this peer is not in a cluster, or not any more. Its lists of members and pins would be wrong. */
-export async function checkMember(client: PinsetClient, options: AbortOptions): Promise<ClusterStatus> {
-  const status = await client.cluster(options)
+export async function checkMember(client: PinsetClient): Promise<ClusterStatus> {
+  const status = await client.cluster()
   if (status.relation === 'member') return status
   if (status.relation === 'joining') throw new CommandError(NOT_JOINED)
   throw new CommandError(`${absenceText(status)}. \`pinset pin ls\` shows what was pinned before`)
@@ -104,14 +104,10 @@ export async function checkMember(client: PinsetClient, options: AbortOptions): 
 
 /** Accepts a URL, `HOST:PORT`, or a multiaddr as in `ipfs-cluster-ctl --host`. */
 function apiUrl(text: string): string {
-  const multiaddr = /^\/(?:ip4|ip6|dns|dns4|dns6)\/([^/]+)\/tcp\/(\d+)(?:\/(https?))?\/?$/u.exec(text)
-  const host = multiaddr?.[1] ?? ''
-  const url =
-    multiaddr !== null
-      ? `${multiaddr[3] ?? 'http'}://${host.includes(':') ? `[${host}]` : host}:${multiaddr[2]}`
-      : /^https?:\/\//u.test(text)
-        ? text
-        : `http://${text}`
+  const [, host, port, scheme = 'http'] =
+    /^\/(?:ip[46]|dns[46]?)\/([^/]+)\/tcp\/(\d+)(?:\/(https?))?\/?$/u.exec(text) ?? []
+  let url = /^https?:\/\//u.test(text) ? text : `http://${text}`
+  if (host !== undefined) url = `${scheme}://${host.includes(':') ? `[${host}]` : host}:${port}`
   if (!URL.canParse(url))
     throw new CommandError(`${JSON.stringify(text)} is not the address of an API; write it like http://127.0.0.1:9094`)
   return url
@@ -119,21 +115,18 @@ function apiUrl(text: string): string {
 
 /** The file `run.json` in this directory, if its peer runs. @throws {CommandError} when the file cannot be read. */
 export function findRunningPeer(directory: string): RunFile | null {
-  const run = tryReadRunFile(join(directory, 'run.json'))
-  return run !== null && isAlive(run.pid) ? run : null
+  const path = join(directory, 'run.json')
+  const text = tryReadFileSync(path)
+  if (text === undefined) return null
+  const run = attempt(() => JSON.parse(text) as RunFile | null)
+  if (!run || !Number.isSafeInteger(run.pid) || run.pid <= 0 || typeof run.api !== 'string')
+    throw new CommandError(`${path} is damaged; if no peer runs there, delete it`)
+  return isAlive(run.pid) ? run : null
 }
 
 /** Only the owner of the directory can read this. */
 function localToken(directory: string): string | undefined {
   return attempt(() => readFileSync(join(directory, 'local.token'), 'utf8').trim())
-}
-
-function tryReadRunFile(path: string): RunFile | null {
-  const text = tryReadFileSync(path)
-  if (text === undefined) return null
-  const run = attempt(() => JSON.parse(text) as Partial<RunFile> | null) ?? {}
-  if (Number.isSafeInteger(run.pid) && Number(run.pid) > 0 && typeof run.api === 'string') return run as RunFile
-  throw new CommandError(`${path} is damaged; if no peer runs there, delete it`)
 }
 
 export function isAlive(pid: number): boolean {

@@ -4,7 +4,6 @@ import { type Block, createBlockReader, freeAfterUse, type GetBlock, IDENTITY } 
 import type { ExportedRequest, ListedRequest } from '@pinset/interface'
 import { toListedRequest, versionNumbers } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
-import { setMaxListeners } from 'node:events'
 
 import { CommandError } from '../command-error.ts'
 import type { StoppedStore } from '../connection/target.ts'
@@ -28,18 +27,17 @@ export interface StoppedSource extends ContentSource {
 }
 
 /** @param waitMs - how long the peer waits for blocks from other nodes. */
-export function runningSource(context: Context, client: PinsetClient, waitMs: number): ContentSource {
+export function runningSource(client: PinsetClient, waitMs: number): ContentSource {
   const done = new AbortController()
-  const signal = AbortSignal.any([context.signal, done.signal])
-  setMaxListeners(0, signal)
+  const { signal } = done
   return {
     advice:
       'Check `pinset status`, and start the peers that have a copy. On a slow network, raise --block-timeout. Then run the command again',
     // Each loss costs a wait.
     maxLosses: 32,
-    pins: (options) => client.pins(options),
+    pins: () => client.pins(),
     requests: (filters) => client.requests(filters),
-    me: (options) => client.me(options),
+    me: () => client.me(),
     reader: (pin) =>
       createBlockReader({
         request: (cids) => freeAfterUse(client.blocks(cids, { pin, waitMs, signal })),

@@ -132,13 +132,10 @@ export async function* storedLinks(context: Context, source: ContentSource, what
     node.kind === 'directory' ? readEntries(getBlock, { cid, node }) : [[{ name: Buffer.from(name), cid, dagBytes: 0 }]]
   const describe = createDescriber(getBlock)
   for await (const links of groups)
-    for (const link of links)
-      yield await describe(link).catch((): IpfsLink => ({
-        name: link.name.toString(),
-        cid: link.cid,
-        kind: 'unknown',
-        contentBytes: 0,
-      }))
+    for (const link of links) {
+      const unknown: IpfsLink = { name: link.name.toString(), cid: link.cid, kind: 'unknown', contentBytes: 0 }
+      yield await describe(link).catch(() => unknown)
+    }
 }
 
 /** Lists the pins of a stopped peer. Without a pinset, lists the roots of its blocks. */
@@ -171,12 +168,12 @@ function rowOf({ cid, bytes }: Block): string[] {
 /** Reads from the peer, or from its disk if it does not run. */
 export async function withSource(
   context: Context,
-  { blockTimeout }: ReadFlags,
+  flags: ReadFlags,
   work: (source: ContentSource) => Promise<void>,
 ): Promise<void> {
   const stopped = await stoppedStore(context.options, context.io.env)
   using source =
-    stopped === null ? runningSource(context, context.client, blockTimeout) : await stoppedSource(context, stopped)
+    stopped === null ? runningSource(context.client, flags.blockTimeout) : await stoppedSource(context, stopped)
   try {
     await work(source)
   } catch (error) {

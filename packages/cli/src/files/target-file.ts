@@ -2,22 +2,9 @@
 import { MAX_BLOCK_BYTES } from '@pinset/dag'
 import type { FileNode, PlacedPart, UnixfsNode } from '@pinset/unixfs'
 import { hash } from 'node:crypto'
-import {
-  closeSync,
-  constants,
-  fchmodSync,
-  fstatSync,
-  ftruncateSync,
-  futimesSync,
-  lstatSync,
-  openSync,
-  readSync,
-  renameSync,
-  unlinkSync,
-  writeSync,
-} from 'node:fs'
+import fs from 'node:fs'
 
-const { O_CREAT, O_NOFOLLOW, O_RDONLY, O_RDWR } = constants
+const { O_CREAT, O_NOFOLLOW, O_RDONLY, O_RDWR } = fs.constants
 
 /** A file whose parts arrive in any order. */
 export class TargetFile {
@@ -53,7 +40,7 @@ export class TargetFile {
     this.node = node
     this.missingBytes = node.bytes
     this.#partial = partial
-    this.#oldBytes = lstatSync(partial?.path ?? path, { throwIfNoEntry: false })?.size ?? 0
+    this.#oldBytes = fs.lstatSync(partial?.path ?? path, { throwIfNoEntry: false })?.size ?? 0
   }
 
   get isExisting(): boolean {
@@ -67,7 +54,7 @@ export class TargetFile {
 
   read(start: number, length: number): Buffer {
     const bytes = Buffer.allocUnsafe(length)
-    return length === 0 ? bytes : bytes.subarray(0, readSync(this.#open(), bytes, 0, length, start))
+    return length === 0 ? bytes : bytes.subarray(0, fs.readSync(this.#open(), bytes, 0, length, start))
   }
 
   write(bytes: Uint8Array, start: number): void {
@@ -79,29 +66,29 @@ export class TargetFile {
     if (this.#partial === undefined) return
     const { path, replace } = this.#partial
     const descriptor = this.#open()
-    const { size, mode, ino } = fstatSync(descriptor)
+    const { size, mode, ino } = fs.fstatSync(descriptor)
     // An entry may have replaced the hidden file. To move a folder would free its checked path for a link.
-    if (lstatSync(path, { throwIfNoEntry: false })?.ino !== ino) throw nameIsTaken()
-    if (size > this.node.bytes) ftruncateSync(descriptor, this.node.bytes)
-    if ((mode & 0o777 & ~modeOf(this.node)) !== 0) fchmodSync(descriptor, mode & modeOf(this.node))
+    if (fs.lstatSync(path, { throwIfNoEntry: false })?.ino !== ino) throw nameIsTaken()
+    if (size > this.node.bytes) fs.ftruncateSync(descriptor, this.node.bytes)
+    if ((mode & 0o777 & ~modeOf(this.node)) !== 0) fs.fchmodSync(descriptor, mode & modeOf(this.node))
     setDate(descriptor, this.node)
-    if (!replace && lstatSync(this.path, { throwIfNoEntry: false }) !== undefined) {
-      unlinkSync(path)
+    if (!replace && fs.lstatSync(this.path, { throwIfNoEntry: false }) !== undefined) {
+      fs.unlinkSync(path)
       throw nameIsTaken()
     }
-    renameSync(path, this.path)
+    fs.renameSync(path, this.path)
   }
 
   close(): void {
-    if (this.#descriptor !== undefined) closeSync(this.#descriptor)
+    if (this.#descriptor !== undefined) fs.closeSync(this.#descriptor)
     this.#descriptor = undefined
   }
 
   #open(): number {
     return (this.#descriptor ??=
       this.#partial === undefined
-        ? openSync(this.path, O_RDONLY | O_NOFOLLOW)
-        : openSync(this.#partial.path, O_RDWR | O_CREAT | O_NOFOLLOW, modeOf(this.node) | 0o200))
+        ? fs.openSync(this.path, O_RDONLY | O_NOFOLLOW)
+        : fs.openSync(this.#partial.path, O_RDWR | O_CREAT | O_NOFOLLOW, modeOf(this.node) | 0o200))
   }
 }
 
@@ -111,15 +98,15 @@ export function nameIsTaken(): Error {
 
 /** Creates a file of one block. Fails if the name is taken, also by a link. */
 export function writeSmallFile(path: Buffer, node: FileNode): void {
-  const descriptor = openSync(path, 'wx', modeOf(node))
+  const descriptor = fs.openSync(path, 'wx', modeOf(node))
   try {
     writeAll(descriptor, node.data, 0)
     setDate(descriptor, node)
   } catch (error) {
-    unlinkSync(path)
+    fs.unlinkSync(path)
     throw error
   } finally {
-    closeSync(descriptor)
+    fs.closeSync(descriptor)
   }
 }
 
@@ -134,9 +121,9 @@ function modeOf({ mode = 0o644 }: FileNode): number {
 
 function setDate(descriptor: number, node: FileNode): void {
   const time = timeOf(node)
-  if (time !== undefined) futimesSync(descriptor, time, time)
+  if (time !== undefined) fs.futimesSync(descriptor, time, time)
 }
 
 function writeAll(descriptor: number, bytes: Uint8Array, start: number): void {
-  for (let at = 0; at < bytes.byteLength;) at += writeSync(descriptor, bytes, at, bytes.byteLength - at, start + at)
+  for (let at = 0; at < bytes.byteLength;) at += fs.writeSync(descriptor, bytes, at, bytes.byteLength - at, start + at)
 }

@@ -1,11 +1,12 @@
+import type { PinsetClient } from '@pinset/client'
 /** Parses arguments and options. */
-import { cidFromText } from '@pinset/endpoints'
 import { InvalidRequestError, type PeerId, type PinOptions, type ReplicationFactors } from '@pinset/interface'
 import { nameToOwner, parseDuration } from '@pinset/model'
-import { type Command, InvalidArgumentError, Option } from 'commander'
+import { InvalidArgumentError } from 'commander'
 
 import { CommandError } from '../command-error.ts'
-import { type Connection, findPeer, parseContent, splitPath } from './names.ts'
+import type { Flags } from '../command.ts'
+import { findPeer, parseContent, splitPath } from './names.ts'
 
 /** Turns errors of a parser into usage errors of the option. */
 export function parsing<Value>(parse: (text: string) => Value, advice = ''): (text: string) => Value {
@@ -108,83 +109,73 @@ export function pinTypes(text: string): string[] {
   )
 }
 
-export function withVisibilityFlags(command: Command): Command {
-  return command
-    .option('--public', 'give the content to every IPFS node that asks for it')
-    .addOption(new Option('--private', 'give the content only to members of the cluster').conflicts('public'))
+/** A number of versions. @returns 0 for `all`. */
+export function versionCount(text: string): number {
+  if (text === 'all') return 0
+  if (/^[1-9]\d{0,5}$/u.test(text)) return Number(text)
+  throw new InvalidArgumentError('write a number of versions from 1, or all')
 }
 
+export const NAME_OPTION = { '-n, --name <name>': 'name of the pin' } as const
+export const MODE_OPTION = {
+  '--mode <mode>': { about: 'pin all of the content, or only its first block', choices: ['recursive', 'direct'] },
+} as const
+
+/** Commands read its value from `context.options`. */
+export const OWNER_OPTION = {
+  '--owner <owner>': { about: 'for administrators: use the pins of this owner', parse: nameToOwner },
+} as const
+
+export const BLOCK_TIMEOUT_OPTION = {
+  '--block-timeout <duration>': {
+    about: 'give up a block if other peers send nothing for this long',
+    parse: duration,
+    default: '10s',
+  },
+} as const
+
+export const EXPIRE_IN_OPTION = {
+  '--expire-in <duration>': { about: 'remove the pin after this time, such as 24h or 7d', parse: lifetime },
+} as const
+
+export const VISIBILITY_OPTIONS = {
+  '--public': 'give the content to every IPFS node that asks for it',
+  '--private': { about: 'give the content only to members of the cluster', conflicts: 'public' },
+} as const
+
+export const REPLICATION = {
+  about: 'how many peers keep the content: a number, a range such as 2..3, or all',
+  parse: replicationOfPin,
+}
+
+export const PLACEMENT_OPTIONS = {
+  '--rmin, --replication-min <n>': {
+    about: 'smallest number of peers that keep the content',
+    parse: replicationFactor,
+  },
+  '--rmax, --replication-max <n>': { about: 'largest number of peers that keep the content', parse: replicationFactor },
+  '--allocations <peers>': 'peers that should keep it if possible: names or ids, separated by commas',
+  ...EXPIRE_IN_OPTION,
+  '--metadata <key=value>': { about: 'metadata of the pin; may be repeated', parse: collected },
+} as const
+
+/** The options of a pin that can change later. `pinset add` uses `-r` for another option. */
+export const CHANGEABLE_OPTIONS = {
+  ...VISIBILITY_OPTIONS,
+  '-r, --replication <copies>': REPLICATION,
+  ...PLACEMENT_OPTIONS,
+} as const
+
 /** Each command for pins has some of these options. */
-export interface PinFlags {
-  readonly public?: boolean
-  readonly private?: boolean
-  readonly replication?: ReplicationFactors
-  readonly replicationMin?: number
-  readonly replicationMax?: number
-  readonly allocations?: string
-  readonly name?: string
-  readonly expireIn?: number
-  readonly metadata?: readonly string[]
-  readonly mode?: PinOptions['mode']
+export type PinFlags = Flags<typeof CHANGEABLE_OPTIONS & typeof NAME_OPTION & typeof MODE_OPTION> & {
   readonly origin?: readonly string[]
 }
 
-/** @param short - the letter for `--replication`. The command `add` uses this letter for another option. */
-export function withPinFlags(command: Command, short: 'r' | null): Command {
-  return withChangeableFlags(command, short).option('-n, --name <name>', 'name of the pin')
-}
-
-/** The options that can change later. */
-export function withChangeableFlags(command: Command, short: 'r' | null): Command {
-  return withVisibilityFlags(command)
-    .option(
-      `${short === null ? '' : `-${short}, `}--replication <copies>`,
-      'how many peers keep the content: a number, a range such as 2..3, or all',
-      replicationOfPin,
-    )
-    .option('--rmin, --replication-min <n>', 'smallest number of peers that keep the content', replicationFactor)
-    .option('--rmax, --replication-max <n>', 'largest number of peers that keep the content', replicationFactor)
-    .option('--allocations <peers>', 'peers that should keep it if possible: names or ids, separated by commas')
-    .addOption(expireInOption())
-    .option('--metadata <key=value>', 'metadata of the pin; may be repeated', collected)
-}
-
-/** @param effect - what happens then. */
-export function expireInOption(effect = 'remove the pin'): Option {
-  return new Option('--expire-in <duration>', `${effect} after this time, such as 24h or 7d`).argParser(lifetime)
-}
-
-/** Commands read its value from `context.options`. */
-export function ownerOption(): Option {
-  return new Option('--owner <owner>', 'for administrators: use the pins of this owner').argParser(nameToOwner)
-}
-
-/** Its value is 0 for `all`. */
-export function keepOption(description: string): Option {
-  return new Option('--keep <n>', description).argParser((text) => {
-    if (text === 'all') return 0
-    if (/^[1-9]\d{0,5}$/u.test(text)) return Number(text)
-    throw new InvalidArgumentError('write a number of versions from 1, or all')
-  })
-}
-
-/** Commander cannot store null, so its value for a name without versions is `none`. */
-export function ifNewestOption(): Option {
-  return new Option(
-    '--if-newest <cid>',
-    'add the version only if the newest one has this CID; none: only if the name is new',
-  ).argParser(parsing((text) => (text === 'none' ? text : cidFromText(text))))
-}
-
-export function modeOption(): Option {
-  return new Option('--mode <mode>', 'pin all of the content, or only its first block').choices(['recursive', 'direct'])
-}
-
 /** Asks the peer for the ids of peers that the user has named. */
-export async function pinOptionsOf(connection: Connection, flags: PinFlags): Promise<Partial<PinOptions>> {
+export async function pinOptionsOf(client: PinsetClient, flags: PinFlags): Promise<Partial<PinOptions>> {
   const preferred = flags.allocations?.split(',').filter((peer) => peer !== '')
   const userAllocations: PeerId[] = []
-  for (const peer of preferred ?? []) userAllocations.push(await findPeer(connection, peer))
+  for (const peer of preferred ?? []) userAllocations.push(await findPeer(client, peer))
   const min = flags.replicationMin ?? flags.replication?.min
   const max = flags.replicationMax ?? flags.replication?.max
   return {
@@ -209,12 +200,5 @@ export function keysAndValues(texts: readonly string[], what: string): Record<st
       if (at <= 0) throw new CommandError(`write ${what} as key=value, not ${JSON.stringify(text)}`)
       return [text.slice(0, at), text.slice(at + 1)]
     }),
-  )
-}
-
-export function example(command: Command, ...lines: readonly string[]): Command {
-  return command.addHelpText(
-    'after',
-    `\nExample${lines.length === 1 ? '' : 's'}:\n${lines.map((line) => `  $ ${line}`).join('\n')}`,
   )
 }

@@ -1,15 +1,26 @@
 /** `--if-newest`: lets two deployments notice each other. */
 import type { ListedRequest } from '@pinset/client'
+import { cidFromText } from '@pinset/endpoints'
 import { ownerToName } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { CommandError, EXIT } from '../command-error.ts'
+import type { Flags } from '../command.ts'
 import { dateText, versionText } from '../output/format.ts'
+import { parsing } from './arguments.ts'
 import type { PinNames } from './pin-names.ts'
 
-export interface IfNewestFlags {
-  readonly ifNewest?: CID | 'none'
-}
+/** Commander cannot store null, so the value for a name without versions is `none`. */
+const newestCid = parsing((text) => (text === 'none' ? text : cidFromText(text)))
+
+export const IF_NEWEST_OPTION = {
+  '--if-newest <cid>': {
+    about: 'add the version only if the newest one has this CID; none: only if the name is new',
+    parse: newestCid,
+  },
+} as const
+
+export type IfNewestFlags = Flags<typeof IF_NEWEST_OPTION>
 
 /** The option for the client. */
 export function ifNewestOf({ ifNewest }: IfNewestFlags): CID | null | undefined {

@@ -1,8 +1,8 @@
 /** Reads the CIDs, paths and names of peers that a person has typed. `pin-names.ts` finds the names of pins. */
 import type { IpfsPath, PinsetClient } from '@pinset/client'
 import { cidFromText, peerIdFromText } from '@pinset/endpoints'
-import { InvalidRequestError, type PeerId } from '@pinset/interface'
-import { nameOf } from '@pinset/model'
+import type { PeerId } from '@pinset/interface'
+import { attempt, nameOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { CommandError } from '../command-error.ts'
@@ -10,12 +10,6 @@ import { CommandError } from '../command-error.ts'
 const MAX_CANDIDATES = 10
 const IPFS_PREFIX = /^(?:ipfs:\/\/|\/ipfs\/)/u
 const IPNS_PATH = /^(?:ipns:\/\/|\/ipns\/)(.+)$/u
-
-/** The part of the context of a command that asks the peer. */
-export interface Connection {
-  readonly client: PinsetClient
-  readonly signal: AbortSignal
-}
 
 /** Reads a CID, or a path such as `CID/album`, `/ipfs/CID/album` or `/ipns/NAME`. @throws {InvalidRequestError} */
 export function parseContent(text: string): CID | IpfsPath {
@@ -40,10 +34,10 @@ export function withoutEmptyNames(path: string): string {
 }
 
 /** Returns a peer id unchanged. Otherwise finds the member with this name. */
-export async function findPeer({ client, signal }: Connection, text: string): Promise<PeerId> {
-  const peerId = tryParse(() => peerIdFromText(text))
-  if (peerId !== null) return peerId
-  const { members } = await client.cluster({ signal })
+export async function findPeer(client: PinsetClient, text: string): Promise<PeerId> {
+  const peerId = attempt(() => peerIdFromText(text))
+  if (peerId !== undefined) return peerId
+  const { members } = await client.cluster()
   const names = members.map(({ name }) => name).sort()
   const named = members.filter(({ name }) => name === text && text !== '')
   const [first, ...others] = named
@@ -60,8 +54,8 @@ export async function findPeer({ client, signal }: Connection, text: string): Pr
 }
 
 /** The names of all members. A peer without a name has its id. */
-export async function peerNames({ client, signal }: Connection): Promise<ReadonlyMap<PeerId, string>> {
-  const { members } = await client.cluster({ signal })
+export async function peerNames(client: PinsetClient): Promise<ReadonlyMap<PeerId, string>> {
+  const { members } = await client.cluster()
   return new Map(members.map((member) => [member.peerId, nameOf(member)]))
 }
 
@@ -69,14 +63,4 @@ export async function peerNames({ client, signal }: Connection): Promise<Readonl
 export function someOf(lines: readonly string[]): readonly string[] {
   const more = lines.length - MAX_CANDIDATES
   return more > 0 ? [...lines.slice(0, MAX_CANDIDATES), `and ${more} more`] : lines
-}
-
-/** Null if the text is not valid. */
-export function tryParse<Value>(parse: () => Value): Value | null {
-  try {
-    return parse()
-  } catch (error) {
-    if (error instanceof InvalidRequestError) return null
-    throw error
-  }
 }

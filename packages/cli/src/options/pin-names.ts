@@ -6,13 +6,13 @@
  */
 import type { IpfsPath, ListedRequest, PinsetClient, RequestFilters } from '@pinset/client'
 import { cidFromText } from '@pinset/endpoints'
-import { otherVersionOf, ownerToName } from '@pinset/model'
+import { attempt, otherVersionOf, ownerToName } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { posix } from 'node:path'
 
 import { CommandError } from '../command-error.ts'
 import { commandText, dateText, quoted, requestText, versionText } from '../output/format.ts'
-import { parseContent, someOf, splitPath, tryParse, withoutEmptyNames } from './names.ts'
+import { parseContent, someOf, splitPath, withoutEmptyNames } from './names.ts'
 
 /** The first characters of all CIDs are similar, so a shorter beginning does not identify a CID. */
 const LEAST_CID_CHARACTERS = 12
@@ -20,14 +20,13 @@ const LIST_HINT = '`pinset ls` lists the pins'
 
 /** Lists pins and requests. It is a client, or the disk of a stopped peer. */
 export interface PinFinder extends Pick<PinsetClient, 'requests'> {
-  pins(options: { readonly signal: AbortSignal }): AsyncIterable<{ readonly cid: CID }>
-  me(options: { readonly signal: AbortSignal }): Promise<{ readonly owner: string }>
+  pins(): AsyncIterable<{ readonly cid: CID }>
+  me(): Promise<{ readonly owner: string }>
 }
 
 /** The part of the context of a command that the search needs. */
 interface Context {
   readonly options: { readonly owner?: string }
-  readonly signal: AbortSignal
   note(text: string): void
 }
 
@@ -71,21 +70,20 @@ export class PinNames {
 
   /** The owner whose pins this command uses. */
   async owner(): Promise<string> {
-    const { options, signal } = this.#context
-    return options.owner ?? (await (this.#owner ??= this.#finder.me({ signal }).then(({ owner }) => owner)))
+    return this.#context.options.owner ?? (await (this.#owner ??= this.#finder.me().then(({ owner }) => owner)))
   }
 
   /** The requests of all owners that the caller may see. */
   async requests(filters: RequestFilters): Promise<ListedRequest[]> {
-    return await Array.fromAsync(this.#finder.requests({ ...filters, signal: this.#context.signal }))
+    return await Array.fromAsync(this.#finder.requests(filters))
   }
 
   /** Returns a CID without asking the peer. Also accepts the beginning of a CID, because tables shorten CIDs. */
   async find(text: string, options: FindOptions = {}): Promise<FoundPin> {
     const { pin, path } = splitPath(text)
     const byCid = (cid: CID): FoundPin => ({ cid, path, request: undefined, versions: [], hasNumber: false })
-    const cid = tryParse(() => cidFromText(pin))
-    if (cid !== null) return byCid(cid)
+    const cid = attempt(() => cidFromText(pin))
+    if (cid !== undefined) return byCid(cid)
     const named = await this.#findName(text, options)
     if (named !== undefined) return named
     const begun = await this.#findBeginning(pin)
@@ -125,8 +123,8 @@ export class PinNames {
 
   /** Finds content to pin it. Only the peer can resolve a path. */
   async findContent(text: string): Promise<CID | IpfsPath> {
-    const given = tryParse(() => parseContent(text))
-    if (given !== null) return given
+    const given = attempt(() => parseContent(text))
+    if (given !== undefined) return given
     const { cid, path } = await this.find(text, { hint: `${LIST_HINT}, and \`pinset add\` adds files and folders` })
     return path === '' ? cid : `/ipfs/${cid.toString()}/${path}`
   }
@@ -177,7 +175,7 @@ export class PinNames {
     const start = text.replace(/…$/u, '')
     if (start.length < LEAST_CID_CHARACTERS || !/^\w+$/u.test(start)) return undefined
     const found = new Map<string, CID>()
-    for await (const { cid } of this.#finder.pins({ signal: this.#context.signal }))
+    for await (const { cid } of this.#finder.pins())
       if (cid.toString().startsWith(start)) found.set(cid.toString(), cid)
     if (found.size <= 1) return [...found.values()][0]
     throw new CommandError(`${found.size} CIDs begin with ${start}; use the whole CID`, {

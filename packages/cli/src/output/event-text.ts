@@ -28,10 +28,8 @@ export class EventTexts {
       case 'begin':
         this.#begun.clear()
         return []
-      case 'pin': {
-        const what = `${event.isNew ? 'pinned' : 'changed'} ${titleOf(event.pin.cid, event.pin.name)}`
-        return [what + byText(event.actor)]
-      }
+      case 'pin':
+        return [`${event.isNew ? 'pinned' : 'changed'} ${titleOf(event.pin.cid, event.pin.name)}${byText(event.actor)}`]
       case 'unpin':
         this.#names.set(event.cid.toString(), event.name)
         return [`unpinned ${titleOf(event.cid, event.name)}${byText(event.actor)}`]

@@ -38,12 +38,8 @@ export function createLogger(io: Io): Logger {
   const serializers = {
     err: (error: unknown) => {
       if (!(error instanceof Error)) return error
-      const { stack = '' } = error
-      return {
-        ...stdSerializers.err(error),
-        message: shown(error.message),
-        stack: stack.split('\n').map(shown).join('\n'),
-      }
+      const stack = (error.stack ?? '').split('\n').map(shown).join('\n')
+      return { ...stdSerializers.err(error), message: shown(error.message), stack }
     },
   }
   const journal = pino({ level, base: null, timestamp: pino.stdTimeFunctions.isoTime, serializers }, stream)
@@ -88,10 +84,8 @@ function isJournal({ stderr, env }: Pick<Io, 'stderr' | 'env'>): boolean {
 /** The next lines of an entry begin below its level, so that they do not look like another entry. */
 function indented(message: string, { columns }: Io['stderr']): string {
   const prefix = '[00:00:00] ERROR: '
-  return wrapped(message, { isTTY: true, columns: (columns || 80) - prefix.length }).replaceAll(
-    '\n',
-    `\n${' '.repeat(prefix.indexOf('E'))}`,
-  )
+  const lines = wrapped(message, { isTTY: true, columns: (columns || 80) - prefix.length })
+  return lines.replaceAll('\n', `\n${' '.repeat(prefix.indexOf('E'))}`)
 }
 
 function shortEntry(entry: Entry, messageKey: string): string {
@@ -101,10 +95,6 @@ function shortEntry(entry: Entry, messageKey: string): string {
     .map((detail) => detail.replace(PEER_ID, ''))
   const message = String(entry[messageKey])
   const { waitsFor } = entry
-  return [
-    details.length === 0 ? message : `${message}: ${details.join(', ')}`,
-    ...(Array.isArray(waitsFor) ? waitsFor.map((each) => `- ${String(each)}`) : []),
-  ]
-    .map(visible)
-    .join('\n')
+  const waits = Array.isArray(waitsFor) ? waitsFor.map((each) => `- ${String(each)}`) : []
+  return [details.length === 0 ? message : `${message}: ${details.join(', ')}`, ...waits].map(visible).join('\n')
 }

@@ -53,46 +53,30 @@ export function noteStronger(
 ): void {
   const notes = all.flatMap((other) => {
     const found = strongerOptions(flags, request, other)
-    if (found.length === 0) return []
+    if (found.size === 0) return []
     const owner = other.owner === request.owner ? context.options.owner : other.owner
-    const change = commandText(`pin set ${found.map(({ option }) => option).join(' ')}`, owner, versionText(other))
-    const effects = found.map(({ effect }) => effect).join(', and ')
+    const change = commandText(`pin set ${[...found.keys()].join(' ')}`, owner, versionText(other))
+    const effects = [...found.values()].join(', and ')
     return `${requestText(other, request.owner)} has the same content and still counts: ${effects}; to change that: ${change}`
   })
   for (const note of notes.slice(0, MOST_NOTES)) context.note(note)
 }
 
-function strongerOptions(
-  flags: PinFlags,
-  request: ListedRequest,
-  other: ListedRequest,
-): readonly { readonly effect: string; readonly option: string }[] {
+/** The effect of the other request, by the option that ends it. */
+function strongerOptions(flags: PinFlags, request: ListedRequest, other: ListedRequest): ReadonlyMap<string, string> {
   const { replicationFactorMin: min, replicationFactorMax: max, expireAtMs } = request
   const wanted = { min: other.replicationFactorMin, max: other.replicationFactorMax }
   const hasFactors = (flags.replication ?? flags.replicationMin ?? flags.replicationMax) !== undefined
-  const checks = [
-    {
-      isStronger: hasFactors && max !== -1 && (wanted.max === -1 || wanted.max > max || wanted.min > min),
-      effect: `it is kept on ${replicationText(wanted)}`,
-      option: `--replication ${min === max ? min : `${min}..${max}`}`,
-    },
-    {
-      isStronger: flags.expireIn !== undefined && (other.expireAtMs ?? Infinity) > (expireAtMs ?? Infinity),
-      effect: other.expireAtMs === null ? 'it never expires' : `it stays until ${dateText(other.expireAtMs)} UTC`,
-      option: `--expire-in ${durationText(flags.expireIn ?? 0)}`,
-    },
-    {
-      isStronger: flags.mode === 'direct' && other.mode !== 'direct',
-      effect: 'it keeps all blocks',
-      option: '--mode direct',
-    },
-    {
-      isStronger: flags.private === true && visibilityOf(other) === 'public',
-      effect: 'it is public',
-      option: '--private',
-    },
-  ]
-  return checks.filter(({ isStronger }) => isStronger)
+  const effects = new Map<string, string>()
+  if (hasFactors && max !== -1 && (wanted.max === -1 || wanted.max > max || wanted.min > min))
+    effects.set(`--replication ${min === max ? min : `${min}..${max}`}`, `it is kept on ${replicationText(wanted)}`)
+  if (flags.expireIn !== undefined && (other.expireAtMs ?? Infinity) > (expireAtMs ?? Infinity)) {
+    const effect = other.expireAtMs === null ? 'it never expires' : `it stays until ${dateText(other.expireAtMs)} UTC`
+    effects.set(`--expire-in ${durationText(flags.expireIn)}`, effect)
+  }
+  if (flags.mode === 'direct' && other.mode !== 'direct') effects.set('--mode direct', 'it keeps all blocks')
+  if (flags.private === true && visibilityOf(other) === 'public') effects.set('--private', 'it is public')
+  return effects
 }
 
 function durationText(milliseconds: number): string {
@@ -103,11 +87,10 @@ function durationText(milliseconds: number): string {
 
 /** Says what the visitors of these names get now. It never fails, because the command has done its work. */
 export async function noteDomains(context: Context, names: readonly OwnedName[]): Promise<void> {
-  const { client, signal } = context
   if (context.json) return
   for (const { owner, name } of new Map(names.map((each) => [`${each.owner}\0${each.name}`, each])).values()) {
     if (name === '') continue
-    const domains = await Array.fromAsync(client.domains({ owner, name, signal })).catch(() => null)
+    const domains = await Array.fromAsync(context.client.domains({ owner, name })).catch(() => null)
     if (domains === null) return
     const [first, ...others] = domains
     if (first !== undefined) context.note(domainsText(first, others))
@@ -115,13 +98,8 @@ export async function noteDomains(context: Context, names: readonly OwnedName[])
 }
 
 /** For example `www.example.org serves site@3`. @param others - more domains of the same name. */
-export function domainsText(
-  { domain, name, served, problem }: DomainStatus,
-  others: readonly DomainStatus[] = [],
-): string {
-  const subject =
-    others.length === 0
-      ? `${domain} serves`
-      : `${someOf([domain, ...others.map((each) => each.domain)]).join(', ')} serve`
+export function domainsText(first: DomainStatus, others: readonly DomainStatus[] = []): string {
+  const { name, served, problem } = first
+  const subject = `${someOf([first, ...others].map(({ domain }) => domain)).join(', ')} ${others.length === 0 ? 'serves' : 'serve'}`
   return `${subject} ${served === null ? 'nothing' : versionText({ name, ...served })}${problem && `, because ${problem}`}`
 }

@@ -67,18 +67,14 @@ export async function printStatusList(
   infos: AsyncIterable<GlobalPinInfo>,
   { nothing, removing, isLocal }: { readonly nothing: string; readonly removing: boolean; readonly isLocal: boolean },
 ): Promise<void> {
-  const rows = await Array.fromAsync(infos, rowOf)
+  const rows = await Array.fromAsync(infos, statusToRow)
   if (rows.length === 0) return context.note(nothing)
-  await printRows(context, rows, removing)
+  await printStatusRows(context, rows, removing)
   context.note(summary(rows, isLocal))
 }
 
 /** Prints the same table, without a summary. */
-export async function printStatusTable(context: Context, infos: readonly GlobalPinInfo[]): Promise<void> {
-  await printRows(context, infos.map(rowOf), true)
-}
-
-async function printRows(context: Context, rows: readonly Row[], removing: boolean): Promise<void> {
+export async function printStatusRows(context: Context, rows: readonly Row[], removing = true): Promise<void> {
   const shown = rows.filter(({ state }) => removing || state !== 'being removed').sort(byName)
   if (shown.length > 0) await context.printTable(context.isTerminal ? COLUMNS : SCRIPT_COLUMNS, shown)
 }
@@ -89,9 +85,8 @@ export async function printStatus(context: Context, info: GlobalPinInfo): Promis
   const concerned = concernedPeers(info)
   const copies = countCopies(info)
   const cid = info.cid.toString()
-  await context.write(
-    `${info.name === '' ? cid : `${visible(info.name)} (${cid})`}${isPublic(info) ? ', public' : ''}\n`,
-  )
+  const title = info.name === '' ? cid : `${visible(info.name)} (${cid})`
+  await context.write(`${title}${isPublic(info) ? ', public' : ''}\n`)
   const rows = concerned.toSorted(byPeerName)
   if (rows.length > 0) await context.printTable(PEER_COLUMNS, rows)
   const others = info.peers.filter((peer) => !concerned.includes(peer)).map(nameOf)
@@ -118,11 +113,8 @@ function copyText(peer: PinInfo): string {
 
 function stateText({ status, copy }: PinInfo): string {
   if (copy?.state === 'damaged' || copy?.state === 'missing') return copy.state
-  return status === 'cluster_error'
-    ? 'does not answer'
-    : FAILED_STATUSES.includes(status)
-      ? 'failed'
-      : status.replaceAll('_', ' ')
+  if (status === 'cluster_error') return 'does not answer'
+  return FAILED_STATUSES.includes(status) ? 'failed' : status.replaceAll('_', ' ')
 }
 
 /** Without the peers that do not have to keep the pin, unless they still have a copy. */
@@ -151,7 +143,7 @@ function isPublic(info: GlobalPinInfo): boolean {
   return visibilityOf(info) === 'public' && !info.peers.every(({ status }) => REMOVING.has(status))
 }
 
-function rowOf(info: GlobalPinInfo): Row {
+export function statusToRow(info: GlobalPinInfo): Row {
   const { name, cid, peers } = info
   const copies = countCopies(info)
   const { complete, wanted } = copies
@@ -206,9 +198,8 @@ function fetchedText(peers: readonly PinInfo[]): string {
 
 /** For example `204 pins: 203 complete, 1 incomplete; 1 pin has no reachable copy; bob does not respond`. */
 function summary(rows: readonly Row[], isLocal: boolean): string {
-  const counts = STATES.map((state) => ({ state, count: rows.filter((row) => row.state === state).length }))
-    .filter(({ count }) => count > 0)
-    .map(({ state, count }) => `${count} ${state}`)
+  const byState = Object.groupBy(rows, ({ state }) => state)
+  const counts = STATES.flatMap((state) => (byState[state] ? `${byState[state].length} ${state}` : []))
   const silent = [...new Set(rows.flatMap((row) => row.silent))]
   const lacking = rows.filter(({ hasCopy }) => !hasCopy).length
   return [

@@ -1,38 +1,36 @@
+import type { PinsetClient } from '@pinset/client'
 /** The status of a large pinset: counters, and some pins with problems. The work does not grow with the pinset. */
 import type { CopyCounts, GlobalPinInfo, MemberStatus, PinStatus } from '@pinset/interface'
 import { countText, FAILED_STATUSES, nameOf, numberText, seesAllOwners } from '@pinset/model'
 
 import type { Context } from '../context.ts'
-import { oneDiskText, printStatusTable } from './status-list.ts'
+import { oneDiskText, printStatusRows, statusToRow } from './status-list.ts'
 
 /** Nobody reads a longer list. */
 export const MAX_LISTED = 100
 
 /** The counters are those of all owners. So a user who sees only one owner gets the whole list. */
-export async function needsSummary({ client, signal }: Context): Promise<boolean> {
-  const pins = await Array.fromAsync(client.pins({ limit: MAX_LISTED + 1, signal }))
-  return pins.length > MAX_LISTED && seesAllOwners((await client.me({ signal })).scope)
+export async function needsSummary({ client }: Context): Promise<boolean> {
+  const pins = await Array.fromAsync(client.pins({ limit: MAX_LISTED + 1 }))
+  return pins.length > MAX_LISTED && seesAllOwners((await client.me()).scope)
 }
 
 export async function printStatusSummary(context: Context, members: readonly MemberStatus[]): Promise<void> {
-  const { client, signal } = context
-  const [counts, problems] = await Promise.all([
-    client.copies({ signal }),
-    findProblemPins(context, FAILED_STATUSES, MAX_LISTED),
-  ])
-  await printStatusTable(context, problems)
+  const { client } = context
+  const [counts, problems] = await Promise.all([client.copies(), findProblemPins(client, FAILED_STATUSES, MAX_LISTED)])
+  await printStatusRows(context, problems.map(statusToRow))
   context.note(summary(counts, members, problems.length))
 }
 
 /** Failed pins come first. Pins that only lack the copy of a silent peer are left out, because these may be all pins. */
 export async function findProblemPins(
-  { client, signal }: Context,
+  client: PinsetClient,
   failed: readonly PinStatus[],
   limit: number,
 ): Promise<readonly GlobalPinInfo[]> {
   const found = new Map<string, GlobalPinInfo>()
   for (const filter of [failed, ['pin_queued', 'pinning'] as const]) {
-    for await (const info of client.statusAll({ filter, limit, signal })) {
+    for await (const info of client.statusAll({ filter, limit })) {
       found.set(info.cid.toString(), info)
       if (found.size === limit) return [...found.values()]
     }

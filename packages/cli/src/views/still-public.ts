@@ -18,10 +18,9 @@ export async function findStillPublic<Pin extends Labelled>(
   context: Context,
   pins: readonly Pin[],
 ): Promise<ReadonlyMap<Pin, string>> {
-  const { client, signal } = context
   const reasons = new Map<Pin, string>()
   for (const pin of pins) {
-    const found = await client.visibility(pin.cid, { consistency: 'linearizable', signal })
+    const found = await context.client.visibility(pin.cid, { consistency: 'linearizable' })
     if (found.uncheckedPeers !== undefined)
       context.note(
         `warning: ${found.uncheckedPeers.join(', ')} could not be asked whether a public folder contains ${pin.label}; repeat this command later`,

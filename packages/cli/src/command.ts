@@ -1,0 +1,64 @@
+/** The declaration of a command. `program.ts` gives it to commander, which parses the command line and writes the help. */
+import type { CamelCase } from '@pinset/endpoints'
+
+import type { Context, OnClosedOutput } from './context.ts'
+
+/** An argument or an option. */
+export interface Parameter {
+  /** Its text in the help. */
+  readonly about: string
+  /** Gets the text, and the earlier value if the option is repeated. */
+  readonly parse?: (text: string, before: never) => unknown
+  readonly choices?: readonly string[]
+  /** As a user would type it. */
+  readonly default?: string
+  /** The flag that must not be given too. */
+  readonly conflicts?: string
+  /** The values that other flags get. */
+  readonly implies?: Readonly<Record<string, unknown>>
+  /** Its heading in the help. @default as `help.ts` says */
+  readonly group?: string
+  readonly isHidden?: true
+}
+
+/** By their syntax, such as `<pin...>` or `-n, --name <name>`. A text is short for `{ about: text }`. */
+export type ParameterTable = Readonly<Record<string, Parameter | string>>
+
+export interface Command {
+  /** Replaces the description in lists of commands. */
+  readonly summary?: string
+  readonly description: string
+  readonly usage?: string
+  readonly alias?: string
+  readonly arguments?: ParameterTable
+  readonly options?: ParameterTable
+  readonly examples?: readonly string[]
+  /** The commands of a group, by their names. */
+  readonly commands?: Readonly<Record<string, Command>>
+  /** Its group runs this command if the user names none. */
+  readonly isDefault?: true
+  readonly isHidden?: true
+  /** @default 'continue', so a new command is never cut short by mistake */
+  readonly onClosedOutput?: OnClosedOutput
+  /** Gets the value of each argument, and then the `Flags`. */
+  readonly run?: (context: Context, ...values: never[]) => Promise<void>
+}
+
+/** The values of the options in a table. `--dry-run` becomes `dryRun`, and `--no-pin` becomes `pin`. */
+export type Flags<Table> = {
+  readonly [Key in keyof Table as FlagName<Key>]?: FlagValue<Key, Table[Key]>
+}
+
+type FlagName<Key> = Key extends `${string}, ${infer Long}`
+  ? FlagName<Long>
+  : Key extends `${infer Flag} <${string}>`
+    ? FlagName<Flag>
+    : CamelCase<Key extends `--no-${infer Name}` ? Name : Key extends `--${infer Name}` ? Name : never, '-'>
+
+type FlagValue<Key, Option> = Option extends { parse(...given: never[]): infer Value }
+  ? Value
+  : Option extends { readonly choices: readonly (infer Choice)[] }
+    ? Choice
+    : Key extends `${string}>`
+      ? string
+      : boolean
