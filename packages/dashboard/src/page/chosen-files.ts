@@ -17,14 +17,12 @@ export interface Chosen {
 const LEFT_OUT = /(?:^|\/)(?:\.DS_Store|Thumbs\.db|desktop\.ini)$/u
 
 /** Call this before the event handler ends, because the browser forgets the items then. */
-export function droppedItems(transfer: DataTransfer): readonly FileSystemEntry[] {
-  return [...transfer.items].flatMap((item) => item.webkitGetAsEntry() ?? [])
-}
-
-export async function chosenFromDrop(entries: readonly FileSystemEntry[]): Promise<readonly Chosen[]> {
-  const chosen = []
-  for (const entry of entries) chosen.push({ name: entry.name, files: await filesOf(entry, entry.name) })
-  return chosen
+export async function chosenFromDrop({ items }: DataTransfer): Promise<readonly Chosen[]> {
+  const entries = [...items].flatMap((item) => item.webkitGetAsEntry() ?? [])
+  return await Array.fromAsync(entries, async (entry) => ({
+    name: entry.name,
+    files: await filesOf(entry, entry.name),
+  }))
 }
 
 /** The files of an `<input type="file">`. With `webkitdirectory`, the browser gives the path in the chosen folder. */

@@ -45,11 +45,8 @@ export class ClusterView {
 
   async #readPeers(signal: AbortSignal): Promise<void> {
     await this.readStatus(signal)
-    await Promise.all([this.#readCopies(signal), this.#readInfos(signal)])
-  }
-
-  async #readCopies(signal: AbortSignal): Promise<void> {
-    this.copies.value = await client.copies({ signal })
+    const readCopies = async (): Promise<unknown> => (this.copies.value = await client.copies({ signal }))
+    await Promise.all([readCopies(), this.#readInfos(signal)])
   }
 
   async #readInfos(signal: AbortSignal): Promise<void> {

@@ -26,14 +26,12 @@ export interface Copies extends Pick<Copy, 'mark' | 'share' | 'text'> {
   readonly checkedMs: number | null
 }
 
+type Allocated = Pick<Pin, 'allocations'>
+
 const LOST = 'The IPFS node has lost this pin. The machine gets it again by itself.'
 const BY_URGENCY: readonly Mark[] = ['failed', 'arriving', 'waiting', 'off', 'unknown', 'done']
 
-export function copiesOf(
-  members: readonly MemberStatus[],
-  pin: Pick<Pin, 'allocations'>,
-  info: GlobalPinInfo | undefined,
-): Copies {
+export function copiesOf(members: readonly MemberStatus[], pin: Allocated, info: GlobalPinInfo | undefined): Copies {
   if (info === undefined)
     return { mark: 'unknown', share: null, text: '', complete: 0, isDamaged: false, checkedMs: null }
   const counted = countCopies(info)
@@ -58,7 +56,7 @@ export function copiesOf(
   }
 }
 
-export function copyOn(member: MemberStatus, pin: Pick<Pin, 'allocations'>, info: GlobalPinInfo | undefined): Copy {
+export function copyOn(member: MemberStatus, pin: Allocated, info: GlobalPinInfo | undefined): Copy {
   if (!isAllocatedTo(pin, member.peerId)) return plain('elsewhere', 'Not needed here')
   const seenMs = info?.away?.find(({ peerId }) => peerId === member.peerId)?.seenWithCopyMs
   if (seenMs !== undefined) return plain('off', `Complete, last seen ${timeText(seenMs)}`)

@@ -86,16 +86,15 @@ class Session {
       // A pin is also removed when the person closes the page at once.
       keepalive: init.method === 'DELETE',
     })
-    if (response.status === 401) {
-      const body = (await response
-        .clone()
-        .json()
-        .catch(() => null)) as { readonly message?: string } | null
-      this.refusal.value = body?.message ?? ''
-    }
+    if (response.status === 401) this.refusal.value = (await readMessage(response.clone())) ?? ''
     this.responded(response.status)
     return response
   }
+}
+
+/** The message in the body of a failed response. */
+export async function readMessage(response: Response): Promise<string | undefined> {
+  return ((await response.json().catch(() => null)) as { readonly message?: string } | null)?.message
 }
 
 function saved(): Credentials | null {

@@ -58,6 +58,9 @@ export function summaryOf({ status: { members, ...rest }, peers, copies }: Known
   )
 }
 
+const good = (title: string, detail: string): Summary => ({ tone: 'good', title, detail })
+const problem = (title: string, detail: string): Summary => ({ tone: 'problem', title, detail })
+
 /** Before the machines have said what they have. */
 export const CONNECTING: Summary = { tone: 'busy', title: 'Connecting to the cluster', detail: '' }
 
@@ -70,7 +73,6 @@ const ELECTION: Summary = {
 /** Why nothing can be written. Null: everything can. */
 export function blocked(status: ClusterStatus): Summary | null {
   const { relation, isLeftBehind, haltedReason, members, quorum } = status
-  const problem = (title: string, detail: string): Summary => ({ tone: 'problem', title, detail })
   if (relation === 'joining')
     return problem('This machine is not in a cluster yet', 'The output of `pinset start` says what it waits for.')
   if (relation === 'removed' || isLeftBehind)
@@ -293,11 +295,7 @@ function onlyMachine(members: readonly MemberStatus[], { count }: HeldPins, copi
   if (onOneDisk === undefined || onOneDisk === 0) {
     const rest =
       onOneDisk === 0 ? 'Each pin was last seen there too.' : 'Open a pin to see whether it was last seen there.'
-    return {
-      tone: 'good',
-      title: 'Everything is on this machine',
-      detail: `${countText(count, 'pin')}. ${absence}. ${rest}`,
-    }
+    return good('Everything is on this machine', `${countText(count, 'pin')}. ${absence}. ${rest}`)
   }
   return {
     tone: 'warning',
@@ -311,25 +309,17 @@ const INVITE = 'To survive a broken disk, add two more machines: `pinset invite`
 function complete(status: ClusterStatus, { count, isSpread }: HeldPins): Summary {
   const { members, quorum } = status
   const relayed = relayWarning(status)
-  const good = (title: string, detail: string): Summary => ({ tone: 'good', title, detail })
   const machines = members.length
   if (count === 0) {
-    const title =
-      machines === 1
-        ? 'This machine is ready'
-        : machines === 2
-          ? 'Both machines are ready'
-          : `All ${machines} machines are ready`
+    const all = machines === 2 ? 'Both machines' : `All ${machines} machines`
+    const title = machines === 1 ? 'This machine is ready' : `${all} are ready`
     return good(title, machines === 1 ? INVITE : `New files and folders are kept on ${homeText(status)}.${relayed}`)
   }
   const pins = countText(count, 'pin')
   if (machines === 1) return good('Everything is on this machine', `${pins}. ${INVITE}`)
   // Some pins may have only one copy.
-  if (isSpread)
-    return good(
-      'Everything has all of its copies',
-      `${pins}. Some are not on all machines. Open a pin to see where it is.${relayed}`,
-    )
+  const spread = `${pins}. Some are not on all machines. Open a pin to see where it is.${relayed}`
+  if (isSpread) return good('Everything has all of its copies', spread)
   const remedy =
     relayed ||
     (machines === 2

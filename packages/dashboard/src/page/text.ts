@@ -1,5 +1,5 @@
 /** Times and names as text. */
-import { type ClusterStatus, messageOf, NoLeaderError, type Pin } from '@pinset/interface'
+import { type ClusterStatus, type MemberStatus, messageOf, NoLeaderError, type Pin } from '@pinset/interface'
 import { countText, nameOf } from '@pinset/model'
 
 const clock = new Intl.DateTimeFormat(undefined, { hour: 'numeric', minute: '2-digit' })
@@ -43,18 +43,15 @@ export function shortId(id: string): string {
 }
 
 /** Sorts `disk2` before `disk10`. */
-export function byName<Peer extends { readonly name: string; readonly peerId: string }>(
-  peers: readonly Peer[],
-): Peer[] {
+export function byName(peers: readonly MemberStatus[]): MemberStatus[] {
   return peers.toSorted((a, b) => compareNames(nameOf(a), nameOf(b)))
 }
 
 /** Where new pins are kept: `this machine`, `3 machines` */
 export function homeText({ members, replication }: Pick<ClusterStatus, 'members' | 'replication'>): string {
   const all = members.length
-  return all === 1
-    ? 'this machine'
-    : countText(replication.max === -1 ? all : Math.min(all, replication.max), 'machine')
+  if (all === 1) return 'this machine'
+  return countText(replication.max === -1 ? all : Math.min(all, replication.max), 'machine')
 }
 
 export function titleOf({ name, cid }: { readonly name: string; readonly cid: Pin['cid'] | string }): string {

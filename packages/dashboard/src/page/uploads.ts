@@ -1,5 +1,5 @@
 /** Adds files and folders to the cluster, one after the other. */
-import { type AddedRoot, createClient } from '@pinset/client'
+import { type AddedRoot, createClient, type Fetch } from '@pinset/client'
 import { numberText } from '@pinset/model'
 import { signal } from '@preact/signals'
 
@@ -88,10 +88,8 @@ export class Uploads {
     }
   }
 
-  async #send(
-    { id, chosen, totalBytes, missing, controller }: Upload,
-    files: readonly ChosenFile[],
-  ): Promise<AddedRoot> {
+  async #send(upload: Upload, files: readonly ChosenFile[]): Promise<AddedRoot> {
+    const { id, chosen, totalBytes, missing, controller } = upload
     this.#change(id, { state: 'sending' })
     const onProgress = (sentBytes: number): void =>
       this.#change(id, {
@@ -133,29 +131,24 @@ function missingText(missing: ReadonlySet<ChosenFile>, added = ''): string {
 }
 
 /** A `fetch` that reports how many bytes of the body were sent. Only `XMLHttpRequest` knows this. */
-function fetchWithProgress(onProgress: (sentBytes: number) => void): typeof fetch {
-  return async (input, init = {}) => {
-    return await new Promise<Response>((resolve, reject) => {
+function fetchWithProgress(onProgress: (sentBytes: number) => void): Fetch {
+  return (url, { method, headers, body, signal }) =>
+    new Promise((resolve, reject) => {
       const request = new XMLHttpRequest()
-      request.open(init.method ?? 'GET', input instanceof Request ? input.url : input)
-      const headers = { ...(init.headers as Record<string, string>), ...session.authorization() }
-      for (const [name, value] of Object.entries(headers)) request.setRequestHeader(name, value)
+      request.open(method, url)
+      for (const [name, value] of Object.entries({ ...headers, ...session.authorization() }))
+        request.setRequestHeader(name, value)
       request.upload.addEventListener('progress', ({ loaded }) => onProgress(loaded))
       request.addEventListener('error', () => reject(new TypeError('the connection was lost')))
       request.addEventListener('abort', () => reject(new DOMException('the upload was cancelled', 'AbortError')))
       request.addEventListener('load', () => {
-        session.responded(request.status)
+        const { status, statusText, responseText } = request
+        session.responded(status)
         const error = request.getResponseHeader('x-pinset-error')
-        resolve(
-          new Response(request.status === 204 ? null : request.responseText, {
-            status: request.status,
-            statusText: request.statusText,
-            headers: error === null ? {} : { 'x-pinset-error': error },
-          }),
-        )
+        const init = { status, statusText, headers: error === null ? {} : { 'x-pinset-error': error } }
+        resolve(new Response(status === 204 ? null : responseText, init))
       })
-      init.signal?.addEventListener('abort', () => request.abort())
-      request.send(init.body as Blob)
+      signal?.addEventListener('abort', () => request.abort())
+      request.send(body as Blob)
     })
-  }
 }

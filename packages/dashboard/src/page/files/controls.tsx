@@ -29,8 +29,8 @@ export function Pager(props: PagerProps): JSX.Element | null {
   }
   // A disabled button would lose the focus.
   return (
-    <nav class="pager row" aria-label={`Pages of ${label}`}>
-      <span class="soft" aria-live="polite">
+    <nav class="pager row small" aria-label={`Pages of ${label}`}>
+      <span class="soft grow" aria-live="polite">
         {numberText(first + 1)}–{numberText(first + count)}
         {total === null ? ', sorted by name' : ` of ${numberText(total)}`}
       </span>
@@ -88,14 +88,11 @@ interface TableProps<Row> {
   readonly columns: readonly Column<Row>[]
 }
 
-export function Table<Row extends { readonly key: string | number }>({
-  rows,
-  name,
-  ...props
-}: TableProps<Row>): JSX.Element {
+export function Table<Row extends { readonly key: string | number }>(props: TableProps<Row>): JSX.Element {
+  const { rows, name } = props
   const columns = props.columns.filter(({ isNeeded }) => isNeeded === undefined || rows.some(isNeeded))
   return (
-    <table class={`file-table ${props.class}`} aria-label={props.label} onKeyDown={moveBetweenRows}>
+    <table class={`file-table small ${props.class}`} aria-label={props.label} onKeyDown={moveBetweenRows}>
       <thead>
         <tr>
           <th scope="col">Name</th>

@@ -43,7 +43,7 @@ function Names({ closed }: { readonly closed: Place | null }): JSX.Element {
   // The text for an empty list stays while the person pastes the first CID.
   if (page?.filter.kind === 'everything' || names.length > 0) wasEmpty.current = isEmpty
   return (
-    <section class="files" aria-label="Files and folders">
+    <section class="files stack" aria-label="Files and folders">
       {wasEmpty.current && <Nothing />}
       <Finder isFirst={wasEmpty.current} />
       <UploadList />
@@ -52,7 +52,7 @@ function Names({ closed }: { readonly closed: Place | null }): JSX.Element {
       </Alert>
       {page === null && pins.error.value === '' && <p class="soft late">Reading the list…</p>}
       {page !== null && names.length === 0 && <NothingFound filter={page.filter} />}
-      {page !== null && names.length > 0 && <NameTable names={names} isByCid={page.isByCid} />}
+      {page !== null && names.length > 0 && <NameTable rows={names} isByCid={page.isByCid} />}
       {page !== null && (
         <Pager
           label="pins"
@@ -74,21 +74,16 @@ function Names({ closed }: { readonly closed: Place | null }): JSX.Element {
 
 function Nothing(): JSX.Element {
   const status = cluster.status.value
-  if (!session.may('add'))
-    return (
-      <div class="nothing">
-        <h2>Nothing is pinned yet</h2>
-        <p>You can look at everything here, but not add files.</p>
-      </div>
-    )
+  const mayAdd = session.may('add')
   return (
-    <div class="nothing">
-      <h2>Add the first file or folder</h2>
-      <p class="for-mouse">You can also drop it anywhere on this page.</p>
-      {status !== null && status.members.length > 1 && (
-        <p>It is kept on {homeText(status)}, so you still have it if a disk breaks.</p>
+    <div class="nothing stack centered">
+      <h2>{mayAdd ? 'Add the first file or folder' : 'Nothing is pinned yet'}</h2>
+      {!mayAdd && <p class="soft">You can look at everything here, but not add files.</p>}
+      {mayAdd && <p class="for-mouse soft">You can also drop it anywhere on this page.</p>}
+      {mayAdd && status !== null && status.members.length > 1 && (
+        <p class="soft">It is kept on {homeText(status)}, so you still have it if a disk breaks.</p>
       )}
-      <AddButtons />
+      {mayAdd && <AddButtons />}
     </div>
   )
 }

@@ -8,6 +8,7 @@ import { chosenFromInput } from '../chosen-files.ts'
 import { AddButtons } from '../parts/add-buttons.tsx'
 import { useTask } from '../parts/hooks.ts'
 import { Icon } from '../parts/icons.tsx'
+import type { Filter } from '../state/pin-list.ts'
 import { homeText, shortId } from '../text.ts'
 import { SearchField } from './controls.tsx'
 
@@ -21,26 +22,24 @@ export function Finder({ isFirst }: { readonly isFirst: boolean }): JSX.Element 
   useEffect(() => {
     const filter = pins.filter.value
     if (wanted === (filter.kind === 'text' ? filter.text : '')) return
-    const timer = setTimeout(
-      () => pins.find(wanted === '' ? { kind: 'everything' } : { kind: 'text', text: wanted }),
-      TYPING_MS,
-    )
+    const next: Filter = wanted === '' ? { kind: 'everything' } : { kind: 'text', text: wanted }
+    const timer = setTimeout(() => pins.find(next), TYPING_MS)
     return () => clearTimeout(timer)
   }, [wanted])
   if (isFirst && !mayPin) return null
   const label = isFirst ? 'Or paste a CID to pin it' : mayPin ? 'Find by name, or paste a CID' : 'Find by name or CID'
   return (
-    <div class="finder">
-      <div class="finder-row">
+    <div>
+      <div class="row wraps">
         <SearchField label={label} text={text} form="pin-address" onChange={setText} />
         {!isFirst && mayPin && <AddButtons />}
       </div>
       {pins.filter.value.kind === 'incomplete' && (
-        <button type="button" class="button chip" onClick={() => pins.find({ kind: 'everything' })}>
+        <button type="button" class="button small chip" onClick={() => pins.find({ kind: 'everything' })}>
           Only incomplete pins <Icon name="close" size={16} />
         </button>
       )}
-      <PinAddress address={ipfsAddressIn(text)} onDone={() => setText('')} />
+      <PinAddress text={text} onDone={() => setText('')} />
     </div>
   )
 }
@@ -60,12 +59,8 @@ function usePastedText(): [string, (text: string) => void] {
   return [text, setText]
 }
 
-interface PinAddressProps {
-  readonly address: string | null
-  readonly onDone: () => void
-}
-
-function PinAddress({ address, onDone }: PinAddressProps): JSX.Element | null {
+function PinAddress({ text, onDone }: { readonly text: string; readonly onDone: () => void }): JSX.Element | null {
+  const address = ipfsAddressIn(text)
   const [name, setName] = useState('')
   const page = pins.page.value
   const isNew = page?.filter.kind === 'text' && ipfsAddressIn(page.filter.text) === address && page.rows.length === 0
@@ -78,7 +73,7 @@ function PinAddress({ address, onDone }: PinAddressProps): JSX.Element | null {
     if (await notices.report(client.pin(address, { name: name.trim() }), message)) onDone()
   }
   return (
-    <form id="pin-address" class="pin-address row wraps" onSubmit={(event) => void pin(event)}>
+    <form id="pin-address" class="pin-address note row wraps" onSubmit={(event) => void pin(event)}>
       <p>
         <b>{shortId(address)}</b> is not pinned yet.
       </p>

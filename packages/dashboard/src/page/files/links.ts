@@ -43,18 +43,18 @@ export function siteLinkTo(content: Content): string | undefined {
   return `http://localhost:${url.port || 80}${url.pathname}`
 }
 
-/** A URL that the browser saves. @param format - of an archive. */
-export function downloadLinkTo({ cid, path, name }: Content, format?: 'tar' | 'car'): string {
+export type Archive = 'tar' | 'car'
+
+/** A URL that the browser saves. */
+export function downloadLinkTo({ cid, path, name }: Content, format?: Archive): string {
   const query = format === undefined ? 'download=true' : `format=${format}`
   const filename = encodeURIComponent(format === undefined ? name : `${name}.${format}`)
   return `${signed(cid, path, endOfTomorrow())}?${query}&filename=${filename}`
 }
 
 function signed(cid: Pin['cid'], path: string, expireAtMs: number): string {
-  return createClient({ url: client.url, token: session.credentials.value?.token ?? '' }).link(cid, {
-    expireAtMs,
-    path,
-  })
+  const signer = createClient({ url: client.url, token: session.credentials.value?.token ?? '' })
+  return signer.link(cid, { expireAtMs, path })
 }
 
 /** The same for a whole day, so that the browser can keep what it has loaded. */

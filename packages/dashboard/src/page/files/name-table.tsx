@@ -7,6 +7,7 @@ import { cluster, pins, session, statuses } from '../app.ts'
 import { type Copies, copiesOf } from '../copies.ts'
 import { useTask } from '../parts/hooks.ts'
 import { StateMark } from '../parts/icons.tsx'
+import type { NamePage } from '../state/pin-list.ts'
 import { placeOf, placeToHash } from '../state/place.ts'
 import { titleOf } from '../text.ts'
 import { type Column, Table, Time } from './controls.tsx'
@@ -62,23 +63,14 @@ const COLUMNS: readonly Column<Row>[] = [
 
 const OWNER: Column<Row> = { title: 'Owner', class: '', cell: ({ owner }) => ownerToName(owner) }
 
-interface Props {
-  readonly names: readonly ListedName[]
-  readonly isByCid: boolean
-}
-
-export function NameTable({ names, isByCid }: Props): JSX.Element {
+export function NameTable({ rows: names, isByCid }: Pick<NamePage, 'rows' | 'isByCid'>): JSX.Element {
   const cids = names.map(({ cid }) => cid.toString())
   useTask((signal) => statuses.show(cids, signal), [cids.join()])
   const rows = names.map((name): Row => {
     const info = statuses.all.value.get(name.cid.toString())
     const key = placeToHash(placeOf(name, !isByCid))
-    return {
-      ...name,
-      key,
-      bytes: name.bytes ?? info?.bytes ?? null,
-      copies: copiesOf(cluster.members.value, name, info),
-    }
+    const copies = copiesOf(cluster.members.value, name, info)
+    return { ...name, key, bytes: name.bytes ?? info?.bytes ?? null, copies }
   })
   const hasOwners = ['', session.user.value.owner].every((usual) => rows.some(({ owner }) => owner !== usual))
   const columns = hasOwners ? [OWNER, ...COLUMNS] : COLUMNS
@@ -89,13 +81,13 @@ function nameCell(row: Row): JSX.Element {
   const [first, ...others] = pins.findDomains(row)
   return (
     <div class="row">
-      <a class="row-link" href={row.key} dir="auto" title={row.name || row.cid.toString()}>
+      <a class="row-link cut" href={row.key} dir="auto" title={row.name || row.cid.toString()}>
         {titleOf(row)}
       </a>
       {row.visibility === 'public' && <span class="tag">Public</span>}
       {row.isPartial && <span class="tag is-warning">Partial</span>}
       {first !== undefined && (
-        <span class={`tag ${first.served === null ? 'is-warning' : 'tag-good'}`} title={first.problem}>
+        <span class={`tag cut ${first.served === null ? 'is-warning' : 'tag-good'}`} title={first.problem}>
           {first.domain}
           {others.length > 0 && ` and ${countText(others.length, 'other')}`}
           {first.served === null && ` ${others.length > 0 ? 'are' : 'is'} not served`}

@@ -4,8 +4,7 @@ import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 
 import { cluster, notices, pins, place, session, tab, uploads } from '../app.ts'
-import { chosenFromDrop, droppedItems } from '../chosen-files.ts'
-import type { Mark } from '../copies.ts'
+import { chosenFromDrop } from '../chosen-files.ts'
 import { Files } from '../files/files.tsx'
 import { MachineBar } from '../machines/machine-bar.tsx'
 import { Machines } from '../machines/machines.tsx'
@@ -14,7 +13,7 @@ import { Button, withCode } from '../parts/elements.tsx'
 import { useTask } from '../parts/hooks.ts'
 import { Icon, StateMark } from '../parts/icons.tsx'
 import { Toast } from '../parts/toast.tsx'
-import { CONNECTING, othersText, summaryOf, type Summary, type Tone } from '../summary.ts'
+import { CONNECTING, othersText, summaryOf, type Summary } from '../summary.ts'
 import { homeText } from '../text.ts'
 import { Login } from '../users/login.tsx'
 import { Users } from '../users/users.tsx'
@@ -24,7 +23,7 @@ export function Page(): JSX.Element {
   const status = cluster.status.value
   return (
     <>
-      <header class="top row">
+      <header class="top row spread">
         <a class="brand row" href="./">
           <Icon name="logo" size={26} /> Pinset
         </a>
@@ -54,11 +53,11 @@ function Connection(): JSX.Element {
     session.signOut()
   }
   return (
-    <p class="connection row soft">
-      {here !== undefined && <span>Connected to {nameOf(here)}</span>}
+    <p class="connection row soft small">
+      {here !== undefined && <span class="cut">Connected to {nameOf(here)}</span>}
       {cluster.status.value?.visibility === 'public' && session.may('add') && (
         <span
-          class="badge"
+          class="tag"
           title="Every IPFS node that knows the CID can get them. To change that: pinset cluster set visibility private"
         >
           New files are public
@@ -66,7 +65,7 @@ function Connection(): JSX.Element {
       )}
       {!session.may('add') && (
         <span
-          class="badge"
+          class="tag"
           title="You can look at everything, but not change it. An administrator can give you more rights."
         >
           Read only
@@ -79,12 +78,7 @@ function Connection(): JSX.Element {
   )
 }
 
-const TONE_MARKS: Readonly<Record<Tone, Mark>> = {
-  good: 'done',
-  busy: 'arriving',
-  warning: 'failed',
-  problem: 'failed',
-}
+const TONE_MARKS = { good: 'done', busy: 'arriving', warning: 'failed', problem: 'failed' } as const
 
 function Headline(): JSX.Element {
   const summary = summarize()
@@ -97,7 +91,7 @@ function Headline(): JSX.Element {
   }
   return (
     <section class={`headline tone-${summary.tone}`} aria-live="polite">
-      <StateMark mark={TONE_MARKS[summary.tone]} size={44} />
+      <StateMark mark={TONE_MARKS[summary.tone]} size={34} />
       <div>
         <h1>{summary.title}</h1>
         <p class="soft">
@@ -141,9 +135,8 @@ function DropArea(): JSX.Element | null {
       event.preventDefault()
       setIsOver(false)
       if (event.dataTransfer === null || !session.may('add')) return
-      const items = droppedItems(event.dataTransfer)
-      if (items.length > 0) showFiles()
-      void chosenFromDrop(items).then((chosen) => uploads.add(chosen))
+      if (event.dataTransfer.types.includes('Files')) showFiles()
+      void chosenFromDrop(event.dataTransfer).then((chosen) => uploads.add(chosen))
     }
     addEventListener('dragover', over, { signal })
     addEventListener('dragleave', leave, { signal })

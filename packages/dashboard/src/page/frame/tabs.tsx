@@ -31,7 +31,7 @@ function FailedCount(): JSX.Element | null {
   const failed = conditions.filter(({ level }) => level === 'failed').length
   if (failed === 0) return null
   return (
-    <span class="failed-count">
+    <span class="tag failed-count">
       {' '}
       {failed} <span class="hidden">failed</span>
     </span>

@@ -16,9 +16,8 @@ const NAME_PATTERN = String.raw`[\p{L}\p{N}][\p{L}\p{N}._\-]*`
 const REFRESH_MS = 3000
 
 export function OpenInvitations(): JSX.Element | null {
-  const { value: open = [], refresh } = useReading((signal) => Array.fromAsync(client.invitations({ signal })), {
-    everyMs: REFRESH_MS,
-  })
+  const read = (signal: AbortSignal): Promise<OpenInvitation[]> => Array.fromAsync(client.invitations({ signal }))
+  const { value: open = [], refresh } = useReading(read, { everyMs: REFRESH_MS })
   const revoke = async (invitation: OpenInvitation): Promise<void> => {
     const message = `The invitation for ${guestOf(invitation)} does not work any more`
     await notices.report(client.rmInvitation(invitation.id), message)
@@ -26,11 +25,11 @@ export function OpenInvitations(): JSX.Element | null {
   }
   if (open.length === 0) return null
   return (
-    <ul class="invitations" aria-label="Open invitations">
+    <ul class="invitations stack" aria-label="Open invitations">
       {open.map((invitation) => (
         <li key={invitation.id} class="row">
           <StateMark mark="waiting" />
-          <span>
+          <span class="grow">
             Invitation for <b dir="auto">{guestOf(invitation)}</b>
             {invitation.name !== PREPARED_INVITATION && `, until ${timeText(invitation.expireAtMs)}`}
           </span>
@@ -97,18 +96,15 @@ export function Invite(): JSX.Element {
 }
 
 /** @param before - the members at the time of the invitation. */
-function JoinCommand({
-  invitation,
-  token,
-  before,
-}: CreatedInvitation & { readonly before: readonly PeerId[] }): JSX.Element {
+function JoinCommand(props: CreatedInvitation & { readonly before: readonly PeerId[] }): JSX.Element {
+  const { invitation, token, before } = props
   const { name, expireAtMs } = invitation
   const members = cluster.members.value
   const joined = members.find((member) => member.name === name && !before.includes(member.peerId))
   if (joined !== undefined)
     return (
       <Form title={`${nameOf(joined)} has joined`}>
-        <p class="form-state">
+        <p class="row">
           <StateMark mark="done" size={22} /> The cluster has {members.length} machines now.
         </p>
       </Form>
@@ -126,7 +122,7 @@ function JoinCommand({
           <code>cluster.announce</code>.
         </p>
       )}
-      <p class="form-state" role="status">
+      <p class="row" role="status">
         <StateMark mark="waiting" size={22} /> Waiting for {name}. The command works until {timeText(expireAtMs)}, also
         if you close this dialog.
       </p>

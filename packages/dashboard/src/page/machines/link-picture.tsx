@@ -18,21 +18,10 @@ interface Point {
   readonly y: number
 }
 
-type NodeKind = 'leader' | 'voter' | 'learner' | 'failed' | 'away'
+type NodeKind = keyof typeof NODE_NAMES
 
-const EDGE_NAMES: Readonly<Record<Edge['kind'], string>> = {
-  direct: 'Direct',
-  relayed: 'Relayed',
-  down: 'Missing',
-  ipfs: 'IPFS link is down',
-}
-const NODE_NAMES: Readonly<Record<NodeKind, string>> = {
-  leader: 'Leader',
-  voter: 'Votes',
-  learner: 'No vote',
-  failed: 'Failed',
-  away: 'Away',
-}
+const EDGE_NAMES = { direct: 'Direct', relayed: 'Relayed', down: 'Missing', ipfs: 'IPFS link is down' }
+const NODE_NAMES = { leader: 'Leader', voter: 'Votes', learner: 'No vote', failed: 'Failed', away: 'Away' }
 
 /** All lengths are in units of the `viewBox`, about a pixel. The centre is at 0, 0. */
 const MIN_HALF_WIDTH = 200
@@ -49,15 +38,15 @@ interface Props {
 }
 
 export function LinkPicture({ status, conditions }: Props): JSX.Element {
-  const edges = edgesOf(status)
-  const kinds = new Map(conditions.map((condition) => [condition.member.peerId, nodeKindOf(condition, status)]))
   const sentences = [...linkSentences(status), ...(status.ipfsDisconnections ?? []).map(({ message }) => message)]
   return (
     <section class="links" aria-labelledby="links-title">
-      <h2 id="links-title">Links</h2>
-      <Graph status={status} edges={edges} kinds={kinds} />
-      <Legend edgeKinds={edges.map(({ kind }) => kind)} nodeKinds={[...kinds.values()]} />
-      <ul id="link-sentences" class="link-sentences">
+      <h2 id="links-title" class="view-top row">
+        Links
+      </h2>
+      <Graph status={status} conditions={conditions} />
+      <Legend status={status} conditions={conditions} />
+      <ul id="link-sentences" class="stack small">
         {sentences.map((text) => (
           <li key={text}>{withCode(fullSentence(text))}</li>
         ))}
@@ -71,13 +60,8 @@ function nodeKindOf({ member, level }: Condition, { leader }: ClusterStatus): No
   return member.peerId === leader ? 'leader' : member.suffrage
 }
 
-interface GraphProps {
-  readonly status: ClusterStatus
-  readonly edges: readonly Edge[]
-  readonly kinds: ReadonlyMap<PeerId, NodeKind>
-}
-
-function Graph({ status, edges, kinds }: GraphProps): JSX.Element {
+function Graph({ status, conditions }: Props): JSX.Element {
+  const kinds = new Map(conditions.map((condition) => [condition.member.peerId, nodeKindOf(condition, status)]))
   const [pointedAt, setPointedAt] = useState<PeerId | null>(null)
   const members = byName(status.members)
   const count = members.length
@@ -104,7 +88,7 @@ function Graph({ status, edges, kinds }: GraphProps): JSX.Element {
       style={{ '--direct-opacity': Math.min(1, 4 / count), '--direct-width': isCrowded ? 0.7 : 2 }}
       font-size={fontSize}
     >
-      {edges.map((edge) => {
+      {edgesOf(status).map((edge) => {
         const [from, to] = edge.peerIds.map((peerId) => points.get(peerId))
         if (from === undefined || to === undefined) return null
         if (pointedAt !== null && !edge.peerIds.includes(pointedAt)) return null
@@ -122,7 +106,7 @@ function Graph({ status, edges, kinds }: GraphProps): JSX.Element {
             onMouseLeave={() => setPointedAt(null)}
           >
             <title>{`${nameOf(member)}: ${NODE_NAMES[kind]}`}</title>
-            <Shape kind={kind} at={polar(angleOf(at), radius)} radius={nodeRadius} />
+            <Shape kind={kind} {...polar(angleOf(at), radius)} radius={nodeRadius} />
             <Name name={nameOf(member)} angle={angleOf(at)} distance={radius + nodeRadius + 7} isTurned={isCrowded} />
           </g>
         )
@@ -159,15 +143,9 @@ function Line({ kind, from, to, control }: LineProps): JSX.Element {
   )
 }
 
-interface ShapeProps {
-  readonly kind: NodeKind
-  readonly at: Point
-  readonly radius: number
-}
-
-function Shape({ kind, at, radius }: ShapeProps): JSX.Element {
+function Shape({ kind, x, y, radius }: Point & { readonly kind: NodeKind; readonly radius: number }): JSX.Element {
   return (
-    <g transform={`translate(${at.x} ${at.y}) scale(${radius / 12})`}>
+    <g transform={`translate(${x} ${y}) scale(${radius / 12})`}>
       {kind === 'failed' ? <rect x="-13" y="-13" width="26" height="26" rx="5" /> : <circle r="11" />}
       {kind === 'failed' && <path class="node-sign" d="M0 -6.5v7M0 6v.1" />}
       {kind === 'leader' && <path class="node-crown" d="M-5.6 4.6h11.2l1-7.4-3.8 2.6L0-5.4-2.8-.2-6.6-2.8z" />}
@@ -205,21 +183,18 @@ function shortName(name: string): string {
   return `${characters.slice(0, MAX_NAME_CHARACTERS - 6).join('')}…${characters.slice(-4).join('')}`
 }
 
-interface LegendProps {
-  readonly edgeKinds: readonly Edge['kind'][]
-  readonly nodeKinds: readonly NodeKind[]
-}
-
 /** Explains only what the picture has. */
-function Legend({ edgeKinds, nodeKinds }: LegendProps): JSX.Element {
+function Legend({ status, conditions }: Props): JSX.Element {
+  const nodeKinds = conditions.map((condition) => nodeKindOf(condition, status))
+  const edgeKinds = edgesOf(status).map(({ kind }) => kind)
   const present = <Kind extends string>(names: Readonly<Record<Kind, string>>, kinds: readonly Kind[]): Kind[] =>
     (Object.keys(names) as Kind[]).filter((kind) => kinds.includes(kind))
   return (
-    <ul class="legend soft" aria-hidden="true">
+    <ul class="legend row wraps soft small" aria-hidden="true">
       {present(NODE_NAMES, nodeKinds).map((kind) => (
         <li key={kind} class="row">
           <svg class={`node node-${kind}`} width="18" height="18">
-            <Shape kind={kind} at={{ x: 9, y: 9 }} radius={8} />
+            <Shape kind={kind} x={9} y={9} radius={8} />
           </svg>
           {NODE_NAMES[kind]}
         </li>

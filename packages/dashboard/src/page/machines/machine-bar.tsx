@@ -17,8 +17,13 @@ export function MachineBar({ status }: { readonly status: ClusterStatus }): JSX.
   const shown = problems.length > MAX_PROBLEMS ? problems.slice(0, MAX_PROBLEMS - 1) : problems
   const [firstHidden] = problems.slice(shown.length)
   const others = all.slice(problems.length)
+  const {
+    named = [],
+    running = [],
+    away = [],
+  } = Object.groupBy(others, ({ level }) => (all.length <= MAX_NAMES ? 'named' : level))
   return (
-    <ul class="machine-bar" aria-label="Machines">
+    <ul class="machine-bar row wraps" aria-label="Machines">
       {shown.map(namedPill)}
       {firstHidden !== undefined && (
         <Pill {...firstHidden}>{problems.length - shown.length} more machines have problems</Pill>
@@ -28,7 +33,17 @@ export function MachineBar({ status }: { readonly status: ClusterStatus }): JSX.
           {text}
         </Pill>
       ))}
-      {all.length <= MAX_NAMES ? others.map(namedPill) : <Counts conditions={others} />}
+      {named.map(namedPill)}
+      {running.length > 0 && (
+        <Pill level="running" mark="done">
+          {countText(running.length, 'machine')} running
+        </Pill>
+      )}
+      {away.length > 0 && (
+        <Pill level="away" mark="off">
+          {away.length} away
+        </Pill>
+      )}
     </ul>
   )
 
@@ -36,7 +51,9 @@ export function MachineBar({ status }: { readonly status: ClusterStatus }): JSX.
     const { member, level, text } = condition
     return (
       <Pill key={member.peerId} {...condition}>
-        <b dir="auto">{nameOf(member)}</b>
+        <b class="cut" dir="auto">
+          {nameOf(member)}
+        </b>
         {member.peerId === status.leader && (
           <span class="pill-leader" title="Leader">
             <Icon name="crown" size={14} /> <span class="hidden">Leader</span>
@@ -48,29 +65,10 @@ export function MachineBar({ status }: { readonly status: ClusterStatus }): JSX.
   }
 }
 
-function Counts({ conditions }: { readonly conditions: readonly Condition[] }): JSX.Element {
-  const away = conditions.filter(({ level }) => level === 'away').length
-  const running = conditions.length - away
-  return (
-    <>
-      {running > 0 && (
-        <Pill level="running" mark="done">
-          {countText(running, 'machine')} running
-        </Pill>
-      )}
-      {away > 0 && (
-        <Pill level="away" mark="off">
-          {away} away
-        </Pill>
-      )}
-    </>
-  )
-}
-
 function Pill({ level, mark, children }: RenderableProps<Pick<Condition, 'level' | 'mark'>>): JSX.Element {
   return (
     <li>
-      <a class={`pill row level-${level}`} href="#machines">
+      <a class={`pill card row small level-${level}`} href="#machines">
         <StateMark mark={mark} />
         {children}
       </a>

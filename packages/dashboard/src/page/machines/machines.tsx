@@ -23,7 +23,7 @@ export function Machines({ status }: { readonly status: ClusterStatus }): JSX.El
   return (
     <div class="view machines">
       <section aria-label="Machines">
-        <div class="view-top row wraps">
+        <div class="view-top row wraps spread">
           <h2>{countText(conditions.length, 'machine')}</h2>
           {session.may('admin') && (
             <Button label="Invite a machine" icon="plus" disabled={cluster.isBlocked.value} onClick={invite} />
@@ -46,11 +46,11 @@ function Machine({ member, level, mark, text, advice }: Condition): JSX.Element 
   const notes = [member.site, member.wanted === 'learner' && 'no vote', member.mayBeAway && 'may be away']
   return (
     <li class={`machine level-${level}`}>
-      <div class="machine-name">
+      <div class="row wraps">
         <h3 dir="auto">{nameOf(member)}</h3>
         {member.peerId === cluster.status.value?.leader && (
           <span
-            class="leads"
+            class="tag tag-good"
             title="This machine puts all changes in order. If it stops, the others choose a new leader."
           >
             <Icon name="crown" size={14} /> Leader
@@ -62,7 +62,7 @@ function Machine({ member, level, mark, text, advice }: Condition): JSX.Element 
         <StateMark mark={mark} /> {text}
       </p>
       {storage !== null && <Disk {...storage} />}
-      {advice !== '' && <p class="machine-advice">{withCode(advice)}</p>}
+      {advice !== '' && <p class="machine-advice small">{withCode(advice)}</p>}
     </li>
   )
 }

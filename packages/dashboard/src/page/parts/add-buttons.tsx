@@ -14,7 +14,7 @@ export function AddButtons(): JSX.Element {
     input.value = ''
   }
   return (
-    <div class="add-buttons">
+    <div class="add-buttons row wraps">
       <Button label="Add files" icon="plus" look="primary" disabled={disabled} onClick={() => files.current?.click()} />
       <Button label="Add a folder" icon="folder" disabled={disabled} onClick={() => folder.current?.click()} />
       <input ref={files} type="file" multiple hidden aria-label="Files to add" onChange={add} />

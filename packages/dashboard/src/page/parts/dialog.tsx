@@ -30,7 +30,6 @@ export function Dialog(): JSX.Element {
   return (
     <dialog
       ref={dialog}
-      class="form-dialog"
       aria-labelledby="dialog-title"
       // The response may have a token that nobody can read again.
       onCancel={(event) => isBusy.value && event.preventDefault()}
@@ -79,7 +78,7 @@ export function Form({ title, action, isDangerous = false, run, children }: Rend
       <h2 id="dialog-title">{title}</h2>
       {children}
       <Alert text={error} />
-      <div class="form-buttons">
+      <div class="form-buttons row wraps">
         <Button label={action === undefined ? 'Done' : 'Cancel'} disabled={isBusy.value} onClick={closeDialog} />
         {action !== undefined && (
           <button type="submit" class={`button primary${isDangerous ? ' destroys' : ''}`} aria-disabled={isBusy.value}>

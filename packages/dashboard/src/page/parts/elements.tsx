@@ -7,7 +7,7 @@ interface ButtonProps extends Pick<ButtonHTMLAttributes, 'aria-disabled' | 'aria
   readonly label: string
   readonly icon?: IconName
   /** Classes of `base.css`. `link` and `plain` have no frame. */
-  readonly look?: 'link' | 'plain' | 'primary' | 'danger' | 'small' | 'small danger'
+  readonly look?: 'link' | 'plain' | 'primary' | 'small' | 'small danger'
 }
 
 export function Button({ label, icon, look, ...attributes }: ButtonProps): JSX.Element {

@@ -20,7 +20,7 @@ export function Toast(): JSX.Element {
       <div
         ref={popover}
         popover="manual"
-        class="toast"
+        class="toast row"
         onMouseEnter={() => notices.hold()}
         onMouseLeave={() => notices.resume()}
       >

@@ -25,14 +25,14 @@ export function UploadList(): JSX.Element | null {
             size={22}
           />
           <strong>{upload.chosen.name}</strong>
-          <span class="upload-text soft">{withCode(textOf(upload))}</span>
+          <span class="soft grow">{withCode(textOf(upload))}</span>
           {upload.state === 'failed' && <Button label="Try again" onClick={() => uploads.repeat(upload)} />}
           <Button label={upload.state === 'failed' ? 'Dismiss' : 'Cancel'} onClick={() => uploads.remove(upload)} />
         </li>
       ))}
       {later.length > 0 && (
         <li class="upload row wraps">
-          <span class="upload-text soft">{numberText(later.length)} more</span>
+          <span class="soft grow">{numberText(later.length)} more</span>
           <Button label="Cancel these" onClick={() => later.forEach((upload) => uploads.remove(upload))} />
         </li>
       )}

@@ -17,11 +17,9 @@ const REFRESH_MS = 15_000
 export function Users(): JSX.Element {
   const { value: users, error, refresh } = useReading(readUsers, { everyMs: REFRESH_MS })
   const add = (): void => openDialog(<AddUser onAdded={refresh} />)
-  const remove = (user: UserWithUsage): void =>
-    openDialog(<RemoveUser user={user} users={users ?? []} onRemoved={refresh} />)
   return (
     <section class="view" aria-labelledby="users-title">
-      <div class="view-top row wraps">
+      <div class="view-top row wraps spread">
         <h2 id="users-title">Users</h2>
         <Button label="Add a user" icon="plus" disabled={cluster.isBlocked.value} onClick={add} />
       </div>
@@ -32,7 +30,7 @@ export function Users(): JSX.Element {
       {users !== undefined && users.length > 0 && (
         <ul class="rows card">
           {users.slice(0, MAX_USERS).map((user) => (
-            <User key={user.name} user={user} onRemove={() => remove(user)} />
+            <User key={user.name} user={user} users={users} onRemoved={refresh} />
           ))}
         </ul>
       )}
@@ -51,7 +49,14 @@ async function readUsers(signal: AbortSignal): Promise<readonly UserWithUsage[]>
   return found
 }
 
-function User({ user, onRemove }: { readonly user: UserWithUsage; readonly onRemove: () => void }): JSX.Element {
+interface UserProps {
+  readonly user: UserWithUsage
+  readonly users: readonly UserWithUsage[]
+  readonly onRemoved: () => void
+}
+
+function User(props: UserProps): JSX.Element {
+  const { user } = props
   const { name, scope, owner, expireAtMs } = user
   const hasOwnPins = scope === 'pin' || scope === 'add'
   const facts = [
@@ -63,25 +68,19 @@ function User({ user, onRemove }: { readonly user: UserWithUsage; readonly onRem
     <li class="user">
       <h3 dir="auto">{name}</h3>
       <p>{SCOPE_NAMES[scope].name}</p>
-      <p class="soft">{facts.filter(Boolean).join(' · ')}</p>
+      <p class="soft small">{facts.filter(Boolean).join(' · ')}</p>
       <Button
         label="Remove"
-        look="danger"
+        look="small danger"
         aria-label={`Remove ${name}`}
         disabled={cluster.isBlocked.value}
-        onClick={onRemove}
+        onClick={() => openDialog(<RemoveUser {...props} />)}
       />
     </li>
   )
 }
 
-interface RemoveProps {
-  readonly user: UserWithUsage
-  readonly users: readonly UserWithUsage[]
-  readonly onRemoved: () => void
-}
-
-function RemoveUser({ user: { name, owner, pins }, users, onRemoved }: RemoveProps): JSX.Element {
+function RemoveUser({ user: { name, owner, pins }, users, onRemoved }: UserProps): JSX.Element {
   const others = users.filter((other) => other.owner === name && other.name !== name).map((other) => other.name)
   const run = async (): Promise<void> => {
     await client.rmUser(name)

@@ -11,7 +11,7 @@ import { useTask } from '../../parts/hooks.ts'
 import { Icon } from '../../parts/icons.tsx'
 import { isAddressable, type Place, placeToHash } from '../../state/place.ts'
 import { readable, titleOf } from '../../text.ts'
-import { type Content, downloadLinkTo, inFolder, pageLinkTo, siteLinkTo } from '../links.ts'
+import { type Archive, type Content, downloadLinkTo, inFolder, pageLinkTo, siteLinkTo } from '../links.ts'
 import { FolderTable } from './folder-table.tsx'
 import { type Listing, useListing } from './listing.ts'
 import { Preview } from './preview.tsx'
@@ -31,24 +31,23 @@ interface Props {
 export function Browser({ isDirect, ...props }: Props & { readonly isDirect: boolean }): JSX.Element {
   const { cid, name } = props.pin
   const root = { cid, path: '', name: name || cid.toString() }
+  if (!session.may('read'))
+    return (
+      <Message title="You cannot open files">
+        Your token can only add. Ask an administrator for the scope “pin”.
+      </Message>
+    )
+  if (isDirect && cid.code !== RAW)
+    return (
+      <Message title="Only the first block is kept">
+        This is a direct pin. To keep and browse all of its files, pin the CID again with the mode “recursive”.
+      </Message>
+    )
+  if (cid.code === RAW || cid.code === DAG_PB) return <Tree {...props} />
   return (
-    <section class="browser card" aria-label="Content">
-      {!session.may('read') ? (
-        <Message title="You cannot open files">
-          Your token can only add. Ask an administrator for the scope “pin”.
-        </Message>
-      ) : isDirect && cid.code !== RAW ? (
-        <Message title="Only the first block is kept">
-          This is a direct pin. To keep and browse all of its files, pin the CID again with the mode “recursive”.
-        </Message>
-      ) : cid.code !== RAW && cid.code !== DAG_PB ? (
-        <Message title="This is not a file or a folder" action={<DownloadButton content={root} format="car" />}>
-          It is other IPFS data. A CAR file has all of its blocks.
-        </Message>
-      ) : (
-        <Tree {...props} />
-      )}
-    </section>
+    <Message title="This is not a file or a folder" action={<DownloadButton content={root} format="car" />}>
+      It is other IPFS data. A CAR file has all of its blocks.
+    </Message>
   )
 }
 
@@ -57,7 +56,7 @@ function Tree({ place, pin, copies }: Props): JSX.Element {
   const [clicks, setClicks] = useState(0)
   const attempt = `${clicks} ${copies.complete}`
   const listing = useListing(cid, place.path, attempt)
-  const { entries, state } = listing
+  const { entries, state, error } = listing
   const folder = { cid, path: place.path, name: place.path.split('/').at(-1) || pin.name || cid.toString() }
   // The API lists a file as its own only entry.
   const isFilePin = place.path === '' && entries[0]?.cid.equals(cid) === true
@@ -67,6 +66,8 @@ function Tree({ place, pin, copies }: Props): JSX.Element {
     <Unreadable error={error} copies={copies} onRetry={() => setClicks(clicks + 1)} />
   )
   const isFolder = !isFilePin && place.file === '' && (entries.length > 0 || state === 'complete')
+  const isWrongPath = error instanceof NotFoundError && (place.path !== '' || place.file !== '')
+  const isUnreadable = (state === 'failed' && !isWrongPath) || (state === 'reading' && !isFolder)
   const isSite = isFolder && entries.some(({ name }) => name === 'index.html')
   const siteLink = siteLinkTo(folder)
   return (
@@ -87,7 +88,7 @@ function Tree({ place, pin, copies }: Props): JSX.Element {
       {isSite && siteLink === undefined && (
         <p class="soft">A site with absolute paths, such as a Vite build, works only at a published domain.</p>
       )}
-      {file !== undefined && <Neighbours place={place} entries={entries} file={file} />}
+      {file !== undefined && <Neighbours place={place} entries={entries} />}
       {file !== undefined && (
         <Preview
           key={`${file.cid.toString()} ${content.path}`}
@@ -101,24 +102,12 @@ function Tree({ place, pin, copies }: Props): JSX.Element {
         // The table keeps its filter and its page while a file is open.
         <FolderTable key={place.path} place={place} folder={folder} listing={listing} isHidden={!isFolder} />
       )}
-      {file === undefined && <Absent place={place} listing={listing} isFolder={isFolder} unreadable={unreadable} />}
+      {file === undefined && (isUnreadable ? unreadable(error) : !isFolder && <Absent place={place} />)}
     </>
   )
 }
 
-interface AbsentProps {
-  readonly place: Place
-  readonly listing: Listing
-  readonly isFolder: boolean
-  readonly unreadable: (error: unknown) => JSX.Element
-}
-
-/** Says why the folder or the file is not shown, or not all of it. */
-function Absent({ place, listing: { state, error }, isFolder, unreadable }: AbsentProps): JSX.Element | null {
-  const isBelow = place.path !== '' || place.file !== ''
-  if (state === 'failed' && !(isBelow && error instanceof NotFoundError)) return unreadable(error)
-  if (isFolder) return null
-  if (state === 'reading') return unreadable(undefined)
+function Absent({ place }: Pick<Props, 'place'>): JSX.Element {
   return (
     <Message title="Not in this version">
       This version has no “{readable(place.file || place.path)}”.{' '}
@@ -161,13 +150,7 @@ function Breadcrumbs({ place, title }: { readonly place: Place; readonly title: 
   )
 }
 
-function DownloadButton({
-  content,
-  format,
-}: {
-  readonly content: Content
-  readonly format?: 'tar' | 'car'
-}): JSX.Element {
+function DownloadButton({ content, format }: { readonly content: Content; readonly format?: Archive }): JSX.Element {
   return (
     <a class="button small primary" href={downloadLinkTo(content, format)} download="">
       <Icon name="download" /> Download{format !== undefined && ` as .${format}`}
@@ -175,16 +158,10 @@ function DownloadButton({
   )
 }
 
-interface NeighboursProps {
-  readonly place: Place
-  readonly entries: readonly IpfsLink[]
-  readonly file: IpfsLink
-}
-
 /** Links to the previous and the next file of the folder. The arrow keys follow them. */
-function Neighbours({ place, entries, file }: NeighboursProps): JSX.Element | null {
+function Neighbours({ place, entries }: Pick<Props, 'place'> & Pick<Listing, 'entries'>): JSX.Element | null {
   const files = entries.filter(isFile)
-  const at = files.indexOf(file)
+  const at = files.findIndex(({ name }) => name === place.file)
   const hashAt = (step: number): string | undefined => {
     const name = files[at + step]?.name
     return name === undefined ? name : placeToHash({ ...place, file: name })
@@ -204,8 +181,8 @@ function Neighbours({ place, entries, file }: NeighboursProps): JSX.Element | nu
       </a>
     )
   return (
-    <nav class="pager row" aria-label="Files of this folder">
-      <span class="soft">
+    <nav class="pager row small" aria-label="Files of this folder">
+      <span class="soft grow">
         {at + 1} of {files.length}
       </span>
       {link(previous, 'Previous file')}

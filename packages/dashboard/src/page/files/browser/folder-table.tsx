@@ -98,9 +98,11 @@ function nameCell({ name, kind, hash }: Row): JSX.Element {
     <div class="row">
       <Icon name={kind === 'directory' ? 'folder' : 'file'} />
       {hash === undefined ? (
-        <span dir="auto">{title}</span>
+        <span class="cut" dir="auto">
+          {title}
+        </span>
       ) : (
-        <a class="row-link" href={hash} dir="auto" title={title}>
+        <a class="row-link cut" href={hash} dir="auto" title={title}>
           {title}
         </a>
       )}

@@ -9,6 +9,7 @@ import { useState } from 'preact/hooks'
 
 import { useTask } from '../../parts/hooks.ts'
 import { Icon } from '../../parts/icons.tsx'
+import { readMessage } from '../../session.ts'
 import { readable } from '../../text.ts'
 import { type Content, linkTo, pageLinkTo } from '../links.ts'
 import { Message } from './unreadable.tsx'
@@ -49,25 +50,19 @@ export function Preview({ content, bytes, attempt, unreadable }: Props): JSX.Ele
   if (sample === undefined) return unreadable(error)
   const href = sample.type.startsWith('text/html') ? pageLinkTo(content) : url
   return (
-    <div class="preview">
-      <Shown url={url} name={readable(content.name)} bytes={bytes} sample={sample} />
-      <a href={href} target="_blank" rel="noopener noreferrer">
+    <div class="preview stack centered">
+      <Shown content={content} bytes={bytes} {...sample} />
+      <a class="link row" href={href} target="_blank" rel="noopener noreferrer">
         <Icon name="open" size={16} /> Open in a new tab
       </a>
     </div>
   )
 }
 
-interface ShownProps {
-  readonly url: string
-  readonly name: string
-  readonly bytes: number
-  readonly sample: Sample
-}
-
-function Shown({ url, name, bytes, sample: { type, text } }: ShownProps): JSX.Element {
+function Shown({ content, bytes, type, text }: Pick<Props, 'content' | 'bytes'> & Sample): JSX.Element {
+  const name = readable(content.name)
   const [hasFailed, setHasFailed] = useState(false)
-  const media = { src: url, onError: () => setHasFailed(true) }
+  const media = { src: linkTo(content), onError: () => setHasFailed(true) }
   const [kind] = type.split('/')
   if (kind === 'image' && bytes <= MAX_PICTURE_BYTES && !hasFailed) return <img {...media} alt={name} />
   // Check the bytes before the media type, because `.ts` is the extension of TypeScript and of a video format.
@@ -92,10 +87,8 @@ function Shown({ url, name, bytes, sample: { type, text } }: ShownProps): JSX.El
 async function readSample(url: string, signal: AbortSignal): Promise<Sample> {
   const headers = { range: `bytes=0-${MAX_TEXT_BYTES - 1}` }
   const response = await fetch(url, { headers, signal, cache: 'no-store', credentials: 'omit' })
-  if (!response.ok) {
-    const { message } = (await response.json().catch(() => ({}))) as { readonly message?: string }
-    throw new Error(message ?? `the machine has responded with the status ${response.status}`)
-  }
+  if (!response.ok)
+    throw new Error((await readMessage(response)) ?? `the machine has responded with the status ${response.status}`)
   const bytes = await response.arrayBuffer().catch((cause: unknown) => {
     throw new Error('the machine could not send the file; its log says why', { cause })
   })

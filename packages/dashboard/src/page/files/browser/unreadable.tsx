@@ -13,7 +13,7 @@ interface MessageProps {
 
 export function Message({ title, children, action }: MessageProps): JSX.Element {
   return (
-    <div class="browser-message" role="status">
+    <div class="browser-message stack centered" role="status">
       <h2>{title}</h2>
       {children !== undefined && <p class="soft">{children}</p>}
       {action}

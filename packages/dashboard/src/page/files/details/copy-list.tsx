@@ -21,7 +21,7 @@ export function CopyList({ pin }: { readonly pin: ListedRequest }): JSX.Element 
   const isShared = reasons.length > 1 && reasons.every((reason) => reason === first)
   const recover = (): void => void notices.report(client.recover(pin.cid), `Trying ${titleOf(pin)} again`)
   return (
-    <section class="panel card" aria-labelledby="copies-title">
+    <section class="panel card stack small" aria-labelledby="copies-title">
       <h2 id="copies-title">Copies</h2>
       <ul class="copy-list">
         {copies.map(({ member, mark, share, text, reason, checkedMs }) => (

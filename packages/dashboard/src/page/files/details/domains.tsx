@@ -65,13 +65,9 @@ export function Publish({ name, owner }: OwnedName): JSX.Element {
     pins.refresh()
   }
   const hasSecrets = secrets.length > 0
+  const action = hasSecrets ? 'Publish anyway' : 'Publish'
   return (
-    <Form
-      title={`Publish ${title}`}
-      action={hasSecrets ? 'Publish anyway' : 'Publish'}
-      isDangerous={hasSecrets}
-      run={run}
-    >
+    <Form title={`Publish ${title}`} action={action} isDangerous={hasSecrets} run={run}>
       <label>
         Domain
         <input name="domain" required placeholder="www.example.org" autocapitalize="off" spellcheck={false} />

@@ -39,9 +39,9 @@ export function NamePage({ place }: { readonly place: Place }): JSX.Element {
     heading.current?.focus({ preventScroll: true })
   }, [])
   return (
-    <div class="name-page">
+    <div class="name-page stack">
       <header>
-        <a class="back" href="#">
+        <a class="back soft" href="#">
           <Icon name="back" size={16} /> All files
         </a>
         <h1 ref={heading} tabIndex={-1}>
@@ -75,14 +75,16 @@ function Version({ place, shown, versions }: VersionProps): JSX.Element {
   const isDirect = shown.mode === 'direct' && content?.pin.mode !== 'recursive'
   return (
     <div class="name-columns">
-      <div class="name-main">
+      <div class="stack">
         <OldVersion place={place} shown={shown} versions={versions} />
         {shown.isPartial && (
           <p class="note is-warning">This version is partial. Some files could not be read when it was added.</p>
         )}
-        <Browser place={place} pin={shown} copies={copies} isDirect={isDirect} />
+        <section class="browser card" aria-label="Content">
+          <Browser place={place} pin={shown} copies={copies} isDirect={isDirect} />
+        </section>
       </div>
-      <div class="name-side">
+      <div class="stack">
         <Versions place={place} shown={shown} versions={versions} others={others} />
         <CopyList pin={shown} />
         <Sharing place={place} shown={shown} />

@@ -1,5 +1,4 @@
 /** Who gets the content of a name: its visibility, its domains, and links. */
-import type { ListedRequest } from '@pinset/client'
 import { isLoopback } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
@@ -9,15 +8,13 @@ import { copy } from '../../parts/copy.tsx'
 import { openDialog } from '../../parts/dialog.tsx'
 import { Button } from '../../parts/elements.tsx'
 import { useReading } from '../../parts/hooks.ts'
-import { isAddressable, type Place } from '../../state/place.ts'
+import { isAddressable } from '../../state/place.ts'
 import { DAY_MS, readable, timeText, titleOf } from '../../text.ts'
 import { linkTo } from '../links.ts'
 import { Publish, PublishedDomain } from './domains.tsx'
+import type { VersionProps } from './versions.tsx'
 
-interface Props {
-  readonly place: Place
-  readonly shown: ListedRequest
-}
+type Props = Pick<VersionProps, 'place' | 'shown'>
 
 export function Sharing({ place, shown }: Props): JSX.Element {
   const hasKubo = [...cluster.peers.value.values()].some(({ ipfs }) => ipfs?.servesEverybody === true)
@@ -25,7 +22,7 @@ export function Sharing({ place, shown }: Props): JSX.Element {
   const { value: content } = useReading((signal) => client.visibility(cid, { signal }), { key: cid })
   const publish = (): void => openDialog(<Publish name={shown.name} owner={shown.owner} />)
   return (
-    <section class="panel card" aria-labelledby="sharing-title">
+    <section class="panel card stack small" aria-labelledby="sharing-title">
       <h2 id="sharing-title">Sharing</h2>
       {content !== undefined && (
         <p>
@@ -37,7 +34,7 @@ export function Sharing({ place, shown }: Props): JSX.Element {
       {pins.findDomains(shown).map((domain) => (
         <PublishedDomain key={domain.domain} {...domain} />
       ))}
-      <p class="whole-cid soft" title={cid}>
+      <p class="whole-cid cut soft" title={cid}>
         {cid}
       </p>
       <div class="actions row wraps">

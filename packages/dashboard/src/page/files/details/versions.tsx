@@ -40,7 +40,7 @@ export function Versions(props: VersionProps & { readonly others: readonly Liste
         : { ...place, owner: ownerToName(each.owner) },
     )
   return (
-    <section class="panel card" aria-labelledby="versions-title">
+    <section class="panel card stack small" aria-labelledby="versions-title">
       <h2 id="versions-title">{isNamed ? 'Versions' : 'Pins without a name'}</h2>
       <ol class="version-list">
         {rows.map((each) => (
@@ -84,12 +84,8 @@ function labelOf({ name, version, owner }: ListedRequest): string {
 }
 
 /** One version has an undo. All versions, and the last version of a published name, need a confirmation. */
-function RemoveButtons({
-  place,
-  shown,
-  versions,
-  isShared,
-}: VersionProps & { readonly isShared: boolean }): JSX.Element {
+function RemoveButtons(props: VersionProps & { readonly isShared: boolean }): JSX.Element {
+  const { place, shown, versions, isShared } = props
   const { name, version } = shown
   const title = titleOf(shown)
   const domains = pins.findDomains(shown)
@@ -100,9 +96,8 @@ function RemoveButtons({
     if (isLast && domains.length > 0) return askForAll()
     const remark = isShared ? '. Another pin keeps the content' : ''
     removals.remove(shown, isLast || name === '' ? title : `version ${version} of ${title}`, remark)
-    location.replace(
-      isLast ? '#' : placeToHash(name === '' ? { ...place, owner: '' } : { ...place, cid: '', version: 0 }),
-    )
+    const rest = name === '' ? { ...place, owner: '' } : { ...place, cid: '', version: 0 }
+    location.replace(isLast ? '#' : placeToHash(rest))
   }
   const removeAll = async (): Promise<void> => {
     // Only the versions that the person has seen are removed. The oldest first, so that the newest stays after a failure.
@@ -113,14 +108,10 @@ function RemoveButtons({
     notices.show(`${title} was removed`)
     location.replace('#')
   }
+  const action = `Remove ${countText(versions.length, 'version')}`
   const askForAll = (): void =>
     openDialog(
-      <Form
-        title={`Remove ${title}?`}
-        action={`Remove ${countText(versions.length, 'version')}`}
-        isDangerous
-        run={removeAll}
-      >
+      <Form title={`Remove ${title}?`} action={action} isDangerous run={removeAll}>
         <p>The machines delete the content later, unless another pin keeps it. This page cannot bring it back.</p>
         {domains.length > 0 && <p>Visitors of {allOf(domains.map(({ domain }) => domain))} will get an error.</p>}
       </Form>,
@@ -167,7 +158,7 @@ export function OldVersion({ place, shown, versions }: VersionProps): JSX.Elemen
   )
   const isSame = newest.cid.equals(shown.cid)
   return (
-    <div class="note old-version row wraps">
+    <div class="note row wraps spread">
       <p>
         This is an old version. <a href={newestHash}>Version {newest.version}</a> is the newest
         {isSame ? ', and has the same content.' : '.'}
