@@ -120,15 +120,10 @@ export function toFailure(thrown: unknown, effect: Effect): Failure {
   const message = messageOf(error) || name
   const known = error instanceof MethodNotAllowedError ? 405 : ERROR_STATUS[code]
   if (known !== undefined) return { status: known, code, message, modifiedIndex, retryAfterSeconds }
-  if (name === 'AbortError' || name === 'TimeoutError') {
-    return effect === 'write'
-      ? {
-          status: 504,
-          code: 'ERR_COMMIT_OUTCOME_UNKNOWN',
-          message:
-            'the change was not confirmed in time and may still take effect; check the current state, or repeat the request',
-        }
-      : { status: 503, code: 'ERR_OVERLOADED', message: 'no response in time; repeat the request later' }
-  }
-  return { status: 500, code, message }
+  if (name !== 'AbortError' && name !== 'TimeoutError') return { status: 500, code, message }
+  if (effect === 'read')
+    return { status: 503, code: 'ERR_OVERLOADED', message: 'no response in time; repeat the request later' }
+  const unknown =
+    'the change was not confirmed in time and may still take effect; check the current state, or repeat the request'
+  return { status: 504, code: 'ERR_COMMIT_OUTCOME_UNKNOWN', message: unknown }
 }

@@ -56,7 +56,7 @@ import type {
   UnpinResult,
 } from './options.ts'
 import type { RequestCalls } from './request-calls.ts'
-import type { UsageCalls, UserCalls } from './user-calls.ts'
+import type { UserCalls } from './user-calls.ts'
 
 /** The methods for peers, invitations, users and events. */
 export interface ClusterCalls {
@@ -378,7 +378,7 @@ export interface ContentCalls {
  *
  * A read with `minRevision` can throw `RevisionTimeoutError`, and a `linearizable` read `NoLeaderError`.
  */
-export interface PinsetClient extends ClusterCalls, UserCalls, PinCalls, RequestCalls, UsageCalls, ContentCalls {
+export interface PinsetClient extends ClusterCalls, UserCalls, PinCalls, RequestCalls, ContentCalls {
   /** The URL of the API, without credentials and without a slash at its end. */
   readonly url: string
 }

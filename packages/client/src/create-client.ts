@@ -11,7 +11,7 @@ import { createOperation } from './operation.ts'
 import type { CidInput, ClientAddOptions, ClientInit, ClientPinOptions, ResponseHeaders } from './options.ts'
 import type { RequestCalls } from './request-calls.ts'
 import { encodedList, multipartUpload, streamUpload } from './uploads.ts'
-import type { UsageCalls, UserCalls } from './user-calls.ts'
+import type { UserCalls } from './user-calls.ts'
 
 type PinRoute<Query extends Options> = RouteDefinition<string, Query, null, Pin>
 
@@ -50,16 +50,9 @@ export function createClient(init: ClientInit): PinsetClient {
 function addressOf({ url, token }: ClientInit): Pick<HttpInit, 'authorization' | 'url'> & { readonly token: string } {
   const [, scheme = '', name = '', password = '', rest = ''] = /^(https?:\/\/)([^/@:]*):([^/@]*)@(.*)$/u.exec(url) ?? []
   const given = token ?? decodeURIComponent(password)
-  return {
-    token: given,
-    url: (scheme === '' ? url : `${scheme}${rest}`).replace(/\/+$/u, ''),
-    authorization:
-      given === ''
-        ? null
-        : token === undefined && name !== ''
-          ? basic(decodeURIComponent(name), given)
-          : `Bearer ${given}`,
-  }
+  const login = token === undefined && name !== '' ? basic(decodeURIComponent(name), given) : `Bearer ${given}`
+  const plain = scheme === '' ? url : `${scheme}${rest}`
+  return { token: given, url: plain.replace(/\/+$/u, ''), authorization: given === '' ? null : login }
 }
 
 /** Other servers, such as IPFS Cluster, need the name too. */
@@ -103,7 +96,7 @@ function clusterCalls(http: Http): ClusterCalls {
   }
 }
 
-function userCalls(http: Http): UserCalls & UsageCalls {
+function userCalls(http: Http): UserCalls {
   return {
     me: (options) => http.value(REST.me, options),
     token: async (options) => (await http.value(REST.token, options)).token,

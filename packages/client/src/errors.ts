@@ -73,6 +73,8 @@ const UNTRUSTED = /CERT|VERIFY/u
 /** The server does not speak TLS. */
 const NOT_TLS = /^(?:EPROTO|ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG))$/u
 
+const MAY_HAVE_TAKEN_EFFECT = 'the request may have taken effect; check the current state, or repeat it'
+
 function adviceFor(code: string, url: string): string | null {
   if (NOT_TLS.test(code)) return 'it does not use encryption; begin the address with http:// instead of https://'
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
@@ -91,34 +93,25 @@ export function unreachable(url: string, error: unknown, write: boolean): Error 
   const { code, message } = innermost(error)
   const reason = code === '' ? message : code
   const sent = !NEVER_SENT.has(code) && !UNTRUSTED.test(code) && !NOT_TLS.test(code)
-  const advice =
-    adviceFor(code, url) ??
-    (sent && write
-      ? 'the request may have taken effect; check the current state, or repeat it'
-      : (code === 'UND_ERR_SOCKET' || code === 'ECONNRESET') && url.startsWith('http:')
-        ? 'repeat the request; if the peer uses encryption, begin the address with https://'
-        : 'check the address and repeat the request')
-  return new ApiUnreachableError(`the API at ${url} did not answer (${reason}): ${advice}`, sent && write, {
-    cause: error,
-  })
+  const mayBeTls = (code === 'UND_ERR_SOCKET' || code === 'ECONNRESET') && url.startsWith('http:')
+  const repeat = mayBeTls
+    ? 'repeat the request; if the peer uses encryption, begin the address with https://'
+    : 'check the address and repeat the request'
+  const text = `the API at ${url} did not answer (${reason}): ${adviceFor(code, url) ?? (sent && write ? MAY_HAVE_TAKEN_EFFECT : repeat)}`
+  return new ApiUnreachableError(text, sent && write, { cause: error })
 }
 
 /** Explains an error while reading a response that has begun. */
 export function cutShort(url: string, error: unknown, write: boolean): Error {
   if (error instanceof Error && (error.name === 'AbortError' || error.name === 'TimeoutError')) return error
   const advice = write
-    ? 'the request may have taken effect; check the current state, or repeat it'
+    ? MAY_HAVE_TAKEN_EFFECT
     : 'the log of that peer says why; repeat the request, or ask another peer'
   return new ApiUnreachableError(`the API at ${url} did not finish its response: ${advice}`, write, { cause: error })
 }
 
 function innermost(error: unknown): { code: string; message: string } {
-  let current = error as {
-    readonly code?: unknown
-    readonly message?: unknown
-    readonly cause?: unknown
-    readonly errors?: unknown
-  }
+  let current = error as Partial<Record<'code' | 'message' | 'cause' | 'errors', unknown>>
   let code = ''
   let message = String(error)
   for (let depth = 0; depth < 8 && typeof current === 'object' && current !== null; depth += 1) {

@@ -41,10 +41,6 @@ export interface UserCalls {
    * @throws {NotFoundError} when there is no such user.
    */
   rmUser(name: string, options?: AbortOptions): Promise<void>
-}
-
-/** The method for sizes. */
-export interface UsageCalls {
   /**
    * Sums the sizes of the pins that the caller may see, at one revision. By name, the peer reads all these pins.
    *

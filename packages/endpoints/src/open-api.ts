@@ -78,6 +78,7 @@ function withoutNoise({ zodSchema, jsonSchema }: { zodSchema: z.core.$ZodType; j
 
 function operation(operationId: string, endpoint: RouteDefinition, content: Content): object {
   const { summary, scope, query, body, uploadType = 'multipart/form-data' } = endpoint
+  const upload = { [uploadType]: UPLOADS[uploadType] }
   return {
     operationId,
     summary,
@@ -91,14 +92,9 @@ function operation(operationId: string, endpoint: RouteDefinition, content: Cont
         return { name, in: 'query', description, schema, ...style }
       }),
     ],
-    ...(body === null
-      ? {}
-      : {
-          requestBody: {
-            required: true,
-            content: body === 'upload' ? { [uploadType]: UPLOADS[uploadType] } : content('application/json', body),
-          },
-        }),
+    ...(body !== null && {
+      requestBody: { required: true, content: body === 'upload' ? upload : content('application/json', body) },
+    }),
     responses: { ...responses(endpoint, content), default: { $ref: '#/components/responses/Error' } },
   }
 }
@@ -120,21 +116,16 @@ function responses({ response, query }: RouteDefinition, content: Content): obje
     case 'lines': {
       const { schema } = response.format
       const line = 'stream-channels' in query ? format(z.union([schema, z.array(schema)])) : response.format
+      const description = 'One JSON document in each line (NDJSON). The content type is that of IPFS Cluster'
       return {
-        200: {
-          description: 'One JSON document in each line (NDJSON). The content type is that of IPFS Cluster',
-          content: content('application/json', line),
-        },
+        200: { description, content: content('application/json', line) },
         204: { description: 'Nothing to list' },
       }
     }
-    case 'events':
-      return {
-        200: {
-          description: 'Server-sent events. The data of each event is one JSON document',
-          content: content('text/event-stream', response.format),
-        },
-      }
+    case 'events': {
+      const description = 'Server-sent events. The data of each event is one JSON document'
+      return { 200: { description, content: content('text/event-stream', response.format) } }
+    }
     case 'bytes': {
       // Generators make no return value for `*/*` alone.
       const file = response.type === '*/*' ? { 'application/octet-stream': { schema: FILE } } : {}

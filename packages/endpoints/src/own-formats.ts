@@ -75,25 +75,29 @@ export const CREATED_INVITATION = format<CreatedInvitation>(
   'CreatedInvitation',
 )
 
-const MEMBERS = z.array(
-  z
-    .object({
-      peerId,
-      name: text,
-      suffrage,
-      wanted: suffrage,
-      vote,
-      mayBeAway: z.boolean(),
-      site: text,
-      addresses: texts,
-      reachable: z.boolean(),
-      matchIndex: z.nullable(integer),
-      appliedIndex: z.nullable(integer),
-      respondedAtMs: z.nullable(integer),
-      allocatedPins: integer,
-    })
-    .register(z.globalRegistry, { id: 'Member' }),
-)
+const MEMBER = z.object({
+  peerId,
+  name: text,
+  suffrage,
+  wanted: suffrage,
+  vote,
+  mayBeAway: z.boolean(),
+  site: text,
+  addresses: texts,
+  reachable: z.boolean(),
+  matchIndex: z.nullable(integer),
+  appliedIndex: z.nullable(integer),
+  respondedAtMs: z.nullable(integer),
+  allocatedPins: integer,
+})
+const MEMBERS = z.array(format(MEMBER, 'Member').schema)
+
+const MEMBER_LINK = z.object({
+  peerIds: z.tuple([peerId, peerId]),
+  state: z.enum(['direct', 'relayed', 'down']),
+  relay: optional(peerId),
+  problem: optional(text),
+})
 
 /** The cluster as one peer sees it. Times are Unix milliseconds. */
 export const CLUSTER_STATUS: Json<ClusterStatus> = message('ClusterStatus', {
@@ -113,16 +117,7 @@ export const CLUSTER_STATUS: Json<ClusterStatus> = message('ClusterStatus', {
   pending: z.boolean(),
   members: MEMBERS,
   quorum: z.object({ size: integer, reachable: integer, tolerates: integer }),
-  links: optional(
-    z.array(
-      z.object({
-        peerIds: z.tuple([peerId, peerId]),
-        state: z.enum(['direct', 'relayed', 'down']),
-        relay: optional(peerId),
-        problem: optional(text),
-      }),
-    ),
-  ),
+  links: optional(z.array(MEMBER_LINK)),
   replication: REPLICATION.schema,
   visibility: z.optional(z.enum(['private', 'public'])),
   secretIsChanging: z.boolean(),

@@ -5,6 +5,9 @@ import * as z from 'zod/mini'
 import { claimedBytes, integer, nanoseconds, peerId, peerIds, text, textRecord, texts, unixTime } from './fields.ts'
 import { convert, format, type Infer, message, omitEmpty, optional, renamed } from './format.ts'
 
+/** Go clients refuse a response with an empty peer id. */
+const IPFS_NODE = z.object({ id: omitEmpty(text, ''), addresses: texts, error: text })
+
 const PEER_FIELDS = renamed(
   {
     id: peerId,
@@ -14,12 +17,7 @@ const PEER_FIELDS = renamed(
     version: text,
     rpc_protocol_version: ['rpcProtocol', text],
     error: text,
-    // Go clients refuse a response with an empty peer id.
-    ipfs: z.prefault(z.object({ id: omitEmpty(text, ''), addresses: texts, error: text }), {
-      id: '',
-      addresses: [],
-      error: '',
-    }),
+    ipfs: z.prefault(IPFS_NODE, { id: '', addresses: [], error: '' }),
     peername: ['name', text],
     /** Addition: true if the IPFS node keeps nothing private, as a Kubo does. Otherwise missing. */
     serves_everybody: optional(z.boolean()),
@@ -42,49 +40,34 @@ const PEER_FIELDS = renamed(
 )
 
 /** A peer and its IPFS node. */
-export const PEER = format<PeerInfo>(
-  convert(
-    PEER_FIELDS,
-    ({
-      ipfs,
-      servesEverybody,
-      storage,
-      pins,
-      damaged,
-      missing,
-      arrivingBytes = 0,
-      arrivingTotalBytes,
-      ...peer
-    }): PeerInfo => ({
-      ...peer,
-      ipfs:
-        ipfs.id === '' ? null : { id: ipfs.id, addresses: ipfs.addresses, ...(servesEverybody && { servesEverybody }) },
-      ipfsError: ipfs.error,
-      storage: storage ?? null,
-      pins:
-        pins === undefined
-          ? null
-          : {
-              // A newer version may have other statuses.
-              byStatus: Object.fromEntries(
-                Object.entries(pins).filter(([name]) => PIN_STATUSES.some((known) => known === name)),
-              ),
-              ...(damaged === undefined ? {} : { damaged }),
-              ...(missing === undefined ? {} : { missing }),
-              arrivingBytes,
-              ...(arrivingTotalBytes === undefined ? {} : { arrivingTotalBytes }),
-            },
-    }),
-    ({ ipfs, ipfsError, storage, pins, ...peer }) => ({
-      ...peer,
-      ipfs: { id: ipfs?.id ?? '', addresses: ipfs?.addresses ?? [], error: ipfsError },
-      ...(ipfs?.servesEverybody && { servesEverybody: true }),
-      ...(storage === null ? {} : { storage }),
-      ...(pins !== null && { ...pins, pins: pins.byStatus }),
-    }),
-  ),
-  'Peer',
-)
+export const PEER = format<PeerInfo>(convert(PEER_FIELDS, fieldsToPeer, peerToFields), 'Peer')
+
+type PeerFields = z.output<typeof PEER_FIELDS>
+
+function fieldsToPeer({ ipfs: { error, ...node }, servesEverybody, storage, pins, ...rest }: PeerFields): PeerInfo {
+  const { damaged, missing, arrivingBytes = 0, arrivingTotalBytes, ...peer } = rest
+  // A newer version may have other statuses.
+  const byStatus = Object.entries(pins ?? {}).filter(([name]) => PIN_STATUSES.some((known) => known === name))
+  const counts = {
+    byStatus: Object.fromEntries(byStatus),
+    arrivingBytes,
+    ...(damaged !== undefined && { damaged }),
+    ...(missing !== undefined && { missing }),
+    ...(arrivingTotalBytes !== undefined && { arrivingTotalBytes }),
+  }
+  const ipfs = node.id === '' ? null : { ...node, ...(servesEverybody && { servesEverybody }) }
+  return { ...peer, ipfs, ipfsError: error, storage: storage ?? null, pins: pins === undefined ? null : counts }
+}
+
+function peerToFields({ ipfs, ipfsError, storage, pins, ...peer }: PeerInfo): PeerFields {
+  return {
+    ...peer,
+    ipfs: { id: ipfs?.id ?? '', addresses: ipfs?.addresses ?? [], error: ipfsError },
+    ...(ipfs?.servesEverybody && { servesEverybody: true }),
+    ...(storage !== null && { storage }),
+    ...(pins !== null && { ...pins, pins: pins.byStatus }),
+  }
+}
 
 const METRIC_FIELDS = {
   name: text,

@@ -11,14 +11,9 @@ const ALIASES = {
 /** A status, or a word for several: `error`, `queued` or `all`. */
 export type StatusWord = PinStatus | keyof typeof ALIASES | 'all'
 
-const WORDS: readonly StatusWord[] = [
-  ...PIN_STATUSES.filter((status) => status !== 'undefined'),
-  'error',
-  'queued',
-  'all',
-]
+const KNOWN = PIN_STATUSES.filter((status) => status !== 'undefined')
 /** The option `filter`: status words with commas between them. */
-export const STATUS_FILTER = values(word(WORDS))
+export const STATUS_FILTER = values(word<StatusWord>([...KNOWN, 'error', 'queued', 'all']))
 
 /** The statuses that these words mean. Undefined: all. */
 export function statusesOf(words: readonly StatusWord[]): readonly PinStatus[] | undefined {

@@ -1,5 +1,5 @@
 /** The status of the pins of one owner. */
-import type { AbortOptions, GlobalPinInfo, PinStatusOptions, StatusFilter } from '@pinset/interface'
+import type { GlobalPinInfo, PinStatusOptions, StatusFilter } from '@pinset/interface'
 import { inBatches } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -68,7 +68,7 @@ async function pageOf(owned: Owned, after: CID | undefined, options: PinStatusOp
 async function narrowed(
   owned: Owned,
   infos: readonly GlobalPinInfo[],
-  signal: AbortOptions['signal'],
+  signal?: AbortSignal,
 ): Promise<readonly (GlobalPinInfo | undefined)[]> {
   const cids = infos.map(({ cid }) => cid)
   const { records, revision } = await findOwn(owned, cids, { signal })
@@ -87,14 +87,8 @@ function unpinned({ cluster }: Owned, cid: CID, { local = false }: PinStatusOpti
   const { members, peerId: self, appliedIndex: revision } = cluster.clusterStatus()
   const nowMs = Date.now()
   const nothing = { ipfsPeerId: '', ipfsAddresses: [], error: '', attemptCount: 0, priorityPin: false }
-  const peers = members
-    .filter(({ peerId }) => !local || peerId === self)
-    .map(({ peerId, name }) => ({
-      ...nothing,
-      peerId,
-      peerName: name,
-      status: 'unpinned' as const,
-      timestampMs: nowMs,
-    }))
+  const absent = { ...nothing, status: 'unpinned', timestampMs: nowMs } as const
+  const asked = members.filter(({ peerId }) => !local || peerId === self)
+  const peers = asked.map(({ peerId, name }) => ({ ...absent, peerId, peerName: name }))
   return { cid, name: '', allocations: [], origins: [], createdMs: nowMs, metadata: {}, peers, revision }
 }

@@ -65,9 +65,8 @@ export function locate(
   try {
     path = contentPathFrom(url)
   } catch (error) {
-    throw new InvalidRequestError(`invalid path ${JSON.stringify(url.slice(0, 200))}: ${messageOf(error)}`, {
-      cause: error,
-    })
+    const message = `invalid path ${JSON.stringify(url.slice(0, 200))}: ${messageOf(error)}`
+    throw new InvalidRequestError(message, { cause: error })
   }
   const host = (firstOf(headers['x-forwarded-host']) || (headers.host ?? '')).toLowerCase()
   // Blocks and archives never run in a browser, and their clients may be unable to resolve the subdomain.
@@ -116,10 +115,6 @@ function pathOfUri(uri: string): string {
   return `/ipfs/${cidFromText(host).toString()}${pathname}${search}`
 }
 
-function firstOf(header: string | string[] | undefined): string {
-  return (
-    String(header ?? '')
-      .split(',', 1)[0]
-      ?.trim() ?? ''
-  )
+function firstOf(header: string | string[] = ''): string {
+  return String(header).replace(/,.*/su, '').trim()
 }

@@ -1,5 +1,6 @@
+import type { GetBlock } from '@pinset/dag'
 /** CAR responses of the trustless gateway: https://specs.ipfs.tech/http-gateways/trustless-gateway/. */
-import { CAR_TYPE, type DagReader, InvalidRequestError } from '@pinset/interface'
+import { CAR_TYPE, InvalidRequestError } from '@pinset/interface'
 import { type CarSelection, walkPath, writeCar } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
@@ -33,12 +34,12 @@ export interface CarResponse {
  *
  * @throws {InvalidRequestError} for a parameter with an unknown value.
  */
-export async function carResponse(request: CarRequest, getBlock: DagReader['getBlock']): Promise<CarResponse> {
+export async function carResponse(request: CarRequest, getBlock: GetBlock): Promise<CarResponse> {
   const { root, names, search } = request
   const range = rangeOf(search.get('entity-bytes'))
   const scope = choice('dag-scope', search.get('dag-scope') ?? (range === undefined ? 'all' : 'entity'), SCOPES)
   const { order, dups, accepted } = variantOf(request)
-  const selection = { ...(await provePath(getBlock, root, names)), scope, range, hasDuplicates: dups === 'y' }
+  const selection = { ...(await provePath(getBlock, request)), scope, range, hasDuplicates: dups === 'y' }
   const variant = hash('sha256', JSON.stringify([names, scope, range, order, dups])).slice(0, 16)
   return {
     headers: {
@@ -53,12 +54,11 @@ export async function carResponse(request: CarRequest, getBlock: DagReader['getB
 }
 
 async function provePath(
-  getBlock: DagReader['getBlock'],
-  root: CID,
-  names: readonly string[],
+  getBlock: GetBlock,
+  { root, names }: CarRequest,
 ): Promise<Pick<CarSelection, 'path' | 'target'>> {
   const path: CID[] = []
-  const record = (cid: CID): Promise<Uint8Array> => {
+  const record: GetBlock = (cid) => {
     if (path.at(-1)?.equals(cid) !== true) path.push(cid)
     return getBlock(cid)
   }

@@ -21,7 +21,8 @@ export function contentPathFrom(requestUrl: string): ContentPath {
   const [url = ''] = requestUrl.split('?', 1)
   const [, , root = '', ...segments] = url.split('/')
   const names = namesFrom(segments)
-  if (names.some((name) => name === '.' || name === '..' || /[/\0]/u.test(name))) throw malformed(url)
+  if (names.some((name) => name === '.' || name === '..' || /[/\0]/u.test(name)))
+    throw new InvalidRequestError(`${JSON.stringify(url.slice(0, 80))} is not the path of a file or directory`)
   return { url, cid: rootFrom(root), path: names.join('/'), names }
 }
 
@@ -41,8 +42,4 @@ function decodeSegment(text: string): string {
   } catch {
     throw new InvalidRequestError(`${JSON.stringify(text.slice(0, 80))} is not part of a URL; write % as %25`)
   }
-}
-
-function malformed(text: string): InvalidRequestError {
-  return new InvalidRequestError(`${JSON.stringify(text.slice(0, 80))} is not the path of a file or directory`)
 }

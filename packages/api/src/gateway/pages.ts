@@ -53,9 +53,8 @@ export async function* directoryPage(
     const shown = links.slice(Math.max(0, first - seen), Math.max(0, end - seen))
     seen += links.length
     if (seen > first) {
-      yield Buffer.from(
-        html + (await Promise.all(shown.map(async (link) => entryRow(link, await describe(link))))).join(''),
-      )
+      const rows = await Promise.all(shown.map(async (link) => entryRow(link, await describe(link))))
+      yield Buffer.from(html + rows.join(''))
       html = ''
     }
     if (seen > end) break
@@ -118,10 +117,8 @@ function beginning(title: string): string {
 
 function entryRow(link: Link, { name, kind, contentBytes }: IpfsLink): string {
   const slash = kind === 'directory' ? '/' : ''
-  const size = { file: bytesText(contentBytes), directory: bytesText(link.dagBytes), symlink: 'link', unknown: '' }[
-    kind
-  ]
-  return `<tr><td><a href="./${encodeURIComponent(name)}${slash}">${escaped(name)}${slash}</a><td>${size}\n`
+  const sizes = { file: bytesText(contentBytes), directory: bytesText(link.dagBytes), symlink: 'link', unknown: '' }
+  return `<tr><td><a href="./${encodeURIComponent(name)}${slash}">${escaped(name)}${slash}</a><td>${sizes[kind]}\n`
 }
 
 function* fieldRows(value: unknown, names: readonly string[]): Generator<string> {

@@ -40,11 +40,8 @@ export async function applyRedirects(
   if (kind !== 'block') return undefined
   const file = await readNode(getBlock, cid)
   if (file.kind !== 'file') return { kind: 'invalid', reason: 'it is not a file' }
-  if (file.bytes > MAX_FILE_BYTES)
-    return {
-      kind: 'invalid',
-      reason: `the redirects file size cannot exceed ${MAX_FILE_BYTES} bytes; remove some rules`,
-    }
+  const tooLarge = `the redirects file size cannot exceed ${MAX_FILE_BYTES} bytes; remove some rules`
+  if (file.bytes > MAX_FILE_BYTES) return { kind: 'invalid', reason: tooLarge }
   const text = String(await buffer(readFile(getBlock, file)))
   await pause()
   const rules: Rule[] = []

@@ -32,26 +32,26 @@ export function notModified(request: IncomingHttpHeaders, headers: TaggedHeaders
  */
 export function bytesResponse(
   { method, headers: request }: IncomingMessage,
-  { getBlock, file }: { readonly getBlock: GetBlock; readonly file: FileNode },
+  { getBlock, file }: { readonly getBlock: GetBlock; readonly file: FileNode | Uint8Array },
   given: TaggedHeaders,
   status = 200,
 ): ApiResponse<never> {
   const known = status === 200 ? notModified(request, given) : undefined
   if (known !== undefined) return known
   const isWhole = method !== 'GET' || status !== 200 || (request['if-range'] ?? given.etag) !== given.etag
-  const range = isWhole ? undefined : byteRangeOf(request.range, file.bytes)
+  const size = file instanceof Uint8Array ? file.length : file.bytes
+  const range = isWhole ? undefined : byteRangeOf(request.range, size)
   if (range === 'unsatisfiable')
-    return refusal(416, `the file has ${file.bytes} bytes, and the range begins after its end`, {
-      'content-range': `bytes */${file.bytes}`,
+    return refusal(416, `the file has ${size} bytes, and the range begins after its end`, {
+      'content-range': `bytes */${size}`,
     })
-  const [start, end] = range === undefined ? [0, file.bytes] : [range.start, range.end + 1]
+  const [start, end] = range === undefined ? [0, size] : [range.start, range.end + 1]
   const headers: Record<string, string> = { ...given, 'accept-ranges': 'bytes', 'content-length': String(end - start) }
-  if (range !== undefined) headers['content-range'] = `bytes ${start}-${end - 1}/${file.bytes}`
+  if (range !== undefined) headers['content-range'] = `bytes ${start}-${end - 1}/${size}`
   const head = { status: range === undefined ? status : 206, headers }
   if (method === 'HEAD') return { kind: 'empty', ...head }
-  return file.parts.length === 0
-    ? { kind: 'buffer', ...head, bytes: file.data.subarray(start, end) }
-    : { kind: 'bytes', ...head, chunks: readFile(getBlock, file, { start, end }) }
+  if (file instanceof Uint8Array) return { kind: 'buffer', ...head, bytes: file.subarray(start, end) }
+  return { kind: 'bytes', ...head, chunks: readFile(getBlock, file, { start, end }) }
 }
 
 /** The header `Content-Disposition`. Old clients read the first name, which has only ASCII characters (RFC 6266, appendix D). */

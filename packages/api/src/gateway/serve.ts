@@ -66,6 +66,8 @@ interface Exchange extends Policy {
   readonly format: Format | undefined
 }
 
+type FileOrLink = Exclude<UnixfsNode, DirectoryNode>
+
 /** The end of a path. `status` is not 200 for an error page of a site. */
 interface Found extends Pick<WalkedPath, 'cid' | 'cids'> {
   readonly name: string
@@ -136,12 +138,10 @@ async function missing(exchange: Exchange, name: string): Promise<ApiResponse<ne
   const isForPage = hasOwnOrigin(target) && (format === undefined || format === 'json')
   const request = { names: target.names, search: searchOf(raw.url) }
   const outcome = isForPage ? await applyRedirects(getBlock, target.cid, request) : undefined
-  if (outcome?.kind === 'invalid')
-    return {
-      kind: 'text',
-      status: 500,
-      ...errorPage(500, `could not parse _redirects: ${outcome.reason}`, raw.headers.accept),
-    }
+  if (outcome?.kind === 'invalid') {
+    const page = errorPage(500, `could not parse _redirects: ${outcome.reason}`, raw.headers.accept)
+    return { kind: 'text', status: 500, ...page }
+  }
   if (outcome?.kind === 'redirect') return redirect(outcome.status, outcome.location)
   if (outcome?.kind === 'page') {
     const { names, status } = outcome
@@ -202,11 +202,7 @@ async function indexOf(getBlock: GetBlock, directoryCid: CID): Promise<FileNode 
 }
 
 /** The content of a symbolic link is its target. The gateway does not follow it. */
-async function file(
-  exchange: Exchange,
-  found: Found,
-  node: Exclude<UnixfsNode, DirectoryNode>,
-): Promise<ApiResponse<never>> {
+async function file(exchange: Exchange, found: Found, node: FileOrLink): Promise<ApiResponse<never>> {
   const { raw, target, getBlock, query } = exchange
   const name = query.get('filename') || found.name
   const headers = headersOf(exchange, found, `"${found.cid.toString()}"`)
@@ -220,7 +216,7 @@ async function file(
   const date =
     node.mtimeSeconds === undefined || target.origin === 'site' ? undefined : new Date(node.mtimeSeconds * 1000)
   if (date !== undefined && date.getTime() > 0) headers['last-modified'] = date.toUTCString()
-  const body = node.kind === 'symlink' ? fileOf(node.target) : node
+  const body = node.kind === 'symlink' ? node.target : node.parts.length === 0 ? node.data : node
   return bytesResponse(raw, { getBlock, file: body }, headers, found.status)
 }
 
@@ -236,7 +232,7 @@ async function block(exchange: Exchange, found: Found, format: Format): Promise<
     ...disposition(type, query.get('filename') || `${cid}.${extension}`),
     'content-type': FORMAT_TYPES[format],
   }
-  return bytesResponse(raw, { getBlock, file: fileOf(await getBlock(found.cid)) }, headers)
+  return bytesResponse(raw, { getBlock, file: await getBlock(found.cid) }, headers)
 }
 
 async function tar(exchange: Exchange, found: Found): Promise<ApiResponse<never>> {
@@ -323,20 +319,6 @@ function hasOwnOrigin({ origin }: Target): boolean {
 
 function isDownload(query: URLSearchParams): boolean {
   return query.get('download') === 'true'
-}
-
-function fileOf(data: Uint8Array): FileNode {
-  const bytes = data.length
-  return {
-    kind: 'file',
-    data,
-    parts: [],
-    bytes,
-    blockBytes: bytes,
-    dagBytes: bytes,
-    mode: undefined,
-    mtimeSeconds: undefined,
-  }
 }
 
 /** A cache of guessed media types. It works because `walkPath` returns the same CID object for a recent path. */

@@ -57,7 +57,9 @@ function commandUrl(endpoints: readonly Endpoint[]): (request: IncomingMessage) 
   const commands = new Set(endpoints.map(({ route }) => route.path))
   return ({ url = '' }) => {
     const [path = '', ...rest] = url.split('?')
-    const query = withoutCredentials(rest.join('?'))
+    // `ipfs --api-auth` sends the token in a header, and also here. It must reach neither the IPFS node nor the log.
+    const options = rest.join('?').split('&')
+    const query = options.filter((option) => !option.startsWith('api-auth=')).join('&')
     const end = path.lastIndexOf('/')
     const command = path.slice(0, end)
     if (!commands.has(path) && commands.has(command) && end < path.length - 1) {
@@ -68,19 +70,11 @@ function commandUrl(endpoints: readonly Endpoint[]): (request: IncomingMessage) 
   }
 }
 
-/** `ipfs --api-auth` sends the token in a header, and also here. It must reach neither the IPFS node nor the log. */
-function withoutCredentials(query: string): string {
-  const options = query.split('&').filter((option) => !option.startsWith('api-auth='))
-  return options.join('&')
-}
-
 /** Codes of errors in Kubo. */
 const CODES: Readonly<Record<number, number>> = { 400: 1, 403: 4 }
 
 function kuboError({ status, message }: Failure): ReturnType<ApiDefinition['failure']> {
   // For 404, the command line of Kubo prints "Command not found" instead of the message.
-  return {
-    status: status === 404 ? 500 : status,
-    json: { Message: message, Code: CODES[status] ?? 0, Type: 'error' },
-  }
+  const json = { Message: message, Code: CODES[status] ?? 0, Type: 'error' }
+  return { status: status === 404 ? 500 : status, json }
 }

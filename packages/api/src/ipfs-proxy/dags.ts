@@ -191,8 +191,6 @@ function createEdgeLister(
 /** Only the links of dag-pb have names. */
 function namedLinks(cid: CID, block: Uint8Array): { readonly cid: CID; readonly name: string }[] {
   if (cid.code !== DAG_PB) return blockLinks(cid, block).map((link) => ({ cid: link, name: '' }))
-  const { Links } = codecOf(DAG_PB).decode(block) as {
-    readonly Links: { readonly Hash: CID; readonly Name?: string }[]
-  }
+  const { Links } = codecOf(DAG_PB).decode(block) as { Links: { Hash: CID; Name?: string }[] }
   return Links.map(({ Hash, Name = '' }) => ({ cid: Hash, name: Name }))
 }

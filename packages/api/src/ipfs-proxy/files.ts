@@ -107,10 +107,8 @@ async function* listLinks(read: Read<'ls'>, path: string): AsyncGenerator<Listed
   for (let at = 0; at < parts.length; at += GROUP_PARTS) yield* await describe(parts.slice(at, at + GROUP_PARTS))
 }
 
-async function describeLink(
-  { query, reader, formatCid }: Read<'ls'>,
-  { name, cid, dagBytes }: Link,
-): Promise<ListedLink> {
+async function describeLink(read: Read<'ls'>, { name, cid, dagBytes }: Link): Promise<ListedLink> {
+  const { query, reader, formatCid } = read
   const isDescribed = query.resolveType !== false || query.size !== false
   const block = cid.code === DAG_PB && isDescribed ? await readNode(reader.getBlock, cid) : undefined
   const isRaw = cid.code === RAW

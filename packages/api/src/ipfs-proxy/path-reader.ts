@@ -52,10 +52,7 @@ export class PathReader implements Disposable {
    *
    * @throws {NotFoundError} when the path does not exist, or the caller may not read it.
    */
-  async locate(
-    path: string,
-    offline = this.#isOffline,
-  ): Promise<{ readonly cid: CID; readonly remainder: readonly string[] }> {
+  async locate(path: string, offline = this.#isOffline): Promise<{ cid: CID; remainder: readonly string[] }> {
     const { root, names } = parsePath(path)
     if (this.#open?.offline !== offline || !this.#open.root.equals(root)) {
       this[Symbol.dispose]()
@@ -100,8 +97,7 @@ export function parsePath(path: string): ParsedPath {
   try {
     return { namespace, root: parseAnyCid(root), rootText: root, names: names.filter((name) => name !== '') }
   } catch (cause) {
-    throw new InvalidRequestError(`invalid path ${JSON.stringify(path)}: ${JSON.stringify(root)} is not a CID`, {
-      cause,
-    })
+    const message = `invalid path ${JSON.stringify(path)}: ${JSON.stringify(root)} is not a CID`
+    throw new InvalidRequestError(message, { cause })
   }
 }

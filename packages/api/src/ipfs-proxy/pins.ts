@@ -1,5 +1,5 @@
 /** The commands `pin/add`, `pin/rm`, `pin/update` and `pin/ls`, with the messages of Kubo. */
-import type { Cluster, Pin, PinRecord } from '@pinset/interface'
+import type { Pin, PinRecord } from '@pinset/interface'
 import { DEFAULT_PIN_OPTIONS, InvalidRequestError, RefusedError } from '@pinset/interface'
 import { newestRequest, ownedBy, requestIdOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -25,7 +25,7 @@ export const PIN_HANDLERS: CommandHandlers<'pin/add' | 'pin/rm' | 'pin/update' |
     const { cluster, actor, onlyOwner: owner, signal } = call
     const cids = required(await cidsOf(call))
     for (const cid of cids) {
-      const record = await recordOf(cluster, cid, owner, signal)
+      const record = await recordOf(call, cid, owner)
       if (call.query.recursive === false && record?.pin.mode === 'recursive')
         throw new RefusedError(`${cid.toString()} is pinned recursively`)
       if (record === undefined) throw await notPinned(cluster, cid, call, 'not pinned or pinned indirectly')
@@ -45,7 +45,7 @@ export const PIN_HANDLERS: CommandHandlers<'pin/add' | 'pin/rm' | 'pin/update' |
     const { request: next } = pinnedOrThrow(outcome, to)
     const isReplaced = call.query.unpin !== false && !from.equals(to)
     // The old content stays under its other names.
-    for (const old of isReplaced ? ((await recordOf(cluster, from, owner, signal))?.requests ?? []) : [])
+    for (const old of isReplaced ? ((await recordOf(call, from, owner))?.requests ?? []) : [])
       if (old.successor === undefined && [next.name, ''].includes(old.name))
         await cluster.rmRequest(requestIdOf(old), { successor: requestIdOf(next), actor, signal })
     return changed(call, cids)
@@ -64,9 +64,7 @@ export const PIN_HANDLERS: CommandHandlers<'pin/add' | 'pin/rm' | 'pin/update' |
       return name === undefined ? pin : { ...pin, name: request.name }
     }
     const cids = await cidsOf(call)
-    const { cluster } = call
-    const pins =
-      cids.length > 0 ? await found(cluster, cids, listed, call.signal) : pinsOf(cluster, listed, call.signal)
+    const pins = cids.length > 0 ? await found(call, cids, listed) : pinsOf(call, listed)
     return stream
       ? valuesResponse(lines(pins, names, call.formatCid))
       : { kind: 'bytes', headers: { 'content-type': 'application/json' }, chunks: keys(pins, names, call.formatCid) }
@@ -91,24 +89,16 @@ async function cidsOf(call: CommandCall): Promise<readonly CID[]> {
 }
 
 /** @param owner - undefined: the requests of all owners. */
-async function recordOf(
-  cluster: Cluster,
-  cid: CID,
-  owner: string | undefined,
-  signal: AbortSignal,
-): Promise<PinRecord | undefined> {
+async function recordOf({ cluster, signal }: CommandCall, cid: CID, owner?: string): Promise<PinRecord | undefined> {
   const [record] = (await cluster.find([cid], { consistency: 'linearizable', signal })).records
   return owner === undefined ? record : ownedBy(record, owner)
 }
 
 /** Pins the CID for ever, as Kubo does. An existing request keeps its other options. */
-async function keepPin(
-  cid: CID,
-  { mode, name }: Pick<Pin, 'mode' | 'name'>,
-  { cluster, actor, owner, signal }: CommandCall,
-): Promise<void> {
+async function keepPin(cid: CID, { mode, name }: Pick<Pin, 'mode' | 'name'>, call: CommandCall): Promise<void> {
+  const { cluster, actor, owner, signal } = call
   for (;;) {
-    const record = await recordOf(cluster, cid, owner, signal)
+    const record = await recordOf(call, cid, owner)
     if (record?.pin.mode === 'recursive' && mode === 'direct')
       throw new RefusedError(`${cid.toString()} already pinned recursively`)
     const present = newestRequest(record, (request) => request.name === name)
@@ -123,12 +113,7 @@ async function keepPin(
 /** The pin that `pin/ls` shows for a record. Undefined: none. */
 type Listing = (record: PinRecord) => Pin | undefined
 
-async function found(
-  cluster: Cluster,
-  cids: readonly CID[],
-  listed: Listing,
-  signal: AbortSignal,
-): Promise<readonly Pin[]> {
+async function found({ cluster, signal }: CommandCall, cids: readonly CID[], listed: Listing): Promise<readonly Pin[]> {
   const { records } = await cluster.find(cids, { signal })
   const pins = records.map((record) => record && listed(record))
   const cid = cids[pins.indexOf(undefined)]
@@ -136,7 +121,7 @@ async function found(
   return pins.filter((pin) => pin !== undefined)
 }
 
-async function* pinsOf(cluster: Cluster, listed: Listing, signal: AbortSignal): AsyncGenerator<Pin> {
+async function* pinsOf({ cluster, signal }: CommandCall, listed: Listing): AsyncGenerator<Pin> {
   await using view = await cluster.state({ signal })
   for await (const record of view.pins({ signal })) {
     const pin = listed(record)

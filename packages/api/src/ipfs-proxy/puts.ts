@@ -5,7 +5,7 @@ import { CID } from 'multiformats/cid'
 
 import { bodyChunks, bodyParts, readWhole } from '../upload/body-chunks.ts'
 import { createRootPinner } from '../upload/pin-roots.ts'
-import { withinQuota } from '../upload/quota.ts'
+import { createQuotaMeter } from '../upload/quota.ts'
 import { distinctBlocks } from './dags.ts'
 import { type CommandCall, type CommandHandlers, valuesResponse } from './options.ts'
 import { PathReader } from './path-reader.ts'
@@ -54,16 +54,16 @@ async function* put(
   toLine: (block: Block) => unknown,
 ): AsyncGenerator {
   const { cluster, query, owner, onlyOwner, signal } = call
-  const chunks = bodyChunks(call)
-  const body = onlyOwner === undefined ? chunks : withinQuota(cluster, onlyOwner, chunks, { signal })
+  using meter = onlyOwner === undefined ? null : await createQuotaMeter(cluster, onlyOwner, { signal })
+  const body = meter?.count(bodyChunks(call))
   const pinRoot = createRootPinner(call)
   // The root of a CAR file is protected from garbage collection until its pin is made.
   const store = async (block: Block): Promise<void> => {
-    const parts =
-      query.pin === true
-        ? [carHeader([block.cid]), ...carSection(block)]
-        : [carHeader([]), ...carSection(asImportable(block))]
-    const content = Buffer.concat(parts)
+    const isRoot = query.pin === true
+    const content = Buffer.concat([
+      carHeader(isRoot ? [block.cid] : []),
+      ...carSection(isRoot ? block : asImportable(block)),
+    ])
     for await (const { cid } of whole.createImportStream([{ path: '', content }], { format: 'car', signal }))
       await pinRoot({ cid, owner })
   }
@@ -108,8 +108,7 @@ function convert(bytes: Uint8Array, input: string, store: string): Uint8Array {
   try {
     return to.encode(from.decode(bytes))
   } catch (cause) {
-    throw new InvalidRequestError(`this is not ${input}, or it cannot be stored as ${store}: ${messageOf(cause)}`, {
-      cause,
-    })
+    const message = `this is not ${input}, or it cannot be stored as ${store}: ${messageOf(cause)}`
+    throw new InvalidRequestError(message, { cause })
   }
 }

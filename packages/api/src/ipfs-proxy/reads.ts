@@ -1,7 +1,7 @@
 /** Runs the commands that read content. They use checked blocks, so a Kubo with a bad disk cannot send wrong bytes through the proxy. */
 import { InvalidRequestError, type IpfsRpc, messageOf } from '@pinset/interface'
 
-import type { ApiResponse, Call } from '../endpoint.ts'
+import type { ApiResponse } from '../endpoint.ts'
 import { ForbiddenError } from '../failure.ts'
 import { singleLine } from '../server/send-response.ts'
 import { absentPaths } from './absent-commands.ts'
@@ -61,11 +61,8 @@ export function bytesResponse(
 }
 
 /** Whether only a Kubo can read one of the paths. @throws {ForbiddenError} for MFS, which has the private files of the node's operator. */
-function findForeignNamespace(
-  name: Name,
-  paths: readonly string[],
-  { scope, onlyOwner }: Pick<Call, 'scope' | 'onlyOwner'>,
-): 'IPNS' | 'MFS' | undefined {
+function findForeignNamespace(name: Name, paths: readonly string[], call: CommandCall): 'IPNS' | 'MFS' | undefined {
+  const { scope, onlyOwner } = call
   if (name === 'files/stat' && !paths.every((path) => path.startsWith('/ipfs/'))) {
     if (scope === 'admin') return 'MFS'
     throw new ForbiddenError('only an administrator may read the files of MFS; give a path such as /ipfs/CID/photos')

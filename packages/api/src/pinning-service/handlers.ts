@@ -1,7 +1,6 @@
 /** Handlers of the Pinning Service API. Its requests are the pin requests of the caller's owner, without those that wait for a successor. */
 import { cidFromText, type PINNING_SERVICE, type RequestResult, type WantedPin } from '@pinset/endpoints'
 import {
-  type Cluster,
   DEFAULT_PIN_OPTIONS,
   type GlobalPinInfo,
   NotFoundError,
@@ -24,7 +23,12 @@ export const pinningServiceHandlers = (lister: RequestLister): Handlers<typeof P
     await using view = await cluster.state({ signal })
     const { count, page } = await lister.list(cluster, view, { owner, query, signal })
     const requests = (await findRequests(view, page)).map(({ request }) => request)
-    return json({ count, results: await resultsOf(cluster, requests, signal) })
+    const pins = await pinsOf(cluster, requests, signal)
+    const results = requests.flatMap((request) => {
+      const info = pins.get(request.cid.toString())
+      return info === undefined ? [] : resultOf(request, info)
+    })
+    return json({ count, results })
   },
 
   async addRequest(call) {
@@ -37,13 +41,10 @@ export const pinningServiceHandlers = (lister: RequestLister): Handlers<typeof P
   },
 
   async replaceRequest(call) {
+    const { cluster, actor, signal } = call
     const [old] = await find(call.params.id, call)
     const value = await add(call.body, old, call)
-    await call.cluster.rmRequest(requestIdOf(old), {
-      successor: value.requestid,
-      actor: call.actor,
-      signal: call.signal,
-    })
+    await cluster.rmRequest(requestIdOf(old), { successor: value.requestid, actor, signal })
     return { kind: 'json', status: 202, value }
   },
 
@@ -59,10 +60,7 @@ export const pinningServiceHandlers = (lister: RequestLister): Handlers<typeof P
 })
 
 /** The request with this id. As in IPFS Cluster, the id may be a CID: then all requests for it, the newest first. */
-async function find(
-  id: string,
-  { cluster, owner, signal }: Asking,
-): Promise<readonly [StoredRequest, ...StoredRequest[]]> {
+async function find(id: string, { cluster, owner, signal }: Asking): Promise<[StoredRequest, ...StoredRequest[]]> {
   const ofId = cidOfRequestId(id)
   const cid = ofId ?? attempt(() => cidFromText(id))
   const isMeant = (request: StoredRequest): boolean =>
@@ -106,18 +104,6 @@ function optionsToInherit(request: StoredRequest): PinOptions {
   const options = { name, mode, replicationFactorMin, replicationFactorMax, userAllocations, metadata, origins }
   const visibility = request.visibility === 'private' ? 'private' : undefined
   return { ...options, visibility, expireAtMs: null, pinUpdate: cid }
-}
-
-async function resultsOf(
-  cluster: Cluster,
-  requests: readonly StoredRequest[],
-  signal: AbortSignal,
-): Promise<RequestResult[]> {
-  const pins = await pinsOf(cluster, requests, signal)
-  return requests.flatMap((request) => {
-    const info = pins.get(request.cid.toString())
-    return info === undefined ? [] : resultOf(request, info)
-  })
 }
 
 function resultOf(request: StoredRequest, info: GlobalPinInfo): RequestResult {

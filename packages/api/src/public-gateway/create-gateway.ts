@@ -70,11 +70,8 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
   const sending = { logger: quiet, heartbeatMs: settings.heartbeatMs }
   const handleError = (error: unknown, request: FastifyRequest, reply: FastifyReply): void => {
     const [status, message] = visitorError(error)
-    if (status >= 500)
-      logger[status === 500 ? 'error' : 'debug']('The public gateway could not serve a request', {
-        url: request.url,
-        err: error,
-      })
+    const level = status === 500 ? 'error' : 'debug'
+    if (status >= 500) logger[level]('The public gateway could not serve a request', { url: request.url, err: error })
     if (!request.raw.complete) discardRest(reply, settings.lingerMs)
     if (status === 503) reply.header('retry-after', 1)
     const page = errorPage(status, message, request.headers.accept)
@@ -87,13 +84,10 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
     frameworkErrors: handleError,
   })
   app.setErrorHandler(handleError)
-  app.setNotFoundHandler((request, reply) =>
-    handleError(
-      { statusCode: METHODS.includes(request.method) ? 400 : 405 },
-      request,
-      reply.header('allow', METHODS.join(', ')),
-    ),
-  )
+  app.setNotFoundHandler((request, reply) => {
+    reply.header('allow', METHODS.join(', '))
+    handleError({ statusCode: METHODS.includes(request.method) ? 400 : 405 }, request, reply)
+  })
   app.removeAllContentTypeParsers()
   app.register(requestContext)
   app.register(metrics, options)

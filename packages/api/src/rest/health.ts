@@ -35,10 +35,10 @@ export const HEALTH_HANDLERS: Handlers<typeof HEALTH> = {
   },
 
   alerts({ cluster }) {
-    const alerts = cluster.alerts().map(({ peerId, kind, ...alert }) => ({
-      ...metricOf(kind ?? (alert.message === undefined ? 'ping' : 'ipfs_connection'), peerId, null, alert.triggeredMs),
-      ...alert,
-    }))
+    const alerts = cluster.alerts().map(({ peerId, kind, ...alert }) => {
+      const name = kind ?? (alert.message === undefined ? 'ping' : 'ipfs_connection')
+      return { ...metricOf(name, peerId, null, alert.triggeredMs), ...alert }
+    })
     return json(alerts)
   },
 
@@ -53,10 +53,9 @@ export const HEALTH_HANDLERS: Handlers<typeof HEALTH> = {
   async monitorMetric({ cluster, params: { name }, signal }) {
     const read = name.startsWith(TAG) ? (info: PeerInfo) => tagOf(info, name.slice(TAG.length)) : METRICS.get(name)
     if (read === undefined) throw new NotFoundError(`the metrics are ${[...METRICS.keys(), `${TAG}NAME`].join(', ')}`)
-    const value: MonitorMetric[] = []
-    for await (const info of cluster.peers({ signal }))
-      value.push(metricOf(name, info.id, info.error === '' ? read(info) : null, Date.now()))
-    return json(value)
+    const toMetric = (info: PeerInfo): MonitorMetric =>
+      metricOf(name, info.id, info.error === '' ? read(info) : null, Date.now())
+    return json(await Array.fromAsync(cluster.peers({ signal }), toMetric))
   },
 }
 

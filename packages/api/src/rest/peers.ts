@@ -1,6 +1,7 @@
 /** Handlers that show, add and remove peers. */
 import { type PEERS, peerIdFromText } from '@pinset/endpoints'
-import { InvalidRequestError, type OpenInvitation } from '@pinset/interface'
+import { InvalidRequestError } from '@pinset/interface'
+import { Readable } from 'node:stream'
 
 import { done, type Handlers, json, lines } from '../endpoint.ts'
 
@@ -14,12 +15,7 @@ export const PEER_HANDLERS: Handlers<typeof PEERS> = {
     return json(await cluster.identify(query.address, { signal }))
   },
 
-  invitations({ cluster }) {
-    const invitations = async function* (): AsyncGenerator<OpenInvitation> {
-      yield* cluster.invitations.list()
-    }
-    return lines(invitations())
-  },
+  invitations: ({ cluster }) => lines(Readable.from(cluster.invitations.list())),
 
   async invite({ cluster, body, signal }) {
     const created = await cluster.invitations.create(body, { signal })

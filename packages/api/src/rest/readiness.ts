@@ -35,9 +35,8 @@ async function checkReadiness(cluster: Cluster): Promise<string | null> {
     return null
   } catch {
     const status = cluster.clusterStatus()
-    return (
-      whyNotReady(status) ?? `this peer has applied ${status.appliedIndex} of ${status.commitIndex} committed entries`
-    )
+    const behind = `this peer has applied ${status.appliedIndex} of ${status.commitIndex} committed entries`
+    return whyNotReady(status) ?? behind
   }
 }
 
@@ -47,8 +46,7 @@ function whyNotReady(status: ClusterStatus): string | null {
   if (reason !== null) return reason
   if (status.relation === 'joining')
     return 'this peer is not a member yet. Its log says what it waits for. After `pinset init --wait`, run `pinset peers add` with its address on a member'
-  if (status.leader !== null) return null
-  return whyNoLeader(status)
+  return status.leader === null ? whyNoLeader(status) : null
 }
 
 function whyNoLeader({ members, quorum }: ClusterStatus): string {

@@ -8,25 +8,26 @@ import { readOptions } from './views.ts'
 
 type Caller = Pick<Call, 'onlyOwner' | 'signal'>
 
-interface Sum {
-  pins: number
-  bytes: number
-  unknownSizes: number
-}
+type Sum = Record<'pins' | 'bytes' | 'unknownSizes', number>
 
 const PAGE_REQUESTS = 256
 
 export const USAGE_HANDLERS: Handlers<typeof USAGE> = {
   usage(call) {
-    const { cluster } = call
+    const { cluster, signal } = call
     const { by = 'name' } = call.query
     const sums = async function* (): AsyncGenerator<Usage> {
       // A peer that does not respond must not keep a view open.
-      const disks = by === 'peer' && call.onlyOwner === undefined ? await disksOf(cluster, call) : undefined
+      const peers =
+        by === 'peer' && call.onlyOwner === undefined ? await Array.fromAsync(cluster.peers({ signal })) : []
       await using view = await cluster.state(readOptions(call))
       if (by === 'name') yield* byName(view, call)
       else if (by === 'owner') yield* byOwner(view)
-      else for (const line of await byPeer(view, cluster, call)) yield { ...line, ...disks?.get(line.peerId ?? '') }
+      else
+        for (const line of await byPeer(view, cluster, call)) {
+          const storage = peers.find(({ id }) => id === line.peerId)?.storage
+          yield storage ? { ...line, diskBytes: storage.usedBytes, freeBytes: storage.freeBytes } : line
+        }
     }
     return { kind: 'lines', items: sums(), heartbeat: true }
   },
@@ -83,16 +84,6 @@ async function byPeer(view: PinsetView, cluster: Cluster, caller: Caller): Promi
     }
   }
   return lines
-}
-
-async function disksOf(
-  cluster: Cluster,
-  { signal }: Caller,
-): Promise<ReadonlyMap<string, Pick<Usage, 'diskBytes' | 'freeBytes'>>> {
-  const disks = new Map<string, Pick<Usage, 'diskBytes' | 'freeBytes'>>()
-  for await (const { id, storage } of cluster.peers({ signal }))
-    if (storage !== null) disks.set(id, { diskBytes: storage.usedBytes, freeBytes: storage.freeBytes })
-  return disks
 }
 
 function emptySum(): Sum {

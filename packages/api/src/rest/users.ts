@@ -47,7 +47,5 @@ async function readUsage(cluster: Cluster, owner: string, signal: AbortSignal): 
 
 async function readUsages(cluster: Cluster): Promise<ReadonlyMap<string, OwnerUsage>> {
   await using view = await cluster.state()
-  const usages = new Map<string, OwnerUsage>()
-  for await (const usage of view.usages()) usages.set(usage.owner, usage)
-  return usages
+  return new Map(await Array.fromAsync(view.usages(), (usage) => [usage.owner, usage] as const))
 }

@@ -49,20 +49,12 @@ function directoriesOf(path: string, itself: boolean): string[] {
 }
 
 function pathOf(written: string | undefined): string {
-  if (written === undefined) {
+  if (written === undefined)
     throw new InvalidRequestError('a part of the upload has no filename; send each file with its name')
-  }
   const path = written.replace(/^\/+/u, '').replace(/\/+$/u, '')
-  const segments = path.split('/')
-  if (
-    path === '' ||
-    Buffer.byteLength(path) > MAX_PATH_BYTES ||
-    path.includes('\0') ||
-    segments.some((segment) => segment === '' || segment === '.' || segment === '..')
-  ) {
-    throw new InvalidRequestError(
-      `this path cannot be added: ${JSON.stringify(written.slice(0, 80))}; use a relative path without "." and ".."`,
-    )
-  }
-  return path
+  const hasWrongName = path.split('/').some((name) => name === '' || name === '.' || name === '..')
+  if (!hasWrongName && !path.includes('\0') && Buffer.byteLength(path) <= MAX_PATH_BYTES) return path
+  throw new InvalidRequestError(
+    `this path cannot be added: ${JSON.stringify(written.slice(0, 80))}; use a relative path without "." and ".."`,
+  )
 }

@@ -58,14 +58,3 @@ export async function createQuotaMeter(cluster: Cluster, owner: string, options:
     [Symbol.dispose]: end,
   }
 }
-
-/** Counts the body of a request whose blocks are stored one by one. */
-export async function* withinQuota(
-  cluster: Cluster,
-  owner: string,
-  chunks: AsyncIterable<Uint8Array>,
-  options: AbortOptions,
-): AsyncGenerator<Uint8Array> {
-  using meter = await createQuotaMeter(cluster, owner, options)
-  yield* meter.count(chunks)
-}
