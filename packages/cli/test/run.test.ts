@@ -68,7 +68,7 @@ describe('usage errors', () => {
     ],
     [
       ['pin', 'ls', '--filter', 'foo'],
-      `--filter foo is invalid: there is no pin type "foo"; the types are all, pin, meta-pin, clusterdag-pin, shard-pin`,
+      `--filter foo is invalid: "foo" is not one of all, pin, meta-pin, clusterdag-pin, shard-pin`,
     ],
     [
       ['pin', 'add', 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn', '-r', '2-3'],

@@ -1,13 +1,13 @@
 /** `pinset ls` lists names. `pinset pin ls` lists CIDs, like `ipfs-cluster-ctl`. */
 import type { ListedRequest } from '@pinset/client'
-import { LISTED_REQUEST, PIN } from '@pinset/endpoints'
+import { LISTED_REQUEST, PIN, PIN_TYPES } from '@pinset/endpoints'
 import type { PeerId, Pin } from '@pinset/interface'
 import { countText, ownerToName, sizeText, visibilityOf } from '@pinset/model'
 
 import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
-import { OWNER_OPTION, pinTypes } from '../options/arguments.ts'
+import { OWNER_OPTION, parsing } from '../options/arguments.ts'
 import { peerNames, someOf } from '../options/names.ts'
 import {
   byName,
@@ -39,7 +39,7 @@ export const LIST_PINS: Command = {
   options: {
     '--filter <types>': {
       about: 'types of pins, for scripts written for ipfs-cluster-ctl; here every pin has the type "pin"',
-      parse: pinTypes,
+      parse: parsing(PIN_TYPES.read),
     },
     ...OWNER_OPTION,
   },

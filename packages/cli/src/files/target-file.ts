@@ -6,45 +6,33 @@ import fs from 'node:fs'
 
 const { O_CREAT, O_NOFOLLOW, O_RDONLY, O_RDWR } = fs.constants
 
+/** `compare`: the file has its name already, and is only read. Otherwise a hidden file is written, which may be left from an earlier run. */
+type Use = 'compare' | 'create' | 'replace'
+
 /** A file whose parts arrive in any order. */
 export class TargetFile {
   readonly path: Buffer
   /** The path as text, without loss. */
   readonly key: string
   readonly node: FileNode
+  readonly use: Use
   /** Bytes that are not written or compared yet. */
   missingBytes: number
   /** The number of parts that have failed. */
   losses = 0
-  /** Undefined if the file is only compared. */
-  readonly #partial: { readonly path: Buffer; readonly replace: boolean } | undefined
+  readonly #openPath: Buffer
   #descriptor: number | undefined
   /** The size of the file before this run. */
   readonly #oldBytes: number
 
-  /** A file that has its name already. It is only read. */
-  static existing(path: Buffer, node: FileNode): TargetFile {
-    return new TargetFile(path, node)
-  }
-
-  /** A hidden file next to `path`. It may be left from an earlier run. */
-  static partial(path: Buffer, node: FileNode, replace: boolean): TargetFile {
-    const start = Math.max(path.lastIndexOf('/'), process.platform === 'win32' ? path.lastIndexOf('\\') : -1) + 1
-    const name = `.pinset-${hash('sha256', path.subarray(start)).slice(0, 16)}.partial`
-    return new TargetFile(path, node, { path: Buffer.concat([path.subarray(0, start), Buffer.from(name)]), replace })
-  }
-
-  private constructor(path: Buffer, node: FileNode, partial?: { readonly path: Buffer; readonly replace: boolean }) {
+  constructor(path: Buffer, node: FileNode, use: Use) {
     this.path = path
     this.key = path.toString('latin1')
     this.node = node
+    this.use = use
     this.missingBytes = node.bytes
-    this.#partial = partial
-    this.#oldBytes = fs.lstatSync(partial?.path ?? path, { throwIfNoEntry: false })?.size ?? 0
-  }
-
-  get isExisting(): boolean {
-    return this.#partial === undefined
+    this.#openPath = use === 'compare' ? path : hiddenPath(path)
+    this.#oldBytes = fs.lstatSync(this.#openPath, { throwIfNoEntry: false })?.size ?? 0
   }
 
   /** False if it is not worth reading this part from the disk. */
@@ -63,8 +51,8 @@ export class TargetFile {
 
   /** Gives the complete file its name, date and permissions. */
   finish(): void {
-    if (this.#partial === undefined) return
-    const { path, replace } = this.#partial
+    if (this.use === 'compare') return
+    const path = this.#openPath
     const descriptor = this.#open()
     const { size, mode, ino } = fs.fstatSync(descriptor)
     // An entry may have replaced the hidden file. To move a folder would free its checked path for a link.
@@ -72,7 +60,7 @@ export class TargetFile {
     if (size > this.node.bytes) fs.ftruncateSync(descriptor, this.node.bytes)
     if ((mode & 0o777 & ~modeOf(this.node)) !== 0) fs.fchmodSync(descriptor, mode & modeOf(this.node))
     setDate(descriptor, this.node)
-    if (!replace && fs.lstatSync(this.path, { throwIfNoEntry: false }) !== undefined) {
+    if (this.use === 'create' && fs.lstatSync(this.path, { throwIfNoEntry: false }) !== undefined) {
       fs.unlinkSync(path)
       throw nameIsTaken()
     }
@@ -85,11 +73,15 @@ export class TargetFile {
   }
 
   #open(): number {
-    return (this.#descriptor ??=
-      this.#partial === undefined
-        ? fs.openSync(this.path, O_RDONLY | O_NOFOLLOW)
-        : fs.openSync(this.#partial.path, O_RDWR | O_CREAT | O_NOFOLLOW, modeOf(this.node) | 0o200))
+    const flags = this.use === 'compare' ? O_RDONLY : O_RDWR | O_CREAT
+    return (this.#descriptor ??= fs.openSync(this.#openPath, flags | O_NOFOLLOW, modeOf(this.node) | 0o200))
   }
+}
+
+function hiddenPath(path: Buffer): Buffer {
+  const start = Math.max(path.lastIndexOf('/'), process.platform === 'win32' ? path.lastIndexOf('\\') : -1) + 1
+  const name = `.pinset-${hash('sha256', path.subarray(start)).slice(0, 16)}.partial`
+  return Buffer.concat([path.subarray(0, start), Buffer.from(name)])
 }
 
 export function nameIsTaken(): Error {

@@ -177,8 +177,8 @@ class Unpacker {
       if (node.kind === 'directory') this.#makeDirectory(place.path, cid, node, found)
       else if (found?.isDirectory() === true) throw new EntryError('a folder is in its place; move the folder away')
       else if (node.kind === 'symlink') this.#makeLink(place.path, node, found)
-      else if (found === undefined) this.#writeFile(place.path, node, false)
-      else if (found.isFile() && found.size === node.bytes) this.#begin(TargetFile.existing(place.path, node))
+      else if (found === undefined) this.#writeFile(place.path, node)
+      else if (found.isFile() && found.size === node.bytes) this.#begin(new TargetFile(place.path, node, 'compare'))
       else this.#replaceFile(place.path, node)
     }
     this.#stack.push({ path: place.path, cid, bytes: Math.min(dagBytes, USUAL_BLOCK_BYTES), run })
@@ -228,11 +228,11 @@ class Unpacker {
 
   #replaceFile(path: Buffer, node: FileNode): void {
     if (!this.#options.replace) throw new EntryError(DIFFERS)
-    this.#writeFile(path, node, true)
+    this.#begin(new TargetFile(path, node, 'replace'))
   }
 
-  #writeFile(path: Buffer, node: FileNode, replace: boolean): void {
-    if (replace || node.parts.length > 0) return this.#begin(TargetFile.partial(path, node, replace))
+  #writeFile(path: Buffer, node: FileNode): void {
+    if (node.parts.length > 0) return this.#begin(new TargetFile(path, node, 'create'))
     writeSmallFile(path, node)
     this.#advance(node.bytes)
     this.#count(node.bytes, false)
@@ -252,7 +252,7 @@ class Unpacker {
 
   /** Compares or writes the content of one block, and queues its parts. */
   #fill(file: TargetFile, node: FileNode, start: number): void {
-    if (!file.isExisting) file.write(node.data, start)
+    if (file.use !== 'compare') file.write(node.data, start)
     else if (!file.read(start, node.data.byteLength).equals(node.data)) {
       this.#close(file)
       return this.#replaceFile(file.path, file.node)
@@ -287,7 +287,7 @@ class Unpacker {
     if (file.missingBytes > 0) return
     if (file.losses === 0) {
       file.finish()
-      this.#count(file.node.bytes, file.isExisting)
+      this.#count(file.node.bytes, file.use === 'compare')
     }
     this.#close(file)
   }

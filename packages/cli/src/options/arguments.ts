@@ -97,18 +97,6 @@ export function peerAddress(text: string): string {
   )
 }
 
-const PIN_TYPES = ['all', 'pin', 'meta-pin', 'clusterdag-pin', 'shard-pin']
-
-/** Types of pins, separated by commas. */
-export function pinTypes(text: string): string[] {
-  const types = text.split(',').filter((type) => type !== '')
-  const unknown = types.find((type) => !PIN_TYPES.includes(type))
-  if (unknown === undefined) return types
-  throw new InvalidArgumentError(
-    `there is no pin type ${JSON.stringify(unknown.slice(0, 80))}; the types are ${PIN_TYPES.join(', ')}`,
-  )
-}
-
 /** A number of versions. @returns 0 for `all`. */
 export function versionCount(text: string): number {
   if (text === 'all') return 0

@@ -68,7 +68,8 @@ const UNPIN_QUERY = {
 const PIN_WRITE = { scope: 'add', query: PIN_QUERY, response: json(PIN) } as const
 const UNPIN_WRITE = { scope: 'pin', query: UNPIN_QUERY, response: json(PIN) } as const
 
-const PIN_TYPES = about(
+/** The option `filter` of `GET /allocations`. */
+export const PIN_TYPES = about(
   'For `GET /allocations`: types of pins. Pinset has only `pin`',
   values(word(['all', 'pin', 'meta-pin', 'clusterdag-pin', 'shard-pin'])),
 )
