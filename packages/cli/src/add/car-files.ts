@@ -43,7 +43,7 @@ export async function uploadCarFiles(
   noteUnlinked(context, added[0])
   const roots: AddedRoot[] = []
   for (const root of added) {
-    const pinned = pinsLater ? await pinRoot(client, root.cid, { ...optionsOf(root.path) }) : root
+    const pinned = pinsLater ? await pinRoot(client, root.cid, optionsOf(root.path)) : root
     roots.push({ ...root, ...pinned, path: root.path, dagBytes: root.dagBytes })
   }
   return { roots, files: paths.length, bytes, unreadable: 0, changed: 0 }

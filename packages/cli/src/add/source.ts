@@ -90,10 +90,8 @@ export class Source {
       if (!found.stats.isDirectory()) continue
       await pause()
       try {
-        bytes += await this.totalBytes(
-          this.list(found, () => {}),
-          pause,
-        )
+        const children = this.list(found, () => {})
+        bytes += await this.totalBytes(children, pause)
       } catch (error) {
         if (!(error instanceof UnreadableError)) throw error
       }

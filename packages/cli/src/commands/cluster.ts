@@ -85,7 +85,7 @@ async function showStatus(context: Context): Promise<void> {
 
 async function transferLeadership(context: Context, what: string | undefined): Promise<void> {
   const { client } = context
-  const to = what === undefined ? null : await findPeer(context.client, what)
+  const to = what === undefined ? null : await findPeer(client, what)
   const leader = await client.transferLeadership(to)
   const { members } = await client.cluster()
   const name = members.find(({ peerId }) => peerId === leader)?.name || leader

@@ -50,7 +50,7 @@ async function importPins(context: Context, path = '-', flags: ImportFlags): Pro
   await using list = new ListFile(path, context)
   await list.open({ again: replace && !dryRun })
   const { client } = context
-  const options = await pinOptionsOf(context.client, flags)
+  const options = await pinOptionsOf(client, flags)
   const send = (how: PinListOptions): AsyncIterable<PinListProgress> =>
     client.pinMany(list.chunks(), options, { ...how, adopt, owner, signal })
   const hint = '; `pinset status` shows which peers have the content'

@@ -140,7 +140,7 @@ async function showPin(context: Context, what: string): Promise<void> {
   if (!context.isTerminal) return await context.print(PIN.write(pin), pinText(pin))
   const [{ visibility, reason }, peers, requests, owner] = await Promise.all([
     client.visibility(cid),
-    peerNames(context.client),
+    peerNames(client),
     names.requests({ cid }),
     names.owner(),
   ])

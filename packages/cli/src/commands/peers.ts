@@ -120,7 +120,7 @@ export const PEERS: Command = {
 
 async function changeMember(context: Context, what: string, settings: MemberSettingsChange): Promise<void> {
   const { client } = context
-  const peer = await findPeer(context.client, what)
+  const peer = await findPeer(client, what)
   await client.changeMember(peer, settings)
   const status = await client.cluster()
   const member = status.members.find(({ peerId }) => peerId === peer)

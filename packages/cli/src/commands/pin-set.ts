@@ -39,7 +39,7 @@ export const SET_PIN: Command = {
 async function setPin(context: Context, what: string, flags: SetFlags): Promise<void> {
   const { client, names } = context
   const change: RequestChange = {
-    ...(await pinOptionsOf(context.client, flags)),
+    ...(await pinOptionsOf(client, flags)),
     ...(flags.expiry ? {} : { expireAtMs: null }),
     ...(flags.keep === undefined ? {} : { keep: flags.keep }),
   }

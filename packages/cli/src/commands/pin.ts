@@ -88,7 +88,7 @@ export const PIN_GROUP: Command = {
 
 async function addPin(context: Context, what: string, flags: AddPinFlags): Promise<void> {
   const { client, names } = context
-  const options = { ...(await pinOptionsOf(context.client, flags)), newVersion: flags.newVersion }
+  const options = { ...(await pinOptionsOf(client, flags)), newVersion: flags.newVersion }
   const found = await names.findContent(what)
   // Only the peer knows the CID of a path.
   const filters = typeof found === 'string' ? { name: flags.name ?? '' } : { cid: found }
@@ -126,7 +126,7 @@ async function updatePin(context: Context, oldText: string, what: string, flags:
   const old = own.toSorted((a, b) => b.createdMs - a.createdMs).find(({ name }) => name !== '') ?? own[0]
   const name = flags.name ?? old?.name ?? ''
   const options = {
-    ...(await pinOptionsOf(context.client, flags)),
+    ...(await pinOptionsOf(client, flags)),
     pinUpdate,
     name,
     owner,

@@ -19,7 +19,7 @@ const filter = parsing((text) =>
 )
 
 const OPTIONS = {
-  '--all': 'list all pins; without it, a list of more than 100 pins shows only those with problems',
+  '--all': `list all pins; without it, a list of more than ${MAX_LISTED} pins shows only those with problems`,
   '--local': 'show only the peer that you ask',
   '--filter <statuses>': {
     about: 'show only pins with one of these statuses, such as error,queued or pinned',

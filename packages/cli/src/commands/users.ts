@@ -26,8 +26,14 @@ const COLUMNS: readonly Column<UserWithUsage>[] = [
 const NO_LIMIT = 'none'
 
 const QUOTA_OPTIONS = {
-  '--max-bytes <size>': { about: 'the quota for content, such as 10GB, or none', parse: limit(parseBytes, '10GB') },
-  '--max-pins <count>': { about: 'the quota for pins and their versions, or none', parse: limit(parseCount, '1000') },
+  '--max-bytes <size>': {
+    about: `the quota for content, such as 10GB, or ${NO_LIMIT}`,
+    parse: limit(parseBytes, '10GB'),
+  },
+  '--max-pins <count>': {
+    about: `the quota for pins and their versions, or ${NO_LIMIT}`,
+    parse: limit(parseCount, '1000'),
+  },
 } as const
 
 type QuotaFlags = Flags<typeof QUOTA_OPTIONS>

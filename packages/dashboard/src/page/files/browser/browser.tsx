@@ -88,7 +88,7 @@ function Tree({ place, pin, copies }: Props): JSX.Element {
       {isSite && siteLink === undefined && (
         <p class="soft">A site with absolute paths, such as a Vite build, works only at a published domain.</p>
       )}
-      {file !== undefined && <Neighbours place={place} entries={entries} />}
+      {file !== undefined && !isFilePin && <Neighbours place={place} entries={entries} />}
       {file !== undefined && (
         <Preview
           key={`${file.cid.toString()} ${content.path}`}
