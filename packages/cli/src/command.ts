@@ -1,7 +1,7 @@
 /** The declaration of a command. `program.ts` gives it to commander, which parses the command line and writes the help. */
-import type { CamelCase } from '@pinset/endpoints'
-
 import type { Context, OnClosedOutput } from './context.ts'
+
+export type { Flags } from './options/flags.ts'
 
 /** An argument or an option. */
 export interface Parameter {
@@ -43,22 +43,3 @@ export interface Command {
   /** Gets the value of each argument, and then the `Flags`. */
   readonly run?: (context: Context, ...values: never[]) => Promise<void>
 }
-
-/** The values of the options in a table. `--dry-run` becomes `dryRun`, and `--no-pin` becomes `pin`. */
-export type Flags<Table> = {
-  readonly [Key in keyof Table as FlagName<Key>]?: FlagValue<Key, Table[Key]>
-}
-
-type FlagName<Key> = Key extends `${string}, ${infer Long}`
-  ? FlagName<Long>
-  : Key extends `${infer Flag} <${string}>`
-    ? FlagName<Flag>
-    : CamelCase<Key extends `--no-${infer Name}` ? Name : Key extends `--${infer Name}` ? Name : never, '-'>
-
-type FlagValue<Key, Option> = Option extends { parse(...given: never[]): infer Value }
-  ? Value
-  : Option extends { readonly choices: readonly (infer Choice)[] }
-    ? Choice
-    : Key extends `${string}>`
-      ? string
-      : boolean

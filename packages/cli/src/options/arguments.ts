@@ -5,7 +5,7 @@ import { nameToOwner, parseDuration } from '@pinset/model'
 import { InvalidArgumentError } from 'commander'
 
 import { CommandError } from '../command-error.ts'
-import type { Flags } from '../command.ts'
+import type { Flags } from './flags.ts'
 import { findPeer, parseContent, splitPath } from './names.ts'
 
 /** Turns errors of a parser into usage errors of the option. */

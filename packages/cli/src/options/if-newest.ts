@@ -5,9 +5,9 @@ import { ownerToName } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { CommandError, EXIT } from '../command-error.ts'
-import type { Flags } from '../command.ts'
 import { dateText, versionText } from '../output/format.ts'
 import { parsing } from './arguments.ts'
+import type { Flags } from './flags.ts'
 import type { PinNames } from './pin-names.ts'
 
 /** Commander cannot store null, so the value for a name without versions is `none`. */
