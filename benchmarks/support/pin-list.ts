@@ -1,3 +1,4 @@
+import { cidText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { createWriteStream } from 'node:fs'
 import { pipeline } from 'node:stream/promises'
@@ -5,6 +6,7 @@ import { pipeline } from 'node:stream/promises'
 import { cidOfNumber } from './pins.ts'
 
 const PINS_IN_CHUNK = 1000
+const toText = (cid: CID | string): string => (typeof cid === 'string' ? cid : cidText(cid))
 
 /** Writes a list as IPFS Cluster does, in no order. */
 export async function writeList(
@@ -27,7 +29,7 @@ export async function writeList(
     for (let first = from; first < from + pins; first += PINS_IN_CHUNK) {
       let chunk = ''
       for (let n = first; n < Math.min(first + PINS_IN_CHUNK, from + pins); n++)
-        chunk += `${JSON.stringify({ ...options, name: `photo-${n}.jpg`, cid: cidOf(n).toString(), ...rest })}\n`
+        chunk += `${JSON.stringify({ ...options, name: `photo-${n}.jpg`, cid: toText(cidOf(n)), ...rest })}\n`
       yield chunk
     }
   }

@@ -71,8 +71,8 @@ export const consensusMutants: readonly Mutant[] = [
     id: 'c-compaction-before-the-state-is-synced',
     breaks: 'P11',
     file: `${replica}/driver/applier.ts`,
-    find: '    await this.#write({ sync: true })\n    if (this.#closed ||',
-    replace: '    if (this.#closed ||',
+    find: 'isAwaited || compact !== null ?',
+    replace: 'isAwaited ?',
     harm: 'The log is compacted, and then a crash removes the same entries from the state.',
   },
   {

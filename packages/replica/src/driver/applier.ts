@@ -234,21 +234,28 @@ export class Applier<Command, Outcome> {
   }
 
   async #report(applied: readonly AppliedEntry<Outcome>[]): Promise<void> {
-    const { clock, handler, input } = this.#components
+    const { handler, input } = this.#components
     const state = this.#state
     const { appliedIndex } = state.position
     if (appliedIndex % CHECKPOINT_ENTRIES === 0) this.#checkpoints.add(this.meta())
     if (!this.#closed) handler.changed()
+    const compact = this.#compactIndex(appliedIndex)
     // A peer that has lost its log needs the newest members to find its cluster.
-    if (state.needsSync || applied.some(({ membership }) => membership !== null)) await this.#write({ sync: true })
-    else if (state.size >= MAX_UNWRITTEN_ROWS) this.#writeChanges()
-    else this.#cancelWrite ??= clock.setTimer(this.#init.writeBehindMs, () => this.#writeChanges())
+    const isAwaited = state.needsSync || applied.some(({ membership }) => membership !== null)
+    // The log must keep all entries that a crash could remove from the state. So a compaction needs a sync too, but no caller waits for it.
+    const syncing = isAwaited || compact !== null ? this.#write({ sync: true }) : null
+    if (isAwaited) await syncing
+    else if (syncing === null) this.#writeSoon()
     this.#reportedIndex = appliedIndex
     if (this.#closed) return
     handler.applied(applied)
     input({ kind: 'applied', index: appliedIndex })
-    const compact = this.#isSuperseded ? null : this.#compactIndex(appliedIndex)
-    if (compact !== null) this.#compact(compact).catch(() => {}) // A failed write has halted the peer.
+    if (compact !== null) this.#compact(compact, syncing).catch(() => {}) // A failed write has halted the peer.
+  }
+
+  #writeSoon(): void {
+    if (this.#state.size >= MAX_UNWRITTEN_ROWS) this.#writeChanges()
+    else this.#cancelWrite ??= this.#components.clock.setTimer(this.#init.writeBehindMs, () => this.#writeChanges())
   }
 
   /** Begin to write, if the state has changed since the last write. */
@@ -289,13 +296,12 @@ export class Applier<Command, Outcome> {
     return index > this.#baseIndex ? index : null
   }
 
-  /** Runs in the background. It syncs the state first, because the log must keep all entries that a crash could remove from the state. */
-  async #compact(index: Index): Promise<void> {
+  async #compact(index: Index, syncing: Promise<void> | null): Promise<void> {
     const state = this.#state
     const share = (this.#reportedIndex - index) / Math.max(1, this.#reportedIndex - this.#baseIndex)
     this.#bytesSinceBase = Math.floor(this.#bytesSinceBase * share)
     this.#baseIndex = index
-    await this.#write({ sync: true })
+    await syncing
     if (this.#closed || this.#state !== state) return
     this.#components.logger.debug('compacting the log', { index })
     this.#components.input({ kind: 'compact', index })
