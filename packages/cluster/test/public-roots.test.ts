@@ -110,7 +110,7 @@ describe('PublicRoots', () => {
   it('flushes the pins that wait, although new ones arrive during each call', async () => {
     await using node = start()
     expect(await node.following.flush()).toBe(true)
-    const { setRoots } = node.access
+    const setRoots = node.access.setRoots.bind(node.access)
     node.access.setRoots = (...call) => {
       node.consensus.put(pinOf(`film ${node.calls.length}`))
       return setRoots(...call)
