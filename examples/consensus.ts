@@ -12,7 +12,7 @@ const start = (name: string, kind: 'found' | 'wait') =>
 
 const [alice, bob, carol] = await Promise.all([start('alice', 'found'), start('bob', 'wait'), start('carol', 'wait')])
 const printMembers = (): void => {
-  const { members } = alice.replica.peers().membership
+  const { members } = alice.replica.status()
   console.log('members:', ...members.map(({ name }) => name).toSorted())
 }
 

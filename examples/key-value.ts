@@ -73,7 +73,10 @@ async function respond(request: IncomingMessage): Promise<readonly [status: numb
 
 const server = createServer((request, response) => {
   void respond(request)
-    .catch((error: unknown) => [error instanceof InvalidRequestError ? 400 : 503, String(error)] as const)
+    .catch(
+      (error: unknown) =>
+        [error instanceof InvalidRequestError || error instanceof URIError ? 400 : 503, String(error)] as const,
+    )
     .then(([status, body]) => response.writeHead(status).end(body))
 })
 await once(server.listen(Number(flags.http), '127.0.0.1'), 'listening')

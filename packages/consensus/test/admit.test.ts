@@ -17,4 +17,10 @@ describe("a program's own rule", () => {
       expect(await namesIn(await consensus.state())).toEqual(['good'])
     }
   })
+
+  it('must not be async', async ({ onTestFinished }) => {
+    const cluster = await TestCluster.start(1, { admit: (async () => {}) as never })
+    onTestFinished(() => cluster.stop())
+    await expect(cluster.peers[0]?.consensus.logPin(await requestOf('good'))).rejects.toThrow('cannot be async')
+  })
 })

@@ -39,7 +39,7 @@ import { SnapshotReception } from './snapshot/receive.ts'
 import { SnapshotSender } from './snapshot/send.ts'
 import type { StateMachine } from './state-machine.ts'
 import type { Position } from './state/applied-state.ts'
-import { type AppliedEntry, checkStateVersion, checkTables } from './state/apply-entry.ts'
+import { type AppliedEntry, checkStateVersion, checkTables, StateMachineError } from './state/apply-entry.ts'
 import { clusterStatus, describeQuorum } from './status.ts'
 import { Conditions, toError } from './waiting.ts'
 
@@ -60,7 +60,8 @@ interface ReplicaHandler<Outcome> {
 
 /** For callers of a peer that has halted. */
 export function haltedError(cause: Error): StoppedError {
-  return new StoppedError(cause instanceof RefusedError ? cause.message : haltedText(cause.message), { cause })
+  const hasOwnAdvice = cause instanceof RefusedError || cause instanceof StateMachineError
+  return new StoppedError(hasOwnAdvice ? cause.message : haltedText(cause.message), { cause })
 }
 
 export class LocalReplica<Command = unknown, Outcome = unknown> {

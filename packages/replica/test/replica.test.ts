@@ -135,6 +135,7 @@ describe('a state machine that throws', () => {
     const { revision } = await peer.replica.propose({ key: 'a', value: 'good' })
     await expect(peer.replica.propose({ key: 'a', value: 'bad' })).rejects.toThrow('may have taken effect')
     expect(await peer.halted()).toContain(`failed at entry ${revision + 1}: a mistake. The log is kept; correct`)
+    await expect(peer.replica.propose({ key: 'a', value: '' })).rejects.toThrow(/^the state machine has failed/u)
     expect(await list(peer)).toEqual(['good'])
     await peer.stop()
     await peer.start()

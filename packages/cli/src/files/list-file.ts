@@ -43,9 +43,9 @@ export class ListFile implements AsyncDisposable {
     if (this.#temporary !== null) await rm(this.#temporary, { recursive: true, force: true })
   }
 
-  /** How much of the file was read: `, 40% of the list`. Empty for standard input. */
+  /** How much of the file was read: `, 40% of the list`. Empty for standard input, and at the end, because reading is ahead of the pins. */
   get share(): string {
-    if (this.#bytes === 0 || this.#file === null) return ''
+    if (this.#file === null || this.#file.bytesRead >= this.#bytes) return ''
     return `, ${Math.floor((this.#file.bytesRead / this.#bytes) * 100)}% of the list`
   }
 

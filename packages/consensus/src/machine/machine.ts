@@ -1,6 +1,7 @@
 /** The pinset as a state machine: LogPin, LogUnpin, and the changes of users and domains. */
 import { type PinRequest, type PinsetChange, RefusedError } from '@pinset/interface'
 import type { PrepareContext, StateMachine } from '@pinset/replica'
+import type { CID } from 'multiformats/cid'
 
 import { commandCodec, listCids, type PinsetCommand } from '../codec/command-codec.ts'
 import { OPERATION_VERSION } from '../codec/limits.ts'
@@ -49,13 +50,16 @@ function prepareCommand(
   if (idempotency !== null) checkRoomForKey(context)
   if (request.kind !== 'pin' && request.kind !== 'pin-many') return command
   const given = request.kind === 'pin' ? [request.pin] : request.pins
-  for (const pin of given) {
-    const reason = admit?.(pin)
-    if (reason !== undefined)
-      throw new RefusedError(request.kind === 'pin' ? reason : `${pin.cid.toString()}: ${reason}`)
-  }
+  if (admit !== undefined) for (const pin of given) checkAdmitted(admit(pin), request.kind === 'pin' ? null : pin.cid)
   return completePins(given, context, allocate, (pins) => ({
     ...command,
     request: request.kind === 'pin' ? { kind: 'pin', pin: pins[0] ?? request.pin } : { kind: 'pin-many', pins },
   }))
+}
+
+/** @param cid - names the pin in a list. @throws {RefusedError} {TypeError} */
+function checkAdmitted(reason: unknown, cid: CID | null): void {
+  if (reason === undefined) return
+  if (typeof reason !== 'string') throw new TypeError('`admit` must return a text or undefined, and cannot be async')
+  throw new RefusedError(cid === null ? reason : `${cid.toString()}: ${reason}`)
 }

@@ -175,7 +175,7 @@ export interface Replication extends Startable {
    */
   changeSettings(change: SettingsChange, options?: AbortOptions): Promise<Written>
 
-  /** The settings at the applied revision. Reads only memory. */
+  /** The settings at the applied revision, with the secret. Reads only memory. */
   settings(): Omit<Membership, 'members'>
 
   /**
@@ -190,7 +190,7 @@ export interface Replication extends Startable {
   leader(): PeerId | null
   /** Resolves when this peer is a member, knows a leader, and has applied all entries that were committed at the time of the call. */
   ready(options?: AbortOptions): Promise<void>
-  /** The newest membership in the log of this peer. It may not be committed yet. Reads only memory. */
+  /** The newest membership in the log of this peer. It may not be committed yet. It contains the secret, so show `status()` to people instead. */
   peers(): MembershipAt
   /**
    * Limits for the present time, in Unix milliseconds, from the clocks of the voters. A recent jump of this peer's clock widens them. Code that deletes

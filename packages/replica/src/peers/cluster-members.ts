@@ -106,7 +106,7 @@ export class ClusterMembers implements Admission {
       this.#replica.logger.warn(
         'No other member answers. If all of them were replaced while this peer was away, ' +
           `run "pinset peers rm ${this.#replica.peerId}" on a member, and "pinset init --force --join INVITATION" here. Otherwise, start them`,
-        { members: [...others].map(([peerId, name]) => `${name} ${peerId}`) },
+        { members: [...others].map(([peerId, name]) => (name === peerId ? name : `${name} ${peerId}`)) },
       )
     }
   }
