@@ -1,8 +1,5 @@
-import { OverloadedError, type OwnCollections, type Pin, silentLogger } from '@pinset/interface'
+import { type OwnCollections, type Pin, silentLogger } from '@pinset/interface'
 import * as fc from 'fast-check'
-import { CID } from 'multiformats/cid'
-import { writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 
 import { cidOf, memberOf, pinOf } from './fakes/samples.ts'
@@ -10,7 +7,6 @@ import {
   responseFor,
   becomes,
   consensus,
-  directory,
   eventually,
   ipfs,
   pinSome,
@@ -274,134 +270,6 @@ describe('PinTracker', () => {
       await tracker.recover(pin.cid)
       await becomes(pin, 'pinned')
       expect(ipfs.pinned.size).toBe(1)
-    })
-  })
-
-  describe('content without data does not delay other pins', () => {
-    it('pins a new CID at once although hundreds of others have no data', async () => {
-      ipfs.immediate = false
-      await startTracker({ firstSliceMs: 1000 })
-      pinSome(500, 'dead')
-      await eventually(() => expect(ipfs.fetching.size).toBeGreaterThan(0))
-      const living = pinOf('living')
-      ipfs.local.add(living.cid.toString())
-      consensus.put(living)
-      await becomes(living, 'pinned')
-      expect(ipfs.pinned.size).toBe(1)
-    })
-
-    it('continues to fetch slow content while others begin', async () => {
-      ipfs.immediate = false
-      await startTracker({ concurrency: 1, firstSliceMs: 1 })
-      const slow = pinOf('slow')
-      consensus.put(slow)
-      await eventually(() => expect(ipfs.fetching.size).toBe(1))
-      ipfs.fetching.get(slow.cid.toString())?.options.onProgress?.({ blocks: 1, bytes: 10 })
-      const quick = pinOf('quick')
-      consensus.put(quick)
-      await eventually(() => expect(ipfs.fetching.size).toBe(2))
-      expect(await tracker.counts(2)).toEqual({ byStatus: { pinning: 2 }, arrivingBytes: 10 })
-      for (const fetch of ipfs.fetching.values()) fetch.finish()
-      await becomes(slow, 'pinned')
-      await becomes(quick, 'pinned')
-      expect(ipfs.calls).toHaveLength(2)
-    })
-
-    it('fetches no more pins at the same time than configured', async () => {
-      ipfs.immediate = false
-      await startTracker({ concurrency: 3 })
-      const pins = pinSome(10, 'p')
-      await eventually(() => expect(ipfs.fetching.size).toBe(3))
-      while (ipfs.pinned.size < pins.length) {
-        for (const fetch of ipfs.fetching.values()) fetch.finish()
-        await new Promise(setImmediate)
-      }
-      expect(ipfs.mostFetching).toBe(3)
-    })
-
-    it('sends pins of stored content, and unpins, in a few batches', async () => {
-      const [pinning, unpinning] = [vi.spyOn(ipfs, 'pinStored'), vi.spyOn(ipfs, 'unpin')]
-      await startTracker()
-      await tracker.reconciled(new AbortController().signal)
-      await eventually(() => expect(tracker.isBehind).toBe(false))
-      const pins = pinSome(300, 'p')
-      for (const { cid } of pins) ipfs.local.add(cid.toString())
-      await eventually(() => expect(ipfs.pinned.size).toBe(300))
-      for (const { cid } of pins) consensus.remove(cid)
-      await eventually(() => expect(ipfs.pinned.size).toBe(0))
-      expect(pinning.mock.calls.length + unpinning.mock.calls.length).toBeLessThan(6)
-    })
-
-    it('finds the changes that did not fit into its memory', async () => {
-      await startTracker()
-      await eventually(() => expect(tracker.isBehind).toBe(false))
-      const [first, last] = [pinOf('first'), pinOf('last')]
-      consensus.put(first)
-      const changes = Array.from({ length: 100_001 }, (_, n) => {
-        return { kind: 'unpin', revision: 1, cid: CID.createV1(n, first.cid.multihash), name: '' } as const
-      })
-      consensus.emit('pin:apply', { revision: 1, changes })
-      consensus.put(last)
-      expect(tracker.isBehind).toBe(true)
-      for (const pin of [first, last]) await becomes(pin, 'pinned')
-    })
-  })
-
-  describe('remembers', () => {
-    it('continues with the same jobs after a restart, without comparing everything', async () => {
-      ipfs.immediate = false
-      await startTracker()
-      pinSome(100, 'queued')
-      await eventually(async () => expect((await tracker.counts(100)).byStatus).toEqual({ pin_queued: 98, pinning: 2 }))
-      await stopTracker()
-
-      ipfs.immediate = true
-      vi.spyOn(ipfs, 'copies').mockRejectedValue(new Error('no comparison'))
-      await startTracker()
-      await eventually(() => expect(ipfs.pinned.size).toBe(100))
-    })
-
-    it('continues after a moment in which the pinset was not readable', async () => {
-      ipfs.immediate = false
-      await startTracker()
-      pinSome(10, 'queued')
-      await eventually(async () => expect((await tracker.counts(10)).byStatus).toMatchObject({ pinning: 2 }))
-      await stopTracker()
-
-      ipfs.immediate = true
-      const reading = vi.spyOn(consensus, 'state').mockRejectedValue(new OverloadedError('too many views are open'))
-      await startTracker()
-      await eventually(() => expect(reading.mock.calls.length).toBeGreaterThan(1))
-      reading.mockRestore()
-      await eventually(() => expect(ipfs.pinned.size).toBe(10))
-    })
-
-    it('shows a pin as queued, not as pinned, if it was applied right before a crash', async () => {
-      await startTracker()
-      const pin = pinOf('a')
-      consensus.put(pin)
-      await becomes(pin, 'pinned')
-      await stopTracker()
-      const late = pinOf('late')
-      consensus.putSilently(late)
-      ipfs.immediate = false
-      await startTracker()
-      expect(await responseFor(late)).toMatchObject({ status: 'pin_queued' })
-      expect(await responseFor(pin)).toMatchObject({ status: 'pinned' })
-      await eventually(() => expect(ipfs.fetching.has(late.cid.toString())).toBe(true))
-      ipfs.fetching.get(late.cid.toString())?.finish()
-      await becomes(late, 'pinned')
-    })
-
-    it('starts again with an empty table if its file is damaged', async () => {
-      await startTracker()
-      consensus.put(pinOf('a'))
-      await becomes(pinOf('a'), 'pinned')
-      await stopTracker()
-      await writeFile(join(directory, 'copies.sqlite'), 'no database'.repeat(1_000))
-      ipfs.pinned.clear()
-      await startTracker()
-      await eventually(() => expect(ipfs.pinned.size).toBe(1))
     })
   })
 

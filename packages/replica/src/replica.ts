@@ -20,6 +20,7 @@ import {
   type SettingsChange,
   type StateSnapshot,
   StoppedError,
+  type Written,
 } from '@pinset/interface'
 
 import type { Newcomer } from './codec/membership-change.ts'
@@ -40,25 +41,15 @@ import { MemberClocks } from './peers/member-clocks.ts'
 import type { ReplicaComponents } from './ports.ts'
 import { type FoundRows, Reader } from './reads.ts'
 import { serve } from './rpc-service.ts'
-import type { ReplicaInit } from './settings.ts'
+import type { ProposeOptions, ReplicaInit } from './settings.ts'
 import type { Key, Table } from './state-machine.ts'
 import type { AppliedEntry } from './state/apply-entry.ts'
-import { highestSerial, originKey, ORIGINS } from './state/origins.ts'
 import { StatusWatch } from './status.ts'
 import { type UnappliedCommands, visitUnapplied } from './unapplied.ts'
 import { Forwarder } from './writes/forwarder.ts'
 import { Proposer } from './writes/proposer.ts'
 import { Requests } from './writes/requests.ts'
-import { Serials } from './writes/serials.ts'
-
-/** The options of `Replica.propose`. */
-export interface ProposeOptions extends AbortOptions {
-  /** The `StateMachine.version` that has added this command. The call is refused until all members run that version. @default 1 */
-  readonly version?: number | undefined
-}
-
-/** A change of the membership or of the settings is committed at this revision. */
-type Changed = { readonly revision: number }
+import { resumeSerials, Serials } from './writes/serials.ts'
 
 /**
  * One peer of a replicated state machine. It runs Raft over a transport, and applies the log to its storage.
@@ -122,12 +113,8 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     this.#serials = new Serials((reservation) => replica.orHalt(storage.reserveSerials(reservation)))
     this.#proposer = new Proposer(replica, clocks)
     this.#changes = new MembershipChanges(replica, clocks)
-    this.#forwarder = new Forwarder(rpc, scheduler, {
-      peerId: init.peerId,
-      proposer: this.#proposer,
-      codec: replica.codec,
-      changes: this.#changes,
-    })
+    const own = { peerId: init.peerId, proposer: this.#proposer, codec: replica.codec, changes: this.#changes }
+    this.#forwarder = new Forwarder(rpc, scheduler, own)
     this.#requests = new Requests(replica, this.#serials, (...sent) => this.#forwarder.send(...sent))
     this.#reader = new Reader(replica, rpc)
     this.#joiner = new Joiner(replica, rpc, self, (record) => this.#bound(record))
@@ -153,11 +140,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     if (this.#isStarted || this.#stopping.signal.aborted) throw new StoppedError('consensus starts only once')
     const { storage, rpc } = this.#components
     const replica = this.#replica
-    const { storageId } = storage.identity
-    const [row] = await replica.applier.state.getMany(ORIGINS, [originKey({ peerId: this.#init.peerId, storageId })])
-    await this.#serials.reserveAbove(highestSerial(row)).catch((err: unknown) => {
-      if (replica.driver.haltCause === null) throw err
-    })
+    await resumeSerials(replica, this.#serials)
     if (this.#stopping.signal.aborted) return
     this.#isStarted = true
     this.#endService = serve(rpc, {
@@ -229,7 +212,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     return this.#replica.applier.state.all(table)
   }
 
-  async addPeer(address: MultiaddrText, options: AbortOptions = {}): Promise<Changed & { readonly peerId: PeerId }> {
+  async addPeer(address: MultiaddrText, options: AbortOptions = {}): Promise<Written & { readonly peerId: PeerId }> {
     this.#checkWritable()
     const { storage, rpc } = this.#components
     const newcomer = await newcomerAt(address, storage.identity, rpc, options)
@@ -240,16 +223,16 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     return { peerId: newcomer.peerId, revision }
   }
 
-  async rmPeer(peerId: PeerId, { force = false, signal }: RemoveOptions = {}): Promise<Changed> {
+  async rmPeer(peerId: PeerId, { force = false, signal }: RemoveOptions = {}): Promise<Written> {
     return await this.#change({ kind: 'rm-peer', peerId, force }, signal)
   }
 
-  async changeMember(peerId: PeerId, change: MemberSettingsChange, { signal }: AbortOptions = {}): Promise<Changed> {
+  async changeMember(peerId: PeerId, change: MemberSettingsChange, { signal }: AbortOptions = {}): Promise<Written> {
     const { vote = null, mayBeAway = null } = change
     return await this.#change({ kind: 'change-member', peerId, vote, mayBeAway }, signal)
   }
 
-  async changeSettings(change: SettingsChange, { signal }: AbortOptions = {}): Promise<Changed> {
+  async changeSettings(change: SettingsChange, { signal }: AbortOptions = {}): Promise<Written> {
     return await this.#change(change, signal)
   }
 
@@ -328,7 +311,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     await this.#selfRecord.settled()
   }
 
-  async #change(change: ChangeMembershipRequest['change'], signal: AbortSignal | undefined): Promise<Changed> {
+  async #change(change: ChangeMembershipRequest['change'], signal: AbortSignal | undefined): Promise<Written> {
     this.#checkWritable()
     const wait = this.#wait(signal)
     const { revision } = await this.#requests.ask({ change }, signal)

@@ -1,7 +1,9 @@
 import { OverloadedError } from '@pinset/interface'
 import { invariant } from '@pinset/raft'
 
+import type { LocalReplica } from '../local-replica.ts'
 import type { ReplicaStorage } from '../ports.ts'
+import { highestSerial, originKey, ORIGINS } from '../state/origins.ts'
 
 /** Three hours of 100 000 requests per second. 2^53 serials last for eight million starts. */
 const SERIALS_PER_BLOCK = 2 ** 30
@@ -53,4 +55,13 @@ export class Serials {
     if (first > this.#end) this.#next = first
     this.#end = first + SERIALS_PER_BLOCK
   }
+}
+
+/** Reserves the first block, above all serials of this peer that the state knows. A peer that halts meanwhile can still start, to serve reads. */
+export async function resumeSerials(replica: LocalReplica, serials: Serials): Promise<void> {
+  const { peerId, storage, applier, driver } = replica
+  const [row] = await applier.state.getMany(ORIGINS, [originKey({ peerId, storageId: storage.identity.storageId })])
+  await serials.reserveAbove(highestSerial(row)).catch((err: unknown) => {
+    if (driver.haltCause === null) throw err
+  })
 }
