@@ -8,7 +8,7 @@ export type Key = string | Uint8Array
 export interface Table<Value> {
   /** Up to 32 small letters, digits and hyphens. `origin` is reserved. */
   readonly name: string
-  /** Equal values must give equal bytes on every peer and in every release, because peers compare their hashes. At most 192 KiB. */
+  /** Returns a new buffer. Equal values must give equal bytes on every peer and in every release, because peers compare their hashes. At most 192 KiB. */
   encode(value: Value): Uint8Array
   decode(bytes: Uint8Array, key: Uint8Array): Value
   /** The entries of secondary indexes for a row. No two rows may have the same entry. Read them with `StateSnapshot.indexKeys`. */
@@ -75,7 +75,7 @@ export interface StateMachine<Command, Outcome> {
    * @default 1
    */
   readonly version?: number
-  /** At most 32 KiB. Throw to refuse an invalid command. */
+  /** Returns a new buffer of at most 32 KiB. Throw to refuse an invalid command. */
   encode(command: Command): Uint8Array
   /** Checks the bytes, and throws if they are no valid command. Every peer decodes a command before it appends it to its log. */
   decode(bytes: Uint8Array): Command

@@ -268,7 +268,7 @@ function encodeRow<Value>(table: Table<Value>, value: Value): Uint8Array {
 
 /** @throws {RangeError} the key is too long. */
 function toRowKey({ name }: Table<unknown>, key: Key): RowKey {
-  const bytes = typeof key === 'string' ? Buffer.from(key) : key
+  const bytes = Buffer.from(key) // A copy, because the caller may use its buffer again.
   if (bytes.length > MAX_KEY_BYTES)
     throw new RangeError(`a key of the table ${name} has ${bytes.length} bytes; at most ${MAX_KEY_BYTES} fit`)
   return { table: name, key: bytes }

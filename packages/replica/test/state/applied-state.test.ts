@@ -47,6 +47,14 @@ describe('AppliedState', () => {
     expect([state.get(NOTES, Buffer.from('é')), state.get(NOTES, Uint8Array.of(0xe9))]).toEqual(['1', undefined])
   })
 
+  it('keeps the keys of a state machine that uses one buffer for all of them', async () => {
+    const { state } = await setUp()
+    const key = Uint8Array.of(0)
+    for (const byte of [1, 2]) state.transaction(() => state.set(NOTES, key.fill(byte), `${byte}`))
+    await state.write(NO_SYNC)
+    expect(await state.getMany(NOTES, [Uint8Array.of(1), Uint8Array.of(2)])).toEqual(['1', '2'])
+  })
+
   it('transaction() changes nothing if it throws', async () => {
     const { state, set } = await setUp()
     set('a', '#1')
