@@ -96,7 +96,7 @@ describe.concurrent('PinsetConsensus of one peer', () => {
     const { appliedIndex } = consensus.status()
     const read = consensus.state({ minRevision: appliedIndex + 10 })
     await expect(read).rejects.toBeInstanceOf(RevisionTimeoutError)
-    await expect(read).rejects.toMatchObject({ appliedIndex })
+    await expect(read).rejects.toThrow(`applied the log up to ${appliedIndex} `)
   })
 
   it('a signal ends the waiting, and the write still commits', async ({ onTestFinished }) => {
