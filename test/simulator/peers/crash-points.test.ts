@@ -6,7 +6,7 @@ import type { CrashPoint } from './disk-control.ts'
 import { simulatePeers } from './simulate.ts'
 import { calm, millisecond, second, type Swarm } from './swarm.ts'
 
-const events = 400
+const events = 500
 const seed = 2
 
 /** Mostly pins and compaction, and a pause after which a peer needs a snapshot. */
