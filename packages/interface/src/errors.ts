@@ -83,6 +83,9 @@ export class IncompleteDagError extends errorClass('IncompleteDagError', 'ERR_IN
 /** The IPFS node failed or could not be reached. */
 export class IpfsError extends errorClass('IpfsError', 'ERR_IPFS') {}
 
+/** A server outside of the cluster has failed, or has sent something wrong. The message names the server, and never a token. */
+export class SourceError extends errorClass('SourceError', 'ERR_SOURCE') {}
+
 /** The request is valid, but this peer does not have the feature, such as IPNS with the built-in node. Repeating it does not help. */
 export class NotImplementedError extends errorClass('NotImplementedError', 'ERR_NOT_IMPLEMENTED') {}
 

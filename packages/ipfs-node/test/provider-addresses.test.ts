@@ -1,6 +1,7 @@
+import { isPrivateHost } from '@pinset/sources'
 import { describe, expect, it } from 'vitest'
 
-import { checkAddresses, endpointToText, isPrivateHost } from '../src/routing/provider-addresses.ts'
+import { checkAddresses, endpointToText } from '../src/routing/provider-addresses.ts'
 import { NOBODY } from './test-servers.ts'
 
 async function check(addresses: readonly string[], allowsPrivate = false): Promise<unknown> {

@@ -4,10 +4,10 @@
  * Anybody can announce a provider. So a public source must not lead this node into its private network. DNS names are resolved once, here, and the dial
  * uses the checked IP address.
  */
-import { isPrivateIp } from '@libp2p/utils'
 import { type Endpoint, multiaddrToEndpoint } from '@pinset/libp2p'
+import { isPublicIp } from '@pinset/sources'
 import { lookup, resolveTxt } from 'node:dns/promises'
-import { BlockList, isIP } from 'node:net'
+import { isIP } from 'node:net'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
@@ -18,15 +18,6 @@ const DNS_TIMEOUT_MS = 5_000
 const lookups = pLimit(8)
 
 const SUFFIXES = { tcp: '', quic: '/quic-v1', ws: '/ws', wss: '/ws', https: '/http' }
-
-/** Only this range has public IPv6 addresses. The rest includes the ranges that contain an IPv4 address. */
-const GLOBAL_IPV6 = new BlockList()
-GLOBAL_IPV6.addSubnet('2000::', 3, 'ipv6')
-/** Multicast, and the IPv6 tunnels Teredo and 6to4. */
-const NOT_PUBLIC = new BlockList()
-NOT_PUBLIC.addSubnet('224.0.0.0', 4)
-NOT_PUBLIC.addSubnet('2001::', 32, 'ipv6')
-NOT_PUBLIC.addSubnet('2002::', 16, 'ipv6')
 
 export type CheckedAddresses =
   /** `host` of each endpoint is an IP address. Empty if no name could be resolved. */
@@ -50,21 +41,10 @@ export async function checkAddresses(
   return endpoints.length === 0 && hasPrivate ? { kind: 'private' } : { kind: 'usable', endpoints }
 }
 
-/** Whether the host of a URL is in a private network. Does not ask DNS, because the owner of a public name chooses the response. */
-export function isPrivateHost(hostname: string): boolean {
-  const host = hostname.replace(/^\[|\]$/g, '')
-  return isIP(host) === 0 ? /^[^.]+$|\.(?:localhost|local|lan|internal|home\.arpa)$/.test(host) : !isPublicIp(host)
-}
-
 /** The multiaddr of an endpoint with an IP address, without a peer id. */
 export function endpointToText({ kind, host, family, port, name }: Endpoint): string {
   const tls = kind === 'wss' || kind === 'https' ? `/tls${name === host ? '' : `/sni/${name}`}` : ''
   return `/ip${family}/${host}/${kind === 'quic' ? 'udp' : 'tcp'}/${port}${tls}${SUFFIXES[kind]}`
-}
-
-function isPublicIp(ip: string): boolean {
-  if (isIP(ip) === 4) return isPrivateIp(ip) === false && !NOT_PUBLIC.check(ip)
-  return GLOBAL_IPV6.check(ip, 'ipv6') && !NOT_PUBLIC.check(ip, 'ipv6')
 }
 
 /** The first IP address of each family. */

@@ -1,3 +1,8 @@
+import type { Libp2p, PeerId } from '@libp2p/interface'
+import { peerIdFromString } from '@libp2p/peer-id'
+import { multiaddr } from '@multiformats/multiaddr'
+import type { Logger } from '@pinset/interface'
+import { type Endpoint, QuicUnavailableError } from '@pinset/libp2p'
 /**
  * Finds nodes and gateways that have a block, with HTTP servers or the DHT, and connects to them.
  *
@@ -6,18 +11,14 @@
  * - Only a source in a private network may name private addresses.
  * - At most `MAX_CONNECTED` connections from searches stay open. The oldest is closed first.
  */
-import type { Libp2p, PeerId } from '@libp2p/interface'
-import { peerIdFromString } from '@libp2p/peer-id'
-import { multiaddr } from '@multiformats/multiaddr'
-import type { Logger } from '@pinset/interface'
-import { type Endpoint, QuicUnavailableError } from '@pinset/libp2p'
+import { isPrivateHost } from '@pinset/sources'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 import pLimit, { type LimitFunction } from 'p-limit'
 
 import type { Gateways } from '../bitswap/gateways.ts'
 import { toError } from '../errors.ts'
-import { checkAddresses, endpointToText, isPrivateHost } from './provider-addresses.ts'
+import { checkAddresses, endpointToText } from './provider-addresses.ts'
 import { findProviders, type Provider } from './routing-server.ts'
 
 const MAX_SEARCHES = 8
