@@ -185,6 +185,15 @@ groups:
           summary: >-
             {{ $labels.instance }} cannot write backups of the pinset. `pinset cluster status` on this machine gives the reason.
 
+      - alert: PinsetFollowFailed
+        expr: max by (job, follow) (pinset_follow_failed) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The follow {{ $labels.follow }} has had a problem for an hour, so its copy may be out of date. `pinset follow` shows the last success and the reason.
+
       - alert: PinsetCopiesDamaged
         expr: sum by (job, instance) (pinset_copies{state=~"damaged|missing"}) > 0
         for: 15m

@@ -49,6 +49,7 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
       await ask(name as keyof typeof REST)
   for (const name of ['recoverAll', 'rebalance', 'token', 'collectGarbage'] as const) await ask(name)
   await ask('has', '', JSON.stringify({ cids: [cid] }))
+  await ask('retry', '', JSON.stringify({ cids: [cid, cidOf('b')] }))
   await ask('verifyContent', `?cids=${cid}`)
   await ask('pin', `${cidOf('d')}?name=a&new-version=true`)
   const { id } = JSON.parse(await ask('rollback', '?name=a')) as { id: string }

@@ -7,6 +7,7 @@ import { rewriteSiteUrl } from './gateway/addresses.ts'
 import { CLUSTER_HANDLERS } from './rest/cluster.ts'
 import { CONTENT_HANDLERS } from './rest/content.ts'
 import { DOMAIN_HANDLERS } from './rest/domains.ts'
+import { FOLLOW_HANDLERS } from './rest/follows.ts'
 import { HEALTH_HANDLERS } from './rest/health.ts'
 import { PAGE_HANDLERS } from './rest/page.ts'
 import { PEER_HANDLERS } from './rest/peers.ts'
@@ -23,6 +24,7 @@ const REST_API: ApiDefinition = {
     ...PIN_HANDLERS,
     ...REQUEST_HANDLERS,
     ...DOMAIN_HANDLERS,
+    ...FOLLOW_HANDLERS,
     ...STATUS_HANDLERS,
     ...USAGE_HANDLERS,
     ...CONTENT_HANDLERS,

@@ -48,6 +48,12 @@ export class FakeCluster extends FakePinset implements Cluster {
     (method, details) => this.enter(method, details),
     () => (this.revision += 1),
   )
+  readonly follows: Cluster['follows'] = {
+    list: () => [],
+    add: async () => ({ revision: (this.revision += 1) }),
+    remove: async () => ({ revision: (this.revision += 1) }),
+  }
+  readonly retry: Cluster['retry'] = async (cids) => cids
   readonly domains = fakeDomains(
     (method, details) => this.enter(method, details),
     () => (this.revision += 1),

@@ -9,6 +9,7 @@ import { CLUSTER } from './commands/cluster.ts'
 import { COMPLETION, createCompleteCommand } from './commands/completion.ts'
 import { CONFIG } from './commands/config.ts'
 import { DU } from './commands/du.ts'
+import { FOLLOW_SOURCE, UNFOLLOW } from './commands/follow.ts'
 import { INIT } from './commands/init.ts'
 import { INVITATIONS, INVITE } from './commands/invite.ts'
 import { IPFS } from './commands/ipfs.ts'
@@ -54,7 +55,16 @@ const COMMON = {
 
 /** The help only names these commands, so that it fits on a screen. */
 const RARE = {
-  'files:': { cat: CAT, diff: DIFF, du: DU, link: LINK, pin: PIN_GROUP, unpublish: UNPUBLISH },
+  'files:': {
+    cat: CAT,
+    diff: DIFF,
+    du: DU,
+    link: LINK,
+    pin: PIN_GROUP,
+    unpublish: UNPUBLISH,
+    follow: FOLLOW_SOURCE,
+    unfollow: UNFOLLOW,
+  },
   'machines:': { peers: PEERS, invitations: INVITATIONS, id: ID, leave: LEAVE, version: VERSION },
   'operation:': { watch: WATCH, verify: VERIFY, retry: RETRY, rebalance: REBALANCE, state: STATE, ipfs: IPFS },
   'system:': { config: CONFIG, service: SERVICE, completion: COMPLETION, lead: LEAD },

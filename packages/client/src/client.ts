@@ -39,6 +39,7 @@ import type {
   Visibility,
   Written,
 } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
 
 import type { Operation } from './operation.ts'
 import type {
@@ -272,6 +273,8 @@ export interface PinCalls {
    * Lets the peers retry a failed pin now. Returns the status without waiting for the content. Needs the scope `pin`.
    */
   recover(cid: CidInput, options?: AbortOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
+  /** Lets the peers look for the content of up to 512 pins now. With `dryRun`, it only asks. @returns the CIDs that have no verified copy yet. */
+  retry(cids: readonly CidInput[], options?: AbortOptions & { readonly dryRun?: boolean }): Promise<readonly CID[]>
   /** Like `recover`, for all failed pins. Needs the scope `pin`. */
   recoverAll(options?: AbortOptions & { readonly local?: boolean }): Operation<GlobalPinInfo>
 }

@@ -150,6 +150,7 @@ function pinCalls(http: Http): PinCalls {
       statusAll: (options) => http.jsonLines(REST.statusAll, { ...options, allPeers: options?.filter && true }),
     },
     recover: (cid, options) => http.value(REST.recover, { ...options, cid }),
+    retry: async (cids, options) => (await http.value(REST.retry, options, { cids: cids.map(toCid) })).cids,
     recoverAll: (options) => createOperation(http.lines(REST.recoverAll, options)),
   }
 }
@@ -174,6 +175,9 @@ function requestCalls(http: Http): RequestCalls {
     rmRequest: (id, options) => http.call(REST.rmRequest, { ...options, id }).then(asRequest),
     prune: (name, options) => createOperation(http.lines(REST.prune, { ...options, name })),
     rollback: (name, options) => http.call(REST.rollback, { ...options, name }).then(asRequest),
+    follows: (options) => http.lines(REST.follows, options),
+    addFollow: (follow, options) => http.write(REST.addFollow, { ...options }, follow),
+    rmFollow: (name, options) => http.write(REST.rmFollow, { ...options, name }),
     domains: (filters) => http.lines(REST.domains, filters),
     publish: (name, options) => http.call(REST.publish, { ...options, name }).then(asDomain),
     unpublish: (domain, options) => http.call(REST.unpublish, { ...options, domain }).then(asDomain),

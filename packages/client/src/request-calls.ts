@@ -1,14 +1,17 @@
-/** The methods of the client for pin requests, names, versions and domains. */
+/** The methods of the client for pin requests, names, versions, domains and follows. */
 import type {
   AbortOptions,
   DomainResult,
   DomainStatus,
+  FollowStatus,
   ListedName,
   ListedRequest,
+  NewFollow,
   ReadOptions,
   RequestChange,
   RequestResult,
   VersionOptions,
+  Written,
 } from '@pinset/interface'
 
 import type { Operation } from './operation.ts'
@@ -131,4 +134,15 @@ export interface RequestCalls {
    * @throws {NotFoundError} when the domain is not published.
    */
   unpublish(domain: string, options?: AbortOptions): Promise<DomainResult>
+  /** Lists the follows by name, each with its last success and its problem. Needs the scope `admin`. */
+  follows(options?: AbortOptions): AsyncIterable<FollowStatus>
+  /**
+   * Makes the cluster keep a copy of a name or a list, as `Follows.add` does. A write; needs the scope `admin`.
+   *
+   * @throws {SourceError} {NotFoundError} when the source cannot be read now.
+   * @throws {RefusedError} when the name is in use.
+   */
+  addFollow(follow: NewFollow, options?: AbortOptions): Promise<Written>
+  /** Ends a follow. Its pins stay. A write; needs the scope `admin`. @throws {NotFoundError} */
+  rmFollow(name: string, options?: AbortOptions): Promise<Written>
 }

@@ -27,7 +27,7 @@ import { explainNoLeader, logPinAgain } from './pins/pin-again.ts'
 import { pinMany } from './pins/pin-many.ts'
 import { checkCid, checkPinOptions, checkReplication, validatePinRequest } from './pins/validate-pin.ts'
 import { askMembers, type MemberResponse } from './rpc/ask-members.ts'
-import { COLLECT_GARBAGE, RECOVER, VERIFY } from './rpc/methods.ts'
+import { COLLECT_GARBAGE, RECOVER, RETRY, splitList, VERIFY } from './rpc/methods.ts'
 import { summarizeCopies } from './status/count-copies.ts'
 import { listStatuses } from './status/pin-status.ts'
 import { unpinAfter } from './versions/cluster-versions.ts'
@@ -63,6 +63,14 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit): C
       // The status shows which members could not be asked.
       await askAll(RECOVER, cid, null, options)
       return await status(cid, options)
+    },
+    async retry(all, { dryRun = false, signal } = {}) {
+      const findLacking = async (cids: typeof all): Promise<typeof all> => {
+        const responses = await askMembers(components.rpc, selectMembers({}), RETRY, { cids, dryRun }, { signal })
+        return cids.filter((_, at) => !responses.some(({ response }) => response?.[at]))
+      }
+      for (const cid of all) checkCid(cid)
+      return (await Promise.all(splitList(all).map(findLacking))).flat()
     },
     content: components.ipfs,
     collectGarbage: (options) => askAll(COLLECT_GARBAGE, null, { blocks: 0, cids: [], freedBytes: null }, options),

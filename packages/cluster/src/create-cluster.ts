@@ -10,8 +10,9 @@ import type { ClusterComponents, ClusterInit } from './components.ts'
 import { clusterDomains } from './domains/cluster-domains.ts'
 import { ServedVersions } from './domains/served-versions.ts'
 import { EventFeed } from './events/event-feed.ts'
+import { ClusterFollows } from './follows/cluster-follows.ts'
 import { handleMemberRequests } from './member-requests.ts'
-import { Alerts, findIpfsProblems, type Problem } from './monitor/alerts.ts'
+import { Alerts, findFollowProblems, findIpfsProblems, type Problem } from './monitor/alerts.ts'
 import { withLinks } from './monitor/links.ts'
 import { clusterVisibility } from './privacy/content-visibility.ts'
 import { clusterVersions } from './versions/cluster-versions.ts'
@@ -27,6 +28,8 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
   const feed = new EventFeed(components)
   const served = new ServedVersions(components)
   const pin: Cluster['pin'] = (...write) => pins.pin(...write)
+  const versions = clusterVersions({ ...components, pin })
+  const follows = new ClusterFollows({ ...components, cluster: { ...pins, ...versions } }, init.peerId)
   const alerts = new Alerts()
   const findProblems = (): readonly Problem[] => {
     const own = { ...init, ipfsError: watch.error ?? '', pins: tracker.damage }
@@ -37,20 +40,22 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
   return {
     async start() {
       ends.push(...handleMemberRequests(components, init), ...served.followPinset())
-      await feed.start()
+      await Promise.all([feed.start(), follows.start()])
       alerts.observe(consensus.status(), Date.now())
       ends.push(consensus.events.on('status:change', (status) => alerts.observe(status, Date.now())))
       ends.push(ipfsConnections.onAlert((alert) => alerts.add(alert)))
-      const observeProblems = (): void => alerts.observeProblems(findProblems(), Date.now())
+      const observeProblems = (): void =>
+        alerts.observeProblems([...findProblems(), ...findFollowProblems(follows.list(), init.peerId)], Date.now())
       ends.push(reports.onReport(observeProblems), watch.onCheck(observeProblems))
     },
     async stop() {
-      await feed.stop()
+      await Promise.all([feed.stop(), follows.stop()])
       for (const end of ends.splice(0)) end()
     },
     ...clusterPeers(components, init),
     ...pins,
-    ...clusterVersions({ ...components, pin }),
+    ...versions,
+    follows,
     ...clusterVisibility(components, init.peerId),
     domains: clusterDomains({ consensus, pin, served }),
     invitations,
@@ -63,6 +68,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
       const ipfsProblems = findProblems().map(({ peerId, message }) => ({ peerId, message }))
       return {
         ...withLinks(consensus.status(), dialer),
+        ...(consensus.follows().size > 0 && { follows: follows.list() }),
         ...(backups.status && { backup: backups.status }),
         ...(ipfsConnections.all.length > 0 && { ipfsDisconnections: ipfsConnections.all }),
         ...(ipfsProblems.length > 0 && { ipfsProblems }),

@@ -19,6 +19,7 @@ import {
   PUBLIC_PARENT,
   REBALANCE,
   RECOVER,
+  RETRY,
   STATUS,
   TRANSFER,
   UNFINISHED,
@@ -51,6 +52,7 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     // Nobody can read the copies of a node that does not work.
     rpc.handle(COMPLETE, async (cids) => (components.watch.error === null ? await tracker.complete(cids) : [])),
     rpc.handle(RECOVER, (cid) => tracker.recover(cid).then(() => null)),
+    rpc.handle(RETRY, ({ cids, dryRun }, { signal }) => tracker.retry(cids, dryRun, signal)),
     rpc.handle(COLLECT_GARBAGE, (_, { signal }) =>
       tracker.guardCollection(() => ipfs.collectGarbage({ signal }), signal),
     ),

@@ -1,10 +1,12 @@
 import type {
+  AbortOptions,
   ClusterStatus,
   Committed,
   Consensus,
   ConsensusEvents,
   Domain,
   DomainChange,
+  FollowChange,
   FoundPins,
   PinManyOptions,
   PinOutcome,
@@ -14,13 +16,13 @@ import type {
   PinUpdate,
   PinWriteOptions,
   ReadOptions,
+  StoredFollow,
   UnappliedEntries,
   UnpinOutcome,
   UnpinWriteOptions,
   UserChange,
   UserDirectory,
   UserOutcome,
-  AbortOptions,
 } from '@pinset/interface'
 import { Replica, type ReplicaComponents, type ReplicaInit } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
@@ -31,6 +33,7 @@ import { expiry } from './expiry.ts'
 import type { CommandOutcome } from './machine/apply-command.ts'
 import type { Allocate } from './machine/complete-pin.ts'
 import { DOMAINS } from './machine/domain-table.ts'
+import { FOLLOWS } from './machine/follow-table.ts'
 import { type Admit, createPinsetMachine } from './machine/machine.ts'
 import { recordOfRow } from './machine/pin-row.ts'
 import { PINS } from './machine/pin-table.ts'
@@ -117,6 +120,14 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
 
   domains(): ReadonlyMap<string, Domain> {
     return this.all(DOMAINS)
+  }
+
+  async logFollowChange(change: FollowChange, options: AbortOptions = {}): Promise<Committed<UserOutcome>> {
+    return await this.#write({ kind: 'follow', change }, options)
+  }
+
+  follows(): ReadonlyMap<string, StoredFollow> {
+    return this.all(FOLLOWS)
   }
 
   async unapplied(): Promise<UnappliedEntries> {

@@ -48,6 +48,8 @@ class Affected {
       case 'user':
         if (request.change.kind === 'rm-user') this.#change({ kind: 'user', name: request.change.name })
         return
+      case 'follow':
+        return
       case 'domain': {
         const { change } = request
         return this.#change({ kind: 'domain', host: change.kind === 'publish' ? change.domain.domain : change.domain })

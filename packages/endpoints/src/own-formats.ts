@@ -5,7 +5,9 @@ import {
   type ContentVisibility,
   type CopyCounts,
   type CreatedInvitation,
+  type FollowStatus,
   type Invitation,
+  type MemberSettingsChange,
   type OpenInvitation,
   type PeerIdentity,
   type PinListProgress,
@@ -13,12 +15,11 @@ import {
   type RebalancePlan,
   type RemovalProgress,
   type ReplicationFactors,
-  type MemberSettingsChange,
   VOTE_SETTINGS,
 } from '@pinset/interface'
 import * as z from 'zod/mini'
 
-import { cid, integer, peerId, peerIds, status, text, texts, unixTime } from './fields.ts'
+import { cid, integer, peerId, peerIds, status, text, texts, time, unixTime } from './fields.ts'
 import { convert, format, type Json, message, omitEmpty, optional, renamed } from './format.ts'
 import { PIN, PROGRESS } from './formats.ts'
 
@@ -99,6 +100,17 @@ const MEMBER_LINK = z.object({
   problem: optional(text),
 })
 
+/** A follow without its token, and the result of its polls. */
+export const FOLLOW: Json<FollowStatus> = message('Follow', {
+  name: text,
+  source: text,
+  every_ms: integer,
+  keep: integer,
+  keep_removed_ms: integer,
+  last_success: ['lastSuccessMs', time],
+  problem: text,
+})
+
 /** The cluster as one peer sees it. Times are Unix milliseconds. */
 export const CLUSTER_STATUS: Json<ClusterStatus> = message('ClusterStatus', {
   clusterId: z.nullable(text),
@@ -123,6 +135,7 @@ export const CLUSTER_STATUS: Json<ClusterStatus> = message('ClusterStatus', {
   secretIsChanging: z.boolean(),
   haltedReason: omitEmpty(z.nullable(text), null),
   backup: optional(z.object({ lastMs: z.nullable(integer), failure: z.nullable(text) })),
+  follows: optional(z.array(FOLLOW.schema)),
   ipfsDisconnections: optional(z.array(z.object({ peerIds, message: text }))),
   ipfsProblems: optional(z.array(z.object({ peerId, message: text }))),
 })

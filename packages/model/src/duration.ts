@@ -35,3 +35,9 @@ export function parseDuration(text: string): number {
   if (!Number.isSafeInteger(milliseconds)) throw new InvalidRequestError(`duration too long: ${text}`)
   return text.startsWith('-') && milliseconds !== 0 ? -milliseconds : milliseconds
 }
+
+/** Writes a duration in the largest unit that needs no fraction, such as `90m`. */
+export function durationText(milliseconds: number): string {
+  const unit = ['d', 'h', 'm', 's'].find((each) => milliseconds % (UNIT_MS[each] ?? 1) === 0) ?? 'ms'
+  return `${milliseconds / (UNIT_MS[unit] ?? 1)}${unit}`
+}

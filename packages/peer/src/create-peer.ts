@@ -211,7 +211,8 @@ async function startAboveConsensus(
   const publicContent = new PublicContent({ ...shared, content: ipfs, roots, removal })
   const awayCopies = new AwayCopies(shared)
   const all = { ...shared, tracker, users, invitations, secret, backups, privateContent, publicContent, awayCopies }
-  const metrics: Cluster['metrics'] = (options) => metricsText(all, { ...self, directory: directory.path }, options)
+  const metrics: Cluster['metrics'] = (options) =>
+    metricsText({ ...all, follows: cluster.clusterStatus().follows }, { ...self, directory: directory.path }, options)
   const cluster = createCluster({ ...all, metrics, freeLogBytes: () => freeBytesOf(directory.consensus) }, self)
   // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
   const parts = [

@@ -20,7 +20,7 @@ type Decision = 'hides' | 'pins' | 'refuses'
 const DECISIONS: Readonly<Record<ApiName, Partial<Record<Decision, string>>>> = {
   api: {
     hides: `
-      unpin unpinIpfsPath unpinIpnsPath unpinIpldPath pinIpnsPath setVisibility visibility pins countPins getPin statusAll status recover recoverAll
+      unpin unpinIpfsPath unpinIpnsPath unpinIpldPath pinIpnsPath setVisibility visibility pins countPins getPin statusAll status recover retry recoverAll
       usage exportRequests requests names changeRequest rmRequest prune rollback domains file signedFile list blocks
       id version peers cluster verify copies events graph alerts bandwidth monitorNames monitorMetric me token`,
     pins: 'pin pinIpfsPath pinIpldPath pinMany add has',

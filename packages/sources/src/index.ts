@@ -2,3 +2,5 @@
 export { request } from './network/http.ts'
 export { isPrivateHost, isPublicIp } from './network/private-hosts.ts'
 export { linkedBlocks, WrongBlockError } from './network/linked-blocks.ts'
+export { copyContent, type Destination, type PinToCopy } from './services/copy-content.ts'
+export { openSource, type Source } from './services/open-source.ts'

@@ -168,6 +168,7 @@ export class PinsetModel {
       case 'update-many':
         for (const update of request.updates.filter(isUnchanged)) this.#update(operation, update)
         return
+      case 'follow':
       case 'domain':
         return
       case 'user':

@@ -36,6 +36,9 @@ export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User
     get users() {
       return needsAdmin()
     },
+    get follows() {
+      return needsAdmin()
+    },
     domains: ownDomains(owned),
     visibility: (cid, options) => ownVisibility(owned, cid, options),
     newSecret: needsAdmin,
@@ -44,7 +47,7 @@ export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User
     traffic: () => cluster.traffic(),
     ready: (options) => cluster.ready(options),
     clusterStatus() {
-      const status = cluster.clusterStatus()
+      const { follows: _follows, ...status } = cluster.clusterStatus()
       return { ...status, members: withoutCounts(status.members) }
     },
     metrics: () => Promise.reject(needsAllPins()),
@@ -92,6 +95,13 @@ function pinMethods(owned: Owned, mayChange: boolean): ClusterPins {
     status: (cid, options) => ownStatus(owned, cid, options),
     statusAll: (filter) => ownStatuses(owned, filter),
     recover: (cid, options) => recoverOwn(owned, cid, options),
+    async retry(cids, options) {
+      const { records } = await findOwn(owned, cids, options)
+      return await cluster.retry(
+        cids.filter((_, at) => records[at] !== undefined),
+        options,
+      )
+    },
     copies: async (options) => (await countOwn(owned, options)).copies,
     verify: async (options) => ({ ...(await cluster.verify(options)), pins: await countOwnPins(owned, options) }),
     content: ownContent(owned, mayChange),

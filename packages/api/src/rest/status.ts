@@ -37,6 +37,8 @@ export const STATUS_HANDLERS: Handlers<typeof STATUS> = {
     return json(info, info)
   },
 
+  retry: async ({ cluster, body, query, signal }) =>
+    json({ cids: await cluster.retry(body.cids, { ...query, signal }) }),
   recoverAll: ({ cluster, query, signal }) => lines(recoverAll(cluster, { signal, local: query.local === true })),
 }
 

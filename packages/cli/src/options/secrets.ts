@@ -7,6 +7,10 @@ import type { Io } from '../io.ts'
 /** A swarm key file has about 100 bytes, an invitation at most a few thousand. */
 const MAX_SECRET_BYTES = 65_536
 
+export const TOKEN_FILE_OPTION = {
+  '--token-file <file>': 'file with the token of the source, or with NAME:PASSWORD; - is standard input',
+} as const
+
 /** Other users of this machine can read a command line. So the invitation may also come from a file or standard input. */
 export async function invitationFrom(text: string, io: Io): Promise<string> {
   return text.startsWith('pinset1') ? text : await textFrom(text, io, 'invitation')

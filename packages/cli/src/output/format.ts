@@ -9,7 +9,16 @@ import type {
   PinCounts,
   ReplicationFactors,
 } from '@pinset/interface'
-import { bytesText, countText, linkSentences, nameOf, numberText, ownerToName, silentNames } from '@pinset/model'
+import {
+  bytesText,
+  countText,
+  followText,
+  linkSentences,
+  nameOf,
+  numberText,
+  ownerToName,
+  silentNames,
+} from '@pinset/model'
 
 type NamedPeer = Parameters<typeof nameOf>[0]
 
@@ -160,6 +169,7 @@ export function clusterText(status: ClusterStatus): string {
     ...[...(status.ipfsDisconnections ?? []), ...(status.ipfsProblems ?? [])].map(
       ({ message }) => `ipfs    ${message}`,
     ),
+    ...(status.follows ?? []).map((follow) => `follow  ${followText(follow, dateText)}`),
     'members',
     ...status.members.map((member) => {
       const match = member.matchIndex === null ? '' : ` | match ${member.matchIndex}`

@@ -1,6 +1,6 @@
 /** Remembers when other members stopped answering, and other alerts. */
-import type { Alert, ClusterStatus, PeerId, PinCounts } from '@pinset/interface'
-import { damageText, findSharedNodes, isSpare, nameOf, sharedNodeText } from '@pinset/model'
+import type { Alert, ClusterStatus, FollowStatus, PeerId, PinCounts } from '@pinset/interface'
+import { damageText, findSharedNodes, followText, isSpare, nameOf, sharedNodeText } from '@pinset/model'
 
 const MAX_ALERTS = 1000
 
@@ -14,7 +14,8 @@ interface NodeState {
   readonly pins: Pick<PinCounts, 'damaged' | 'missing'>
 }
 
-export type Problem = Required<Omit<Alert, 'triggeredMs'>>
+/** A problem with the same `key` causes no further alert, even if its message changes. */
+export type Problem = Required<Omit<Alert, 'triggeredMs'>> & { readonly key?: string }
 
 export class Alerts {
   readonly #alerts: Alert[] = []
@@ -35,7 +36,9 @@ export class Alerts {
   /** Adds an alert when a member begins to have damaged or missing copies, and one for each reason why its node does not work. */
   observeProblems(present: readonly Problem[], nowMs: number): void {
     // The text about damage changes with the number of copies.
-    const problems = new Map(present.map((each) => [each.kind === 'copies' ? each.peerId : each.message, each]))
+    const problems = new Map(
+      present.map(({ key, ...each }) => [key ?? (each.kind === 'copies' ? each.peerId : each.message), each]),
+    )
     for (const [key, problem] of problems) if (!this.#problems.has(key)) this.add({ ...problem, triggeredMs: nowMs })
     this.#problems = new Set(problems.keys())
   }
@@ -68,4 +71,15 @@ export function findIpfsProblems(states: readonly NodeState[]): readonly Problem
     problems.push({ peerId: (sharing.at(-1) as NodeState).peerId, kind: 'ipfs', message })
   }
   return problems
+}
+
+export function findFollowProblems(follows: readonly FollowStatus[], peerId: PeerId): readonly Problem[] {
+  const timeText = (timeMs: number): string => new Date(timeMs).toISOString()
+  const failing = follows.filter(({ problem }) => problem !== '')
+  return failing.map((each) => ({
+    peerId,
+    kind: 'follow',
+    key: `follow ${each.name}`,
+    message: followText(each, timeText),
+  }))
 }

@@ -179,6 +179,9 @@ export const CHANGES = declareCall('tracker.changes', z.object({ after: count })
 
 export const RECOVER = declareCall('tracker.recover', cid, z.null())
 
+/** See `PinTracker.retry`. */
+export const RETRY = declareCall('tracker.retry', z.object({ cids, dryRun: z.boolean() }), batch(z.boolean()))
+
 /** CIDs that the member still has to pin or unpin, in order. A list with fewer than `MAX_UNFINISHED` CIDs is the last one. */
 export const UNFINISHED = declareCall(
   'tracker.unfinished',

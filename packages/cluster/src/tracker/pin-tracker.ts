@@ -285,6 +285,23 @@ export class PinTracker implements Startable {
     if (record !== undefined && row !== undefined && row.mode !== null) await verifier.checkNow(record.pin)
   }
 
+  /** Begins the work again for those of the pins that lack a verified copy here, unless `dryRun` is set. @returns whether each CID has one. */
+  async retry(cids: readonly CID[], dryRun: boolean, signal: AbortSignal): Promise<readonly boolean[]> {
+    const { consensus, jobs, table } = this.#parts
+    const arePinned = (await this.#table.find(cids)).map((row) => row?.status === 'pinned')
+    if (dryRun) return arePinned
+    const { records } = await consensus.find(
+      cids.filter((_, at) => !arePinned[at]),
+      { signal },
+    )
+    const waiting = records.filter((record) => record !== undefined)
+    this.pace.hurry()
+    await table.begin(
+      waiting.map((record) => ({ cid: record.pin.cid, queue: jobs.firstQueue(record), search: 'unknown' })),
+    )
+    return arePinned
+  }
+
   /** Reads and repairs the copies of these pins, or of all pins. The statuses show the result. May take hours. */
   async verify(cids: readonly CID[], signal: AbortSignal): Promise<PeerContentCheck> {
     return await this.#parts.verifier.verifyAll(cids, signal)

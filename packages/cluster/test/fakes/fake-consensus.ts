@@ -247,6 +247,14 @@ export class FakeConsensus implements Consensus {
     return { outcome: { kind: 'refused', reason: 'this fake has no domains' }, revision: this.#revision }
   }
 
+  async logFollowChange(): Promise<Committed<UserOutcome>> {
+    return { outcome: { kind: 'refused', reason: 'this fake has no follows' }, revision: this.#revision }
+  }
+
+  follows(): ReadonlyMap<string, never> {
+    return new Map<string, never>()
+  }
+
   domains(): ReadonlyMap<string, never> {
     return new Map<string, never>()
   }

@@ -64,6 +64,7 @@ export function listCids(request: PinsetRequest): readonly CID[] {
       return request.updates.map(({ cid }) => cid)
     case 'user':
     case 'domain':
+    case 'follow':
       return []
   }
 }

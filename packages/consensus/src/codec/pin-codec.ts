@@ -21,6 +21,7 @@ import * as z from 'zod'
 
 import { domainChange } from './domain-codec.ts'
 import { cids, optional, origins, owner, pinRequestId } from './fields.ts'
+import { followChange } from './follow-codec.ts'
 import { userChange } from './user-codec.ts'
 
 /** A request in a command. With `createdMs` 0, the machine chooses the time. Until the leader has chosen the allocations, they are the holders. */
@@ -200,6 +201,7 @@ export const pinsetRequest = field.oneof({
   'update-many': z.object({ updates }),
   user: ['change', userChange],
   domain: ['change', domainChange],
+  follow: ['change', followChange],
 })
 export const encodePinsetRequest = createCodec('request', pb.PinsetRequest, pinsetRequest).encode
 export type PinsetRequest = ValueOf<typeof pinsetRequest>

@@ -12,6 +12,7 @@ import { crc32 } from 'node:zlib'
 import { listCids, type PinsetCommand } from '../codec/command-codec.ts'
 import type { KeyedOutcome, OperationOutcome, PinsetRequest } from '../codec/pin-codec.ts'
 import { changeDomain } from './domain-table.ts'
+import { changeFollow } from './follow-table.ts'
 import { lookUpKey, passTime, rememberKey } from './idempotency-table.ts'
 import { PinWriter } from './pin-table.ts'
 import { REFUSALS } from './refusals.ts'
@@ -43,6 +44,7 @@ export function applyCommand(
   const known = idempotency && lookUpKey(rows, idempotency)
   if (known !== null) return known
   if (request.kind === 'domain') return changeDomain(rows, request.change)
+  if (request.kind === 'follow') return changeFollow(context, request.change)
   if (request.kind === 'user') return changeUsers(rows, request.change, timeMs)
   const pins = new PinWriter(command, context, onChange)
   if (request.kind !== 'pin' && request.kind !== 'unpin') return changeMany(pins, request, command.ifModifiedIndex)

@@ -1,4 +1,4 @@
-/** The pinset as a state machine: LogPin, LogUnpin, and the changes of users and domains. */
+/** The pinset as a state machine: LogPin, LogUnpin, and the changes of users, domains and follows. */
 import { type PinRequest, type PinsetChange, RefusedError } from '@pinset/interface'
 import type { PrepareContext, StateMachine } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
@@ -8,6 +8,7 @@ import { OPERATION_VERSION } from '../codec/limits.ts'
 import { applyCommand, type CommandOutcome, NAMES } from './apply-command.ts'
 import { type Allocate, completePins } from './complete-pin.ts'
 import { DOMAINS } from './domain-table.ts'
+import { FOLLOWS } from './follow-table.ts'
 import { checkRoomForKey, EXPIRIES, EXPIRY_QUEUE, IDEMPOTENCY_KEYS } from './idempotency-table.ts'
 import { OWNERS } from './owner-table.ts'
 import { PINS } from './pin-table.ts'
@@ -33,7 +34,7 @@ export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMa
   const { onChange = () => {} } = options
   return {
     version: OPERATION_VERSION,
-    tables: [PINS, TOTALS, NAMES, OWNERS, USERS, DOMAINS, IDEMPOTENCY_KEYS, EXPIRIES, EXPIRY_QUEUE],
+    tables: [PINS, TOTALS, NAMES, OWNERS, USERS, DOMAINS, FOLLOWS, IDEMPOTENCY_KEYS, EXPIRIES, EXPIRY_QUEUE],
     ...commandCodec,
     keys: ({ request }) => listCids(request).map((cid) => [PINS, cid.bytes]),
     prepare: (command, context) => prepareCommand(command, context, options),

@@ -13,6 +13,7 @@ export const REFUSALS = Object.freeze({
   unknownUser: 'there is no user with this name',
   domainInUse: 'the domain serves another name',
   unknownDomain: 'the domain is not published',
+  unknownFollow: 'the follow has ended or changed',
 })
 
 export function refused(reason: string): { readonly kind: 'refused'; readonly reason: string } {

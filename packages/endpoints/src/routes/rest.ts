@@ -30,6 +30,7 @@ import {
 import { STATUS_FILTER } from '../status-filter.ts'
 import { cidFromText, toCid } from '../values.ts'
 import { PEERS, CLUSTER, HEALTH, PAGE } from './rest-cluster.ts'
+import { FOLLOWS } from './rest-follows.ts'
 import { DOMAINS, REQUESTS, USAGE } from './rest-requests.ts'
 import { USERS } from './rest-users.ts'
 
@@ -49,6 +50,7 @@ const BLOCK_CIDS = parsedText(
   },
   (cids) => cids.map(toCid).map(cidText).join(','),
 )
+const CIDS = format(z.object({ cids: cidList(MAX_CIDS_ASKED) }))
 const LOCAL = { local: about('Ask only this peer', FLAG) }
 
 const PIN_QUERY = {
@@ -187,6 +189,13 @@ export const STATUS = {
     query: LOCAL,
     response: json(PIN_STATUS),
   }),
+  retry: post('/pins/retry', {
+    summary: `Look for the content of up to ${MAX_CIDS_ASKED} pins now. The response has those without any verified copy`,
+    scope: 'add',
+    query: { 'dry-run': about('Only report what would change', FLAG) },
+    body: CIDS,
+    response: json(CIDS),
+  }),
   recoverAll: post('/pins/recover', {
     summary: 'Try every failed pin again',
     scope: 'add',
@@ -231,7 +240,7 @@ export const CONTENT = {
     isReadOnly: true,
     deadline: 'none',
     query: { blocks: about('Ask only for the first block of each DAG', FLAG) },
-    body: format(z.object({ cids: cidList(MAX_CIDS_ASKED) })),
+    body: CIDS,
     response: lines(format(z.object({ has: z.readonly(z.array(z.boolean())) }))),
   }),
   file: get('/ipfs/*', { ...FILE, summary: 'A file, a directory or a web page; also as an archive', scope: 'read' }),
@@ -281,6 +290,7 @@ export const SECTIONS = {
   Pins: PINS,
   'Requests, names and versions': REQUESTS,
   Domains: DOMAINS,
+  Follows: FOLLOWS,
   Status: STATUS,
   Sizes: USAGE,
   'Files and folders': CONTENT,
@@ -296,6 +306,7 @@ export const REST = {
   ...PINS,
   ...REQUESTS,
   ...DOMAINS,
+  ...FOLLOWS,
   ...STATUS,
   ...USAGE,
   ...CONTENT,

@@ -6,6 +6,7 @@ import type { ClusterEvent, WatchOptions } from '../events.ts'
 import type { Invitations } from '../invitation.ts'
 import type { AbortOptions, ReadOptions, RemoveOptions, WriteOptions, Written } from '../options.ts'
 import type { MultiaddrText, PeerId, ReplicationFactors } from '../peer.ts'
+import type { Follows } from '../pins/follow.ts'
 import type { PinRequest, PinWriteOptions, UnpinOptions } from '../pins/pin-request.ts'
 import type { PinOptions } from '../pins/pin.ts'
 import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.ts'
@@ -75,8 +76,8 @@ export interface Alert {
   readonly triggeredMs: number
   /** Only for an `IpfsDisconnection`, and with `kind`. */
   readonly message?: string
-  /** `copies`: the member has damaged or missing copies. `ipfs`: its IPFS node does not work, or another member uses it too. */
-  readonly kind?: 'copies' | 'ipfs'
+  /** `copies`: the member has damaged or missing copies. `ipfs`: its IPFS node does not work, or another member uses it too. `follow`: a source fails. */
+  readonly kind?: 'copies' | 'ipfs' | 'follow'
 }
 
 /** What is left to do before a peer can be removed. */
@@ -327,6 +328,15 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
   statusAll(filter?: StatusFilter): AsyncIterable<GlobalPinInfo>
   /** Lets the members retry a failed pin now, and verify a complete copy. Waits up to two seconds for the result. */
   recover(cid: CID, options?: AbortOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
+  /**
+   * Lets the members look for the missing content of these pins now, for example after an upload of their blocks. With `dryRun`, it only asks.
+   *
+   * @returns the CIDs of which no responding member has a verified copy yet.
+   */
+  retry(
+    cids: readonly CID[],
+    options?: AbortOptions & { readonly dryRun?: boolean | undefined },
+  ): Promise<readonly CID[]>
 
   /**
    * Returns a stream that imports content into the IPFS node of this peer while the caller reads it. Does not pin the
@@ -359,6 +369,7 @@ export interface Cluster extends ClusterPeers, ClusterPins, ClusterVersions, Clu
   readonly invitations: Invitations
   readonly users: Users
   readonly domains: Domains
+  readonly follows: Follows
   /** The version of Pinset, such as `0.1.0`. */
   version(): string
   /** The latest alerts since this peer was started, the oldest first. */

@@ -5,6 +5,7 @@ import type { Domain, DomainChange } from '../domain.ts'
 import type { PinsetChange } from '../events.ts'
 import type { AbortOptions, PinManyOptions, ReadOptions } from '../options.ts'
 import type { PeerId } from '../peer.ts'
+import type { FollowChange, StoredFollow } from '../pins/follow.ts'
 import type {
   IndexedRequest,
   OwnerUsage,
@@ -186,6 +187,10 @@ export interface Consensus extends Replication {
   logDomainChange(change: DomainChange, options?: AbortOptions): Promise<Committed<UserOutcome>>
   /** The domains in the applied state, by host name. Reads only memory. */
   domains(): ReadonlyMap<string, Domain>
+  /** Adds, changes or removes a follow, like `logDomainChange`. @returns the outcome `refused` if the follow to change does not exist. */
+  logFollowChange(change: FollowChange, options?: AbortOptions): Promise<Committed<UserOutcome>>
+  /** The follows in the applied state, by name, with their tokens. Reads only memory. A change replaces the map. */
+  follows(): ReadonlyMap<string, StoredFollow>
   /** The changes that this peer may have lost from its state in a crash. Needs no quorum. Only the first call reads the log. */
   unapplied(): Promise<UnappliedEntries>
   /** Reads the pins of these CIDs at one revision, as new as the options require. @throws the same errors as `state`. */

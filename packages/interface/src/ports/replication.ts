@@ -2,6 +2,7 @@
 import type { AbortOptions, RemoveOptions, Startable, Written } from '../options.ts'
 import type { MemberStatus } from '../peer.ts'
 import type { Membership, MembershipAt, MultiaddrText, PeerId, ReplicationFactors, SettingsChange } from '../peer.ts'
+import type { FollowStatus } from '../pins/follow.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
 import type { Visibility } from '../visibility.ts'
 
@@ -68,6 +69,8 @@ export interface ClusterStatus {
   readonly haltedReason: string | null
   /** Missing if this peer writes no backups. */
   readonly backup?: BackupStatus
+  /** Missing if there are none, or if the caller sees only the pins of one owner. */
+  readonly follows?: readonly FollowStatus[]
   /** Missing if there are none. */
   readonly ipfsDisconnections?: readonly IpfsDisconnection[]
   /** Missing if there are none. Those of other members may be ten seconds old. */

@@ -12,7 +12,15 @@ import {
   type PinTracker,
   withLinks,
 } from '@pinset/cluster'
-import type { AbortOptions, ClusterStatus, Consensus, PeerId, PinCounts, PinStatus } from '@pinset/interface'
+import type {
+  AbortOptions,
+  ClusterStatus,
+  Consensus,
+  FollowStatus,
+  PeerId,
+  PinCounts,
+  PinStatus,
+} from '@pinset/interface'
 import { countByState, isSpare, UNFINISHED_STATUSES } from '@pinset/model'
 import type { StatsFs } from 'node:fs'
 import { statfs } from 'node:fs/promises'
@@ -31,6 +39,7 @@ export interface MetricsComponents {
   readonly ipfsConnections: Pick<IpfsConnections, 'own'>
   readonly counters: Counters
   readonly backups: Pick<Backups, 'status'>
+  readonly follows?: readonly FollowStatus[] | undefined
 }
 
 export interface MetricsInit {
@@ -142,6 +151,14 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
   pinset_backup_failed: [
     '1 if the last backup of the pinset could not be written. The log of the peer and `pinset cluster status` give the reason.',
     ({ backups: { status } }) => status && status.failure !== null,
+  ],
+  pinset_follow_success_time_seconds: [
+    'When the source of this follow was last read, in Unix time. 0: not since the start of the cluster.',
+    ({ follows }) => follows?.map(({ name, lastSuccessMs }) => [{ follow: name }, (lastSuccessMs ?? 0) / 1000]),
+  ],
+  pinset_follow_failed: [
+    '1 if the last poll of this follow had a problem. The label `reason` names it.',
+    ({ follows }) => follows?.map(({ name, problem }) => [{ follow: name, reason: problem }, problem !== '']),
   ],
   pinset_clock_seconds: [
     'The clock of this peer, in Unix time. Compare it with the time of the measurement to find a wrong clock.',

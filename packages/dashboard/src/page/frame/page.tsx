@@ -6,6 +6,7 @@ import { useEffect, useState } from 'preact/hooks'
 import { cluster, notices, pins, place, session, tab, uploads } from '../app.ts'
 import { chosenFromDrop } from '../chosen-files.ts'
 import { Files } from '../files/files.tsx'
+import { Follows } from '../machines/follows.tsx'
 import { MachineBar } from '../machines/machine-bar.tsx'
 import { Machines } from '../machines/machines.tsx'
 import { Dialog } from '../parts/dialog.tsx'
@@ -21,6 +22,7 @@ import { showFiles, Tabs } from './tabs.tsx'
 
 export function Page(): JSX.Element {
   const status = cluster.status.value
+  const failing = status?.follows?.filter(({ problem }) => problem !== '') ?? []
   return (
     <>
       <header class="top row spread">
@@ -35,6 +37,7 @@ export function Page(): JSX.Element {
         {tab.value === 'machines' && status !== null && <Machines status={status} />}
         {tab.value === 'users' && <Users />}
         {tab.value === 'files' && status !== null && place.value === null && <MachineBar status={status} />}
+        {tab.value === 'files' && place.value === null && <Follows follows={failing} title="Follows with a problem" />}
         {tab.value === 'files' && status !== null && <Files />}
       </main>
       <DropArea />

@@ -10,6 +10,7 @@ import { useReading } from '../parts/hooks.ts'
 import { Icon, StateMark } from '../parts/icons.tsx'
 import { isAlmostFull } from '../summary.ts'
 import { type Condition, conditionsOf } from './conditions.ts'
+import { Follows } from './follows.tsx'
 import { Invite, OpenInvitations } from './invitations.tsx'
 import { LinkPicture } from './link-picture.tsx'
 
@@ -35,6 +36,7 @@ export function Machines({ status }: { readonly status: ClusterStatus }): JSX.El
           ))}
         </ul>
         {session.may('admin') && <OpenInvitations />}
+        <Follows follows={status.follows ?? []} title="Follows" />
       </section>
       {conditions.length > 1 && <LinkPicture status={status} conditions={conditions} />}
     </div>

@@ -1,0 +1,92 @@
+/** `pinset follow` and `pinset unfollow`. */
+import { FOLLOW } from '@pinset/endpoints'
+import type { Follow, FollowStatus } from '@pinset/interface'
+import { countText, durationText, followOwner, followsName } from '@pinset/model'
+
+import { CommandError } from '../command-error.ts'
+import type { Command, Flags } from '../command.ts'
+import type { Context } from '../context.ts'
+import { lifetime, versionCount } from '../options/arguments.ts'
+import { textFrom, TOKEN_FILE_OPTION } from '../options/secrets.ts'
+import { commandText, dateText, visible } from '../output/format.ts'
+import type { Column } from '../output/table.ts'
+
+const COLUMNS: readonly Column<FollowStatus>[] = [
+  { title: 'NAME', least: 12, cell: ({ name }) => name },
+  { title: 'SOURCE', least: 20, cell: ({ source }) => source },
+  { title: 'EVERY', least: 5, cell: ({ everyMs }) => durationText(everyMs) },
+  { title: 'KEEPS', least: 11, cell: keepText },
+  {
+    title: 'LAST SUCCESS',
+    least: 23,
+    cell: ({ lastSuccessMs }) => (lastSuccessMs === null ? 'none yet' : dateText(lastSuccessMs)),
+  },
+]
+
+const OPTIONS = {
+  '-n, --name <name>': 'name of the follow, and of the versions of a followed name',
+  '--every <duration>': { about: 'read the source this often (default: 10m)', parse: lifetime },
+  '--keep <n>': { about: 'for a name: how many versions stay, or all (default: 1)', parse: versionCount },
+  '--keep-removed <duration>': {
+    about: 'for a list: how long a pin stays after it has left the list, or forever (default: 30d)',
+    parse: (text: string) => (text === 'forever' ? 0 : lifetime(text)),
+  },
+  ...TOKEN_FILE_OPTION,
+  '--replace': 'also if the name has another source, or other versions',
+} as const
+
+export const FOLLOW_SOURCE: Command = {
+  summary: 'Keep a copy of a name or a list that changes',
+  description:
+    'Keep a copy of an IPNS name, a DNSLink domain, or all pins of a Pinset, IPFS Cluster, Kubo or pinning service. A source that fails removes nothing. Repeat the command to change options, or to read the source now. Without arguments, list the follows.',
+  usage: '[options] [<source> --name <name>]',
+  arguments: { '[source]': '/ipns/NAME, https://GATEWAY/ipns/NAME, or the URL of an API or a list' },
+  options: OPTIONS,
+  examples: [
+    'pinset follow /ipns/example.org --name docs --keep 3',
+    'pinset follow https://pins.example.org -n anna --token-file anna.token',
+  ],
+  run: follow,
+}
+
+export const UNFOLLOW: Command = {
+  description: 'Stop following a source; its pins stay',
+  arguments: { '<name>': 'name of the follow' },
+  examples: ['pinset unfollow docs'],
+  async run(context, name: string) {
+    const found = (await Array.fromAsync(context.client.follows())).find((each) => each.name === name)
+    await context.client.rmFollow(name)
+    if (found !== undefined)
+      await context.print(FOLLOW.write(found), `ended the follow; its pins stay, and ${listCommand(found)} shows them`)
+  },
+}
+
+async function follow(context: Context, source: string | undefined, flags: Flags<typeof OPTIONS>): Promise<void> {
+  const { name, every: everyMs, keep, keepRemoved: keepRemovedMs, tokenFile, replace } = flags
+  if (source === undefined && name === undefined) return await listFollows(context)
+  if (source === undefined || name === undefined)
+    throw new CommandError('give a source and a name, such as `pinset follow /ipns/example.org --name docs`')
+  const token = tokenFile === undefined ? undefined : await textFrom(tokenFile, context.io, 'token')
+  await context.client.addFollow({ name, source, token, everyMs, keep, keepRemovedMs, replace })
+  for await (const each of context.client.follows())
+    if (each.name === name)
+      await context.print(FOLLOW.write(each), `${name} follows ${each.source} every ${durationText(each.everyMs)}`)
+  if (!context.json)
+    context.note(`${listCommand({ name, source })} shows its pins, and \`pinset follow\` its last success`)
+}
+
+async function listFollows(context: Context): Promise<void> {
+  const follows = await Array.fromAsync(context.client.follows())
+  if (context.json) return await context.printAll(follows, FOLLOW.write)
+  await context.printTable(COLUMNS, follows, 'nothing is followed; see `pinset follow --help`')
+  for (const { name, problem } of follows) if (problem !== '') await context.print(null, visible(`${name}: ${problem}`))
+}
+
+function keepText({ source, keep, keepRemovedMs }: Follow): string {
+  if (followsName({ source })) return keep === 0 ? 'all' : countText(keep, 'version')
+  return keepRemovedMs === 0 ? 'all' : `removed ${durationText(keepRemovedMs)}`
+}
+
+function listCommand(follow: Pick<Follow, 'name' | 'source'>): string {
+  return followsName(follow) ? commandText('versions', undefined, follow.name) : commandText('ls', followOwner(follow))
+}

@@ -1,0 +1,205 @@
+/**
+ * Keeps the follows. The leader polls each source with a worker of its own, so a slow source delays no other.
+ *
+ * The results of the polls are not in the log. The other members copy them from the leader, so they outlast a change of the leader.
+ */
+import { Worker } from '@pinset/dag'
+import {
+  type AbortOptions,
+  FOLLOW_LIMITS,
+  type Follows,
+  type FollowStatus,
+  InvalidRequestError,
+  type Logger,
+  messageOf,
+  type NewFollow,
+  NotFoundError,
+  type PeerId,
+  RefusedError,
+  REQUEST_LIMITS,
+  type Rpc,
+  type Startable,
+  type StoredFollow,
+  type Written,
+} from '@pinset/interface'
+import { followsName, parseContentAddress } from '@pinset/model'
+import { declareCall, field } from '@pinset/protocol'
+import { openSource } from '@pinset/sources'
+import * as z from 'zod'
+
+import { checkText } from '../pins/validate-pin.ts'
+import { type ListComponents, ListPoll } from './poll-list.ts'
+import { findNewest, type NameComponents, pollName, resolveSource, withoutQuery } from './poll-name.ts'
+
+const DEFAULTS = { everyMs: 600_000, keep: 1, keepRemovedMs: 30 * 86_400_000, token: '' }
+const MIN_MS = 1_000
+const MAX_MS = 3650 * 86_400_000
+/** After a failure, a follow with a longer interval polls again after this time. */
+const RETRY_MS = 600_000
+const ROUND_MS = 1_000
+const CHECK_SOURCE_MS = 60_000
+const MAX_PROBLEM_CHARACTERS = 500
+
+const result = z.object({
+  revision: field.int(),
+  lastSuccessMs: field.int().nullable(),
+  problem: field.note(3 * MAX_PROBLEM_CHARACTERS),
+})
+const RESULTS = declareCall(
+  'follows.results',
+  z.null(),
+  field.list(z.tuple([z.string(), result]), 2 * FOLLOW_LIMITS.maxFollows),
+)
+type Result = z.output<typeof result>
+
+export type FollowsComponents = NameComponents & ListComponents & { readonly rpc: Rpc; readonly logger: Logger }
+
+export class ClusterFollows implements Follows, Startable {
+  readonly #components: FollowsComponents
+  readonly #worker: Worker
+  /** By the name of the follow. */
+  readonly #results = new Map<string, Result>()
+  readonly #pollers = new Map<string, { readonly revision: number; readonly worker: Worker }>()
+
+  constructor(components: FollowsComponents, self: PeerId) {
+    const { consensus, logger, rpc } = components
+    this.#components = components
+    let known = consensus.follows()
+    const subscribe = (): (() => void)[] => [
+      rpc.handle(RESULTS, async () => [...this.#results]),
+      consensus.events.on('leader:change', () => this.#worker.wake()),
+      consensus.events.on('entries:apply', () => known === consensus.follows() || this.#worker.wake()),
+    ]
+    this.#worker = new Worker({ task: 'keep the follows', logger, subscribe }, async (signal) => {
+      known = consensus.follows()
+      const leader = consensus.leader()
+      await this.#setPollers(leader === self ? known : new Map())
+      for (const name of this.#results.keys()) if (!known.has(name)) this.#results.delete(name)
+      if (known.size > 0 && leader !== null && leader !== self)
+        for (const [name, each] of await rpc.call(leader, RESULTS, null, { signal })) this.#results.set(name, each)
+      return ROUND_MS
+    })
+  }
+
+  async start(): Promise<void> {
+    await this.#worker.start()
+  }
+
+  async stop(): Promise<void> {
+    await this.#worker.stop()
+    await this.#setPollers(new Map())
+  }
+
+  list(): readonly FollowStatus[] {
+    const follows = [...this.#components.consensus.follows().values()].sort((a, b) => (a.name < b.name ? -1 : 1))
+    return follows.map((follow) => {
+      const { name, source, everyMs, keep, keepRemovedMs } = follow
+      const { lastSuccessMs, problem } = this.#findResult(follow)
+      return { name, source: withoutQuery(source), everyMs, keep, keepRemovedMs, lastSuccessMs, problem }
+    })
+  }
+
+  async add(given: NewFollow, { signal = AbortSignal.timeout(CHECK_SOURCE_MS) }: AbortOptions = {}): Promise<Written> {
+    const { consensus } = this.#components
+    const { name, source, replace = false } = given
+    checkFollow(given)
+    const newest = await findNewest(consensus, name, signal)
+    const present = consensus.follows().get(name)
+    if (present === undefined && consensus.follows().size >= FOLLOW_LIMITS.maxFollows)
+      throw new RefusedError(
+        `the cluster has the maximum of ${FOLLOW_LIMITS.maxFollows} follows; end one with \`pinset unfollow\``,
+      )
+    if (present !== undefined && present.source !== source && !replace)
+      throw new RefusedError(`${name} follows ${withoutQuery(present.source)}; choose another name, or add --replace`)
+    const before = present ?? DEFAULTS
+    const { everyMs = before.everyMs, keep = before.keep, keepRemovedMs = before.keepRemovedMs } = given
+    // A token must never go to another source.
+    const token = given.token ?? (present?.source === source ? present.token : '')
+    if (followsName(given)) {
+      const { cid } = await resolveSource(this.#components, source, signal)
+      const isForeign = newest !== undefined && newest.source !== withoutQuery(source)
+      if (isForeign && !replace)
+        throw new RefusedError(
+          `${name} has other versions, which ${cid.toString()} would replace; choose another name, or add --replace`,
+        )
+    } else await openSource(source, { token, signal })
+    const change = { kind: 'add', name, source, token, everyMs, keep, keepRemovedMs } as const
+    return await consensus.logFollowChange(change, { signal })
+  }
+
+  async remove(name: string, options?: AbortOptions): Promise<Written> {
+    checkText('the name', name, FOLLOW_LIMITS.maxNameBytes)
+    const written = await this.#components.consensus.logFollowChange({ kind: 'remove', name }, options)
+    if (written.outcome.kind === 'done') return written
+    throw new NotFoundError(`there is no follow ${JSON.stringify(name)}; \`pinset follow\` lists the follows`)
+  }
+
+  #findResult({ name, revision }: StoredFollow): Result {
+    const found = this.#results.get(name)
+    return found?.revision === revision ? found : { revision, lastSuccessMs: null, problem: '' }
+  }
+
+  /** Afterwards, exactly these follows are polled. */
+  async #setPollers(follows: ReadonlyMap<string, StoredFollow>): Promise<void> {
+    const { logger } = this.#components
+    const ended = [...this.#pollers].filter(([name, { revision }]) => follows.get(name)?.revision !== revision)
+    await Promise.all(ended.map(([name, { worker }]) => worker.stop().then(() => this.#pollers.delete(name))))
+    for (const { name, revision } of follows.values()) {
+      if (this.#pollers.has(name)) continue
+      const worker = new Worker({ task: `poll the source of ${name}`, logger }, (signal) => this.#poll(name, signal))
+      this.#pollers.set(name, { revision, worker })
+      await worker.start()
+    }
+  }
+
+  /** @returns the pause before the next poll. */
+  async #poll(name: string, signal: AbortSignal): Promise<number> {
+    const { consensus, logger } = this.#components
+    // A new leader may not have applied the newest records yet.
+    await consensus.find([], { consistency: 'linearizable', signal })
+    const follow = consensus.follows().get(name)
+    if (follow === undefined) return Infinity
+    const before = this.#findResult(follow)
+    let { lastSuccessMs } = before
+    let problem = ''
+    try {
+      if (followsName(follow)) await pollName(this.#components, follow, signal)
+      else problem = await new ListPoll(this.#components, follow, signal).run()
+      lastSuccessMs = Date.now()
+    } catch (error) {
+      signal.throwIfAborted()
+      problem = withoutToken(messageOf(error).slice(0, MAX_PROBLEM_CHARACTERS), follow.token)
+    }
+    if (problem !== '' && problem !== before.problem) logger.warn('A follow has a problem', { follow: name, problem })
+    this.#results.set(name, { ...before, lastSuccessMs, problem })
+    return problem === '' ? follow.everyMs : Math.min(follow.everyMs, RETRY_MS)
+  }
+}
+
+/** @throws {InvalidRequestError} */
+function checkFollow(follow: NewFollow): void {
+  const { name, source, token = '', everyMs = MIN_MS, keep, keepRemovedMs } = follow
+  checkText('the name', name, FOLLOW_LIMITS.maxNameBytes)
+  checkText('the source', source, REQUEST_LIMITS.maxSourceBytes)
+  checkText('the token', token, FOLLOW_LIMITS.maxTokenBytes)
+  if (/^\.*$|\//u.test(name)) refuse('a follow needs a name without a slash, such as --name site')
+  if ([everyMs, keepRemovedMs || MIN_MS].some((ms) => ms < MIN_MS || ms > MAX_MS))
+    refuse('a time must be from 1s to 3650d')
+  if (/^\w+:\/\/[^/]*@/u.test(source)) refuse('the URL must not contain a password; use --token-file')
+  if (parseContentAddress(source)?.namespace === 'ipfs') refuse('a CID never changes; pin it with `pinset pin add`')
+  if (followsName(follow)) {
+    if (token !== '' || keepRemovedMs !== undefined)
+      refuse('only a list takes a token and --keep-removed; for a name, use --keep')
+  } else if (!source.includes('://')) refuse(`${JSON.stringify(source)} is not a source; write /ipns/NAME, or a URL`)
+  else if (keep !== undefined) refuse('only a name takes --keep; for a list, use --keep-removed')
+}
+
+function refuse(why: string): never {
+  throw new InvalidRequestError(why)
+}
+
+/** A source may repeat the token in a response, and a message may quote a part of that response. */
+function withoutToken(message: string, token: string): string {
+  const secrets = `${token} ${Buffer.from(token.replace(/^basic:/u, '')).toString('base64')}`
+  return message.replaceAll(/[\w+-]{8,}/gu, (word) => (secrets.includes(word) ? '…' : word))
+}

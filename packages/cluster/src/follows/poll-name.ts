@@ -1,0 +1,98 @@
+/** One poll of a followed name. A new value becomes the next version, and retention removes old versions once it is verified. */
+import { isBlockOf } from '@pinset/dag'
+import {
+  type Cluster,
+  type Consensus,
+  FOLLOW_LIMITS,
+  type IpfsConnector,
+  type NameRecord,
+  RefusedError,
+  SourceError,
+  type StoredFollow,
+  type StoredRequest,
+} from '@pinset/interface'
+import { parseContentAddress, versionsIn } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+
+/** No bytes, an empty folder of UnixFS, and an empty file. */
+const EMPTY_BLOCKS = ['', '0a020801', '0a0408021800'].map((hex) => Buffer.from(hex, 'hex'))
+
+export interface NameComponents {
+  readonly consensus: Consensus
+  readonly ipfs: Pick<IpfsConnector, 'resolve' | 'resolveName'>
+  readonly cluster: Pick<Cluster, 'addVersion'>
+}
+
+interface Value {
+  readonly cid: CID
+  readonly records: readonly NameRecord[]
+  readonly origins: readonly string[]
+}
+
+/** Writes nothing if the name has the same value and the same sequence numbers. */
+export async function pollName(components: NameComponents, follow: StoredFollow, signal: AbortSignal): Promise<void> {
+  const { cluster, consensus } = components
+  const { name, keep, revision } = follow
+  const source = withoutQuery(follow.source)
+  const newest = await findNewest(consensus, name, signal)
+  const { cid, records, origins } = await resolveSource(components, source, signal)
+  const isSame = newest?.cid.equals(cid) === true && newest.keep === keep && newest.source === source
+  const hasNewSequence = compareRecords(follow, records, cid.equals(newest?.cid))
+  if (records.length > 0 && (hasNewSequence || !isSame)) {
+    // The records come first, so that no later leader goes back to an older value.
+    const others = follow.records.filter((known) => !records.some((each) => each.name === known.name))
+    const all = [...records.map((each) => ({ ...each, sequence: String(each.sequence) })), ...others]
+    const change = { kind: 'accept', name, revision, records: all.slice(0, FOLLOW_LIMITS.maxRecords) } as const
+    if ((await consensus.logFollowChange(change, { signal })).outcome.kind === 'refused') return
+  }
+  if (isSame) return
+  const [pinned] = (await consensus.find([cid], { signal })).records
+  // Only a public pin is fetched from outside. But the owner of the name must not publish a private pin.
+  const visibility = pinned?.pin.visibility ?? 'public'
+  const version = { cid, name, keep, source, origins, visibility, mode: 'recursive', isNewSource: true } as const
+  const { outcome } = await cluster.addVersion({ ...version, ifNewest: newest?.cid ?? null }, { signal })
+  if (outcome.kind !== 'pinned')
+    throw new RefusedError(
+      `${cid.toString()} was not pinned: ${'reason' in outcome ? outcome.reason : `somebody has changed ${name} meanwhile`}`,
+    )
+}
+
+/** The present value of a name. @throws {SourceError} also when it is an empty file or folder, which must replace no version. */
+export async function resolveSource({ ipfs }: NameComponents, source: string, signal: AbortSignal): Promise<Value> {
+  const { path = source, gateway } = parseContentAddress(source) ?? {}
+  const options = { origins: gateway === undefined ? [] : [gateway], allowsPrivate: true, signal }
+  const resolved = await ipfs.resolveName(path, options)
+  const cid = await ipfs.resolve(resolved.path, options)
+  if (EMPTY_BLOCKS.some((bytes) => isBlockOf(cid, bytes)))
+    throw new SourceError(`${path} points to an empty file or folder; ask its owner to publish the content again`)
+  return { cid, records: resolved.records, origins: options.origins }
+}
+
+export async function findNewest(
+  consensus: Consensus,
+  name: string,
+  signal: AbortSignal,
+): Promise<StoredRequest | undefined> {
+  await using view = await consensus.state({ consistency: 'linearizable', signal })
+  for await (const { request } of versionsIn(view, { owner: '', name }, { signal })) return request
+  return undefined
+}
+
+/** A query may contain a secret. */
+export function withoutQuery(source: string): string {
+  return source.startsWith('/') ? source : source.replace(/[?#].*/su, '')
+}
+
+/** @returns whether a key has a higher sequence number now. @throws {SourceError} when a record is older than the accepted one. */
+function compareRecords(follow: StoredFollow, records: readonly NameRecord[], hasSameValue: boolean): boolean {
+  let hasNewSequence = false
+  for (const { name, sequence, expiresMs } of records) {
+    const known = follow.records.find((each) => each.name === name)
+    if (known === undefined || sequence > BigInt(known.sequence)) hasNewSequence = true
+    else if (sequence < BigInt(known.sequence) || (expiresMs < known.expiresMs && !hasSameValue))
+      throw new SourceError(
+        `the record of ${name} with the sequence number ${sequence} is older than the last one (${known.sequence}); to accept it, unfollow and follow again`,
+      )
+  }
+  return hasNewSequence
+}

@@ -1,0 +1,20 @@
+/** The sources that the leader keeps reading. */
+import type { FollowChange, StoredFollow, UserOutcome } from '@pinset/interface'
+import type { ApplyContext, Table } from '@pinset/replica'
+
+import { followRow } from '../codec/follow-codec.ts'
+import { REFUSALS, refused } from './refusals.ts'
+
+/** By name. */
+export const FOLLOWS: Table<StoredFollow> = { name: 'follow', inMemory: true, ...followRow }
+
+export function changeFollow({ rows, index }: ApplyContext, change: FollowChange): UserOutcome {
+  const { name } = change
+  const present = rows.get(FOLLOWS, name)
+  if (change.kind === 'add') rows.set(FOLLOWS, name, { ...change, revision: index, records: present?.records ?? [] })
+  else if (change.kind === 'accept' && present?.revision === change.revision)
+    rows.set(FOLLOWS, name, { ...present, records: change.records })
+  else if (change.kind === 'remove' && present !== undefined) rows.set(FOLLOWS, name, undefined)
+  else return refused(REFUSALS.unknownFollow)
+  return { kind: 'done' }
+}

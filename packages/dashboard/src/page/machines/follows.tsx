@@ -1,0 +1,33 @@
+/** The names and lists that the cluster follows. */
+import type { FollowStatus } from '@pinset/interface'
+import type { JSX } from 'preact'
+
+import { withCode } from '../parts/elements.tsx'
+import { fullSentence, timeText } from '../text.ts'
+
+export function Follows({
+  follows,
+  title,
+}: {
+  readonly follows: readonly FollowStatus[]
+  readonly title: string
+}): JSX.Element | null {
+  if (follows.length === 0) return null
+  return (
+    <section class="follows" aria-label={title}>
+      <h2>{title}</h2>
+      <ul class="rows card">
+        {follows.map(({ name, source, lastSuccessMs, problem }) => (
+          <li key={name} class={`machine level-${problem === '' ? 'running' : 'warning'}`}>
+            <div>
+              <h3 dir="auto">{name}</h3>
+              <span class="machine-notes">{source}</span>
+            </div>
+            <p class="machine-state">Last success: {lastSuccessMs === null ? 'none yet' : timeText(lastSuccessMs)}</p>
+            {problem !== '' && <p class="machine-advice small">{withCode(fullSentence(problem))}</p>}
+          </li>
+        ))}
+      </ul>
+    </section>
+  )
+}

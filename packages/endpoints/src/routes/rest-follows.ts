@@ -1,0 +1,34 @@
+/** The endpoints for follows. IPFS Cluster does not have them. */
+import type { NewFollow } from '@pinset/interface'
+import * as z from 'zod/mini'
+
+import { EMPTY, get, lines, post, remove } from '../declare.ts'
+import { integer, text } from '../fields.ts'
+import { type Json, message } from '../format.ts'
+import { FOLLOW } from '../own-formats.ts'
+
+const NEW_FOLLOW: Json<NewFollow> = message('NewFollow', {
+  name: text,
+  source: text,
+  token: z.optional(text),
+  every_ms: z.optional(integer),
+  keep: z.optional(integer),
+  keep_removed_ms: z.optional(integer),
+  replace: z.optional(z.boolean()),
+})
+
+/** The endpoints that make the cluster follow names and lists. */
+export const FOLLOWS = {
+  follows: get('/follows', {
+    summary: 'The followed names and lists, each with its last success and its problem',
+    scope: 'admin',
+    response: lines(FOLLOW),
+  }),
+  addFollow: post('/follows', {
+    summary: 'Follow an IPNS name, a DNSLink domain or a list of pins, or change the options of a follow',
+    scope: 'admin',
+    body: NEW_FOLLOW,
+    response: EMPTY,
+  }),
+  rmFollow: remove('/follows/:name', { summary: 'End a follow. Its pins stay', scope: 'admin', response: EMPTY }),
+}

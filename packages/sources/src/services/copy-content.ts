@@ -1,0 +1,155 @@
+/**
+ * Copies the content of recorded pins through the API of a source. So private content needs only a token, and no IPFS node learns this token.
+ *
+ * The copy skips each part of a DAG that the peer stores. So it resumes after any interruption, and a new version costs only its changes.
+ */
+import { carHeader, carSection, CidSet, IDENTITY, isBlockOf, joinSmall, storedLinks } from '@pinset/dag'
+import { MAX_CIDS_ASKED, messageOf, type Pin, SourceError } from '@pinset/interface'
+import { cidKey } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+
+import type { Source } from './open-source.ts'
+import { StatusError } from './server.ts'
+
+const PARALLEL_READS = 8
+const UPLOAD_BYTES = 8 << 20
+const MAX_WAITING_BLOCKS = 1_000_000
+
+export type PinToCopy = Pick<Pin, 'cid' | 'mode'>
+
+/** The cluster that gets the content. Each list has at most `MAX_CIDS_ASKED` CIDs. */
+export interface Destination {
+  /** See `ClusterPins.retry`. */
+  retry(cids: readonly CID[], options: { readonly dryRun: boolean }): Promise<readonly CID[]>
+  /** See `IpfsContent.has`. */
+  has(cids: readonly CID[]): Promise<readonly boolean[]>
+  /** Stores a CAR file without roots. */
+  store(car: readonly Uint8Array[]): Promise<unknown>
+}
+
+export interface CopyProgress {
+  /** The pins that are done, with those that needed nothing or have failed. */
+  pins: number
+  bytes: number
+  /** For each pin with blocks that the source has not sent: the reason, by the text of its CID. */
+  readonly failures: Map<string, string>
+}
+
+interface Wanted {
+  readonly cid: CID
+  readonly pin: PinToCopy
+}
+
+/**
+ * Copies the pins of which no peer has a verified copy. Of an incomplete pin, it copies all that the source has. Does nothing for a source without `getBlock`.
+ *
+ * @throws {SourceError} when the source stops responding, or refuses the token. Errors of the destination pass unchanged.
+ */
+export async function copyContent(
+  { title, getBlock }: Source,
+  pins: readonly PinToCopy[],
+  destination: Destination,
+  onProgress: (progress: Readonly<CopyProgress>) => void = () => {},
+): Promise<Readonly<CopyProgress>> {
+  const progress: CopyProgress = { pins: 0, bytes: 0, failures: new Map() }
+  if (getBlock === undefined) return progress
+  while (progress.pins < pins.length) {
+    const batch = pins.slice(progress.pins, progress.pins + MAX_CIDS_ASKED)
+    const cids = await destination.retry(
+      batch.map(({ cid }) => cid),
+      { dryRun: true },
+    )
+    const lacking = new Set(cids.map(cidKey))
+    const wanted = batch.filter(({ cid }) => lacking.has(cidKey(cid)))
+    const failuresBefore = progress.failures.size
+    const walk = new Walk({ title, getBlock }, destination, progress, wanted)
+    while (await walk.step()) onProgress(progress)
+    if (cids.length > 0) await destination.retry(cids, { dryRun: false })
+    if (progress.failures.size === failuresBefore) await checkKept(wanted, destination, progress)
+    progress.pins += batch.length
+  }
+  return progress
+}
+
+/** A full peer makes room for new blocks by deleting those of an incomplete copy. */
+async function checkKept(
+  pins: readonly PinToCopy[],
+  destination: Destination,
+  { failures }: CopyProgress,
+): Promise<void> {
+  const cids = pins.flatMap(({ cid, mode }) => (mode === 'recursive' && cid.multihash.code !== IDENTITY ? cid : []))
+  const areStored = cids.length === 0 ? [] : await destination.has(cids)
+  for (const cid of cids.filter((_, at) => !areStored[at]))
+    failures.set(cid.toString(), `the peer has not kept all blocks of ${cid.toString()}; check its free space`)
+}
+
+/** Walks the DAGs of some pins together, depth first. */
+class Walk {
+  readonly #source: Required<Pick<Source, 'title' | 'getBlock'>>
+  readonly #destination: Destination
+  readonly #progress: CopyProgress
+  readonly #waiting: Wanted[]
+  readonly #linked = new CidSet()
+  /** The blocks that are read next. The peer lacks a part of their DAGs. */
+  #missing: Wanted[] = []
+
+  constructor(
+    source: Required<Pick<Source, 'title' | 'getBlock'>>,
+    destination: Destination,
+    progress: CopyProgress,
+    pins: readonly PinToCopy[],
+  ) {
+    this.#source = source
+    this.#destination = destination
+    this.#progress = progress
+    this.#waiting = pins.map((pin) => ({ cid: pin.cid, pin }))
+  }
+
+  /** Copies the blocks of one upload. @returns false if nothing was left. */
+  async step(): Promise<boolean> {
+    if (this.#missing.length === 0) {
+      const next = this.#waiting.splice(-MAX_CIDS_ASKED)
+      if (next.length === 0) return false
+      const areStored = await this.#destination.has(next.map(({ cid }) => cid))
+      this.#missing = next.filter((_, at) => areStored[at] !== true)
+    }
+    const sections: Uint8Array[] = []
+    const endBytes = this.#progress.bytes + UPLOAD_BYTES
+    const readSome = async (): Promise<void> => {
+      while (this.#missing.length > 0 && this.#progress.bytes < endBytes)
+        sections.push(...(await this.#read(this.#missing.pop() as Wanted)))
+    }
+    const results = await Promise.allSettled(Array.from({ length: PARALLEL_READS }, readSome))
+    if (sections.length > 0) await this.#destination.store([carHeader([]), ...joinSmall(sections)])
+    for (const result of results) if (result.status === 'rejected') throw result.reason
+    if (this.#waiting.length > MAX_WAITING_BLOCKS)
+      throw new SourceError(`${this.#source.title} has a pin with too many links; fetch it with --origin instead`)
+    return true
+  }
+
+  /** @returns the CAR section of the block. Empty if the source lacks the block, or its CID contains it. */
+  async #read({ cid, pin }: Wanted): Promise<readonly Uint8Array[]> {
+    const { title, getBlock } = this.#source
+    const isInline = cid.multihash.code === IDENTITY
+    const bytes = isInline ? cid.multihash.digest : await getBlock(cid, pin.cid).catch(emptyIfMissing)
+    try {
+      if (!isInline && !isBlockOf(cid, bytes))
+        throw new Error(
+          `${title} ${bytes.length === 0 ? 'does not have' : 'has sent wrong bytes for'} the block ${cid.toString()}`,
+        )
+      const links = pin.mode === 'recursive' ? storedLinks(cid, bytes) : []
+      for (const link of links.toReversed()) if (this.#linked.add(link)) this.#waiting.push({ cid: link, pin })
+    } catch (error) {
+      this.#progress.failures.set(pin.cid.toString(), messageOf(error))
+      return []
+    }
+    this.#progress.bytes += bytes.length
+    return isInline ? [] : carSection({ cid, bytes })
+  }
+}
+
+/** Kubo has the status 500 for a missing block. Pinset sends no bytes. */
+function emptyIfMissing(error: unknown): Uint8Array {
+  if (error instanceof StatusError && [400, 404, 410, 500].includes(error.status)) return new Uint8Array()
+  throw error
+}

@@ -1,0 +1,101 @@
+/** The requests to one source, with its token. No message contains the token, or the query of the URL. */
+import { InvalidRequestError, SourceError } from '@pinset/interface'
+import { attempt } from '@pinset/model'
+
+import { request, type SourceResponse } from '../network/http.ts'
+
+const SHORT = { maxBytes: 32 << 20, timeoutMs: 30 * 60_000 }
+/** Enough for ten million pins. */
+const LIST = { maxBytes: 8 * 2 ** 30, timeoutMs: 12 * 3_600_000 }
+const RETRIES = 8
+
+export interface SourceOptions {
+  /** A bearer token, or `NAME:PASSWORD`. Kubo's prefixes `bearer:` and `basic:` are allowed. */
+  readonly token?: string | undefined
+  /** Called when the source has asked for a pause, with the status 429 or 503. */
+  readonly onPause?: (pauseMs: number) => void
+  /** Ends all requests to this source. */
+  readonly signal: AbortSignal
+}
+
+/** The server has responded, but not with success. */
+export class StatusError extends SourceError {
+  readonly status: number
+
+  constructor(status: number, message: string) {
+    super(message)
+    this.status = status
+  }
+
+  get isDenied(): boolean {
+    return this.status === 401 || this.status === 403
+  }
+}
+
+export class Server {
+  readonly url: URL
+  /** For messages. */
+  readonly name: string
+  readonly #options: SourceOptions
+  readonly #headers: Readonly<Record<string, string>>
+
+  /** @throws {InvalidRequestError} when the URL or the token is malformed. */
+  constructor(address: string, options: SourceOptions) {
+    const url = URL.parse(address)
+    if (url?.username || url?.password)
+      throw new InvalidRequestError(
+        'the URL must not contain a password; write NAME:PASSWORD into a file, and use --token-file',
+      )
+    if (url?.protocol !== 'http:' && url?.protocol !== 'https:')
+      throw new InvalidRequestError(
+        `${JSON.stringify(address.slice(0, 200))} is not a URL such as http://127.0.0.1:5001`,
+      )
+    this.url = url
+    this.name = `${url.origin}${url.pathname.replace(/\/+$/u, '')}`
+    this.#options = options
+    this.#headers = options.token ? { authorization: toAuthorization(options.token) } : {}
+  }
+
+  /** A short body. @param call - a method and a path below the API, such as `GET /id`. @throws {SourceError} */
+  async bytes(call: string, maxBytes = SHORT.maxBytes): Promise<Buffer> {
+    return Buffer.concat(await Array.fromAsync(this.stream(call, { ...SHORT, maxBytes })))
+  }
+
+  /** An empty object if the body is not JSON. */
+  async json(call: string): Promise<Readonly<Record<string, unknown>>> {
+    const text = (await this.bytes(call)).toString()
+    return Object(attempt<unknown>(() => JSON.parse(text))) as Record<string, unknown>
+  }
+
+  /** A long body. A call without a path reads the URL itself. @throws {SourceError} */
+  async *stream(call: string, { maxBytes, timeoutMs } = LIST): AsyncGenerator<Uint8Array> {
+    const [method = '', path] = call.split(' ')
+    const url = path === undefined ? this.url : new URL(this.name.replace(/\/(?:api\/v0|pins)$/u, '') + path)
+    const { signal, onPause } = this.#options
+    const init = { method, headers: this.#headers, allowsPrivate: true, maxBytes, retries: RETRIES, onPause, signal }
+    using response = await request(url, init)
+    if (response.status >= 300) throw new StatusError(response.status, `${this.name} ${this.#explain(response)}`)
+    const endMs = performance.now() + timeoutMs
+    for await (const chunk of response.body) {
+      if (performance.now() > endMs)
+        throw new SourceError(`${this.name} needs more than ${timeoutMs / 60_000} minutes for one response`)
+      yield chunk
+    }
+  }
+
+  #explain({ status, headers: { location } }: SourceResponse): string {
+    if (status === 401 || status === 403)
+      return this.#options.token
+        ? `refuses the token (status ${status}); check that it is valid there, and may read pins`
+        : `needs a token (status ${status}); write it into a file, and use --token-file`
+    if (status < 400 && location !== undefined) return `redirects to ${location.split('?')[0]}; use that address`
+    return `responds with the status ${status}`
+  }
+}
+
+function toAuthorization(token: string): string {
+  const secret = token.replace(/^(?:basic:|bearer[: ])/iu, '')
+  if (secret.includes(':') && !/^bearer[: ]/iu.test(token)) return `Basic ${Buffer.from(secret).toString('base64')}`
+  if (/^[!-~]+$/u.test(secret)) return `Bearer ${secret}`
+  throw new InvalidRequestError('the token has spaces, several lines or special characters; give only the token itself')
+}
