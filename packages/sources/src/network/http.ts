@@ -20,8 +20,8 @@ const publicAgent = new Agent({
   timeout: 5_000,
   autoSelectFamily: true,
   lookup: (host, options, done) =>
-    lookup(host, { ...options, all: true }, (error, found = []) => {
-      const allowed = found.filter(({ address }) => isPublicIp(address))
+    lookup(host, { ...options, all: true }, (error, found) => {
+      const allowed = error === null ? found.filter(({ address }) => isPublicIp(address)) : []
       done(error ?? (allowed.length === 0 ? new Error(ONLY_ADMINISTRATORS) : null), allowed)
     }),
 })
@@ -30,6 +30,8 @@ export interface RequestOptions {
   /** @default 'GET' */
   readonly method?: string
   readonly headers?: Readonly<Record<string, string>>
+  /** The name or IP address to dial. @default the host of the URL */
+  readonly host?: string
   /** False: only HTTPS to a public address. */
   readonly allowsPrivate: boolean
   /** The limit for the body. */
@@ -54,18 +56,23 @@ export interface SourceResponse extends Disposable {
 /** Sends a request without a body. Follows no redirect. @throws {SourceError} when there is no response. */
 export async function request(url: URL, options: RequestOptions): Promise<SourceResponse> {
   const { allowsPrivate, retries = 0, signal } = options
-  if (!allowsPrivate && (url.protocol !== 'https:' || isPrivateHost(url.hostname)))
+  if (!allowsPrivate && (url.protocol !== 'https:' || isPrivateHost(options.host ?? url.hostname)))
     throw new SourceError(`${url.origin}: ${ONLY_ADMINISTRATORS}`)
   for (let attempt = 0; ; attempt += 1) {
     const response = await requestOnce(url, options)
     if (attempt === retries || (response.status !== 429 && response.status !== 503)) return response
     response[Symbol.dispose]()
-    const after = response.headers['retry-after'] ?? ''
-    const askedMs = /^\d+$/u.test(after) ? Number(after) * 1000 : Date.parse(after) - Date.now()
-    const pauseMs = Math.min(askedMs >= 0 ? askedMs : 1000 * 2 ** attempt, MAX_PAUSE_MS)
+    const pauseMs = Math.min(retryAfterMs(response, 1000 * 2 ** attempt), MAX_PAUSE_MS)
     options.onPause?.(pauseMs)
     await delay(pauseMs, undefined, { signal })
   }
+}
+
+/** The pause that a response asks for, up to a day. */
+export function retryAfterMs({ headers }: SourceResponse, defaultMs: number): number {
+  const after = headers['retry-after'] ?? ''
+  const askedMs = /^\d+$/u.test(after) ? Number(after) * 1000 : Date.parse(after) - Date.now()
+  return askedMs >= 0 ? Math.min(askedMs, 86_400_000) : defaultMs
 }
 
 async function requestOnce(url: URL, options: RequestOptions): Promise<SourceResponse> {
@@ -73,7 +80,8 @@ async function requestOnce(url: URL, options: RequestOptions): Promise<SourceRes
   signal.throwIfAborted()
   const init = {
     method,
-    headers: { 'user-agent': 'pinset', ...headers },
+    ...(options.host !== undefined && { hostname: options.host }),
+    headers: { host: url.host, 'user-agent': 'pinset', ...headers },
     agent: allowsPrivate ? undefined : publicAgent,
   }
   const sent = (url.protocol === 'https:' ? httpsRequest : httpRequest)(url, init)
