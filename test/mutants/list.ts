@@ -3,6 +3,7 @@ import { consensusDriverMutants } from './consensus-driver.ts'
 import { consensusMembershipMutants } from './consensus-membership.ts'
 import { consensusMutants } from './consensus.ts'
 import { garbageMutants } from './content-garbage.ts'
+import { originMutants } from './content-origins.ts'
 import { privacyMutants } from './content-privacy.ts'
 import { reconciliationMutants } from './content-reconciliation.ts'
 import { releaseMutants } from './content-release.ts'
@@ -36,4 +37,5 @@ export const mutants: readonly Mutant[] = [
   ...uncertaintyMutants,
   ...garbageMutants,
   ...privacyMutants,
+  ...originMutants,
 ]

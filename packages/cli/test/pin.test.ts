@@ -53,6 +53,16 @@ describe('commands/pin.ts', () => {
     })
   })
 
+  it('pin add takes the gateway of a URL as an origin', async () => {
+    const album = await cidOf('album')
+    cluster.paths.set(`/ipfs/${text}/my album`, album)
+    await pinset(['pin', 'add', `https://a.example/ipfs/${text}`, '--origin', 'http://nas:8080'])
+    expect(cluster.records.get(text)?.pin.origins).toEqual(['https://a.example', 'http://nas:8080'])
+    await pinset(['pin', 'add', `https://${text}.ipfs.b.example/my%20album`])
+    expect(cluster.records.get(album.toString())?.pin.origins).toEqual(['https://b.example'])
+    expect((await pinset(['pin', 'add', 'https://a.example/cat.jpg'])).stderr).toContain('https://HOST/ipfs/CID')
+  })
+
   it('pin add without --name does not take the name away', async () => {
     await pinset(['pin', 'add', text, '--name', 'photos'])
     expect((await pinset(['pin', 'add', text, '--replication', '1'])).stdout).toContain(`${text} | photos:`)

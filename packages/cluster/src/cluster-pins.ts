@@ -15,7 +15,7 @@ import {
   RefusedError,
   type RpcMethod,
 } from '@pinset/interface'
-import { bytesText, entriesFromSource, ownedBy, usageText } from '@pinset/model'
+import { bytesText, entriesFromSource, ownedBy, parseCid, usageText } from '@pinset/model'
 import { raceSignal } from 'race-signal'
 
 import type { ClusterComponents, ClusterInit } from './components.ts'
@@ -64,11 +64,26 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit): C
       await askAll(RECOVER, cid, null, options)
       return await status(cid, options)
     },
-    content: components.ipfs,
+    content: guardContent(components),
     collectGarbage: (options) => askAll(COLLECT_GARBAGE, null, { blocks: 0, cids: [], freedBytes: null }, options),
     verifyContent: (cids, options) => askAll(VERIFY, cids, { blocks: 0, repaired: 0, lost: [], missing: 0 }, options),
     copies: (options) => summarizeCopies(components, options),
     verify: (options) => compareMembers(components, options),
+  }
+}
+
+/** The content of the IPFS node. No gateway is asked for a path below a private CID. */
+function guardContent({ ipfs, privateContent }: ClusterComponents): ClusterPins['content'] {
+  return {
+    open: (root, options) => ipfs.open(root, options),
+    blocks: (cids, options) => ipfs.blocks(cids, options),
+    has: (cids, options) => ipfs.has(cids, options),
+    async resolve(path, options) {
+      if (!options?.origins?.length || /^\/?ipns\b/u.test(path)) return await ipfs.resolve(path, options)
+      const [root = ''] = path.replace(/^\/?(?:ipfs|ipld):?\/+/u, '').split('/')
+      const [verdict] = await privateContent.check([parseCid(root)], options).catch(explainNoLeader)
+      return await ipfs.resolve(path, verdict === 'private' ? { ...options, origins: [] } : options)
+    },
   }
 }
 

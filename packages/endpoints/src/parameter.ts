@@ -121,10 +121,12 @@ export const TIME = parsedText(
 /** Milliseconds. */
 export const DURATION = parsedText({ examples: ['90s', '24h', '30d'] }, parseDuration, (ms) => `${ms}ms`)
 
-/** The address of an IPFS node. */
+/** The address of an IPFS node or a gateway. */
 export const ORIGIN: Parameter<string> = format(
   z
     .string()
-    .check(z.regex(/^(?=\/).*\/p2p\/[^/]/su, expecting('a multiaddr with a /p2p/ part')))
+    .check(
+      z.regex(/^https?:\/\/|^(?=\/).*\/(?:p2p\/[^/]|https?$)/su, expecting('a URL, or a multiaddr with a /p2p/ part')),
+    )
     .register(z.globalRegistry, { examples: ['/dns/ipfs.example.org/tcp/4001/p2p/12D3…'] }),
 )

@@ -128,7 +128,7 @@ describe.skipIf(!hasTools('openssl'))('a gateway', () => {
     })
     const node = await nodeWith(gateway)
     const pinned = expectPin(node)
-    await until(() => gateway.requests.some(({ socket }) => socket.destroyed))
+    await until(() => gateway.requests.some(({ socket }) => kind === 'a redirect' || socket.destroyed))
     await node.connect((await start(honest)).address)
     await pinned
     expect(redirected).toBe(0)

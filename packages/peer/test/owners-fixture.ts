@@ -19,14 +19,15 @@ const USERS = {
 export type UserName = keyof typeof USERS
 export type ApiName = 'api' | 'ipfsProxy' | 'pinningService'
 
-export async function startOwnersPeer() {
+/** @param ipfs - settings of the IPFS node. */
+export async function startOwnersPeer(ipfs: object = {}) {
   const directory = await mkdtemp(join(tmpdir(), 'pinset-owners-'))
   const address = '127.0.0.1:0'
   await initPeer({ directory, listen: ['/ip4/127.0.0.1/tcp/0'], api: address })
   const path = join(directory, 'config.json')
   const config = JSON.parse(await readFile(path, 'utf8')) as { readonly api: object; readonly ipfs: object }
   const api = { ...config.api, ipfsProxy: address, pinningService: address, requireLogin: true }
-  await writeFile(path, JSON.stringify({ ...config, api, ipfs: { ...config.ipfs, routing: [] } }))
+  await writeFile(path, JSON.stringify({ ...config, api, ipfs: { ...config.ipfs, routing: [], ...ipfs } }))
   const peer = await startPeer({ directory, logger: silentLogger })
   const { cluster } = peer
   await cluster.ready()

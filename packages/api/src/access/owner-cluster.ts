@@ -6,6 +6,7 @@
 import type { Cluster, ClusterPeers, ClusterPins, ClusterVersions, Domains, User } from '@pinset/interface'
 
 import { ForbiddenError } from '../failure.ts'
+import { restrictOrigins } from '../origins.ts'
 import { createQuotaMeter } from '../upload/quota.ts'
 import { addRequest, checkStaysPrivate, onlyAdds } from './only-adding.ts'
 import { ownContent } from './owner-content.ts'
@@ -75,8 +76,8 @@ function peerMethods(owned: Owned): ClusterPeers {
 function pinMethods(owned: Owned, mayChange: boolean): ClusterPins {
   const { cluster, owner } = owned
   return {
-    checkPinOptions: (options) => cluster.checkPinOptions(options),
-    pin: (request, options) => (mayChange ? pinOwn : addRequest)(owned, request, options),
+    checkPinOptions: (options) => cluster.checkPinOptions(restrictOrigins(options)),
+    pin: async (request, options) => (mayChange ? pinOwn : addRequest)(owned, restrictOrigins(request), options),
     pinMany(requests, options) {
       checkMayChange(mayChange, 'import a list')
       if (options?.adopt === true) needsAdmin()
@@ -110,7 +111,7 @@ function versionMethods(owned: Owned, mayChange: boolean): ClusterVersions {
   const { cluster, owner: onlyOwner } = owned
   return {
     async addVersion(given, options = {}) {
-      const request = { ...given, owner: checkOwner(owned, given.owner) }
+      const request = { ...restrictOrigins(given), owner: checkOwner(owned, given.owner) }
       if (!mayChange) await checkStaysPrivate(owned, request, options)
       return await writeIf(owned, request.cid, options, (condition) =>
         cluster.addVersion(request, { ...condition, onlyAdds: !mayChange }),
@@ -126,7 +127,7 @@ function versionMethods(owned: Owned, mayChange: boolean): ClusterVersions {
     },
     async changeRequest(id, change, options) {
       checkMayChange(mayChange, 'change a pin')
-      return await cluster.changeRequest(id, change, { ...options, onlyOwner })
+      return await cluster.changeRequest(id, restrictOrigins(change), { ...options, onlyOwner })
     },
     async rmRequest(id, options) {
       checkMayChange(mayChange, 'remove a pin')

@@ -9,6 +9,7 @@ import { bothVersionsOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 
+import { restrictOrigins } from '../origins.ts'
 import { onlyAdds } from './only-adding.ts'
 import { findOwn, type Owned } from './owner-view.ts'
 
@@ -40,7 +41,10 @@ export function ownContent(owned: Owned, mayRead: boolean): IpfsContent {
     },
     // These two tell only what a pin of the CID would tell too. `pinset add` needs `has` to send only new blocks.
     has: (cids, options) => content.has(cids, options),
-    resolve: (path, options) => content.resolve(path, options),
+    async resolve(path, options = {}) {
+      restrictOrigins(options)
+      return await content.resolve(path, { ...options, allowsPrivate: false })
+    },
   }
 }
 

@@ -3,6 +3,7 @@ import type { Committed, PinOutcome, PinRequest, PinWriteOptions, WriteOptions }
 import { ownedBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
+import { restrictOrigins } from '../origins.ts'
 import { checkOwner, type Owned } from './owner-view.ts'
 
 /** Like `Cluster.pin`. */
@@ -20,7 +21,7 @@ export async function* allAsOwn<Request extends PinRequest>(
   owned: Owned,
   requests: AsyncIterable<Request>,
 ): AsyncGenerator<Request> {
-  for await (const request of requests) yield asOwn(owned, request)
+  for await (const request of requests) yield asOwn(owned, restrictOrigins(request))
 }
 
 function asOwn<Request extends PinRequest>(owned: Owned, request: Request): Request {

@@ -10,13 +10,14 @@ import {
   type StoredRequest,
 } from '@pinset/interface'
 import { attempt, cidOfRequestId, findRequests, requestIdOf } from '@pinset/model'
+import { publicOrigins } from '@pinset/sources'
 
 import { type Call, type Handlers, json } from '../endpoint.ts'
 import { pinnedOrThrow, unpinnedOrThrow } from '../outcomes.ts'
 import type { RequestLister } from './list-requests.ts'
 import { delegatesOf, detailsOf, pinsOf, statusOf } from './request-status.ts'
 
-type Asking = Pick<Call, 'cluster' | 'actor' | 'owner' | 'signal'>
+type Asking = Pick<Call, 'cluster' | 'actor' | 'owner' | 'onlyOwner' | 'signal'>
 
 export const pinningServiceHandlers = (lister: RequestLister): Handlers<typeof PINNING_SERVICE> => ({
   async requests({ cluster, owner, query, signal }) {
@@ -82,16 +83,17 @@ function noRequest(id: string): NotFoundError {
 async function add(
   { cid, name, origins, meta }: WantedPin,
   replaced: StoredRequest | null,
-  { cluster, actor, owner, signal }: Asking,
+  { cluster, actor, owner, onlyOwner, signal }: Asking,
 ): Promise<RequestResult> {
   const old = replaced === null ? DEFAULT_PIN_OPTIONS : optionsToInherit(replaced)
+  const oldOrigins = onlyOwner === undefined ? old.origins : publicOrigins(old.origins)
   const wanted = {
     ...old,
     cid,
     owner,
     name: name || old.name,
     // A node with many network interfaces sends more addresses than a pin can have.
-    origins: origins.length > 0 ? origins.slice(0, PIN_LIMITS.maxOrigins) : old.origins,
+    origins: origins.length > 0 ? origins.slice(0, PIN_LIMITS.maxOrigins) : oldOrigins,
     metadata: Object.keys(meta).length > 0 ? meta : old.metadata,
   }
   const { outcome } = await cluster.pin(wanted, { actor, signal, isNew: true })

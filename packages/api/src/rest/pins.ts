@@ -1,8 +1,9 @@
 /** Handlers that pin, unpin and list the pinset. */
 import { chosenPinOptions, cidFromText, exportedRequests, type PINS } from '@pinset/endpoints'
 import type { Pin, WriteOptions } from '@pinset/interface'
-import { DEFAULT_PIN_OPTIONS, InvalidRequestError, IpfsError, NotFoundError } from '@pinset/interface'
+import { DEFAULT_PIN_OPTIONS, InvalidRequestError, IpfsError, NotFoundError, PIN_LIMITS } from '@pinset/interface'
 import { requestIdOf, visibilityOf } from '@pinset/model'
+import { parseGateway } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
 
 import { type ApiResponse, type Call, type Handlers, json, Page } from '../endpoint.ts'
@@ -18,9 +19,9 @@ type UnpinCall = Call<string, (typeof PINS)['unpin']['query']>
 
 export const PIN_HANDLERS: Handlers<typeof PINS> = {
   pin: (call) => pin(call.params.cid, call),
-  pinIpfsPath: async (call) => pin(await cidAt('ipfs', call), call),
-  pinIpnsPath: async (call) => pin(await cidAt('ipns', call), call),
-  pinIpldPath: async (call) => pin(await cidAt('ipld', call), call),
+  pinIpfsPath: async (call) => pin(await cidAt('ipfs', call, call.query), call),
+  pinIpnsPath: async (call) => pin(await cidAt('ipns', call, call.query), call),
+  pinIpldPath: async (call) => pin(await cidAt('ipld', call, call.query), call),
   unpin: (call) => unpin(call.params.cid, call),
   unpinIpfsPath: async (call) => unpin(await cidAt('ipfs', call), call),
   unpinIpnsPath: async (call) => unpin(await cidAt('ipns', call), call),
@@ -112,14 +113,16 @@ async function unpin(cid: CID, call: UnpinCall): Promise<ApiResponse<Pin>> {
   return json(unpinnedOrThrow(committed.outcome, cid).pin, committed)
 }
 
-function cidAt(namespace: 'ipfs' | 'ipns' | 'ipld', call: Call<'/*'>): Promise<CID> {
-  return cidAtPath(`/${namespace}/${call.params['*']}`, call)
+function cidAt(namespace: 'ipfs' | 'ipns' | 'ipld', call: Call<'/*'>, query?: PinCall['query']): Promise<CID> {
+  const isPrivate = query?.visibility === 'private' && namespace !== 'ipns'
+  return cidAtPath(`/${namespace}/${call.params['*']}`, call, isPrivate ? [] : query?.origins)
 }
 
-/** Finds the CID before anything is written to the log, because an IPNS name may change. The IPFS node must be quick enough. */
+/** Finds the CID before anything is written to the log, because an IPNS name may change. The gateways among `origins` are asked first. */
 export async function cidAtPath(
   given: string,
   { cluster, settings, signal }: Pick<Call, 'cluster' | 'settings' | 'signal'>,
+  origins: readonly string[] = [],
 ): Promise<CID> {
   const [namespace = '', root = '', ...names] = given.split('/').filter((name) => name !== '')
   if (namespace !== 'ipns') {
@@ -129,7 +132,12 @@ export async function cidAtPath(
   const path = ['', namespace, root, ...names].join('/')
   const limit = AbortSignal.timeout(settings.findContentMs)
   try {
-    return await cluster.content.resolve(path, { signal: AbortSignal.any([signal, limit]) })
+    // The cluster of a user who is no administrator takes back `allowsPrivate`.
+    const gateways = {
+      origins: origins.slice(0, PIN_LIMITS.maxOrigins).flatMap((each) => parseGateway(each)?.url ?? []),
+      allowsPrivate: true,
+    }
+    return await cluster.content.resolve(path, { ...gateways, signal: AbortSignal.any([signal, limit]) })
   } catch (error) {
     if (error instanceof NotFoundError) {
       const listed = names.length === 0 ? '' : `; \`pinset ls ${root}\` shows what is there`

@@ -18,6 +18,7 @@ import { type Line, readLineBatches } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { Call } from '../endpoint.ts'
+import { restrictOrigins } from '../origins.ts'
 import { bodyChunks } from './body-chunks.ts'
 
 type ListCall = Call<string, typeof PINS.pinMany.query>
@@ -103,7 +104,8 @@ export async function* pinList(call: ListCall, pinOptions: Partial<PinOptions>):
 }
 
 function checkOwner(request: ListedPin, onlyOwner: string | undefined): ListedPin {
-  if (onlyOwner === undefined || request.owner === onlyOwner) return request
+  if (onlyOwner === undefined) return request
+  if (request.owner === onlyOwner) return restrictOrigins(request)
   throw new InvalidRequestError(
     `only an administrator may import the pins of another owner; to make them your own, add --owner ${onlyOwner || LOCAL_USER}`,
   )

@@ -30,7 +30,7 @@ export function createRootPinner({ cluster, actor, signal }: Pick<Call, 'cluster
   const pinRoot = async (root: VersionRequest, emptyBytes?: number): Promise<PinnedRoot> => {
     const { cid } = root
     if (first !== undefined && first.name !== '' && first.name === root.name) {
-      const { outcome } = await cluster.pin({ ...first, cid, pinUpdate: null }, options)
+      const { outcome } = await cluster.pin({ ...first, cid, pinUpdate: null, origins: root.origins ?? [] }, options)
       const { pin, request } = pinnedOrThrow(outcome, cid)
       return { allocations: peersOf(pin), requestId: requestIdOf(request) }
     }

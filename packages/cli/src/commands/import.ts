@@ -18,7 +18,7 @@ const OPTIONS = {
   '--replace': 'also unpin what is not in the list, so that the pinset is as it was',
   '--adopt': 'keep the content on the Kubos that have it, and take over their pins, such as those of IPFS Cluster',
   '--owner <user>': { about: 'give all pins to this user', parse: nameToOwner },
-  '--origin <multiaddr>': { about: 'address of an IPFS node that has the content; may be repeated', parse: origins },
+  '--origin <address>': { about: 'gateway or IPFS node that has the content; may be repeated', parse: origins },
   '--dry-run': 'only show what would change',
   '-y, --yes': 'do not ask before --replace changes something',
   ...CHANGEABLE_OPTIONS,

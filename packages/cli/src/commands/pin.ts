@@ -1,4 +1,5 @@
 /** `pinset pin`, with `pin add` and `pin update`. */
+import { parseContentAddress } from '@pinset/model'
 
 import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
@@ -35,8 +36,8 @@ const ADD_OPTIONS = {
   ...MODE_OPTION,
   ...OWNER_OPTION,
   '--new-version': 'make the CID the newest version of --name, with the options of the version before',
-  '--origin <multiaddr>': {
-    about: 'address of an IPFS node that has the content; `ipfs id` prints it there; may be repeated',
+  '--origin <address>': {
+    about: 'gateway (https://HOST) or IPFS node (see `ipfs id`) that has the content; may be repeated',
     parse: origins,
   },
   ...WAIT_OPTIONS,
@@ -61,7 +62,7 @@ export const PIN_GROUP: Command = {
     add: {
       description: 'Pin a CID on the peers of the cluster',
       arguments: {
-        '<cid[/path]>': { about: 'CID of the content, or path of a file or folder below a CID or pin', parse: content },
+        '<cid[/path]>': { about: 'CID or gateway URL of the content, or path below a CID or pin', parse: content },
       },
       options: ADD_OPTIONS,
       examples: ['pinset pin add --name site --wait bafybei…'],
@@ -86,10 +87,17 @@ export const PIN_GROUP: Command = {
   },
 }
 
+/** The gateway of a URL becomes the first origin. */
+function splitUrl(text: string, others: readonly string[] = []): { path: string; origin?: readonly string[] } {
+  const { path = text, gateway } = parseContentAddress(text) ?? {}
+  return gateway === undefined ? { path: text } : { path, origin: [gateway, ...others] }
+}
+
 async function addPin(context: Context, what: string, flags: AddPinFlags): Promise<void> {
   const { client, names } = context
-  const options = { ...(await pinOptionsOf(client, flags)), newVersion: flags.newVersion }
-  const found = await names.findContent(what)
+  const { path, ...origin } = splitUrl(what, flags.origin)
+  const options = { ...(await pinOptionsOf(client, { ...flags, ...origin })), newVersion: flags.newVersion }
+  const found = await names.findContent(path)
   // Only the peer knows the CID of a path.
   const filters = typeof found === 'string' ? { name: flags.name ?? '' } : { cid: found }
   const before = flags.expireIn === undefined ? [] : await names.requests(filters)
@@ -125,14 +133,15 @@ async function updatePin(context: Context, oldText: string, what: string, flags:
   const own = request === undefined ? await names.ownRequests(pinUpdate) : [request]
   const old = own.toSorted((a, b) => b.createdMs - a.createdMs).find(({ name }) => name !== '') ?? own[0]
   const name = flags.name ?? old?.name ?? ''
+  const { path, ...origin } = splitUrl(what)
   const options = {
-    ...(await pinOptionsOf(client, flags)),
+    ...(await pinOptionsOf(client, { ...flags, ...origin })),
     pinUpdate,
     name,
     owner,
     ifNewest: ifNewestOf(flags),
   }
-  const found = await names.findContent(what)
+  const found = await names.findContent(path)
   const { pin, revision, version } = await explainingConflict(names, name, flags, () =>
     client.pin(found, options, { ifModifiedIndex: flags.ifModifiedIndex }),
   )

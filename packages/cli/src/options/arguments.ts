@@ -1,7 +1,7 @@
 import type { PinsetClient } from '@pinset/client'
 /** Parses arguments and options. */
 import { InvalidRequestError, type PeerId, type PinOptions, type ReplicationFactors } from '@pinset/interface'
-import { nameToOwner, parseDuration } from '@pinset/model'
+import { nameToOwner, parseContentAddress, parseDuration } from '@pinset/model'
 import { InvalidArgumentError } from 'commander'
 
 import { CommandError } from '../command-error.ts'
@@ -35,9 +35,13 @@ export function lifetime(text: string): number {
   return milliseconds
 }
 
-/** What to pin: a CID or a path. `findPath` reads it, because a path may begin with the name of a pin. */
+/** What to pin: a CID, a path or a URL. `findPath` reads it, because a path may begin with the name of a pin. */
 export const content = parsing((text) => {
-  if (splitPath(text).path === '') parseContent(text)
+  if (/^https?:\/\//u.test(text)) {
+    const path = parseContentAddress(text)?.path
+    if (path === undefined) throw new InvalidArgumentError('the URL of content looks like https://HOST/ipfs/CID')
+    parseContent(path)
+  } else if (splitPath(text).path === '') parseContent(text)
   return text
 }, '. To add files or folders, use `pinset add`')
 
@@ -83,10 +87,10 @@ export function listenAddresses(text: string, before?: readonly string[]): strin
   throw new InvalidArgumentError('it takes an address such as /ip4/0.0.0.0/tcp/9096')
 }
 
-/** Addresses of IPFS nodes. */
+/** Addresses of IPFS nodes and gateways. */
 export function origins(text: string, before?: readonly string[]): string[] {
-  if (/^\/.+\/p2p\/[^/,]+$/u.test(text)) return collected(text, before)
-  throw new InvalidArgumentError('it takes an address such as /ip4/10.0.0.5/tcp/4001/p2p/12D3KooW…')
+  if (/^https?:\/\/[^/,]+\/?$|^\/.+\/(?:p2p\/[^/,]+|https?)$/u.test(text)) return collected(text, before)
+  throw new InvalidArgumentError('it takes an address such as https://HOST or /ip4/10.0.0.5/tcp/4001/p2p/12D3KooW…')
 }
 
 /** The address of a new peer. */

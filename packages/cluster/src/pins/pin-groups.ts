@@ -29,9 +29,9 @@ export class Group<Request extends ListedPin> {
   }
 
   /** @returns false if the request needs a new group. */
-  add(request: Request): boolean {
-    const reason = refusalOf(request)
-    if (reason !== null) return this.#refuse(request, reason)
+  add(given: Request): boolean {
+    const request = validate(given)
+    if (typeof request === 'string') return this.#refuse(given, request)
     const before = this.taken.at(-1)
     const bytes =
       (request.createdMs ? DATE_BYTES : 0) +
@@ -115,10 +115,10 @@ function sharesOptions(a: PinRequest, b: PinRequest): boolean {
   return REQUEST_FIELDS.every((field) => a[field] === b[field]) && haveSameOptions(a, b)
 }
 
-function refusalOf(request: PinRequest): string | null {
+/** @returns the request to write, or why it is refused. */
+function validate<Request extends PinRequest>(request: Request): Request | string {
   try {
-    validatePinRequest(request)
-    return null
+    return validatePinRequest(request)
   } catch (error) {
     if (error instanceof InvalidRequestError) return error.message
     throw error

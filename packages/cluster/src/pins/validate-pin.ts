@@ -8,16 +8,19 @@ import {
   REQUEST_LIMITS,
   USER_LIMITS,
 } from '@pinset/interface'
+import { originToMultiaddr, parseGateway } from '@pinset/sources'
 import { parseAnyMultiaddr, parsePeerId } from '@pinset/transport'
 import type { CID } from 'multiformats/cid'
 
-/** @returns the request. @throws {InvalidRequestError} with the option and its limit. */
-export function validatePinRequest(request: PinRequest): PinRequest {
+/** @returns the request, with multiaddrs for its URLs. @throws {InvalidRequestError} with the option and its limit. */
+export function validatePinRequest<Request extends PinRequest>(request: Request): Request {
   checkCid(request.cid)
   checkPinOptions(request)
   checkText('the owner', request.owner ?? '', USER_LIMITS.maxNameBytes)
   checkText('the source', request.source ?? '', REQUEST_LIMITS.maxSourceBytes)
-  return request
+  return request.origins.length === 0
+    ? request
+    : { ...request, origins: [...new Set(request.origins.map(originToMultiaddr))] }
 }
 
 /** @throws {InvalidRequestError} when no pin can have this CID. */
@@ -40,12 +43,21 @@ export function checkPinOptions(request: PinOptions): void {
     checkText(`the metadata value of ${JSON.stringify(key)}`, value, PIN_LIMITS.maxMetadataValueBytes)
   }
   if (request.origins.length > PIN_LIMITS.maxOrigins) refuse(`there are more than ${PIN_LIMITS.maxOrigins} origins`)
-  for (const origin of request.origins) parseAnyMultiaddr(origin)
+  for (const origin of request.origins) checkOrigin(origin)
   if (request.userAllocations.length > PIN_LIMITS.maxUserAllocations)
     refuse(`there are more than ${PIN_LIMITS.maxUserAllocations} allocations`)
   for (const peerId of request.userAllocations) parsePeerId(peerId)
   if (request.expireAtMs !== null) checkExpiry('the pin', request.expireAtMs, Date.now())
   if (request.pinUpdate !== null) checkCid(request.pinUpdate)
+}
+
+function checkOrigin(origin: string): void {
+  if (parseGateway(origin) !== undefined && !origin.includes('/p2p/')) return
+  // The other parts of a URL may have a secret.
+  const host = URL.parse(origin)?.host
+  if (host)
+    refuse(`write the origin at ${host.slice(0, 80)} as https://HOST or http://HOST, without a path or a password`)
+  parseAnyMultiaddr(origin)
 }
 
 /** 0 means the default of the cluster, which only the leader knows for certain. @throws {InvalidRequestError} */

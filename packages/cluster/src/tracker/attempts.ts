@@ -184,7 +184,8 @@ export class Attempts {
       this.#components.onProgress(row.cid)
       onBytes(progress.bytes)
     }
-    const [result] = await ipfs.fetch([{ ...jobs.toMake(job), origins: pin.origins, oldVersion: pin.pinUpdate }], {
+    const { origins, visibility, pinUpdate: oldVersion } = pin
+    const [result] = await ipfs.fetch([{ ...jobs.toMake(job), origins, visibility, oldVersion }], {
       sources: row.source === '' ? [] : [row.source],
       onProgress,
       onSearch: (found) => (attempt.searched = found),

@@ -36,7 +36,7 @@ export const PIN_OPTIONS = {
   'user-allocations': about('Ids of peers that should keep the content', values(PEER_ID)),
   'expire-at': named('expireAtMs', about('When the pin may be removed', TIME)),
   'expire-in': named('expireInMs', about('How long the pin stays', DURATION)),
-  origins: about('Addresses of IPFS nodes that have the content', values(ORIGIN)),
+  origins: about('Addresses of IPFS nodes that have the content, or gateways as `https://HOST`', values(ORIGIN)),
   visibility: about(
     'Whether IPFS nodes outside of the cluster get the content. Default: as in the version before; otherwise private if the content was added',
     VISIBILITY,

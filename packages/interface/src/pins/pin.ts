@@ -22,7 +22,7 @@ export interface PinOptions {
   readonly metadata: Readonly<Record<string, string>>
   /** An older version that the owner pins, or null. The new pin gets its allocated peers. `addVersion` also copies its options. */
   readonly pinUpdate: CID | null
-  /** Addresses of IPFS nodes that have the content, each with a `/p2p/` part. */
+  /** Addresses of IPFS nodes that have the content, each with a `/p2p/` part, and of gateways. A URL such as `https://HOST` is stored as a multiaddr. */
   readonly origins: readonly MultiaddrText[]
   /**
    * Missing in a request: an existing pin keeps its visibility. A new pin is private if its content was added to the

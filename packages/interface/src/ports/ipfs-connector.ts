@@ -271,7 +271,15 @@ export interface IpfsContent {
    */
   has(cids: readonly CID[], options?: HasOptions): Promise<readonly boolean[]>
   /** The CID at a path such as `/ipfs/CID/album` or `/ipns/NAME`. @throws {NotFoundError} when the path does not exist. */
-  resolve(path: string, options?: AbortOptions): Promise<CID>
+  resolve(path: string, options?: ResolveOptions): Promise<CID>
+}
+
+/** The options of `IpfsContent.resolve`. */
+export interface ResolveOptions extends AbortOptions {
+  /** Gateways to ask first, as HTTP or HTTPS URLs. */
+  readonly origins?: readonly string[] | undefined
+  /** Whether they may have plain HTTP or a private address. @default false */
+  readonly allowsPrivate?: boolean | undefined
 }
 
 /** A request for the RPC API of the IPFS node, as a client has sent it. */

@@ -25,8 +25,8 @@ export interface StoredPin extends PinToMake {
 }
 
 /** A pin of `IpfsCopies.fetch`. */
-export interface FetchedPin extends PinToMake {
-  /** Addresses of IPFS nodes that are likely to have the content. */
+export interface FetchedPin extends PinToMake, Pick<Pin, 'visibility'> {
+  /** Addresses of IPFS nodes and gateways that are likely to have the content. No gateway hears of a private pin. */
   readonly origins?: readonly MultiaddrText[] | undefined
   /** An older version of the content. If it is pinned on the node, the node reads and fetches only what differs. */
   readonly oldVersion?: CID | null | undefined
@@ -38,7 +38,7 @@ export interface FetchOptions extends AbortOptions {
   readonly sources?: readonly string[] | undefined
   /** Called while blocks arrive, with the totals of the call so far. */
   readonly onProgress?: (progress: PinProgress) => void
-  /** Called with a sentence for people about the search for nodes that have the content. Kubo does not report this. */
+  /** Called with a sentence for people about the search for nodes that have the content. With Kubo, it tells only why gateways have failed. */
   readonly onSearch?: (found: string) => void
 }
 
@@ -133,7 +133,10 @@ export interface IpfsCopies {
    */
   stat(cids: readonly CID[], options?: AbortOptions): Promise<readonly (number | undefined)[]>
   /** Connects to the origins, and asks them whether they have the first blocks. Takes at most two seconds; a slower dial goes on for the next call. */
-  askOrigins(pins: readonly Pick<Pin, 'cid' | 'origins'>[], options?: AbortOptions): Promise<readonly boolean[]>
+  askOrigins(
+    pins: readonly Pick<Pin, 'cid' | 'origins' | 'visibility'>[],
+    options?: AbortOptions,
+  ): Promise<readonly boolean[]>
   /**
    * The size of stored content in bytes. Each block counts once, as in `ipfs dag stat`. Fetches nothing. A Kubo reads all blocks for this.
    *

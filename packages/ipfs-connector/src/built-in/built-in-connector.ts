@@ -4,12 +4,10 @@ import {
   type AbortOptions,
   type IpfsAccess,
   type IpfsConnector,
-  NotFoundError,
   NotImplementedError,
   type OwnCollections,
+  type ResolveOptions,
 } from '@pinset/interface'
-import { parseCid } from '@pinset/model'
-import { walkPath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
@@ -145,8 +143,8 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly has: IpfsConnector['has'] = (cids, options) =>
     this.#call('has', { cids, blocks: options?.blocks === true }, options)
 
-  async resolve(path: string, options?: AbortOptions): Promise<CID> {
-    const [namespace, root = '', ...names] = path
+  async resolve(path: string, options?: ResolveOptions): Promise<CID> {
+    const [namespace, ...names] = path
       .replace(/^(ipfs|ipns):\/\//u, '/$1/')
       .replace(/^(?!\/)/u, '/ipfs/')
       .split('/')
@@ -155,12 +153,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
       throw new NotImplementedError(
         `the built-in IPFS node has no ${namespace === 'ipns' ? 'IPNS' : 'MFS'}; give a path that begins with /ipfs/, or let the peer use a Kubo (the setting ipfs.api)`,
       )
-    using reader = await this.open(parseCid(root), options)
-    const { kind, cid, cids } = await walkPath(reader.getBlock, parseCid(root), names)
-    if (kind === 'block') return cid
-    if (kind === 'field') throw new NotFoundError(`${path} is a value inside of a block, which has no CID of its own`)
-    const name = JSON.stringify(names[cids.length - 1])
-    throw new NotFoundError(`there is nothing at this path: no file or folder is named ${name}`)
+    return await this.walk(names, options)
   }
 
   #createSource({ checksHashes }: { readonly checksHashes: boolean }): BlockSource {

@@ -1,9 +1,22 @@
 /** Reads content from an IPFS node, block by block. Each block is hashed once before it is used. */
 import { createBlockReader, DagMembers, type GetBlock, multihashKey, writeBlockStream } from '@pinset/dag'
-import { type BlocksOptions, type DagReader, IpfsError, NotStoredError, type OpenOptions } from '@pinset/interface'
-import { readNode } from '@pinset/unixfs'
+import {
+  type BlocksOptions,
+  type DagReader,
+  IpfsError,
+  messageOf,
+  NotFoundError,
+  NotStoredError,
+  type OpenOptions,
+  type ResolveOptions,
+  SourceError,
+} from '@pinset/interface'
+import { parseCid } from '@pinset/model'
+import { GatewayClient, parseGateway } from '@pinset/sources'
+import { readNode, walkPath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
+import { raceSignal } from 'race-signal'
 
 import { type ConnectorInit, DEFAULTS } from '../connector-init.ts'
 import { NOT_FOUND } from '../errors.ts'
@@ -22,6 +35,8 @@ export type BlockSource = (cids: readonly CID[], options: SourceOptions) => Asyn
 
 type ReadOptions = BlocksOptions & OpenOptions & Pick<SourceOptions, 'onDamaged'>
 
+/** How long the node may look for a block of a path after the gateways have failed. */
+const FALLBACK_MS = 5_000
 const UNREADABLE = new Error('the block is missing or damaged')
 
 /** The base of both adapters. */
@@ -31,6 +46,7 @@ export abstract class NodeContent {
   /** Sends stored blocks as they are. A reader hashes them, and asks `readChecked` for a block that does not match. */
   protected readonly readUnchecked?: BlockSource
   protected readonly limits: typeof DEFAULTS
+  protected readonly gateways = new GatewayClient()
   readonly #cache = new BlockCache()
   readonly #members = new DagMembers()
 
@@ -70,6 +86,31 @@ export abstract class NodeContent {
         node?.[Symbol.dispose]()
       },
     }
+  }
+
+  /** Follows names from a CID. Each block comes from the first gateway that sends it, or else from the node. */
+  protected async walk([root = '', ...names]: readonly string[], options: ResolveOptions = {}): Promise<CID> {
+    const { origins = [], allowsPrivate = false, signal = new AbortController().signal } = options
+    using reader = await this.open(parseCid(root), options)
+    const gateways = origins.flatMap((origin) => parseGateway(origin) ?? [])
+    const failures: string[] = []
+    const getBlock: GetBlock = async (cid) => {
+      for (const gateway of gateways.slice(failures.length)) {
+        const result = await this.gateways.block({ ...gateway, allowsPrivate }, cid, signal).catch(messageOf)
+        if (typeof result !== 'string') return result
+        failures.push(result)
+      }
+      signal.throwIfAborted()
+      return await raceSignal(reader.getBlock(cid), AbortSignal.timeout(FALLBACK_MS)).catch((cause: unknown) => {
+        throw new SourceError(`${failures.join('; ')}; check the URL, or name another gateway`, { cause })
+      })
+    }
+    const { kind, cid, cids } = await walkPath(gateways.length > 0 ? getBlock : reader.getBlock, parseCid(root), names)
+    if (kind === 'block') return cid
+    const path = ['/ipfs', root, ...names].join('/')
+    if (kind === 'field') throw new NotFoundError(`${path} is a value inside of a block, which has no CID of its own`)
+    const name = JSON.stringify(names[cids.length - 1])
+    throw new NotFoundError(`there is nothing at this path: no file or folder is named ${name}`)
   }
 
   /** Disposing of the reader ends the requests that read ahead. */

@@ -22,6 +22,7 @@ import {
   NotFoundError,
   type PinMode,
   type PinProgress,
+  type ResolveOptions,
   StoppedError,
 } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
@@ -35,6 +36,7 @@ import { limitText, NoResponseError, NOT_FOUND } from '../errors.ts'
 import { AdoptedPins, type ListDirectory } from './adopted-pins.ts'
 import { KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
 import { KuboCopies, type KuboCopiesComponents } from './kubo-copies.ts'
+import { importFromGateways } from './kubo-gateways.ts'
 import { KuboLeases } from './kubo-leases.ts'
 import { covers, hidesPinNames, KuboPins, type NamedPin, tooOldText } from './kubo-pins.ts'
 import { KuboSwarm } from './kubo-swarm.ts'
@@ -88,7 +90,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const leases = new KuboLeases({ pins, logger }, abandonedMs)
     this.#parts = { rpc, blocks, pins, leases, logger, stallMs }
     this.#copies = new KuboCopies(this.#parts)
-    this.#swarm = new KuboSwarm(rpc)
+    this.#swarm = new KuboSwarm(rpc, this.gateways)
     this.#onDamage = init.onDamage
   }
 
@@ -189,18 +191,20 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   readonly sizes: IpfsConnector['sizes'] = (pins, options) =>
     pLimit(PARALLEL_CALLS).map(pins, ({ cid, mode }) => this.#parts.blocks.size(cid, mode, options?.signal))
 
-  /** Kubo asks all its neighbours, so it needs no `sources`. */
+  /** Kubo asks all its neighbours, so `sources` only spares the gateways. */
   async fetch(pins: readonly FetchedPin[], options: FetchOptions = {}): Promise<readonly Fetched[]> {
     const failed = new AbortController()
     const signal = AbortSignal.any([failed.signal, ...(options.signal ? [options.signal] : [])])
     const report = this.#sumProgress(pins, { ...options, signal })
     return await pLimit(PARALLEL_FETCHES).map(pins, (pin, at) =>
-      this.#fetchOne(pin, (progress) => report(at, progress), signal).catch((err: unknown) => {
-        if (err instanceof NoResponseError || err instanceof StoppedError) failed.abort(err)
-        signal.throwIfAborted()
-        const isTyped = err instanceof NoSpaceError || err instanceof NotArrivedError || err instanceof IpfsError
-        return isTyped ? err : new IpfsError(messageOf(err), { cause: err })
-      }),
+      this.#fetchOne(pin, { ...options, onProgress: (progress) => report(at, progress) }, signal).catch(
+        (err: unknown) => {
+          if (err instanceof NoResponseError || err instanceof StoppedError) failed.abort(err)
+          signal.throwIfAborted()
+          const isTyped = err instanceof NoSpaceError || err instanceof NotArrivedError || err instanceof IpfsError
+          return isTyped ? err : new IpfsError(messageOf(err), { cause: err })
+        },
+      ),
     )
   }
 
@@ -211,7 +215,10 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
 
   readonly has: IpfsConnector['has'] = (cids, options = {}) => this.#parts.blocks.has(cids, options)
 
-  async resolve(path: string, { signal }: AbortOptions = {}): Promise<CID> {
+  async resolve(path: string, options: ResolveOptions = {}): Promise<CID> {
+    const { origins = [], signal } = options
+    if (origins.length > 0 && path.startsWith('/ipfs/'))
+      return await this.walk(path.split('/').filter(Boolean).slice(1), options)
     const call = { query: { arg: path }, idleTimeoutMs: this.limits.stallMs, idleHint: NOT_FOUND, signal }
     const { Path } = await this.#rpc.value<{ readonly Path: string }>('resolve', call)
     const [, , cid = '', ...rest] = Path.split('/')
@@ -228,7 +235,8 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     return this.#parts.blocks.stream(cids, { ...options, onDamaged })
   }
 
-  async #fetchOne(pin: FetchedPin, onProgress: FetchOptions['onProgress'], signal: AbortSignal): Promise<CompleteCopy> {
+  async #fetchOne(pin: FetchedPin, options: FetchOptions, signal: AbortSignal): Promise<CompleteCopy> {
+    const { sources = [], onProgress, onSearch } = options
     const { cid, mode, name, origins = [] } = pin
     const { pins } = this.#parts
     signal.throwIfAborted()
@@ -237,7 +245,13 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
       (await this.pinStored([{ cid, mode: as, name, mayWeaken: as !== mode }], { isThorough: true, signal }))[0]
     let before: NamedPin | undefined
     return await this.#limit.pin({
-      run: (running) => this.#copies.fetch(pin, { onProgress, originErrors, signal: running }),
+      run: async (running) => {
+        const fetching = { onProgress, originErrors, signal: running }
+        const failures = sources.length > 0 ? [] : await importFromGateways(this.#parts, this.gateways, pin, fetching)
+        if (failures.length > 0) onSearch?.(failures.join('; '))
+        originErrors.push(...failures.map((failure) => `${failure}.`))
+        return await this.#copies.fetch(pin, fetching)
+      },
       isPinned: async () => covers((before = (await pins.lookUp([cid], { signal }))[0]), mode),
       pinStored: () => pinStored(mode),
       undo: async () => {

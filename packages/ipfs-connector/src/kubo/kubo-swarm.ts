@@ -7,8 +7,10 @@ import {
   messageOf,
   type MultiaddrText,
 } from '@pinset/interface'
+import { type GatewayClient, parseGateway } from '@pinset/sources'
 import pLimit from 'p-limit'
 
+import { findGateways } from './kubo-gateways.ts'
 import type { RpcClient } from './rpc-client.ts'
 
 const CONNECT_MS = 15_000
@@ -19,12 +21,14 @@ const MAX_DIALS = 256
 
 export class KuboSwarm {
   readonly #rpc: RpcClient
+  readonly #gateways: GatewayClient
   /** The running dials to origins, by address. */
   readonly #dials = new Map<MultiaddrText, Promise<void>>()
   #siblings = new Set<string>()
 
-  constructor(rpc: RpcClient) {
+  constructor(rpc: RpcClient, gateways: GatewayClient) {
     this.#rpc = rpc
+    this.#gateways = gateways
   }
 
   async neighbours({ signal }: AbortOptions = {}): Promise<readonly string[]> {
@@ -33,9 +37,9 @@ export class KuboSwarm {
   }
 
   /** Does not wait for the connections. @returns a list that receives their errors later. */
-  dialOrigins(origins: readonly MultiaddrText[]): readonly string[] {
+  dialOrigins(origins: readonly MultiaddrText[]): string[] {
     const errors: string[] = []
-    for (const origin of origins) {
+    for (const origin of origins.filter((each) => parseGateway(each) === undefined)) {
       if (!this.#dials.has(origin) && this.#dials.size < MAX_DIALS) {
         const dial = this.#connect([origin], {}).finally(() => this.#dials.delete(origin))
         this.#dials.set(origin, dial)
@@ -49,9 +53,11 @@ export class KuboSwarm {
   async askOrigins(...[pins, { signal } = {}]: Parameters<IpfsCopies['askOrigins']>): Promise<readonly boolean[]> {
     const briefly = AbortSignal.any([AbortSignal.timeout(ASK_MS), ...(signal ? [signal] : [])])
     this.dialOrigins([...new Set(pins.flatMap(({ origins }) => origins))])
-    const found = await pLimit(PARALLEL_QUESTIONS).map(pins, async ({ cid, origins }) => {
-      const call = { query: { arg: cid.toString() }, signal: briefly }
-      return origins.length > 0 && (await this.#rpc.value('block/stat', call).catch(() => null)) !== null
+    const found = await pLimit(PARALLEL_QUESTIONS).map(pins, async (pin) => {
+      const call = { query: { arg: pin.cid.toString() }, signal: briefly }
+      const questions = findGateways(pin).map((gateway) => this.#gateways.find(gateway, pin.cid, briefly))
+      if (pin.origins.length > questions.length) questions.push(this.#rpc.value('block/stat', call))
+      return (await Promise.any(questions).catch(() => null)) !== null
     })
     signal?.throwIfAborted()
     return found

@@ -1,24 +1,21 @@
 /**
  * The gateways that this node uses now. Like a connected node, a gateway is asked for the blocks of all fetches that may ask outsiders.
  *
- * A gateway is forgotten when it has sent no block for `UNUSED_MS`. A gateway that sends a wrong block is not used for `BAN_MS`.
+ * A gateway is forgotten when it has sent no block for `UNUSED_MS`.
  */
 import type { Logger } from '@pinset/interface'
-import type { Endpoint } from '@pinset/libp2p'
+import { GatewayClient, parseGateway } from '@pinset/sources'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
 import type { BlockStore } from '../blockstore/block-store.ts'
 import type { PullOptions } from '../dag-transfer/dag-transfer.ts'
-import type { Gateway } from './gateway.ts'
+import { Gateway } from './gateway.ts'
 import { blockKey } from './keys.ts'
 import type { BlockSource, Wants } from './wants.ts'
 
 const MAX_GATEWAYS = 16
 const UNUSED_MS = 300_000
-const BAN_MS = 600_000
-const MAX_BANS = 1000
-const PROBE_TIMEOUT_MS = 10_000
 /** Gateways that are asked for the CAR file of one DAG, one after another. */
 const MAX_PULLS = 2
 
@@ -40,37 +37,29 @@ export class Gateways {
     updateAgeOnGet: true,
     disposeAfter: (gateway, url) => this.#close(gateway, url),
   })
-  /** By URL. */
-  readonly #bans = new LRUCache<string, true>({ max: MAX_BANS, ttl: BAN_MS })
+  readonly #client = new GatewayClient((url) =>
+    this.#components.logger.warn('A gateway has sent a wrong block; it is ignored for a while', { url }),
+  )
   readonly #stopped = new AbortController()
 
   constructor(components: GatewaysComponents) {
     this.#components = components
   }
 
-  /** Starts to use a gateway. @returns its URL. @throws {Error} if it cannot be reached, has no valid certificate, or has recently sent a wrong block. */
-  async connect(endpoint: Endpoint, signal: AbortSignal): Promise<string> {
+  /** Starts to use a gateway. Only a new one is probed. @returns its URL. @throws {Error} if it cannot be reached, or may not be asked now. */
+  async connect(multiaddr: string, signal: AbortSignal = this.#stopped.signal): Promise<string> {
     const { wants, sources } = this.#components
-    const url = `https://${endpoint.name}:${endpoint.port}`
-    this.#checkBan(url)
-    const { Gateway } = await import('./gateway.ts')
-    const gateway = new Gateway(endpoint, {
+    const address = parseGateway(multiaddr)
+    if (address === undefined) throw new Error(`${multiaddr} is not the address of a gateway`)
+    const { url } = address
+    if (this.#gateways.get(url) !== undefined) this.#client.checkPause(address)
+    else await this.#client.probe(address, signal)
+    if (this.#gateways.has(url)) return url
+    const gateway = new Gateway(this.#client, address, {
       onBlock: (cid, bytes) => wants.receiveBlock(url, blockKey(cid), bytes),
       onUse: () => this.#gateways.get(url),
-      onPresence: (cid, has) => wants.receivePresence(url, cid, has),
-      onWrongBlock: (cid) => this.#ban(url, cid),
+      onPresence: (cid, failure) => wants.receivePresence(url, cid, failure === undefined, failure),
     })
-    try {
-      await gateway.probe(AbortSignal.any([signal, this.#stopped.signal, AbortSignal.timeout(PROBE_TIMEOUT_MS)]))
-      this.#checkBan(url)
-    } catch (err) {
-      gateway.close()
-      throw err
-    }
-    if (this.#gateways.get(url) !== undefined) {
-      gateway.close()
-      return url
-    }
     this.#gateways.set(url, gateway)
     sources.set(url, gateway)
     wants.connected(url)
@@ -99,17 +88,6 @@ export class Gateways {
   stop(): void {
     this.#stopped.abort(new Error('the IPFS node is stopping'))
     this.#gateways.clear()
-  }
-
-  #checkBan(url: string): void {
-    if (this.#bans.has(url)) throw new Error(`${url} has sent a wrong block`)
-  }
-
-  #ban(url: string, cid: CID): void {
-    const message = `A gateway has sent a wrong block; it is ignored for ${BAN_MS / 60_000} minutes`
-    this.#components.logger.warn(message, { url, cid: cid.toString() })
-    this.#bans.set(url, true)
-    this.#gateways.delete(url)
   }
 
   #close(gateway: Gateway, url: string): void {

@@ -30,6 +30,8 @@ export class Session {
   readonly havers = new Set<string>()
   /** The result of the last search for nodes, as a sentence for people. */
   searched = ''
+  /** The gateways that the pin names, by URL, each with the reason why it has failed. Empty: it has not failed. */
+  readonly gateways = new Map<string, string>()
   /** Called when a peer says that it has a block. Returns true if the caller fetches the block in another way. */
   takeOver: ((peer: string) => boolean) | undefined
   /** Undefined for a download. */
@@ -37,6 +39,11 @@ export class Session {
 
   constructor(pin?: CID) {
     this.pin = pin
+  }
+
+  /** Why no block comes, for people. Empty if no reason is known. */
+  get problem(): string {
+    return [...this.gateways.values(), this.searched].filter(Boolean).join('; ')
   }
 }
 
@@ -193,12 +200,13 @@ export class Wants {
     }
   }
 
-  receivePresence(peer: string, cid: CID, has: boolean): void {
+  receivePresence(peer: string, cid: CID, has: boolean, failure = ''): void {
     const key = blockKey(cid)
     for (const listener of this.#listeners) listener(peer, key, has)
     const want = this.#wants.get(key)
     // A reaction would tell an outsider that this node wants the block.
     if (want === undefined || !this.#mayAsk(peer, want)) return
+    if (want.session.gateways.has(peer)) want.session.gateways.set(peer, failure)
     if (has) {
       want.session.havers.add(peer)
       want.queried.delete(peer)

@@ -49,7 +49,7 @@ export function createChangeHandlers(node: IpfsNode): Handlers<'pinStored' | 'fe
             () => {},
           )
         const total = Number.isFinite(totalBytes) && { totalBytes: totalBytes as number }
-        return { blocks, bytes, searched: session?.searched || undefined, ...total }
+        return { blocks, bytes, searched: session?.problem || undefined, ...total }
       })
       await inOrder(() => {})
       return await pins.addMany(

@@ -6,6 +6,7 @@
  */
 import { CidSet, RAW, storedLinks } from '@pinset/dag'
 import { type CompleteCopy, IpfsError, NoSpaceError, NotArrivedError } from '@pinset/interface'
+import { parseGateway } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 import { raceSignal } from 'race-signal'
@@ -197,8 +198,14 @@ export class Pins {
   async #addAlone(pin: PinToAdd, call: Call): Promise<Added> {
     const session = new Session(pin.cid)
     const unreachable: string[] = []
-    for (const address of pin.origins ?? [])
-      this.#components.origins?.connect(address).catch((err: unknown) => unreachable.push(toError(err).message))
+    for (const address of pin.origins ?? []) {
+      const url = parseGateway(address)?.url
+      if (url !== undefined) session.gateways.set(url, '')
+      this.#components.origins?.connect(address).catch((err: unknown) => {
+        if (url === undefined) unreachable.push(toError(err).message)
+        else session.gateways.set(url, toError(err).message)
+      })
+    }
     try {
       return await this.#add(pin, session, call)
     } catch (cause) {
@@ -206,7 +213,7 @@ export class Pins {
       if (cause instanceof NoSpaceError) return cause
       if (!(call.signal.reason instanceof NotArrivedError)) return new IpfsError(message, { cause })
       const nothingCame = `No block of ${pin.cid.toString()} ${call.signal.reason.message}`
-      return new NotArrivedError(`${[nothingCame, session.searched || NOT_FOUND, ...unreachable].join('. ')}.`)
+      return new NotArrivedError(`${[nothingCame, session.problem || NOT_FOUND, ...unreachable].join('. ')}.`)
     }
   }
 

@@ -1,6 +1,6 @@
 /** Connects to the nodes and gateways that a user has named. A dial is shared by all its callers, and goes on when they stop waiting. */
 import type { Libp2p } from '@libp2p/interface'
-import { multiaddrToEndpoint } from '@pinset/libp2p'
+import { parseGateway } from '@pinset/sources'
 import pLimit from 'p-limit'
 
 import type { Bitswap } from '../bitswap/bitswap.ts'
@@ -27,9 +27,9 @@ export class Origins {
   }
 
   /**
-   * @param address - a multiaddr that ends with the id of a node.
+   * @param address - the multiaddr of a gateway, or one that ends with the id of a node.
    * @returns the name by which Bitswap knows the node or the gateway.
-   * @throws {NodeError} when the address is wrong or cannot be reached.
+   * @throws {NodeError} {SourceError} when the address is wrong or cannot be reached.
    */
   async connect(address: string): Promise<string> {
     let dial = this.#dials.get(address)
@@ -43,11 +43,11 @@ export class Origins {
 
   async #dial(text: string): Promise<string> {
     const { libp2p, bitswap } = this.#components
+    // The probe has its own time limit.
+    if (parseGateway(text) !== undefined) return await bitswap.gateways.connect(text)
     const { id, address } = parsePeerAddress(text)
     const signal = AbortSignal.timeout(DIAL_TIMEOUT_MS)
     try {
-      const endpoint = multiaddrToEndpoint(address)
-      if (endpoint?.kind === 'https') return await bitswap.gateways.connect(endpoint, signal)
       await libp2p.dial(address, { signal })
       bitswap.addPeer(id)
       return id.toString()

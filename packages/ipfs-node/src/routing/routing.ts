@@ -171,7 +171,9 @@ export class Routing {
 
   async #dial(id: string, endpoints: readonly Endpoint[], signal: AbortSignal): Promise<Result> {
     if (endpoints[0]?.kind === 'https') {
-      await Promise.any(endpoints.slice(0, MAX_GATEWAY_ADDRESSES).map((to) => this.#gateways.connect(to, signal)))
+      await Promise.any(
+        endpoints.slice(0, MAX_GATEWAY_ADDRESSES).map((to) => this.#gateways.connect(endpointToText(to), signal)),
+      )
       return 'gateway'
     }
     const peer = peerIdFromString(id).toString()

@@ -1,4 +1,5 @@
 /** Finds pins, and pins a CID that was pasted. */
+import { parseContentAddress } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 
@@ -70,7 +71,9 @@ function PinAddress({ text, onDone }: { readonly text: string; readonly onDone: 
   const pin = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault()
     const message = `${name.trim() || shortId(address)} is pinned`
-    if (await notices.report(client.pin(address, { name: name.trim() }), message)) onDone()
+    const gateway = parseContentAddress(text.trim())?.gateway
+    const options = { name: name.trim(), ...(gateway !== undefined && { origins: [gateway] }) }
+    if (await notices.report(client.pin(address, options), message)) onDone()
   }
   return (
     <form id="pin-address" class="pin-address note row wraps" onSubmit={(event) => void pin(event)}>

@@ -1,0 +1,13 @@
+import type { ResolveOptions } from '@pinset/interface'
+import { needsAdministrator, parseGateway, publicOrigins } from '@pinset/sources'
+
+import { ForbiddenError } from './failure.ts'
+
+/** Keeps the gateways that a user names out of private networks. @throws {ForbiddenError} */
+export function restrictOrigins<Given extends Pick<ResolveOptions, 'origins'>>(given: Given): Given {
+  if (!given.origins?.length) return given
+  const refused = given.origins.find(needsAdministrator)
+  if (refused === undefined) return { ...given, origins: publicOrigins(given.origins) }
+  const origin = parseGateway(refused)?.url ?? refused.slice(0, 160)
+  throw new ForbiddenError(`only an administrator may name the origin ${origin}; use a public gateway with HTTPS`)
+}

@@ -1,0 +1,65 @@
+/** Brings verified blocks from the gateways of a pin into a Kubo, which cannot be told to use a gateway. */
+import { type Block, carSection, CidSet, RAW } from '@pinset/dag'
+import { type FetchedPin, SourceError } from '@pinset/interface'
+import { type GatewayAddress, type GatewayClient, parseGateway } from '@pinset/sources'
+
+import type { KuboCopiesComponents } from './kubo-copies.ts'
+import type { KuboPinOptions } from './kubo-pins.ts'
+import { importToKubo } from './kubo-uploads.ts'
+
+/** The gateways that may be asked for a pin. */
+export function findGateways({
+  origins = [],
+  visibility,
+}: Pick<FetchedPin, 'origins' | 'visibility'>): GatewayAddress[] {
+  return visibility === 'private' ? [] : origins.flatMap((origin) => parseGateway(origin) ?? [])
+}
+
+/** Asks one gateway after another. The caller pins the blocks. @returns why the gateways have failed; empty after a success. */
+export async function importFromGateways(
+  components: KuboCopiesComponents,
+  gateways: GatewayClient,
+  pin: FetchedPin,
+  { onProgress, signal }: Pick<KuboPinOptions, 'onProgress'> & { readonly signal: AbortSignal },
+): Promise<readonly string[]> {
+  const { blocks } = components
+  const isDag = pin.mode === 'recursive' && pin.cid.code !== RAW
+  let progress = { blocks: 0, bytes: 0 }
+  /** Kubo keeps the blocks that have come before a failure. */
+  const store = async (source: AsyncIterable<Block>): Promise<string | undefined> => {
+    let failure: string | undefined
+    async function* sections(): AsyncGenerator<Uint8Array> {
+      try {
+        for await (const block of source) {
+          progress = { blocks: progress.blocks + 1, bytes: progress.bytes + block.bytes.length }
+          onProgress?.(progress)
+          yield* carSection(block)
+        }
+      } catch (err) {
+        if (!(err instanceof SourceError)) throw err
+        failure = err.message
+      }
+    }
+    await importToKubo(components, { sections: sections(), roots: () => [], isComplete: false, signal })
+    return failure
+  }
+  async function* missingBlocks(gateway: GatewayAddress): AsyncGenerator<Block> {
+    const [seen, waiting] = [new CidSet(), [pin.cid]]
+    for (let cid = waiting.pop(); cid !== undefined; cid = waiting.pop()) {
+      const stored = await blocks.read(cid, signal)
+      const bytes = typeof stored === 'string' ? await gateways.block(gateway, cid, signal) : stored
+      if (bytes !== stored) yield { cid, bytes }
+      if (isDag) for (const link of await blocks.links(cid, bytes, signal)) if (seen.add(link)) waiting.push(link)
+    }
+  }
+  const failures: string[] = []
+  for (const gateway of findGateways(pin)) {
+    // A CAR response cannot resume, and some gateways send none.
+    const isNew = isDag && (await blocks.read(pin.cid, signal)) === 'missing'
+    if (isNew && (await store(gateways.dag(gateway, pin.cid, signal))) === undefined) return []
+    const failure = await store(missingBlocks(gateway))
+    if (failure === undefined) return []
+    failures.push(failure)
+  }
+  return failures
+}
