@@ -148,7 +148,8 @@ describe('missing peers', () => {
       })
       const names = await prometheus.metricNames()
       expect(METRICS_IN_USE.length).toBeGreaterThan(20)
-      expect(METRICS_IN_USE.filter((name) => !names.has(name))).toEqual([])
+      // This cluster has no follow. `follow.test.ts` checks that metric.
+      expect(METRICS_IN_USE.filter((name) => !names.has(name))).toEqual(['pinset_follow_failed'])
       for (const expression of BOARD_EXPRESSIONS) await prometheus.query(expression)
 
       const [leads] = await prometheus.query('pinset_peer_info and on (instance) pinset_is_leader == 1')

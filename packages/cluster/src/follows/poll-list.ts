@@ -16,7 +16,7 @@ import {
   type StoredFollow,
 } from '@pinset/interface'
 import { cidKey, countText, findRequests, followOwner, inBatches } from '@pinset/model'
-import { copyContent, type Destination, openSource, readList, type Source } from '@pinset/sources'
+import { copyContent, type Destination, isPrivateHost, openSource, publicOrigins, readList, type Source } from '@pinset/sources'
 import { hash } from 'node:crypto'
 
 /** Each pin of the list needs about 150 bytes of memory. */
@@ -83,11 +83,13 @@ export class ListPoll {
   async *#read(source: Source): AsyncGenerator<PinRequest> {
     const owner = followOwner(this.#follow)
     const read = listedPinReader({}, { fallback: owner })
+    // A source on the internet must not lead the peers into their private network.
+    const allowed = isPrivateHost(new URL(this.#follow.source).hostname) ? (all: readonly string[]) => all : publicOrigins
     for await (const lines of readList(source.list())) {
       for (const { text, line } of lines) {
         try {
           const listed = read(text)
-          if (listed !== null) yield toRequest(listed, owner, source)
+          if (listed !== null) yield toRequest(listed, owner, allowed(source.origins ?? listed.origins))
         } catch (error) {
           this.#refusal ??= `line ${line}: ${messageOf(error)}`
         }
@@ -127,11 +129,10 @@ export class ListPoll {
 }
 
 /** Takes only harmless options. Without a visibility, a request never publishes private content. */
-function toRequest(listed: PinRequest, owner: string, source: Source): PinRequest {
+function toRequest(listed: PinRequest, owner: string, origins: readonly string[]): PinRequest {
   const { cid, name, mode, metadata, version, isPartial, createdMs: listedMs = 0 } = listed
   const createdMs = listedMs > 0 && listedMs <= Date.now() ? listedMs : undefined
   const visibility = listed.visibility === 'private' ? 'private' : undefined
-  const origins = source.origins ?? listed.origins
   return {
     ...DEFAULT_PIN_OPTIONS,
     cid,
