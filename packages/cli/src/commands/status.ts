@@ -1,14 +1,14 @@
 /** `pinset status` and `pinset retry`. */
 import { PIN_STATUS, STATUS_FILTER } from '@pinset/endpoints'
 import { type GlobalPinInfo } from '@pinset/interface'
-import { FAILED_STATUSES, isSpare, silentNames } from '@pinset/model'
+import { FAILED_STATUSES, followText, isSpare, silentNames } from '@pinset/model'
 
 import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import { checkMember } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { duration, OWNER_OPTION, parsing } from '../options/arguments.ts'
-import { NOTHING_PINNED, requestText } from '../output/format.ts'
+import { dateText, NOTHING_PINNED, requestText } from '../output/format.ts'
 import { printStatus, printStatusList } from '../views/status-list.ts'
 import { MAX_LISTED, needsSummary, printStatusSummary } from '../views/status-summary.ts'
 import { waitForAll } from '../wait.ts'
@@ -48,7 +48,8 @@ export const STATUS: Command = {
 async function status(context: Context, wanted: readonly string[], flags: StatusFlags): Promise<void> {
   const { client, names } = context
   const { local = false } = flags
-  const members = context.json || local ? [] : (await checkMember(client)).members
+  const { members = [], follows = [] } = context.json || local ? {} : await checkMember(client)
+  for (const follow of follows) if (follow.problem !== '') context.note(followText(follow, dateText))
   if (flags.wait === true) await waitForAll(context, flags.waitTimeout)
   const found = []
   for (const text of wanted) found.push(await names.findWhole(text))
