@@ -162,6 +162,48 @@ describe.skipIf(!hasKubo)('a take-over from IPFS Cluster', () => {
     })
   })
 
+  it('keeps shards until the whole file is verified, and then frees them (N=2)', async () => {
+    await using a = await TestKubo.start()
+    await using b = await TestKubo.start()
+    const link = async (kubo: TestKubo, cids: readonly string[], pin: boolean): Promise<string> => {
+      const form = new FormData()
+      const links = Object.fromEntries(cids.map((cid, at) => [at, { '/': cid }]))
+      form.append('file', new Blob([JSON.stringify(links)]))
+      return (JSON.parse(await kubo.call(`dag/put?pin=${pin}`, form)) as { Cid: { '/': string } }).Cid['/']
+    }
+    const film = await add([a, b], 'film')
+    const leaves = (await a.run('refs', film)).trim().split('\n')
+    const shards = [await link(a, leaves.slice(0, 1), true), await link(b, leaves.slice(1), true)]
+    const index = await link(b, shards, false)
+    await b.call(`pin/add?recursive=false&arg=${index}`)
+    // The first block of the file is missing for now.
+    const root = new FormData()
+    root.append('file', new Blob([await a.call(`dag/get?arg=${film}`)]))
+    for (const kubo of [a, b]) for (const call of [`pin/rm?arg=${film}`, 'repo/gc']) await kubo.call(call)
+
+    await using cluster = new TestCluster()
+    const peer = await cluster.add(['--ipfs', a.socket])
+    await cluster.add(['--join', (await peer.must('invite')).trim(), '--ipfs', b.socket])
+    await until('both peers are members', async () => (await peer.must('peers', 'ls')).includes('peer-2'))
+    await peer.must('users', 'add', 'alice', '--scope', 'pin')
+    const file = join(cluster.directory, 'pins.json')
+    const lines = shards.map((cid) => lineOf(cid, 1, 0, { type: 'shard-pin' }))
+    writeFileSync(file, [...lines, lineOf(film, -1, 0, { type: 'meta-pin', reference: index })].join(''))
+    const takeOver = ['state', 'import', '--adopt', '--owner', 'alice', file]
+    await until('the leader knows all peers', async () => (await peer.cli(...takeOver)).code === 0)
+    const { code, stderr } = await peer.cli(...takeOver, '--wait', '--wait-timeout', '1s')
+    expect([code, stderr]).toEqual([62, expect.stringContaining('took over 3 pins')])
+    expect(stderr).not.toContain('no peer has')
+    expect(await peer.pins()).toEqual(new Set([film, index, ...shards]))
+
+    await a.call('dag/put?store-codec=dag-pb', root)
+    await until('the shards have left the pinset', async () => (await peer.pins()).size === 1)
+    expect(await peer.must(...takeOver, '--wait')).toBe('verified on 2 machines: 1 of 1 pin\n')
+    await peer.fetch(`/pins/${film}`, { method: 'DELETE' })
+    for (const kubo of [a, b])
+      await until('nothing is pinned', async () => (await kubo.call('pin/ls?stream=true')) === '')
+  })
+
   it('fetches the content from the old Kubo into a built-in node (N=1)', async () => {
     await using kubo = await TestKubo.start()
     await using cluster = await TestCluster.of(1)

@@ -63,7 +63,7 @@ const GRACE_MS = 5000
 const FIRST_POLL_MS = 250
 const SLOWEST_POLL_MS = 2000
 /** Peers try failed pins again. But without any progress for this time, a person has to help. */
-const MOST_IDLE_MS = 5 * 60_000
+export const MOST_IDLE_MS = 5 * 60_000
 /** Missing pins that have a name in messages. */
 const MOST_MISSING = 5
 

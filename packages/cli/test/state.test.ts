@@ -123,7 +123,7 @@ describe('state import', () => {
     const ran = await pinset(['state', 'import', '--replace', '--yes', file])
     expect(ran).toMatchObject({
       code: 2,
-      stderr: expect.stringMatching(/^line \d: changed meanwhile\n.*\n.*nothing was unpinned/u),
+      stderr: expect.stringMatching(/^line \d: changed meanwhile \(baf\w+\)\n.*\n.*nothing was unpinned/u),
     })
     expect(namesOf()).toEqual({ [a]: 'changed', [b]: '', [c]: 'new' })
   })
@@ -212,7 +212,7 @@ describe('state import', () => {
     const expired = JSON.stringify({ cid: b, expire_at: '2020-01-01T00:00:00Z' })
     const stdin = `${JSON.stringify({ cid: c, name: 'c' })}\n${expired}`
     expect((await pinset(['state', 'import', '-'], { stdin })).stderr).toContain(
-      'left out 1 line with expired pins or shards\n',
+      'left out 1 line with expired pins, indirect pins or shards\n',
     )
     await writeFile(`${file}.gz`, gzipSync(JSON.stringify({ cid: c, name: 'zipped' })))
     expect((await pinset(['state', 'import', `${file}.gz`])).code).toBe(0)

@@ -147,7 +147,7 @@ export type PinListSource =
 /** The options of `pinMany`. `adopt` needs the scope `admin`. */
 export interface PinListOptions extends Pick<
   ListWriteOptions,
-  'unchangedSince' | 'replace' | 'dryRun' | 'adopt' | 'signal'
+  'unchangedSince' | 'replace' | 'dryRun' | 'adopt' | 'cids' | 'signal'
 > {
   /** The owner of all requests, whatever the list says. Empty: the administrators. Only an administrator may name another user. */
   readonly owner?: string | undefined

@@ -1,4 +1,4 @@
-/** The lines of a list of pins: a CID, JSON as in `GET /allocations` and in an export of IPFS Cluster, or a request of Pinset's own export. */
+/** The lines of a list of pins: a CID or an address, a pin of Pinset or IPFS Cluster, or a line that `foreign-pins.ts` translates. */
 import {
   DEFAULT_PIN_OPTIONS,
   type ExportedRequest,
@@ -9,11 +9,12 @@ import {
   type PinRecord,
   type PinRequest,
 } from '@pinset/interface'
-import { attempt } from '@pinset/model'
+import { attempt, parseContentAddress } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import * as z from 'zod/mini'
 
-import { integer, peerIds, text, unixTime } from './fields.ts'
+import { cid as cidField, integer, peerIds, text, unixTime } from './fields.ts'
+import { type PinFields, translateJson, translateText } from './foreign-pins.ts'
 import { format, type Json, omitEmpty, optional, renamed } from './format.ts'
 import { OPTION_FIELDS, PIN, PIN_REQUEST, REQUEST_FIELDS } from './formats.ts'
 import { cidFromText, timeFromText } from './values.ts'
@@ -65,28 +66,50 @@ export interface ListOwners {
   readonly forced?: string | undefined
 }
 
+/** A line with a path below a CID, or with an IPNS name. The caller has to find its CID. */
+export type ListedPath = Omit<ListedPin, 'cid'> & { readonly path: string }
+
 /**
  * @param options - apply to all pins, also to those that have others in their line. Metadata is added.
- * @returns a function that reads one line. It returns null if the line needs no pin, because the pin has expired or belongs to a shard.
+ * @param isOrigin - chooses among the addresses that a pinning service names. Without it, its pins get no origins.
+ * @returns a function that reads one line. It returns null if the line needs no pin: the pin has expired, is indirect, or belongs to a shard.
  * @throws {InvalidRequestError} from the function, when the line is wrong.
  */
-export function listedPinReader(options: Partial<PinOptions>, owners: ListOwners): (line: string) => ListedPin | null {
+export function listedPinReader(
+  options: Partial<PinOptions>,
+  owners: ListOwners,
+  isOrigin: (text: string) => boolean = () => false,
+): (line: string) => ListedPin | ListedPath | null {
   const { fallback, forced } = owners
   const defaults = { ...fieldsOf(DEFAULT_PIN_OPTIONS), timestamp: undefined, owner: fallback }
   const hasOptions = Object.keys(options).length > 0
   const readJson = jsonReader(defaults)
-  return (line) => {
-    if (!line.startsWith('{')) {
+  const read = (line: PinFields | string): ListedPin | null => {
+    if (typeof line === 'string') {
       const owner = forced ?? fallback
       return { ...DEFAULT_PIN_OPTIONS, ...options, cid: cidFromText(line), owner, onlyIfAbsent: !hasOptions }
     }
-    const given = readJson(objectOf(line))
+    const given = readJson(line)
     if (given === null) return null
     const request = hasOptions || forced !== undefined ? overridden(given, options, forced) : given
     if ((request.expireAtMs ?? Infinity) <= Date.now()) return null
     return request.visibility === 'public' && options.visibility === undefined
       ? { ...request, staysPrivate: true }
       : request
+  }
+  return (line) => {
+    const given = line.startsWith('{') ? translateJson(objectOf(line), isOrigin) : translateText(line)
+    if (given === null) return null
+    const content = typeof given === 'string' ? given : given['cid']
+    const address = typeof content === 'string' && content.includes('/') ? parseContentAddress(content) : undefined
+    if (address === undefined) return read(given)
+    const { namespace, path, gateway } = address
+    const root = namespace === 'ipfs' ? address.root : NO_CID.toString()
+    const request = read(typeof given === 'string' ? root : { ...given, cid: root })
+    if (request === null) return null
+    const { cid, ...rest } =
+      gateway === undefined ? request : { ...request, origins: [gateway, ...request.origins], onlyIfAbsent: false }
+    return path === `/ipfs/${root}` ? { ...rest, cid } : { ...rest, path }
   }
 }
 
@@ -99,7 +122,8 @@ function overridden(given: PinRequest, options: Partial<PinOptions>, owner = giv
 /** A placeholder: each line has a CID of its own. */
 const NO_CID = CID.parse('bafkqaaa')
 
-type PinFields = Readonly<Record<string, unknown>>
+/** IPFS Cluster before 1.0 writes the type of a pin as a number. */
+const OLD_TYPES: PinFields = { 2: 'pin', 4: 'meta-pin', 8: 'clusterdag-pin', 16: 'shard-pin' }
 
 /** The JSON of a pin with these options. */
 function fieldsOf(options: PinOptions): PinFields {
@@ -140,15 +164,15 @@ function withOwnFields(similar: PinRequest, { cid, name, timestamp }: PinFields)
  *
  * @returns null for the pin of a shard.
  */
-function requestFromJson(given: PinFields, defaults: PinFields): PinRequest | null {
+function requestFromJson(given: PinFields, defaults: PinFields): ListedPin | null {
   const json: Record<string, unknown> = { ...defaults }
   for (const name in given) {
-    const value = given[name]
+    const value = given[name] ?? null
     if (value === null || (value === '' && name !== 'owner') || name === 'bytes') continue
     if (!Object.hasOwn(defaults, name) && !Object.hasOwn(REQUEST_FIELDS, name)) throw unknownField(name, defaults)
     json[name] = value
   }
-  const { type } = json
+  const type = typeof json['type'] === 'number' ? OLD_TYPES[json['type']] : json['type']
   const mode = given['mode'] || (given['max_depth'] === 0 ? 'direct' : defaults['mode'])
   if (!given['cid']) throw new InvalidRequestError('the field "cid" is missing')
   if (type === 'shard-pin' || type === 'clusterdag-pin') return null
@@ -156,7 +180,8 @@ function requestFromJson(given: PinFields, defaults: PinFields): PinRequest | nu
   if (mode !== 'recursive' && mode !== 'direct') throw new InvalidRequestError('the mode must be recursive or direct')
   json['mode'] = type === 'meta-pin' ? 'recursive' : mode
   json['pin_update'] = null
-  return requestOf(json)
+  const shardIndex = type === 'meta-pin' ? cidField.safeParse(json['reference']).data : undefined
+  return shardIndex === undefined ? requestOf(json) : { ...requestOf(json), shardIndex }
 }
 
 function unknownField(name: string, defaults: PinFields): Error {

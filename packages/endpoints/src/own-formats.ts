@@ -165,6 +165,7 @@ export const PIN_LIST_PROGRESS: Json<PinListProgress> = message('PinListProgress
   revision: integer,
   refused: z.array(z.object({ line: integer, cid: optional(cid), reason: text })),
   changes: optional(z.array(z.object({ change: z.enum(['+', '~', '-']), cid, name: text, owner: optional(text) }))),
+  pins: optional(z.array(z.object({ cid, mode: z.enum(['recursive', 'direct']) }))),
   adoption: optional(
     z.object({
       adopted: integer,

@@ -48,7 +48,8 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
       throw new ForbiddenError('only an administrator may take over the pins of the IPFS nodes; leave out --adopt')
     const options = chosenPinOptions(call.query, Date.now())
     call.cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...options })
-    return { kind: 'lines', items: pinList(call, options), heartbeat: true }
+    const items = pinList(call, options, ({ path }) => cidAtPath(path, call))
+    return { kind: 'lines', items, heartbeat: true }
   },
 
   exportRequests: (call) =>

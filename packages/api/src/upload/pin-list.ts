@@ -1,12 +1,13 @@
 /**
- * Pins a list with one pin per line: a CID, or JSON as in the response of `GET /allocations` and in an export of IPFS Cluster.
+ * Pins a list in any format that `readList` knows.
  *
  * A wrong line is refused with its line number, and the list continues. After too many wrong lines the list ends, because the file is probably
  * not a list of pins. If the list replaces the pinset, it ends at the first wrong line, because the pin of that line must not be removed. Its last line
  * must have a line break, because otherwise the list may be cut off.
  */
-import { listedPinReader, type PINS } from '@pinset/endpoints'
+import { type ListedPath, listedPinReader, type PINS } from '@pinset/endpoints'
 import {
+  DEFAULT_PIN_OPTIONS,
   InvalidRequestError,
   type ListedPin,
   LOCAL_USER,
@@ -14,7 +15,8 @@ import {
   type PinListProgress,
   type PinOptions,
 } from '@pinset/interface'
-import { type Line, readLineBatches } from '@pinset/model'
+import type { Line } from '@pinset/model'
+import { readList } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
 
 import type { Call } from '../endpoint.ts'
@@ -22,20 +24,21 @@ import { bodyChunks } from './body-chunks.ts'
 
 type ListCall = Call<string, typeof PINS.pinMany.query>
 
-const LINE_OPTIONS = {
-  maxCharacters: 262_144,
-  isStrict: true,
-  toError: (problem: string) => new InvalidRequestError(`${problem}; check that this is the right file`),
-}
 const MAX_REFUSED = 1000
 
 /** @param pinOptions - apply to all pins. */
-export async function* pinList(call: ListCall, pinOptions: Partial<PinOptions>): AsyncGenerator<PinListProgress> {
+export async function* pinList(
+  call: ListCall,
+  pinOptions: Partial<PinOptions>,
+  resolve: (line: ListedPath) => Promise<CID>,
+): AsyncGenerator<PinListProgress> {
   const { cluster, actor, onlyOwner, signal } = call
-  const { adopt, replace, dryRun, unchangedSince, owner: forced } = call.query
-  const options = { actor, signal, unchangedSince, replace, dryRun, adopt, onlyOwner }
+  const { adopt, cids, replace, dryRun, unchangedSince, owner: forced } = call.query
+  const options = { actor, signal, unchangedSince, replace, dryRun, adopt, cids, onlyOwner }
   const reading = new AbortController()
-  const read = listedPinReader(pinOptions, { fallback: call.owner, forced })
+  const read = listedPinReader(pinOptions, { fallback: call.owner, forced }, (origin) => isOrigin(call, origin))
+  /** Why the rest of the list is unreadable. It is thrown after the pins before it are recorded. */
+  let failure = undefined as Error | undefined
   let refused: PinListProgress['refused'][number][] = []
   let refusedCount = 0
   let last: Omit<PinListProgress, 'refused' | 'skipped'> = { recorded: 0, changed: 0, revision: 0 }
@@ -46,8 +49,15 @@ export async function* pinList(call: ListCall, pinOptions: Partial<PinOptions>):
     refusedCount += 1
     hasNews = true
   }
-  /** @returns null if the line is skipped or refused. */
-  const readLine = ({ text, line, isComplete }: Line): ListedPin | null => {
+  const refuseLine = (line: number, error: unknown): null => {
+    signal.throwIfAborted()
+    if (replace === true && dryRun !== true)
+      throw new InvalidRequestError(`nothing was unpinned, because line ${line} is wrong: ${messageOf(error)}`)
+    refuse(line, messageOf(error))
+    return null
+  }
+  /** @returns null if the line is skipped or refused. Only a path needs a promise, which would slow down other lines. */
+  const readLine = ({ text, line, isComplete }: Line): ListedPin | null | Promise<ListedPin | null> => {
     if (replace === true && !isComplete) {
       throw new InvalidRequestError(
         `nothing was unpinned, because the list may be cut off: line ${line} has no line break at its end; if the list is complete, add one`,
@@ -60,23 +70,31 @@ export async function* pinList(call: ListCall, pinOptions: Partial<PinOptions>):
     }
     try {
       const request = read(text)
+      if (request !== null && 'path' in request)
+        return resolve(request)
+          .then((cid) => checkOwner({ ...request, cid }, onlyOwner))
+          .catch((error: unknown) => refuseLine(line, error))
       if (request !== null) return checkOwner(request, onlyOwner)
       skipped += 1
       hasNews = true
     } catch (error) {
-      if (replace === true && dryRun !== true)
-        throw new InvalidRequestError(`nothing was unpinned, because line ${line} is wrong: ${messageOf(error)}`)
-      refuse(line, messageOf(error))
+      refuseLine(line, error)
     }
     return null
   }
   const requests = async function* (): AsyncGenerator<ListedPin & { readonly line: number }> {
     const chunks = bodyChunks({ ...call, signal: AbortSignal.any([signal, reading.signal]) })
-    for await (const lines of readLineBatches(chunks, LINE_OPTIONS)) {
-      for (const each of lines) {
-        const request = readLine(each)
-        if (request !== null) yield Object.assign(request, { line: each.line })
+    try {
+      for await (const lines of readList(chunks)) {
+        for (const each of lines) {
+          const result = readLine(each)
+          const request = result instanceof Promise ? await result : result
+          if (request !== null) yield Object.assign(request, { line: each.line })
+        }
       }
+    } catch (error) {
+      if (replace === true || !(error instanceof InvalidRequestError)) throw error
+      failure = error
     }
   }
   /** Its refused lines are in the order of the list. */
@@ -89,9 +107,9 @@ export async function* pinList(call: ListCall, pinOptions: Partial<PinOptions>):
   try {
     for await (const progress of cluster.pinMany(requests(), options)) {
       for (const { request, reason } of progress.refused) refuse(request.line, reason, request.cid)
-      const { recorded, changed, revision, changes, adoption } = progress
+      const { recorded, changed, revision, changes, pins, adoption } = progress
       last = { recorded, changed, revision, ...(adoption && { adoption }) }
-      yield changes === undefined ? report() : { ...report(), changes }
+      yield { ...report(), ...(changes && { changes }), ...(pins && { pins }) }
     }
   } catch (error) {
     if (hasNews) yield report()
@@ -100,6 +118,16 @@ export async function* pinList(call: ListCall, pinOptions: Partial<PinOptions>):
     reading.abort()
   }
   if (hasNews) yield report()
+  if (failure !== undefined) throw failure
+}
+
+function isOrigin({ cluster }: ListCall, origin: string): boolean {
+  try {
+    cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, origins: [origin] })
+    return true
+  } catch {
+    return false
+  }
 }
 
 function checkOwner(request: ListedPin, onlyOwner: string | undefined): ListedPin {

@@ -3,13 +3,15 @@ import type { PinListOptions } from '@pinset/client'
 import type { AdoptionReport, PinListProgress } from '@pinset/interface'
 import { bytesText, countText, nameToOwner } from '@pinset/model'
 
-import { CommandError, refusal } from '../command-error.ts'
+import { CommandError, EXIT, refusal } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
 import { ListFile } from '../files/list-file.ts'
 import { CHANGEABLE_OPTIONS, MODE_OPTION, NAME_OPTION, origins, pinOptionsOf } from '../options/arguments.ts'
 import { visible } from '../output/format.ts'
 import { confirm } from '../views/confirm.ts'
+import { waitForList } from '../wait-for-list.ts'
+import { WAIT_OPTIONS } from './wait-flags.ts'
 
 /** Without `--json`, the command names so many refused lines. */
 const MOST_NAMED = 20
@@ -20,6 +22,8 @@ const OPTIONS = {
   '--owner <user>': { about: 'give all pins to this user', parse: nameToOwner },
   '--origin <multiaddr>': { about: 'address of an IPFS node that has the content; may be repeated', parse: origins },
   '--dry-run': 'only show what would change',
+  '-w, --wait': { about: 'wait for the content, and say which pins are verified', conflicts: 'dryRun' },
+  '--wt, --wait-timeout <duration>': WAIT_OPTIONS['--wt, --wait-timeout <duration>'],
   '-y, --yes': 'do not ask before --replace changes something',
   ...CHANGEABLE_OPTIONS,
   ...NAME_OPTION,
@@ -31,7 +35,7 @@ type ImportFlags = Flags<typeof OPTIONS>
 export const IMPORT: Command = {
   summary: 'Pin everything in a list, or return to an export',
   description:
-    'Pin everything in a list. The list has one CID per line, or it comes from `pinset state export`, from the folder `backups` of a peer, or from `ipfs-cluster-service state export`. The options below apply to all pins of the list.',
+    'Pin everything in a list. The list has one CID or URL per line, is CSV with the column `cid`, or comes from `pinset state export`, the folder `backups` of a peer, `ipfs pin ls`, a pinning service, or IPFS Cluster. The options below apply to all pins of the list.',
   arguments: { '[file]': 'the list; without a file, read standard input' },
   options: OPTIONS,
   examples: [
@@ -43,7 +47,7 @@ export const IMPORT: Command = {
 }
 
 async function importPins(context: Context, path = '-', flags: ImportFlags): Promise<void> {
-  const { replace = false, dryRun = false, yes = false, adopt = false, owner } = flags
+  const { replace = false, dryRun = false, wait = false, adopt = false, owner } = flags
   const { io, signal } = context
   if (path === '-' && io.stdin.isTTY === true)
     throw new CommandError('name the file with the list, or send the list to standard input')
@@ -51,9 +55,40 @@ async function importPins(context: Context, path = '-', flags: ImportFlags): Pro
   await list.open({ again: replace && !dryRun })
   const { client } = context
   const options = await pinOptionsOf(client, flags)
-  const send = (how: PinListOptions): AsyncIterable<PinListProgress> =>
-    client.pinMany(list.chunks(), options, { ...how, adopt, owner, signal })
-  const hint = '; `pinset status` shows which peers have the content'
+  let pins: NonNullable<PinListProgress['pins']>[number][] = []
+  let minRevision = 0
+  const send: Send = async function* (how) {
+    pins = []
+    const reports = client.pinMany(list.chunks(), options, { ...how, adopt, owner, cids: wait || undefined, signal })
+    for await (const { pins: accepted = [], ...report } of reports) {
+      pins.push(...accepted)
+      minRevision = report.revision
+      yield report
+    }
+  }
+  const refused = await recordList(context, { path, list, send }, flags).catch((error: unknown) => {
+    if (error instanceof CommandError && error.exitCode === EXIT.refused) return error
+    throw error
+  })
+  // Recording has ended, and `pins` has all accepted pins.
+  try {
+    if (wait) await waitForList(context, pins, { minRevision, timeoutMs: flags.waitTimeout })
+  } catch (error) {
+    if (refused) context.note(refused.message)
+    throw error
+  }
+  if (refused) throw refused
+}
+
+type Send = (how: PinListOptions) => AsyncIterable<PinListProgress>
+
+async function recordList(
+  context: Context,
+  { path, list, send }: { readonly path: string; readonly list: ListFile; readonly send: Send },
+  flags: ImportFlags,
+): Promise<void> {
+  const { replace = false, dryRun = false, yes = false, wait = false } = flags
+  const hint = wait ? '' : '; `pinset status` shows which peers have the content'
   if (!replace && !dryRun) {
     const { recorded, changed } = await record(context, list, send({}))
     if (recorded === 0) return context.note('the list has no pins')
@@ -118,9 +153,10 @@ async function record(
   try {
     for await (const report of reports) {
       if (context.json) await context.printJson(report)
-      for (const { line, reason } of report.refused) {
+      for (const { line, cid, reason } of report.refused) {
         refused += 1
-        if (!context.json && refused <= MOST_NAMED) context.note(`line ${line}: ${reason}`)
+        if (!context.json && refused <= MOST_NAMED)
+          context.note(`line ${line}: ${reason}${cid ? ` (${cid.toString()})` : ''}`)
       }
       last = report
       context.progress.show(`${result()}${list.share}`)
@@ -145,7 +181,7 @@ function noteTotals(
   { skipped = 0, adoption }: Partial<Pick<PinListProgress, 'skipped' | 'adoption'>> = {},
   isForecast: boolean,
 ): void {
-  if (skipped > 0) context.note(`left out ${countText(skipped, 'line')} with expired pins or shards`)
+  if (skipped > 0) context.note(`left out ${countText(skipped, 'line')} with expired pins, indirect pins or shards`)
   if (adoption !== undefined) for (const text of adoptionTexts(adoption, isForecast)) context.note(text)
 }
 

@@ -7,12 +7,14 @@
  *
  * If an import stops between two steps, no Kubo loses a pin. A repeated import does all steps again, also for pins that are recorded.
  */
+import { blockLinks } from '@pinset/dag'
 import {
   type AbortOptions,
   type AdoptionReport,
   type Consensus,
   type IpfsConnector,
   IpfsError,
+  type ListedPin,
   type Member,
   type PeerId,
   type Pin,
@@ -42,6 +44,9 @@ const HOLDINGS = declareCall('ipfs.holdings', cids, batch(holding.nullable()), S
 /** The size of each pin. Null: not known in time. */
 const ESTIMATE = declareCall('ipfs.estimate-sizes', batch(wanted), batch(field.int().nullable()), SLOW)
 
+/** The links of a `ListedPin.shardIndex`. IPFS Cluster puts at most 5 984 into one block. */
+const SHARDS = declareCall('ipfs.shards', field.jsonCid, field.list(field.jsonCid, 6000), SLOW)
+
 /** See `PinTracker.adopt`. Returns the adopted CIDs. */
 const ADOPT = declareCall('tracker.adopt', z.object({ cids, minRevision: field.int() }), cids, SLOW)
 
@@ -55,7 +60,7 @@ export function sumOfReports(a: AdoptionReport, b: AdoptionReport): AdoptionRepo
 
 /** A request of a list, and the members whose IPFS nodes have its pin. */
 export interface Surveyed {
-  readonly request: PinRequest
+  readonly request: ListedPin
   readonly holders: readonly PeerId[]
   /** The members whose pins have no name and the mode of the request. */
   readonly unnamed: readonly PeerId[]
@@ -95,6 +100,28 @@ export class Adoption {
     })
   }
 
+  /**
+   * A request for each shard that a Kubo has pinned, with as many copies as there are. Their index is the last, so a repeated import still finds the rest.
+   *
+   * @returns undefined if no member has pinned the content or its index.
+   */
+  async findShards<Request extends ListedPin>(
+    whole: Request,
+    options: AbortOptions,
+  ): Promise<readonly Request[] | undefined> {
+    const part = { ...whole, name: `shard of ${whole.cid.toString()}`, owner: '', userAllocations: [] }
+    const index = { ...part, cid: whole.shardIndex ?? whole.cid, mode: 'direct' as const }
+    const [holder, ofWhole] = (await this.survey([index, whole], options)).map(({ holders }) => holders[0])
+    if (holder === undefined) return ofWhole === undefined ? undefined : []
+    const links = await this.#components.rpc.call(holder, SHARDS, index.cid, options)
+    const surveyed = await this.survey([...links.map((cid) => ({ ...part, cid })), index], options)
+    return surveyed.flatMap(({ request, holders, unnamed }) =>
+      unnamed.length === 0
+        ? []
+        : { ...part, ...request, replicationFactorMin: 1, replicationFactorMax: holders.length },
+    )
+  }
+
   /** Step 3. @param minRevision - the pinset has the requests at this revision. */
   async adopt(surveyed: readonly Surveyed[], minRevision: number, options: AbortOptions): Promise<AdoptionReport> {
     const adopted = await Promise.all(
@@ -118,7 +145,7 @@ export class Adoption {
     return {
       adopted: sum(({ unnamed }) => unnamed.length),
       surplus: sum(({ surplus }) => surplus),
-      absent: sum(({ holders }) => Number(holders.length === 0)),
+      absent: sum(({ holders, request }) => Number(holders.length === 0 && request.shardIndex === undefined)),
       copies: sum(({ copies }) => copies),
       bytes: sum(({ copies, request }) => copies * (sizes.get(request) ?? 0)),
       unmeasured: sum(({ copies, request }) => (sizes.has(request) ? 0 : copies)),
@@ -185,7 +212,7 @@ export class Adoption {
 
 /** Responds to the peer that reads the list. @returns the functions that stop this. */
 export function handleAdoption(components: {
-  readonly ipfs: Pick<IpfsConnector, 'findPins' | 'sizes' | 'stat'>
+  readonly ipfs: Pick<IpfsConnector, 'findPins' | 'open' | 'sizes' | 'stat'>
   readonly rpc: Pick<Rpc, 'handle'>
   readonly tracker: Pick<PinTracker, 'adopt'>
 }): readonly (() => void)[] {
@@ -203,6 +230,10 @@ export function handleAdoption(components: {
         sizes.push(bytes <= Number.MAX_SAFE_INTEGER ? bytes : null)
       }
       return sizes
+    }),
+    rpc.handle(SHARDS, async (index, { signal }) => {
+      using reader = await ipfs.open(index, { offline: true, signal })
+      return blockLinks(index, await reader.getBlock(index))
     }),
     rpc.handle(ADOPT, ({ cids: all, minRevision }, { signal }) => tracker.adopt(all, minRevision, signal)),
   ]

@@ -18,9 +18,9 @@ import {
 } from '@pinset/interface'
 import { cidKey, requestIdOf } from '@pinset/model'
 
-import type { Adoption } from './adoption.ts'
+import { type Adoption, NO_ADOPTION } from './adoption.ts'
 import { compareListed } from './compare-listed.ts'
-import { Group, roundsOf } from './pin-groups.ts'
+import { Group, groupsOf, roundsOf } from './pin-groups.ts'
 import type { Replacement } from './replacement.ts'
 
 export type ListConsensus = Pick<Consensus, 'find' | 'logPins' | 'logUnpins' | 'state' | 'status'>
@@ -28,7 +28,7 @@ export type ListConsensus = Pick<Consensus, 'find' | 'logPins' | 'logUnpins' | '
 export interface ListWriterComponents {
   readonly consensus: ListConsensus
   /** Only with the option `adopt`. */
-  readonly adoption: Pick<Adoption, 'adopt' | 'report' | 'survey'> | undefined
+  readonly adoption: Pick<Adoption, 'adopt' | 'findShards' | 'report' | 'survey'> | undefined
   /** Only with the option `replace`. */
   readonly replacement: Replacement | undefined
 }
@@ -39,6 +39,8 @@ export interface GroupResult<Request extends ListedPin> {
   readonly changed: number
   readonly revision: number
   readonly refused: PinManyProgress<Request>['refused']
+  /** The requests that the pinset has now. */
+  readonly accepted?: readonly Request[]
   /** Only with `dryRun`. */
   readonly changes?: readonly ListedChange[]
   readonly adoption?: AdoptionReport
@@ -90,6 +92,30 @@ export class ListWriter<Request extends ListedPin> {
     }
   }
 
+  /**
+   * Takes over the shards of recorded content. They become requests whose successor is the whole content. They get this successor only after their
+   * adoption, because a peer adopts no pin that has left the pinset.
+   */
+  async *adoptShards(whole: Request): AsyncGenerator<GroupResult<Request>, void> {
+    const { adoption, consensus } = this.#components
+    const { dryRun, signal } = this.#options
+    const nothing = { recorded: 0, changed: 0, revision: 0, refused: [] }
+    const shards = await adoption?.findShards(whole, { signal })
+    if (shards === undefined) return yield { ...nothing, adoption: { ...NO_ADOPTION, absent: 1 } }
+    const { records } = await consensus.find([whole.cid], { consistency: 'linearizable', signal })
+    const request = records[0]?.requests.find(({ owner, name }) => owner === (whole.owner ?? '') && name === whole.name)
+    const successor = request && requestIdOf(request)
+    for await (const group of groupsOf(shards)) {
+      const adopted = await this.record(group)
+      if ('failure' in adopted) throw adopted.failure
+      yield { ...nothing, refused: adopted.refused, adoption: adopted.adoption ?? NO_ADOPTION }
+      if (dryRun === true) continue
+      const marked = await this.#record(Group.of(adopted.accepted?.map((shard) => ({ ...shard, successor })) ?? []))
+      if ('failure' in marked) throw marked.failure
+      yield { ...nothing, refused: marked.refused, revision: marked.revision }
+    }
+  }
+
   /** Removes the requests that are not in the list. */
   async *removeOthers(replacement: Replacement): AsyncGenerator<GroupResult<never>, void> {
     const { onlyOwner: owner, signal } = this.#options
@@ -115,7 +141,7 @@ export class ListWriter<Request extends ListedPin> {
     if (taken.length === 0) return nothing
     try {
       const { changes, revision } = await this.#compare(group)
-      const result = { ...nothing, recorded: taken.length, revision }
+      const result = { ...nothing, recorded: taken.length, accepted: taken, revision }
       if (this.#options.dryRun !== true) return await this.#write(changes, result)
       const all = changes.flat()
       const sorted = [...all.filter(({ isNew }) => isNew), ...all.filter(({ isNew }) => !isNew)]
@@ -181,7 +207,9 @@ export class ListWriter<Request extends ListedPin> {
     } catch (failure) {
       return { recorded: changed, changed, revision, refused, failure }
     }
-    return { recorded, changed, revision, refused }
+    const wrong = new Set(refused.map(({ request }) => request))
+    const accepted = compared.accepted?.filter((request) => !wrong.has(request)) ?? []
+    return { recorded, changed, revision, refused, accepted }
   }
 
   /** If the operation is refused as a whole, this finds the wrong requests, and records the others. */

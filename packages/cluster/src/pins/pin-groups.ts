@@ -70,7 +70,7 @@ export class Group<Request extends ListedPin> {
 
 /** Requests with a successor come last, because the leader forgets a successor that does not exist yet. */
 export async function* groupsOf<Request extends ListedPin>(
-  requests: AsyncIterable<Request>,
+  requests: AsyncIterable<Request> | Iterable<Request>,
 ): AsyncGenerator<Group<Request>, void> {
   const postponed: Request[] = []
   yield* fillGroups(requests, postponed)

@@ -31,9 +31,10 @@ export async function* pinMany<Request extends ListedPin>(
   const replacement = replace ? new Replacement(unchangedSince ?? revision, onlyOwner) : undefined
   const writer = new ListWriter<Request>({ consensus, adoption, replacement }, { ...options, unchangedSince })
   const underWay: UnderWay<Request>[] = []
+  const sharded: Request[] = []
   const failures: unknown[] = []
   let [recorded, changed, refusals, adopted] = [0, 0, 0, NO_ADOPTION]
-  const report = ({ refused, changes, ...result }: GroupResult<Request>): PinManyProgress<Request> => {
+  const report = ({ refused, changes, accepted = [], ...result }: GroupResult<Request>): PinManyProgress<Request> => {
     recorded += result.recorded
     changed += result.changed
     // The next call must not overwrite what has changed during a dry run.
@@ -41,7 +42,10 @@ export async function* pinMany<Request extends ListedPin>(
     refusals += refused.length
     if (result.adoption !== undefined) adopted = sumOfReports(adopted, result.adoption)
     if ('failure' in result) failures.push(result.failure)
-    return { recorded, changed, revision, refused, ...(changes && { changes }), ...(adoption && { adoption: adopted }) }
+    if (adoption !== undefined) sharded.push(...accepted.filter(({ shardIndex }) => shardIndex !== undefined))
+    const pins = options.cids === true && accepted.map(({ cid, mode }) => ({ cid, mode }))
+    const optional = { ...(changes && { changes }), ...(pins && { pins }), ...(adoption && { adoption: adopted }) }
+    return { recorded, changed, revision, refused, ...optional }
   }
   /** Reports the oldest operations while the condition holds. */
   async function* waitWhile(condition: () => boolean): AsyncGenerator<PinManyProgress<Request>, void> {
@@ -67,6 +71,7 @@ export async function* pinMany<Request extends ListedPin>(
   }
   yield* waitWhile(() => underWay.length > 0)
   if (failures.length > 0) throw failures[0]
+  for (const whole of sharded) for await (const result of writer.adoptShards(whole)) yield report(result)
   if (replacement === undefined) return
   if (refusals > 0)
     throw new InvalidRequestError(

@@ -103,7 +103,7 @@ export const PINS = {
     response: json(CONTENT_VISIBILITY),
   }),
   pinMany: post('/pins', {
-    summary: 'Pin a list that has one CID or pin per line',
+    summary: 'Pin a list: lines with CIDs or addresses, JSON, or CSV',
     scope: 'pin',
     stream: 'upload',
     query: {
@@ -116,6 +116,7 @@ export const PINS = {
       'unchanged-since': about('Do not change pins that somebody has changed after this revision', REVISION),
       replace: about('Also unpin what is not in the list. Its last line needs a line break', FLAG),
       'dry-run': about('Only report what would change', FLAG),
+      'report-pins': named('cids', about('Also report the CID and the mode of each accepted pin', FLAG)),
     },
     body: 'upload',
     uploadType: 'application/octet-stream',

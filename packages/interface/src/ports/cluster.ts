@@ -141,6 +141,8 @@ export interface ListedPin extends PinRequest {
   readonly onlyIfAbsent?: boolean
   /** An existing pin keeps its visibility. An old backup must not publish a pin that is private now. */
   readonly staysPrivate?: boolean
+  /** For content that IPFS Cluster has split: the block that links to its shards. `adopt` takes their pins over too. */
+  readonly shardIndex?: CID
 }
 
 /** The options of `ClusterPins.pinMany`. */
@@ -159,6 +161,8 @@ export interface PinListOptions extends Pick<WriteOptions, 'actor' | 'signal'> {
    * like its own. All members and their nodes must respond.
    */
   readonly adopt?: boolean | undefined
+  /** Report the accepted pins. */
+  readonly cids?: boolean | undefined
   /** `replace` removes only the requests of this owner. The list must have no others. */
   readonly onlyOwner?: string | undefined
 }
@@ -200,6 +204,8 @@ export interface PinManyProgress<Request extends ListedPin = ListedPin> {
   readonly refused: readonly { readonly request: Request; readonly reason: string }[]
   /** Only with `dryRun`: the changes since the last report. */
   readonly changes?: readonly ListedChange[]
+  /** Only with `cids`: the accepted pins since the last report, also those that the pinset had already. */
+  readonly pins?: readonly Pick<PinRequest, 'cid' | 'mode'>[]
   /** Only with `adopt`: the totals so far. */
   readonly adoption?: AdoptionReport
 }
@@ -207,9 +213,9 @@ export interface PinManyProgress<Request extends ListedPin = ListedPin> {
 /** The same progress in the HTTP API, where a list has one pin per line. */
 export interface PinListProgress extends Pick<
   PinManyProgress,
-  'recorded' | 'changed' | 'revision' | 'changes' | 'adoption'
+  'recorded' | 'changed' | 'revision' | 'changes' | 'pins' | 'adoption'
 > {
-  /** Number of all lines so far that need no pin: their pin has expired, or belongs to a shard of IPFS Cluster. */
+  /** Number of all lines so far that need no pin: their pin has expired, is indirect, or belongs to a shard of IPFS Cluster. */
   readonly skipped: number
   /** `cid` is missing if the line has no CID. */
   readonly refused: readonly { readonly line: number; readonly cid?: CID; readonly reason: string }[]

@@ -1,0 +1,99 @@
+/** `readList` and `listedPinReader` together. packages/cli/test/import-lists.test.ts has the lists of a real Kubo. */
+import { listedPinReader } from '@pinset/endpoints'
+import { messageOf } from '@pinset/interface'
+import { readList } from '@pinset/sources'
+import { readFileSync } from 'node:fs'
+import { Readable } from 'node:stream'
+import { describe, expect, it } from 'vitest'
+
+const A = 'bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4'
+const DATE = '2021-02-03T04:05:06Z'
+const createdMs = Date.parse(DATE)
+const page = (count: number): string => JSON.stringify({ count, results: [{ created: DATE, pin: { cid: A } }] })
+
+/** The pins and the errors, in order. */
+async function read(text: string, size = 65_536): Promise<unknown[]> {
+  const bytes = Buffer.from(text)
+  const chunks = Array.from({ length: bytes.length / size + 1 }, (_, at) => bytes.subarray(at * size, (at + 1) * size))
+  const readLine = listedPinReader({}, { fallback: '' })
+  const results: unknown[] = []
+  try {
+    for await (const lines of readList(Readable.from(chunks))) {
+      for (const { text, line } of lines) {
+        try {
+          const pin = readLine(text)
+          results.push(pin && { ...pin, cid: 'cid' in pin ? pin.cid.toString() : null })
+        } catch (error) {
+          results.push(`${line}: ${messageOf(error)}`)
+        }
+      }
+    }
+  } catch (error) {
+    results.push(messageOf(error))
+  }
+  return results
+}
+
+describe('the formats of lists', () => {
+  it.each<[string, string, (object | null)[]]>([
+    ['an empty Kubo', '{}\n', []],
+    ['an empty service', '{"count":0,"results":[]}', []],
+    ['several pages', page(2) + page(1), [{ cid: A, createdMs }, { cid: A }]],
+    [
+      'a status of IPFS Cluster',
+      JSON.stringify({ cid: A, created: DATE, metadata: { count: '7' }, peer_map: {} }, null, 4),
+      [{ createdMs, metadata: { count: '7' } }],
+    ],
+    ['a private status', JSON.stringify({ cid: A, visibility: 'private', peer_map: {} }), [{ visibility: 'private' }]],
+    [
+      'old pins of IPFS Cluster',
+      JSON.stringify([2, 4, 8, 16].map((type) => ({ cid: { '/': A }, type, max_depth: 0 }))),
+      [{ cid: A, mode: 'direct' }, { mode: 'recursive' }, null, null],
+    ],
+    [
+      'CSV',
+      `\uFEFFName,size,"CID",created_at\r\n"ü, ""b""\r\nc",1,${A},${DATE}\r\n`,
+      [{ cid: A, name: 'ü, "b" c', createdMs }],
+    ],
+    ['CSV with semicolons', `cid;name\nipfs://${A}/x;a,b`, [{ path: `/ipfs/${A}/x`, name: 'a,b' }]],
+    ['a wrong row', `cid,name\n${A},a,b\nx,a\n${A},\n`, [/^2: the row must have 2/, /^3: .*not a CID/, { cid: A }]],
+    ['an open quote', `cid\n${A}\n"${A}\n`, [{ cid: A }, /line 3 is not closed/]],
+    [
+      'addresses',
+      `/ipfs/${A}/\nipfs://${A}\nhttps://${A}.ipfs.example.org`,
+      [{ cid: A }, { cid: A }, { cid: A, origins: ['https://example.org'] }],
+    ],
+    [
+      'paths',
+      `/ipns/${A}\nhttps://example.org/ipfs/${A}/a%20b`,
+      [
+        { cid: null, path: `/ipns/${A}` },
+        { cid: null, path: `/ipfs/${A}/a b` },
+      ],
+    ],
+    ['wrong JSON', `[\n{"cid":"x"},\n{"cid":"${A}"},\n?,\n{"cid":"${A}"}]`, [/^2: /, { cid: A }, /cut off in line 4/]],
+    ['a missing page', page(2), [{ cid: A }, /only 1 of 2 pins/]],
+    ['a cut-off name', `${A} direct a\n${A} direct b`, [{ name: 'a' }, /cut off: line 2/]],
+  ])('reads %s, in chunks of any size', async (_what, text, wanted) => {
+    const results = wanted.map((each): unknown => (each instanceof RegExp ? expect.stringMatching(each) : each))
+    for (const size of [1, 7, 65_536]) expect(await read(text, size)).toMatchObject(results)
+  })
+
+  it('reads the indented pins of ipfs-cluster-ctl like an export', async () => {
+    const text = readFileSync(new URL('../../../test/ipfs-cluster/export.ndjson', import.meta.url), 'utf8')
+    const indented = text.replaceAll(/.+/gu, (line) => JSON.stringify(JSON.parse(line), null, 4))
+    expect(await read(indented)).toEqual(await read(text))
+  })
+
+  it('reports an error wherever JSON is cut off', async () => {
+    for (const text of [page(1), `{"Keys":{"${A}":{"Type":"direct"}}}`, `[{"cid":"${A}"}]`])
+      for (let end = 1; end < text.length; end += 1)
+        expect((await read(text.slice(0, end))).at(-1)).toBeTypeOf('string')
+  })
+
+  it('limits the size of a pin, but not of a document', async () => {
+    expect(await read(`[{"name":"${'n'.repeat(400_000)}"}]`)).toEqual([expect.stringContaining('is longer than')])
+    const pins = Array.from({ length: 400 }, () => ({ cid: A, name: 'n'.repeat(1000) }))
+    expect(await read(JSON.stringify(pins))).toMatchObject(pins)
+  })
+})

@@ -1,0 +1,140 @@
+/** Waits for the content of a list of pins. It asks in batches, and never asks again about a verified pin. */
+import type { GlobalPinInfo } from '@pinset/interface'
+import { cidText, countCopies, countText, isAllocatedTo } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+import { CommandError, EXIT } from './command-error.ts'
+import type { Context } from './context.ts'
+import { visible } from './output/format.ts'
+import { fetchedOn, problemsOf } from './views/status-list.ts'
+import { MOST_IDLE_MS } from './wait.ts'
+
+/** The CIDs of a batch are in the URL, and a reverse proxy may limit it to 8 KiB. */
+const BATCH_CHARACTERS = 7500
+const POLL_MS = 200
+/** Without a terminal, each report of the progress is a line. */
+const LINE_MS = 5000
+const MOST_NAMED = 20
+const NOT_ASKED = { name: '', copies: 0, bytes: 0, reason: 'not checked yet', hasFailed: false, isRetried: false }
+
+export interface ListWaitOptions {
+  /** The pinset has the pins at this revision. */
+  readonly minRevision: number
+  readonly timeoutMs?: number | undefined
+  /** How long the peers may try on, when only failed pins are left. @default 30000 */
+  readonly graceMs?: number
+}
+
+/** Prints which pins are verified, however the wait ends. @throws {CommandError} unless all are. */
+export async function waitForList(
+  context: Context,
+  pins: readonly { readonly cid: CID }[],
+  { minRevision, timeoutMs, graceMs = 30_000 }: ListWaitOptions,
+): Promise<void> {
+  const signal = AbortSignal.any([context.signal, ...(timeoutMs === undefined ? [] : [AbortSignal.timeout(timeoutMs)])])
+  const wait = new ListWait(context, pins)
+  try {
+    await wait.run(graceMs, { minRevision, signal })
+  } catch (error) {
+    if (!signal.aborted || context.io.interrupt.aborted) throw error
+  } finally {
+    context.progress.remove()
+    await wait.print()
+  }
+  if (wait.missing.size === 0) return
+  throw new CommandError(
+    `stopped waiting for ${countText(wait.missing.size, 'pin')}; keep the old copies. The peers go on; to check again, run the same command`,
+    { exitCode: EXIT.timedOut },
+  )
+}
+
+class ListWait {
+  /** The latest status of each CID that lacks a copy. */
+  readonly missing = new Map<string, typeof NOT_ASKED>()
+  readonly #context: Context
+  readonly #total: number
+  /** The number of verified pins, by the number of their copies. */
+  readonly #verified = new Map<number, number>()
+  /** When data has last arrived, or a pin has failed for the first time. */
+  #changedMs = performance.now()
+  #notedMs = performance.now()
+
+  constructor(context: Context, pins: readonly { readonly cid: CID }[]) {
+    this.#context = context
+    for (const { cid } of pins) this.missing.set(cidText(cid), NOT_ASKED)
+    this.#total = this.missing.size
+  }
+
+  async run(graceMs: number, options: { readonly minRevision: number; readonly signal: AbortSignal }): Promise<void> {
+    const { signal } = options
+    while (this.missing.size > 0) {
+      const startMs = performance.now()
+      for (const cids of splitCids(this.missing.keys())) {
+        const before = this.missing.size
+        const infos = await Array.fromAsync(this.#context.client.statusAll({ ...options, cids }))
+        for (const info of infos) await this.#update(info, signal)
+        this.#showProgress()
+        if (before - this.missing.size < cids.length / 2) await sleep(POLL_MS, undefined, { signal })
+      }
+      const haveFailed = [...this.missing.values()].every(({ hasFailed }) => hasFailed)
+      if (startMs - this.#changedMs >= (haveFailed ? graceMs : MOST_IDLE_MS)) return
+    }
+  }
+
+  async print(): Promise<void> {
+    const verified = [...this.#verified].sort(([a], [b]) => b - a).map(([machines, pins]) => ({ pins, machines }))
+    const missing = [...this.missing].map(([cid, { name, copies, reason }]) => ({ cid, name, copies, reason }))
+    if (this.#context.json) return await this.#context.printJson({ total: this.#total, verified, missing })
+    const share = (pins: number): string => `${pins} of ${countText(this.#total, 'pin')}`
+    const lines = verified.map(({ pins, machines }) => `verified on ${countText(machines, 'machine')}: ${share(pins)}`)
+    if (missing.length > 0) lines.push(`not arrived: ${share(missing.length)}`)
+    for (const { cid, name, copies, reason } of missing.slice(0, MOST_NAMED))
+      lines.push(`  ${cid}${name && ` ${name}`}, on ${countText(copies, 'machine')}: ${reason}`)
+    if (missing.length > MOST_NAMED) lines.push(`  and ${missing.length - MOST_NAMED} more; --json shows all`)
+    for (const line of lines) await this.#context.print(null, visible(line))
+  }
+
+  async #update(info: GlobalPinInfo, signal: AbortSignal): Promise<void> {
+    const key = cidText(info.cid)
+    const before = this.missing.get(key) ?? NOT_ASKED
+    const { complete: copies, wanted } = countCopies(info)
+    if (copies > before.copies) this.#changedMs = performance.now()
+    if (copies >= wanted) {
+      this.missing.delete(key)
+      this.#verified.set(copies, (this.#verified.get(copies) ?? 0) + 1)
+      return
+    }
+    const lacking = info.peers.filter(({ peerId, status }) => isAllocatedTo(info, peerId) && status !== 'pinned')
+    const isRemoved = lacking.some(({ status }) => status === 'unpinned')
+    const hasFailed = isRemoved || lacking.every(({ error }) => error !== '')
+    const reason = isRemoved ? 'the pin was removed' : problemsOf(info).join('; ') || 'the peers still fetch it'
+    const bytes = Math.max(before.bytes, fetchedOn(info.peers).bytes)
+    const isRetried = before.isRetried || lacking.some(({ status }) => status === 'pin_error')
+    this.missing.set(key, { name: info.name, copies, bytes, reason, hasFailed, isRetried })
+    if (bytes > before.bytes || isRetried !== before.isRetried) this.#changedMs = performance.now()
+    // The error may be from an earlier import, and the next attempt some minutes away.
+    if (isRetried !== before.isRetried) await this.#context.client.recover(info.cid, { signal })
+  }
+
+  #showProgress(): void {
+    const text = `verified ${this.#total - this.missing.size} of ${countText(this.#total, 'pin')}`
+    this.#context.progress.show(text)
+    if (this.#context.progress.isShown || performance.now() - this.#notedMs < LINE_MS) return
+    this.#notedMs = performance.now()
+    this.#context.note(text)
+  }
+}
+
+function* splitCids(cids: Iterable<string>): Generator<readonly string[]> {
+  const batch: string[] = []
+  let characters = 0
+  for (const cid of cids) {
+    batch.push(cid)
+    characters += cid.length + '%2C'.length
+    if (characters < BATCH_CHARACTERS) continue
+    yield batch.splice(0)
+    characters = 0
+  }
+  if (batch.length > 0) yield batch
+}

@@ -1,0 +1,44 @@
+/** Translates the lines of other programs into the fields of a pin. The caller checks the values. Null: the line needs no pin. */
+import { InvalidRequestError, PIN_LIMITS } from '@pinset/interface'
+
+export type PinFields = Readonly<Record<string, unknown>>
+
+const PIN_LS = /^(\w+) (recursive|direct|indirect)(?: (.*))?$/su
+const PIN_REMOTE_LS = /^(\w+)\s+(?:queued|pinning|pinned|failed)(?:\s+(.*))?$/su
+/** `ipfs pin remote ls` escapes backslashes and invisible characters, as Go does. */
+const ESCAPE = /\\(?:\\|u([\da-f]{4})|U(000[\da-f]{5}))/gu
+
+/** A text in the result is a CID or an address without any options. */
+export function translateText(line: string): PinFields | string | null {
+  const local = PIN_LS.exec(line)
+  if (local !== null) return translateKubo({ Cid: local[1], Type: local[2], Name: local[3] })
+  const remote = PIN_REMOTE_LS.exec(line)
+  if (remote === null) return line
+  const Name = remote[2]?.replaceAll(ESCAPE, (_, short?: string, long?: string) =>
+    String.fromCodePoint(Number.parseInt(short ?? long ?? '5c', 16)),
+  )
+  return translateKubo({ Cid: remote[1], Name })
+}
+
+/** Knows Kubo, the Pinning Service API, and the status of IPFS Cluster. Other JSON stays as it is. */
+export function translateJson(json: PinFields, isOrigin: (text: string) => boolean): PinFields | string | null {
+  if ('Cid' in json) return translateKubo(json)
+  if (typeof json['error'] === 'string') throw new InvalidRequestError(json['error'].slice(0, 200))
+  if (!('pin' in json || 'peer_map' in json)) return json
+  const { cid, name, meta, metadata = meta, visibility, origins: own } = (json['pin'] ?? json) as PinFields
+  const origins = [...new Set([json['delegates'], own].flat())]
+    .slice(0, 2 * PIN_LIMITS.maxOrigins)
+    .filter((each) => typeof each === 'string' && isOrigin(each))
+    .slice(0, PIN_LIMITS.maxOrigins)
+  // Some services also allow numbers and objects as values.
+  const texts = Object.entries(metadata ?? {}).map(([key, value]) => [
+    key,
+    typeof value === 'string' ? value : JSON.stringify(value),
+  ])
+  return { cid, name, visibility, origins, metadata: Object.fromEntries(texts), timestamp: json['created'] }
+}
+
+function translateKubo({ Cid: cid, Name: name, Type: mode = 'recursive' }: PinFields): PinFields | string | null {
+  if (typeof mode === 'string' && mode.startsWith('indirect')) return null
+  return typeof cid === 'string' && !name && mode === 'recursive' ? cid : { cid, name, mode }
+}
