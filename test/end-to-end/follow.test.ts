@@ -62,7 +62,8 @@ describe('pinset follow', () => {
     let record: Uint8Array | number = first.record
     let hasContent = true
     using source = await serve(async ({ pathname, search }, _request, response) => {
-      if (pathname.startsWith('/ipfs/')) return hasContent ? await (await fetch(gateway + pathname + search)).bytes() : 404
+      if (pathname.startsWith('/ipfs/'))
+        return hasContent ? await (await fetch(gateway + pathname + search)).bytes() : 404
       response.setHeader('content-type', 'application/vnd.ipfs.ipns-record')
       return record
     })
@@ -84,11 +85,17 @@ describe('pinset follow', () => {
     const old = await cluster.leader()
     await old.kill()
     record = first.record
-    expect(await untilFollow('site', ({ problem }) => problem.includes('is older than'))).toMatchObject({ lastSuccessMs })
+    expect(await untilFollow('site', ({ problem }) => problem.includes('is older than'))).toMatchObject({
+      lastSuccessMs,
+    })
     const peer = await cluster.follower(running())
     expect(await peer.must('cluster', 'status')).toMatch(/site has a problem \(last success: 20.*is older than/u)
-    expect(await (await peer.fetch('/metrics')).text()).toMatch(/pinset_follow_failed\{follow="site",reason=".*older.*\} 1/u)
-    await until('an alert', async () => (await (await peer.fetch('/health/alerts')).text()).includes('site has a problem'))
+    expect(await (await peer.fetch('/metrics')).text()).toMatch(
+      /pinset_follow_failed\{follow="site",reason=".*older.*\} 1/u,
+    )
+    await until('an alert', async () =>
+      (await (await peer.fetch('/health/alerts')).text()).includes('site has a problem'),
+    )
     await old.start()
 
     record = empty.record
@@ -105,14 +112,22 @@ describe('pinset follow', () => {
     expect(await old.must('cat', 'site')).toBe('three')
 
     await old.must('pin', 'add', 'bafkqaalb', '--name', 'photos')
-    expect((await old.cli('follow', `${source.url}/ipns/${key}`, '-n', 'photos')).stderr).toContain('photos has other versions')
+    expect((await old.cli('follow', `${source.url}/ipns/${key}`, '-n', 'photos')).stderr).toContain(
+      'photos has other versions',
+    )
   })
 
   it('keeps what has left a list for a time, and removes nothing for a list that is empty or wrong', async () => {
     const [a, b, absent] = ['bafkqaaly', 'bafkqaalz', cidOf('nobody has this')]
     const token = 'very-secret-token'
     const line = (cid: string, name: string, more = {}): string => `${JSON.stringify({ cid, name, ...more })}\n`
-    const harmful = { owner: '', keep: 1, expire_at: new Date(Date.now() + 3_600_000), replication_factor_min: 1, replication_factor_max: 1 }
+    const harmful = {
+      owner: '',
+      keep: 1,
+      expire_at: new Date(Date.now() + 3_600_000),
+      replication_factor_min: 1,
+      replication_factor_max: 1,
+    }
     let list: string | number = line(a, 'a', harmful) + line(b, 'b')
     using source = await serve(({ pathname }) => (pathname === '/list' ? list : 404))
     const follow = { name: 'list', source: `${source.url}/list?key=${token}` }
@@ -122,9 +137,16 @@ describe('pinset follow', () => {
     await client().addFollow({ ...follow, token, everyMs: 1000 })
     await untilPolled('list')
     await expectQuietPolls('list', { owner })
-    expect(await requests({ owner })).toMatchObject([{ name: 'a', keep: 0, expireAtMs: null, replicationFactorMax: -1 }, { name: 'b' }])
+    expect(await requests({ owner })).toMatchObject([
+      { name: 'a', keep: 0, expireAtMs: null, replicationFactorMax: -1 },
+      { name: 'b' },
+    ])
 
-    for (const [response, reason] of [['', 'has no pins'], [500, 'status 500'], [`${line(a, 'a')}${token}\n`, 'line 2']] as const) {
+    for (const [response, reason] of [
+      ['', 'has no pins'],
+      [500, 'status 500'],
+      [`${line(a, 'a')}${token}\n`, 'line 2'],
+    ] as const) {
       list = response
       await untilFollow('list', ({ problem }) => problem.includes(reason))
       expect(await expiring()).toEqual([])
@@ -184,11 +206,16 @@ describe('pinset follow', () => {
     const cid = (await home.must('add', folder, '--quieter')).trim()
     await untilFollow('home', ({ problem }) => problem.includes('has sent wrong bytes'))
     lies = false
-    await until('all peers have it', async () => Object.values(await cluster.peer(1).statuses(cid)).join() === 'pinned,pinned,pinned')
+    await until(
+      'all peers have it',
+      async () => Object.values(await cluster.peer(1).statuses(cid)).join() === 'pinned,pinned,pinned',
+    )
     expect(blockBytes).toBeLessThan(50_000)
     await client().rmFollow('home')
     await home.stop()
-    expect(await requests({ owner: 'follow:home' })).toMatchObject([2, 1].map((version) => ({ version, visibility: 'private' })))
+    expect(await requests({ owner: 'follow:home' })).toMatchObject(
+      [2, 1].map((version) => ({ version, visibility: 'private' })),
+    )
     await cluster.peer(3).must('get', 'album', '--owner', 'follow:home', '-o', `${folder}-copy`)
     expect(readFileSync(join(`${folder}-copy`, 'film')).equals(readFileSync(join(folder, 'film')))).toBe(true)
   })

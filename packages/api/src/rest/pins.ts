@@ -49,7 +49,9 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
       throw new ForbiddenError('only an administrator may take over the pins of the IPFS nodes; leave out --adopt')
     const options = chosenPinOptions(call.query, Date.now())
     call.cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...options })
-    const items = pinList(call, options, ({ path }) => cidAtPath(path, call))
+    const items = pinList(call, options, ({ path, origins, visibility }) =>
+      cidAtPath(path, call, visibility === 'private' ? [] : origins),
+    )
     return { kind: 'lines', items, heartbeat: true }
   },
 

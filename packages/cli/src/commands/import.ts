@@ -8,6 +8,7 @@ import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
 import { ListFile } from '../files/list-file.ts'
 import { CHANGEABLE_OPTIONS, MODE_OPTION, NAME_OPTION, origins, pinOptionsOf } from '../options/arguments.ts'
+import { TOKEN_FILE_OPTION } from '../options/secrets.ts'
 import { visible } from '../output/format.ts'
 import { confirm } from '../views/confirm.ts'
 import { waitForList } from '../wait-for-list.ts'
@@ -17,6 +18,8 @@ import { WAIT_OPTIONS } from './wait-flags.ts'
 const MOST_NAMED = 20
 
 const OPTIONS = {
+  '--from <url>': 'read the pins of a running pinning service, Kubo, IPFS Cluster or Pinset',
+  ...TOKEN_FILE_OPTION,
   '--replace': 'also unpin what is not in the list, so that the pinset is as it was',
   '--adopt': 'keep the content on the Kubos that have it, and take over their pins, such as those of IPFS Cluster',
   '--owner <user>': { about: 'give all pins to this user', parse: nameToOwner },
@@ -33,51 +36,73 @@ const OPTIONS = {
 type ImportFlags = Flags<typeof OPTIONS>
 
 export const IMPORT: Command = {
-  summary: 'Pin everything in a list, or return to an export',
+  summary: 'Pin everything in a list, or on another service',
   description:
     'Pin everything in a list. The list has one CID or URL per line, is CSV with the column `cid`, or comes from `pinset state export`, the folder `backups` of a peer, `ipfs pin ls`, a pinning service, or IPFS Cluster. The options below apply to all pins of the list.',
   arguments: { '[file]': 'the list; without a file, read standard input' },
   options: OPTIONS,
   examples: [
     'pinset state import cids.txt --replication 2',
+    'pinset state import --from http://127.0.0.1:5001 --wait',
     'pinset state import --replace --dry-run pins.ndjson',
     'pinset state import --adopt --dry-run pins.json',
   ],
   run: importPins,
 }
 
-async function importPins(context: Context, path = '-', flags: ImportFlags): Promise<void> {
-  const { replace = false, dryRun = false, wait = false, adopt = false, owner } = flags
+async function importPins(context: Context, path: string | undefined, flags: ImportFlags): Promise<void> {
+  const { from, tokenFile, replace = false, dryRun = false, wait = false, adopt = false, owner } = flags
   const { io, signal } = context
-  if (path === '-' && io.stdin.isTTY === true)
+  if (from === undefined && (tokenFile !== undefined || /^https?:\/\//u.test(path ?? '')))
+    throw new CommandError('to read a running service, write `pinset state import --from URL`')
+  if (from !== undefined && path !== undefined) throw new CommandError('give either a file or --from')
+  if (from === undefined && (path ?? '-') === '-' && io.stdin.isTTY === true)
     throw new CommandError('name the file with the list, or send the list to standard input')
-  await using list = new ListFile(path, context)
-  await list.open({ again: replace && !dryRun })
+  const source =
+    from === undefined
+      ? undefined
+      : await (await import('../files/remote-source.ts')).openRemoteSource(context, from, tokenFile)
+  const title = source?.title ?? path ?? '-'
+  await using list = new ListFile(title, context)
+  if (source === undefined) await list.open({ again: replace && !dryRun })
+  const brokenOff = source && (await list.download(source.list()))
+  if (brokenOff !== undefined && replace) throw brokenOff
   const { client } = context
-  const options = await pinOptionsOf(client, flags)
+  const options = {
+    ...(source?.origins?.length && { origins: source.origins }),
+    ...(await pinOptionsOf(client, flags)),
+  }
+  const cids = wait || (source?.getBlock !== undefined && !dryRun) || undefined
   let pins: NonNullable<PinListProgress['pins']>[number][] = []
   let minRevision = 0
   const send: Send = async function* (how) {
     pins = []
-    const reports = client.pinMany(list.chunks(), options, { ...how, adopt, owner, cids: wait || undefined, signal })
-    for await (const { pins: accepted = [], ...report } of reports) {
+    for await (const { pins: accepted = [], ...report } of client.pinMany(list.chunks(), options, {
+      ...how,
+      adopt,
+      owner,
+      cids,
+      signal,
+    })) {
       pins.push(...accepted)
       minRevision = report.revision
       yield report
     }
   }
-  const refused = await recordList(context, { path, list, send }, flags).catch((error: unknown) => {
+  const refused = await recordList(context, { path: title, list, send }, flags).catch((error: unknown) => {
     if (error instanceof CommandError && error.exitCode === EXIT.refused) return error
-    throw error
+    throw brokenOff ?? error
   })
-  // Recording has ended, and `pins` has all accepted pins.
+  const incomplete = brokenOff ?? refused
   try {
+    const notCopied = await source?.copy(pins)
     if (wait) await waitForList(context, pins, { minRevision, timeoutMs: flags.waitTimeout })
+    else if (notCopied !== undefined) throw notCopied
   } catch (error) {
-    if (refused) context.note(refused.message)
+    if (incomplete) context.note(incomplete.message)
     throw error
   }
-  if (refused) throw refused
+  if (incomplete) throw incomplete
 }
 
 type Send = (how: PinListOptions) => AsyncIterable<PinListProgress>

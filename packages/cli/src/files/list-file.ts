@@ -1,6 +1,8 @@
-/** The list for `pinset state import`: a file, a compressed file, or standard input. */
+import { SourceError } from '@pinset/interface'
+import { bytesText } from '@pinset/model'
+/** The list for `pinset state import`: a file, a compressed file, standard input, or a download. */
 import { createReadStream, type ReadStream } from 'node:fs'
-import { mkdtemp, rm, stat, writeFile } from 'node:fs/promises'
+import { mkdtemp, open, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
@@ -31,12 +33,29 @@ export class ListFile implements AsyncDisposable {
     const { signal } = this.#context
     if (this.#path !== '-') this.#bytes = (await reading(this.#path, () => stat(this.#path))).size
     if (!again) return
-    this.#temporary = await mkdtemp(join(tmpdir(), 'pinset-'))
-    const copy = join(this.#temporary, 'list')
-    await writeFile(copy, this.#read(), { signal }).catch((error: unknown) => {
+    await writeFile(await this.#useCopy(), this.#read(this.#path), { signal }).catch((error: unknown) => {
       throw signal.aborted ? error : cannotRead(this.#path, error)
     })
-    this.#source = copy
+  }
+
+  /** Call this instead of `open`. The peer would not wait for a source that asks for a pause. @returns why the end of the list is missing. */
+  async download(chunks: AsyncIterable<Uint8Array>): Promise<SourceError | undefined> {
+    await using file = await open(await this.#useCopy(), 'a')
+    try {
+      for await (const chunk of chunks) {
+        await file.appendFile(chunk)
+        this.#context.progress.show(`read ${bytesText((this.#bytes += chunk.length))} of the list`)
+      }
+      return undefined
+    } catch (error) {
+      if (error instanceof SourceError && this.#bytes > 0) return error
+      throw error
+    }
+  }
+
+  async #useCopy(): Promise<string> {
+    this.#temporary = await mkdtemp(join(tmpdir(), 'pinset-'))
+    return (this.#source = join(this.#temporary, 'list'))
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -58,9 +77,9 @@ export class ListFile implements AsyncDisposable {
     }
   }
 
-  async *#read(): AsyncGenerator<Uint8Array> {
-    if (this.#source === '-') return yield* this.#context.io.stdin as AsyncIterable<Uint8Array>
-    this.#file = createReadStream(this.#source)
+  async *#read(path = this.#source): AsyncGenerator<Uint8Array> {
+    if (path === '-') return yield* this.#context.io.stdin as AsyncIterable<Uint8Array>
+    this.#file = createReadStream(path)
     yield* this.#file
   }
 }

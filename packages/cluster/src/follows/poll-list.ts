@@ -16,8 +16,18 @@ import {
   type StoredFollow,
 } from '@pinset/interface'
 import { cidKey, countText, findRequests, followOwner, inBatches } from '@pinset/model'
-import { copyContent, type Destination, isPrivateHost, openSource, publicOrigins, readList, type Source } from '@pinset/sources'
+import {
+  copyContent,
+  type Destination,
+  isPrivateHost,
+  openSource,
+  publicOrigins,
+  readList,
+  type Source,
+} from '@pinset/sources'
 import { hash } from 'node:crypto'
+
+import { isOrigin } from '../pins/validate-pin.ts'
 
 /** Each pin of the list needs about 150 bytes of memory. */
 const MAX_LISTED = 5_000_000
@@ -81,16 +91,25 @@ export class ListPoll {
   }
 
   async *#read(source: Source): AsyncGenerator<PinRequest> {
+    const { content } = this.#components.cluster
     const owner = followOwner(this.#follow)
-    const read = listedPinReader({}, { fallback: owner })
-    // A source on the internet must not lead the peers into their private network.
-    const allowed = isPrivateHost(new URL(this.#follow.source).hostname) ? (all: readonly string[]) => all : publicOrigins
+    const read = listedPinReader({}, { fallback: owner }, isOrigin)
+    // A source on the internet must not lead the peers to gateways in their private network.
+    const allowsPrivate = isPrivateHost(new URL(this.#follow.source).hostname)
     for await (const lines of readList(source.list())) {
       for (const { text, line } of lines) {
         try {
           const listed = read(text)
-          if (listed !== null) yield toRequest(listed, owner, allowed(source.origins ?? listed.origins))
+          if (listed === null) continue
+          const named = source.origins ?? listed.origins
+          const origins = allowsPrivate ? named : publicOrigins(named)
+          const cid =
+            'path' in listed
+              ? await content.resolve(listed.path, { origins: named, allowsPrivate, signal: this.#signal })
+              : listed.cid
+          yield toRequest({ ...listed, cid, owner, origins })
         } catch (error) {
+          this.#signal.throwIfAborted()
           this.#refusal ??= `line ${line}: ${messageOf(error)}`
         }
       }
@@ -129,8 +148,8 @@ export class ListPoll {
 }
 
 /** Takes only harmless options. Without a visibility, a request never publishes private content. */
-function toRequest(listed: PinRequest, owner: string, origins: readonly string[]): PinRequest {
-  const { cid, name, mode, metadata, version, isPartial, createdMs: listedMs = 0 } = listed
+function toRequest(listed: PinRequest): PinRequest {
+  const { cid, owner, name, mode, metadata, origins, version, isPartial, createdMs: listedMs = 0 } = listed
   const createdMs = listedMs > 0 && listedMs <= Date.now() ? listedMs : undefined
   const visibility = listed.visibility === 'private' ? 'private' : undefined
   return {

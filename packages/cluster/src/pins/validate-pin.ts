@@ -8,6 +8,7 @@ import {
   REQUEST_LIMITS,
   USER_LIMITS,
 } from '@pinset/interface'
+import { attempt } from '@pinset/model'
 import { originToMultiaddr, parseGateway } from '@pinset/sources'
 import { parseAnyMultiaddr, parsePeerId } from '@pinset/transport'
 import type { CID } from 'multiformats/cid'
@@ -51,13 +52,18 @@ export function checkPinOptions(request: PinOptions): void {
   if (request.pinUpdate !== null) checkCid(request.pinUpdate)
 }
 
-function checkOrigin(origin: string): void {
-  if (parseGateway(origin) !== undefined && !origin.includes('/p2p/')) return
+export function isOrigin(origin: string): boolean {
+  return attempt(() => checkOrigin(origin)) !== undefined
+}
+
+function checkOrigin(origin: string): string {
+  if (parseGateway(origin) !== undefined && !origin.includes('/p2p/')) return origin
   // The other parts of a URL may have a secret.
   const host = URL.parse(origin)?.host
   if (host)
     refuse(`write the origin at ${host.slice(0, 80)} as https://HOST or http://HOST, without a path or a password`)
   parseAnyMultiaddr(origin)
+  return origin
 }
 
 /** 0 means the default of the cluster, which only the leader knows for certain. @throws {InvalidRequestError} */

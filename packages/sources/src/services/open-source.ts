@@ -44,7 +44,7 @@ export async function openSource(url: string, options: SourceOptions): Promise<S
   }
   throw (
     failures.find(({ isDenied }) => isDenied) ??
-    failures.findLast(({ status }) => status < 400 || status >= 500 && status !== 501) ??
+    failures.findLast(({ status }) => status < 400 || (status >= 500 && status !== 501)) ??
     new SourceError(
       `${server.name} is not a Pinning Service API, the RPC API of a Kubo (port 5001), the REST API of IPFS Cluster or Pinset (port 9094), or a list of pins; check the URL`,
     )
