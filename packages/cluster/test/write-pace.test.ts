@@ -6,10 +6,10 @@ function createPace() {
   let nowMs = 0
   const pace = new WritePace(() => nowMs)
   /** @returns the seconds in which work was put off. */
-  const run = (seconds: number, changesPerSecond: number): number => {
+  const run = (seconds: number, changesPerSecond: number, isList = false): number => {
     let putOffMs = 0
     for (const endMs = nowMs + seconds * 1000; nowMs < endMs; nowMs += 10) {
-      if (changesPerSecond > 0) pace.count(changesPerSecond / 100)
+      if (changesPerSecond > 0) pace.count(changesPerSecond / 100, isList)
       putOffMs += Math.min(10, pace.putOffMs())
     }
     return Math.round(putOffMs / 1000)
@@ -38,6 +38,18 @@ describe('WritePace', () => {
   it('puts work off for at most half a minute, and saves this time up again only between bursts', () => {
     const { run } = createPace()
     expect([run(100, 5_000), run(6, 0), run(100, 5_000), run(100, 0), run(100, 5_000)]).toEqual([30, 0, 5, 0, 30])
+  })
+
+  it('puts work off for up to an hour during an import', () => {
+    const { run } = createPace()
+    expect([run(3_500, 5_000, true), run(200, 5_000, true)]).toEqual([3_500, 99])
+  })
+
+  it('puts a single pin off for at most half a minute during an import', () => {
+    const { pace, run } = createPace()
+    run(120, 5_000, true)
+    pace.count(1)
+    expect(run(100, 5_000, true)).toBe(29)
   })
 
   it('puts nothing off until all lasting hurries have ended', () => {

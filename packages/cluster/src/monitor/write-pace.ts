@@ -19,12 +19,19 @@ const STREAM_EVENTS = 6
 const BURST_CHANGES = 50
 /** A longer burst counts as a stream. This time is saved up again between bursts. */
 const MAX_PUT_OFF_MS = 30_000
+/**
+ * Lists alone use that time up this slowly, so an import may put work off for an hour. Work beside an import comes in small batches, which
+ * made a peer write 30 KB to its disk for each pin.
+ */
+const LIST_WEIGHT = 1 / 120
 const HURRY_MS = 2_000
 
 export class WritePace {
   readonly #nowMs: () => number
   readonly #listeners = new Set<() => void>()
   #lastEventMs = -Infinity
+  /** The time of the last change that was not part of a list. */
+  #lastSingleMs = -Infinity
   /** The numbers of events and changes at `#lastEventMs`, with exponential decay. */
   #events = 0
   #changes = 0
@@ -39,13 +46,15 @@ export class WritePace {
     this.#nowMs = nowMs
   }
 
-  /** Call this for each event, with the number of its changes. */
-  count(changes: number): void {
+  /** Call this for each event, with the number of its changes. @param isList - all of them are new pins from lists. */
+  count(changes: number, isList = false): void {
     const nowMs = this.#nowMs()
     const decay = this.#decay()
     const elapsedMs = Math.min(nowMs - this.#lastEventMs, 2 * MAX_PUT_OFF_MS)
     const burstMs = Math.max(0, elapsedMs - Math.max(0, nowMs - this.#burstUntilMs))
-    this.#creditMs = Math.min(Math.max(0, this.#creditMs - burstMs) + elapsedMs - burstMs, MAX_PUT_OFF_MS)
+    if (!isList) this.#lastSingleMs = nowMs
+    const usedMs = nowMs - this.#lastSingleMs <= MAX_PUT_OFF_MS ? burstMs : burstMs * LIST_WEIGHT
+    this.#creditMs = Math.min(Math.max(0, this.#creditMs - usedMs) + elapsedMs - burstMs, MAX_PUT_OFF_MS)
     this.#events = this.#events * decay + 1
     this.#changes = this.#changes * decay + changes
     this.#lastEventMs = nowMs

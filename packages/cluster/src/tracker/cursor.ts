@@ -108,7 +108,8 @@ export class Cursor {
 
   /** Runs on Raft's thread for each batch. */
   #receive({ changes, revision }: ConsensusEvents['pin:apply']): void {
-    this.#components.pace.count(changes.length)
+    const isList = changes.every((change) => change.kind === 'pin' && change.isNew && change.isListed === true)
+    this.#components.pace.count(changes.length, isList)
     for (const change of changes) this.#collect(change)
     this.#receivedRevision = revision
     if (this.#works.size > 2 * MAX_PUT_OFF_PINS) this.#miss(revision)
