@@ -12,6 +12,7 @@ import type { CID } from 'multiformats/cid'
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 
+import { splitList } from '../rpc/methods.ts'
 import {
   type Damage,
   type FirstQueue,
@@ -75,7 +76,7 @@ const SEARCHED = `FROM copies INDEXED BY searched WHERE ${IS_SEARCHED}`
 const BEGIN_WORK = `
   INSERT INTO copies (cid, queue, dueMs, sinceMs, changedMs, pinBytes, search, damage)
   SELECT unhex(value ->> 0), ?2, ?3, ?4, ?4, value ->> 1, iif(?5 = '', 'unknown', ?5), iif(?6 = '', 'none', ?6)
-  FROM json_each(?1) WHERE true ORDER BY 1
+  FROM json_each(?1) WHERE true
   ON CONFLICT DO UPDATE SET serial = serial + 1, queue = ?2, dueMs = ?3, sinceMs = ?4, changedMs = ?4,
     attempts = 0, error = '', errorCode = NULL, neededBytes = 0, pinBytes = iif(excluded.pinBytes > 0, excluded.pinBytes, pinBytes),
     search = iif(?5 = '' AND ?2 = 'new', search, excluded.search),
@@ -87,6 +88,8 @@ const COUNTS = `SELECT json_object('status', status, 'damage', damage, 'rows', r
   FROM counts WHERE rows > 0`
 const FILE = 'copies.sqlite'
 const PAGE_ROWS = 256
+/** SQLite keeps each page that a statement changes in memory, to undo it. In a large table, that is 8 KB for each row. */
+const ROWS_PER_STATEMENT = 2048
 /** Urgent work ranks as if it began this much later. */
 const URGENT_MS = 2 ** 40
 
@@ -216,7 +219,10 @@ export class CopyTable {
         ({ cid, pinBytes = 0 }) => [typeof cid === 'string' ? cid : rowKey(cid), pinBytes] as const,
       )
       for (const [key] of items) keys.add(key)
-      statements.push([BEGIN_WORK, JSON.stringify(items), queue, dueMs, Date.now(), search, damage])
+      // In the order of their keys, the parts change different pages.
+      items.sort(([a], [b]) => (a < b ? -1 : Number(a > b)))
+      for (const part of splitList(items, ROWS_PER_STATEMENT))
+        statements.push([BEGIN_WORK, JSON.stringify(part), queue, dueMs, Date.now(), search, damage])
     }
     this.revision = revision
     const taken = await this.#write<StoredRow>(...statements, [`SELECT ${ROW} FROM copies WHERE takenFrom NOT NULL`])

@@ -29,7 +29,8 @@ type Operation = { kind: 'put'; key: Uint8Array; value: Uint8Array } | { kind: '
 
 const NAME = 'adopted'
 const PREFIX_BYTES = 12
-const NO_VALUE = new Uint8Array(0)
+/** Not empty: see findings/classic-level-empty-values-keep-memory.sh. */
+const NO_VALUE = Uint8Array.of(0)
 
 export class AdoptedPins {
   readonly #directory: ListDirectory | undefined

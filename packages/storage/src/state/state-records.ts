@@ -59,10 +59,13 @@ export function withoutName(key: Uint8Array): Uint8Array {
   return key.subarray(key.indexOf(0) + 1)
 }
 
+/** Not empty: see findings/classic-level-empty-values-keep-memory.sh. */
+const INDEX_VALUE = Uint8Array.of(0)
+
 export function indexToOperations({ puts, deletes }: NonNullable<StateWrite['index']>): BatchOperation[] {
   return [
     ...deletes.map((each): BatchOperation => ({ kind: 'delete', key: indexKeyToKey(each) })),
-    ...puts.map((each): BatchOperation => ({ kind: 'put', key: indexKeyToKey(each), value: EMPTY })),
+    ...puts.map((each): BatchOperation => ({ kind: 'put', key: indexKeyToKey(each), value: INDEX_VALUE })),
   ]
 }
 
