@@ -6,9 +6,9 @@
  * | 00                | format                                       |
  * | 01                | metadata, written when the state is complete |
  * | 10 table 00 key   | a row                                        |
- * | 40 index 00 key   | an index key, without a value                |
+ * | 40 index 00 key   | an index key, with the byte 0                |
  *
- * Each value begins with its checksum.
+ * Each other value begins with its checksum.
  */
 import {
   CorruptError,
