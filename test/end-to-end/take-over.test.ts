@@ -162,7 +162,7 @@ describe.skipIf(!hasKubo)('a take-over from IPFS Cluster', () => {
     })
   })
 
-  it('keeps shards until the whole file is verified, and then frees them (N=2)', async () => {
+  it.each(['direct', 'recursive'])('frees shards with a %s index once the file is verified (N=2)', async (mode) => {
     await using a = await TestKubo.start()
     await using b = await TestKubo.start()
     const link = async (kubo: TestKubo, cids: readonly string[], pin: boolean): Promise<string> => {
@@ -171,11 +171,13 @@ describe.skipIf(!hasKubo)('a take-over from IPFS Cluster', () => {
       form.append('file', new Blob([JSON.stringify(links)]))
       return (JSON.parse(await kubo.call(`dag/put?pin=${pin}`, form)) as { Cid: { '/': string } }).Cid['/']
     }
+    const pinsBefore = await a.call('pin/ls')
     const film = await add([a, b], 'film')
     const leaves = (await a.run('refs', film)).trim().split('\n')
     const shards = [await link(a, leaves.slice(0, 1), true), await link(b, leaves.slice(1), true)]
     const index = await link(b, shards, false)
-    await b.call(`pin/add?recursive=false&arg=${index}`)
+    await link(b, leaves.slice(0, 1), false)
+    await b.call(`pin/add?recursive=${mode === 'recursive'}&arg=${index}`)
     // The first block of the file is missing for now.
     const root = new FormData()
     root.append('file', new Blob([await a.call(`dag/get?arg=${film}`)]))
@@ -200,8 +202,7 @@ describe.skipIf(!hasKubo)('a take-over from IPFS Cluster', () => {
     await until('the shards have left the pinset', async () => (await peer.pins()).size === 1)
     expect(await peer.must(...takeOver, '--wait')).toBe('verified on 2 machines: 1 of 1 pin\n')
     await peer.fetch(`/pins/${film}`, { method: 'DELETE' })
-    for (const kubo of [a, b])
-      await until('nothing is pinned', async () => (await kubo.call('pin/ls?stream=true')) === '')
+    for (const kubo of [a, b]) await until('the pins are gone', async () => (await kubo.call('pin/ls')) === pinsBefore)
   })
 
   it('fetches the content from the old Kubo into a built-in node (N=1)', async () => {

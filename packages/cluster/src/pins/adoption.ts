@@ -114,7 +114,9 @@ export class Adoption {
     const [holder, ofWhole] = (await this.survey([index, whole], options)).map(({ holders }) => holders[0])
     if (holder === undefined) return ofWhole === undefined ? undefined : []
     const links = await this.#components.rpc.call(holder, SHARDS, index.cid, options)
-    const surveyed = await this.survey([...links.map((cid) => ({ ...part, cid })), index], options)
+    // IPFS Cluster lists the index as a direct pin, but may have pinned it recursively.
+    const recursive = [...links, index.cid].map((cid) => ({ ...part, cid }))
+    const surveyed = await this.survey(recursive.toSpliced(-1, 0, index), options)
     return surveyed.flatMap(({ request, holders, unnamed }) =>
       unnamed.length === 0
         ? []
