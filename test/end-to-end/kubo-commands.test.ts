@@ -221,7 +221,7 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
       ['files ls /', /no MFS.*Use `add`.*ipfs\.api/u],
       ['files stat /', /no MFS.*ipfs\.api/u],
       ['name resolve example.org', /no IPNS.*pinset publish/u],
-      ['pin add /ipns/example.org', /no IPNS.*ipfs\.api/u],
+      ['cat /ipns/example.org', /no IPNS.*ipfs\.api/u],
       ['key list', /keys of IPNS.*API of that Kubo/u],
       ['stats bw', /does not have the command "stats\/bw".*ipfs\.api/u],
     ])('says why the built-in node cannot run %s', async (line, message) => {

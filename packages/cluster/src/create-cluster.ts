@@ -11,7 +11,7 @@ import { clusterDomains } from './domains/cluster-domains.ts'
 import { ServedVersions } from './domains/served-versions.ts'
 import { EventFeed } from './events/event-feed.ts'
 import { handleMemberRequests } from './member-requests.ts'
-import { Alerts, findIpfsProblems, type Problem } from './monitor/alerts.ts'
+import { Alerts, findIpfsProblems, findRoutingProblems, type Problem } from './monitor/alerts.ts'
 import { withLinks } from './monitor/links.ts'
 import { clusterVisibility } from './privacy/content-visibility.ts'
 import { clusterVersions } from './versions/cluster-versions.ts'
@@ -28,9 +28,10 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
   const served = new ServedVersions(components)
   const pin: Cluster['pin'] = (...write) => pins.pin(...write)
   const alerts = new Alerts()
+  const otherReports = (): typeof reports.current => reports.current.filter(({ peerId }) => peerId !== init.peerId)
   const findProblems = (): readonly Problem[] => {
     const own = { ...init, ipfsError: watch.error ?? '', pins: tracker.damage }
-    const states = [own, ...reports.current.filter(({ peerId }) => peerId !== init.peerId)]
+    const states = [own, ...otherReports()]
     return findIpfsProblems(states.map((each) => ({ ...each, ipfsPeerId: reports.get(each.peerId).node?.id })))
   }
   const ends: (() => void)[] = []
@@ -60,7 +61,8 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
     traffic: () => dialer.traffic(),
     newSecret: (options) => secret.renew(options),
     clusterStatus() {
-      const ipfsProblems = findProblems().map(({ peerId, message }) => ({ peerId, message }))
+      const routing = findRoutingProblems([{ ...init, routingError: watch.routingError }, ...otherReports()])
+      const ipfsProblems = [...findProblems(), ...routing].map(({ peerId, message }) => ({ peerId, message }))
       return {
         ...withLinks(consensus.status(), dialer),
         ...(backups.status && { backup: backups.status }),

@@ -86,6 +86,7 @@ export async function describePeer(
     version,
     ipfs,
     ipfsError,
+    ...(watch.routingError !== undefined && { routingError: watch.routingError }),
     ipfsDisconnected: ipfsConnections.own.flatMap(({ peerIds }) => peerIds.filter((id) => id !== peerId)),
     storage: watch.storage,
     tags,

@@ -4,6 +4,7 @@
  * To rename a setting, or to change the form of its values, see `FORMAT_VERSION` in `config-file.ts`.
  */
 import { attempt, parseBytes, parseDuration } from '@pinset/model'
+import { isIP } from 'node:net'
 import { hostname } from 'node:os'
 import * as z from 'zod/mini'
 
@@ -23,6 +24,11 @@ function duration(min: string, max: string): Kind<string> {
     const ms = attempt(() => parseDuration(value))
     return ms !== undefined && ms >= parseDuration(min) && ms <= parseDuration(max)
   })
+}
+
+function isDnsServer(value: string): boolean {
+  const [, ip6, ip4, port = 53] = /^(?:\[(.+)\]|([\d.]+)):([1-9]\d*)$/u.exec(value) ?? []
+  return isIP(ip6 ?? ip4 ?? value) !== 0 && Number(port) < 65_536
 }
 
 function list(maxItems: number, items: string, check: z.core.$ZodCheck<string>): Kind<readonly string[]> {
@@ -191,7 +197,7 @@ export const CONFIG = z.strictObject({
   ipfs: group({
     api: setting(IPFS_API, {
       about:
-        'Use this IPFS node, such as a Kubo, instead of the built-in one. The next settings of this group then have no effect, except `ipfs.authFile`, `ipfs.storageMax` and `ipfs.concurrentPins`.',
+        'Use this IPFS node, such as a Kubo, instead of the built-in one. The next settings of this group then have no effect, except `ipfs.authFile`, `ipfs.dns`, `ipfs.storageMax` and `ipfs.concurrentPins`.',
       default: undefined,
       example: 'http://127.0.0.1:5001',
     }),
@@ -208,14 +214,20 @@ export const CONFIG = z.strictObject({
     }),
     routing: setting(WEB_SERVERS, {
       about:
-        'HTTP routing servers that know who has content that no peer has. They learn which content this peer looks for. `pinset init` writes an empty list if only this machine can reach the peer.',
-      default: ['https://delegated-ipfs.dev'],
+        'HTTP routing servers that know who has content that no peer has, and the records of IPNS. They learn which content and names this peer looks for. `pinset init` writes an empty list if only this machine can reach the peer.',
+      default: ['https://cid.contact', 'https://delegated-ipfs.dev'],
       example: 'https://routing.example.org',
     }),
     dht: setting(ADDRESSES, {
       about: 'Nodes through which to search the DHT of the IPFS network. Each address ends with `/p2p/ID`.',
       default: [],
       example: '/ip4/104.131.131.82/tcp/4001/p2p/QmaCpDMGvV2BGHeYERUEnRQAwe3N8SzbUtfsmvsqQLuvuJ',
+    }),
+    dns: setting(list(8, 'IP addresses, with or without a port', z.refine(isDnsServer)), {
+      about:
+        'DNS servers for paths such as `/ipns/example.org`. With an empty list, the peer asks those of the system.',
+      default: [],
+      example: '127.0.0.1:5335',
     }),
     announcePins: setting(FLAG, {
       about: 'Tell the DHT about the public pins here, so that everybody can find them. Needs `ipfs.dht`.',

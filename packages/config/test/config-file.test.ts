@@ -89,6 +89,7 @@ describe('config-file.ts', () => {
   it.each([
     [{ cluster: { heartbeat: '900ms' } }, 'cluster.heartbeat (900ms) must be at most a third'],
     [{ log: { compactAfterEntries: 100, trailingEntries: 60 } }, 'log.trailingEntries must be at most half'],
+    [{ ipfs: { dns: ['dns.example:53'] } }, 'ipfs.dns'],
     [{ ipfs: { announcePins: true } }, 'ipfs.announcePins needs the address of a node in ipfs.dht'],
     [{ api: { tls: { cert: 'cert.pem' } } }, 'api.tls.cert needs api.tls.key'],
   ])('settings that contradict each other are refused: %j', async (settings, problem) => {

@@ -86,7 +86,7 @@ export class IpfsError extends errorClass('IpfsError', 'ERR_IPFS') {}
 /** A server outside of the cluster has failed, or has sent something wrong. The message names the server, and never a token. */
 export class SourceError extends errorClass('SourceError', 'ERR_SOURCE') {}
 
-/** The request is valid, but this peer does not have the feature, such as IPNS with the built-in node. Repeating it does not help. */
+/** The request is valid, but this peer does not have the feature, such as MFS with the built-in node. Repeating it does not help. */
 export class NotImplementedError extends errorClass('NotImplementedError', 'ERR_NOT_IMPLEMENTED') {}
 
 /** If a block with `using` and its clean-up both fail, JavaScript throws a `SuppressedError`. This returns the error of the block. */

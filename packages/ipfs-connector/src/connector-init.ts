@@ -4,6 +4,8 @@ export interface ConnectorInit {
   readonly clusterId: () => string | null
   /** The setting `ipfs.storageMax`. The built-in node has to get it, too. @default no limit */
   readonly maxBytes?: number | undefined
+  /** The setting `ipfs.dns`. @default the DNS servers of the system */
+  readonly dns?: readonly string[] | undefined
   /** Idle timeout for calls that the node can answer without other nodes. @default 60000 */
   readonly responseTimeoutMs?: number
   /** Idle timeout while the node fetches blocks from other nodes. @default 120000 */

@@ -243,7 +243,7 @@ describe('KuboConnector with a node that misbehaves', () => {
     }
 
     await expect(silent.findPins([MISSING])).rejects.toThrow(/got no answer/)
-    await expect(silent.resolve('/ipns/example')).rejects.toThrow(/got no answer/)
+    await expect(silent.resolve(`/ipfs/${MISSING.toString()}/a`)).rejects.toThrow(/got no answer/)
     await expect(collect(halfway.ownPins())).rejects.toThrow(/got no answer/)
     await expect(collect(notReading.add(streamOf([{ path: 'f', content: endless() }])))).rejects.toThrow(
       /got no answer/,

@@ -43,6 +43,7 @@ export interface IpfsNode {
   readonly bitswap: Bitswap
   readonly pins: Pins
   readonly garbage: GarbageCollector
+  readonly routing: Routing
   readonly peering: Peering
   readonly origins: Origins
   close(): Promise<void>
@@ -150,7 +151,8 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
     )
     closers.push(() => garbage.stop())
     const blockLists = new BlockLists(store.db)
-    return { directory, libp2p, store, access, blockLists, reprovider, bitswap, pins, garbage, peering, origins, close }
+    const network = { libp2p, reprovider, bitswap, routing, peering, origins }
+    return { ...network, directory, store, access, blockLists, pins, garbage, close }
   } catch (err) {
     await close()
     throw err
@@ -180,6 +182,8 @@ async function dhtService(bootstrap: readonly string[]): Promise<{ dht?: ReturnT
     dht: library.kadDHT({
       protocol: isLocal ? '/ipfs/lan/kad/1.0.0' : '/ipfs/kad/1.0.0',
       clientMode: true,
+      // The peer verifies the records. Without a selector, the library passes none of them on to other nodes.
+      validators: { ipns: async () => {} },
       peerInfoMapper: isLocal ? library.passthroughMapper : library.removePrivateAddressesMapper,
     }),
   }

@@ -1,9 +1,12 @@
 /** Searches with routing servers that answer well, slowly or with nonsense. */
+import { CID } from 'multiformats/cid'
 import type { RequestListener, ServerResponse } from 'node:http'
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
+import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { bytesOf } from '../../ipfs-connector/test/samples.ts'
-import { TestNodes } from './test-nodes.ts'
+import { createNameKey, startRecordServer } from '../../sources/test/name-servers.ts'
+import { connectTo, TestNodes } from './test-nodes.ts'
 import type { TestNode } from './test-nodes.ts'
 import { NOBODY, startServer } from './test-servers.ts'
 
@@ -94,6 +97,56 @@ it('a pin without data explains the reason', async () => {
       expect(await searchedBy(node)).toMatch(expected)
     }),
   )
+})
+
+describe('the health of routing', () => {
+  const errorAfterSearch = async (node: TestNode): Promise<string | undefined> => {
+    await node.running?.routing.search(CID.parse(MISSING), new AbortController().signal)
+    return (await node.ipfs.state()).routingError
+  }
+
+  it('is bad only while all servers fail, and a failing server gets a pause', async () => {
+    using one = await startRecordServer()
+    using other = await startRecordServer()
+    const node = await nodes.start({ routing: [one.url, other.url] })
+    vi.useFakeTimers({ toFake: ['performance'] })
+    onTestFinished(() => void vi.useRealTimers())
+    one.isDown = true
+    expect(await errorAfterSearch(node)).toBeUndefined()
+    vi.advanceTimersByTime(10_000)
+    other.isDown = true
+    expect(await errorAfterSearch(node)).toMatch(/HTTP status 503; .*HTTP status 503$/)
+    other.isDown = false
+    expect(await errorAfterSearch(node)).toBeUndefined()
+    expect([one.requests, other.requests]).toEqual([2, 3])
+  })
+
+  it.skipIf(!hasKubo)('follows the nodes of the DHT @long', { timeout: 90_000 }, async () => {
+    await using first = await TestKubo.start({ dht: '' })
+    await using giver = await TestKubo.start({ dht: await first.address() })
+    const form = new FormData()
+    form.append('file', new Blob(['in the DHT']))
+    const { Hash } = JSON.parse(await giver.call('add?fast-provide-wait=true', form)) as { Hash: string }
+    const node = await nodes.start({ dht: [await first.address()] })
+    const search = async (): Promise<unknown> =>
+      await node.running?.routing.search(CID.parse(Hash), new AbortController().signal)
+    await expect.poll(search, { timeout: 30_000 }).toMatch(/is connected/)
+    expect(await errorAfterSearch(node)).toBeUndefined()
+    await Promise.all([first.stop(), giver.stop()])
+    expect(await errorAfterSearch(node)).toMatch(/^the DHT: no /)
+  })
+
+  it('is good without servers', async () => {
+    expect(await errorAfterSearch(await nodes.start())).toBeUndefined()
+  })
+
+  it('is good with a server that lacks IPNS', async () => {
+    const routing = [await startServer((_, res) => res.writeHead(501).end())]
+    const ipfs = connectTo((await nodes.start({ routing })).api, { routing })
+    onTestFinished(() => ipfs.stop())
+    await expect(ipfs.resolveName(`/ipns/${(await createNameKey()).name}`)).rejects.toThrow('HTTP status 501')
+    expect((await ipfs.state()).routingError).toBeUndefined()
+  })
 })
 
 /** The message of a waiting node about its search. */

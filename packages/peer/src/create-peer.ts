@@ -177,14 +177,15 @@ async function startAboveConsensus(
 ): Promise<Pick<Peer, 'cluster' | 'ipfs' | 'publicContent' | 'gateway'> & { readonly tracker: PinTracker }> {
   const { consensus, dialer, environment, logger } = ground
   const self = { peerId, name: config.name, tags: config.tags, version: VERSION, gateway: {} }
+  const { routing, dht, dns } = config.ipfs
   let clusterId: string | null = null
   // Each call about pins needs the id, and a status takes longer than the rest of the call.
-  const init = { api, clusterId: () => (clusterId ??= consensus.status().clusterId), maxBytes }
+  const init = { api, clusterId: () => (clusterId ??= consensus.status().clusterId), maxBytes, dns }
   const kubo = { directory: environment, logger, onDamage: (): void => void watch.check() }
   const ipfs: BuiltInConnector | KuboConnector =
     node === undefined
       ? new KuboConnector({ ...init, ...kubo, authSecret: await readIpfsSecret(directory, config) })
-      : new BuiltInConnector({ ...init, startError: () => node.startError })
+      : new BuiltInConnector({ ...init, routing, hasDht: dht.length > 0, startError: () => node.startError })
   const access = ipfs instanceof BuiltInConnector ? ipfs.access : undefined
   owned.push(() => ipfs.stop())
   forgetBlocksAtRemovals(consensus, ipfs)

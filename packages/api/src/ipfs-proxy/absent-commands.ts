@@ -9,7 +9,7 @@ const USE_KUBO = 'For this command, let the peer use a Kubo (the setting ipfs.ap
 /** What to use instead, for a command or for all commands with this first word. */
 const INSTEAD: ReadonlyMap<string, string> = new Map([
   ['files', 'It has no MFS, because those files would exist on only one peer. Use `add`, `ls` and `cat` instead'],
-  ['name', `It has no IPNS. ${NAMES}`],
+  ['name', `It publishes no IPNS names, but \`pin add\` takes them. ${NAMES}`],
   ['key', `The keys of IPNS belong to one IPFS node. ${NAMES}`],
   ['swarm', 'To name a node that has some content, use `pinset pin add CID --origin ADDRESS`'],
   ['block/rm', 'Use `pin rm`, and then `repo gc`'],
@@ -41,6 +41,6 @@ export function absentCommand(command: string): Error {
 /** Only a Kubo has these paths. */
 export function absentPaths(namespace: 'IPNS' | 'MFS'): Error {
   return new NotImplementedError(
-    `the built-in IPFS node has no ${namespace}; give a path that begins with /ipfs/. ${USE_KUBO}`,
+    `with the built-in IPFS node, this command takes no ${namespace} path; give a path that begins with /ipfs/. ${USE_KUBO}`,
   )
 }

@@ -132,7 +132,7 @@ export async function cidAtPath(
     return await cluster.content.resolve(path, { signal: AbortSignal.any([signal, limit]) })
   } catch (error) {
     if (error instanceof NotFoundError) {
-      const listed = names.length === 0 ? '' : `; \`pinset ls ${root}\` shows what is there`
+      const listed = namespace === 'ipns' ? '' : `; \`pinset ls ${root}\` shows what is there`
       throw new NotFoundError(`nothing was changed: ${error.message}${listed}`, { cause: error })
     }
     if (!limit.aborted || signal.aborted) throw error

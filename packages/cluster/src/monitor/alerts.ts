@@ -1,5 +1,5 @@
 /** Remembers when other members stopped answering, and other alerts. */
-import type { Alert, ClusterStatus, PeerId, PinCounts } from '@pinset/interface'
+import type { Alert, ClusterStatus, IpfsState, PeerId, PinCounts } from '@pinset/interface'
 import { damageText, findSharedNodes, isSpare, nameOf, sharedNodeText } from '@pinset/model'
 
 const MAX_ALERTS = 1000
@@ -68,4 +68,15 @@ export function findIpfsProblems(states: readonly NodeState[]): readonly Problem
     problems.push({ peerId: (sharing.at(-1) as NodeState).peerId, kind: 'ipfs', message })
   }
   return problems
+}
+
+/** One sentence for all members whose searches fail. This is no alert, because no copy is in danger. */
+export function findRoutingProblems(
+  states: readonly (Pick<NodeState, 'peerId' | 'name'> & Pick<IpfsState, 'routingError'>)[],
+): readonly Problem[] {
+  const failing = states.filter(({ routingError }) => routingError !== undefined)
+  const [first] = failing
+  if (first === undefined) return []
+  const message = `${failing.map(nameOf).join(', ')} cannot find content outside of the cluster (${first.routingError}); check the settings ipfs.routing and ipfs.dht, or pin with --origin`
+  return [{ peerId: first.peerId, kind: 'ipfs', message }]
 }

@@ -34,6 +34,8 @@ export type IpfsHealth =
 
 /** A health check of the IPFS node. It polls the node, so callers read its last state without waiting. */
 export class IpfsWatch implements Startable {
+  /** See `IpfsState.routingError`. */
+  routingError: string | undefined
   readonly #components: IpfsWatchComponents
   readonly #init: Required<IpfsWatchInit>
   readonly #stopped = new AbortController()
@@ -123,10 +125,11 @@ export class IpfsWatch implements Startable {
     const limit = AbortSignal.timeout(this.#init.responseTimeoutMs)
     const options: AbortOptions = { signal: AbortSignal.any([limit, this.#stopped.signal]) }
     try {
-      const { identity, store, storage } = await this.#components.ipfs.state(options)
+      const { identity, store, storage, routingError } = await this.#components.ipfs.state(options)
       if (storage !== undefined) this.#storage = { value: storage, atMs: performance.now() }
       if (store.instance !== this.#store?.instance) this.#earlierDamage = this.damagedBlocks
       this.#store = store
+      this.routingError = routingError
       return { identity, error: '' }
     } catch (error) {
       const startError = this.#components.node?.startError

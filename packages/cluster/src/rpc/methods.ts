@@ -95,6 +95,7 @@ const peerResponse = z.object({
   /** Null when the IPFS node does not respond. */
   ipfs: ipfsIdentity.nullable(),
   ipfsError: note,
+  routingError: optional(note),
   /** Members to whose IPFS nodes the node of this peer cannot connect. */
   ipfsDisconnected: list(peerId, MAX_ADDRESSES),
   storage: z.object({ usedBytes: count, freeBytes: count, limit: optional(note) }).nullable(),

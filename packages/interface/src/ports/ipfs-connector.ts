@@ -23,6 +23,8 @@ export interface IpfsState {
   readonly store: IpfsStoreHealth
   /** Undefined if the node has not told it in time. */
   readonly storage: IpfsStorage | undefined
+  /** The reasons, if all routing servers and the DHT have failed lately. A Kubo does not tell. */
+  readonly routingError?: string | undefined
 }
 
 /** The IPFS node of another member. */
@@ -271,7 +273,15 @@ export interface IpfsContent {
    */
   has(cids: readonly CID[], options?: HasOptions): Promise<readonly boolean[]>
   /** The CID at a path such as `/ipfs/CID/album` or `/ipns/NAME`. @throws {NotFoundError} when the path does not exist. */
-  resolve(path: string, options?: AbortOptions): Promise<CID>
+  resolve(path: string, options?: ResolveOptions): Promise<CID>
+}
+
+/** The options of `IpfsContent.resolve`. */
+export interface ResolveOptions extends AbortOptions {
+  /** Gateways to ask first, as HTTP or HTTPS URLs. */
+  readonly origins?: readonly string[] | undefined
+  /** Whether they may have plain HTTP or a private address. @default false */
+  readonly allowsPrivate?: boolean | undefined
 }
 
 /** A request for the RPC API of the IPFS node, as a client has sent it. */
@@ -290,6 +300,22 @@ export interface IpfsResponse {
   readonly bytes: AsyncIterable<Uint8Array>
   /** Known after the last byte. */
   readonly trailers: () => Readonly<Record<string, string>>
+}
+
+/** The verified record of an IPNS key. */
+export interface NameRecord {
+  /** In the form `k51…`. */
+  readonly name: string
+  readonly sequence: bigint
+  readonly expiresMs: number
+}
+
+/** The present value of a name. */
+export interface ResolvedName {
+  /** `/ipfs/CID`, perhaps with a path below the CID. */
+  readonly path: string
+  /** One record for each IPNS key on the way, in order. */
+  readonly records: readonly NameRecord[]
 }
 
 /** Direct access to the RPC API of a Kubo, for its clients. */
@@ -324,6 +350,14 @@ export interface IpfsConnector extends IpfsContent, IpfsCopies {
   add(entries: AsyncIterable<AddEntry>, options?: IpfsAddOptions): AsyncIterable<AddedEntry>
   /** Deletes the blocks that have neither a pin nor the lease of an upload. May take hours. */
   collectGarbage(options?: AbortOptions): Promise<IpfsGarbage>
+
+  /**
+   * Follows the IPNS keys and DNSLink domains of a path such as `/ipns/NAME/album`. Reads no block, and has no cache.
+   *
+   * @throws {NotFoundError} when a key has no record, or a domain has no link.
+   * @throws {SourceError} when no server responds, the records are expired or wrongly signed, a value is empty, or the names form a loop.
+   */
+  resolveName(path: string, options?: ResolveOptions): Promise<ResolvedName>
 
   /** The ids of connected IPFS nodes, at most `MAX_NEIGHBOURS_LISTED`. */
   neighbours(options?: AbortOptions): Promise<readonly string[]>

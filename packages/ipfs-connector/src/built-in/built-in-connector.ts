@@ -7,8 +7,10 @@ import {
   NotFoundError,
   NotImplementedError,
   type OwnCollections,
+  type ResolveOptions,
 } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
+import { NameResolver, type NameResolverInit } from '@pinset/sources'
 import { walkPath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
@@ -16,32 +18,38 @@ import { randomUUID } from 'node:crypto'
 import type { ConnectorInit } from '../connector-init.ts'
 import { type BlockSource, NodeContent } from '../content/node-content.ts'
 import { addContent, type Imported, type Upload } from '../content/uploads.ts'
-import { limitText, noCluster } from '../errors.ts'
+import { limitText, noCluster, stopped } from '../errors.ts'
 import { CallClient, type CallClientInit, type CallOptions } from './call-client.ts'
 import type { CallName, CallRequest, CallResult, NodePin } from './calls.ts'
 
-export type BuiltInConnectorInit = ConnectorInit & CallClientInit
+export type BuiltInConnectorInit = ConnectorInit & CallClientInit & NameResolverInit & { readonly hasDht?: boolean }
 
 /** The longest delay of a timer. */
 const MAX_TIMER_MS = 2 ** 31 - 1
 
 export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly #client: CallClient
+  readonly #names: NameResolver
   readonly #clusterId: () => string | null
 
   constructor(init: BuiltInConnectorInit) {
     super(init)
     this.#clusterId = init.clusterId
     this.#client = new CallClient(init)
+    const find = async (name: string, signal: AbortSignal): Promise<Uint8Array[]> =>
+      (await this.#call('findRecords', { name }, { signal })).map((text) => Buffer.from(text, 'base64'))
+    this.#names = new NameResolver(init, init.hasDht === true ? { label: 'the DHT', find } : undefined)
   }
 
   async stop(): Promise<void> {
+    this.#names.stop(stopped())
     this.#client.close()
   }
 
   // ---- the node ----
 
   readonly id: IpfsConnector['id'] = (options) => this.#call('id', {}, options)
+  readonly resolveName: IpfsConnector['resolveName'] = (path, options) => this.#names.resolve(path, options)
   readonly neighbours: IpfsConnector['neighbours'] = (options) => this.#call('neighbours', {}, options)
 
   readonly state: IpfsConnector['state'] = async (options) => {
@@ -145,7 +153,8 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly has: IpfsConnector['has'] = (cids, options) =>
     this.#call('has', { cids, blocks: options?.blocks === true }, options)
 
-  async resolve(path: string, options?: AbortOptions): Promise<CID> {
+  async resolve(path: string, options?: ResolveOptions): Promise<CID> {
+    if (/^\/?ipns[:/]/u.test(path)) return await this.resolve((await this.resolveName(path, options)).path, options)
     const [namespace, root = '', ...names] = path
       .replace(/^(ipfs|ipns):\/\//u, '/$1/')
       .replace(/^(?!\/)/u, '/ipfs/')
@@ -153,7 +162,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
       .filter((name) => name !== '')
     if (namespace !== 'ipfs' && namespace !== 'ipld')
       throw new NotImplementedError(
-        `the built-in IPFS node has no ${namespace === 'ipns' ? 'IPNS' : 'MFS'}; give a path that begins with /ipfs/, or let the peer use a Kubo (the setting ipfs.api)`,
+        'the built-in IPFS node has no MFS; give a path that begins with /ipfs/, or let the peer use a Kubo (the setting ipfs.api)',
       )
     using reader = await this.open(parseCid(root), options)
     const { kind, cid, cids } = await walkPath(reader.getBlock, parseCid(root), names)

@@ -9,8 +9,8 @@ import type {
   IpfsIdentity,
   IpfsPin,
   IpfsRoot,
+  IpfsState,
   IpfsStorage,
-  IpfsStoreHealth,
   IpfsVerification,
   MultiaddrText,
   Pin,
@@ -40,8 +40,10 @@ type Pins = { readonly pins: readonly NodePin[] }
 
 export interface NodeCalls {
   id(request: object): IpfsIdentity
-  state(request: object): { identity: IpfsIdentity; store: IpfsStoreHealth; storage: IpfsStorage }
+  state(request: object): IpfsState & { readonly storage: IpfsStorage }
   neighbours(request: object): readonly string[]
+  /** The unverified records of an IPNS key in the DHT, in base64. */
+  findRecords(request: { readonly name: string }): readonly string[]
   /** The addresses of each node, by its id. */
   setSiblings(request: { readonly siblings: readonly (readonly [string, readonly MultiaddrText[]])[] }): void
 

@@ -22,8 +22,10 @@ import {
   NotFoundError,
   type PinMode,
   type PinProgress,
+  type ResolveOptions,
   StoppedError,
 } from '@pinset/interface'
+import { NameResolver } from '@pinset/sources'
 import { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 import pLimit from 'p-limit'
@@ -31,7 +33,7 @@ import pLimit from 'p-limit'
 import type { ConnectorInit } from '../connector-init.ts'
 import { type BlockSource, NodeContent, readDeclaredBytes } from '../content/node-content.ts'
 import { addContent } from '../content/uploads.ts'
-import { limitText, NoResponseError, NOT_FOUND } from '../errors.ts'
+import { limitText, NoResponseError, NOT_FOUND, stopped } from '../errors.ts'
 import { AdoptedPins, type ListDirectory } from './adopted-pins.ts'
 import { KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
 import { KuboCopies, type KuboCopiesComponents } from './kubo-copies.ts'
@@ -63,6 +65,7 @@ const BROWSER_TRANSPORT = /\/(?:webtransport|webrtc-direct|wss?|tls)(?:\/|$)/
 export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc {
   readonly #parts: KuboCopiesComponents
   readonly #rpc: RpcClient
+  readonly #names: NameResolver
   readonly #adopted: AdoptedPins
   readonly #copies: KuboCopies
   readonly #swarm: KuboSwarm
@@ -80,6 +83,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const { api, authSecret, directory, logger, clusterId } = init
     const { responseTimeoutMs, stallMs, abandonedMs } = this.limits
     const rpc = (this.#rpc = new RpcClient(api, authSecret, responseTimeoutMs))
+    this.#names = new NameResolver({ dns: init.dns }, { label: 'Kubo', find: this.#findRecords.bind(this) })
     const scope = async (options: AbortOptions): Promise<string> =>
       `${clusterId()}/${this.#nodeId || (await this.id(options)).id}`
     this.#adopted = new AdoptedPins(directory, scope)
@@ -93,6 +97,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   }
 
   async stop(): Promise<void> {
+    this.#names.stop(stopped())
     this.#rpc.close()
     this.#parts.leases.stop()
     await this.#adopted.close()
@@ -124,6 +129,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     return { identity, store, storage: storage ?? undefined }
   }
 
+  readonly resolveName: IpfsConnector['resolveName'] = (path, options) => this.#names.resolve(path, options)
   readonly neighbours: IpfsConnector['neighbours'] = (options) => this.#swarm.neighbours(options)
   readonly setSiblings: IpfsConnector['setSiblings'] = (nodes, options) => this.#swarm.setSiblings(nodes, options)
 
@@ -211,7 +217,9 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
 
   readonly has: IpfsConnector['has'] = (cids, options = {}) => this.#parts.blocks.has(cids, options)
 
-  async resolve(path: string, { signal }: AbortOptions = {}): Promise<CID> {
+  async resolve(path: string, options: ResolveOptions = {}): Promise<CID> {
+    if (/^\/?ipns[:/]/u.test(path)) return await this.resolve((await this.resolveName(path, options)).path, options)
+    const { signal } = options
     const call = { query: { arg: path }, idleTimeoutMs: this.limits.stallMs, idleHint: NOT_FOUND, signal }
     const { Path } = await this.#rpc.value<{ readonly Path: string }>('resolve', call)
     const [, , cid = '', ...rest] = Path.split('/')
@@ -283,6 +291,14 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const maxBytes = Math.min(StorageMax, this.limits.maxBytes, Number.MAX_SAFE_INTEGER)
     const setting = maxBytes === this.limits.maxBytes ? undefined : "Kubo's setting Datastore.StorageMax"
     return { usedBytes, freeBytes: Math.max(0, maxBytes - usedBytes), limit: limitText(maxBytes, setting) }
+  }
+
+  /** Unlike `name/resolve`, this call has no cache. */
+  async #findRecords(name: string, signal: AbortSignal): Promise<Uint8Array[]> {
+    return await this.#rpc.value<{ Extra: string }>('routing/get', { query: { arg: `/ipns/${name}` }, signal }).then(
+      ({ Extra }) => [Buffer.from(Extra, 'base64')],
+      (err: Error) => (err instanceof KuboError && err.message.includes('not found') ? [] : Promise.reject(err)),
+    )
   }
 
   /** To an old Kubo, all pins seem to have no name. */

@@ -33,7 +33,8 @@ export function createStoreHandlers(
       const { bytes: usedBytes, freeBytes } = await store.usage()
       const damagedPins = pins.table.damaged(MAX_DAMAGED_LISTED).map((text) => CID.parse(text))
       const damagedBlocks = store.damagedBlocks + store.disk.lostBlocks
-      return { identity: id(), store: { instance, damagedPins, damagedBlocks }, storage: { usedBytes, freeBytes } }
+      const health = { instance, damagedPins, damagedBlocks }
+      return { identity: id(), store: health, storage: { usedBytes, freeBytes }, routingError: node.routing.error }
     },
     reconciled(request) {
       if (request.instance !== instance) throw new IpfsError('The IPFS node has restarted; reconcile it again.')
@@ -60,7 +61,8 @@ export function createStoreHandlers(
   }
 }
 
-export function createSwarmHandlers({ libp2p, access, peering }: IpfsNode): Handlers<'neighbours' | 'setSiblings'> {
+export function createSwarmHandlers(node: IpfsNode): Handlers<'neighbours' | 'setSiblings' | 'findRecords'> {
+  const { libp2p, access, peering, routing } = node
   /** The addresses of each sibling, as one text. `peering` also has the bootstrap nodes of the DHT. */
   let known = new Map<string, string>()
   const neighbours = (): string[] => {
@@ -69,6 +71,7 @@ export function createSwarmHandlers({ libp2p, access, peering }: IpfsNode): Hand
   }
   return {
     neighbours: () => neighbours().slice(0, MAX_NEIGHBOURS_LISTED),
+    findRecords: ({ name }, { signal }) => routing.findRecords(name, signal),
     setSiblings({ siblings }) {
       const before = known
       const connected = neighbours()

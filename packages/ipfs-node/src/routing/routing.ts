@@ -1,23 +1,25 @@
-import type { Libp2p, PeerId } from '@libp2p/interface'
-import { peerIdFromString } from '@libp2p/peer-id'
-import { multiaddr } from '@multiformats/multiaddr'
-import type { Logger } from '@pinset/interface'
-import { type Endpoint, QuicUnavailableError } from '@pinset/libp2p'
 /**
  * Finds nodes and gateways that have a block, with HTTP servers or the DHT, and connects to them.
  *
- * - Each server has its own limit of searches, so a server that hangs does not delay the others.
+ * - Each server has its own limit of searches, so a server that hangs does not delay the others. A failing server is left alone for a while.
  * - A search ends when the block has arrived, after `TIMEOUT_MS`, with `ENOUGH` connections, or after `MAX_PROVIDERS` nodes.
  * - Only a source in a private network may name private addresses.
  * - At most `MAX_CONNECTED` connections from searches stay open. The oldest is closed first.
  */
-import { isPrivateHost } from '@pinset/sources'
+import type { Libp2p, PeerId } from '@libp2p/interface'
+import type { KadDHT } from '@libp2p/kad-dht'
+import { peerIdFromString } from '@libp2p/peer-id'
+import { multiaddr } from '@multiformats/multiaddr'
+import type { Logger } from '@pinset/interface'
+import { type Endpoint, QuicUnavailableError } from '@pinset/libp2p'
+import { Backoff, isPrivateHost } from '@pinset/sources'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 import pLimit, { type LimitFunction } from 'p-limit'
 
 import type { Gateways } from '../bitswap/gateways.ts'
 import { toError } from '../errors.ts'
+import { findDhtProviders, findDhtRecords } from './dht.ts'
 import { checkAddresses, endpointToText } from './provider-addresses.ts'
 import { findProviders, type Provider } from './routing-server.ts'
 
@@ -50,7 +52,7 @@ interface Source {
   readonly allowsPrivate: boolean
   readonly limit: LimitFunction
   readonly ask: (cid: CID, signal: AbortSignal) => AsyncIterable<Provider>
-  isFailing: boolean
+  readonly backoff: Backoff
 }
 
 /** The result of a search. */
@@ -61,6 +63,7 @@ interface Outcome {
 
 export class Routing {
   readonly #libp2p: Libp2p
+  readonly #dht: KadDHT | undefined
   readonly #gateways: Pick<Gateways, 'connect'>
   readonly #logger: Logger
   readonly #sources: readonly Source[]
@@ -87,9 +90,20 @@ export class Routing {
       allowsPrivate: isPrivateHost(new URL(server).hostname),
       ask: (cid: CID, signal: AbortSignal) => findProviders(server, cid, signal),
     }))
-    if (init.dht !== undefined)
-      sources.push({ name: 'the DHT', allowsPrivate: init.dht === 'private', ask: this.#askDht.bind(this) })
-    this.#sources = sources.map((source) => ({ ...source, limit: pLimit(MAX_SEARCHES), isFailing: false }))
+    const dht = (this.#dht = this.#libp2p.services['dht'] as KadDHT | undefined)
+    if (dht !== undefined)
+      sources.push({ name: 'the DHT', allowsPrivate: init.dht === 'private', ask: findDhtProviders.bind(null, dht) })
+    this.#sources = sources.map((source) => ({ ...source, limit: pLimit(MAX_SEARCHES), backoff: new Backoff() }))
+  }
+
+  /** See `IpfsState.routingError`. Undefined without sources, because the operator has turned them off. */
+  get error(): string | undefined {
+    if (this.#sources.some(({ backoff }) => backoff.problem === '')) return undefined
+    return this.#sources.map(({ name, backoff }) => `${name}: ${backoff.problem}`).join('; ') || undefined
+  }
+
+  async findRecords(name: string, signal: AbortSignal): Promise<readonly string[]> {
+    return this.#dht === undefined ? [] : await findDhtRecords(this.#dht, name, signal)
   }
 
   /**
@@ -112,6 +126,7 @@ export class Routing {
   }
 
   async #searchIn(source: Source, cid: CID, wanted: AbortSignal): Promise<Outcome> {
+    if (source.backoff.isPaused) return { results: [], problem: source.backoff.problem }
     const outcome: Outcome = { results: [], problem: '' }
     const { results } = outcome
     const limit = AbortSignal.timeout(TIMEOUT_MS)
@@ -132,23 +147,18 @@ export class Routing {
     if (failed !== undefined && !enough.signal.aborted) {
       const { message, cause } = toError(failed.reason)
       if (limit.aborted) outcome.problem = `no answer within ${TIMEOUT_MS / 1000} s`
-      else outcome.problem = message === 'fetch failed' && cause instanceof Error ? cause.message : message
+      else outcome.problem = message === 'fetch failed' && cause instanceof Error ? cause.message || message : message
     }
-    if (!wanted.aborted && !this.#stopped.signal.aborted) this.#noteHealth(source, outcome.problem)
+    if (results.length > 0) this.#noteHealth(source, '')
+    else if (!wanted.aborted && !this.#stopped.signal.aborted) this.#noteHealth(source, outcome.problem)
     return outcome
   }
 
   /** Logs a problem once, not for each search. */
   #noteHealth(source: Source, problem: string): void {
-    const isFailing = problem !== ''
-    if (isFailing && !source.isFailing)
+    if (problem !== '' && source.backoff.problem === '')
       this.#logger.warn(`${source.name} cannot be asked which nodes have some content`, { problem })
-    source.isFailing = isFailing
-  }
-
-  async *#askDht(cid: CID, signal: AbortSignal): AsyncGenerator<Provider> {
-    for await (const { id, multiaddrs } of this.#libp2p.contentRouting.findProviders(cid, { signal }))
-      yield { id: id.toString(), addresses: multiaddrs.map(String) }
+    source.backoff.note(problem)
   }
 
   async #connect(provider: Provider, { allowsPrivate }: Source, signal: AbortSignal): Promise<Result> {

@@ -1,0 +1,32 @@
+/** Reads DNSLink records with the rules of Kubo. @see https://dnslink.dev */
+import { InvalidRequestError, NotFoundError, SourceError } from '@pinset/interface'
+import type { ContentAddress } from '@pinset/model'
+import { Resolver } from 'node:dns/promises'
+import { addAbortListener } from 'node:events'
+
+import { parseLink } from './link.ts'
+
+/** @param servers - empty: those of the system. */
+export async function findDnsLink(
+  domain: string,
+  servers: readonly string[],
+  signal: AbortSignal,
+): Promise<ContentAddress> {
+  if (!/^[\p{L}\p{M}\d_-]+(?:\.[\p{L}\p{M}\d_-]+)+\.?$/u.test(domain))
+    throw new InvalidRequestError(`${JSON.stringify(domain)} is neither an IPNS key such as k51… nor a domain`)
+  // A new resolver has no cache, and `cancel` ends only this query.
+  const resolver = new Resolver({ timeout: 2_000, tries: 2 })
+  if (servers.length > 0) resolver.setServers(servers)
+  using _ = addAbortListener(signal, () => resolver.cancel())
+  const host = `_dnslink.${domain}`
+  const records = await resolver.resolveTxt(host).catch(({ code }: NodeJS.ErrnoException) => {
+    signal.throwIfAborted()
+    if (code === 'ENOTFOUND' || code === 'ENODATA') return []
+    throw new SourceError(`the DNS server has failed for ${host} (${code}); try again, or check the setting ipfs.dns`)
+  })
+  const [link, second] = records.flatMap((strings) => parseLink(strings.join('').replace(/^dnslink=/u, '')) ?? [])
+  if (link === undefined)
+    throw new NotFoundError(`${domain} has no DNSLink; ${host} needs a TXT record dnslink=/ipfs/CID`)
+  if (second !== undefined) throw new SourceError(`${host} has several links; its owner must remove all but one`)
+  return link
+}

@@ -1,0 +1,41 @@
+/** Gets IPNS records from routing servers and gateways. */
+import { messageOf } from '@pinset/interface'
+import { buffer } from 'node:stream/consumers'
+
+import { Backoff } from '../network/backoff.ts'
+import { request } from '../network/http.ts'
+import { MAX_RECORD_BYTES, type RecordSource } from './records.ts'
+
+const RECORD_TYPE = 'application/vnd.ipfs.ipns-record'
+
+/** Searches for providers have their own backoff, because a server may know providers and no names. */
+export function createRoutingSource(server: string): RecordSource {
+  const source = createSource(server, 'routing', true)
+  const backoff = new Backoff()
+  const find: RecordSource['find'] = async (name, signal) => {
+    if (backoff.isPaused) throw new Error(backoff.problem)
+    const records = await source.find(name, signal).catch((err: Error) => {
+      if (!signal.aborted || err.name === 'TimeoutError') backoff.note(messageOf(err))
+      throw err
+    })
+    backoff.note('')
+    return records
+  }
+  return { ...source, find }
+}
+
+export function createSource(server: string, kind: 'routing' | 'gateway', allowsPrivate: boolean): RecordSource {
+  const base = new URL(server.replace(/\/?$/u, '/'))
+  // For a missing record, Kubo sends a text: with the status 200 as a routing server, and with 500 as a gateway.
+  const missing = kind === 'routing' ? 200 : 500
+  const options = { headers: { accept: RECORD_TYPE }, allowsPrivate, maxBytes: MAX_RECORD_BYTES }
+  const find: RecordSource['find'] = async (name, signal) => {
+    const path = kind === 'routing' ? `routing/v1/ipns/${name}` : `ipns/${name}?format=ipns-record`
+    using response = await request(new URL(path, base), { ...options, signal })
+    const { status, headers, body } = response
+    if (status === 200 && headers['content-type']?.startsWith(RECORD_TYPE) === true) return [await buffer(body)]
+    if (status === 404 || status === missing) return []
+    throw new Error(`HTTP status ${status} without a record`)
+  }
+  return { label: base.host, find }
+}

@@ -1,0 +1,99 @@
+/** Finds the best IPNS record of a key. No source is trusted. @see https://specs.ipfs.tech/ipns/ipns-record/ */
+import { messageOf, type NameRecord, NotFoundError, SourceError } from '@pinset/interface'
+import { attempt } from '@pinset/model'
+import { base36 } from 'multiformats/bases/base36'
+import { base58btc } from 'multiformats/bases/base58'
+import { CID } from 'multiformats/cid'
+import { decode } from 'multiformats/hashes/digest'
+
+/** A routing server, a gateway or an IPFS node. */
+export interface RecordSource {
+  readonly label: string
+  /** The unverified records of a key such as `k51…`. Empty if the source has none. */
+  find(name: string, signal: AbortSignal): Promise<readonly Uint8Array[]>
+}
+
+interface VerifiedRecord extends NameRecord {
+  readonly value: string
+  /** The part of the expiry below a millisecond. */
+  readonly expiresNs: number
+  readonly bytes: Uint8Array
+}
+
+export const MAX_RECORD_BYTES = 10 << 10
+const LIBP2P_KEY = 0x72
+/** The API waits for 30 seconds. */
+const TIMEOUT_MS = 25_000
+/** After the first valid record, the other sources have this time to send a better record. */
+const GRACE_MS = 5_000
+/** By the names of the errors of `ipns`. */
+const FAULTS: Readonly<Record<string, string>> = {
+  RecordExpiredError: 'an expired record',
+  SignatureVerificationError: 'a wrongly signed record',
+  InvalidEmbeddedPublicKeyError: 'a wrongly signed record',
+  InvalidValueError: 'a record with an empty or invalid value',
+}
+const OTHER_SOURCES = 'give a gateway, as in https://HOST/ipns/NAME, or check the settings ipfs.routing and ipfs.dht'
+
+/** Turns a peer id, or the CID of a key, into the form `k51…`, which all servers take. Undefined for any other text. */
+export function parseKey(text: string): string | undefined {
+  const cid = attempt(() =>
+    /^[1Q]/u.test(text) ? CID.createV1(LIBP2P_KEY, decode(base58btc.baseDecode(text))) : CID.parse(text),
+  )
+  return cid?.code === LIBP2P_KEY ? cid.toString(base36) : undefined
+}
+
+export function nameToRoutingKey(name: string): Uint8Array {
+  return Buffer.concat([Buffer.from('/ipns/'), CID.parse(name).multihash.bytes])
+}
+
+/** Asks all sources side by side. An error tells what each source has said. */
+export async function findRecord(
+  name: string,
+  sources: readonly RecordSource[],
+  wanted: AbortSignal,
+): Promise<VerifiedRecord> {
+  const [limit, enough] = [AbortSignal.timeout(TIMEOUT_MS), new AbortController()]
+  const signal = AbortSignal.any([wanted, limit, enough.signal])
+  const valid: VerifiedRecord[] = []
+  const [invalid, missing, failed]: [string[], string[], string[]] = [[], [], []]
+  let grace: NodeJS.Timeout | undefined
+  const ask = async (source: RecordSource): Promise<void> => {
+    const found = await source.find(name, signal).catch((err: unknown) => {
+      failed.push(`${source.label}: ${limit.aborted ? `no response within ${TIMEOUT_MS / 1000} s` : messageOf(err)}`)
+    })
+    if (found?.length === 0) missing.push(`${source.label} has none`)
+    for (const bytes of found ?? [])
+      await verify(name, bytes).then(
+        (record) => valid.push(record),
+        (err: Error) => invalid.push(`${source.label} has ${FAULTS[err.name] ?? 'a malformed record'}`),
+      )
+    if (valid.length > 0) grace ??= setTimeout(() => enough.abort(), GRACE_MS)
+  }
+  await Promise.all(sources.map(ask))
+  clearTimeout(grace)
+  wanted.throwIfAborted()
+  const best = valid.toSorted(compareRecords).at(-1)
+  if (best !== undefined) return best
+  const details = [...new Set([...invalid, ...missing, ...failed])].toSorted().join('; ') || 'routing is off'
+  if (invalid.length > 0)
+    throw new SourceError(`${name} has no valid record (${details}); its owner must publish it again`)
+  if (missing.length > 0) throw new NotFoundError(`no record of ${name} was found (${details}); ${OTHER_SOURCES}`)
+  throw new SourceError(`nobody can be asked for the record of ${name} (${details}); ${OTHER_SOURCES}`)
+}
+
+async function verify(name: string, bytes: Uint8Array): Promise<VerifiedRecord> {
+  const [{ unmarshalIPNSRecord }, { ipnsValidator }] = await Promise.all([import('ipns'), import('ipns/validator')])
+  await ipnsValidator(nameToRoutingKey(name), bytes)
+  const { value, sequence, validity } = unmarshalIPNSRecord(bytes)
+  const expiresMs = Date.parse(validity)
+  if (Number.isNaN(expiresMs) || BigInt.asUintN(64, sequence) !== sequence) throw new RangeError('malformed record')
+  const expiresNs = Number(/\.\d{3}(\d{1,6})/u.exec(validity)?.[1]?.padEnd(6, '0') ?? 0)
+  return { name, value, sequence, expiresMs, expiresNs, bytes }
+}
+
+/** The order of Kubo. With `ipnsSelector`, peers could disagree: see findings/ipns-selector-depends-on-order.sh. */
+function compareRecords(one: VerifiedRecord, other: VerifiedRecord): number {
+  const byExpiry = one.expiresMs - other.expiresMs || one.expiresNs - other.expiresNs
+  return Number(one.sequence - other.sequence) || byExpiry || Buffer.compare(one.bytes, other.bytes)
+}
