@@ -1,5 +1,5 @@
 /** Remembers when other members stopped answering, and other alerts. */
-import type { Alert, ClusterStatus, FollowStatus, PeerId, PinCounts } from '@pinset/interface'
+import type { Alert, ClusterStatus, FollowStatus, IpfsState, PeerId, PinCounts } from '@pinset/interface'
 import { damageText, findSharedNodes, followText, isSpare, nameOf, sharedNodeText } from '@pinset/model'
 
 const MAX_ALERTS = 1000
@@ -82,4 +82,15 @@ export function findFollowProblems(follows: readonly FollowStatus[], peerId: Pee
     key: `follow ${each.name}`,
     message: followText(each, timeText),
   }))
+}
+
+/** One sentence for all members whose searches fail. This is no alert, because no copy is in danger. */
+export function findRoutingProblems(
+  states: readonly (Pick<NodeState, 'peerId' | 'name'> & Pick<IpfsState, 'routingError'>)[],
+): readonly Problem[] {
+  const failing = states.filter(({ routingError }) => routingError !== undefined)
+  const [first] = failing
+  if (first === undefined) return []
+  const message = `${failing.map(nameOf).join(', ')} cannot find content outside of the cluster (${first.routingError}); check the settings ipfs.routing and ipfs.dht, or pin with --origin`
+  return [{ peerId: first.peerId, kind: 'ipfs', message }]
 }

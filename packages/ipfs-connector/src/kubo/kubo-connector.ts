@@ -25,6 +25,7 @@ import {
   type ResolveOptions,
   StoppedError,
 } from '@pinset/interface'
+import { NameResolver } from '@pinset/sources'
 import { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 import pLimit from 'p-limit'
@@ -32,7 +33,7 @@ import pLimit from 'p-limit'
 import type { ConnectorInit } from '../connector-init.ts'
 import { type BlockSource, NodeContent, readDeclaredBytes } from '../content/node-content.ts'
 import { addContent } from '../content/uploads.ts'
-import { limitText, NoResponseError, NOT_FOUND } from '../errors.ts'
+import { limitText, NoResponseError, NOT_FOUND, stopped } from '../errors.ts'
 import { AdoptedPins, type ListDirectory } from './adopted-pins.ts'
 import { KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
 import { KuboCopies, type KuboCopiesComponents } from './kubo-copies.ts'
@@ -65,6 +66,7 @@ const BROWSER_TRANSPORT = /\/(?:webtransport|webrtc-direct|wss?|tls)(?:\/|$)/
 export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc {
   readonly #parts: KuboCopiesComponents
   readonly #rpc: RpcClient
+  readonly #names: NameResolver
   readonly #adopted: AdoptedPins
   readonly #copies: KuboCopies
   readonly #swarm: KuboSwarm
@@ -82,6 +84,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const { api, authSecret, directory, logger, clusterId } = init
     const { responseTimeoutMs, stallMs, abandonedMs } = this.limits
     const rpc = (this.#rpc = new RpcClient(api, authSecret, responseTimeoutMs))
+    this.#names = new NameResolver({ dns: init.dns }, { label: 'Kubo', find: this.#findRecords.bind(this) })
     const scope = async (options: AbortOptions): Promise<string> =>
       `${clusterId()}/${this.#nodeId || (await this.id(options)).id}`
     this.#adopted = new AdoptedPins(directory, scope)
@@ -95,6 +98,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   }
 
   async stop(): Promise<void> {
+    this.#names.stop(stopped())
     this.#rpc.close()
     this.#parts.leases.stop()
     await this.#adopted.close()
@@ -126,6 +130,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     return { identity, store, storage: storage ?? undefined }
   }
 
+  readonly resolveName: IpfsConnector['resolveName'] = (path, options) => this.#names.resolve(path, options)
   readonly neighbours: IpfsConnector['neighbours'] = (options) => this.#swarm.neighbours(options)
   readonly setSiblings: IpfsConnector['setSiblings'] = (nodes, options) => this.#swarm.setSiblings(nodes, options)
 
@@ -216,6 +221,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   readonly has: IpfsConnector['has'] = (cids, options = {}) => this.#parts.blocks.has(cids, options)
 
   async resolve(path: string, options: ResolveOptions = {}): Promise<CID> {
+    if (/^\/?ipns[:/]/u.test(path)) return await this.resolve((await this.resolveName(path, options)).path, options)
     const { origins = [], signal } = options
     if (origins.length > 0 && path.startsWith('/ipfs/'))
       return await this.walk(path.split('/').filter(Boolean).slice(1), options)
@@ -297,6 +303,14 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const maxBytes = Math.min(StorageMax, this.limits.maxBytes, Number.MAX_SAFE_INTEGER)
     const setting = maxBytes === this.limits.maxBytes ? undefined : "Kubo's setting Datastore.StorageMax"
     return { usedBytes, freeBytes: Math.max(0, maxBytes - usedBytes), limit: limitText(maxBytes, setting) }
+  }
+
+  /** Unlike `name/resolve`, this call has no cache. */
+  async #findRecords(name: string, signal: AbortSignal): Promise<Uint8Array[]> {
+    return await this.#rpc.value<{ Extra: string }>('routing/get', { query: { arg: `/ipns/${name}` }, signal }).then(
+      ({ Extra }) => [Buffer.from(Extra, 'base64')],
+      (err: Error) => (err instanceof KuboError && err.message.includes('not found') ? [] : Promise.reject(err)),
+    )
   }
 
   /** To an old Kubo, all pins seem to have no name. */
