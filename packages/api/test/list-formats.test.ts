@@ -10,6 +10,7 @@ const A = 'bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4'
 const DATE = '2021-02-03T04:05:06Z'
 const createdMs = Date.parse(DATE)
 const page = (count: number): string => JSON.stringify({ count, results: [{ created: DATE, pin: { cid: A } }] })
+const toMatcher = (each: unknown): unknown => (each instanceof RegExp ? expect.stringMatching(each) : each)
 
 /** The pins and the errors, in order. */
 async function read(text: string, size = 65_536): Promise<unknown[]> {
@@ -75,7 +76,7 @@ describe('the formats of lists', () => {
     ['a missing page', page(2), [{ cid: A }, /only 1 of 2 pins/]],
     ['a cut-off name', `${A} direct a\n${A} direct b`, [{ name: 'a' }, /cut off: line 2/]],
   ])('reads %s, in chunks of any size', async (_what, text, wanted) => {
-    const results = wanted.map((each): unknown => (each instanceof RegExp ? expect.stringMatching(each) : each))
+    const results = wanted.map(toMatcher)
     for (const size of [1, 7, 65_536]) expect(await read(text, size)).toMatchObject(results)
   })
 

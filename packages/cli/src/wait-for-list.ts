@@ -1,6 +1,10 @@
-/** Waits for the content of a list of pins. It asks in batches, and never asks again about a verified pin. */
+/**
+ * Waits for the content of a list of pins. Each round asks about the missing pins in batches. While they are a large part of the pinset, a round
+ * lists all pins instead, which costs much less for each pin.
+ */
+import { PIN_STATUS } from '@pinset/endpoints'
 import type { GlobalPinInfo } from '@pinset/interface'
-import { cidText, countCopies, countText, isAllocatedTo } from '@pinset/model'
+import { cidText, countCopies, countProgress, countText, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -12,6 +16,9 @@ import { MOST_IDLE_MS } from './wait.ts'
 
 /** The CIDs of a batch are in the URL, and a reverse proxy may limit it to 8 KiB. */
 const BATCH_CHARACTERS = 7500
+const FEW_PINS = 200
+/** While the peers are busy, listings take at most a tenth of the time, and have at least this pause. */
+const LISTING_PAUSE_MS = 5000
 const POLL_MS = 200
 /** Without a terminal, each report of the progress is a line. */
 const LINE_MS = 5000
@@ -24,6 +31,17 @@ export interface ListWaitOptions {
   readonly timeoutMs?: number | undefined
   /** How long the peers may try on, when only failed pins are left. @default 30000 */
   readonly graceMs?: number
+}
+
+interface Reading {
+  readonly minRevision: number
+  readonly signal: AbortSignal
+}
+
+interface StatusJson {
+  readonly cid: string
+  readonly allocations: readonly string[]
+  readonly peer_map: Readonly<Record<string, { readonly status: string }>>
 }
 
 /** Prints which pins are verified, however the wait ends. @throws {CommandError} unless all are. */
@@ -66,17 +84,16 @@ class ListWait {
     this.#total = this.missing.size
   }
 
-  async run(graceMs: number, options: { readonly minRevision: number; readonly signal: AbortSignal }): Promise<void> {
-    const { signal } = options
-    while (this.missing.size > 0) {
+  async run(graceMs: number, options: Reading): Promise<void> {
+    const { client } = this.#context
+    const mostInBatches =
+      this.#total <= FEW_PINS ? FEW_PINS : Math.max(FEW_PINS, (await client.countPins(options)) / 10)
+    for (let roundMs = 0; this.missing.size > 0;) {
+      const listsAll = this.missing.size > mostInBatches
+      if (listsAll) await this.#waitForPeers(Math.max(LISTING_PAUSE_MS, 10 * roundMs), options)
       const startMs = performance.now()
-      for (const cids of splitCids(this.missing.keys())) {
-        const before = this.missing.size
-        const infos = await Array.fromAsync(this.#context.client.statusAll({ ...options, cids }))
-        for (const info of infos) await this.#update(info, signal)
-        this.#showProgress()
-        if (before - this.missing.size < cids.length / 2) await sleep(POLL_MS, undefined, { signal })
-      }
+      await (listsAll ? this.#listAll(options) : this.#askInBatches(options))
+      roundMs = performance.now() - startMs
       const haveFailed = [...this.missing.values()].every(({ hasFailed }) => hasFailed)
       if (startMs - this.#changedMs >= (haveFailed ? graceMs : MOST_IDLE_MS)) return
     }
@@ -86,7 +103,7 @@ class ListWait {
     const verified = [...this.#verified].sort(([a], [b]) => b - a).map(([machines, pins]) => ({ pins, machines }))
     const missing = [...this.missing].map(([cid, { name, copies, reason }]) => ({ cid, name, copies, reason }))
     if (this.#context.json) return await this.#context.printJson({ total: this.#total, verified, missing })
-    const share = (pins: number): string => `${pins} of ${countText(this.#total, 'pin')}`
+    const share = (pins: number): string => `${pins.toLocaleString('en')} of ${countText(this.#total, 'pin')}`
     const lines = verified.map(({ pins, machines }) => `verified on ${countText(machines, 'machine')}: ${share(pins)}`)
     if (missing.length > 0) lines.push(`not arrived: ${share(missing.length)}`)
     for (const { cid, name, copies, reason } of missing.slice(0, MOST_NAMED))
@@ -95,15 +112,57 @@ class ListWait {
     for (const line of lines) await this.#context.print(null, visible(line))
   }
 
-  async #update(info: GlobalPinInfo, signal: AbortSignal): Promise<void> {
+  /** Waits until the counters of all peers say that they have nearly finished. */
+  async #waitForPeers(limitMs: number, { signal }: Reading): Promise<void> {
+    for (const endMs = performance.now() + limitMs; performance.now() < endMs;) {
+      this.#showProgress()
+      await sleep(POLL_MS, undefined, { signal })
+      const peers = await Array.fromAsync(this.#context.client.peers({ signal }))
+      const counts = peers.map(({ pins }) => pins && countProgress(pins))
+      if (counts.every((each) => each !== null && Math.max(each.all, this.#total) - each.done <= FEW_PINS)) return
+    }
+  }
+
+  async #listAll(options: Reading): Promise<void> {
+    // Decoding a status is slow, and pins with the same peers and statuses have the same number of copies.
+    const known = new Map<string, number | undefined>()
+    for await (const lines of this.#context.client.jsonLines.statusAll(options)) {
+      for (const json of lines.map((line) => JSON.parse(line) as StatusJson)) {
+        if (!this.missing.has(json.cid)) continue
+        const key = [json.allocations, Object.entries(json.peer_map).map(([id, { status }]) => id + status)].join()
+        const copies = known.get(key)
+        if (copies === undefined) known.set(key, await this.#update(PIN_STATUS.read(json), options))
+        else this.#setVerified(json.cid, copies)
+      }
+      this.#showProgress()
+    }
+  }
+
+  async #askInBatches(options: Reading): Promise<void> {
+    for (const cids of splitCids(this.missing.keys())) {
+      const before = this.missing.size
+      const infos = await Array.fromAsync(this.#context.client.statusAll({ ...options, cids }))
+      for (const info of infos) await this.#update(info, options)
+      this.#showProgress()
+      if (before - this.missing.size < cids.length / 2) await sleep(POLL_MS, undefined, options)
+    }
+  }
+
+  #setVerified(cid: string, copies: number): void {
+    this.missing.delete(cid)
+    this.#verified.set(copies, (this.#verified.get(copies) ?? 0) + 1)
+    this.#changedMs = performance.now()
+  }
+
+  /** @returns the number of copies, if the pin has all. */
+  async #update(info: Omit<GlobalPinInfo, 'revision'>, { signal }: Reading): Promise<number | undefined> {
     const key = cidText(info.cid)
     const before = this.missing.get(key) ?? NOT_ASKED
     const { complete: copies, wanted } = countCopies(info)
     if (copies > before.copies) this.#changedMs = performance.now()
     if (copies >= wanted) {
-      this.missing.delete(key)
-      this.#verified.set(copies, (this.#verified.get(copies) ?? 0) + 1)
-      return
+      this.#setVerified(key, copies)
+      return copies
     }
     const lacking = info.peers.filter(({ peerId, status }) => isAllocatedTo(info, peerId) && status !== 'pinned')
     const isRemoved = lacking.some(({ status }) => status === 'unpinned')
@@ -115,10 +174,11 @@ class ListWait {
     if (bytes > before.bytes || isRetried !== before.isRetried) this.#changedMs = performance.now()
     // The error may be from an earlier import, and the next attempt some minutes away.
     if (isRetried !== before.isRetried) await this.#context.client.recover(info.cid, { signal })
+    return undefined
   }
 
   #showProgress(): void {
-    const text = `verified ${this.#total - this.missing.size} of ${countText(this.#total, 'pin')}`
+    const text = `verified ${(this.#total - this.missing.size).toLocaleString('en')} of ${countText(this.#total, 'pin')}`
     this.#context.progress.show(text)
     if (this.#context.progress.isShown || performance.now() - this.#notedMs < LINE_MS) return
     this.#notedMs = performance.now()

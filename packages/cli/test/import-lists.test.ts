@@ -81,6 +81,15 @@ describe('state import on a real peer @long', { timeout: 120_000 }, () => {
     expect(ran.stdout).toContain(`verified on 1 machine: 1 of 2 pins\nnot arrived: 1 of 2 pins\n  ${cid}`)
   })
 
+  it('counts only the verified pins of a long list', async () => {
+    const files = Object.fromEntries(Array.from({ length: 250 }, (_, at) => [`f${at}`, `file ${at}`]))
+    const cids = [...Object.values(await peer.add('root', 'name=many', files)), await cidText('nowhere')]
+    const stop = new AbortController()
+    const onNote = (text: string): void => void (text.includes('verified 251 of') && stop.abort('SIGINT'))
+    const ran = await send(cids.join('\n'), ['--wait'], { terminal: true, interrupt: stop.signal, onNote })
+    expect(ran.stdout).toContain(`verified on 1 machine: 251 of 252 pins\nnot arrived: 1 of 252 pins\n  ${cids.at(-1)}`)
+  })
+
   it('ends by itself when the rest has failed', async () => {
     const cids = [await cidText('nowhere'), await cidText('removed')] as const
     await send(cids[0])
