@@ -10,6 +10,7 @@ const ESCAPE = /\\(?:\\|u([\da-f]{4})|U(000[\da-f]{5}))/gu
 
 /** A text in the result is a CID or an address without any options. */
 export function translateText(line: string): PinFields | string | null {
+  if (!line.includes(' ') && !line.includes('\t')) return line
   const local = PIN_LS.exec(line)
   if (local !== null) return translateKubo({ Cid: local[1], Type: local[2], Name: local[3] })
   const remote = PIN_REMOTE_LS.exec(line)
