@@ -35,7 +35,7 @@ async function untilFollow(name: string, isReached: (follow: FollowStatus) => bo
 /** Waits for a successful poll that has begun after this call. */
 async function untilPolled(name: string): Promise<void> {
   for (let poll = 0, sinceMs = Date.now(); poll < 2; poll += 1, sinceMs = Date.now())
-    await untilFollow(name, ({ lastSuccessMs, problem }) => problem === '' && (lastSuccessMs ?? 0) > sinceMs)
+    await untilFollow(name, ({ lastSuccessMs }) => (lastSuccessMs ?? 0) > sinceMs)
 }
 
 async function expectQuietPolls(name: string, filters: Parameters<typeof requests>[0]): Promise<void> {
@@ -77,11 +77,11 @@ describe('pinset follow', () => {
 
     hasContent = false
     record = second.record
-    await untilPolled('site')
+    await untilFollow('site', ({ problem }) => problem.includes('has not arrived'))
     expect(await versions()).toEqual([second.cid, first.cid])
 
     record = 502
-    const { lastSuccessMs } = await untilFollow('site', ({ problem }) => problem.includes('502'))
+    const { lastSuccessMs } = await untilFollow('site', ({ problem }) => problem.includes('status 502'))
     const old = await cluster.leader()
     await old.kill()
     record = first.record
@@ -103,6 +103,12 @@ describe('pinset follow', () => {
     record = Buffer.from(Buffer.from(second.record).toString('latin1').replaceAll(second.cid, first.cid), 'latin1')
     await untilFollow('site', ({ problem }) => problem.includes('sign'))
     expect(await versions()).toEqual([second.cid, first.cid])
+
+    mkdirSync(join(cluster.directory, 'private'))
+    writeFileSync(join(cluster.directory, 'private', 'diary'), 'dear diary')
+    await old.must('add', join(cluster.directory, 'private'), '--no-preserve', '--cid-version', '0')
+    ;({ record } = await publish('dear diary'))
+    await untilFollow('site', ({ problem }) => problem.includes('is private here'))
 
     const third = await publish('three')
     hasContent = true
@@ -128,7 +134,7 @@ describe('pinset follow', () => {
       replication_factor_min: 1,
       replication_factor_max: 1,
     }
-    let list: string | number = line(a, 'a', harmful) + line(b, 'b')
+    let list: string | number = line(a, 'a', harmful) + line(b, 'b') + line(b, 'mine', { owner: 'follow:me' })
     using source = await serve(({ pathname }) => (pathname === '/list' ? list : 404))
     const follow = { name: 'list', source: `${source.url}/list?key=${token}` }
     const owner = 'follow:list'
@@ -160,6 +166,10 @@ describe('pinset follow', () => {
     const anna = createClient({ url: client().url, token: user.token })
     await expect(anna.addFollow(follow)).rejects.toThrow('admin')
     expect((await anna.cluster()).follows).toBeUndefined()
+    const alerts = async (init = {}): Promise<string> =>
+      await (await cluster.peer(1).fetch('/health/alerts', init)).text()
+    await until('an alert', async () => (await alerts()).includes('the follow list'))
+    expect(await alerts({ headers: { authorization: `Bearer ${user.token}` } })).not.toContain('follow')
 
     // The new version of b has not arrived, so the old one stays.
     list = line(absent, 'b')
@@ -188,7 +198,9 @@ describe('pinset follow', () => {
     let blockBytes = 0
     let lies = false
     using proxy = await serve(async ({ pathname, search }, { headers: { authorization = 'Bearer none' } }) => {
-      const response = await home.fetch(pathname + search, { headers: { authorization } })
+      const response = await home.fetch(pathname + search, {
+        headers: { authorization, 'x-forwarded-for': '192.0.2.1' },
+      })
       const bytes = await response.bytes()
       if (pathname === '/blocks') blockBytes += bytes.length
       if (pathname === '/blocks' && lies) bytes.reverse()

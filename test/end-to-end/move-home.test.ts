@@ -61,7 +61,13 @@ describe.skipIf(!hasKubo)('moving pins home', () => {
     expect(await requests(nas, { name: 'blog' })).toMatchObject([
       { createdMs: blog?.createdMs, metadata: { colour: 'red' } },
     ])
-    await until('the box has all pins', async () => (await box.must('follow')).includes('UTC'))
+    await until('the box has all pins', async () => !(await box.must('follow')).includes('none yet'))
+    await nas.must('rm', 'photos')
+    await box.must('follow', nas.runFile.api, '--name', 'home')
+    await until(
+      'the removed pin expires',
+      async () => (await requests(box, { name: 'photos' }))[0]?.expireAtMs ?? false,
+    )
     await Promise.all([kubo.stop(), old.stop(), nas.stop()])
     const contents = {
       'photos/cat.jpg': 'a cat',
@@ -74,7 +80,9 @@ describe.skipIf(!hasKubo)('moving pins home', () => {
     await restored.peer(1).must('state', 'import', '--from', box.runFile.api, '--owner', 'local', '--wait')
     await box.stop()
     for (const [path, text] of Object.entries(contents)) expect(await restored.peer(1).must('cat', path)).toBe(text)
-    expect(await requests(restored.peer(1), { name: 'photos' })).toMatchObject([{ visibility: 'private' }])
+    expect(await requests(restored.peer(1), { name: 'photos' })).toMatchObject([
+      { visibility: 'private', expireAtMs: null },
+    ])
   })
 
   it('resumes after a kill of the command and its peer, and changes nothing on the Kubo', async () => {
@@ -128,6 +136,8 @@ describe.skipIf(!hasKubo)('moving pins home', () => {
     await using service = await TestCluster.of(1)
     await using cluster = await TestCluster.of(1)
     const [old, peer] = [service.peer(1), cluster.peer(1)]
+    const empty = await peer.cli('state', 'import', '--from', old.runFile.api, '--wait')
+    expect(empty).toMatchObject({ code: 2, stderr: expect.stringContaining('no pin was verified') })
     // The pins of an import share a few dates.
     const cids = Array.from({ length: 1500 }, (_, number) => cidOf(`${number}`))
     await (await old.fetch('/pins', { method: 'POST', body: `${cids.join('\n')}\n` })).text()
@@ -138,13 +148,13 @@ describe.skipIf(!hasKubo)('moving pins home', () => {
 
     const broken = await peer.cli('state', 'import', '--from', proxy.url)
     expect(broken).toMatchObject({
-      code: 1,
+      code: 2,
       stderr: expect.stringContaining(`${proxy.url} responds with the status 500`),
     })
     expect((await peer.pins()).size).toBeGreaterThan(400)
     await peer.must('state', 'import', '--from', url)
     expect(await peer.pins()).toEqual(new Set(cids))
-    expect((await peer.cli('state', 'import', '--from', proxy.url, '--replace', '--yes')).code).toBe(1)
+    expect((await peer.cli('state', 'import', '--from', proxy.url, '--replace', '--yes')).code).toBe(2)
     expect(await requests(peer)).toHaveLength(cids.length)
   })
 })

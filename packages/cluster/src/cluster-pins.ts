@@ -86,8 +86,9 @@ function guardContent({ ipfs, privateContent }: ClusterComponents): ClusterPins[
     open: (root, options) => ipfs.open(root, options),
     blocks: (cids, options) => ipfs.blocks(cids, options),
     has: (cids, options) => ipfs.has(cids, options),
-    async resolve(path, options) {
-      if (!options?.origins?.length || /^\/?ipns\b/u.test(path)) return await ipfs.resolve(path, options)
+    async resolve(given, options) {
+      if (!options?.origins?.length) return await ipfs.resolve(given, options)
+      const path = /^\/?ipns\b/u.test(given) ? (await ipfs.resolveName(given, options)).path : given
       const [root = ''] = path.replace(/^\/?(?:ipfs|ipld):?\/+/u, '').split('/')
       const [verdict] = await privateContent.check([parseCid(root)], options).catch(explainNoLeader)
       return await ipfs.resolve(path, verdict === 'private' ? { ...options, origins: [] } : options)

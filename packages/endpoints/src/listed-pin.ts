@@ -9,7 +9,7 @@ import {
   type PinRecord,
   type PinRequest,
 } from '@pinset/interface'
-import { attempt, parseContentAddress } from '@pinset/model'
+import { attempt, isFollowOwner, parseContentAddress } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import * as z from 'zod/mini'
 
@@ -114,7 +114,9 @@ export function listedPinReader(
 }
 
 function overridden(given: PinRequest, options: Partial<PinOptions>, owner = given.owner): PinRequest {
-  const request = { ...given, ...options, owner, metadata: { ...given.metadata, ...options.metadata } }
+  // The expiry of a follow's pin only says that the pin has left its list. A person who restores the pin wants to keep it.
+  const expireAtMs = isFollowOwner(given.owner) && owner !== given.owner ? null : given.expireAtMs
+  const request = { ...given, expireAtMs, ...options, owner, metadata: { ...given.metadata, ...options.metadata } }
   // The id of the successor depends on its owner and name.
   return owner === given.owner && request.name === given.name ? request : { ...request, successor: undefined }
 }

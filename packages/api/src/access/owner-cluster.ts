@@ -44,7 +44,7 @@ export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User
     visibility: (cid, options) => ownVisibility(owned, cid, options),
     newSecret: needsAdmin,
     version: () => cluster.version(),
-    alerts: () => cluster.alerts(),
+    alerts: () => cluster.alerts().filter(({ kind }) => kind !== 'follow'),
     traffic: () => cluster.traffic(),
     ready: (options) => cluster.ready(options),
     clusterStatus() {

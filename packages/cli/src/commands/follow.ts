@@ -17,8 +17,8 @@ const COLUMNS: readonly Column<FollowStatus>[] = [
   { title: 'EVERY', least: 5, cell: ({ everyMs }) => durationText(everyMs) },
   { title: 'KEEPS', least: 11, cell: keepText },
   {
-    title: 'LAST SUCCESS',
-    least: 23,
+    title: 'LAST SUCCESS (UTC)',
+    least: 19,
     cell: ({ lastSuccessMs }) => (lastSuccessMs === null ? 'none yet' : dateText(lastSuccessMs)),
   },
 ]

@@ -103,6 +103,8 @@ async function importPins(context: Context, path: string | undefined, flags: Imp
     throw error
   }
   if (incomplete) throw incomplete
+  if (wait && pins.length === 0)
+    throw refusal('no pin was verified; check that this is the right list, or the token of the right account')
 }
 
 type Send = (how: PinListOptions) => AsyncIterable<PinListProgress>

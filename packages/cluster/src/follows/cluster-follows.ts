@@ -41,15 +41,12 @@ const CHECK_SOURCE_MS = 60_000
 const MAX_PROBLEM_CHARACTERS = 500
 
 const result = z.object({
+  name: field.text({ max: FOLLOW_LIMITS.maxNameBytes }),
   revision: field.int(),
   lastSuccessMs: field.int().nullable(),
   problem: field.note(3 * MAX_PROBLEM_CHARACTERS),
 })
-const RESULTS = declareCall(
-  'follows.results',
-  z.null(),
-  field.list(z.tuple([z.string(), result]), 2 * FOLLOW_LIMITS.maxFollows),
-)
+const RESULTS = declareCall('follows.results', z.null(), field.list(result, 2 * FOLLOW_LIMITS.maxFollows))
 type Result = z.output<typeof result>
 
 export type FollowsComponents = NameComponents & ListComponents & { readonly rpc: Rpc; readonly logger: Logger }
@@ -66,7 +63,7 @@ export class ClusterFollows implements Follows, Startable {
     this.#components = components
     let known = consensus.follows()
     const subscribe = (): (() => void)[] => [
-      rpc.handle(RESULTS, async () => [...this.#results]),
+      rpc.handle(RESULTS, async () => [...this.#results.values()]),
       consensus.events.on('leader:change', () => this.#worker.wake()),
       consensus.events.on('entries:apply', () => known === consensus.follows() || this.#worker.wake()),
     ]
@@ -76,7 +73,7 @@ export class ClusterFollows implements Follows, Startable {
       await this.#setPollers(leader === self ? known : new Map())
       for (const name of this.#results.keys()) if (!known.has(name)) this.#results.delete(name)
       if (known.size > 0 && leader !== null && leader !== self)
-        for (const [name, each] of await rpc.call(leader, RESULTS, null, { signal })) this.#results.set(name, each)
+        for (const each of await rpc.call(leader, RESULTS, null, { signal })) this.#results.set(each.name, each)
       return ROUND_MS
     })
   }
@@ -99,7 +96,8 @@ export class ClusterFollows implements Follows, Startable {
     })
   }
 
-  async add(given: NewFollow, { signal = AbortSignal.timeout(CHECK_SOURCE_MS) }: AbortOptions = {}): Promise<Written> {
+  async add(given: NewFollow, options: AbortOptions = {}): Promise<Written> {
+    const signal = AbortSignal.any([AbortSignal.timeout(CHECK_SOURCE_MS), ...(options.signal ? [options.signal] : [])])
     const { consensus } = this.#components
     const { name, source, replace = false } = given
     checkFollow(given)
@@ -124,7 +122,7 @@ export class ClusterFollows implements Follows, Startable {
         )
     } else await openSource(source, { token, signal })
     const change = { kind: 'add', name, source, token, everyMs, keep, keepRemovedMs } as const
-    return await consensus.logFollowChange(change, { signal })
+    return await consensus.logFollowChange(change, options)
   }
 
   async remove(name: string, options?: AbortOptions): Promise<Written> {
@@ -136,7 +134,7 @@ export class ClusterFollows implements Follows, Startable {
 
   #findResult({ name, revision }: StoredFollow): Result {
     const found = this.#results.get(name)
-    return found?.revision === revision ? found : { revision, lastSuccessMs: null, problem: '' }
+    return found?.revision === revision ? found : { name, revision, lastSuccessMs: null, problem: '' }
   }
 
   /** Afterwards, exactly these follows are polled. */
@@ -163,12 +161,12 @@ export class ClusterFollows implements Follows, Startable {
     let { lastSuccessMs } = before
     let problem = ''
     try {
-      if (followsName(follow)) await pollName(this.#components, follow, signal)
+      if (followsName(follow)) problem = await pollName(this.#components, follow, signal)
       else problem = await new ListPoll(this.#components, follow, signal).run()
       lastSuccessMs = Date.now()
     } catch (error) {
       signal.throwIfAborted()
-      problem = withoutToken(messageOf(error).slice(0, MAX_PROBLEM_CHARACTERS), follow.token)
+      problem = withoutToken(messageOf(error), follow.token).slice(0, MAX_PROBLEM_CHARACTERS)
     }
     if (problem !== '' && problem !== before.problem) logger.warn('A follow has a problem', { follow: name, problem })
     this.#results.set(name, { ...before, lastSuccessMs, problem })
@@ -200,6 +198,8 @@ function refuse(why: string): never {
 
 /** A source may repeat the token in a response, and a message may quote a part of that response. */
 function withoutToken(message: string, token: string): string {
+  if (token === '') return message
   const secrets = `${token} ${Buffer.from(token.replace(/^basic:/u, '')).toString('base64')}`
-  return message.replaceAll(/[\w+-]{8,}/gu, (word) => (secrets.includes(word) ? '…' : word))
+  const password = token.split(':').at(-1) || token
+  return message.replaceAll(password, '…').replaceAll(/[\w+-]{8,}/gu, (word) => (secrets.includes(word) ? '…' : word))
 }

@@ -15,12 +15,13 @@ import {
   SourceError,
   type StoredFollow,
 } from '@pinset/interface'
-import { cidKey, countText, findRequests, followOwner, inBatches } from '@pinset/model'
+import { cidKey, countText, findRequests, followOwner, inBatches, isFollowOwner } from '@pinset/model'
 import {
   copyContent,
   type Destination,
   isPrivateHost,
   openSource,
+  originToMultiaddr,
   publicOrigins,
   readList,
   type Source,
@@ -28,6 +29,7 @@ import {
 import { hash } from 'node:crypto'
 
 import { isOrigin } from '../pins/validate-pin.ts'
+import { lackingText } from './poll-name.ts'
 
 /** Each pin of the list needs about 150 bytes of memory. */
 const MAX_LISTED = 5_000_000
@@ -45,6 +47,8 @@ export class ListPoll {
   readonly #listed = new Set<string>()
   /** The pins of the list that had no verified copy when they were read. */
   readonly #lacking: Pick<PinRequest, 'cid' | 'mode' | 'name'>[] = []
+  /** How many of them an earlier poll has recorded. */
+  #overdue = 0
   /** The first line or pin that was refused. */
   #refusal: string | undefined
 
@@ -63,7 +67,8 @@ export class ListPoll {
     if (this.#listed.size === 0) throw new SourceError(`${source.title} has no pins, so nothing was changed`)
     if (this.#follow.keepRemovedMs > 0) await this.#record(this.#findRemoved())
     const [reason] = failures.values()
-    return reason === undefined ? '' : `cannot copy ${countText(failures.size, 'pin')}: ${reason}`
+    if (reason !== undefined) return `cannot copy ${countText(failures.size, 'pin')}: ${reason}`
+    return source.getBlock === undefined ? lackingText(this.#overdue) : ''
   }
 
   async #record(requests: AsyncIterable<PinRequest>): Promise<void> {
@@ -83,9 +88,13 @@ export class ListPoll {
       const lacking = new Set((await cluster.retry(cids, { dryRun: true, signal })).map(cidKey))
       for (const [at, request] of batch.entries()) {
         const { cid, mode, name } = request
-        this.#listed.add(toKey(request))
-        if (lacking.has(cidKey(cid))) this.#lacking.push({ cid, mode, name })
-        yield* findChange(request, records[at])
+        const key = toKey(request)
+        if (this.#listed.has(key)) continue
+        this.#listed.add(key)
+        const isLacking = lacking.has(cidKey(cid))
+        if (isLacking) this.#lacking.push({ cid, mode, name })
+        if (isLacking && records[at] !== undefined) this.#overdue += 1
+        yield* findChange(request, records[at], isLacking)
       }
     }
   }
@@ -93,16 +102,17 @@ export class ListPoll {
   async *#read(source: Source): AsyncGenerator<PinRequest> {
     const { content } = this.#components.cluster
     const owner = followOwner(this.#follow)
-    const read = listedPinReader({}, { fallback: owner }, isOrigin)
+    const read = listedPinReader({}, { fallback: '' }, isOrigin)
     // A source on the internet must not lead the peers to gateways in their private network.
     const allowsPrivate = isPrivateHost(new URL(this.#follow.source).hostname)
     for await (const lines of readList(source.list())) {
       for (const { text, line } of lines) {
         try {
           const listed = read(text)
-          if (listed === null) continue
+          // Otherwise, two clusters that follow each other would keep each removed pin for ever.
+          if (listed === null || isFollowOwner(listed.owner)) continue
           const named = source.origins ?? listed.origins
-          const origins = allowsPrivate ? named : publicOrigins(named)
+          const origins = allowsPrivate ? named.map(originToMultiaddr) : publicOrigins(named)
           const cid =
             'path' in listed
               ? await content.resolve(listed.path, { origins: named, allowsPrivate, signal: this.#signal })
@@ -116,14 +126,14 @@ export class ListPoll {
     }
   }
 
-  /** The old versions of a name get no expiry while a listed version lacks its content. */
+  /** The old versions of a name get no expiry while a listed version lacks its content. All pins without a name count as one name. */
   async *#findRemoved(): AsyncGenerator<PinRequest> {
     const { consensus } = this.#components
     const signal = this.#signal
     const { latestMs } = consensus.time()
     if (!Number.isFinite(latestMs)) return
     const expireAtMs = Math.ceil(Math.max(latestMs, Date.now())) + this.#follow.keepRemovedMs
-    const incomplete = new Set(this.#lacking.flatMap(({ name }) => name || []))
+    const incomplete = new Set(this.#lacking.map(({ name }) => name))
     const isListed = (request: Keyed): boolean =>
       [request, { ...request, createdMs: undefined }].some((each) => this.#listed.has(toKey(each)))
     await using view = await consensus.state({ signal })
@@ -167,8 +177,8 @@ function toRequest(listed: PinRequest): PinRequest {
   }
 }
 
-/** A present request changes only if it has returned to the list, or has become recursive or private. */
-function findChange(listed: PinRequest, record: PinRecord | undefined): readonly PinRequest[] {
+/** A present request changes only if it has returned to the list, has become recursive or private, or needs a new origin. */
+function findChange(listed: PinRequest, record: PinRecord | undefined, isLacking: boolean): readonly PinRequest[] {
   const present = record?.requests.find(
     ({ owner, name, createdMs }) =>
       owner === listed.owner && name === listed.name && createdMs === (listed.createdMs ?? createdMs),
@@ -177,7 +187,8 @@ function findChange(listed: PinRequest, record: PinRecord | undefined): readonly
   const mode = listed.mode === 'recursive' ? listed.mode : present.mode
   const visibility = listed.visibility ?? present.visibility
   const isSame = present.expireAtMs === null && mode === present.mode && visibility === present.visibility
-  return isSame ? [] : [{ ...present, expireAtMs: null, mode, visibility }]
+  const needsOrigin = isLacking && listed.origins.some((origin) => !present.origins.includes(origin))
+  return isSame && !needsOrigin ? [] : [{ ...present, expireAtMs: null, mode, visibility, origins: listed.origins }]
 }
 
 type Keyed = Pick<PinRequest, 'cid' | 'name' | 'createdMs'>

@@ -11,16 +11,19 @@ import {
   type StoredFollow,
   type StoredRequest,
 } from '@pinset/interface'
-import { parseContentAddress, versionsIn } from '@pinset/model'
+import { countText, parseContentAddress, versionsIn } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
+
+import type { PrivateContent } from '../privacy/private-content.ts'
 
 /** No bytes, an empty folder of UnixFS, and an empty file. */
 const EMPTY_BLOCKS = ['', '0a020801', '0a0408021800'].map((hex) => Buffer.from(hex, 'hex'))
 
 export interface NameComponents {
   readonly consensus: Consensus
-  readonly ipfs: Pick<IpfsConnector, 'resolve' | 'resolveName'>
-  readonly cluster: Pick<Cluster, 'addVersion'>
+  readonly ipfs: Pick<IpfsConnector, 'resolveName'>
+  readonly privateContent: Pick<PrivateContent, 'check'>
+  readonly cluster: Pick<Cluster, 'addVersion' | 'content' | 'retry'>
 }
 
 interface Value {
@@ -29,40 +32,59 @@ interface Value {
   readonly origins: readonly string[]
 }
 
-/** Writes nothing if the name has the same value and the same sequence numbers. */
-export async function pollName(components: NameComponents, follow: StoredFollow, signal: AbortSignal): Promise<void> {
-  const { cluster, consensus } = components
+/** Writes nothing if the name has the same value and the same sequence numbers. @returns a problem with the content, or an empty text. */
+export async function pollName(components: NameComponents, follow: StoredFollow, signal: AbortSignal): Promise<string> {
+  const { cluster, consensus, privateContent } = components
   const { name, keep, revision } = follow
   const source = withoutQuery(follow.source)
   const newest = await findNewest(consensus, name, signal)
   const { cid, records, origins } = await resolveSource(components, source, signal)
   const isSame = newest?.cid.equals(cid) === true && newest.keep === keep && newest.source === source
-  const hasNewSequence = compareRecords(follow, records, cid.equals(newest?.cid))
+  const hasNewSequence = checkRecords(follow, records, cid.equals(newest?.cid))
+  // Only a public pin is fetched from outside. But the owner of the name must not publish private content.
+  if (!isSame && (await privateContent.check([cid], { signal }))[0] === 'private')
+    throw new RefusedError(
+      `${cid.toString()} is private here, or a peer with private pins is off; if everybody may read it, run \`pinset pin add --public ${cid.toString()}\``,
+    )
   if (records.length > 0 && (hasNewSequence || !isSame)) {
     // The records come first, so that no later leader goes back to an older value.
     const others = follow.records.filter((known) => !records.some((each) => each.name === known.name))
     const all = [...records.map((each) => ({ ...each, sequence: String(each.sequence) })), ...others]
     const change = { kind: 'accept', name, revision, records: all.slice(0, FOLLOW_LIMITS.maxRecords) } as const
-    if ((await consensus.logFollowChange(change, { signal })).outcome.kind === 'refused') return
+    if ((await consensus.logFollowChange(change, { signal })).outcome.kind === 'refused') return ''
   }
-  if (isSame) return
-  const [pinned] = (await consensus.find([cid], { signal })).records
-  // Only a public pin is fetched from outside. But the owner of the name must not publish a private pin.
-  const visibility = pinned?.pin.visibility ?? 'public'
-  const version = { cid, name, keep, source, origins, visibility, mode: 'recursive', isNewSource: true } as const
+  if (isSame) return lackingText((await cluster.retry([cid], { dryRun: true, signal })).length)
+  const version = {
+    cid,
+    name,
+    keep,
+    source,
+    origins,
+    visibility: 'public',
+    mode: 'recursive',
+    isNewSource: true,
+  } as const
   const { outcome } = await cluster.addVersion({ ...version, ifNewest: newest?.cid ?? null }, { signal })
-  if (outcome.kind !== 'pinned')
-    throw new RefusedError(
-      `${cid.toString()} was not pinned: ${'reason' in outcome ? outcome.reason : `somebody has changed ${name} meanwhile`}`,
-    )
+  if (outcome.kind === 'pinned') return ''
+  const reason = 'reason' in outcome ? outcome.reason : `somebody has changed ${name} meanwhile`
+  throw new RefusedError(`${cid.toString()} was not pinned: ${reason}`)
+}
+
+/** @param count - the pins of earlier polls without a verified copy. */
+export function lackingText(count: number): string {
+  return count === 0 ? '' : `the content of ${countText(count, 'pin')} has not arrived yet; \`pinset status\` shows why`
 }
 
 /** The present value of a name. @throws {SourceError} also when it is an empty file or folder, which must replace no version. */
-export async function resolveSource({ ipfs }: NameComponents, source: string, signal: AbortSignal): Promise<Value> {
+export async function resolveSource(
+  { cluster, ipfs }: NameComponents,
+  source: string,
+  signal: AbortSignal,
+): Promise<Value> {
   const { path = source, gateway } = parseContentAddress(source) ?? {}
   const options = { origins: gateway === undefined ? [] : [gateway], allowsPrivate: true, signal }
   const resolved = await ipfs.resolveName(path, options)
-  const cid = await ipfs.resolve(resolved.path, options)
+  const cid = await cluster.content.resolve(resolved.path, options)
   if (EMPTY_BLOCKS.some((bytes) => isBlockOf(cid, bytes)))
     throw new SourceError(`${path} points to an empty file or folder; ask its owner to publish the content again`)
   return { cid, records: resolved.records, origins: options.origins }
@@ -84,7 +106,7 @@ export function withoutQuery(source: string): string {
 }
 
 /** @returns whether a key has a higher sequence number now. @throws {SourceError} when a record is older than the accepted one. */
-function compareRecords(follow: StoredFollow, records: readonly NameRecord[], hasSameValue: boolean): boolean {
+function checkRecords(follow: StoredFollow, records: readonly NameRecord[], hasSameValue: boolean): boolean {
   let hasNewSequence = false
   for (const { name, sequence, expiresMs } of records) {
     const known = follow.records.find((each) => each.name === name)

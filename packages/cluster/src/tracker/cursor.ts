@@ -109,7 +109,9 @@ export class Cursor {
   /** Runs on Raft's thread for each batch. */
   #receive({ changes, revision }: ConsensusEvents['pin:apply']): void {
     const isList = changes.every((change) => change.kind === 'pin' && change.isNew && change.isListed === true)
-    this.#components.pace.count(changes.length, isList)
+    // A repair must not wait for the end of an import.
+    const hasDamage = this.#components.table.lastCounts.some(({ damage }) => damage !== 'none')
+    this.#components.pace.count(changes.length, isList && !hasDamage)
     for (const change of changes) this.#collect(change)
     this.#receivedRevision = revision
     if (this.#works.size > 2 * MAX_PUT_OFF_PINS) this.#miss(revision)

@@ -12,6 +12,11 @@ export function followOwner({ name }: Pick<Follow, 'name'>): string {
   return `follow:${name}`
 }
 
+/** Whether this owner is a result of `followOwner`. */
+export function isFollowOwner(owner = ''): boolean {
+  return owner.startsWith('follow:')
+}
+
 /** A sentence with the last success of a follow, and its problem. */
 export function followText(
   { name, lastSuccessMs, problem }: FollowStatus,

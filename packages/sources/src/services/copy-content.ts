@@ -123,7 +123,9 @@ class Walk {
     if (sections.length > 0) await this.#destination.store([carHeader([]), ...joinSmall(sections)])
     for (const result of results) if (result.status === 'rejected') throw result.reason
     if (this.#waiting.length > MAX_WAITING_BLOCKS)
-      throw new SourceError(`${this.#source.title} has a pin with too many links; fetch it with --origin instead`)
+      throw new SourceError(
+        `${this.#source.title} has a pin with too many links; fetch it with \`pinset pin add --origin\` instead`,
+      )
     return true
   }
 
