@@ -12,8 +12,6 @@ import type { Context } from '../context.ts'
 import { cannotRead, reading } from './read-files.ts'
 
 export class ListFile implements AsyncDisposable {
-  /** Nobody can look up a line of a download. */
-  isDownload = false
   readonly #path: string
   readonly #context: Context
   /** The path of the list or of its copy. */
@@ -42,7 +40,6 @@ export class ListFile implements AsyncDisposable {
 
   /** Call this instead of `open`. The peer would not wait for a source that asks for a pause. @returns why the end of the list is missing. */
   async download(chunks: AsyncIterable<Uint8Array>): Promise<SourceError | undefined> {
-    this.isDownload = true
     await using file = await open(await this.#useCopy(), 'a')
     try {
       for await (const chunk of chunks) {

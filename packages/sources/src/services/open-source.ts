@@ -34,6 +34,8 @@ export async function openSource(url: string, options: SourceOptions): Promise<S
   const server = new Server(url, options)
   const failures: StatusError[] = []
   for (const open of server.url.search === '' ? [openCluster, openPinningService, openKubo, openFile] : [openFile]) {
+    // The start page of an API may need no token, and is no list.
+    if (open === openFile && (server.url.pathname === '/' || failures.some(({ status }) => status === 401))) break
     try {
       const source = await open(server)
       if (source !== undefined) return source
