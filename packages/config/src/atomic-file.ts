@@ -1,7 +1,7 @@
 /** Reads and writes small files as a whole, and explains the errors of the system. */
 import { firstError, InvalidRequestError, isErrno } from '@pinset/interface'
 import { readFileSync } from 'node:fs'
-import { open, readFile, rename, rm } from 'node:fs/promises'
+import { open, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 
 /**
@@ -11,25 +11,15 @@ import { dirname } from 'node:path'
 export async function writeFileAtomic(path: string, text: string, mode = 0o644): Promise<void> {
   const beside = `${path}.new`
   await rm(beside, { force: true })
-  const handle = await open(beside, 'wx', mode)
-  try {
-    await handle.writeFile(text)
-    await handle.sync()
-  } finally {
-    await handle.close()
-  }
+  await writeFile(beside, text, { flag: 'wx', mode, flush: true })
   await rename(beside, path)
   await syncDirectory(dirname(path))
 }
 
 /** After this, a power cut cannot undo a rename in the directory. */
 export async function syncDirectory(path: string): Promise<void> {
-  const handle = await open(path, 'r')
-  try {
-    await handle.sync()
-  } finally {
-    await handle.close()
-  }
+  await using handle = await open(path, 'r')
+  await handle.sync()
 }
 
 /** @returns undefined if the file does not exist. */

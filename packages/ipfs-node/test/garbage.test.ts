@@ -146,7 +146,7 @@ async function play(
         await transfer.flush()
         await pins.addPresent([{ cid, isRecursive: true, owner: '' }])
       } finally {
-        transfer.end()
+        transfer[Symbol.dispose]()
       }
     }
   }

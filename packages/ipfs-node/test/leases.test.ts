@@ -49,7 +49,7 @@ async function upload(blocks: readonly Block[], transfer = node.store.begin()): 
     for (const { cid, bytes } of blocks) await transfer.put(cid, bytes)
     await transfer.flush()
   } finally {
-    transfer.end()
+    transfer[Symbol.dispose]()
   }
 }
 
@@ -57,7 +57,7 @@ async function pin(dag: Dag): Promise<Dag> {
   const hold = node.store.begin(dag.cid)
   await upload(dag.blocks)
   await node.pins.addPresent([{ cid: dag.cid, isRecursive: true, owner: '' }])
-  hold.end()
+  hold[Symbol.dispose]()
   return dag
 }
 
@@ -188,7 +188,7 @@ describe('a lease', () => {
     await transfer.flush()
     await pass(8 * DAY_MS)
     await pass(3 * DAY_MS)
-    transfer.end()
+    transfer[Symbol.dispose]()
     await pass(6.9 * DAY_MS)
     expect(countStored(blocks)).toBe(2)
     await pass(0.2 * DAY_MS)

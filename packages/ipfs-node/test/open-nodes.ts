@@ -63,7 +63,7 @@ export function parentBlock(children: readonly Pick<Block, 'cid'>[]): Block {
 export async function putBlocks({ store }: IpfsNode, blocks: readonly Block[]): Promise<void> {
   const transfer = store.begin()
   for (const { cid, bytes } of blocks) await transfer.put(cid, bytes)
-  await transfer.flush().finally(() => transfer.end())
+  await transfer.flush().finally(() => transfer[Symbol.dispose]())
 }
 
 export function toPin({ cid }: Pick<Block, 'cid'>): PinToAdd {

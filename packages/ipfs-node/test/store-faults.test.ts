@@ -84,7 +84,7 @@ class Disk {
   async addGarbage({ cid, bytes }: Block = dagOf('garbage')): Promise<void> {
     const transfer = this.store.begin()
     await transfer.put(cid, bytes)
-    await transfer.flush().finally(() => transfer.end())
+    await transfer.flush().finally(() => transfer[Symbol.dispose]())
   }
 
   async collect(): Promise<void> {
@@ -264,7 +264,7 @@ describe('the index', () => {
     const disk = await Disk.create(root)
     const transfer = disk.store.begin()
     for (const { cid, bytes } of Array.from({ length: 3000 }, (_, at) => dagOf(`${at}`))) await transfer.put(cid, bytes)
-    await transfer.flush().finally(() => transfer.end())
+    await transfer.flush().finally(() => transfer[Symbol.dispose]())
     await disk.restart()
     const before = fs.statSync(disk.index).size
     await disk.collect()

@@ -353,11 +353,10 @@ async function* withStart(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uin
 }
 
 async function* closing(reader: DagReader, chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  using _ = reader
   try {
     yield* chunks
   } catch (error) {
     throw finalError(error)
-  } finally {
-    reader[Symbol.dispose]()
   }
 }

@@ -7,9 +7,7 @@ export async function* readAhead<Item>(source: AsyncIterable<Item>): AsyncGenera
   const items: Item[] = []
   try {
     for await (const item of source) items.push(item)
-  } catch (error) {
+  } finally {
     yield* items
-    throw error
   }
-  yield* items
 }

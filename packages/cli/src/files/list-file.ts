@@ -9,7 +9,7 @@ import { pipeline } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 
 import type { Context } from '../context.ts'
-import { cannotRead, reading } from './read-files.ts'
+import { cannotRead } from './read-files.ts'
 
 export class ListFile implements AsyncDisposable {
   readonly #path: string
@@ -31,7 +31,8 @@ export class ListFile implements AsyncDisposable {
   /** @param options.again - the list will be read more than once. So read a copy, because a pipe has its content only once, and a file may change. */
   async open({ again }: { readonly again: boolean }): Promise<void> {
     const { signal } = this.#context
-    if (this.#path !== '-') this.#bytes = (await reading(this.#path, () => stat(this.#path))).size
+    const fail = (error: unknown): Promise<never> => Promise.reject(cannotRead(this.#path, error))
+    if (this.#path !== '-') this.#bytes = (await stat(this.#path).catch(fail)).size
     if (!again) return
     await writeFile(await this.#useCopy(), this.#read(this.#path), { signal }).catch((error: unknown) => {
       throw signal.aborted ? error : cannotRead(this.#path, error)

@@ -1,14 +1,6 @@
 /** Explains why a file cannot be read. */
 import { CommandError } from '../command-error.ts'
 
-export async function reading<Value>(source: string, read: () => Promise<Value>): Promise<Value> {
-  try {
-    return await read()
-  } catch (error) {
-    throw cannotRead(source, error)
-  }
-}
-
 export function cannotRead(source: string, error: unknown): CommandError {
   const { code, message } = error as NodeJS.ErrnoException
   const reasons: Readonly<Record<string, string>> = {

@@ -15,7 +15,7 @@ import {
   NotFoundError,
 } from '@pinset/interface'
 import { hidePassword, readLines } from '@pinset/model'
-import { once } from 'node:events'
+import { addAbortListener, once } from 'node:events'
 import { Agent, type ClientRequest, type IncomingMessage, request as httpRequest, type RequestOptions } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
 import { urlToHttpOptions } from 'node:url'
@@ -136,8 +136,7 @@ export class RpcClient {
       ending ??= { reason }
       ;(response ?? request).destroy()
     }
-    const abort = (): void => end(signal?.reason)
-    signal?.addEventListener('abort', abort)
+    using _ = signal && addAbortListener(signal, () => end(signal.reason))
     this.#running.add(end)
     const idleTimeout: IdleTimeout = new IdleTimeout(idleTimeoutMs, () =>
       end(silence(this.#name(command), idleTimeout.limitMs, idleHint)),
@@ -157,7 +156,6 @@ export class RpcClient {
     } finally {
       idleTimeout.end()
       this.#running.delete(end)
-      signal?.removeEventListener('abort', abort)
       if (response?.complete !== true || !request.writableFinished) request.destroy()
     }
   }

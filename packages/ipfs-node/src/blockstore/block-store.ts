@@ -73,7 +73,7 @@ export interface Transfer {
   /** Resolves when the index has all blocks of this transfer. `BlockStore.sync` makes them durable. */
   flush(): Promise<void>
   /** Begins the leases of the blocks that no pin needs. */
-  end(): void
+  [Symbol.dispose](): void
 }
 
 interface TransferState {
@@ -194,7 +194,7 @@ export class BlockStore {
     return {
       put: (cid, bytes) => this.#put(transfer, cid, bytes),
       flush: () => transfer.written.then(() => throwIfFailed(transfer)),
-      end: () => {
+      [Symbol.dispose]: () => {
         const isLong = this.db.nowMs() - beganMs > LONG_TRANSFER_MS
         // The root of a fetch may have come long ago, in an earlier attempt.
         const isStale = isLong || (transfer.hasRoot && transfer.bytes > 0)

@@ -39,7 +39,7 @@ export class Leases {
   }
 
   release(lease: string): void {
-    for (const transfer of this.#held.get(lease) ?? []) transfer.end()
+    for (const transfer of this.#held.get(lease) ?? []) transfer[Symbol.dispose]()
     if (this.#held.delete(lease)) this.#node.garbage.pinRemoved()
   }
 
@@ -59,7 +59,7 @@ export function createBlockHandlers(
     release: ({ lease }) => leases.release(lease),
     async importBlocks({ lease }, call) {
       using _ = await node.blockLists.admitBlocks()
-      const transfer = store.begin()
+      using transfer = store.begin()
       try {
         let roots: readonly CID[] = []
         const car = call.read((found) => (roots = found))
@@ -77,8 +77,6 @@ export function createBlockHandlers(
       } catch (err) {
         leases.release(lease)
         throw err
-      } finally {
-        transfer.end()
       }
     },
   }
@@ -88,7 +86,8 @@ export function createBlockHandlers(
 async function readBlocks(node: IpfsNode, request: CallRequest<'readBlocks'>, call: Call): Promise<void> {
   const { store, bitswap, blockLists } = node
   const { cids, waitMs, offline, checksHashes } = request
-  const fetch = { transfer: store.begin(), session: new Session() }
+  using transfer = store.begin()
+  const session = new Session()
   // The signal ends only the wait for other nodes, so a slow disk does not look like a missing block.
   const read = async (cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> => {
     const size = store.size(cid)
@@ -99,13 +98,9 @@ async function readBlocks(node: IpfsNode, request: CallRequest<'readBlocks'>, ca
     const stored = await store.get(cid)
     if (stored !== undefined || offline) return stored
     using _ = await blockLists.admitBlocks()
-    return await bitswap.get(cid, { ...fetch, signal })
+    return await bitswap.get(cid, { transfer, session, signal })
   }
-  try {
-    for await (const chunk of writeBlockStream(cids, read, { waitMs, signal: call.signal })) await call.write(chunk)
-  } finally {
-    fetch.transfer.end()
-  }
+  for await (const chunk of writeBlockStream(cids, read, { waitMs, signal: call.signal })) await call.write(chunk)
 }
 
 async function storeCar(transfer: Transfer, car: AsyncIterable<Uint8Array>): Promise<ImportStats> {

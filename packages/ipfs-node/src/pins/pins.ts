@@ -183,16 +183,12 @@ export class Pins {
 
   async #addTogether(pins: readonly PinToAdd[], call: Call): Promise<(CompleteCopy | undefined)[]> {
     const { store, dagTransfer } = this.#components
-    const transfer = store.begin(...pins.map(({ cid }) => cid))
-    try {
-      for (const [isRecursive, group] of Map.groupBy(pins, (pin) => pin.isRecursive)) {
-        const roots = group.map(({ cid }) => cid)
-        await dagTransfer?.pull(roots, new Set(call.sources), { ...call, transfer, isDirect: !isRecursive })
-      }
-      return await this.addPresent(pins, call)
-    } finally {
-      transfer.end()
+    using transfer = store.begin(...pins.map(({ cid }) => cid))
+    for (const [isRecursive, group] of Map.groupBy(pins, (pin) => pin.isRecursive)) {
+      const roots = group.map(({ cid }) => cid)
+      await dagTransfer?.pull(roots, new Set(call.sources), { ...call, transfer, isDirect: !isRecursive })
     }
+    return await this.addPresent(pins, call)
   }
 
   async #addAlone(pin: PinToAdd, call: Call): Promise<Added> {
@@ -220,7 +216,7 @@ export class Pins {
   async #add(pin: PinToAdd, session: Session, call: Call): Promise<CompleteCopy> {
     const { store } = this.#components
     const { signal, progress } = call
-    const transfer = store.begin(pin.cid)
+    using transfer = store.begin(pin.cid)
     try {
       if (progress !== undefined) progress.session = session
       let copy: CompleteCopy | undefined
@@ -238,8 +234,6 @@ export class Pins {
       // After a pin that does not fit, the caller measures the free space.
       if (!signal.aborted) await store.settled()
       throw err
-    } finally {
-      transfer.end()
     }
   }
 

@@ -16,7 +16,8 @@ export async function verifyPin(
   init: Omit<DagCheckInit, 'batchBlocks'> & { readonly signal: AbortSignal },
 ): Promise<IpfsVerification> {
   const { db, index } = store
-  const fetch = { transfer: store.begin(root), session: new Session(root) }
+  using transfer = store.begin(root)
+  const session = new Session(root)
   const checked: CheckedStore = {
     async read(cid, parent) {
       const bytes = await store.get(cid, allocate(store.size(cid) ?? 0))
@@ -27,11 +28,11 @@ export async function verifyPin(
     async repair(cid, timeoutMs) {
       const timeout = AbortSignal.timeout(timeoutMs)
       const signal = AbortSignal.any([init.signal, timeout])
-      const bytes = await bitswap.get(cid, { ...fetch, signal }).catch((err: unknown) => {
+      const bytes = await bitswap.get(cid, { transfer, session, signal }).catch((err: unknown) => {
         if (!timeout.aborted) throw err
         return undefined
       })
-      await fetch.transfer.flush()
+      await transfer.flush()
       return bytes
     },
     links: (cid, bytes) => (isRecursive ? storedLinks(cid, bytes) : []),
@@ -43,12 +44,8 @@ export async function verifyPin(
     remember: (dags) =>
       db.transaction(() => dags.map(({ cid, checkedMs }) => !isRecursive || index.setChecked(cid, checkedMs))),
   }
-  try {
-    const check = new DagCheck(checked, { ...init, batchBlocks: BATCH_BLOCKS })
-    await check.run([root])
-    await store.sync()
-    return { blocks: check.blocks, repaired: check.repaired, lost: check.lost }
-  } finally {
-    fetch.transfer.end()
-  }
+  const check = new DagCheck(checked, { ...init, batchBlocks: BATCH_BLOCKS })
+  await check.run([root])
+  await store.sync()
+  return { blocks: check.blocks, repaired: check.repaired, lost: check.lost }
 }
