@@ -1,4 +1,5 @@
 /** Runs another program, and ends it with everything that it has started. */
+import { attempt } from '@pinset/model'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { constants } from 'node:os'
@@ -51,11 +52,8 @@ export function runProgram(words: readonly string[], env: NodeJS.ProcessEnv): Ru
 }
 
 function signalGroup(id: number | undefined, signal: NodeJS.Signals): void {
-  try {
-    if (id !== undefined) process.kill(-id, signal)
-  } catch {
-    // The program has ended.
-  }
+  // The program has ended.
+  if (id !== undefined) attempt(() => process.kill(-id, signal))
 }
 
 function startError(file: string, error: NodeJS.ErrnoException): CommandError {

@@ -7,7 +7,7 @@
 import type { Format, Json, Options, ParametersOf, QueryOf, RouteDefinition } from '@pinset/endpoints'
 import { PATH_PARAMETERS } from '@pinset/endpoints'
 import { CorruptError, InvalidRequestError, messageOf, type WriteOptions, type Written } from '@pinset/interface'
-import { type Line, readLineBatches } from '@pinset/model'
+import { attempt, type Line, readLineBatches } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { cutShort, errorFromResponse, unreachable } from './errors.ts'
@@ -283,12 +283,8 @@ function written<Text>(problem: string, format: Format<unknown, Text>, value: un
 
 /** Undefined if the text is not an error of a peer. */
 function messageIn(text: string): string | undefined {
-  try {
-    const { message } = JSON.parse(text) as { readonly message?: unknown }
-    return typeof message === 'string' ? message : undefined
-  } catch {
-    return undefined
-  }
+  const message = attempt(() => (JSON.parse(text) as { readonly message?: unknown }).message)
+  return typeof message === 'string' ? message : undefined
 }
 
 interface StreamError {

@@ -44,6 +44,11 @@ export function multihashKey({ bytes }: { readonly bytes: Uint8Array }): string 
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')
 }
 
+/** The same key for both versions of a CID. It has the codec, because the links of a block depend on it. */
+export function dagKey({ code, multihash }: CID): string {
+  return `${code}/${multihashKey(multihash)}`
+}
+
 function shardOf({ digest }: MultihashDigest): number {
   return (digest.at(-1) ?? 0) % SHARDS
 }

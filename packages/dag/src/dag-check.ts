@@ -7,7 +7,7 @@
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
-import { CidSet, multihashKey } from './cid-set.ts'
+import { CidSet, dagKey } from './cid-set.ts'
 import { release } from './memory/buffers.ts'
 
 /** A complete DAG. */
@@ -103,17 +103,17 @@ export class DagCheck {
 
   async #checkBatch(cids: readonly CID[], parent: CID | undefined): Promise<CheckedDag | undefined> {
     const read = await Promise.all(
-      cids.map(async (cid) => this.#readAhead.get(toKey(cid)) ?? (await this.#read(cid, parent))),
+      cids.map(async (cid) => this.#readAhead.get(dagKey(cid)) ?? (await this.#read(cid, parent))),
     )
     await this.#throttle()
     const blocks = read.filter((block) => block !== undefined)
     const parents = blocks.filter(({ links }) => links.length > 0)
     const leaves = this.#record(blocks.filter(({ links }) => links.length === 0))
     let sum = blocks.length === read.length ? leaves : undefined
-    for (const block of parents) this.#readAhead.set(toKey(block.cid), block)
+    for (const block of parents) this.#readAhead.set(dagKey(block.cid), block)
     for (const block of parents) {
       // The walk below an earlier sibling may have followed the links of this block already.
-      const isFollowed = !this.#readAhead.delete(toKey(block.cid))
+      const isFollowed = !this.#readAhead.delete(dagKey(block.cid))
       sum = add(sum, isFollowed ? await this.run([block.cid], parent) : await this.#follow(block))
     }
     return sum
@@ -186,9 +186,4 @@ export class DagCheck {
 function add(a: CheckedDag | undefined, b: CheckedDag | undefined): CheckedDag | undefined {
   if (a === undefined || b === undefined) return undefined
   return { bytes: Math.min(a.bytes + b.bytes, Number.MAX_SAFE_INTEGER), checkedMs: Math.min(a.checkedMs, b.checkedMs) }
-}
-
-/** CIDv0 and CIDv1 of a block have the same key. */
-function toKey({ code, multihash }: CID): string {
-  return `${code}/${multihashKey(multihash)}`
 }

@@ -5,7 +5,7 @@
  */
 import type { CID } from 'multiformats/cid'
 
-import { CidSet, multihashKey } from './cid-set.ts'
+import { CidSet, dagKey } from './cid-set.ts'
 import { RAW } from './hashes.ts'
 import { LinkCache, readableLinks } from './link-cache.ts'
 
@@ -73,5 +73,5 @@ export class DagMembers {
 
 /** Both versions of a CID have the same key. */
 function keyOf(root: CID, cid: CID): string {
-  return `${root.code}/${multihashKey(root.multihash)}${cid.code}/${multihashKey(cid.multihash)}`
+  return dagKey(root) + dagKey(cid)
 }

@@ -3,7 +3,7 @@ export { type BlockReaderInit, createBlockReader, type GetBlock, writeBlockStrea
 export { allocate, freeAfterUse, joinSmall, LARGE_BYTES, release } from './memory/buffers.ts'
 export { type Block, carHeader, carSection, MAX_BLOCK_BYTES, readCar, splitCar, type SplitCar } from './car.ts'
 export { type CheckedStore, DagCheck, type DagCheckInit } from './dag-check.ts'
-export { CidSet, multihashKey } from './cid-set.ts'
+export { CidSet, dagKey, multihashKey } from './cid-set.ts'
 export { DagMembers } from './dag-members.ts'
 export { DagLimitError, DagWalk } from './dag-walk.ts'
 export { exportDag } from './export-dag.ts'

@@ -2,7 +2,7 @@
 import { varint } from 'multiformats'
 import { CID } from 'multiformats/cid'
 
-import { multihashKey } from './cid-set.ts'
+import { dagKey } from './cid-set.ts'
 import { IDENTITY, RAW } from './hashes.ts'
 import { readableLinks } from './link-cache.ts'
 
@@ -42,7 +42,7 @@ export class UnlinkedBlocks implements Disposable {
     const stored = roots.flatMap((cid) =>
       cid.multihash.code === IDENTITY ? readableLinks(cid, cid.multihash.digest) : cid,
     )
-    const reached = new Set(stored.map(keyOf))
+    const reached = new Set(stored.map(dagKey))
     let isWhole = true
     for (const key of reached) {
       for (const link of rest.get(key) ?? []) reached.add(link)
@@ -67,7 +67,7 @@ export class UnlinkedBlocks implements Disposable {
     this.#keys += 1 + links.length
     usedKeys += 1 + links.length
     if (usedKeys > MAX_KEYS) this[Symbol.dispose]()
-    else this.#links.set(keyOf(cid), links.map(keyOf))
+    else this.#links.set(dagKey(cid), links.map(dagKey))
   }
 }
 
@@ -78,9 +78,4 @@ function tryCid(section: Uint8Array): CID | undefined {
   } catch {
     return undefined
   }
-}
-
-/** Both versions of a CID have the same key. */
-function keyOf({ code, multihash }: CID): string {
-  return `${code}/${multihashKey(multihash)}`
 }

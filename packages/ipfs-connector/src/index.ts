@@ -3,6 +3,6 @@ export { BuiltInConnector, type BuiltInConnectorInit } from './built-in/built-in
 export type { CallMessage, CallName, CallProgress, CallRequest, CallResult, NodePin } from './built-in/calls.ts'
 export { FrameSocket, malformedFrame } from './built-in/frame-socket.ts'
 export { readDeclaredBytes } from './content/node-content.ts'
-export { incompleteDag } from './errors.ts'
+export { diskFull, incompleteDag } from './errors.ts'
 export { KuboConnector, type KuboConnectorInit } from './kubo/kubo-connector.ts'
 export { KuboDeniedError } from './kubo/rpc-client.ts'

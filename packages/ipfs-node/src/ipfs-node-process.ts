@@ -1,4 +1,5 @@
 /** Runs the IPFS node as a separate process, and restarts the process if it ends. */
+import { waitBriefly } from '@pinset/dag'
 import type { Logger, Startable } from '@pinset/interface'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -50,10 +51,8 @@ export class IpfsNodeProcess implements Startable {
   /** Resolves when the node answers. Also resolves if the node cannot start: the log then has the reason, and the node starts again later. */
   async start(): Promise<void> {
     const started = Promise.withResolvers<void>()
-    const timer = setTimeout(started.resolve, START_MS)
     this.#running = this.#keepRunning(started.resolve)
-    await started.promise
-    clearTimeout(timer)
+    await waitBriefly(started.promise, START_MS)
   }
 
   async stop(): Promise<void> {

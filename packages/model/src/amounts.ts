@@ -1,5 +1,5 @@
 /** Numbers and sizes as text for people. */
-import type { OwnerUsage, SizeSum } from '@pinset/interface'
+import type { OwnerUsage, PinCounts, SizeSum } from '@pinset/interface'
 
 const UNITS = ['B', 'kB', 'MB', 'GB', 'TB', 'PB']
 
@@ -49,13 +49,7 @@ export function parseBytes(text: string): number {
 }
 
 /** For example `2 damaged copies and 1 missing copy`. Empty if there are none. */
-export function damageText({
-  damaged = 0,
-  missing = 0,
-}: {
-  readonly damaged?: number
-  readonly missing?: number
-}): string {
+export function damageText({ damaged = 0, missing = 0 }: Pick<PinCounts, 'damaged' | 'missing'>): string {
   return Object.entries({ damaged, missing })
     .filter(([, count]) => count > 0)
     .map(([state, count]) => `${numberText(count)} ${state} ${count === 1 ? 'copy' : 'copies'}`)

@@ -1,10 +1,11 @@
+import { type GetBlock, pause } from '@pinset/dag'
+import { InvalidRequestError } from '@pinset/interface'
 /**
  * The file `_redirects` of a web site. Its rules apply to paths that do not exist. A rule never makes the gateway fetch from another server.
  *
  * @see https://specs.ipfs.tech/http-gateways/web-redirects-file/
  */
-import { type GetBlock, pause } from '@pinset/dag'
-import { InvalidRequestError } from '@pinset/interface'
+import { attempt } from '@pinset/model'
 import { readFile, readNode, walkPath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { buffer } from 'node:stream/consumers'
@@ -75,11 +76,7 @@ function parseRule(line: string): Rule | string {
     return `with the status ${status}, TO must be a path in this site`
   if (!/^(?:\/|(?:https?|ipfs|ipns):\/\/)/u.test(to))
     return 'TO must begin with /, http://, https://, ipfs:// or ipns://'
-  try {
-    return { from: namesFrom(from.split('/')), to, status }
-  } catch {
-    return 'write % as %25'
-  }
+  return attempt(() => ({ from: namesFrom(from.split('/')), to, status })) ?? 'write % as %25'
 }
 
 /** @returns the percent-encoded value of each placeholder. */

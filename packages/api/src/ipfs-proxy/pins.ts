@@ -1,6 +1,5 @@
 /** The commands `pin/add`, `pin/rm`, `pin/update` and `pin/ls`, with the messages of Kubo. */
-import type { Pin, PinRecord } from '@pinset/interface'
-import { DEFAULT_PIN_OPTIONS, InvalidRequestError, RefusedError } from '@pinset/interface'
+import { DEFAULT_PIN_OPTIONS, InvalidRequestError, type Pin, type PinRecord, RefusedError } from '@pinset/interface'
 import { newestRequest, ownedBy, requestIdOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 

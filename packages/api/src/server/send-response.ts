@@ -11,7 +11,7 @@
  * - A chunk of bytes is written or copied before the next one is requested, so its source may reuse a buffer.
  * - Behind a proxy, the response to an upload begins after the upload, because nginx stops sending an upload when its response begins.
  */
-import { LARGE_BYTES, release, takeTurn } from '@pinset/dag'
+import { LARGE_BYTES, release, takeTurn, waitBriefly } from '@pinset/dag'
 import { CommitOutcomeUnknownError, InvalidRequestError, type Logger, messageOf, StoppedError } from '@pinset/interface'
 import type { FastifyReply } from 'fastify'
 import { addAbortListener } from 'node:events'
@@ -165,7 +165,8 @@ async function sendLines(
   if (isTooOld && effectOf(route) === 'write') throw tooOld()
   const iterator = items[Symbol.asyncIterator]()
   const first = iterator.next()
-  const early = await (heartbeat && framing.isEager ? withinOrNull(first, init.heartbeatMs) : first)
+  const isLate = heartbeat && framing.isEager && !(await waitBriefly(first, init.heartbeatMs))
+  const early = isLate ? null : await first
   if (method === 'HEAD' || isTooOld) await iterator.return?.()
   if (isTooOld) throw tooOld()
   if (early?.done === true && emptyStatus === undefined) return reply.code(204).headers(headers).send()
@@ -306,19 +307,6 @@ function tooOld(): InvalidRequestError {
   return new InvalidRequestError(
     'this response needs HTTP/1.1, because in HTTP/1.0 an incomplete response looks complete; in nginx, set `proxy_http_version 1.1`',
   )
-}
-
-/** @returns null if the promise takes longer. */
-async function withinOrNull<Value>(promise: Promise<Value>, milliseconds: number): Promise<Value | null> {
-  let timer: NodeJS.Timeout | undefined
-  const late = new Promise<null>((resolve) => {
-    timer = setTimeout(() => resolve(null), milliseconds)
-  })
-  try {
-    return await Promise.race([promise, late])
-  } finally {
-    clearTimeout(timer)
-  }
 }
 
 /** Replaces characters that a header value must not contain. */

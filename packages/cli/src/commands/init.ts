@@ -56,18 +56,17 @@ async function init(context: Context, flags: InitFlags): Promise<void> {
   // The invitation of an existing peer may be deleted.
   const exists = flags.ifMissing === true && (await hasPeer(context.directory))
   const mode = exists ? ({ kind: 'found' } as const) : await initMode(flags, context.io)
-  const { api } = context.options
   const made = await initPeer({
     directory: context.directory,
     env: context.io.env,
     mode,
     ifMissing: flags.ifMissing,
-    ...(flags.name === undefined ? {} : { name: flags.name }),
-    ...(flags.tag === undefined ? {} : { tags: keysAndValues(flags.tag, 'a tag') }),
-    ...(flags.listen === undefined ? {} : { listen: flags.listen }),
-    ...(api === undefined ? {} : { api: api.replace(/^https?:\/\//u, '') }),
-    ...(flags.ipfs === undefined ? {} : { ipfs: flags.ipfs }),
-    ...(flags.force === undefined ? {} : { force: flags.force }),
+    name: flags.name,
+    tags: flags.tag && keysAndValues(flags.tag, 'a tag'),
+    listen: flags.listen,
+    api: context.options.api?.replace(/^https?:\/\//u, ''),
+    ipfs: flags.ipfs,
+    force: flags.force,
   }).catch((error: unknown) => {
     throw errorWithDataOption(error, context.options.data)
   })

@@ -4,7 +4,7 @@
  * It knows the links of the blocks that the gateway has served, so a client can fetch a DAG block by block. A limited walk of the public pins adds the
  * links for clients that begin inside of a pin. A result only says that the pin contains the block. The caller checks that the pin is still public.
  */
-import { LinkCache, multihashKey, pause, RAW, readableLinks, waitBriefly } from '@pinset/dag'
+import { dagKey, LinkCache, pause, RAW, readableLinks, waitBriefly } from '@pinset/dag'
 import type { Consensus, IpfsContent } from '@pinset/interface'
 import { visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -64,13 +64,13 @@ export class PublicBlocks {
 
   /** A recursive pin that contains this CID, and was public. The codec must match, because the same bytes may have other links under another codec. */
   pinsAbove(cid: CID): readonly CID[] {
-    const pin = this.#pins.get(keyOf(cid))
+    const pin = this.#pins.get(dagKey(cid))
     return pin === undefined ? [] : [pin]
   }
 
   /** Remembers the links of a checked block of a recursive public pin. */
   add(pin: CID, cid: CID, block: Uint8Array): void {
-    if (cid.code !== RAW) this.#pins.add(keyOf(cid), pin, () => readableLinks(cid, block).map(keyOf))
+    if (cid.code !== RAW) this.#pins.add(dagKey(cid), pin, () => readableLinks(cid, block).map(dagKey))
   }
 
   /** Call this when the public pins may have changed. It starts no walk. */
@@ -103,7 +103,7 @@ export class PublicBlocks {
     this.#wasWhole = false
     const queue = new Map<string, { readonly pin: CID; readonly cid: CID }>()
     const enqueue = (pin: CID, cid: CID): void => {
-      if (cid.code !== RAW && queue.size < maxBlocks && !queue.has(keyOf(cid))) queue.set(keyOf(cid), { pin, cid })
+      if (cid.code !== RAW && queue.size < maxBlocks && !queue.has(dagKey(cid))) queue.set(dagKey(cid), { pin, cid })
     }
     {
       await using view = await consensus.state({ signal })
@@ -122,7 +122,7 @@ export class PublicBlocks {
       // A missing block may arrive later, so the walk must run again.
       if (block === undefined) this.outdate()
       const links = readableLinks(cid, block)
-      this.#pins.add(key, pin, () => links.map(keyOf))
+      this.#pins.add(key, pin, () => links.map(dagKey))
       for (const link of links) enqueue(pin, link)
       work.blocks += 1
       work.bytes += block?.byteLength ?? 0
@@ -137,9 +137,4 @@ type Work = Record<'pins' | 'blocks' | 'bytes' | 'links', number>
 function pauseAfter({ pins, blocks, bytes, links }: Work): number {
   const { least, perPin, perBlock, perMiB, perLink } = PAUSE_MS
   return Math.max(least, pins * perPin + blocks * perBlock + (bytes / 2 ** 20) * perMiB + links * perLink)
-}
-
-/** Both versions of a CID have the same key. */
-function keyOf({ code, multihash }: CID): string {
-  return `${code}/${multihashKey(multihash)}`
 }

@@ -1,10 +1,12 @@
+import { IpfsError, isErrorCode, tryErrorOfCode } from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+
 /**
  * Turns messages into JSON, and back. CIDs, errors and `Infinity` become objects with a key that begins with `$`. `undefined` becomes null.
  *
  * A CID travels as its bytes, because the text of a CID of version 0 takes longer to write than the rest of a pin.
  */
-import { IpfsError, isErrorCode, NoSpaceError, tryErrorOfCode } from '@pinset/interface'
-import { CID } from 'multiformats/cid'
+import { diskFull } from '../errors.ts'
 
 type Fields = Record<string, unknown>
 
@@ -49,9 +51,6 @@ function unpack(value: unknown): unknown {
 /** Errors of the system and of libraries get one of Pinset's codes. */
 function toTypedError({ code, message }: NodeJS.ErrnoException): { readonly code: string; readonly message: string } {
   if (isErrorCode(code)) return { code, message }
-  if (code === 'ENOSPC' || code === 'EDQUOT')
-    return new NoSpaceError(
-      'The disk of the IPFS node is full. Remove pins that you no longer need, or make room on it.',
-    )
+  if (code === 'ENOSPC' || code === 'EDQUOT') return diskFull()
   return new IpfsError(`The IPFS node says: ${message}`)
 }

@@ -6,21 +6,14 @@
  * the list of all pins have no end marker and are not checked.
  */
 import { release } from '@pinset/dag'
-import {
-  type IpfsResponse,
-  type IpfsCall,
-  InvalidRequestError,
-  IpfsError,
-  NoSpaceError,
-  NotFoundError,
-} from '@pinset/interface'
-import { hidePassword, readLines } from '@pinset/model'
+import { type IpfsResponse, type IpfsCall, InvalidRequestError, IpfsError, NotFoundError } from '@pinset/interface'
+import { attempt, hidePassword, readLines } from '@pinset/model'
 import { addAbortListener, once } from 'node:events'
 import { Agent, type ClientRequest, type IncomingMessage, request as httpRequest, type RequestOptions } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
 import { urlToHttpOptions } from 'node:url'
 
-import { isConnectionError, silence, stopped, unreachable } from '../errors.ts'
+import { diskFull, isConnectionError, silence, stopped, unreachable } from '../errors.ts'
 import { IdleTimeout } from '../idle-timeout.ts'
 
 /** The idle timeout while Kubo reads whole DAGs, because it sends nothing meanwhile. */
@@ -190,12 +183,9 @@ export class RpcClient {
   }
 
   #parse(command: string, line: string): unknown {
-    try {
-      const value: unknown = JSON.parse(line)
-      if (typeof value === 'object' && value !== null) return value
-    } catch {
-      // treat the text like a JSON value of a wrong type
-    }
+    // treat the text like a JSON value of a wrong type
+    const value = attempt((): unknown => JSON.parse(line))
+    if (typeof value === 'object' && value !== null) return value
     throw new IpfsError(`${this.#name(command)} gave an answer that is not JSON. Is this an IPFS node's RPC API?`)
   }
 
@@ -245,10 +235,7 @@ function toError(message: string): Error {
   if (/LookupBySegment/.test(message)) return new NotFoundError(`there is nothing at this path: ${message}`)
   if (/is a directory/.test(message))
     return new InvalidRequestError('this is a directory; give the path of a file in it')
-  if (/no space left/.test(message))
-    return new NoSpaceError(
-      'The disk of the IPFS node is full. Remove pins that you no longer need, or make room on it.',
-    )
+  if (/no space left/.test(message)) return diskFull()
   return new KuboError(`The IPFS node says: ${message}`)
 }
 

@@ -1,11 +1,12 @@
+import { type Block, IDENTITY, isBlockOf, MAX_INLINE_BYTES, multihashKey, storedLinks } from '@pinset/dag'
+import type { Logger } from '@pinset/interface'
 /**
  * Keeps the pack files and their index consistent. One change runs at a time.
  *
  * The index may lose its last commits in a crash, and a pack may lose the bytes after `syncedBytes`. `reconcile`
  * repairs both cases. It also handles a deleted pack and a deleted index.
  */
-import { type Block, IDENTITY, isBlockOf, MAX_INLINE_BYTES, multihashKey, storedLinks } from '@pinset/dag'
-import type { Logger } from '@pinset/interface'
+import { attempt } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { stat } from 'node:fs/promises'
 import pLimit from 'p-limit'
@@ -285,9 +286,5 @@ function takeStep(rows: StoredRow[]): StoredRow[] {
 
 /** Undefined if the block cannot be decoded. A pin that needs its links reports the reason. */
 function linksOf({ cid, bytes }: Block): CID[] | undefined {
-  try {
-    return storedLinks(cid, bytes)
-  } catch {
-    return undefined
-  }
+  return attempt(() => storedLinks(cid, bytes))
 }

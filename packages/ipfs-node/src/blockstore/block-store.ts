@@ -1,3 +1,5 @@
+import { type Block, IDENTITY, isBlockOf, MAX_BLOCK_BYTES, multihashKey } from '@pinset/dag'
+import { isErrno, type Logger, NoSpaceError } from '@pinset/interface'
 /**
  * The blocks of this node.
  *
@@ -7,8 +9,7 @@
  *   Afterwards they have a lease, see `collect-garbage.ts`.
  * - Blocks never use the last `reservedBytes` of the disk, so that pins can still be removed when the disk is full.
  */
-import { type Block, IDENTITY, isBlockOf, MAX_BLOCK_BYTES, multihashKey } from '@pinset/dag'
-import { type Logger, NoSpaceError } from '@pinset/interface'
+import { diskFull } from '@pinset/ipfs-connector'
 import { bytesText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { mkdirSync } from 'node:fs'
@@ -37,7 +38,7 @@ const SPARE_PACK_SHARE = 0.1
 /** After a shorter upload, the times at which its blocks arrived are good enough for their leases. */
 const LONG_TRANSFER_MS = 60_000
 /** These errors of a read say nothing about the block. */
-const RESOURCE_ERRORS = new Set(['EMFILE', 'ENFILE', 'ENOMEM'])
+const RESOURCE_ERRORS = ['EMFILE', 'ENFILE', 'ENOMEM']
 
 export interface BlockStoreInit {
   /** Created if it is missing. Its parent must exist. */
@@ -260,7 +261,7 @@ export class BlockStore {
       const bytes = await this.disk.read(row, into)
       return isBlockOf(cid, bytes) ? bytes : undefined
     } catch (err) {
-      if (RESOURCE_ERRORS.has(codeOf(err))) throw err
+      if (isErrno(err, ...RESOURCE_ERRORS)) throw err
       this.diskCheck.suspect()
       this.#init.logger.debug('A block cannot be read', { cid: cid.toString(), err })
       return undefined
@@ -344,7 +345,7 @@ export class BlockStore {
       })
     } catch (err) {
       // A quota can refuse the write although the disk has free bytes.
-      if (codeOf(err) === 'ENOSPC' || codeOf(err) === 'EDQUOT') return bytes
+      if (isErrno(err, 'ENOSPC', 'EDQUOT')) return bytes
       this.diskCheck.suspect()
       throw err
     }
@@ -358,9 +359,7 @@ export class BlockStore {
       return new NoSpaceError(
         `The IPFS node would exceed the storage limit of ${bytesText(maxBytes)} (the setting ipfs.storageMax). Raise the limit, or remove pins.`,
       )
-    return new NoSpaceError(
-      'The disk of the IPFS node is full. Remove pins that you no longer need, or make room on it.',
-    )
+    return diskFull()
   }
 
   async #diskBytes(): Promise<number> {
@@ -371,8 +370,4 @@ export class BlockStore {
 
 function throwIfFailed({ failure }: TransferState): void {
   if (failure !== undefined) throw failure.cause
-}
-
-function codeOf(err: unknown): string {
-  return (err as NodeJS.ErrnoException).code ?? ''
 }

@@ -33,10 +33,7 @@ export interface Collected {
 }
 
 /** A row of the table `garbage`, which is the queue of a collection. */
-interface Lease {
-  readonly id: number
-  readonly leasedMs: number
-}
+type Lease = Pick<BlockRow, 'id' | 'leasedMs'>
 
 interface Step {
   readonly deleted: MultihashDigest[]
