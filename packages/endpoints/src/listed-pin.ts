@@ -190,12 +190,9 @@ function unknownField(name: string, defaults: PinFields): Error {
 }
 
 function objectOf(line: string): PinFields {
-  try {
-    const value: unknown = JSON.parse(line)
-    if (typeof value === 'object' && value !== null) return value as PinFields
-  } catch {
-    // The error is thrown below.
-  }
+  // The error is thrown below.
+  const value = attempt((): unknown => JSON.parse(line))
+  if (typeof value === 'object' && value !== null) return value as PinFields
   throw new InvalidRequestError(`this is not JSON of a pin: ${JSON.stringify(line.slice(0, 80))}`)
 }
 
