@@ -52,7 +52,7 @@ export function runProgram(words: readonly string[], env: NodeJS.ProcessEnv): Ru
 }
 
 function signalGroup(id: number | undefined, signal: NodeJS.Signals): void {
-  // The program has ended.
+  // This fails if the program has ended.
   if (id !== undefined) attempt(() => process.kill(-id, signal))
 }
 

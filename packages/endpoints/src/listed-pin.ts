@@ -190,7 +190,7 @@ function unknownField(name: string, defaults: PinFields): Error {
 }
 
 function objectOf(line: string): PinFields {
-  // The error is thrown below.
+  // A syntax error gets the message below.
   const value = attempt((): unknown => JSON.parse(line))
   if (typeof value === 'object' && value !== null) return value as PinFields
   throw new InvalidRequestError(`this is not JSON of a pin: ${JSON.stringify(line.slice(0, 80))}`)

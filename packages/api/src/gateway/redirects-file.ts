@@ -1,10 +1,10 @@
-import { type GetBlock, pause } from '@pinset/dag'
-import { InvalidRequestError } from '@pinset/interface'
 /**
  * The file `_redirects` of a web site. Its rules apply to paths that do not exist. A rule never makes the gateway fetch from another server.
  *
  * @see https://specs.ipfs.tech/http-gateways/web-redirects-file/
  */
+import { type GetBlock, pause } from '@pinset/dag'
+import { InvalidRequestError } from '@pinset/interface'
 import { attempt } from '@pinset/model'
 import { readFile, readNode, walkPath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'

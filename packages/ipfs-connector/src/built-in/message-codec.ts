@@ -1,11 +1,11 @@
-import { IpfsError, isErrorCode, tryErrorOfCode } from '@pinset/interface'
-import { CID } from 'multiformats/cid'
-
 /**
  * Turns messages into JSON, and back. CIDs, errors and `Infinity` become objects with a key that begins with `$`. `undefined` becomes null.
  *
  * A CID travels as its bytes, because the text of a CID of version 0 takes longer to write than the rest of a pin.
  */
+import { IpfsError, isErrorCode, tryErrorOfCode } from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+
 import { diskFull } from '../errors.ts'
 
 type Fields = Record<string, unknown>

@@ -183,7 +183,7 @@ export class RpcClient {
   }
 
   #parse(command: string, line: string): unknown {
-    // treat the text like a JSON value of a wrong type
+    // Treat a text that is not JSON like a JSON value of a wrong type.
     const value = attempt((): unknown => JSON.parse(line))
     if (typeof value === 'object' && value !== null) return value
     throw new IpfsError(`${this.#name(command)} gave an answer that is not JSON. Is this an IPFS node's RPC API?`)

@@ -1,11 +1,11 @@
-import { type Block, IDENTITY, isBlockOf, MAX_INLINE_BYTES, multihashKey, storedLinks } from '@pinset/dag'
-import type { Logger } from '@pinset/interface'
 /**
  * Keeps the pack files and their index consistent. One change runs at a time.
  *
  * The index may lose its last commits in a crash, and a pack may lose the bytes after `syncedBytes`. `reconcile`
  * repairs both cases. It also handles a deleted pack and a deleted index.
  */
+import { type Block, IDENTITY, isBlockOf, MAX_INLINE_BYTES, multihashKey, storedLinks } from '@pinset/dag'
+import type { Logger } from '@pinset/interface'
 import { attempt } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { stat } from 'node:fs/promises'

@@ -1,5 +1,3 @@
-import { type Block, IDENTITY, isBlockOf, MAX_BLOCK_BYTES, multihashKey } from '@pinset/dag'
-import { isErrno, type Logger, NoSpaceError } from '@pinset/interface'
 /**
  * The blocks of this node.
  *
@@ -9,6 +7,8 @@ import { isErrno, type Logger, NoSpaceError } from '@pinset/interface'
  *   Afterwards they have a lease, see `collect-garbage.ts`.
  * - Blocks never use the last `reservedBytes` of the disk, so that pins can still be removed when the disk is full.
  */
+import { type Block, IDENTITY, isBlockOf, MAX_BLOCK_BYTES, multihashKey } from '@pinset/dag'
+import { isErrno, type Logger, NoSpaceError } from '@pinset/interface'
 import { diskFull } from '@pinset/ipfs-connector'
 import { bytesText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
