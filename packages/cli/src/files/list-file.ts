@@ -31,7 +31,7 @@ export class ListFile implements AsyncDisposable {
   /** @param options.again - the list will be read more than once. So read a copy, because a pipe has its content only once, and a file may change. */
   async open({ again }: { readonly again: boolean }): Promise<void> {
     const { signal } = this.#context
-    const fail = (error: unknown): Promise<never> => Promise.reject(cannotRead(this.#path, error))
+    const fail = (cause: unknown): Promise<never> => Promise.reject(cannotRead(this.#path, cause))
     if (this.#path !== '-') this.#bytes = (await stat(this.#path).catch(fail)).size
     if (!again) return
     await writeFile(await this.#useCopy(), this.#read(this.#path), { signal }).catch((error: unknown) => {
