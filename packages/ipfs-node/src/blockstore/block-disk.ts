@@ -6,6 +6,7 @@
  */
 import { type Block, IDENTITY, isBlockOf, MAX_INLINE_BYTES, multihashKey, storedLinks } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
+import { attempt } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { stat } from 'node:fs/promises'
 import pLimit from 'p-limit'
@@ -285,9 +286,5 @@ function takeStep(rows: StoredRow[]): StoredRow[] {
 
 /** Undefined if the block cannot be decoded. A pin that needs its links reports the reason. */
 function linksOf({ cid, bytes }: Block): CID[] | undefined {
-  try {
-    return storedLinks(cid, bytes)
-  } catch {
-    return undefined
-  }
+  return attempt(() => storedLinks(cid, bytes))
 }
