@@ -51,6 +51,13 @@ export const catchers: readonly Catcher[] = [
   suite('raft-scenarios', ['raft'], 'scenarios', ['/scenarios/raft/']),
   suite('storage-scenarios', ['storage'], 'scenarios', ['/peer/storage.test']),
   suite('machine-scenarios', ['replica', 'consensus'], 'scenarios', ['/peer/machine.test']),
+  suite('requests', ['model', 'consensus'], 'consensus', [
+    '/pin-requests',
+    '/pin-lists',
+    '/pin-index',
+    '/expiry',
+    '/codec/',
+  ]),
   suite('peer-scenarios', ['raft', 'storage', 'replica', 'consensus'], 'scenarios', ['/peer/peers.test']),
   suite('storage', ['storage'], 'storage', [
     '/log/',
@@ -61,6 +68,7 @@ export const catchers: readonly Catcher[] = [
     '/level/lost-writes',
   ]),
   suite('damaged-files', ['storage'], 'storage', ['/level/level-damage']),
+  suite('allocations', ['cluster'], 'cluster', ['/allocate.test', '/allocator.test']),
   suite('pins', ['cluster'], 'cluster', ['/hand-over', '/pin-many']),
   suite('users', ['peer'], 'peer', ['/users']),
   simulator('raft', ['raft']),

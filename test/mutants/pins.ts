@@ -53,6 +53,7 @@ export const pinMutants: readonly Mutant[] = [
     file: `${replica}/leader-tasks.ts`,
     find: 'this.#ending?.abort(NOT_LEADING)',
     replace: 'if (this.#leaderTasks.size === 0) this.#ending?.abort(NOT_LEADING)',
+    test: { file: 'packages/replica/test/leader-tasks.test.ts' },
     harm: 'Several peers repin and expire at the same time, from different knowledge.',
   },
   {
@@ -60,6 +61,7 @@ export const pinMutants: readonly Mutant[] = [
     file: `${replica}/state/applied-state.ts`,
     find: '  for (const key of unused.values()) index.deletes.push(key)\n',
     replace: '',
+    test: { file: 'packages/consensus/test/pin-index.test.ts' },
     harm: 'A pin is removed at its old time, although a user has given it more time.',
   },
   {
