@@ -179,7 +179,14 @@ describe('pinset follow', () => {
     await untilPolled('list')
     expect(await expiring()).toEqual([])
 
-    await client().addFollow({ ...follow, keepRemovedMs: 1000 })
+    list = line(absent, 'b')
+    await untilPolled('list')
+    expect(await expiring()).toEqual(['a'])
+    await client().rmFollow('list')
+    expect(await expiring()).toEqual([])
+
+    list = line(absent, 'b') + line(a, 'a', { timestamp: new Date(2020, 0) })
+    await client().addFollow({ ...follow, everyMs: 1000, keepRemovedMs: 1000 })
     await untilPolled('list')
     list = line(a, 'a')
     await until('the others have expired', async () => (await requests({ owner })).length === 1)

@@ -2,6 +2,7 @@
 import { consensusDriverMutants } from './consensus-driver.ts'
 import { consensusMembershipMutants } from './consensus-membership.ts'
 import { consensusMutants } from './consensus.ts'
+import { followMutants } from './content-follows.ts'
 import { garbageMutants } from './content-garbage.ts'
 import { originMutants } from './content-origins.ts'
 import { privacyMutants } from './content-privacy.ts'
@@ -38,4 +39,5 @@ export const mutants: readonly Mutant[] = [
   ...garbageMutants,
   ...privacyMutants,
   ...originMutants,
+  ...followMutants,
 ]

@@ -3,7 +3,7 @@
  * lists all pins instead, which costs much less for each pin.
  */
 import { PIN_STATUS } from '@pinset/endpoints'
-import type { GlobalPinInfo } from '@pinset/interface'
+import { CHECK_THE_CID, type GlobalPinInfo } from '@pinset/interface'
 import { cidText, countCopies, countProgress, countText, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -62,7 +62,7 @@ export async function waitForList(
   }
   if (wait.missing.size === 0) return
   throw new CommandError(
-    `stopped waiting for ${countText(wait.missing.size, 'pin')}; keep the old copies. The peers go on; to check again, run the same command`,
+    `stopped waiting for ${countText(wait.missing.size, 'pin')}; keep the old copies. The peers go on; to check again, run the same command, perhaps with another --origin`,
     { exitCode: EXIT.timedOut },
   )
 }
@@ -106,8 +106,11 @@ class ListWait {
     const share = (pins: number): string => `${pins.toLocaleString('en')} of ${countText(this.#total, 'pin')}`
     const lines = verified.map(({ pins, machines }) => `verified on ${countText(machines, 'machine')}: ${share(pins)}`)
     if (missing.length > 0) lines.push(`not arrived: ${share(missing.length)}`)
-    for (const { cid, name, copies, reason } of missing.slice(0, MOST_NAMED))
-      lines.push(`  ${cid}${name && ` ${name}`}, on ${countText(copies, 'machine')}: ${reason}`)
+    for (const [reason, pins] of Map.groupBy(missing.slice(0, MOST_NAMED), (pin) => pin.reason)) {
+      for (const { cid, name, copies } of pins)
+        lines.push(`  ${cid}${name && ` ${name}`}, on ${countText(copies, 'machine')}`)
+      lines.push(`    reason: ${reason}`)
+    }
     if (missing.length > MOST_NAMED) lines.push(`  and ${missing.length - MOST_NAMED} more; --json shows all`)
     for (const line of lines) await this.#context.print(null, visible(line))
   }
@@ -167,7 +170,10 @@ class ListWait {
     const lacking = info.peers.filter(({ peerId, status }) => isAllocatedTo(info, peerId) && status !== 'pinned')
     const isRemoved = lacking.some(({ status }) => status === 'unpinned')
     const hasFailed = isRemoved || lacking.every(({ error }) => error !== '')
-    const reason = isRemoved ? 'the pin was removed' : problemsOf(info).join('; ') || 'the peers still fetch it'
+    const errors = new Set(lacking.map(({ error }) => error.replace(CHECK_THE_CID, '').trim()))
+    // Without any copy, all peers usually have the same problem.
+    const problems = copies === 0 ? [...errors].filter(Boolean).sort() : problemsOf(info)
+    const reason = isRemoved ? 'the pin was removed' : problems.join('; ') || 'the peers still fetch it'
     const bytes = Math.max(before.bytes, fetchedOn(info.peers).bytes)
     const isRetried = before.isRetried || lacking.some(({ status }) => status === 'pin_error')
     this.missing.set(key, { name: info.name, copies, bytes, reason, hasFailed, isRetried })

@@ -56,6 +56,14 @@ describe('state import on a real peer @long', { timeout: 120_000 }, () => {
     expect(await find(folder)).toBeDefined()
   })
 
+  it('takes a name of Kubo with a tab, and keeps the origins when the list comes again without them', async () => {
+    const cid = await cidText('again')
+    const list = JSON.stringify({ Cid: cid, Name: 'a\tb', Type: 'recursive' })
+    await send(list, ['--origin', 'http://127.0.0.1:1'])
+    await send(list)
+    expect(await find(cid)).toMatchObject({ name: 'a b', origins: ['/ip4/127.0.0.1/tcp/1/http'] })
+  })
+
   it('resolves paths, and waits for the accepted pins after refused lines', async () => {
     const refused = JSON.stringify({
       cid: await cidText('refused'),

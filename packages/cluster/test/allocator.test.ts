@@ -125,6 +125,31 @@ describe('Allocator', () => {
     expect((await allocator.leave(removed)).problem).toBe('')
   })
 
+  it('keeps the allocations that a user chooses while it moves the pin', async ({ onTestFinished }) => {
+    const [clock, consensus, rpc] = [new VirtualClock(), new FakeConsensus(), new FakeRpc()]
+    consensus.members.push(member, memberOf('b'))
+    for (const { peerId } of consensus.members) rpc.respond(peerId, INFO, () => toResponse({}))
+    const pin = pinOf('one', { replicationFactorMin: 1, replicationFactorMax: 1, allocations: ['removed' as PeerId] })
+    consensus.put(pin)
+    const logUpdates = consensus.logUpdates.bind(consensus)
+    let chosen: readonly PeerId[] = []
+    consensus.logUpdates = (updates, options) => {
+      chosen = consensus.members.map(({ peerId }) => peerId).filter((peerId) => peerId !== updates[0]?.allocations?.[0])
+      consensus.put({ ...pin, allocations: chosen })
+      return logUpdates(updates, options)
+    }
+    lead(
+      new Allocator(withReports({ consensus, rpc, clock, logger: silentLogger }), { repinAfterMs: 60_000 }),
+      onTestFinished,
+    )
+    for (let second = 0; second < 5; second++) {
+      await turn()
+      clock.advance(1000)
+      await turn()
+    }
+    expect((await consensus.all()).map(({ allocations }) => allocations)).toEqual([chosen])
+  })
+
   it('moves the pins of a peer that is gone, also when a user has pinned something a moment before', async ({
     onTestFinished,
   }) => {

@@ -1,8 +1,26 @@
+import { silentLogger } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
+import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
+import { expiry } from '../src/expiry.ts'
 import { cidOf, namesIn, requestOf, TestCluster, until } from './support/test-cluster.ts'
 
 describe.concurrent('pins that expire', () => {
+  it('stay if only the clock of the leader has passed their time', async ({ onTestFinished }) => {
+    const cluster = await TestCluster.start(1)
+    onTestFinished(() => cluster.stop())
+    const { consensus } = await cluster.leader()
+    await consensus.logPin(await requestOf('later', { expireAtMs: Date.now() + 3_600_000 }))
+    const clock = Object.assign(new VirtualClock(), { wallMs: () => Date.now() + 7_200_000 })
+    const leadership = new AbortController()
+    const task = expiry(consensus, { agreedMs: Date.now, passedMs: Date.now }, { clock, logger: silentLogger })
+    const leading = task({ term: 1, signal: leadership.signal }).catch(() => {})
+    await until(() => clock.timerCount > 0)
+    leadership.abort()
+    await leading
+    expect(await namesIn(await consensus.state())).toEqual(['later'])
+  })
+
   it('are removed once when their time has passed, and others stay', async ({ onTestFinished }) => {
     const cluster = await TestCluster.start(3)
     onTestFinished(() => cluster.stop())

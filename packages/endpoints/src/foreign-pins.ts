@@ -36,10 +36,22 @@ export function translateJson(json: PinFields, isOrigin: (text: string) => boole
     key,
     typeof value === 'string' ? value : JSON.stringify(value),
   ])
-  return { cid, name, visibility, origins, metadata: Object.fromEntries(texts), timestamp: json['created'] }
+  return {
+    cid,
+    name: toPrintable(name),
+    visibility,
+    origins,
+    metadata: Object.fromEntries(texts),
+    timestamp: json['created'],
+  }
 }
 
 function translateKubo({ Cid: cid, Name: name, Type: mode = 'recursive' }: PinFields): PinFields | string | null {
   if (typeof mode === 'string' && mode.startsWith('indirect')) return null
-  return typeof cid === 'string' && !name && mode === 'recursive' ? cid : { cid, name, mode }
+  return typeof cid === 'string' && !name && mode === 'recursive' ? cid : { cid, name: toPrintable(name), mode }
+}
+
+/** Other programs allow tabs and line breaks in names. Such a name must not cost the pin. */
+function toPrintable(name: unknown): unknown {
+  return typeof name === 'string' ? name.replaceAll(/[\p{Cc}\u2028\u2029]/gu, ' ') : name
 }

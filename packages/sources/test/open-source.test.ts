@@ -2,7 +2,7 @@
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
-import { openSource } from '../src/index.ts'
+import { hideSecrets, openSource } from '../src/index.ts'
 import { serve } from './web-server.ts'
 
 const { signal } = new AbortController()
@@ -67,6 +67,27 @@ describe('openSource', () => {
       /^the URL must not contain a password(?!.*hush)/u,
     )
     await expect(openSource('localhost:5001', { signal })).rejects.toThrow('"localhost:5001" is not a URL')
+  })
+
+  it('takes a list without a length as cut off', async () => {
+    using server = await serve((_url, _request, response) => {
+      for (const name of ['content-length', 'transfer-encoding']) response.removeHeader(name)
+      response.setHeader('connection', 'close')
+      return 'bafkqaaa\n'
+    })
+    await expect(readIds(`${server.url}/list`)).rejects.toThrow('the list may be cut off')
+  })
+
+  it('limits the response to a probe, and repeats a request whose connection breaks', async () => {
+    let requests = 0
+    using server = await serve(() => ((requests += 1) === 1 ? Promise.reject(new Error('reset')) : ' '.repeat(2 << 20)))
+    await expect(openSource(server.url, { signal })).rejects.toThrow('has sent more than 1048576 bytes')
+  })
+
+  it('hides the secrets that a source repeats', () => {
+    expect(hideSecrets('no\rkey=12345678 for xpw', 'https://a.example/?key=1234567890', 'me:pw')).toBe(
+      'no key=… for x…',
+    )
   })
 
   it('follows no redirect, which would take the token to another server', async () => {

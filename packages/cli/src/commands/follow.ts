@@ -7,7 +7,7 @@ import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
 import { lifetime, versionCount } from '../options/arguments.ts'
-import { textFrom, TOKEN_FILE_OPTION } from '../options/secrets.ts'
+import { tokenFrom, TOKEN_FILE_OPTION } from '../options/secrets.ts'
 import { commandText, dateText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 
@@ -15,7 +15,7 @@ const COLUMNS: readonly Column<FollowStatus>[] = [
   { title: 'NAME', least: 12, cell: ({ name }) => name },
   { title: 'SOURCE', least: 20, cell: ({ source }) => source },
   { title: 'EVERY', least: 5, cell: ({ everyMs }) => durationText(everyMs) },
-  { title: 'KEEPS', least: 11, cell: keepText },
+  { title: 'KEEPS', least: 17, cell: keepText },
   {
     title: 'LAST SUCCESS (UTC)',
     least: 19,
@@ -66,7 +66,7 @@ async function follow(context: Context, source: string | undefined, flags: Flags
   if (source === undefined && name === undefined) return await listFollows(context)
   if (source === undefined || name === undefined)
     throw new CommandError('give a source and a name, such as `pinset follow /ipns/example.org --name docs`')
-  const token = tokenFile === undefined ? undefined : await textFrom(tokenFile, context.io, 'token')
+  const token = await tokenFrom(tokenFile, context.io)
   await context.client.addFollow({ name, source, token, everyMs, keep, keepRemovedMs, replace })
   for await (const each of context.client.follows())
     if (each.name === name)
@@ -84,7 +84,7 @@ async function listFollows(context: Context): Promise<void> {
 
 function keepText({ source, keep, keepRemovedMs }: Follow): string {
   if (followsName({ source })) return keep === 0 ? 'all' : countText(keep, 'version')
-  return keepRemovedMs === 0 ? 'all' : `removed ${durationText(keepRemovedMs)}`
+  return keepRemovedMs === 0 ? 'all' : `${durationText(keepRemovedMs)} after removal`
 }
 
 function listCommand(follow: Pick<Follow, 'name' | 'source'>): string {

@@ -5,7 +5,7 @@ import { copyContent, type Destination, openSource, type PinToCopy, type Source 
 import { refusal } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { someOf } from '../options/names.ts'
-import { textFrom } from '../options/secrets.ts'
+import { tokenFrom } from '../options/secrets.ts'
 
 export interface RemoteSource extends Source {
   /** Copies the content of recorded pins. @returns an error if the source lacks some of it. */
@@ -14,7 +14,7 @@ export interface RemoteSource extends Source {
 
 export async function openRemoteSource(context: Context, url: string, tokenFile?: string): Promise<RemoteSource> {
   const { client, progress, signal } = context
-  const token = tokenFile === undefined ? undefined : await textFrom(tokenFile, context.io, 'token')
+  const token = await tokenFrom(tokenFile, context.io)
   const onPause = (pauseMs: number): void => progress.show(`the source is busy; waiting ${Math.ceil(pauseMs / 1000)} s`)
   const source = await openSource(url, { token, onPause, signal })
   context.note(`reading the pins of ${source.title}`)

@@ -1,4 +1,5 @@
 /** Reads invitations and secrets. */
+import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 
 import { CommandError } from '../command-error.ts'
@@ -14,6 +15,13 @@ export const TOKEN_FILE_OPTION = {
 /** Other users of this machine can read a command line. So the invitation may also come from a file or standard input. */
 export async function invitationFrom(text: string, io: Io): Promise<string> {
   return text.startsWith('pinset1') ? text : await textFrom(text, io, 'invitation')
+}
+
+/** The error does not name the file, because people give the token itself by mistake. */
+export async function tokenFrom(file: string | undefined, io: Io): Promise<string | undefined> {
+  if (file !== undefined && file !== '-' && !existsSync(file))
+    throw new CommandError('there is no such --token-file; give the path of a file that contains the token')
+  return file && (await textFrom(file, io, 'token'))
 }
 
 /** Reads standard input. A password may begin or end with a space, so this removes only the final line break. */

@@ -24,11 +24,11 @@ import {
 } from '@pinset/interface'
 import { followsName, parseContentAddress } from '@pinset/model'
 import { declareCall, field } from '@pinset/protocol'
-import { openSource } from '@pinset/sources'
+import { hideSecrets, openSource } from '@pinset/sources'
 import * as z from 'zod'
 
 import { checkText } from '../pins/validate-pin.ts'
-import { type ListComponents, ListPoll } from './poll-list.ts'
+import { cancelExpiries, type ListComponents, ListPoll } from './poll-list.ts'
 import { findNewest, type NameComponents, pollName, resolveSource, withoutQuery } from './poll-name.ts'
 
 const DEFAULTS = { everyMs: 600_000, keep: 1, keepRemovedMs: 30 * 86_400_000, token: '' }
@@ -36,6 +36,7 @@ const MIN_MS = 1_000
 const MAX_MS = 3650 * 86_400_000
 /** After a failure, a follow with a longer interval polls again after this time. */
 const RETRY_MS = 600_000
+const REST_FACTOR = 10
 const ROUND_MS = 1_000
 const CHECK_SOURCE_MS = 60_000
 const MAX_PROBLEM_CHARACTERS = 500
@@ -122,12 +123,16 @@ export class ClusterFollows implements Follows, Startable {
         )
     } else await openSource(source, { token, signal })
     const change = { kind: 'add', name, source, token, everyMs, keep, keepRemovedMs } as const
-    return await consensus.logFollowChange(change, options)
+    const written = await consensus.logFollowChange(change, options)
+    if (keepRemovedMs !== before.keepRemovedMs) await cancelExpiries(this.#components, name, options)
+    return written
   }
 
   async remove(name: string, options?: AbortOptions): Promise<Written> {
     checkText('the name', name, FOLLOW_LIMITS.maxNameBytes)
     const written = await this.#components.consensus.logFollowChange({ kind: 'remove', name }, options)
+    // Also without a follow, so that a repeated call finishes this.
+    await cancelExpiries(this.#components, name, options)
     if (written.outcome.kind === 'done') return written
     throw new NotFoundError(`there is no follow ${JSON.stringify(name)}; \`pinset follow\` lists the follows`)
   }
@@ -160,17 +165,26 @@ export class ClusterFollows implements Follows, Startable {
     const before = this.#findResult(follow)
     let { lastSuccessMs } = before
     let problem = ''
+    const beginMs = performance.now()
+    const slow = {
+      ...before,
+      problem: `the source is being read since ${new Date().toISOString()}; it is slow, or has much new content`,
+    }
+    using _ = setTimeout(() => this.#results.set(name, slow), RETRY_MS)
     try {
       if (followsName(follow)) problem = await pollName(this.#components, follow, signal)
       else problem = await new ListPoll(this.#components, follow, signal).run()
       lastSuccessMs = Date.now()
     } catch (error) {
       signal.throwIfAborted()
-      problem = withoutToken(messageOf(error), follow.token).slice(0, MAX_PROBLEM_CHARACTERS)
+      problem = hideSecrets(messageOf(error), follow.source, follow.token).slice(0, MAX_PROBLEM_CHARACTERS)
     }
     if (problem !== '' && problem !== before.problem) logger.warn('A follow has a problem', { follow: name, problem })
     this.#results.set(name, { ...before, lastSuccessMs, problem })
-    return problem === '' ? follow.everyMs : Math.min(follow.everyMs, RETRY_MS)
+    if (problem === '') return follow.everyMs
+    // A pin that does not fit is downloaded again at each poll. So a long poll with the same problem gets a long pause.
+    const restMs = problem === before.problem ? REST_FACTOR * (performance.now() - beginMs) : 0
+    return Math.max(Math.min(follow.everyMs, RETRY_MS), restMs)
   }
 }
 
@@ -194,12 +208,4 @@ function checkFollow(follow: NewFollow): void {
 
 function refuse(why: string): never {
   throw new InvalidRequestError(why)
-}
-
-/** A source may repeat the token in a response, and a message may quote a part of that response. */
-function withoutToken(message: string, token: string): string {
-  if (token === '') return message
-  const secrets = `${token} ${Buffer.from(token.replace(/^basic:/u, '')).toString('base64')}`
-  const password = token.split(':').at(-1) || token
-  return message.replaceAll(password, '…').replaceAll(/[\w+-]{8,}/gu, (word) => (secrets.includes(word) ? '…' : word))
 }

@@ -3,8 +3,9 @@
  *
  * A source chooses no option that could cost content: no expiry, retention, successor or number of copies.
  */
-import { listedPinReader } from '@pinset/endpoints'
+import { type ListedPath, listedPinReader } from '@pinset/endpoints'
 import {
+  type AbortOptions,
   type Cluster,
   type Consensus,
   DEFAULT_PIN_OPTIONS,
@@ -12,6 +13,7 @@ import {
   messageOf,
   type PinRecord,
   type PinRequest,
+  RefusedError,
   SourceError,
   type StoredFollow,
 } from '@pinset/interface'
@@ -26,6 +28,7 @@ import {
   readList,
   type Source,
 } from '@pinset/sources'
+import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 
 import { isOrigin } from '../pins/validate-pin.ts'
@@ -33,6 +36,8 @@ import { lackingText } from './poll-name.ts'
 
 /** Each pin of the list needs about 150 bytes of memory. */
 const MAX_LISTED = 5_000_000
+const MAX_WRONG_LINES = 100
+const RESOLVE_MS = 30_000
 
 export interface ListComponents {
   readonly consensus: Consensus
@@ -49,7 +54,7 @@ export class ListPoll {
   readonly #lacking: Pick<PinRequest, 'cid' | 'mode' | 'name'>[] = []
   /** How many of them an earlier poll has recorded. */
   #overdue = 0
-  /** The first line or pin that was refused. */
+  /** Why a part of the list is not recorded. */
   #refusal: string | undefined
 
   constructor(components: ListComponents, follow: StoredFollow, signal: AbortSignal) {
@@ -63,7 +68,7 @@ export class ListPoll {
     const source = await openSource(this.#follow.source, { token: this.#follow.token, signal: this.#signal })
     await this.#record(this.#findChanges(source))
     const { failures } = await copyContent(source, this.#lacking, this.#destination)
-    if (this.#refusal !== undefined) throw new SourceError(`${source.title}: ${this.#refusal}`)
+    if (this.#refusal !== undefined) throw new SourceError(this.#refusal)
     if (this.#listed.size === 0) throw new SourceError(`${source.title} has no pins, so nothing was changed`)
     if (this.#follow.keepRemovedMs > 0) await this.#record(this.#findRemoved())
     const [reason] = failures.values()
@@ -88,7 +93,7 @@ export class ListPoll {
       const lacking = new Set((await cluster.retry(cids, { dryRun: true, signal })).map(cidKey))
       for (const [at, request] of batch.entries()) {
         const { cid, mode, name } = request
-        const key = toKey(request)
+        const key = toKey({ cid, name, createdMs: versionDate(request) })
         if (this.#listed.has(key)) continue
         this.#listed.add(key)
         const isLacking = lacking.has(cidKey(cid))
@@ -99,30 +104,46 @@ export class ListPoll {
     }
   }
 
+  /** Ends without an error if the list breaks off, so the pins before that place are recorded. */
   async *#read(source: Source): AsyncGenerator<PinRequest> {
-    const { content } = this.#components.cluster
-    const owner = followOwner(this.#follow)
     const read = listedPinReader({}, { fallback: '' }, isOrigin)
-    // A source on the internet must not lead the peers to gateways in their private network.
-    const allowsPrivate = isPrivateHost(new URL(this.#follow.source).hostname)
-    for await (const lines of readList(source.list())) {
-      for (const { text, line } of lines) {
-        try {
-          const listed = read(text)
-          // Otherwise, two clusters that follow each other would keep each removed pin for ever.
-          if (listed === null || isFollowOwner(listed.owner)) continue
-          const named = source.origins ?? listed.origins
-          const origins = allowsPrivate ? named.map(originToMultiaddr) : publicOrigins(named)
-          const cid =
-            'path' in listed
-              ? await content.resolve(listed.path, { origins: named, allowsPrivate, signal: this.#signal })
-              : listed.cid
-          yield toRequest({ ...listed, cid, owner, origins })
-        } catch (error) {
-          this.#signal.throwIfAborted()
-          this.#refusal ??= `line ${line}: ${messageOf(error)}`
+    let wrongLines = 0
+    try {
+      for await (const lines of readList(source.list())) {
+        for (const { text, line } of lines) {
+          try {
+            const listed = read(text)
+            // Otherwise, two clusters that follow each other would keep each removed pin for ever.
+            if (listed !== null && !isFollowOwner(listed.owner)) yield await this.#toRequest(listed, source)
+          } catch (error) {
+            this.#refusal ??= `${source.title}: line ${line}: ${messageOf(error)}`
+            if ((wrongLines += 1) === MAX_WRONG_LINES) return
+          }
         }
       }
+    } catch (error) {
+      this.#refusal = messageOf(error)
+    }
+  }
+
+  /** Takes only harmless options. Without a visibility, a request never publishes private content. */
+  async #toRequest(listed: PinRequest | ListedPath, source: Source): Promise<PinRequest> {
+    const { name, mode, metadata, version, isPartial, createdMs = 0 } = listed
+    const origins = source.origins ?? listed.origins
+    // A source on the internet must not lead the peers to gateways in their private network.
+    const allowsPrivate = isPrivateHost(new URL(this.#follow.source).hostname)
+    const resolve = (path: string): Promise<CID> => {
+      const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(RESOLVE_MS)])
+      return this.#components.cluster.content.resolve(path, { origins, allowsPrivate, signal })
+    }
+    const taken = { ...DEFAULT_PIN_OPTIONS, name, mode, metadata, version, isPartial }
+    return {
+      ...taken,
+      cid: 'path' in listed ? await resolve(listed.path) : listed.cid,
+      owner: followOwner(this.#follow),
+      createdMs: createdMs > 0 && createdMs <= Date.now() ? createdMs : undefined,
+      visibility: listed.visibility === 'private' ? 'private' : undefined,
+      origins: allowsPrivate ? origins.map(originToMultiaddr) : publicOrigins(origins),
     }
   }
 
@@ -157,31 +178,28 @@ export class ListPoll {
   }
 }
 
-/** Takes only harmless options. Without a visibility, a request never publishes private content. */
-function toRequest(listed: PinRequest): PinRequest {
-  const { cid, owner, name, mode, metadata, origins, version, isPartial, createdMs: listedMs = 0 } = listed
-  const createdMs = listedMs > 0 && listedMs <= Date.now() ? listedMs : undefined
-  const visibility = listed.visibility === 'private' ? 'private' : undefined
-  return {
-    ...DEFAULT_PIN_OPTIONS,
-    cid,
-    owner,
-    name,
-    mode,
-    metadata,
-    version,
-    isPartial,
-    createdMs,
-    visibility,
-    origins,
+/** Keeps the pins that have left the list of a follow. A later poll gives them a new expiry. */
+export async function cancelExpiries(
+  { cluster, consensus }: ListComponents,
+  name: string,
+  { signal }: AbortOptions = {},
+): Promise<void> {
+  const owner = followOwner({ name })
+  await using view = await consensus.state({ signal })
+  async function* kept(): AsyncGenerator<PinRequest> {
+    for await (const { requests } of view.pins({ select: { by: 'owner', owner }, signal }))
+      for (const each of requests)
+        if (each.owner === owner && each.expireAtMs !== null) yield { ...each, expireAtMs: null }
   }
+  for await (const { refused } of cluster.pinMany(kept(), { signal }))
+    if (refused[0] !== undefined) throw new RefusedError(`some pins of ${owner} still expire: ${refused[0].reason}`)
 }
 
 /** A present request changes only if it has returned to the list, has become recursive or private, or needs a new origin. */
 function findChange(listed: PinRequest, record: PinRecord | undefined, isLacking: boolean): readonly PinRequest[] {
   const present = record?.requests.find(
     ({ owner, name, createdMs }) =>
-      owner === listed.owner && name === listed.name && createdMs === (listed.createdMs ?? createdMs),
+      owner === listed.owner && name === listed.name && createdMs === (versionDate(listed) ?? createdMs),
   )
   if (present === undefined) return [listed]
   const mode = listed.mode === 'recursive' ? listed.mode : present.mode
@@ -189,6 +207,11 @@ function findChange(listed: PinRequest, record: PinRecord | undefined, isLacking
   const isSame = present.expireAtMs === null && mode === present.mode && visibility === present.visibility
   const needsOrigin = isLacking && listed.origins.some((origin) => !present.origins.includes(origin))
   return isSame && !needsOrigin ? [] : [{ ...present, expireAtMs: null, mode, visibility, origins: listed.origins }]
+}
+
+/** Only the dates of versions tell requests apart. Other programs give a pin a new date whenever they write it. */
+function versionDate({ version, createdMs }: PinRequest): number | undefined {
+  return version ? createdMs : undefined
 }
 
 type Keyed = Pick<PinRequest, 'cid' | 'name' | 'createdMs'>

@@ -23,6 +23,8 @@ export interface ComparisonContext {
   readonly defaults: ReplicationFactors
   /** See `PinListOptions.onlyOwner`. */
   readonly onlyOwner: string | undefined
+  /** A line without origins leaves the present ones, which a pin may still need. */
+  readonly keepsOrigins: boolean
 }
 
 /** @param record - the pin of this CID before the list. */
@@ -48,6 +50,7 @@ export function compareListed(
   // A line without a date was not written by an export, so it knows nothing of versions.
   if (createdMs === undefined)
     wanted = { ...present, ...wanted, createdMs: present.createdMs, successor: wanted.successor }
+  if (context.keepsOrigins && wanted.origins.length === 0) wanted = { ...wanted, origins: present.origins }
   const isSame = listed.pinUpdate === null && haveSameFields(wanted, present, context.defaults)
   return { matches: [present], wanted: isSame ? null : wanted }
 }

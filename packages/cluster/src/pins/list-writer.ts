@@ -159,7 +159,12 @@ export class ListWriter<Request extends ListedPin> {
     const lists = [...group.byCid.values()]
     const cids = lists.map(([first]) => (first as Request).cid)
     const { records, revision } = await consensus.find(cids, { signal })
-    const context = { startMs: this.#startMs, defaults: consensus.status().replication, onlyOwner }
+    const context = {
+      startMs: this.#startMs,
+      defaults: consensus.status().replication,
+      onlyOwner,
+      keepsOrigins: replacement === undefined,
+    }
     const changes = lists.map((requests, at) => {
       const record = records[at]
       const own: Change<Request>[] = []

@@ -27,8 +27,14 @@ export const FOLLOWS = {
   addFollow: post('/follows', {
     summary: 'Follow an IPNS name, a DNSLink domain or a list of pins, or change the options of a follow',
     scope: 'admin',
+    deadline: 'none',
     body: NEW_FOLLOW,
     response: EMPTY,
   }),
-  rmFollow: remove('/follows/:name', { summary: 'End a follow. Its pins stay', scope: 'admin', response: EMPTY }),
+  rmFollow: remove('/follows/:name', {
+    summary: 'End a follow. Its pins stay',
+    scope: 'admin',
+    deadline: 'none',
+    response: EMPTY,
+  }),
 }

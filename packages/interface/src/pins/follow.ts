@@ -61,7 +61,7 @@ export interface Follows {
    * @throws {RefusedError} when the name is in use, or there are too many follows.
    */
   add(follow: NewFollow, options?: AbortOptions): Promise<Written>
-  /** Ends a follow. Its pins stay as they are. @throws {NotFoundError} */
+  /** Ends a follow. Its pins stay, also those that have left its list. @throws {NotFoundError} */
   remove(name: string, options?: AbortOptions): Promise<Written>
 }
 

@@ -24,5 +24,7 @@ export function followText(
 ): string {
   const success = lastSuccessMs === null ? 'no success yet' : `last success: ${timeText(lastSuccessMs)}`
   if (problem !== '') return `the follow ${name} has a problem (${success}): ${problem}`
-  return lastSuccessMs === null ? `the follow ${name} is reading its source` : `the follow ${name} works (${success})`
+  return lastSuccessMs === null
+    ? `the follow ${name} is reading its source`
+    : `the follow ${name} has read its source (${success})`
 }

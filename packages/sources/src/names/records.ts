@@ -33,7 +33,8 @@ const FAULTS: Readonly<Record<string, string>> = {
   InvalidEmbeddedPublicKeyError: 'a wrongly signed record',
   InvalidValueError: 'a record with an empty or invalid value',
 }
-const OTHER_SOURCES = 'give a gateway, as in https://HOST/ipns/NAME, or check the settings ipfs.routing and ipfs.dht'
+const OTHER_SOURCES =
+  'use a gateway that has the record, as in https://HOST/ipns/NAME, or check the settings ipfs.routing and ipfs.dht'
 
 /** Turns a peer id, or the CID of a key, into the form `k51…`, which all servers take. Undefined for any other text. */
 export function parseKey(text: string): string | undefined {
@@ -60,7 +61,8 @@ export async function findRecord(
   let grace: NodeJS.Timeout | undefined
   const ask = async (source: RecordSource): Promise<void> => {
     const found = await source.find(name, signal).catch((err: unknown) => {
-      failed.push(`${source.label}: ${limit.aborted ? `no response within ${TIMEOUT_MS / 1000} s` : messageOf(err)}`)
+      const reason = limit.aborted ? `no response within ${TIMEOUT_MS / 1000} s` : messageOf(err)
+      failed.push(reason.includes(source.label) ? reason : `${source.label}: ${reason}`)
     })
     if (found?.length === 0) missing.push(`${source.label} has none`)
     for (const bytes of found ?? [])

@@ -61,11 +61,10 @@ export async function copyContent(
     )
     const lacking = new Set(cids.map(cidKey))
     const wanted = batch.filter(({ cid }) => lacking.has(cidKey(cid)))
-    const failuresBefore = progress.failures.size
     const walk = new Walk({ title, getBlock }, destination, progress, wanted)
     while (await walk.step()) onProgress(progress)
     if (cids.length > 0) await destination.retry(cids, { dryRun: false })
-    if (progress.failures.size === failuresBefore) await checkKept(wanted, destination, progress)
+    await checkKept(wanted, destination, progress)
     progress.pins += batch.length
   }
   return progress
@@ -79,8 +78,8 @@ async function checkKept(
 ): Promise<void> {
   const cids = pins.flatMap(({ cid, mode }) => (mode === 'recursive' && cid.multihash.code !== IDENTITY ? cid : []))
   const areStored = cids.length === 0 ? [] : await destination.has(cids)
-  for (const cid of cids.filter((_, at) => !areStored[at]))
-    failures.set(cid.toString(), `the peer has not kept all blocks of ${cid.toString()}; check its free space`)
+  for (const cid of cids.filter((each, at) => !areStored[at] && !failures.has(each.toString())))
+    failures.set(cid.toString(), `the peer lacks blocks of ${cid.toString()} after the copy; check its free space`)
 }
 
 /** Walks the DAGs of some pins together, depth first. */

@@ -23,6 +23,7 @@ export interface Source {
 /** A peer without a copy gets a block from the other members within this time. */
 const MEMBER_WAIT_MS = 5_000
 const FRAME_HEAD_BYTES = 4
+const MAX_PEERS_BYTES = 4 << 20
 
 /**
  * Opens a Pinset, an IPFS Cluster, a Pinning Service API, the RPC API of a Kubo, or a list on a web server. There is nothing to close.
@@ -85,7 +86,7 @@ async function findClusterNodes(server: Server): Promise<readonly string[]> {
   }
   type Peer = { readonly ipfs: { readonly addresses: readonly unknown[] } }
   // Before version 1.0, the response is one array.
-  const lines = (await server.bytes('GET /peers')).toString().split('\n')
+  const lines = (await server.bytes('GET /peers', MAX_PEERS_BYTES)).toString().split('\n', PIN_LIMITS.maxOrigins)
   const peers = lines.flatMap((line) => attempt(() => JSON.parse(line) as Peer | Peer[]) ?? [])
   const share = Math.max(1, Math.floor(PIN_LIMITS.maxOrigins / peers.length))
   const addresses = peers.flatMap((peer) => attempt(() => peer.ipfs.addresses.filter(isUsable).slice(-share)) ?? [])

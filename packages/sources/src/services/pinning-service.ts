@@ -7,6 +7,7 @@ import type { Server } from './server.ts'
 
 const FIRST_PAGE = 'GET /pins?limit=1000&status=queued,pinning,pinned,failed'
 const MAX_PINS = 10_000_000
+const MAX_PAGE_BYTES = 4 << 20
 
 /**
  * Yields each `PinStatus` once, as a line of JSON.
@@ -21,7 +22,7 @@ export async function* readPages(server: Server): AsyncGenerator<Uint8Array> {
   /** The queries to try, until one brings a new pin. */
   let queries = ['']
   for (let query = queries.shift(); query !== undefined; query = queries.shift()) {
-    const { count, results = null } = await server.json(FIRST_PAGE + query)
+    const { count, results = null } = await server.json(FIRST_PAGE + query, MAX_PAGE_BYTES)
     if (typeof count !== 'number' || !(results === null || Array.isArray(results)))
       throw new SourceError(`${server.name} has sent something else than a page of pins`)
     expected ??= count

@@ -4,7 +4,8 @@ import { attempt } from '@pinset/model'
 
 import { request, type SourceResponse } from '../network/http.ts'
 
-const SHORT = { maxBytes: 32 << 20, timeoutMs: 30 * 60_000 }
+/** The leader parses JSON on the thread of Raft, so a response must be small. */
+const SHORT = { maxBytes: 1 << 20, timeoutMs: 10 * 60_000 }
 /** Enough for ten million pins. */
 const LIST = { maxBytes: 8 * 2 ** 30, timeoutMs: 12 * 3_600_000 }
 const RETRIES = 8
@@ -48,7 +49,7 @@ export class Server {
       )
     if (url?.protocol !== 'http:' && url?.protocol !== 'https:')
       throw new InvalidRequestError(
-        `${JSON.stringify(address.slice(0, 200))} is not a URL such as http://127.0.0.1:5001`,
+        `${JSON.stringify(address.slice(0, 200))} is not a URL such as http://127.0.0.1:5001; a file needs no --from`,
       )
     this.url = url
     this.name = `${url.origin}${url.pathname.replace(/\/+$/u, '')}`
@@ -58,17 +59,21 @@ export class Server {
 
   /** A short body. @param call - a method and a path below the API, such as `GET /id`. @throws {SourceError} */
   async bytes(call: string, maxBytes = SHORT.maxBytes): Promise<Buffer> {
-    return Buffer.concat(await Array.fromAsync(this.stream(call, { ...SHORT, maxBytes })))
+    const read = async (): Promise<Buffer> =>
+      Buffer.concat(await Array.fromAsync(this.stream(call, { ...SHORT, maxBytes })))
+    // A server may close a kept connection at any moment, and one request must not end a long copy.
+    return await read().catch((error: Error) => (error instanceof StatusError ? Promise.reject(error) : read()))
   }
 
   /** An empty object if the body is not JSON. */
-  async json(call: string): Promise<Readonly<Record<string, unknown>>> {
-    const text = (await this.bytes(call)).toString()
+  async json(call: string, maxBytes?: number): Promise<Readonly<Record<string, unknown>>> {
+    const text = (await this.bytes(call, maxBytes)).toString()
     return Object(attempt<unknown>(() => JSON.parse(text))) as Record<string, unknown>
   }
 
   /** A long body. A call without a path reads the URL itself. @throws {SourceError} */
-  async *stream(call: string, { maxBytes, timeoutMs } = LIST): AsyncGenerator<Uint8Array> {
+  async *stream(call: string, limits = LIST): AsyncGenerator<Uint8Array> {
+    const { maxBytes, timeoutMs } = limits
     const [method = '', path] = call.split(' ')
     const url = path === undefined ? this.url : new URL(this.name.replace(/\/(?:api\/v0|pins)$/u, '') + path)
     const { signal, onPause } = this.#options
@@ -81,16 +86,32 @@ export class Server {
         throw new SourceError(`${this.name} needs more than ${timeoutMs / 60_000} minutes for one response`)
       yield chunk
     }
+    const hasEnd =
+      response.status === 204 || 'content-length' in response.headers || 'transfer-encoding' in response.headers
+    if (limits === LIST && !hasEnd)
+      throw new SourceError(
+        `${this.name} sends no length, so the list may be cut off; download it, check it, and import the file`,
+      )
   }
 
   #explain({ status, headers: { location } }: SourceResponse): string {
     if (status === 401 || status === 403)
       return this.#options.token
-        ? `refuses the token (status ${status}); check that it is valid there, and may read pins`
+        ? `refuses the token (status ${status}); check that it is valid there, and may read pins. For a password, write NAME:PASSWORD`
         : `needs a token (status ${status}); write it into a file, and use --token-file`
-    if (status < 400 && location !== undefined) return `redirects to ${location.split('?')[0]}; use that address`
+    const target = URL.parse(location ?? '', this.name)?.href.split('?')[0] ?? ''
+    if (status < 400)
+      return `redirects to ${hideSecrets(target, this.url.href, this.#options.token)}; give the exact URL of the API or the list`
     return `responds with the status ${status}`
   }
+}
+
+/** Removes the token, the query of the URL, and control characters from a message. A source may repeat them, and a message may quote a part of that. */
+export function hideSecrets(message: string, url: string, token = ''): string {
+  const secrets = [token, Buffer.from(token.replace(/^basic:/u, '')).toString('base64'), URL.parse(url)?.search].join()
+  const password = token.split(':').at(-1)
+  const text = (password ? message.replaceAll(password, '…') : message).replaceAll(/\p{Cc}/gu, ' ')
+  return text.replaceAll(/[\w+-]{8,}/gu, (word) => (secrets.includes(word) ? '…' : word))
 }
 
 function toAuthorization(token: string): string {

@@ -19,11 +19,9 @@ export function Follows({
       <ul class="rows card">
         {follows.map(({ name, source, lastSuccessMs, problem }) => (
           <li key={name} class={`machine level-${problem === '' ? 'running' : 'warning'}`}>
-            <div>
-              <h3 dir="auto">{name}</h3>
-              <span class="machine-notes">{source}</span>
-            </div>
+            <h3 dir="auto">{name}</h3>
             <p class="machine-state">Last success: {lastSuccessMs === null ? 'none yet' : timeText(lastSuccessMs)}</p>
+            <p class="machine-advice machine-notes">{source}</p>
             {problem !== '' && <p class="machine-advice small">{withCode(fullSentence(problem))}</p>}
           </li>
         ))}
