@@ -1,4 +1,5 @@
 import { NotFoundError, type PeerId, RefusedError } from '@pinset/interface'
+import { setImmediate } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 
 import { CONSENSUS_METHODS } from '../../replica/src/codec/rpc-codec.ts'
@@ -214,6 +215,27 @@ describe.concurrent('PinsetConsensus: membership', () => {
     const [one, two] = rest as [TestPeer, TestPeer]
     await one.consensus.logPin(await requestOf('two'))
     expect(await namesIn(await two.consensus.state({ consistency: 'linearizable' }))).toEqual(['one', 'two'])
+  })
+
+  it('rmPeer() listens for a silent voter before it refuses', async ({ onTestFinished }) => {
+    const cluster = await startCluster(onTestFinished, 3)
+    await settled(cluster, 3)
+    const silent = await cluster.follower()
+    cluster.network.isolate(silent.peerId)
+    const others = cluster.peers.filter((peer) => peer !== silent)
+    await until(
+      () => others.every(({ status }) => status.quorum.reachable === 2),
+      () => cluster.describe(),
+    )
+    const leader = await cluster.leader()
+    const leaving = others.find((peer) => peer !== leader) as TestPeer
+    await expect(leader.consensus.rmPeer(leaving.peerId)).rejects.toThrow('only 1 of 2 voters')
+
+    await Promise.all([
+      leader.consensus.rmPeer(leaving.peerId),
+      setImmediate().then(() => cluster.network.heal(silent.peerId)),
+    ])
+    await settled(cluster, 2, [leader, silent])
   })
 
   it('a restart needs no more than the storage: members, cluster and pins are found again', async ({

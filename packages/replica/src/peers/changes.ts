@@ -102,9 +102,9 @@ export class MembershipChanges {
     }
     if (decision.goesOn && change.kind === 'add-peer' && decision.loses !== change.newcomer.peerId) {
       await this.#checkSilent(decision.loses as PeerId, change.newcomer.name, signal)
-      if (!this.#replica.isLeader) return NOT_LEADER
     }
-    this.#checkNotNeeded(change, decision, newest.membership.members)
+    await this.#checkNotNeeded(request, decision, newest.membership.members)
+    if (!this.#replica.isLeader) return NOT_LEADER
     if (decision.loses === peerId) {
       // First try to hand over leadership. The new leader then makes the change.
       await transfer(this.#replica, null, { deadlineMs, signal })
@@ -118,14 +118,17 @@ export class MembershipChanges {
     return 'again'
   }
 
-  /** A new leader has not heard all members yet, so it listens for a while. @throws {RefusedError} the member runs. */
-  async #checkSilent(member: PeerId, name: string, signal: AbortSignal | undefined): Promise<void> {
+  /** A new leader has not heard all members yet, so it listens for a while. */
+  async #listenUntil(hasHeard: () => boolean, signal: AbortSignal | undefined): Promise<void> {
     const { clock, limits, timing } = this.#replica
     const endMs = clock.nowMs() + Math.min(SILENT_ELECTION_TIMEOUTS * timing.electionTimeoutMs, limits.leaderWaitMs / 3)
-    while (!this.#replica.isReachable(member)) {
-      if (clock.nowMs() >= endMs) return
-      await delay(clock, timing.heartbeatMs, signal)
-    }
+    while (!hasHeard() && clock.nowMs() < endMs) await delay(clock, timing.heartbeatMs, signal)
+  }
+
+  /** @throws {RefusedError} the member runs. */
+  async #checkSilent(member: PeerId, name: string, signal: AbortSignal | undefined): Promise<void> {
+    await this.#listenUntil(() => this.#replica.isReachable(member), signal)
+    if (!this.#replica.isReachable(member)) return
     throw new RefusedError(
       `nothing was changed: the member ${member} has the same name, ${name}, and still runs. Stop that member, or give the new peer another name with PINSET_NAME`,
     )
@@ -142,14 +145,15 @@ export class MembershipChanges {
    * Refuse to remove a voter if the others cannot write without it, unless the caller forces it. Refuse to replace a database while the peer still
    * runs with it: a copy of a peer must not replace a healthy one.
    */
-  #checkNotNeeded(
-    change: MembershipChange,
+  async #checkNotNeeded(
+    { change, signal }: ChangeRequest,
     { loses, goesOn }: MembershipDecision & { readonly kind: 'changed' },
     members: readonly Member[],
-  ): void {
+  ): Promise<void> {
     const isForced = change.kind === 'rm-peer' && change.force
     if (loses === null || isForced) return
     const isReachable = (peer: PeerId): boolean => this.#replica.isReachable(peer)
+    await this.#listenUntil(() => whyNeeded(members, loses, isReachable) === null, signal)
     if (goesOn && isReachable(loses)) {
       throw new RefusedError(`nothing was changed: ${loses} still takes part with its former database`)
     }
