@@ -32,10 +32,11 @@ const pins = count('--pins', values.pins ?? (values.quick ? '200' : '10000'), 1_
 
 await using source = await TestKubo.start()
 const url = await source.url()
-const cids: string[] = []
-await inParallel(Array.from({ length: pins }), CALLERS, async () =>
-  cids.push(await upload(`${url}/api/v0/add`, new Blob([randomBytes(FILE_BYTES)]))),
+await inParallel(Array.from({ length: pins }), CALLERS, () =>
+  upload(`${url}/api/v0/add`, new Blob([randomBytes(FILE_BYTES)])),
 )
+// A new Kubo also pins an empty directory.
+const cids = (await source.run('pin', 'ls', '--type=recursive', '--quiet')).trim().split('\n')
 const results = await alternate(count('--runs', values.runs, 100), (side) =>
   side === 'ours' ? moveToPinset() : moveToKubos(),
 )
@@ -45,7 +46,8 @@ record({ title: 'Move pins to three machines', other: 'Kubo', unit: 's', better:
 async function moveToPinset(): Promise<number> {
   await using cluster = await TestCluster.of(3)
   const seconds = await measure('Pinset', () => cluster.peer(1).must('state', 'import', '--from', url, '--wait'))
-  for (const peer of cluster.peers) if ((await countPinned(peer)) !== pins) throw new Error(`${peer.name} lacks pins`)
+  for (const peer of cluster.peers)
+    if ((await countPinned(peer)) !== cids.length) throw new Error(`${peer.name} lacks pins`)
   return seconds
 }
 

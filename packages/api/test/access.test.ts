@@ -273,7 +273,7 @@ describe('each change of the pinset', async () => {
       await send(`${url}${path}`, { ...request, headers: { ...headers, ...bearer('token-of-bob') } })
       const changes = cluster.calls.filter(({ method }) => ['pin', 'unpin', 'pinMany'].includes(method))
       for (const { options } of changes) expect(options).toMatchObject({ actor: 'bob' })
-      expect(changes.length > 0).toBe(!/\/(?:recover|has)$/u.test(endpoint.path))
+      expect(changes.length > 0).toBe(!/\/(?:recover|retry|has)$/u.test(endpoint.path))
     },
   )
 })

@@ -22,6 +22,7 @@ const ALWAYS = new Set([
   '/metrics',
   '/users',
   '/domains',
+  '/follows',
   '/invitations',
   '/users/me',
   '/token',

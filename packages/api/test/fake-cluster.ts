@@ -50,10 +50,10 @@ export class FakeCluster extends FakePinset implements Cluster {
   )
   readonly follows: Cluster['follows'] = {
     list: () => [],
-    add: async () => ({ revision: (this.revision += 1) }),
-    remove: async () => ({ revision: (this.revision += 1) }),
+    add: () => this.enter('addFollow', {}).then(() => ({ revision: (this.revision += 1) })),
+    remove: () => this.enter('rmFollow', {}).then(() => ({ revision: (this.revision += 1) })),
   }
-  readonly retry: Cluster['retry'] = async (cids) => cids
+  readonly retry: Cluster['retry'] = (cids) => this.enter('retry', {}).then(() => cids)
   readonly domains = fakeDomains(
     (method, details) => this.enter(method, details),
     () => (this.revision += 1),
