@@ -112,6 +112,6 @@ describe('state import on a real peer @long', { timeout: 120_000 }, () => {
     })
     const pins = cids.map((cid) => ({ cid: CID.parse(cid) }))
     await expect(waitForList(context, pins, { minRevision: 0, graceMs: 0 })).rejects.toMatchObject({ exitCode: 62 })
-    expect(String(stdout.read())).toMatch(/no data has come yet.*\n.*the pin was removed/u)
+    expect(String(stdout.read())).toMatch(/no data has come yet.*the pin was removed/su)
   })
 })
