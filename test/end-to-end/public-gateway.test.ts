@@ -170,11 +170,15 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
     for (const format of ['car', 'tar'])
       expect(await get(`/ipfs/${folder}?format=${format}`).then(({ body }) => body, String)).not.toContain('below a')
 
-    const notes = await add('notes', { 'a.json': JSON.stringify({ '/': secret }) }, '--public', '--cid-version', '1')
+    const notes = await add('notes', { 'a.json': JSON.stringify({ a: { '/': secret } }) }, '--public', '--cid-version', '1')
     const file = await childOf(notes, 'a.json')
     await isServed(`/ipfs/${file}`)
     await peer.must('pin', 'add', file, '--public')
-    await expectUnknown(withCodec(file, CODECS.dagJson))
+    const asLink = `/ipfs/${withCodec(file, CODECS.dagJson)}`
+    expect(await get(`${asLink}?format=raw`)).toMatchObject({ status: 200, body: JSON.stringify({ a: { '/': secret } }) })
+    expect((await get(`${asLink}/a`)).status).toBe(404)
+    expect(await get(`${asLink}?format=car`).then(({ body }) => body, String)).not.toContain('below a')
+    await expectUnknown(secret)
   })
 
   it('tells clients whether its node is a Kubo, so that the web page does not call its pins secret', async () => {

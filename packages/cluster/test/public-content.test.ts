@@ -1,4 +1,4 @@
-import { cidOf as cidOfBlock, codecOf } from '@pinset/dag'
+import { cidOf as cidOfBlock, codecOf, RAW } from '@pinset/dag'
 import type { ClusterStatus, IpfsContent } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { setImmediate as turn } from 'node:timers/promises'
@@ -136,6 +136,19 @@ describe('PublicContent with a Kubo', () => {
     consensus.put({ ...PRIVATE, cid: root })
     for (const cid of [middle, leaf]) expect(await isServed(cid)).toBe(false)
     await expect(running.getBlock(leaf)).rejects.toMatchObject(REFUSED)
+  })
+
+  it('serves a raw block under another codec, but follows none of its links', async () => {
+    const { consensus, content, store, isServed } = await startWithKubo()
+    const secret = store('secret')
+    const block = store([secret])
+    const pin = store([CID.createV1(RAW, block.multihash)])
+    consensus.put({ ...PUBLIC, cid: pin })
+    expect([await isServed(block), await isServed(secret)]).toEqual([true, false])
+    await expect((await content.open(block)).getBlock(secret)).rejects.toMatchObject(REFUSED)
+    expect(await content.parentOf(block, {})).toBeUndefined()
+    consensus.remove(pin)
+    expect(await isServed(block)).toBe(false)
   })
 
   it.each([{ maxPins: 0 }, { maxBlocks: 1 }, { maxLinks: 1 }])(

@@ -58,6 +58,19 @@ describe('a private node', () => {
     await expect(outsider.block(root)).resolves.toBeDefined()
   })
 
+  it('serves a raw block of a public pin under another codec, but not the blocks that it then links to', async () => {
+    const node = await nodes.start({ isPrivate: true })
+    const hidden = await node.add('private.')
+    const text = JSON.stringify([{ '/': hidden }])
+    const root = await node.add(`${text}end`, `cid-version=1&chunker=size-${text.length}`)
+    const asJson = CID.createV1(0x01_29, CID.parse(await node.add(text)).multihash).toString()
+    await setRoots(node, 'public', root, 'first')
+    const outsider = await nodes.start()
+    await outsider.connect(node)
+    await expect(outsider.block(asJson)).resolves.toBeDefined()
+    expect(await served(node, [hidden])).toEqual([false])
+  })
+
   it('sends no private blocks below a public block to an outsider that takes it for a member', async () => {
     const [node, outsider] = await Promise.all([nodes.start({ isPrivate: true }), nodes.start({ isPrivate: true })])
     const [root, hidden] = [await node.add('listing.private.', CHUNKS), await node.add('private.')]

@@ -4,6 +4,7 @@
  * The pinset of this peer decides. The IPFS node learns of changes later, so it only names the pins that contain a block. A refusal does not
  * read the block, and asks no other peer or node.
  */
+import { RAW } from '@pinset/dag'
 import {
   type AbortOptions,
   type ClusterStatus,
@@ -160,6 +161,9 @@ export class PublicContent implements Startable {
 
     const own = await this.#widest(bothVersionsOf(cid), { signal })
     const { grant = own, isSearching } = own?.mode === 'recursive' ? {} : await this.#pinAbove(cid, before, { signal })
+    // Under this codec, the bytes of a public raw block may be links to private blocks.
+    if (grant === undefined && cid.code !== RAW)
+      return { ...(await this.#grantOf(CID.createV1(RAW, cid.multihash), { signal, isSite: true })), mode: 'direct' }
     if (grant === undefined) throw isSearching ? stillSearching() : notPublic()
     // A direct pin is not cached, because a new recursive pin can widen it, and new pins do not clear the cache.
     if (grant.mode === 'recursive') cache.set(key, grant)
@@ -174,7 +178,7 @@ export class PublicContent implements Startable {
       return grant?.mode === 'recursive' ? grant : undefined
     }
     if (access !== undefined) return { grant: await among(await this.#limit(() => access.publicPins(cid, options))) }
-    const known = await among([...this.#blocks.pinsAbove(cid), ...(before ? [before.cid] : [])])
+    const known = await among([...this.#blocks.pinsAbove(cid), ...(before?.mode === 'recursive' ? [before.cid] : [])])
     if (known !== undefined) return { grant: known }
     await this.#blocks.refresh()
     return { isSearching: this.#blocks.isWalking, grant: await among(this.#blocks.pinsAbove(cid)) }
