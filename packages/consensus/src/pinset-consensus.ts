@@ -1,9 +1,12 @@
+import { batchDenyRules, type DenyRule, parseDenyRule } from '@pinset/dag'
 import type {
   AbortOptions,
   ClusterStatus,
   Committed,
   Consensus,
   ConsensusEvents,
+  DenyChange,
+  Denylist,
   Domain,
   DomainChange,
   FollowChange,
@@ -23,7 +26,9 @@ import type {
   UserChange,
   UserDirectory,
   UserOutcome,
+  Written,
 } from '@pinset/interface'
+import { InvalidRequestError, messageOf, NotFoundError, RefusedError } from '@pinset/interface'
 import { Replica, type ReplicaComponents, type ReplicaInit } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
 
@@ -32,11 +37,13 @@ import { type PinsetRequest, toLoggedRequest, toRemoval } from './codec/pin-code
 import { expiry } from './expiry.ts'
 import type { CommandOutcome } from './machine/apply-command.ts'
 import type { Allocate } from './machine/complete-pin.ts'
+import { readDenylist } from './machine/deny-table.ts'
 import { DOMAINS } from './machine/domain-table.ts'
 import { FOLLOWS } from './machine/follow-table.ts'
 import { type Admit, createPinsetMachine } from './machine/machine.ts'
 import { recordOfRow } from './machine/pin-row.ts'
 import { PINS } from './machine/pin-table.ts'
+import { REFUSALS } from './machine/refusals.ts'
 import { findSum, NO_TOTALS, TOTALS } from './machine/totals.ts'
 import { createUserDirectory, USERS } from './machine/user-table.ts'
 import { SnapshotView } from './snapshot-view.ts'
@@ -73,7 +80,13 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
     const machine = createPinsetMachine({ allocate, admit, onChange: (change) => changes.push(change) })
     super({ ...components, machine }, init)
     this.whileLeading(expiry(this, this.clocks, components))
+    let known: Denylist | undefined
+    const compareRules = (): void => {
+      if (known !== this.denylist()) this.emitter.emit('denylist:change', (known = this.denylist()))
+    }
+    this.events.on('snapshot:install', compareRules)
     this.events.on('entries:apply', ({ revision }) => {
+      compareRules()
       // Drop the changes of an entry that was rolled back.
       const applied = changes.splice(0).filter((change) => change.revision <= revision)
       for (const [at, change] of applied.entries())
@@ -130,6 +143,21 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
     return this.all(FOLLOWS)
   }
 
+  async logDenyChange({ rules: texts, remove = false }: DenyChange, options: AbortOptions = {}): Promise<Written> {
+    let written: Written | undefined
+    for (const rules of batchDenyRules(parseRules(texts))) {
+      const { outcome, revision } = await this.#write<UserOutcome>({ kind: 'deny', rules, remove }, options)
+      if (outcome.kind === 'done') written = { revision }
+      else if (!remove) throw new RefusedError(outcome.reason)
+    }
+    if (written === undefined) throw new NotFoundError(REFUSALS.unknownRules)
+    return written
+  }
+
+  denylist(): Denylist {
+    return readDenylist(this)
+  }
+
   async unapplied(): Promise<UnappliedEntries> {
     this.#unapplied ??= findUnapplied((visit) => this.visitUnapplied(visit))
     return await this.#unapplied.catch((err: unknown) => {
@@ -165,5 +193,14 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
     if (committed.outcome.revision === undefined) return committed as Committed<Outcome>
     const { revision, ...outcome } = committed.outcome
     return { outcome: outcome as Outcome, revision }
+  }
+}
+
+function parseRules(texts: readonly string[]): readonly DenyRule[] {
+  if (texts.length === 0) throw new InvalidRequestError('give at least one rule')
+  try {
+    return texts.map(parseDenyRule)
+  } catch (cause) {
+    throw new InvalidRequestError(messageOf(cause), { cause })
   }
 }

@@ -48,6 +48,7 @@ class Affected {
       case 'user':
         if (request.change.kind === 'rm-user') this.#change({ kind: 'user', name: request.change.name })
         return
+      case 'deny':
       case 'follow':
         return
       case 'domain': {

@@ -1,4 +1,5 @@
 /** An in-memory pinset with the methods of `Consensus` that other parts of a peer use. Changes are visible at once. */
+import { DenyRows } from '@pinset/dag'
 import {
   type ClusterStatus,
   type Committed,
@@ -251,6 +252,14 @@ export class FakeConsensus implements Consensus {
     return { outcome: { kind: 'refused', reason: 'this fake has no follows' }, revision: this.#revision }
   }
 
+  async logDenyChange(): Promise<never> {
+    throw new Error('this fake has no deny rules')
+  }
+
+  denylist(): DenyRows {
+    return NO_RULES
+  }
+
   follows(): ReadonlyMap<string, never> {
     return new Map<string, never>()
   }
@@ -323,3 +332,5 @@ export class FakeConsensus implements Consensus {
 function ownersOf(requests: readonly StoredRequest[]): readonly string[] {
   return [...new Set(requests.map(({ owner }) => owner))]
 }
+
+const NO_RULES = new DenyRows()

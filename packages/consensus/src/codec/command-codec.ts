@@ -7,7 +7,7 @@ import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 import * as z from 'zod'
 
-import { actor, idempotencyKey, parseIdempotencyKey } from './fields.ts'
+import { actor, idempotencyKey, optional, parseIdempotencyKey } from './fields.ts'
 import { encodePinsetRequest, type PinsetRequest, pinsetRequest, toLoggedRequest } from './pin-codec.ts'
 
 export const commandCodec = createCodec(
@@ -21,6 +21,7 @@ export const commandCodec = createCodec(
     actor,
     isNew: z.boolean(),
     isUpload: z.boolean(),
+    denied: optional(field.bytes({ max: PIN_MANY_LIMITS.maxPins })),
   }),
 )
 /** A request, who has asked for it, and under which conditions. log.proto describes the fields. */
@@ -63,6 +64,7 @@ export function listCids(request: PinsetRequest): readonly CID[] {
     case 'update-many':
       return request.updates.map(({ cid }) => cid)
     case 'user':
+    case 'deny':
     case 'domain':
     case 'follow':
       return []

@@ -79,6 +79,8 @@ const wholePin = options.extend({ cid, name, allocations, timestampMs: timeMs, b
 
 export const { encode: encodeRequest } = createCodec('pin', pb.Pin, rowRequest)
 
+const denyRule = z.object({ row: field.id(/^[\w-]{1,16}\/\d{1,4}$/), line: field.id(/^\S+(?: \S+)?$/) })
+
 const { maxPins } = PIN_MANY_LIMITS
 const pinList = z
   .object({
@@ -202,6 +204,7 @@ export const pinsetRequest = field.oneof({
   user: ['change', userChange],
   domain: ['change', domainChange],
   follow: ['change', followChange],
+  deny: z.object({ rules: field.list(denyRule, 2048), remove: z.boolean() }),
 })
 export const encodePinsetRequest = createCodec('request', pb.PinsetRequest, pinsetRequest).encode
 export type PinsetRequest = ValueOf<typeof pinsetRequest>

@@ -11,6 +11,7 @@ import { crc32 } from 'node:zlib'
 
 import { listCids, type PinsetCommand } from '../codec/command-codec.ts'
 import type { KeyedOutcome, OperationOutcome, PinsetRequest } from '../codec/pin-codec.ts'
+import { changeDenyRules } from './deny-table.ts'
 import { changeDomain } from './domain-table.ts'
 import { changeFollow } from './follow-table.ts'
 import { lookUpKey, passTime, rememberKey } from './idempotency-table.ts'
@@ -43,6 +44,7 @@ export function applyCommand(
   passTime(rows, timeMs)
   const known = idempotency && lookUpKey(rows, idempotency)
   if (known !== null) return known
+  if (request.kind === 'deny') return changeDenyRules(rows, request.rules, request.remove)
   if (request.kind === 'domain') return changeDomain(rows, request.change)
   if (request.kind === 'follow') return changeFollow(context, request.change)
   if (request.kind === 'user') return changeUsers(rows, request.change, timeMs)

@@ -7,6 +7,7 @@ import { commandCodec, listCids, type PinsetCommand } from '../codec/command-cod
 import { OPERATION_VERSION } from '../codec/limits.ts'
 import { applyCommand, type CommandOutcome, NAMES } from './apply-command.ts'
 import { type Allocate, completePins } from './complete-pin.ts'
+import { checkRoomForRules, DENY, readDenylist } from './deny-table.ts'
 import { DOMAINS } from './domain-table.ts'
 import { FOLLOWS } from './follow-table.ts'
 import { checkRoomForKey, EXPIRIES, EXPIRY_QUEUE, IDEMPOTENCY_KEYS } from './idempotency-table.ts'
@@ -34,7 +35,7 @@ export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMa
   const { onChange = () => {} } = options
   return {
     version: OPERATION_VERSION,
-    tables: [PINS, TOTALS, NAMES, OWNERS, USERS, DOMAINS, FOLLOWS, IDEMPOTENCY_KEYS, EXPIRIES, EXPIRY_QUEUE],
+    tables: [PINS, TOTALS, NAMES, OWNERS, USERS, DENY, DOMAINS, FOLLOWS, IDEMPOTENCY_KEYS, EXPIRIES, EXPIRY_QUEUE],
     ...commandCodec,
     keys: ({ request }) => listCids(request).map((cid) => [PINS, cid.bytes]),
     prepare: (command, context) => prepareCommand(command, context, options),
@@ -49,11 +50,15 @@ function prepareCommand(
 ): PinsetCommand | Promise<PinsetCommand> {
   const { request, idempotency } = command
   if (idempotency !== null) checkRoomForKey(context)
+  const denylist = readDenylist(context)
+  if (request.kind === 'deny' && !request.remove) checkRoomForRules(denylist, request.rules)
   if (request.kind !== 'pin' && request.kind !== 'pin-many') return command
   const given = request.kind === 'pin' ? [request.pin] : request.pins
   if (admit !== undefined) for (const pin of given) checkAdmitted(admit(pin), request.kind === 'pin' ? null : pin.cid)
+  const isAnyDenied = given.some(({ cid }) => denylist.denies(cid))
   return completePins(given, context, allocate, (pins) => ({
     ...command,
+    ...(isAnyDenied && { denied: Uint8Array.from(given, ({ cid }) => Number(denylist.denies(cid))) }),
     request: request.kind === 'pin' ? { kind: 'pin', pin: pins[0] ?? request.pin } : { kind: 'pin-many', pins },
   }))
 }

@@ -89,6 +89,7 @@ export class PinWriter {
     const { isNew, isUpload } = this.#command
     const row = this.get(given.cid)
     const replaced = isNew ? undefined : replacedBy(given, row)
+    if (replaced === undefined && isDenied(this.#command, given)) return refused(REFUSALS.denied)
     if (given.mode === 'direct' && replaced?.mode === 'recursive') return refused(REFUSALS.recursiveToDirect)
     const request = requestToStore(given, replaced?.createdMs ?? this.#creationTime(given, row), row, replaced)
     const before = row && recordOfRow(row)
@@ -178,6 +179,10 @@ export class PinWriter {
     if (actor !== '') change.actor = actor
     this.#onChange(change)
   }
+}
+
+function isDenied({ denied, request }: PinsetCommand, given: LoggedRequest): boolean {
+  return denied?.[request.kind === 'pin-many' ? request.pins.indexOf(given) : 0] === 1
 }
 
 function isSame(replaced: StoredRequest | undefined, request: StoredRequest): boolean {

@@ -5,6 +5,7 @@ import type { Domain, DomainChange } from '../domain.ts'
 import type { PinsetChange } from '../events.ts'
 import type { AbortOptions, PinManyOptions, ReadOptions } from '../options.ts'
 import type { PeerId } from '../peer.ts'
+import type { DenyChange, Denylist } from '../pins/denylist.ts'
 import type { FollowChange, StoredFollow } from '../pins/follow.ts'
 import type {
   IndexedRequest,
@@ -125,6 +126,8 @@ export interface PinsetView extends AsyncDisposable {
 export interface ConsensusEvents extends ReplicaEvents {
   /** Every change of one batch of log entries, in order. Listeners may miss events, so they also have to compare with the pinset. */
   'pin:apply': { readonly revision: number; readonly changes: readonly PinsetChange[] }
+  /** The deny rules may have changed, also by a snapshot. A long list causes about a thousand events. */
+  'denylist:change': Denylist
 }
 
 /** The replicated pinset. Every method works on every peer. Followers forward writes to the leader. */
@@ -191,6 +194,16 @@ export interface Consensus extends Replication {
   logFollowChange(change: FollowChange, options?: AbortOptions): Promise<Committed<UserOutcome>>
   /** The follows in the applied state, by name, with their tokens. Reads only memory. A change replaces the map. */
   follows(): ReadonlyMap<string, StoredFollow>
+  /**
+   * Adds or removes deny rules. Many rules need several operations, so repeat the call after an error. Throws the errors of `logPin` too.
+   *
+   * @throws {InvalidRequestError} when a rule is malformed. Nothing has changed.
+   * @throws {NotFoundError} when none of the rules to remove exists.
+   * @throws {RefusedError} when there are too many rules.
+   */
+  logDenyChange(change: DenyChange, options?: AbortOptions): Promise<{ readonly revision: number }>
+  /** The deny rules in the applied state. A change replaces the object. */
+  denylist(): Denylist
   /** The changes that this peer may have lost from its state in a crash. Needs no quorum. Only the first call reads the log. */
   unapplied(): Promise<UnappliedEntries>
   /** Reads the pins of these CIDs at one revision, as new as the options require. @throws the same errors as `state`. */

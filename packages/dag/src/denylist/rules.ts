@@ -1,0 +1,91 @@
+/**
+ * Turns the rules of IPIP-383 into the lines that peers store. Equal rules have the same id, and all rules about one subject are in the same row.
+ *
+ * @see https://specs.ipfs.tech/compact-denylist-format/
+ */
+import { base58btc } from 'multiformats/bases/base58'
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+import { crc32 } from 'node:zlib'
+
+import { checkHash, IDENTITY, RAW } from '../hashes.ts'
+
+export interface DenyRule {
+  /** `KIND/NUMBER`. The kind is `plain`, `hex`, or `CODE-LENGTH` of a multihash. */
+  readonly row: string
+  /** `ID TEXT`, or only one of them if they are equal. The id of a plain rule is `SUBJECT=PATH` or `SUBJECT*PREFIX`. */
+  readonly line: string
+}
+
+const ROWS_PER_KIND = 4096
+const MAX_RULE_BYTES = 2048
+/** A batch fits into a command of the log, and into the body of a request. */
+const MAX_BATCH_BYTES = 24_000
+const LIBP2P_KEY = 0x72
+
+/** @param text - without hints. @throws {Error} when it is no rule. */
+export function parseDenyRule(text: string): DenyRule {
+  try {
+    if (Buffer.byteLength(text) > MAX_RULE_BYTES) throw new Error(`it has more than ${MAX_RULE_BYTES} bytes`)
+    if (/[\s\p{Cc}]/u.test(text)) throw new Error('write its path as in a URL, such as %20 for a space')
+    const [, hash] = /^!?\/\/(\w+)$/u.exec(text) ?? []
+    const { row, id } = hash === undefined ? parsePath(text) : parseHash(hash)
+    return { row, line: id === text ? id : `${id} ${text}` }
+  } catch (cause) {
+    throw new Error(`${JSON.stringify(text.slice(0, 120))} is not a rule: ${(cause as Error).message}`, { cause })
+  }
+}
+
+export function splitDenyLine(line: string): { id: string; text: string; isException: boolean } {
+  const [id = '', text = id] = line.split(' ')
+  return { id, text, isException: text.startsWith('!') }
+}
+
+/** Sorts the rules by row, so that a long list writes each row about once. The rules about one subject keep their order. */
+export function* batchDenyRules(rules: readonly DenyRule[]): Generator<readonly DenyRule[]> {
+  const batch: DenyRule[] = []
+  let bytes = 0
+  for (const rule of [...Map.groupBy(rules, ({ row }) => row).values()].flat()) {
+    const size = Buffer.byteLength(rule.row + rule.line)
+    if (bytes + size > MAX_BATCH_BYTES) yield batch.splice(0)
+    bytes = batch.push(rule) === 1 ? size : bytes + size
+  }
+  if (batch.length > 0) yield batch
+}
+
+export function rowKey(kind: string, subject: string): string {
+  return `${kind}/${crc32(subject) % ROWS_PER_KIND}`
+}
+
+/** All CIDs with one multihash have the same subject. */
+export function toSubject(namespace: string, root: CID | string): string {
+  return `${namespace}:${typeof root === 'string' ? root : Buffer.from(root.multihash.bytes).toString('base64url')}:`
+}
+
+/** A domain in lower case, or the CID of a key. */
+export function parseName(name: string): CID | string {
+  try {
+    return /^[1Q]/u.test(name) ? CID.createV1(LIBP2P_KEY, Digest.decode(base58btc.baseDecode(name))) : CID.parse(name)
+  } catch {
+    return name.toLowerCase().replace(/\.$/u, '')
+  }
+}
+
+function parsePath(text: string): { row: string; id: string } {
+  const [, namespace, root = '', rest = '', star] = /^!?\/(ip[fn]s)\/([\w.-]+)(?:\/(.*?)(\*)?)?$/u.exec(text) ?? []
+  if (namespace === undefined) throw new Error('write /ipfs/CID, /ipfs/CID/PATH, /ipns/NAME or //HASH')
+  const name = namespace === 'ipfs' ? CID.parse(root) : parseName(root)
+  if (typeof name === 'string' && !name.includes('.')) throw new Error('the name is neither a key nor a domain')
+  const subject = toSubject(namespace, name)
+  const path = decodeURIComponent(rest).split('/').filter(Boolean).join('/')
+  return { row: rowKey('plain', subject), id: `${subject}${star ?? '='}${encodeURIComponent(path)}` }
+}
+
+function parseHash(hash: string): { row: string; id: string } {
+  const hex = `//${hash.toLowerCase()}`
+  if (/^[\da-f]{64}$/iu.test(hash)) return { row: rowKey('hex', hex), id: hex }
+  const multihash = Digest.decode(base58btc.baseDecode(hash))
+  if (multihash.code === IDENTITY) throw new Error('it has no hash function; use sha2-256')
+  checkHash(CID.createV1(RAW, multihash))
+  return { row: rowKey(`${multihash.code}-${multihash.size}`, `//${hash}`), id: `//${hash}` }
+}

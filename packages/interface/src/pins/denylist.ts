@@ -1,0 +1,20 @@
+import type { CID } from 'multiformats/cid'
+
+/** The deny rules at one revision. All methods read only memory, and compute nothing if there are no rules. */
+export interface Denylist {
+  /** The rules as peers store them. Empty: there are none. */
+  readonly rows: ReadonlyMap<string, string>
+  /** Whether a rule denies this block, or this path below it. */
+  denies(cid: CID, names?: readonly string[]): boolean
+  /** Whether a rule denies this IPNS key or domain, or this path below it. */
+  deniesName(name: string, names?: readonly string[]): boolean
+  /** In the format of IPIP-383. Only the rules about one CID or name keep their order. */
+  rules(): Iterable<string>
+}
+
+/** Adds or removes deny rules. A new rule replaces an equal rule or its exception. */
+export interface DenyChange {
+  /** In the format of IPIP-383, without hints. */
+  readonly rules: readonly string[]
+  readonly remove?: boolean | undefined
+}
