@@ -2,7 +2,7 @@
 import { type ChildProcess, type ChildProcessWithoutNullStreams, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -121,6 +121,14 @@ export class TestKubo implements AsyncDisposable {
     await this.stop()
     await rm(this.#directory, { recursive: true })
     await this.#createRepository()
+    await this.resume()
+  }
+
+  /** Restarts the daemon with this deny list. It reads the list in the background. */
+  async deny(list: string): Promise<void> {
+    await this.stop()
+    await mkdir(join(this.#directory, 'denylists'), { recursive: true })
+    await writeFile(join(this.#directory, 'denylists', 'test.deny'), list)
     await this.resume()
   }
 

@@ -44,8 +44,8 @@ export const privacyMutants: readonly Mutant[] = [
   {
     id: 'content-privacy-direct-pin-publishes-its-links',
     file: `${node}/access.ts`,
-    find: 'WHERE kind = ? AND isRecursive LIMIT 1',
-    replace: 'WHERE kind = ? LIMIT 1',
+    find: 'WHERE kind = ? AND isRecursive AND',
+    replace: 'WHERE kind = ? AND',
     harm: 'A public pin of one block publishes all private blocks below it.',
     test: access,
   },

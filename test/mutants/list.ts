@@ -2,6 +2,7 @@
 import { consensusDriverMutants } from './consensus-driver.ts'
 import { consensusMembershipMutants } from './consensus-membership.ts'
 import { consensusMutants } from './consensus.ts'
+import { denialMutants } from './content-denial.ts'
 import { followMutants } from './content-follows.ts'
 import { garbageMutants } from './content-garbage.ts'
 import { originMutants } from './content-origins.ts'
@@ -39,5 +40,6 @@ export const mutants: readonly Mutant[] = [
   ...garbageMutants,
   ...privacyMutants,
   ...originMutants,
+  ...denialMutants,
   ...followMutants,
 ]

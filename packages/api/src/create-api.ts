@@ -6,6 +6,7 @@ import { endpointsOf, type ApiDefinition } from './endpoint.ts'
 import { rewriteSiteUrl } from './gateway/addresses.ts'
 import { CLUSTER_HANDLERS } from './rest/cluster.ts'
 import { CONTENT_HANDLERS } from './rest/content.ts'
+import { DENYLIST_HANDLERS } from './rest/denylist.ts'
 import { DOMAIN_HANDLERS } from './rest/domains.ts'
 import { FOLLOW_HANDLERS } from './rest/follows.ts'
 import { HEALTH_HANDLERS } from './rest/health.ts'
@@ -25,6 +26,7 @@ const REST_API: ApiDefinition = {
     ...REQUEST_HANDLERS,
     ...DOMAIN_HANDLERS,
     ...FOLLOW_HANDLERS,
+    ...DENYLIST_HANDLERS,
     ...STATUS_HANDLERS,
     ...USAGE_HANDLERS,
     ...CONTENT_HANDLERS,

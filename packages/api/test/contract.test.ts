@@ -21,6 +21,7 @@ const ALWAYS = new Set([
   '/openapi.json',
   '/metrics',
   '/users',
+  '/denylist',
   '/domains',
   '/follows',
   '/invitations',

@@ -3,6 +3,7 @@
  *
  * To simulate errors, a test sets `failures` (thrown by the named method) or `outcome` (returned by the next write).
  */
+import { DenyRows } from '@pinset/dag'
 import {
   type Alert,
   type Cluster,
@@ -53,6 +54,9 @@ export class FakeCluster extends FakePinset implements Cluster {
     add: () => this.enter('addFollow', {}).then(() => ({ revision: (this.revision += 1) })),
     remove: () => this.enter('rmFollow', {}).then(() => ({ revision: (this.revision += 1) })),
   }
+  readonly denylist: Cluster['denylist'] = () => new DenyRows()
+  readonly changeDenyRules: Cluster['changeDenyRules'] = () =>
+    this.enter('changeDenyRules', {}).then(() => ({ revision: (this.revision += 1) }))
   readonly retry: Cluster['retry'] = (cids) => this.enter('retry', {}).then(() => cids)
   readonly domains = fakeDomains(
     (method, details) => this.enter(method, details),

@@ -8,6 +8,7 @@ import { ADD } from './commands/add.ts'
 import { CLUSTER } from './commands/cluster.ts'
 import { COMPLETION, createCompleteCommand } from './commands/completion.ts'
 import { CONFIG } from './commands/config.ts'
+import { DENY } from './commands/deny.ts'
 import { DU } from './commands/du.ts'
 import { FOLLOW_SOURCE, UNFOLLOW } from './commands/follow.ts'
 import { INIT } from './commands/init.ts'
@@ -67,7 +68,7 @@ const RARE = {
   },
   'machines:': { peers: PEERS, invitations: INVITATIONS, id: ID, leave: LEAVE, version: VERSION },
   'operation:': { watch: WATCH, verify: VERIFY, retry: RETRY, rebalance: REBALANCE, state: STATE, ipfs: IPFS },
-  'system:': { config: CONFIG, service: SERVICE, completion: COMPLETION, lead: LEAD },
+  'system:': { config: CONFIG, deny: DENY, service: SERVICE, completion: COMPLETION, lead: LEAD },
 }
 
 /** `onUsageError` gets the messages of commander about a wrong command line. */

@@ -175,6 +175,8 @@ function requestCalls(http: Http): RequestCalls {
     rmRequest: (id, options) => http.call(REST.rmRequest, { ...options, id }).then(asRequest),
     prune: (name, options) => createOperation(http.lines(REST.prune, { ...options, name })),
     rollback: (name, options) => http.call(REST.rollback, { ...options, name }).then(asRequest),
+    denyRules: (options) => http.lines(REST.denyRules, options),
+    changeDenyRules: (change, options) => http.write(REST.changeDenyRules, { ...options }, change),
     follows: (options) => http.lines(REST.follows, options),
     addFollow: (follow, options) => http.write(REST.addFollow, { ...options }, follow),
     rmFollow: (name, options) => http.write(REST.rmFollow, { ...options, name }),

@@ -15,6 +15,7 @@ export { ApiError, ApiUnreachableError, type FailureFields } from './errors.ts'
 export {
   CommitOutcomeUnknownError,
   CorruptError,
+  DeniedError,
   DataLossError,
   IncompleteDagError,
   InvalidRequestError,

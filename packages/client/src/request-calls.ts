@@ -1,6 +1,7 @@
 /** The methods of the client for pin requests, names, versions, domains and follows. */
 import type {
   AbortOptions,
+  DenyChange,
   DomainResult,
   DomainStatus,
   FollowStatus,
@@ -145,4 +146,8 @@ export interface RequestCalls {
   addFollow(follow: NewFollow, options?: AbortOptions): Promise<Written>
   /** Ends a follow. Its pins stay. A write; needs the scope `admin`. @throws {NotFoundError} */
   rmFollow(name: string, options?: AbortOptions): Promise<Written>
+  /** Lists the deny rules. Needs the scope `admin`. */
+  denyRules(options?: AbortOptions): AsyncIterable<{ readonly rule: string }>
+  /** Adds or removes up to 64 KiB of deny rules. A write; needs the scope `admin`. @throws {NotFoundError} when none of the rules to remove exists. */
+  changeDenyRules(change: DenyChange, options?: AbortOptions): Promise<Written>
 }

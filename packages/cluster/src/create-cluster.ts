@@ -61,6 +61,8 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
     domains: clusterDomains({ consensus, pin, served }),
     invitations,
     users,
+    denylist: () => consensus.denylist(),
+    changeDenyRules: (change, options) => consensus.logDenyChange(change, options),
     version: () => init.version,
     alerts: () => alerts.list(),
     traffic: () => dialer.traffic(),

@@ -25,6 +25,7 @@ function start(maxChanges?: number, consensus = new FakeConsensus()) {
     provenance: async () => [],
     listBlocks: async () => ({ checksums: [], position: '', isComplete: false }),
     publicPins: async () => [],
+    setDenyRows: async () => {},
     undecided: waitForAbort,
     async setRoots(changes, part) {
       await turn()

@@ -29,6 +29,9 @@ export class UnauthorizedError extends errorClass('UnauthorizedError', 'ERR_UNAU
 /** The pin or peer does not exist. */
 export class NotFoundError extends errorClass('NotFoundError', 'ERR_NOT_FOUND') {}
 
+/** A deny rule blocks the content. */
+export class DeniedError extends errorClass('DeniedError', 'ERR_DENIED') {}
+
 /** An offline read needs a block that the IPFS node of this peer does not store. */
 export class NotStoredError extends errorClass('NotStoredError', 'ERR_NOT_STORED') {}
 

@@ -2,10 +2,12 @@
  * Decides which nodes get a block, and which nodes may learn that this node wants it.
  *
  * Members get everything. Outsiders get only the blocks of public pins. The peer names the members and the public
- * pins after each start of the node. Until then, there are none.
+ * pins after each start of the node. Until then, there are none. Nothing is public through a denied block.
  */
+import { DenyRows } from '@pinset/dag'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
+import * as Digest from 'multiformats/hashes/digest'
 import type { SQLInputValue } from 'node:sqlite'
 import { raceSignal } from 'race-signal'
 
@@ -26,6 +28,7 @@ const MAX_REMEMBERED = 10_000
 const MAX_UNDECIDED = 128
 /** The peer needs only one pin that is still public. */
 const MAX_PUBLIC_PINS = 4
+const NOT_DENIED = 'NOT (SELECT isDenied(multihash, codec) FROM blocks AS block WHERE block.id = above.id)'
 const INSERT_ROOT = 'INSERT INTO roots (id, cid, multihash, codec, kind, isRecursive) VALUES (?, ?, ?, ?, ?, ?)'
 
 export interface AccessInit {
@@ -44,11 +47,14 @@ export class Access {
   /** False until the rows of the last process are deleted. A pin may have become private since then. */
   #isCurrent = false
   readonly #undecided = new Set<string>()
+  readonly #denyRows = new Map<string, string>()
+  #denylist = new DenyRows(this.#denyRows)
   #onUndecided = (): void => {}
 
   constructor(store: Pick<BlockStore, 'db'>, init: AccessInit) {
     this.#store = store
     this.#init = init
+    store.db.define('isDenied', (hash, codec) => this.#denylist.denies(CID.createV1(codec, Digest.decode(hash))))
   }
 
   isMember(node: string): boolean {
@@ -64,7 +70,7 @@ export class Access {
 
   /** Whether a public pin contains the block. Reads only the index rows above this block. */
   isPublic(cid: CID): boolean {
-    return !this.#init.isPrivate || this.#isIn(cid, 'public')
+    return !this.#init.isPrivate || (!this.#isDenied(cid) && this.#isIn(cid, 'public', this.#allowed))
   }
 
   /**
@@ -72,13 +78,14 @@ export class Access {
    *
    * The codec must match, because the same bytes may have links to private blocks under another codec. The codec `raw` has no links.
    */
-  publicPins({ multihash, code }: CID): readonly CID[] {
-    if (!this.#isCurrent) return []
+  publicPins(block: CID): readonly CID[] {
+    const { multihash, code } = block
+    if (!this.#isCurrent || this.#isDenied(block)) return []
     const sql = `WITH RECURSIVE above (id) AS (
         SELECT id FROM blocks WHERE multihash = ? AND ? IN (codec, ${raw.code})
-        UNION SELECT parent FROM links JOIN above ON child = id)
+        UNION SELECT parent FROM links JOIN above ON child = id WHERE ${this.#allowed})
       SELECT cid FROM above CROSS JOIN blocks USING (id) CROSS JOIN roots USING (multihash, codec)
-      WHERE kind = 'public' AND isRecursive LIMIT ${MAX_PUBLIC_PINS}`
+      WHERE kind = 'public' AND isRecursive AND ${this.#allowed} LIMIT ${MAX_PUBLIC_PINS}`
     return this.#store.db.all<{ cid: Uint8Array }>(sql, multihash.bytes, code).map(({ cid }) => CID.decode(cid))
   }
 
@@ -101,7 +108,7 @@ export class Access {
     const { bytes } = cid.multihash
     // Most CIDs of an import are new to the node. One query shows this.
     const any = 'SELECT 1 FROM blocks WHERE multihash = ? UNION ALL SELECT 1 FROM roots WHERE multihash = ?'
-    if (db.get(any, bytes, bytes) === undefined || this.isPublic(cid)) return 'unknown'
+    if (db.get(any, bytes, bytes) === undefined || !this.#init.isPrivate || this.#isIn(cid, 'public')) return 'unknown'
     if (db.get(`SELECT 1 FROM roots WHERE multihash = ? AND kind = 'unpinned'`, bytes) !== undefined) return 'private'
     if (this.#isIn(cid, 'foreign')) return 'foreign'
     return db.get('SELECT 1 FROM blocks WHERE multihash = ?', bytes) === undefined ? 'unknown' : 'private'
@@ -113,6 +120,7 @@ export class Access {
     // If the disk refuses the change, nothing is public.
     const isCurrent = this.#isCurrent || isFirst
     this.#isCurrent = false
+    if (isFirst) this.#denyRows.clear()
     db.transaction(() => {
       if (isFirst) this.#forgetPublic()
       for (const change of changes) this.#change(change)
@@ -122,6 +130,15 @@ export class Access {
     })
     this.#isCurrent = isCurrent
     if (changes.some(({ state }) => state === 'public' || state === 'foreign')) this.#init.onChange()
+  }
+
+  changeDenyRows(rows: readonly (readonly [string, string])[]): void {
+    for (const [key, text] of rows) {
+      if (text === '') this.#denyRows.delete(key)
+      else this.#denyRows.set(key, text)
+    }
+    this.#denylist = new DenyRows(this.#denyRows)
+    this.#init.onChange()
   }
 
   /** Somebody reads a block that no member sends. Only the peer can find out whether it is private. */
@@ -162,15 +179,26 @@ export class Access {
     for (const row of remembered) db.run(INSERT_ROOT, db.nextId(), ...Object.values(row))
   }
 
+  /** An old double hash depends on the codec, so the stored codecs count, and not the codec of the request. */
+  #isDenied({ multihash }: CID): boolean {
+    const sql = 'SELECT 1 FROM blocks WHERE multihash = ? AND isDenied(multihash, codec)'
+    return this.#denyRows.size > 0 && this.#store.db.get(sql, multihash.bytes) !== undefined
+  }
+
+  /** The SQL condition for the blocks through which other blocks may be public. */
+  get #allowed(): string {
+    return this.#denyRows.size > 0 ? NOT_DENIED : 'TRUE'
+  }
+
   /** Whether the block is a root of this kind, or below one. */
-  #isIn({ multihash: { bytes } }: CID, kind: Kind): boolean {
+  #isIn({ multihash: { bytes } }: CID, kind: Kind, allowed = 'TRUE'): boolean {
     if (!this.#isCurrent) return false
     const { db } = this.#store
     const above = `WITH RECURSIVE above (id) AS (
         SELECT parent FROM blocks JOIN links ON child = id WHERE multihash = ?
-        UNION SELECT parent FROM links JOIN above ON child = id)
+        UNION SELECT parent FROM links JOIN above ON child = id WHERE ${allowed})
       SELECT 1 FROM above CROSS JOIN blocks USING (id) CROSS JOIN roots USING (multihash, codec)
-      WHERE kind = ? AND isRecursive LIMIT 1`
+      WHERE kind = ? AND isRecursive AND ${allowed} LIMIT 1`
     const self = 'SELECT 1 FROM roots WHERE multihash = ? AND kind = ?'
     return db.get(self, bytes, kind) !== undefined || db.get(above, bytes, kind) !== undefined
   }

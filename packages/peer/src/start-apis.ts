@@ -92,7 +92,8 @@ async function startGateway(options: StartOptions): Promise<string> {
   const { host, port: wanted } = apiAddress(address)
   const onResponse: ApiComponents['onResponse'] = (request) => peer.counters.responded('gateway', request)
   const components = { content: peer.publicContent, domains: peer.cluster.domains, logger, onResponse }
-  const create = (port: number): Api => createGateway(components, { host, port, hosts })
+  const create = (port: number): Api =>
+    createGateway({ ...components, denylist: () => peer.cluster.denylist() }, { host, port, hosts })
   const url = await listenOn(options, 'gateway', wanted, create).catch(async (error: unknown) => {
     // Nobody has asked for the default port, so it must not stop a second peer on this machine.
     if (!(error instanceof ApiListenError) || address !== DEFAULT_GATEWAY) throw error

@@ -43,6 +43,8 @@ export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User
     domains: ownDomains(owned),
     visibility: (cid, options) => ownVisibility(owned, cid, options),
     newSecret: needsAdmin,
+    denylist: () => cluster.denylist(),
+    changeDenyRules: needsAdmin,
     version: () => cluster.version(),
     alerts: () => cluster.alerts().filter(({ kind }) => kind !== 'follow'),
     traffic: () => cluster.traffic(),

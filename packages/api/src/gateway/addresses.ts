@@ -22,6 +22,8 @@ export interface Target extends Pick<ContentPath, 'cid' | 'names'> {
   readonly url: string
   /** `site`: a published domain, whose CID changes. `signed`: a link that opens only this path, and not the folders above it. */
   readonly origin: 'path' | 'subdomain' | 'site' | 'signed'
+  /** The domain or IPNS name that has led to the CID. */
+  readonly name?: string
 }
 
 type RequestHead = Pick<IncomingMessage, 'url' | 'headers'>

@@ -20,7 +20,7 @@ export interface CarRequest {
   readonly accept: string
 }
 
-export interface CarResponse {
+export interface CarResponse extends Pick<CarSelection, 'target'> {
   readonly headers: { readonly 'content-type': string; readonly 'accept-ranges': string; readonly etag: string }
   /** The parameters that the header `Accept` has chosen, as options of a query, such as `car-dups=y`. */
   readonly accepted: [name: string, value: string][]
@@ -49,6 +49,7 @@ export async function carResponse(request: CarRequest, getBlock: GetBlock): Prom
       etag: `W/"${root.toString()}.car.${variant}"`,
     },
     accepted,
+    target: selection.target,
     chunks: writeCar(getBlock, selection),
   }
 }

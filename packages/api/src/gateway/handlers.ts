@@ -6,11 +6,9 @@ import { isSite, searchOf, siteAddressOf } from './addresses.ts'
 import { contentPathFrom } from './content-path.ts'
 import { formatOf } from './formats.ts'
 import { redirect } from './responses.ts'
-import { serve } from './serve.ts'
+import { type Policy, serve } from './serve.ts'
 
 type GatewayCall = Omit<Call, 'params' | 'query'>
-
-const PRIVATE = { isPublic: false }
 
 export async function file(call: GatewayCall): Promise<ApiResponse<never>> {
   const { cluster, headers, raw } = call
@@ -18,7 +16,12 @@ export async function file(call: GatewayCall): Promise<ApiResponse<never>> {
   const site = siteAddressOf(headers, path)
   if (site !== undefined && formatOf(new URLSearchParams(searchOf(raw.url)), headers.accept) === undefined)
     return redirect(301, `${site}${searchOf(raw.url)}`)
-  return await serve(call, { ...path, origin: isSite(headers.host) ? 'subdomain' : 'path' }, cluster.content, PRIVATE)
+  return await serve(
+    call,
+    { ...path, origin: isSite(headers.host) ? 'subdomain' : 'path' },
+    cluster.content,
+    policy(call),
+  )
 }
 
 /** Always in a sandbox, because the address of a site has no signature. */
@@ -27,7 +30,11 @@ export async function signedFile(call: GatewayCall): Promise<ApiResponse<never>>
   const { cluster, scope, onlyOwner: owner, signal } = call
   if (owner !== undefined && (scope === 'add' || !(await isReadable({ cluster, owner }, path.cid, { signal }))))
     throw new ForbiddenError('the user who made this link has removed the pin, or may not read it; ask for a new link')
-  const response = await serve(call, { ...path, origin: 'signed' }, cluster.content, PRIVATE)
+  const response = await serve(call, { ...path, origin: 'signed' }, cluster.content, policy(call))
   // Browsers must not tell the address to other servers.
   return { ...response, headers: { ...response.headers, 'referrer-policy': 'no-referrer' } }
+}
+
+function policy({ cluster }: GatewayCall): Policy {
+  return { isPublic: false, denylist: () => cluster.denylist() }
 }

@@ -1,4 +1,3 @@
-/** The web pages that the gateway writes itself. All their links are relative, so they also work in signed links and behind a proxy with a sub-path. */
 import { CODECS, type GetBlock } from '@pinset/dag'
 import type { IpfsLink } from '@pinset/interface'
 import { bytesText, countText, numberText } from '@pinset/model'
@@ -8,6 +7,8 @@ import { STATUS_CODES } from 'node:http'
 
 import type { ResponseHeaders } from '../endpoint.ts'
 import type { Target } from './addresses.ts'
+/** The web pages that the gateway writes itself. All their links are relative, so they also work in signed links and behind a proxy with a sub-path. */
+import { skipDenied } from './denial.ts'
 
 /** Increase this number when a page changes. Browsers keep pages with the same version. */
 export const PAGE_VERSION = 3
@@ -53,7 +54,9 @@ export async function* directoryPage(
     const shown = links.slice(Math.max(0, first - seen), Math.max(0, end - seen))
     seen += links.length
     if (seen > first) {
-      const rows = await Promise.all(shown.map(async (link) => entryRow(link, await describe(link))))
+      const rows = await Promise.all(
+        shown.map((link) => describe(link).then((each) => entryRow(link, each), skipDenied)),
+      )
       yield Buffer.from(html + rows.join(''))
       html = ''
     }

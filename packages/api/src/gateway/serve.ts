@@ -7,7 +7,14 @@
  * @see https://specs.ipfs.tech/http-gateways/path-gateway/
  */
 import { DAG_PB, DagLimitError, type GetBlock, RAW } from '@pinset/dag'
-import { type DagReader, InvalidRequestError, type IpfsContent, NotFoundError, NotStoredError } from '@pinset/interface'
+import {
+  type DagReader,
+  type Denylist,
+  InvalidRequestError,
+  type IpfsContent,
+  NotFoundError,
+  NotStoredError,
+} from '@pinset/interface'
 import {
   type DirectoryNode,
   type FileNode,
@@ -26,6 +33,7 @@ import type { ApiResponse, ResponseHeaders } from '../endpoint.ts'
 import { belowRoot, searchOf, type Target } from './addresses.ts'
 import { carResponse } from './car.ts'
 import { SAMPLE_BYTES, typeOfContent, typeOfName } from './content-type.ts'
+import { checkPath, withoutDenied } from './denial.ts'
 import { noSuchName } from './entries.ts'
 import { CODEC_FORMATS, type Format, FORMAT_TYPES, formatOf } from './formats.ts'
 import { withLoadLimit } from './load-limit.ts'
@@ -54,6 +62,8 @@ export interface Policy {
   readonly isPublic: boolean
   /** With a larger heap, expensive requests get the status 503. @default half of the limit of Node.js, at most 1 GiB */
   readonly maxHeapBytes?: number | undefined
+  /** Gives the present rules. @default no rules */
+  readonly denylist?: (() => Denylist) | undefined
 }
 
 /** One request, with everything that its response depends on. */
@@ -84,7 +94,7 @@ export async function serve(
   { raw, signal }: { readonly raw: IncomingMessage; readonly signal: AbortSignal },
   target: Target,
   content: Pick<IpfsContent, 'open'>,
-  { isPublic, maxHeapBytes }: Policy,
+  { isPublic, maxHeapBytes, denylist }: Policy,
 ): Promise<ApiResponse<never>> {
   const isSite = target.origin === 'site'
   const offline = !isSite && /\bonly-if-cached\b/iu.test(raw.headers['cache-control'] ?? '')
@@ -93,11 +103,12 @@ export async function serve(
   // The scope of such a service worker would be the content of all CIDs.
   if (raw.headers['service-worker'] === 'script' && !hasOwnOrigin(target) && target.names.length === 0)
     throw new InvalidRequestError('a service worker must be in a folder; add the folder that contains it')
+  checkPath(denylist?.(), target)
   let reader: DagReader | undefined
   try {
     reader = await content.open(target.cid, { offline, signal })
-    const getBlock = withLoadLimit(reader.getBlock, maxHeapBytes)
-    const response = await respond({ raw, target, getBlock, query, format, isPublic })
+    const getBlock = withLoadLimit(withoutDenied(reader.getBlock, denylist), maxHeapBytes)
+    const response = await respond({ raw, target, getBlock, query, format, isPublic, denylist })
     if (response.kind !== 'bytes') return response
     const chunks = closing(reader, response.chunks)
     reader = undefined
@@ -145,11 +156,12 @@ async function missing(exchange: Exchange, name: string): Promise<ApiResponse<ne
   if (outcome?.kind === 'redirect') return redirect(outcome.status, outcome.location)
   if (outcome?.kind === 'page') {
     const { names, status } = outcome
+    checkPath(exchange.denylist?.(), target, names)
     const { kind, cid, cids } = await walkPath(getBlock, target.cid, names)
     const found = { cid, cids: status === 200 ? cids : [], name: names.at(-1) ?? '', status }
     const node = kind === 'block' ? await readNode(getBlock, cid) : undefined
     if (node?.kind === 'file') return await file(exchange, found, node)
-    const index = node?.kind === 'directory' ? await indexOf(getBlock, cid) : undefined
+    const index = node?.kind === 'directory' ? await indexOf(exchange, cid, names) : undefined
     if (index !== undefined) return await file(exchange, { ...found, name: 'index.html' }, index)
   }
   const error = noSuchName(name)
@@ -186,7 +198,7 @@ async function entry(exchange: Exchange, found: Found): Promise<ApiResponse<neve
 async function directory(exchange: Exchange, found: Found, node: DirectoryNode): Promise<ApiResponse<never>> {
   const { raw, target, getBlock } = exchange
   if (!target.url.endsWith('/')) return addSlash(exchange)
-  const index = await indexOf(getBlock, found.cid)
+  const index = await indexOf(exchange, found.cid, target.names)
   // The option `filename` names the folder, and not its page.
   if (index !== undefined)
     return await file({ ...exchange, query: new URLSearchParams() }, { ...found, name: 'index.html' }, index)
@@ -195,8 +207,10 @@ async function directory(exchange: Exchange, found: Found, node: DirectoryNode):
   return notModified(raw.headers, headers) ?? { kind: 'bytes', headers, chunks }
 }
 
-async function indexOf(getBlock: GetBlock, directoryCid: CID): Promise<FileNode | undefined> {
+async function indexOf(exchange: Exchange, directoryCid: CID, names: readonly string[]): Promise<FileNode | undefined> {
+  const { getBlock, target, denylist } = exchange
   const { kind, cid } = await walkPath(getBlock, directoryCid, ['index.html'])
+  if (kind === 'block') checkPath(denylist?.(), target, [...names, 'index.html'])
   const node = kind === 'block' ? await readNode(getBlock, cid) : undefined
   return node?.kind === 'file' ? node : undefined
 }
@@ -254,6 +268,7 @@ async function tar(exchange: Exchange, found: Found): Promise<ApiResponse<never>
 async function car(exchange: Exchange, { cid, names }: Pick<Target, 'cid' | 'names'>): Promise<ApiResponse<never>> {
   const { raw, target, getBlock, query } = exchange
   const archive = await carResponse({ root: cid, names, search: query, accept: raw.headers.accept ?? '' }, getBlock)
+  if (archive.target !== undefined) checkPath(exchange.denylist?.(), { cid: archive.target, names: [] })
   const headers = {
     ...headersOf(exchange, { cids: [cid] }, ''),
     ...archive.headers,

@@ -37,7 +37,7 @@ import { sendResponse } from '../server/send-response.ts'
 import { withAdmission } from './admission.ts'
 import { DownloadLimit, isDownload } from './download-limit.ts'
 
-export interface GatewayComponents extends Omit<ApiComponents, 'cluster'> {
+export interface GatewayComponents extends Omit<ApiComponents, 'cluster'>, Pick<Policy, 'denylist'> {
   /** Must refuse all content that is not public, always with the same `NotFoundError`. `isSite`: the root is from `domains.resolve`. */
   readonly content: {
     open(root: CID, options?: OpenOptions & { readonly isSite?: boolean }): Promise<DagReader>
@@ -62,7 +62,7 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
   const options = { ...settings, ...components }
   const { logger } = components
   const subdomainHosts = ['localhost', ...hosts.map((host) => host.toLowerCase())]
-  const policy = { isPublic: true, maxHeapBytes: init.maxHeapBytes }
+  const policy = { isPublic: true, maxHeapBytes: init.maxHeapBytes, denylist: components.denylist }
   const downloads = new DownloadLimit(settings.maxConcurrentFiles)
   // Visitors must not fill the log.
   const debug: Logger['debug'] = (...line) => logger.debug(...line)
@@ -121,7 +121,8 @@ async function respond(
   const { raw, signal } = request
   const { host = '' } = raw.headers
   if (raw.url?.startsWith('/') !== true) throw new InvalidRequestError('the address must begin with a slash')
-  if (domains.find(host) === undefined) {
+  const name = domains.find(host)?.domain
+  if (name === undefined) {
     const target = locate(raw, subdomainHosts)
     return 'origin' in target ? await serve(request, target, content, policy) : target
   }
@@ -129,7 +130,7 @@ async function respond(
   for (let served = await domains.resolve(host, { signal }); served !== undefined;) {
     const { cid } = served
     try {
-      return await serve(request, siteTarget(cid, raw.url), site, policy)
+      return await serve(request, { ...siteTarget(cid, raw.url), name }, site, policy)
     } catch (error) {
       if (!(error instanceof NotFoundError)) throw error
       // Retention may have removed this version during the request.
@@ -146,7 +147,7 @@ function visitorError(error: unknown): readonly [status: number, message: string
   if (statusCode === 405) return [405, 'this server only sends content; use GET or HEAD']
   if (statusCode < 500) return [400, 'the request is malformed; check its address']
   const { status, message } = toFailure(error, 'read')
-  if (status === 400 || status === 404) return [status, message]
+  if (status === 400 || status === 404 || status === 410) return [status, message]
   if (status === 502 || status === 504) return [status, 'the content cannot be read now; try again later']
   return status === 503 ? [503, 'this server is not ready, or busy; try again later'] : [500, 'this server has failed']
 }

@@ -10,7 +10,7 @@ import { visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 export interface PublicBlocksComponents {
-  readonly consensus: Pick<Consensus, 'state'>
+  readonly consensus: Pick<Consensus, 'denylist' | 'state'>
   readonly content: Pick<IpfsContent, 'open'>
 }
 
@@ -31,7 +31,7 @@ const WAIT_MS = 2000
 export class PublicBlocks {
   readonly #components: PublicBlocksComponents
   readonly #limits: WalkLimits
-  readonly #pins = new LinkCache<CID>()
+  #pins = new LinkCache<CID>()
   /** Another walk may find more than the last one. */
   #isOutdated = true
   /** The last walk has stayed within its limits. */
@@ -78,6 +78,11 @@ export class PublicBlocks {
     this.#isOutdated = true
   }
 
+  /** Call this when the deny rules have changed. A known link may come from a denied block. */
+  forget(): void {
+    this.#pins = new LinkCache()
+  }
+
   /** Starts a walk if one is due. Resolves when it has ended, or after two seconds. The walk does not depend on the CID that a visitor wants. */
   async refresh(): Promise<void> {
     const { signal } = this.#stopped
@@ -100,6 +105,7 @@ export class PublicBlocks {
   async #walkPins(work: Work, signal: AbortSignal): Promise<void> {
     const { consensus, content } = this.#components
     const { maxPins, maxBlocks, maxBytes, maxLinks } = this.#limits
+    const pins = this.#pins
     this.#wasWhole = false
     const queue = new Map<string, { readonly pin: CID; readonly cid: CID }>()
     const enqueue = (pin: CID, cid: CID): void => {
@@ -117,12 +123,13 @@ export class PublicBlocks {
     for (const [key, { pin, cid }] of queue) {
       if (work.bytes >= maxBytes || work.links >= maxLinks) return
       await pause()
+      if (consensus.denylist().denies(cid)) continue
       using reader = await content.open(pin, { offline: true, signal })
       const block = await reader.getBlock(cid).catch(() => undefined)
       // A missing block may arrive later, so the walk must run again.
       if (block === undefined) this.outdate()
       const links = readableLinks(cid, block)
-      this.#pins.add(key, pin, () => links.map(dagKey))
+      pins.add(key, pin, () => links.map(dagKey))
       for (const link of links) enqueue(pin, link)
       work.blocks += 1
       work.bytes += block?.byteLength ?? 0

@@ -28,7 +28,7 @@ import { PublicBlocks, type WalkLimits } from './public-blocks.ts'
 import type { PublicRoots } from './public-roots.ts'
 
 export interface PublicContentComponents {
-  readonly consensus: Pick<Consensus, 'events' | 'find' | 'ready' | 'state' | 'status'>
+  readonly consensus: Pick<Consensus, 'denylist' | 'events' | 'find' | 'ready' | 'state' | 'status'>
   /** Undefined: the node has no index of links, so this peer walks the public pins. */
   readonly access: Pick<IpfsAccess, 'publicPins'> | undefined
   /** Undefined without `access`. */
@@ -90,6 +90,10 @@ export class PublicContent implements Startable {
           this.#blocks.outdate()
       }),
       consensus.events.on('snapshot:install', invalidate),
+      consensus.events.on('denylist:change', () => {
+        this.#blocks.forget()
+        invalidate()
+      }),
       consensus.events.on('status:change', onStatus),
     )
     onStatus(consensus.status())
@@ -158,6 +162,7 @@ export class PublicContent implements Startable {
     const key = cidKey(cid)
     const cached = cid.equals(PROBE.cid) ? PROBE : cache.get(key)
     if (cached !== undefined) return cached
+    if (this.#components.consensus.denylist().denies(cid)) throw notPublic()
 
     const own = await this.#widest(bothVersionsOf(cid), { signal })
     const { grant = own, isSearching } = own?.mode === 'recursive' ? {} : await this.#pinAbove(cid, before, { signal })
@@ -187,7 +192,9 @@ export class PublicContent implements Startable {
   /** The public pin with the widest mode among these CIDs. */
   async #widest(cids: readonly CID[], options: AbortOptions): Promise<Grant | undefined> {
     if (cids.length === 0) return undefined
-    const { records } = await this.#components.consensus.find(cids, options)
+    const { consensus } = this.#components
+    const allowed = cids.filter((cid) => !consensus.denylist().denies(cid))
+    const { records } = await consensus.find(allowed, options)
     const pins = records.flatMap((record) => (record && visibilityOf(record.pin) === 'public' ? record.pin : []))
     const pin = pins.find(({ mode }) => mode === 'recursive') ?? pins[0]
     return pin && { cid: pin.cid, mode: pin.mode }

@@ -22,11 +22,12 @@ const IDLE_MS = 60_000
 /** Other peers wait five seconds for the caller of `flush`. */
 const FLUSH_MS = 3_000
 const BATCH_ROOTS = 2048
+const BATCH_DENY_ROWS = 64
 /** With more waiting changes, the node gets the whole pinset again. */
 const MAX_CHANGES = 100_000
 
 export interface PublicRootsComponents {
-  readonly consensus: Pick<Consensus, 'events' | 'ready' | 'state'>
+  readonly consensus: Pick<Consensus, 'denylist' | 'events' | 'ready' | 'state'>
   readonly access: IpfsAccess
   readonly watch: Pick<IpfsWatch, 'check' | 'onCheck' | 'store'>
   readonly privateContent: Pick<PrivateContent, 'check'>
@@ -47,6 +48,8 @@ export class PublicRoots implements Startable {
   #pages: AsyncIterator<PinsetPage, void> | 'all' | 'none' = 'none'
   /** The instance of the node that has forgotten the public pins of its past. */
   #instance: string | undefined
+  /** The deny rules that this instance has. */
+  #denyRows: ReadonlyMap<string, string> = new Map()
   /** When the next batch of public pins may begin, as in `performance.now()`. */
   #nextBatchMs = 0
   /** Resolves when the node has got all pins that wait now. */
@@ -60,6 +63,7 @@ export class PublicRoots implements Startable {
     const subscribe = (): (() => void)[] => [
       consensus.events.on('pin:apply', ({ changes }) => this.#onApply(changes)),
       consensus.events.on('snapshot:install', () => this.#beginAgain()),
+      consensus.events.on('denylist:change', () => this.#sender.wake()),
       pace.onHurry(() => this.#sender.wake()),
       watch.onCheck(() => this.#sender.wake()),
     ]
@@ -149,8 +153,10 @@ export class PublicRoots implements Startable {
     if (instance !== this.#instance) {
       this.#instance = instance
       this.#pages = 'all'
+      this.#denyRows = new Map()
       await access.setRoots([], 'first', { signal })
     }
+    await this.#sendDenyRules(signal)
     while (this.#urgent.size > 0) {
       const roots = takeBatch(this.#urgent).map(([, root]) => root)
       await access.setRoots(roots, 'changes', { signal })
@@ -168,6 +174,17 @@ export class PublicRoots implements Startable {
     // A rest of the worker would delay urgent changes too.
     this.#nextBatchMs = performance.now() + pace.gatherMs()
     return 0
+  }
+
+  /** A node that has started gets all rules before the first public pin. */
+  async #sendDenyRules(signal: AbortSignal): Promise<void> {
+    const { access, consensus } = this.#components
+    const [before, { rows }] = [this.#denyRows, consensus.denylist()]
+    if (rows === before) return
+    const keys = [...new Set([...rows.keys(), ...before.keys()])].filter((key) => rows.get(key) !== before.get(key))
+    const changes = keys.map((key) => [key, rows.get(key) ?? ''] as const)
+    while (changes.length > 0) await access.setDenyRows(changes.splice(0, BATCH_DENY_ROWS), { signal })
+    this.#denyRows = rows
   }
 
   async #sendPublic(signal: AbortSignal): Promise<void> {

@@ -30,6 +30,7 @@ import {
 import { STATUS_FILTER } from '../status-filter.ts'
 import { cidFromText, toCid } from '../values.ts'
 import { PEERS, CLUSTER, HEALTH, PAGE } from './rest-cluster.ts'
+import { DENYLIST } from './rest-denylist.ts'
 import { FOLLOWS } from './rest-follows.ts'
 import { DOMAINS, REQUESTS, USAGE } from './rest-requests.ts'
 import { USERS } from './rest-users.ts'
@@ -292,6 +293,7 @@ export const SECTIONS = {
   'Requests, names and versions': REQUESTS,
   Domains: DOMAINS,
   Follows: FOLLOWS,
+  'Deny rules': DENYLIST,
   Status: STATUS,
   Sizes: USAGE,
   'Files and folders': CONTENT,
@@ -308,6 +310,7 @@ export const REST = {
   ...REQUESTS,
   ...DOMAINS,
   ...FOLLOWS,
+  ...DENYLIST,
   ...STATUS,
   ...USAGE,
   ...CONTENT,

@@ -1,5 +1,7 @@
 import type { CID } from 'multiformats/cid'
 
+import type { AbortOptions } from '../options.ts'
+
 /** The deny rules at one revision. All methods read only memory, and compute nothing if there are no rules. */
 export interface Denylist {
   /** The rules as peers store them. Empty: there are none. */
@@ -17,4 +19,12 @@ export interface DenyChange {
   /** In the format of IPIP-383, without hints. */
   readonly rules: readonly string[]
   readonly remove?: boolean | undefined
+}
+
+/** The part of `Cluster` that blocks content. */
+export interface ClusterDenylist {
+  /** The rules that this peer has applied. */
+  denylist(): Denylist
+  /** See `Consensus.logDenyChange`. */
+  changeDenyRules(change: DenyChange, options?: AbortOptions): Promise<{ readonly revision: number }>
 }

@@ -6,6 +6,7 @@ import type { ClusterEvent, WatchOptions } from '../events.ts'
 import type { Invitations } from '../invitation.ts'
 import type { AbortOptions, ReadOptions, RemoveOptions, WriteOptions, Written } from '../options.ts'
 import type { MultiaddrText, PeerId, ReplicationFactors } from '../peer.ts'
+import type { ClusterDenylist } from '../pins/denylist.ts'
 import type { Follows } from '../pins/follow.ts'
 import type { PinRequest, PinWriteOptions, UnpinOptions } from '../pins/pin-request.ts'
 import type { PinOptions } from '../pins/pin.ts'
@@ -371,7 +372,7 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
 }
 
 /** A peer of a running cluster. All methods check their arguments and throw `InvalidRequestError` before they propose anything. */
-export interface Cluster extends ClusterPeers, ClusterPins, ClusterVersions, ClusterVisibility {
+export interface Cluster extends ClusterDenylist, ClusterPeers, ClusterPins, ClusterVersions, ClusterVisibility {
   readonly invitations: Invitations
   readonly users: Users
   readonly domains: Domains

@@ -29,8 +29,10 @@ export interface BlockList {
 
 /** Only the built-in node has this port. It forgets the public pins when it restarts. */
 export interface IpfsAccess {
-  /** @param part - `first` and `next` are pages of the whole pinset. `first` makes the node forget all public pins. */
+  /** @param part - `first` and `next` are pages of the whole pinset. `first` makes the node forget all public pins and deny rules. */
   setRoots(roots: readonly IpfsRoot[], part: 'first' | 'next' | 'changes', options?: AbortOptions): Promise<void>
+  /** Replaces these rows of `Denylist.rows`. An empty text removes a row. */
+  setDenyRows(rows: readonly (readonly [key: string, text: string])[], options?: AbortOptions): Promise<void>
   /** One value for each CID, in order. Asks no other node. */
   provenance(cids: readonly CID[], options?: AbortOptions): Promise<readonly Provenance[]>
   /** @param after - the position of the last page. With any other text, the list begins again. */

@@ -72,6 +72,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
 
   readonly access: IpfsAccess = {
     setRoots: (roots, part, options) => this.#call('setRoots', { roots, part }, options),
+    setDenyRows: (rows, options) => this.#call('setDenyRows', { rows }, options),
     provenance: (cids, options) => this.#call('provenance', { cids }, options),
     listBlocks: (after, options) => this.#call('listBlocks', { after }, options),
     publicPins: (cid, options) => this.#call('publicPins', { cid }, options),

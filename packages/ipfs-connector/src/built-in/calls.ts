@@ -73,6 +73,7 @@ export interface NodeCalls {
   release(request: { readonly lease: string }): void
 
   setRoots(request: { readonly roots: readonly IpfsRoot[]; readonly part: 'first' | 'next' | 'changes' }): void
+  setDenyRows(request: { readonly rows: readonly (readonly [string, string])[] }): void
   provenance(request: Cids): readonly Provenance[]
   listBlocks(request: { readonly after: string }): BlockList
   publicPins(request: { readonly cid: CID }): readonly CID[]

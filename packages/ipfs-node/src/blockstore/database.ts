@@ -159,6 +159,11 @@ export class Database {
     return this.#execute(sql, (statement) => statement.all(...values) as Row[])
   }
 
+  /** Lets queries call a function on the columns `multihash` and `codec`. */
+  define(name: string, test: (multihash: Uint8Array, codec: number) => boolean): void {
+    this.#db.function(name, (multihash, codec) => Number(test(multihash as Uint8Array, codec as number)))
+  }
+
   /** @returns the number of changed rows, and the id of a new row. */
   run(sql: string, ...values: SQLInputValue[]): { readonly changes: number; readonly lastInsertRowid: number } {
     return this.#execute(sql, (statement) => statement.run(...values) as ReturnType<Database['run']>)

@@ -14,7 +14,7 @@ import type { IpfsNode } from '../node.ts'
 import { parsePeerAddress } from '../routing/peering.ts'
 import type { Handlers } from './call-server.ts'
 
-type AccessCalls = 'setRoots' | 'provenance' | 'listBlocks' | 'publicPins' | 'undecided'
+type AccessCalls = 'setRoots' | 'setDenyRows' | 'provenance' | 'listBlocks' | 'publicPins' | 'undecided'
 
 const UNDECIDED_WAIT_MS = 10_000
 
@@ -97,6 +97,7 @@ export function createAccessHandlers({ access, blockLists, reprovider }: IpfsNod
       // The pins of a listing are not new, and are announced with all others.
       if (part === 'changes') for (const { cid, state } of roots) if (state === 'public') reprovider?.announce(cid)
     },
+    setDenyRows: ({ rows }) => access.changeDenyRows(rows),
     provenance: ({ cids }) => cids.map((cid) => access.provenance(cid)),
     listBlocks: ({ after }) => blockLists.list(after),
     publicPins: ({ cid }) => access.publicPins(cid),

@@ -1,0 +1,32 @@
+/** Only the rules decide about the status 410, before any search. So it does not tell whether the cluster has the content. */
+import type { GetBlock } from '@pinset/dag'
+import { DeniedError, type Denylist } from '@pinset/interface'
+
+import type { Target } from './addresses.ts'
+
+/** @throws {DeniedError} */
+export function checkPath(
+  rules: Denylist | undefined,
+  target: Pick<Target, 'cid' | 'names' | 'name'>,
+  names = target.names,
+): void {
+  if (rules === undefined) return
+  const { cid, name } = target
+  const isNameDenied = name !== undefined && rules.deniesName(name, names)
+  if (isNameDenied || rules.denies(cid) || (names.length > 0 && rules.denies(cid, names))) throw denied()
+}
+
+/** A new rule also stops a running download. */
+export function withoutDenied(getBlock: GetBlock, denylist: (() => Denylist) | undefined): GetBlock {
+  return (cid) => (denylist?.().denies(cid) === true ? Promise.reject(denied()) : getBlock(cid))
+}
+
+/** One denied entry must not break the page of its folder. */
+export function skipDenied(error: unknown): '' {
+  if (error instanceof DeniedError) return ''
+  throw error
+}
+
+function denied(): DeniedError {
+  return new DeniedError('the operator of this server has blocked this content')
+}
