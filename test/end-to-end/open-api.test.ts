@@ -56,6 +56,9 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
   await ask('publish', 'www.example.org?name=a')
   await ask('domains')
   await ask('unpublish', 'www.example.org')
+  const { ipns_name: key } = JSON.parse(await ask('addPublication', '', '{"name":"a"}')) as { ipns_name: string }
+  for (const name of ['publications', 'cluster', 'exportKey'] as const) await ask(name, key)
+  await ask('rmPublication', `${key}?delete-key=true`)
   await ask('changeRequest', `${id}?meta-colour=red`)
   await ask('prune', '?name=a&keep=2')
   await ask('rmRequest', id)

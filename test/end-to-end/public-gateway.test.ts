@@ -170,12 +170,21 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
     for (const format of ['car', 'tar'])
       expect(await get(`/ipfs/${folder}?format=${format}`).then(({ body }) => body, String)).not.toContain('below a')
 
-    const notes = await add('notes', { 'a.json': JSON.stringify({ a: { '/': secret } }) }, '--public', '--cid-version', '1')
+    const notes = await add(
+      'notes',
+      { 'a.json': JSON.stringify({ a: { '/': secret } }) },
+      '--public',
+      '--cid-version',
+      '1',
+    )
     const file = await childOf(notes, 'a.json')
     await isServed(`/ipfs/${file}`)
     await peer.must('pin', 'add', file, '--public')
     const asLink = `/ipfs/${withCodec(file, CODECS.dagJson)}`
-    expect(await get(`${asLink}?format=raw`)).toMatchObject({ status: 200, body: JSON.stringify({ a: { '/': secret } }) })
+    expect(await get(`${asLink}?format=raw`)).toMatchObject({
+      status: 200,
+      body: JSON.stringify({ a: { '/': secret } }),
+    })
     expect((await get(`${asLink}/a`)).status).toBe(404)
     expect(await get(`${asLink}?format=car`).then(({ body }) => body, String)).not.toContain('below a')
     await expectUnknown(secret)

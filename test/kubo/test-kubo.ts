@@ -36,18 +36,20 @@ export class TestKubo implements AsyncDisposable {
   /**
    * @param options.dht - an address of another node: be part of a DHT with that one. Without an address: begin a DHT. Its nodes answer as
    *   routing servers too, see `gateway`.
+   * @param options.routing - of `ipfs daemon`.
    * @param options.profile - of `ipfs init`.
    * @param options.config - settings by their names in `ipfs config`, such as `Addresses.Swarm`.
    */
   static async start(
     options: {
       readonly dht?: string
+      readonly routing?: string
       readonly profile?: string | undefined
       readonly config?: Readonly<Record<string, unknown>>
     } = {},
   ): Promise<TestKubo> {
     const directory = await mkdtemp(join(tmpdir(), 'pinset-kubo-'))
-    const kubo = new TestKubo(directory, options.dht === undefined ? 'none' : 'dhtserver')
+    const kubo = new TestKubo(directory, options.routing ?? (options.dht === undefined ? 'none' : 'dhtserver'))
     await kubo.#createRepository(options.profile)
     for (const [name, value] of Object.entries(options.config ?? {}))
       await kubo.run('config', '--json', name, JSON.stringify(value))

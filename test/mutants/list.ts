@@ -7,6 +7,7 @@ import { followMutants } from './content-follows.ts'
 import { garbageMutants } from './content-garbage.ts'
 import { originMutants } from './content-origins.ts'
 import { privacyMutants } from './content-privacy.ts'
+import { publicationMutants } from './content-publications.ts'
 import { reconciliationMutants } from './content-reconciliation.ts'
 import { releaseMutants } from './content-release.ts'
 import { uncertaintyMutants } from './content-uncertainty.ts'
@@ -39,6 +40,7 @@ export const mutants: readonly Mutant[] = [
   ...uncertaintyMutants,
   ...garbageMutants,
   ...privacyMutants,
+  ...publicationMutants,
   ...originMutants,
   ...denialMutants,
   ...followMutants,

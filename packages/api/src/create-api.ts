@@ -13,6 +13,7 @@ import { HEALTH_HANDLERS } from './rest/health.ts'
 import { PAGE_HANDLERS } from './rest/page.ts'
 import { PEER_HANDLERS } from './rest/peers.ts'
 import { PIN_HANDLERS } from './rest/pins.ts'
+import { PUBLICATION_HANDLERS } from './rest/publications.ts'
 import { REQUEST_HANDLERS } from './rest/requests.ts'
 import { STATUS_HANDLERS } from './rest/status.ts'
 import { USAGE_HANDLERS } from './rest/usage.ts'
@@ -25,6 +26,7 @@ const REST_API: ApiDefinition = {
     ...PIN_HANDLERS,
     ...REQUEST_HANDLERS,
     ...DOMAIN_HANDLERS,
+    ...PUBLICATION_HANDLERS,
     ...FOLLOW_HANDLERS,
     ...DENYLIST_HANDLERS,
     ...STATUS_HANDLERS,

@@ -23,6 +23,7 @@ const ALWAYS = new Set([
   '/users',
   '/denylist',
   '/domains',
+  '/publications',
   '/follows',
   '/invitations',
   '/users/me',

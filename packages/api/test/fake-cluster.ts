@@ -49,6 +49,16 @@ export class FakeCluster extends FakePinset implements Cluster {
     (method, details) => this.enter(method, details),
     () => (this.revision += 1),
   )
+  readonly publications: Cluster['publications'] = {
+    list: () => [],
+    add: async ({ name = '', owner = '', isList = false }) => {
+      await this.enter('addPublication', {})
+      const unsigned = { value: '', sequence: '0', lastSuccessMs: null, problem: '' }
+      return { publication: { ipnsName: 'k51', name, owner, isList, ...unsigned }, revision: (this.revision += 1) }
+    },
+    exportKey: () => this.enter('exportKey', {}).then(() => ''),
+    remove: () => this.enter('rmPublication', {}).then(() => ({ revision: (this.revision += 1) })),
+  }
   readonly follows: Cluster['follows'] = {
     list: () => [],
     add: () => this.enter('addFollow', {}).then(() => ({ revision: (this.revision += 1) })),

@@ -175,6 +175,13 @@ function requestCalls(http: Http): RequestCalls {
     rmRequest: (id, options) => http.call(REST.rmRequest, { ...options, id }).then(asRequest),
     prune: (name, options) => createOperation(http.lines(REST.prune, { ...options, name })),
     rollback: (name, options) => http.call(REST.rollback, { ...options, name }).then(asRequest),
+    publications: (options) => http.lines(REST.publications, options),
+    async addPublication(given, options) {
+      const { value: publication, revision } = await http.call(REST.addPublication, { ...options }, given)
+      return { publication, revision }
+    },
+    exportKey: async (name, options) => (await http.call(REST.exportKey, { ...options, name })).value.privateKey,
+    rmPublication: (name, options) => http.write(REST.rmPublication, { ...options, name }),
     denyRules: (options) => http.lines(REST.denyRules, options),
     changeDenyRules: (change, options) => http.write(REST.changeDenyRules, { ...options }, change),
     follows: (options) => http.lines(REST.follows, options),

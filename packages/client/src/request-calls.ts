@@ -8,6 +8,9 @@ import type {
   ListedName,
   ListedRequest,
   NewFollow,
+  NewPublication,
+  PublicationResult,
+  PublicationStatus,
   ReadOptions,
   RequestChange,
   RequestResult,
@@ -135,6 +138,14 @@ export interface RequestCalls {
    * @throws {NotFoundError} when the domain is not published.
    */
   unpublish(domain: string, options?: AbortOptions): Promise<DomainResult>
+  /** Lists the IPNS names of the cluster. Needs the scope `admin`. */
+  publications(options?: AbortOptions): AsyncIterable<PublicationStatus>
+  /** Publishes a name or the list of public pins with IPNS, as `Publications.add` does. A write; needs the scope `admin`. */
+  addPublication(publication: NewPublication, options?: AbortOptions): Promise<PublicationResult>
+  /** The file for `ipfs key import`, in base64. Needs the scope `admin`. @throws {NotFoundError} */
+  exportKey(ipnsName: string, options?: AbortOptions): Promise<string>
+  /** Ends a publication and deletes its key. A write; needs the scope `admin`. @throws {RefusedError} without `deleteKey`. */
+  rmPublication(ipnsName: string, options: AbortOptions & { readonly deleteKey: boolean }): Promise<Written>
   /** Lists the follows by name, each with its last success and its problem. Needs the scope `admin`. */
   follows(options?: AbortOptions): AsyncIterable<FollowStatus>
   /**

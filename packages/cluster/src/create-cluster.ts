@@ -2,7 +2,7 @@
  * The `Cluster` that the HTTP API and other programs call. It checks requests and passes them to consensus, the pin tracker and the IPFS node. While it
  * runs, it also answers the requests of other members.
  */
-import type { Cluster, Startable } from '@pinset/interface'
+import type { Cluster, PublicRouting, Startable } from '@pinset/interface'
 
 import { clusterPeers } from './cluster-peers.ts'
 import { clusterPins } from './cluster-pins.ts'
@@ -12,16 +12,29 @@ import { ServedVersions } from './domains/served-versions.ts'
 import { EventFeed } from './events/event-feed.ts'
 import { ClusterFollows } from './follows/cluster-follows.ts'
 import { handleMemberRequests } from './member-requests.ts'
-import { Alerts, findFollowProblems, findIpfsProblems, findRoutingProblems, type Problem } from './monitor/alerts.ts'
+import {
+  Alerts,
+  findFollowProblems,
+  findIpfsProblems,
+  findPublicationProblems,
+  findRoutingProblems,
+  type Problem,
+} from './monitor/alerts.ts'
 import { withLinks } from './monitor/links.ts'
 import { clusterVisibility } from './privacy/content-visibility.ts'
+import { clusterPublications } from './publications/cluster-publications.ts'
+import { createPublicRouting } from './publications/public-routing.ts'
+import { Publisher } from './publications/publisher.ts'
 import { clusterVersions } from './versions/cluster-versions.ts'
 
 /**
  * Creates the `Cluster` of a peer. Start it after the pin tracker and stop it before, because it responds to other
  * members with data of the tracker.
  */
-export function createCluster(components: ClusterComponents, init: ClusterInit): Cluster & Startable {
+export function createCluster(
+  components: ClusterComponents,
+  init: ClusterInit,
+): Cluster & Startable & { readonly routing: PublicRouting } {
   const { backups, consensus, dialer, invitations, ipfsConnections, reports, secret, tracker, users, watch } =
     components
   const pins = clusterPins(components, init)
@@ -30,6 +43,8 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
   const pin: Cluster['pin'] = (...write) => pins.pin(...write)
   const versions = clusterVersions({ ...components, pin })
   const follows = new ClusterFollows({ ...components, cluster: { ...pins, ...versions } }, init.peerId)
+  const publisher = new Publisher({ ...components, served }, init.peerId)
+  const publications = clusterPublications({ consensus, pin, served, publisher })
   const alerts = new Alerts()
   const otherReports = (): typeof reports.current => reports.current.filter(({ peerId }) => peerId !== init.peerId)
   const findProblems = (): readonly Problem[] => {
@@ -37,26 +52,31 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
     const states = [own, ...otherReports()]
     return findIpfsProblems(states.map((each) => ({ ...each, ipfsPeerId: reports.get(each.peerId).node?.id })))
   }
+  const findJobProblems = (): readonly Problem[] => [
+    ...findFollowProblems(follows.list(), init.peerId),
+    ...findPublicationProblems(publications.list(), init.peerId),
+  ]
   const ends: (() => void)[] = []
   return {
     async start() {
       ends.push(...handleMemberRequests(components, init), ...served.followPinset())
-      await Promise.all([feed.start(), follows.start()])
+      await Promise.all([feed.start(), follows.start(), publisher.start()])
       alerts.observe(consensus.status(), Date.now())
       ends.push(consensus.events.on('status:change', (status) => alerts.observe(status, Date.now())))
       ends.push(ipfsConnections.onAlert((alert) => alerts.add(alert)))
-      const observeProblems = (): void =>
-        alerts.observeProblems([...findProblems(), ...findFollowProblems(follows.list(), init.peerId)], Date.now())
+      const observeProblems = (): void => alerts.observeProblems([...findProblems(), ...findJobProblems()], Date.now())
       ends.push(reports.onReport(observeProblems), watch.onCheck(observeProblems))
     },
     async stop() {
-      await Promise.all([feed.stop(), follows.stop()])
+      await Promise.all([feed.stop(), follows.stop(), publisher.stop()])
       for (const end of ends.splice(0)) end()
     },
     ...clusterPeers(components, init),
     ...pins,
     ...versions,
     follows,
+    publications,
+    routing: createPublicRouting(consensus, served, reports),
     ...clusterVisibility(components, init.peerId),
     domains: clusterDomains({ consensus, pin, served }),
     invitations,
@@ -73,6 +93,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
       return {
         ...withLinks(consensus.status(), dialer),
         ...(consensus.follows().size > 0 && { follows: follows.list() }),
+        ...(consensus.publications().size > 0 && { publications: publications.list() }),
         ...(backups.status && { backup: backups.status }),
         ...(ipfsConnections.all.length > 0 && { ipfsDisconnections: ipfsConnections.all }),
         ...(ipfsProblems.length > 0 && { ipfsProblems }),

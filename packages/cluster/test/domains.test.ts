@@ -1,11 +1,21 @@
 /** `test/end-to-end/domains.test.ts` has real peers. */
-import type { PeerId, Pin, Rpc, StoredRequest } from '@pinset/interface'
+import {
+  type PeerId,
+  type Pin,
+  type PublicationChange,
+  type Rpc,
+  silentLogger,
+  type StoredRequest,
+} from '@pinset/interface'
+import { createKey } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { hostToDomain, parseDomain } from '../src/domains/host-name.ts'
 import { ServedVersions } from '../src/domains/served-versions.ts'
+import { Publisher } from '../src/publications/publisher.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
+import { FakeIpfs } from './fakes/fake-ipfs.ts'
 import { cidOf, memberOf, pinOf, requestOf, withReports } from './fakes/samples.ts'
 
 describe('parseDomain', () => {
@@ -83,6 +93,20 @@ class Site {
     vi.advanceTimersByTime(afterMs)
     const { served, problem } = await this.#served.choose({ owner: '', name: 'site' })
     return `${served?.version ?? 0} ${problem}`.trim()
+  }
+
+  /** The values that a new leader signs, if the present record has this version. */
+  async sign(version: number): Promise<string[]> {
+    const values: string[] = []
+    const record = { value: `/ipfs/${cidOf(`v${version}`).toString()}`, sequence: '1', expiresMs: 0 }
+    const publication = { owner: '', name: 'site', privateKey: await createKey(), ...record }
+    const consensus = Object.assign(this.consensus, {
+      publications: () => new Map([['key', publication]]),
+      logPublicationChange: async (change: PublicationChange) => change.kind === 'sign' && values.push(change.value),
+    })
+    const components = { consensus, served: this.#served, ipfs: new FakeIpfs(), rpc: {} as Rpc, logger: silentLogger }
+    await new Publisher(components, idOf('a')).sign('key', {})
+    return values
   }
 
   async #complete(peer: string, cids: readonly CID[]): Promise<readonly CID[]> {
@@ -168,5 +192,17 @@ describe('the version that a peer serves', () => {
     site.consensus.emit('snapshot:install', { revision: 9 })
     expect(await site.visit()).toMatch(/^0 the name has no version/u)
     expect(site.consensus.openViews).toBe(0)
+  })
+})
+
+describe('the version in an IPNS record', () => {
+  it('neither goes back nor forward for a lack of copies, and is never private', async () => {
+    const site = new Site()
+    site.add(1, 'a', 'a')
+    site.add(2, 'bc', 'b')
+    site.add(3, 'bc', '')
+    for (const version of [1, 2]) expect(await site.sign(version)).toEqual([`/ipfs/${cidOf(`v${version}`).toString()}`])
+    site.add(2, 'bc', 'bc', { visibility: 'private' })
+    expect(await site.sign(2)).toEqual([])
   })
 })

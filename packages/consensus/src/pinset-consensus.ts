@@ -18,8 +18,10 @@ import type {
   PinsetView,
   PinUpdate,
   PinWriteOptions,
+  PublicationChange,
   ReadOptions,
   StoredFollow,
+  StoredPublication,
   UnappliedEntries,
   UnpinOutcome,
   UnpinWriteOptions,
@@ -43,6 +45,7 @@ import { FOLLOWS } from './machine/follow-table.ts'
 import { type Admit, createPinsetMachine } from './machine/machine.ts'
 import { recordOfRow } from './machine/pin-row.ts'
 import { PINS } from './machine/pin-table.ts'
+import { PUBLICATIONS } from './machine/publication-table.ts'
 import { REFUSALS } from './machine/refusals.ts'
 import { findSum, NO_TOTALS, TOTALS } from './machine/totals.ts'
 import { createUserDirectory, USERS } from './machine/user-table.ts'
@@ -141,6 +144,14 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
 
   follows(): ReadonlyMap<string, StoredFollow> {
     return this.all(FOLLOWS)
+  }
+
+  async logPublicationChange(change: PublicationChange, options: AbortOptions = {}): Promise<Committed<UserOutcome>> {
+    return await this.#write({ kind: 'publication', change }, options)
+  }
+
+  publications(): ReadonlyMap<string, StoredPublication> {
+    return this.all(PUBLICATIONS)
   }
 
   async logDenyChange({ rules: texts, remove = false }: DenyChange, options: AbortOptions = {}): Promise<Written> {

@@ -50,6 +50,7 @@ class Affected {
         return
       case 'deny':
       case 'follow':
+      case 'publication':
         return
       case 'domain': {
         const { change } = request

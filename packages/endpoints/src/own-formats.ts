@@ -12,6 +12,7 @@ import {
   type PeerIdentity,
   type PinListProgress,
   type PinsetAgreement,
+  type PublicationStatus,
   type RebalancePlan,
   type RemovalProgress,
   type ReplicationFactors,
@@ -111,6 +112,18 @@ export const FOLLOW: Json<FollowStatus> = message('Follow', {
   problem: text,
 })
 
+/** An IPNS name of the cluster, without its private key. */
+export const PUBLICATION: Json<PublicationStatus> = message('Publication', {
+  ipns_name: text,
+  owner: text,
+  name: text,
+  is_list: z.boolean(),
+  value: text,
+  sequence: text,
+  last_success: ['lastSuccessMs', time],
+  problem: text,
+})
+
 /** The cluster as one peer sees it. Times are Unix milliseconds. */
 export const CLUSTER_STATUS: Json<ClusterStatus> = message('ClusterStatus', {
   clusterId: z.nullable(text),
@@ -136,6 +149,7 @@ export const CLUSTER_STATUS: Json<ClusterStatus> = message('ClusterStatus', {
   haltedReason: omitEmpty(z.nullable(text), null),
   backup: optional(z.object({ lastMs: z.nullable(integer), failure: z.nullable(text) })),
   follows: optional(z.array(FOLLOW.schema)),
+  publications: optional(z.array(PUBLICATION.schema)),
   ipfsDisconnections: optional(z.array(z.object({ peerIds, message: text }))),
   ipfsProblems: optional(z.array(z.object({ peerId, message: text }))),
 })

@@ -17,7 +17,7 @@ import {
 } from '@pinset/cluster'
 import { type Config, OFF } from '@pinset/config'
 import { type Admit, PinsetConsensus } from '@pinset/consensus'
-import type { Cluster, IpfsRpc, LeaderTask, Logger, PeerId } from '@pinset/interface'
+import type { Cluster, IpfsRpc, LeaderTask, Logger, PeerId, PublicRouting } from '@pinset/interface'
 import { BuiltInConnector, KuboConnector } from '@pinset/ipfs-connector'
 import { isAllocatedTo, parseDuration } from '@pinset/model'
 import { isEmpty, type JoinInit, openDirectory, type OpenedDirectory, type Owned } from '@pinset/replica'
@@ -57,7 +57,7 @@ export interface CreatePeerOptions {
 /** A peer whose parts run. The HTTP API is separate. */
 export interface Peer {
   readonly peerId: PeerId
-  readonly cluster: Cluster
+  readonly cluster: Cluster & { readonly routing: PublicRouting }
   readonly counters: Counters
   /** The RPC API of the peer's Kubo, for the IPFS proxy. Undefined with the built-in node. */
   readonly ipfs: IpfsRpc | undefined

@@ -91,7 +91,8 @@ async function startGateway(options: StartOptions): Promise<string> {
   const { gateway: address, gatewayHosts: hosts } = config.api
   const { host, port: wanted } = apiAddress(address)
   const onResponse: ApiComponents['onResponse'] = (request) => peer.counters.responded('gateway', request)
-  const components = { content: peer.publicContent, domains: peer.cluster.domains, logger, onResponse }
+  const { domains, routing } = peer.cluster
+  const components = { content: peer.publicContent, domains, routing, logger, onResponse }
   const create = (port: number): Api =>
     createGateway({ ...components, denylist: () => peer.cluster.denylist() }, { host, port, hosts })
   const url = await listenOn(options, 'gateway', wanted, create).catch(async (error: unknown) => {

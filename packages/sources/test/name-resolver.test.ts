@@ -25,10 +25,11 @@ describe('NameResolver', () => {
   it('takes the best valid record of all routing servers and gateways', async () => {
     const records = [await key.sign(`${ROOT}/old`, 1), await stranger.sign(`${ROOT}/wrong`, 9), undefined]
     const names = new NameResolver({ routing: ['http://127.0.0.1:1', ...(await Promise.all(records.map(serve)))] })
-    const origins = ['/ip4/127.0.0.1/tcp/1', await serve(await key.sign(`${ROOT}/new`, 2))]
+    const bytes = await key.sign(`${ROOT}/new`, 2)
+    const origins = ['/ip4/127.0.0.1/tcp/1', await serve(bytes)]
     expect(await names.resolve(`${path}/a b`, { origins, allowsPrivate: true })).toEqual({
       path: `${ROOT}/new/a b`,
-      records: [{ name: key.name, sequence: 2n, expiresMs: Date.UTC(2200, 0) }],
+      records: [{ name: key.name, sequence: 2n, expiresMs: Date.UTC(2200, 0), bytes: Buffer.from(bytes) }],
     })
     expect((await names.resolve(path, { origins })).path, 'without the private gateway').toBe(`${ROOT}/old`)
   })

@@ -37,6 +37,9 @@ export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User
     get users() {
       return needsAdmin()
     },
+    get publications() {
+      return needsAdmin()
+    },
     get follows() {
       return needsAdmin()
     },
@@ -46,11 +49,11 @@ export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User
     denylist: () => cluster.denylist(),
     changeDenyRules: needsAdmin,
     version: () => cluster.version(),
-    alerts: () => cluster.alerts().filter(({ kind }) => kind !== 'follow'),
+    alerts: () => cluster.alerts().filter(({ kind }) => kind !== 'follow' && kind !== 'ipns'),
     traffic: () => cluster.traffic(),
     ready: (options) => cluster.ready(options),
     clusterStatus() {
-      const { follows: _follows, ...status } = cluster.clusterStatus()
+      const { follows: _follows, publications: _publications, ...status } = cluster.clusterStatus()
       return { ...status, members: withoutCounts(status.members) }
     },
     metrics: () => Promise.reject(needsAllPins()),

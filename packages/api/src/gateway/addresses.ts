@@ -18,7 +18,7 @@ import { redirect, refusal } from './responses.ts'
 
 /** What a request asks for, and at which kind of address. */
 export interface Target extends Pick<ContentPath, 'cid' | 'names'> {
-  /** `/ipfs/CID/path`, with the path as it is written in the URL. */
+  /** `/ipfs/CID/path` or `/ipns/NAME/path`, with the path as it is written in the URL. */
   readonly url: string
   /** `site`: a published domain, whose CID changes. `signed`: a link that opens only this path, and not the folders above it. */
   readonly origin: 'path' | 'subdomain' | 'site' | 'signed'
@@ -31,7 +31,7 @@ type RequestHead = Pick<IncomingMessage, 'url' | 'headers'>
 /** Browsers know that these names mean their own machine. */
 const LOCAL_SITE = /^(b[a-z2-7]+)\.ipfs\.localhost(?::\d+)?$/u
 /** DNS limits each part of a host name. */
-const MAX_LABEL_CHARACTERS = 63
+export const MAX_LABEL_CHARACTERS = 63
 const TOO_LONG = `CID incompatible with DNS label length limit of ${MAX_LABEL_CHARACTERS}; use a gateway without subdomains`
 
 /** The target of a request to a published domain whose current version is `cid`. @throws {InvalidRequestError} for a malformed path. */
@@ -70,15 +70,25 @@ export function locate(
     const message = `invalid path ${JSON.stringify(url.slice(0, 200))}: ${messageOf(error)}`
     throw new InvalidRequestError(message, { cause: error })
   }
-  const host = (firstOf(headers['x-forwarded-host']) || (headers.host ?? '')).toLowerCase()
+  const { scheme, host } = visitedOrigin(headers)
   // Blocks and archives never run in a browser, and their clients may be unable to resolve the subdomain.
   const isDownload = ['raw', 'car', 'tar'].includes(formatOf(query, headers.accept) ?? '')
   if (isDownload || !hasSubdomains(host)) return { ...path, origin: 'path' }
   const labels = [path.cid.toV1().toString(), path.cid.toV1().toString(base36)]
   const short = labels.find(({ length }) => length <= MAX_LABEL_CHARACTERS)
   if (short === undefined) return refusal(400, TOO_LONG)
-  const scheme = firstOf(headers['x-forwarded-proto']) === 'https' ? 'https' : 'http'
   return redirect(301, `${scheme}://${short}.ipfs.${host}/${belowRoot(path)}${searchOf(url)}`)
+}
+
+/** The address that the visitor has used, also behind a proxy. No cache may keep a response that depends on it. */
+export function visitedOrigin(headers: IncomingHttpHeaders): { readonly scheme: string; readonly host: string } {
+  const host = (firstOf(headers['x-forwarded-host']) || (headers.host ?? '')).toLowerCase()
+  return { scheme: firstOf(headers['x-forwarded-proto']) === 'https' ? 'https' : 'http', host }
+}
+
+/** Whether the address gets other content with each version: that of a domain, or of an IPNS name. */
+export function isMutable({ origin, url }: Target): boolean {
+  return origin === 'site' || url.startsWith('/ipns/')
 }
 
 /** Whether this is a subdomain of the API listener, such as `CID.ipfs.localhost:9094`. */

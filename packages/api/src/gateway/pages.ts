@@ -1,3 +1,4 @@
+/** The web pages that the gateway writes itself. All their links are relative, so they also work in signed links and behind a proxy with a sub-path. */
 import { CODECS, type GetBlock } from '@pinset/dag'
 import type { IpfsLink } from '@pinset/interface'
 import { bytesText, countText, numberText } from '@pinset/model'
@@ -6,8 +7,7 @@ import { CID } from 'multiformats/cid'
 import { STATUS_CODES } from 'node:http'
 
 import type { ResponseHeaders } from '../endpoint.ts'
-import type { Target } from './addresses.ts'
-/** The web pages that the gateway writes itself. All their links are relative, so they also work in signed links and behind a proxy with a sub-path. */
+import { isMutable, type Target } from './addresses.ts'
 import { skipDenied } from './denial.ts'
 
 /** Increase this number when a page changes. Browsers keep pages with the same version. */
@@ -100,9 +100,10 @@ export function errorPage(
   return { headers: { ...type, 'cache-control': 'no-store' }, text }
 }
 
-function heading(title: string, { cid, names, origin }: Target): string {
+function heading(title: string, target: Target): string {
+  const { cid, names, origin } = target
   // The root of a site changes, and the ETag of this page does not. A signed link may not open the folders above it.
-  const steps = [origin === 'site' ? 'Home' : cid.toString(), ...names].map((name, depth) =>
+  const steps = [isMutable(target) ? 'Home' : cid.toString(), ...names].map((name, depth) =>
     origin === 'signed' || depth === names.length || names.length - depth > MAX_FIELD_DEPTH
       ? escaped(name)
       : `<a href="${'../'.repeat(names.length - depth)}">${escaped(name)}</a>`,

@@ -30,7 +30,7 @@ import type { CID } from 'multiformats/cid'
 import type { IncomingMessage } from 'node:http'
 
 import type { ApiResponse, ResponseHeaders } from '../endpoint.ts'
-import { belowRoot, searchOf, type Target } from './addresses.ts'
+import { belowRoot, isMutable, searchOf, type Target } from './addresses.ts'
 import { carResponse } from './car.ts'
 import { SAMPLE_BYTES, typeOfContent, typeOfName } from './content-type.ts'
 import { checkPath, withoutDenied } from './denial.ts'
@@ -227,8 +227,7 @@ async function file(exchange: Exchange, found: Found, node: FileOrLink): Promise
   if (isDownload(query) || query.has('filename'))
     Object.assign(headers, disposition(isDownload(query) ? 'attachment' : 'inline', name))
   // A rollback of a site makes the date older, so caches must not compare dates.
-  const date =
-    node.mtimeSeconds === undefined || target.origin === 'site' ? undefined : new Date(node.mtimeSeconds * 1000)
+  const date = node.mtimeSeconds === undefined || isMutable(target) ? undefined : new Date(node.mtimeSeconds * 1000)
   if (date !== undefined && date.getTime() > 0) headers['last-modified'] = date.toUTCString()
   const body = node.kind === 'symlink' ? node.target : node.parts.length === 0 ? node.data : node
   return bytesResponse(raw, { getBlock, file: body }, headers, found.status)
@@ -285,7 +284,7 @@ function headersOf(
   kind: 'content' | 'page' = 'content',
 ): Record<string, string> & { etag: string } {
   const { origin, url } = target
-  const caching = CACHING[origin === 'site' ? 'site' : isPublic ? 'public' : 'private']
+  const caching = CACHING[isMutable(target) ? 'site' : isPublic ? 'public' : 'private']
   const headers: Record<string, string> & { etag: string } = {
     etag,
     'cache-control': caching[kind],

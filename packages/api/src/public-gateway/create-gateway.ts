@@ -1,5 +1,5 @@
 /**
- * The public gateway: a port for strangers. It has no API, reads no credentials, and knows only the domains and the public content.
+ * The public gateway: a port for strangers. It has no API, reads no credentials, and knows only the public names and the public content.
  *
  * Its connections and requests have their own limits, so visitors cannot use up those of the API.
  */
@@ -7,11 +7,12 @@ import { bytes, get } from '@pinset/endpoints'
 import {
   type DagReader,
   type Domains,
-  type OpenOptions,
   InvalidRequestError,
   type IpfsContent,
   type Logger,
   NotFoundError,
+  type OpenOptions,
+  type PublicRouting,
 } from '@pinset/interface'
 import { fastify, type FastifyReply, type FastifyRequest } from 'fastify'
 import type { CID } from 'multiformats/cid'
@@ -21,7 +22,7 @@ import type { ApiResponse } from '../endpoint.ts'
 import { toFailure } from '../failure.ts'
 import { locate, siteTarget } from '../gateway/addresses.ts'
 import { errorPage } from '../gateway/pages.ts'
-import { CORS_HEADERS } from '../gateway/responses.ts'
+import { CORS_HEADERS, redirect } from '../gateway/responses.ts'
 import { type Policy, serve } from '../gateway/serve.ts'
 import { visitorCaller } from '../limits/callers.ts'
 import { concurrencyLimits } from '../plugins/concurrency-limits.ts'
@@ -36,6 +37,8 @@ import { appToApi, createNodeServer, FASTIFY_OPTIONS } from '../server/create-se
 import { sendResponse } from '../server/send-response.ts'
 import { withAdmission } from './admission.ts'
 import { DownloadLimit, isDownload } from './download-limit.ts'
+import { locateName } from './name-addresses.ts'
+import { recordResponse, routingResponse } from './routing.ts'
 
 export interface GatewayComponents extends Omit<ApiComponents, 'cluster'>, Pick<Policy, 'denylist'> {
   /** Must refuse all content that is not public, always with the same `NotFoundError`. `isSite`: the root is from `domains.resolve`. */
@@ -43,6 +46,8 @@ export interface GatewayComponents extends Omit<ApiComponents, 'cluster'>, Pick<
     open(root: CID, options?: OpenOptions & { readonly isSite?: boolean }): Promise<DagReader>
   }
   readonly domains: Pick<Domains, 'find' | 'resolve'>
+  /** Without it, the gateway has neither `/ipns/` nor `/routing/v1`. */
+  readonly routing?: PublicRouting
 }
 
 export interface GatewayInit extends Omit<ApiInit, 'tls'>, Pick<Policy, 'maxHeapBytes'> {
@@ -114,7 +119,7 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
 /** Only the header `Host` chooses a domain, because caches do not know other headers. At a domain, every path belongs to its site. */
 async function respond(
   request: Parameters<typeof serve>[0],
-  { content, domains }: GatewayComponents,
+  { content, domains, routing }: GatewayComponents,
   subdomainHosts: readonly string[],
   policy: Policy,
 ): Promise<ApiResponse<never>> {
@@ -122,20 +127,38 @@ async function respond(
   const { host = '' } = raw.headers
   if (raw.url?.startsWith('/') !== true) throw new InvalidRequestError('the address must begin with a slash')
   const name = domains.find(host)?.domain
-  if (name === undefined) {
+  if (name !== undefined) {
+    const site: Pick<IpfsContent, 'open'> = {
+      open: (root, options) => content.open(root, { ...options, isSite: true }),
+    }
+    const resolve = async (): Promise<CID | undefined> => (await domains.resolve(host, { signal }))?.cid
+    return await serveNewest(resolve, (cid) => serve(request, { ...siteTarget(cid, raw.url), name }, site, policy))
+  }
+  const address = locateName(raw, subdomainHosts)
+  if (routing === undefined || address === undefined) {
     const target = locate(raw, subdomainHosts)
     return 'origin' in target ? await serve(request, target, content, policy) : target
   }
-  const site: Pick<IpfsContent, 'open'> = { open: (root, options) => content.open(root, { ...options, isSite: true }) }
-  for (let served = await domains.resolve(host, { signal }); served !== undefined;) {
-    const { cid } = served
+  if (address.kind === 'routing') return await routingResponse(request, content, routing)
+  if (address.kind === 'record') return await recordResponse(raw, address.name, routing)
+  if (address.kind === 'redirect') return redirect(301, address.location)
+  const resolve = (): Promise<CID | undefined> => routing.resolve(address.name, { signal })
+  return await serveNewest(resolve, (cid) => serve(request, { ...address.target, name: address.name, cid }, content, policy))
+}
+
+async function serveNewest(
+  resolve: () => Promise<CID | undefined>,
+  serveRoot: (cid: CID) => Promise<ApiResponse<never>>,
+): Promise<ApiResponse<never>> {
+  for (let newest = await resolve(); newest !== undefined;) {
+    const cid = newest
     try {
-      return await serve(request, { ...siteTarget(cid, raw.url), name }, site, policy)
+      return await serveRoot(cid)
     } catch (error) {
       if (!(error instanceof NotFoundError)) throw error
       // Retention may have removed this version during the request.
-      served = await domains.resolve(host, { signal })
-      if (served?.cid.equals(cid) === true) throw error
+      newest = await resolve()
+      if (cid.equals(newest)) throw error
     }
   }
   throw new NotFoundError('nothing is published at this address')

@@ -1,7 +1,7 @@
 /** `pinset cluster`. */
 import { CLUSTER_STATUS } from '@pinset/endpoints'
 import type { ClusterStatus, MemberStatus, ReplicationFactors, Visibility } from '@pinset/interface'
-import { absenceText, followText, linkSentences, silentNames } from '@pinset/model'
+import { absenceText, followText, linkSentences, publicationText, silentNames } from '@pinset/model'
 import { setTimeout } from 'node:timers/promises'
 
 import type { Command } from '../command.ts'
@@ -157,6 +157,7 @@ function sentencesOf(status: ClusterStatus): string[] {
     status.secretIsChanging && secretText(status),
     ...[...(status.ipfsDisconnections ?? []), ...(status.ipfsProblems ?? [])].map(({ message }) => message),
     ...(status.follows ?? []).map((follow) => followText(follow, dateText)),
+    ...(status.publications ?? []).map(publicationText),
     ...backupText(status),
     leader === null && hasQuorum && 'there is no leader yet; wait a few seconds',
   ].filter((sentence) => typeof sentence === 'string')

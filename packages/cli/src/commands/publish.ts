@@ -1,7 +1,8 @@
 /** `pinset publish` and `pinset unpublish`. */
 import type { DomainStatus, PeerInfo } from '@pinset/client'
-import { DOMAIN } from '@pinset/endpoints'
-import { checkSite, isLoopback, ownerToName, visibilityOf } from '@pinset/model'
+import { DOMAIN, PUBLICATION } from '@pinset/endpoints'
+import { LIST_NAME } from '@pinset/interface'
+import { checkSite, isLoopback, ownerToName, publicationText, visibilityOf } from '@pinset/model'
 
 import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
@@ -11,6 +12,7 @@ import { someOf } from '../options/names.ts'
 import { commandText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { domainsText } from '../views/pin-notes.ts'
+import { findPublication, listPublications, publishIpns, saveKey, unpublishIpns } from './publish-ipns.ts'
 
 const COLUMNS: readonly Column<DomainStatus>[] = [
   { title: 'DOMAIN', least: 30, cell: ({ domain }) => domain },
@@ -21,14 +23,25 @@ const COLUMNS: readonly Column<DomainStatus>[] = [
 ]
 const CHECK_WAIT_MS = 5000
 
+const EXPORT_OPTION = { '--export-key <file>': 'save the key of the IPNS name, for `ipfs key import`' } as const
 const OPTIONS = {
   '--domain <domain>': {
     about: 'a host name, such as www.example.org or site.localhost; may be repeated',
     parse: collected,
   },
+  '--ipns': 'publish the name with IPNS',
+  '--pinset': 'publish the list of all public pins with IPNS, for volunteers',
+  '--key <file>': 'use this key from `ipfs key export`; - is standard input',
+  ...EXPORT_OPTION,
   '--replace': 'also if the domain serves another name',
   '--force': 'also if the folder has files that may have secrets, such as .env',
   ...OWNER_OPTION,
+} as const
+const END_OPTIONS = {
+  '--ipns': 'end the IPNS name of this name',
+  '--pinset': 'end the IPNS name of the list of pins',
+  ...EXPORT_OPTION,
+  '--delete-key': 'do not save the key of the IPNS name',
 } as const
 
 type PublishFlags = Flags<typeof OPTIONS>
@@ -36,30 +49,50 @@ type PublishFlags = Flags<typeof OPTIONS>
 export const PUBLISH: Command = {
   summary: 'Serve a name as a web site',
   description:
-    'Serve a name as a web site under a domain. The site follows the newest version, and everybody can read it. Without arguments, list the domains.',
-  usage: '[options] [<pin> --domain <domain>]',
+    'Serve a name as a web site under a domain or an IPNS name. The site follows the newest version, and everybody can read it. Without arguments, list what is published.',
+  usage: '[options] [<pin> --domain <domain> | <pin> --ipns]',
   arguments: { '[pin]': 'the name' },
   options: OPTIONS,
-  examples: ['pinset publish site --domain www.example.org', 'pinset publish'],
-  run: (context, name: string | undefined, flags: PublishFlags) =>
-    name === undefined ? listDomains(context, flags) : publish(context, name, flags),
+  examples: ['pinset publish site --domain www.example.org', 'pinset publish site --ipns', 'pinset publish'],
+  async run(context, name: string | undefined, flags: PublishFlags) {
+    const { domain, ipns, pinset, key, exportKey } = flags
+    if (pinset === true) {
+      if ((name ?? domain) !== undefined) throw new CommandError('--pinset takes no name and no domain; leave them out')
+      return await publishIpns(context, { isList: true }, flags)
+    }
+    if (name === undefined) return await listPublished(context, flags)
+    if (ipns === true || (key ?? exportKey) === undefined) return await publish(context, name, flags)
+    if (exportKey === undefined || (key ?? domain) !== undefined)
+      throw new CommandError('a key is for IPNS; add --ipns')
+    await saveKey(context, await findPublication(context, name), exportKey)
+  },
 }
 
 export const UNPUBLISH: Command = {
-  summary: 'Stop serving a domain',
-  description: 'Stop serving a domain. The versions of its name stay pinned and public.',
-  arguments: { '<domain>': 'the host name' },
-  examples: ['pinset unpublish www.example.org'],
-  run: unpublish,
+  summary: 'Stop serving a domain or an IPNS name',
+  description: 'Stop serving a domain or an IPNS name. The versions of its name stay pinned and public.',
+  arguments: { '[domain]': 'the host name; with --ipns, the name or its IPNS name' },
+  options: END_OPTIONS,
+  examples: ['pinset unpublish www.example.org', 'pinset unpublish site --ipns --export-key site.key'],
+  async run(context, text: string | undefined, flags: Flags<typeof END_OPTIONS>) {
+    const { ipns, pinset, exportKey, deleteKey } = flags
+    if ((text === undefined) !== (pinset === true)) throw new CommandError('give a domain, NAME --ipns, or --pinset')
+    if (text !== undefined && (ipns ?? exportKey ?? deleteKey) === undefined) await unpublish(context, text)
+    else await unpublishIpns(context, text ?? LIST_NAME, flags)
+  },
 }
 
-async function listDomains(context: Context, flags: PublishFlags): Promise<void> {
-  if (flags.domain !== undefined || flags.replace === true)
+async function listPublished(context: Context, flags: PublishFlags): Promise<void> {
+  if ((flags.domain ?? flags.replace ?? flags.key ?? flags.exportKey) !== undefined)
     throw new CommandError('name what to publish, such as `pinset publish site --domain www.example.org`')
-  const all = context.client.domains({ owner: context.options.owner })
-  if (context.json) return await context.printAll(all, DOMAIN.write)
+  const { client, options } = context
+  const domains = flags.ipns === true ? [] : await Array.fromAsync(client.domains({ owner: options.owner }))
+  const publications = await listPublications(context)
+  const documents = [...domains.map(DOMAIN.write), ...publications.map(PUBLICATION.write)]
+  if (context.json) return await context.printAll(documents, (each) => each)
   const none = 'nothing is published; `pinset publish NAME --domain HOST` serves a name as a web site'
-  await context.printTable(COLUMNS, await Array.fromAsync(all), none)
+  if (domains.length > 0 || publications.length === 0) await context.printTable(COLUMNS, domains, none)
+  for (const each of publications) await context.print(null, visible(publicationText(each)))
 }
 
 async function publish(context: Context, text: string, flags: PublishFlags): Promise<void> {
@@ -71,8 +104,10 @@ async function publish(context: Context, text: string, flags: PublishFlags): Pro
     throw new CommandError(
       `a domain follows the newest version, so leave out the number; to serve an old version, run ${commandText('rollback', options.owner, text)}`,
     )
-  if (hosts.length === 0)
-    throw new CommandError('add a host name, such as --domain www.example.org, or --domain site.localhost to try it')
+  if (hosts.length === 0 && flags.ipns !== true)
+    throw new CommandError(
+      'add a host name, such as --domain www.example.org, or --domain site.localhost to try it, or --ipns',
+    )
   const entries = client.list(cid, { signal: AbortSignal.timeout(CHECK_WAIT_MS) })
   const { secrets, warning } = await checkSite(cid, entries)
   // Nobody can take back what a visitor has read.
@@ -81,6 +116,7 @@ async function publish(context: Context, text: string, flags: PublishFlags): Pro
       `${name} contains ${secrets.join(' and ')}, which may have secrets; publish only the folder of your build, or add it again with --exclude, or use --force`,
     )
   const published: DomainStatus[] = []
+  if (flags.ipns === true) await publishIpns(context, { name, owner }, flags)
   try {
     for (const host of hosts) {
       const { domain } = await client.publish(name, { domain: host, owner, replace })
@@ -88,11 +124,11 @@ async function publish(context: Context, text: string, flags: PublishFlags): Pro
       await context.print(DOMAIN.write(domain), visible(domainsText(domain)))
     }
   } finally {
-    if (published.length > 0 && !context.json)
+    if ((published.length > 0 || flags.ipns === true) && !context.json)
       context.note(`${name} is public: everybody can read all files of this version and of later versions`)
   }
   if (warning !== '') context.note(`warning: ${name} ${warning}`)
-  if (context.json) return
+  if (context.json || hosts.length === 0) return
   const peers = await Array.fromAsync(client.peers())
   for (const line of nextSteps(published, peers)) context.note(line)
 }

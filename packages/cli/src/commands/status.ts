@@ -1,7 +1,7 @@
 /** `pinset status` and `pinset retry`. */
 import { PIN_STATUS, STATUS_FILTER } from '@pinset/endpoints'
 import { type GlobalPinInfo } from '@pinset/interface'
-import { FAILED_STATUSES, followText, isSpare, silentNames } from '@pinset/model'
+import { FAILED_STATUSES, followText, isSpare, publicationText, silentNames } from '@pinset/model'
 
 import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
@@ -48,8 +48,9 @@ export const STATUS: Command = {
 async function status(context: Context, wanted: readonly string[], flags: StatusFlags): Promise<void> {
   const { client, names } = context
   const { local = false } = flags
-  const { members = [], follows = [] } = context.json || local ? {} : await checkMember(client)
+  const { members = [], follows = [], publications = [] } = context.json || local ? {} : await checkMember(client)
   for (const follow of follows) if (follow.problem !== '') context.note(followText(follow, dateText))
+  for (const each of publications) if (each.problem !== '') context.note(publicationText(each))
   if (flags.wait === true) await waitForAll(context, flags.waitTimeout)
   const found = []
   for (const text of wanted) found.push(await names.findWhole(text))

@@ -30,14 +30,14 @@ export async function passwordFrom(io: Io): Promise<string> {
     throw new CommandError(
       'the terminal would show the password; read it from a file or a pipe: `--password-stdin < FILE`',
     )
-  return (await untrimmedTextFrom('-', io, 'password')).replace(/\r?\n$/u, '')
+  return (await bytesFrom('-', io, 'password')).toString().replace(/\r?\n$/u, '')
 }
 
 export async function textFrom(file: string, io: Io, what: string): Promise<string> {
-  return (await untrimmedTextFrom(file, io, what)).trim()
+  return (await bytesFrom(file, io, what)).toString().trim()
 }
 
-async function untrimmedTextFrom(file: string, io: Io, what: string): Promise<string> {
+export async function bytesFrom(file: string, io: Io, what: string): Promise<Buffer> {
   const chunks: Uint8Array[] = []
   let bytes = 0
   try {
@@ -52,5 +52,5 @@ async function untrimmedTextFrom(file: string, io: Io, what: string): Promise<st
     const reason = code === 'ENOENT' ? 'there is no such file' : code === 'EISDIR' ? 'it is a directory' : message
     throw new CommandError(`cannot read the ${what} from ${file}: ${reason}`, { cause: error })
   }
-  return Buffer.concat(chunks).toString('utf8')
+  return Buffer.concat(chunks)
 }

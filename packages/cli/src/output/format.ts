@@ -17,6 +17,7 @@ import {
   nameOf,
   numberText,
   ownerToName,
+  publicationText,
   silentNames,
 } from '@pinset/model'
 
@@ -169,6 +170,7 @@ export function clusterText(status: ClusterStatus): string {
     ...[...(status.ipfsDisconnections ?? []), ...(status.ipfsProblems ?? [])].map(
       ({ message }) => `ipfs    ${message}`,
     ),
+    ...(status.publications ?? []).map((each) => `ipns    ${publicationText(each)}`),
     ...(status.follows ?? []).map((follow) => `follow  ${followText(follow, dateText)}`),
     'members',
     ...status.members.map((member) => {

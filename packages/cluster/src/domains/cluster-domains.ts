@@ -21,7 +21,7 @@ import { noVersion } from '../versions/retention.ts'
 import { hostToDomain, parseDomain } from './host-name.ts'
 import { isWhole, type ServedVersions } from './served-versions.ts'
 
-interface DomainsComponents extends Pick<VersionComponents, 'pin'> {
+export interface DomainsComponents extends Pick<VersionComponents, 'pin'> {
   readonly consensus: Pick<Consensus, 'domains' | 'find' | 'logDomainChange' | 'state' | 'unapplied'>
   readonly served: ServedVersions
 }
@@ -54,7 +54,7 @@ export function clusterDomains(components: DomainsComponents): Domains {
     async publish({ owner, name, replace = false, ...given }, options = {}) {
       const domain = { domain: parseDomain(given.domain), owner, name }
       if (name === '') throw new InvalidRequestError('only a name can be published; give the option name')
-      const versions = await versionsToPublish(consensus, domain, options)
+      await versionsToPublish(consensus, domain, options)
       if (!consensus.domains().has(domain.domain) && consensus.domains().size >= DOMAIN_LIMITS.maxDomains)
         throw new RefusedError(
           `the cluster has the maximum of ${countText(DOMAIN_LIMITS.maxDomains, 'domain')}; remove one with \`pinset unpublish\``,
@@ -62,12 +62,7 @@ export function clusterDomains(components: DomainsComponents): Domains {
       // The domain comes first, so that a refused call makes nothing public.
       const written = await consensus.logDomainChange({ kind: 'publish', domain, replace }, options)
       if (written.outcome.kind === 'refused') throw inUse(domain.domain, consensus.domains().get(domain.domain))
-      let { revision } = written
-      for (let left = versions; left.length > 0; left = await versionsToPublish(consensus, domain, options))
-        for (const { id } of left) {
-          const changed = await rewriteRequest(components, id, (each) => ({ ...each, visibility: 'public' }), options)
-          revision = changed?.revision ?? revision
-        }
+      const revision = (await makePublic(components, domain, options)) ?? written.revision
       return { domain: await status(domain), revision }
     },
 
@@ -84,11 +79,27 @@ export function clusterDomains(components: DomainsComponents): Domains {
   }
 }
 
+/** Makes the `versionsToPublish` public. @returns the revision of the last change. */
+export async function makePublic(
+  components: DomainsComponents,
+  name: OwnedName,
+  options: AbortOptions,
+): Promise<number | undefined> {
+  for (let revision: number | undefined; ;) {
+    const left = await versionsToPublish(components.consensus, name, options)
+    if (left.length === 0) return revision
+    for (const { id } of left) {
+      const changed = await rewriteRequest(components, id, (each) => ({ ...each, visibility: 'public' }), options)
+      revision = changed?.revision ?? revision
+    }
+  }
+}
+
 /**
  * The versions that still have to become public: the newest whole version, which is served, and the newest version, from which the next one inherits.
  * A version without a visibility counts, because the next version would get the default of the cluster.
  */
-async function versionsToPublish(
+export async function versionsToPublish(
   consensus: Pick<Consensus, 'state'>,
   { owner, name }: OwnedName,
   { signal }: AbortOptions,

@@ -34,7 +34,7 @@ export function parseDomain(text: string): string {
     throw refusal(`${EXAMPLE}, with letters, digits and hyphens`)
   if (withoutPort !== text) throw refusal(`give only the host name, ${domain}`)
   if (domain === 'localhost') throw refusal('it is the address of the gateway; use a name such as site.localhost')
-  if (labels[1] === 'ipfs' && labels.length > 2)
+  if ((labels[1] === 'ipfs' || labels[1] === 'ipns') && labels.length > 2)
     throw refusal('the gateway uses host names like CID.ipfs.example.org for CIDs; choose another one')
   return domain
 }

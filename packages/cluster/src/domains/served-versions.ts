@@ -102,12 +102,20 @@ export class ServedVersions {
     return (cached.choice = choice)
   }
 
+  /** The versions among which `choose` chooses, the newest first. Asks no other member. */
+  async candidates(name: OwnedName): Promise<readonly ListedRequest[]> {
+    const cached = this.#names.memo(keyOf(name))
+    const all = await (cached.versions ??= this.#readVersions(name)).catch((error: unknown) => {
+      forget(cached)
+      throw error
+    })
+    return untilPrivate(all.filter(isUsable))
+  }
+
   async #choose(name: OwnedName, cached: CachedName): Promise<Choice & { readonly cachedMs: number }> {
     const all = await (cached.versions ??= this.#readVersions(name))
-    const usable = all.filter((version) => isWhole(version) && msUntilExpiry(version) > 0)
-    // A private version hides the older ones, wherever its copies are.
-    const hidden = usable.findIndex((version) => visibilityOf(version) === 'private')
-    const chosen = await this.#newestWithCopy(hidden === -1 ? usable : usable.slice(0, hidden), cached.chosenCreatedMs)
+    const usable = all.filter(isUsable)
+    const chosen = await this.#newestWithCopy(untilPrivate(usable), cached.chosenCreatedMs)
     cached.chosenCreatedMs = chosen?.createdMs ?? cached.chosenCreatedMs
     return {
       served: chosen === undefined ? null : { cid: chosen.cid, version: chosen.version },
@@ -155,6 +163,16 @@ export class ServedVersions {
     }
     return newer.find(isSafe) ?? own ?? newer.find((version) => withCopy(version).length > 0)
   }
+}
+
+function isUsable(version: ListedRequest): boolean {
+  return isWhole(version) && msUntilExpiry(version) > 0
+}
+
+/** A private version hides the older ones, wherever its copies are. */
+function untilPrivate(usable: readonly ListedRequest[]): readonly ListedRequest[] {
+  const hidden = usable.findIndex((version) => visibilityOf(version) === 'private')
+  return hidden === -1 ? usable : usable.slice(0, hidden)
 }
 
 function keyOf({ owner, name }: OwnedName): string {

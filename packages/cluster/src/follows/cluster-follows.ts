@@ -1,32 +1,23 @@
-/**
- * Keeps the follows. The leader polls each source with a worker of its own, so a slow source delays no other.
- *
- * The results of the polls are not in the log. The other members copy them from the leader, so they outlast a change of the leader.
- */
-import { Worker } from '@pinset/dag'
+/** Keeps the follows. The leader polls each source in a job of its own. */
 import {
   type AbortOptions,
   FOLLOW_LIMITS,
   type Follows,
   type FollowStatus,
   InvalidRequestError,
-  type Logger,
   messageOf,
   type NewFollow,
   NotFoundError,
   type PeerId,
   RefusedError,
   REQUEST_LIMITS,
-  type Rpc,
   type Startable,
-  type StoredFollow,
   type Written,
 } from '@pinset/interface'
 import { followsName, parseContentAddress } from '@pinset/model'
-import { declareCall, field } from '@pinset/protocol'
 import { hideSecrets, openSource } from '@pinset/sources'
-import * as z from 'zod'
 
+import { LeaderJobs, type LeaderJobsComponents, MAX_PROBLEM_CHARACTERS } from '../members/leader-jobs.ts'
 import { checkText } from '../pins/validate-pin.ts'
 import { cancelExpiries, type ListComponents, ListPoll } from './poll-list.ts'
 import { findNewest, type NameComponents, pollName, resolveSource, withoutQuery } from './poll-name.ts'
@@ -37,62 +28,32 @@ const MAX_MS = 3650 * 86_400_000
 /** After a failure, a follow with a longer interval polls again after this time. */
 const RETRY_MS = 600_000
 const REST_FACTOR = 10
-const ROUND_MS = 1_000
 const CHECK_SOURCE_MS = 60_000
-const MAX_PROBLEM_CHARACTERS = 500
 
-const result = z.object({
-  name: field.text({ max: FOLLOW_LIMITS.maxNameBytes }),
-  revision: field.int(),
-  lastSuccessMs: field.int().nullable(),
-  problem: field.note(3 * MAX_PROBLEM_CHARACTERS),
-})
-const RESULTS = declareCall('follows.results', z.null(), field.list(result, 2 * FOLLOW_LIMITS.maxFollows))
-type Result = z.output<typeof result>
-
-export type FollowsComponents = NameComponents & ListComponents & { readonly rpc: Rpc; readonly logger: Logger }
+export type FollowsComponents = NameComponents & ListComponents & LeaderJobsComponents
 
 export class ClusterFollows implements Follows, Startable {
   readonly #components: FollowsComponents
-  readonly #worker: Worker
-  /** By the name of the follow. */
-  readonly #results = new Map<string, Result>()
-  readonly #pollers = new Map<string, { readonly revision: number; readonly worker: Worker }>()
+  readonly #jobs: LeaderJobs
 
   constructor(components: FollowsComponents, self: PeerId) {
-    const { consensus, logger, rpc } = components
     this.#components = components
-    let known = consensus.follows()
-    const subscribe = (): (() => void)[] => [
-      rpc.handle(RESULTS, async () => [...this.#results.values()]),
-      consensus.events.on('leader:change', () => this.#worker.wake()),
-      consensus.events.on('entries:apply', () => known === consensus.follows() || this.#worker.wake()),
-    ]
-    this.#worker = new Worker({ task: 'keep the follows', logger, subscribe }, async (signal) => {
-      known = consensus.follows()
-      const leader = consensus.leader()
-      await this.#setPollers(leader === self ? known : new Map())
-      for (const name of this.#results.keys()) if (!known.has(name)) this.#results.delete(name)
-      if (known.size > 0 && leader !== null && leader !== self)
-        for (const each of await rpc.call(leader, RESULTS, null, { signal })) this.#results.set(each.name, each)
-      return ROUND_MS
-    })
+    this.#jobs = new LeaderJobs(components, { self, table: 'follows', run: this.#poll.bind(this) })
   }
 
   async start(): Promise<void> {
-    await this.#worker.start()
+    await this.#jobs.start()
   }
 
   async stop(): Promise<void> {
-    await this.#worker.stop()
-    await this.#setPollers(new Map())
+    await this.#jobs.stop()
   }
 
   list(): readonly FollowStatus[] {
     const follows = [...this.#components.consensus.follows().values()].sort((a, b) => (a.name < b.name ? -1 : 1))
     return follows.map((follow) => {
       const { name, source, everyMs, keep, keepRemovedMs } = follow
-      const { lastSuccessMs, problem } = this.#findResult(follow)
+      const { lastSuccessMs, problem } = this.#jobs.findResult(follow)
       return { name, source: withoutQuery(source), everyMs, keep, keepRemovedMs, lastSuccessMs, problem }
     })
   }
@@ -137,24 +98,6 @@ export class ClusterFollows implements Follows, Startable {
     throw new NotFoundError(`there is no follow ${JSON.stringify(name)}; \`pinset follow\` lists the follows`)
   }
 
-  #findResult({ name, revision }: StoredFollow): Result {
-    const found = this.#results.get(name)
-    return found?.revision === revision ? found : { name, revision, lastSuccessMs: null, problem: '' }
-  }
-
-  /** Afterwards, exactly these follows are polled. */
-  async #setPollers(follows: ReadonlyMap<string, StoredFollow>): Promise<void> {
-    const { logger } = this.#components
-    const ended = [...this.#pollers].filter(([name, { revision }]) => follows.get(name)?.revision !== revision)
-    await Promise.all(ended.map(([name, { worker }]) => worker.stop().then(() => this.#pollers.delete(name))))
-    for (const { name, revision } of follows.values()) {
-      if (this.#pollers.has(name)) continue
-      const worker = new Worker({ task: `poll the source of ${name}`, logger }, (signal) => this.#poll(name, signal))
-      this.#pollers.set(name, { revision, worker })
-      await worker.start()
-    }
-  }
-
   /** @returns the pause before the next poll. */
   async #poll(name: string, signal: AbortSignal): Promise<number> {
     const { consensus, logger } = this.#components
@@ -162,7 +105,7 @@ export class ClusterFollows implements Follows, Startable {
     await consensus.find([], { consistency: 'linearizable', signal })
     const follow = consensus.follows().get(name)
     if (follow === undefined) return Infinity
-    const before = this.#findResult(follow)
+    const before = this.#jobs.findResult(follow)
     let { lastSuccessMs } = before
     let problem = ''
     const beginMs = performance.now()
@@ -170,7 +113,7 @@ export class ClusterFollows implements Follows, Startable {
       ...before,
       problem: `the source is being read since ${new Date().toISOString()}; it is slow, or has much new content`,
     }
-    using _ = setTimeout(() => this.#results.set(name, slow), RETRY_MS)
+    using _ = setTimeout(() => this.#jobs.report(slow), RETRY_MS)
     try {
       if (followsName(follow)) problem = await pollName(this.#components, follow, signal)
       else problem = await new ListPoll(this.#components, follow, signal).run()
@@ -180,7 +123,7 @@ export class ClusterFollows implements Follows, Startable {
       problem = hideSecrets(messageOf(error), follow.source, follow.token).slice(0, MAX_PROBLEM_CHARACTERS)
     }
     if (problem !== '' && problem !== before.problem) logger.warn('A follow has a problem', { follow: name, problem })
-    this.#results.set(name, { ...before, lastSuccessMs, problem })
+    this.#jobs.report({ ...before, lastSuccessMs, problem })
     if (problem === '') return follow.everyMs
     // A pin that does not fit is downloaded again at each poll. So a long poll with the same problem gets a long pause.
     const restMs = problem === before.problem ? REST_FACTOR * (performance.now() - beginMs) : 0

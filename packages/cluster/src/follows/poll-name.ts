@@ -18,6 +18,8 @@ import type { PrivateContent } from '../privacy/private-content.ts'
 
 /** No bytes, an empty folder of UnixFS, and an empty file. */
 const EMPTY_BLOCKS = ['', '0a020801', '0a0408021800'].map((hex) => Buffer.from(hex, 'hex'))
+/** A log entry has room for the bytes of two records of the largest size. */
+const MAX_SIGNED_RECORDS = 2
 
 export interface NameComponents {
   readonly consensus: Consensus
@@ -32,7 +34,7 @@ interface Value {
   readonly origins: readonly string[]
 }
 
-/** Writes nothing if the name has the same value and the same sequence numbers. @returns a problem with the content, or an empty text. */
+/** Writes nothing if the name has the same value and the same records. @returns a problem with the content, or an empty text. */
 export async function pollName(components: NameComponents, follow: StoredFollow, signal: AbortSignal): Promise<string> {
   const { cluster, consensus, privateContent } = components
   const { name, keep, revision } = follow
@@ -40,17 +42,18 @@ export async function pollName(components: NameComponents, follow: StoredFollow,
   const newest = await findNewest(consensus, name, signal)
   const { cid, records, origins } = await resolveSource(components, source, signal)
   const isSame = newest?.cid.equals(cid) === true && newest.keep === keep && newest.source === source
-  const hasNewSequence = checkRecords(follow, records, cid.equals(newest?.cid))
+  const hasNewRecord = checkRecords(follow, records, cid.equals(newest?.cid))
   // Only a public pin is fetched from outside. But the owner of the name must not publish private content.
   if (!isSame && (await privateContent.check([cid], { signal }))[0] === 'private')
     throw new RefusedError(
       `${cid.toString()} is private here, or a peer with private pins is off; if everybody may read it, run \`pinset pin add --public ${cid.toString()}\``,
     )
-  if (records.length > 0 && (hasNewSequence || !isSame)) {
+  if (records.length > 0 && (hasNewRecord || !isSame)) {
     // The records come first, so that no later leader goes back to an older value.
     const others = follow.records.filter((known) => !records.some((each) => each.name === known.name))
     const all = [...records.map((each) => ({ ...each, sequence: String(each.sequence) })), ...others]
-    const change = { kind: 'accept', name, revision, records: all.slice(0, FOLLOW_LIMITS.maxRecords) } as const
+    const kept = all.map((each, at) => (at < MAX_SIGNED_RECORDS ? each : { ...each, bytes: new Uint8Array() }))
+    const change = { kind: 'accept', name, revision, records: kept.slice(0, FOLLOW_LIMITS.maxRecords) } as const
     if ((await consensus.logFollowChange(change, { signal })).outcome.kind === 'refused') return ''
   }
   if (isSame) return lackingText((await cluster.retry([cid], { dryRun: true, signal })).length)
@@ -105,16 +108,18 @@ export function withoutQuery(source: string): string {
   return source.startsWith('/') ? source : source.replace(/[?#].*/su, '')
 }
 
-/** @returns whether a key has a higher sequence number now. @throws {SourceError} when a record is older than the accepted one. */
+/** @returns whether a key has a newer record now. @throws {SourceError} when a record is older than the accepted one. */
 function checkRecords(follow: StoredFollow, records: readonly NameRecord[], hasSameValue: boolean): boolean {
-  let hasNewSequence = false
+  let hasNewRecord = false
   for (const { name, sequence, expiresMs } of records) {
     const known = follow.records.find((each) => each.name === name)
-    if (known === undefined || sequence > BigInt(known.sequence)) hasNewSequence = true
+    if (known === undefined || sequence > BigInt(known.sequence)) hasNewRecord = true
     else if (sequence < BigInt(known.sequence) || (expiresMs < known.expiresMs && !hasSameValue))
       throw new SourceError(
         `the record of ${name} with the sequence number ${sequence} is older than the last one (${known.sequence}); to accept it, unfollow and follow again`,
       )
+    // Kubo renews a record without a new sequence number.
+    else hasNewRecord ||= expiresMs > known.expiresMs
   }
-  return hasNewSequence
+  return hasNewRecord
 }

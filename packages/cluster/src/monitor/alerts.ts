@@ -1,6 +1,22 @@
 /** Remembers when other members stopped answering, and other alerts. */
-import type { Alert, ClusterStatus, FollowStatus, IpfsState, PeerId, PinCounts } from '@pinset/interface'
-import { damageText, findSharedNodes, followText, isSpare, nameOf, sharedNodeText } from '@pinset/model'
+import type {
+  Alert,
+  ClusterStatus,
+  FollowStatus,
+  IpfsState,
+  PeerId,
+  PinCounts,
+  PublicationStatus,
+} from '@pinset/interface'
+import {
+  damageText,
+  findSharedNodes,
+  followText,
+  isSpare,
+  nameOf,
+  publicationText,
+  sharedNodeText,
+} from '@pinset/model'
 
 const MAX_ALERTS = 1000
 
@@ -82,6 +98,11 @@ export function findFollowProblems(follows: readonly FollowStatus[], peerId: Pee
     key: `follow ${each.name}`,
     message: followText(each, timeText),
   }))
+}
+
+export function findPublicationProblems(all: readonly PublicationStatus[], peerId: PeerId): readonly Problem[] {
+  const failing = all.filter(({ problem }) => problem !== '')
+  return failing.map((each) => ({ peerId, kind: 'ipns', key: each.ipnsName, message: publicationText(each) }))
 }
 
 /** One sentence for all members whose searches fail. This is no alert, because no copy is in danger. */

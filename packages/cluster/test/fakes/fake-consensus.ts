@@ -252,6 +252,14 @@ export class FakeConsensus implements Consensus {
     return { outcome: { kind: 'refused', reason: 'this fake has no follows' }, revision: this.#revision }
   }
 
+  async logPublicationChange(): Promise<Committed<UserOutcome>> {
+    return { outcome: { kind: 'refused', reason: 'this fake has no publications' }, revision: this.#revision }
+  }
+
+  publications(): ReadonlyMap<string, never> {
+    return new Map<string, never>()
+  }
+
   async logDenyChange(): Promise<never> {
     throw new Error('this fake has no deny rules')
   }

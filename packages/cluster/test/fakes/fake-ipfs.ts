@@ -169,6 +169,10 @@ export class FakeIpfs implements IpfsConnector {
     throw new Error('not part of this fake')
   }
 
+  async publishRecord(): Promise<never> {
+    throw new Error('not part of this fake')
+  }
+
   async resolveName(): Promise<never> {
     throw new Error('not part of this fake')
   }

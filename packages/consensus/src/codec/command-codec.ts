@@ -67,6 +67,7 @@ export function listCids(request: PinsetRequest): readonly CID[] {
     case 'deny':
     case 'domain':
     case 'follow':
+    case 'publication':
       return []
   }
 }

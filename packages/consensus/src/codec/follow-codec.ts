@@ -1,5 +1,5 @@
 /** Follows in rows, and the operation that changes them. */
-import { FOLLOW_LIMITS, REQUEST_LIMITS } from '@pinset/interface'
+import { FOLLOW_LIMITS, PUBLICATION_LIMITS, REQUEST_LIMITS } from '@pinset/interface'
 import { createCodec, field, pb } from '@pinset/protocol'
 import * as z from 'zod'
 
@@ -12,7 +12,12 @@ const add = z.object({
   keep: field.int(),
   keepRemovedMs: field.int(),
 })
-const record = z.object({ name: field.text({ max: 128 }), sequence: field.id(/^\d{1,20}$/), expiresMs: field.int() })
+const record = z.object({
+  name: field.text({ max: 128 }),
+  sequence: field.id(/^\d{1,20}$/),
+  expiresMs: field.int(),
+  bytes: field.bytes({ max: PUBLICATION_LIMITS.maxRecordBytes }),
+})
 const accept = z.object({ name, revision: field.int(), records: field.list(record, FOLLOW_LIMITS.maxRecords) })
 
 export const followRow = createCodec('follow row', pb.Follow, add.extend(accept.shape))

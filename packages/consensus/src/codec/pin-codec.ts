@@ -22,6 +22,7 @@ import * as z from 'zod'
 import { domainChange } from './domain-codec.ts'
 import { cids, optional, origins, owner, pinRequestId } from './fields.ts'
 import { followChange } from './follow-codec.ts'
+import { publicationChange } from './publication-codec.ts'
 import { userChange } from './user-codec.ts'
 
 /** A request in a command. With `createdMs` 0, the machine chooses the time. Until the leader has chosen the allocations, they are the holders. */
@@ -204,6 +205,7 @@ export const pinsetRequest = field.oneof({
   user: ['change', userChange],
   domain: ['change', domainChange],
   follow: ['change', followChange],
+  publication: ['change', publicationChange],
   deny: z.object({ rules: field.list(denyRule, 2048), remove: z.boolean() }),
 })
 export const encodePinsetRequest = createCodec('request', pb.PinsetRequest, pinsetRequest).encode

@@ -16,6 +16,7 @@ import { changeDomain } from './domain-table.ts'
 import { changeFollow } from './follow-table.ts'
 import { lookUpKey, passTime, rememberKey } from './idempotency-table.ts'
 import { PinWriter } from './pin-table.ts'
+import { changePublication } from './publication-table.ts'
 import { REFUSALS } from './refusals.ts'
 import { changeUsers } from './user-table.ts'
 
@@ -47,6 +48,7 @@ export function applyCommand(
   if (request.kind === 'deny') return changeDenyRules(rows, request.rules, request.remove)
   if (request.kind === 'domain') return changeDomain(rows, request.change)
   if (request.kind === 'follow') return changeFollow(context, request.change)
+  if (request.kind === 'publication') return changePublication(context, request.change)
   if (request.kind === 'user') return changeUsers(rows, request.change, timeMs)
   const pins = new PinWriter(command, context, onChange)
   if (request.kind !== 'pin' && request.kind !== 'unpin') return changeMany(pins, request, command.ifModifiedIndex)

@@ -13,6 +13,7 @@ import { FOLLOWS } from './follow-table.ts'
 import { checkRoomForKey, EXPIRIES, EXPIRY_QUEUE, IDEMPOTENCY_KEYS } from './idempotency-table.ts'
 import { OWNERS } from './owner-table.ts'
 import { PINS } from './pin-table.ts'
+import { PUBLICATIONS } from './publication-table.ts'
 import { TOTALS } from './totals.ts'
 import { USERS } from './user-table.ts'
 
@@ -35,7 +36,20 @@ export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMa
   const { onChange = () => {} } = options
   return {
     version: OPERATION_VERSION,
-    tables: [PINS, TOTALS, NAMES, OWNERS, USERS, DENY, DOMAINS, FOLLOWS, IDEMPOTENCY_KEYS, EXPIRIES, EXPIRY_QUEUE],
+    tables: [
+      PINS,
+      TOTALS,
+      NAMES,
+      OWNERS,
+      USERS,
+      DENY,
+      DOMAINS,
+      FOLLOWS,
+      PUBLICATIONS,
+      IDEMPOTENCY_KEYS,
+      EXPIRIES,
+      EXPIRY_QUEUE,
+    ],
     ...commandCodec,
     keys: ({ request }) => listCids(request).map((cid) => [PINS, cid.bytes]),
     prepare: (command, context) => prepareCommand(command, context, options),

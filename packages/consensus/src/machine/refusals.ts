@@ -17,6 +17,8 @@ export const REFUSALS = Object.freeze({
   domainInUse: 'the domain serves another name',
   unknownDomain: 'the domain is not published',
   unknownFollow: 'the follow has ended or changed',
+  keyInUse: 'this key publishes another name; end that with `pinset unpublish` first',
+  unknownPublication: 'the publication has ended or changed',
 })
 
 export function refused(reason: string): { readonly kind: 'refused'; readonly reason: string } {

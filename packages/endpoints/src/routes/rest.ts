@@ -32,6 +32,7 @@ import { cidFromText, toCid } from '../values.ts'
 import { PEERS, CLUSTER, HEALTH, PAGE } from './rest-cluster.ts'
 import { DENYLIST } from './rest-denylist.ts'
 import { FOLLOWS } from './rest-follows.ts'
+import { PUBLICATIONS } from './rest-publications.ts'
 import { DOMAINS, REQUESTS, USAGE } from './rest-requests.ts'
 import { USERS } from './rest-users.ts'
 
@@ -292,6 +293,7 @@ export const SECTIONS = {
   Pins: PINS,
   'Requests, names and versions': REQUESTS,
   Domains: DOMAINS,
+  'IPNS names': PUBLICATIONS,
   Follows: FOLLOWS,
   'Deny rules': DENYLIST,
   Status: STATUS,
@@ -309,6 +311,7 @@ export const REST = {
   ...PINS,
   ...REQUESTS,
   ...DOMAINS,
+  ...PUBLICATIONS,
   ...FOLLOWS,
   ...DENYLIST,
   ...STATUS,

@@ -41,7 +41,13 @@ export interface StoredFollow extends Follow {
   /** The log index of the last `Follows.add`. */
   readonly revision: number
   /** The newest accepted record of each IPNS key. The sequence number has 64 bits, so it is in decimal digits. */
-  readonly records: readonly { readonly name: string; readonly sequence: string; readonly expiresMs: number }[]
+  readonly records: readonly {
+    readonly name: string
+    readonly sequence: string
+    readonly expiresMs: number
+    /** The signed record. Empty: it is not kept. */
+    readonly bytes: Uint8Array
+  }[]
 }
 
 /** The argument of `Consensus.logFollowChange`. `accept` is refused if the follow has another revision. */

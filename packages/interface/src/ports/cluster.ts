@@ -10,6 +10,7 @@ import type { ClusterDenylist } from '../pins/denylist.ts'
 import type { Follows } from '../pins/follow.ts'
 import type { PinRequest, PinWriteOptions, UnpinOptions } from '../pins/pin-request.ts'
 import type { PinOptions } from '../pins/pin.ts'
+import type { Publications } from '../pins/publication.ts'
 import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.ts'
 import type { Users } from '../user.ts'
 import type { ClusterVisibility, Visibility } from '../visibility.ts'
@@ -77,8 +78,8 @@ export interface Alert {
   readonly triggeredMs: number
   /** Only for an `IpfsDisconnection`, and with `kind`. */
   readonly message?: string
-  /** `copies`: the member has damaged or missing copies. `ipfs`: its IPFS node does not work, or another member uses it too. `follow`: a source fails. */
-  readonly kind?: 'copies' | 'ipfs' | 'follow'
+  /** `copies`: the member has damaged or missing copies. `ipfs`: its IPFS node does not work, or another member uses it too. `follow`: a source fails. `ipns`: a publication fails. */
+  readonly kind?: 'copies' | 'ipfs' | 'follow' | 'ipns'
 }
 
 /** What is left to do before a peer can be removed. */
@@ -377,6 +378,7 @@ export interface Cluster extends ClusterDenylist, ClusterPeers, ClusterPins, Clu
   readonly users: Users
   readonly domains: Domains
   readonly follows: Follows
+  readonly publications: Publications
   /** The version of Pinset, such as `0.1.0`. */
   version(): string
   /** The latest alerts since this peer was started, the oldest first. */

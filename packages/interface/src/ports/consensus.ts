@@ -19,6 +19,7 @@ import type {
   UnpinWriteOptions,
 } from '../pins/pin-request.ts'
 import type { Pin, PinUpdate } from '../pins/pin.ts'
+import type { PublicationChange, StoredPublication } from '../pins/publication.ts'
 import type { SizeSum } from '../pins/usage.ts'
 import type { UserChange, UserDirectory, UserOutcome } from '../user.ts'
 import type { Committed, Emitter, ReplicaEvents, Replication } from './replication.ts'
@@ -194,6 +195,10 @@ export interface Consensus extends Replication {
   logFollowChange(change: FollowChange, options?: AbortOptions): Promise<Committed<UserOutcome>>
   /** The follows in the applied state, by name, with their tokens. Reads only memory. A change replaces the map. */
   follows(): ReadonlyMap<string, StoredFollow>
+  /** Adds, changes or removes a publication, like `logFollowChange`. */
+  logPublicationChange(change: PublicationChange, options?: AbortOptions): Promise<Committed<UserOutcome>>
+  /** The publications in the applied state, by IPNS name, with their keys. Reads only memory. A change replaces the map. */
+  publications(): ReadonlyMap<string, StoredPublication>
   /**
    * Adds or removes deny rules. Many rules need several operations, so repeat the call after an error. Throws the errors of `logPin` too.
    *

@@ -308,6 +308,7 @@ export interface NameRecord {
   readonly name: string
   readonly sequence: bigint
   readonly expiresMs: number
+  readonly bytes: Uint8Array
 }
 
 /** The present value of a name. */
@@ -358,6 +359,13 @@ export interface IpfsConnector extends IpfsContent, IpfsCopies {
    * @throws {SourceError} when no server responds, the records are expired or wrongly signed, a value is empty, or the names form a loop.
    */
   resolveName(path: string, options?: ResolveOptions): Promise<ResolvedName>
+  /**
+   * Sends a signed record to the routing servers and the DHT, and then asks them for the record of its key.
+   *
+   * @returns their best record, which may be another one. Undefined: routing is off.
+   * @throws {SourceError} when nobody takes the record, or nobody has a record afterwards.
+   */
+  publishRecord(record: NameRecord, options?: AbortOptions): Promise<NameRecord | undefined>
 
   /** The ids of connected IPFS nodes, at most `MAX_NEIGHBOURS_LISTED`. */
   neighbours(options?: AbortOptions): Promise<readonly string[]>

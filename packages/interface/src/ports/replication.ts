@@ -3,6 +3,7 @@ import type { AbortOptions, RemoveOptions, Startable, Written } from '../options
 import type { MemberStatus } from '../peer.ts'
 import type { Membership, MembershipAt, MultiaddrText, PeerId, ReplicationFactors, SettingsChange } from '../peer.ts'
 import type { FollowStatus } from '../pins/follow.ts'
+import type { PublicationStatus } from '../pins/publication.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
 import type { Visibility } from '../visibility.ts'
 
@@ -71,6 +72,8 @@ export interface ClusterStatus {
   readonly backup?: BackupStatus
   /** Missing if there are none, or if the caller sees only the pins of one owner. */
   readonly follows?: readonly FollowStatus[]
+  /** Missing like `follows`. */
+  readonly publications?: readonly PublicationStatus[]
   /** Missing if there are none. */
   readonly ipfsDisconnections?: readonly IpfsDisconnection[]
   /** Missing if there are none. Those of other members may be ten seconds old. */

@@ -4,6 +4,7 @@ import {
   type AbortOptions,
   type IpfsAccess,
   type IpfsConnector,
+  type NameRecord,
   NotImplementedError,
   type OwnCollections,
   type ResolveOptions,
@@ -35,7 +36,9 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
     this.#client = new CallClient(init)
     const find = async (name: string, signal: AbortSignal): Promise<Uint8Array[]> =>
       (await this.#call('findRecords', { name }, { signal })).map((text) => Buffer.from(text, 'base64'))
-    this.#names = new NameResolver(init, init.hasDht === true ? { label: 'the DHT', find } : undefined)
+    const put = ({ name, bytes }: NameRecord, signal: AbortSignal): Promise<void> =>
+      this.#call('putRecord', { name, record: Buffer.from(bytes).toString('base64') }, { signal })
+    this.#names = new NameResolver(init, init.hasDht === true ? { label: 'the DHT', find, put } : undefined)
   }
 
   async stop(): Promise<void> {
@@ -47,6 +50,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
 
   readonly id: IpfsConnector['id'] = (options) => this.#call('id', {}, options)
   readonly resolveName: IpfsConnector['resolveName'] = (path, options) => this.#names.resolve(path, options)
+  readonly publishRecord: IpfsConnector['publishRecord'] = (record, options) => this.#names.publish(record, options)
   readonly neighbours: IpfsConnector['neighbours'] = (options) => this.#call('neighbours', {}, options)
 
   readonly state: IpfsConnector['state'] = async (options) => {

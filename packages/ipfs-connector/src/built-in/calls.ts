@@ -44,6 +44,8 @@ export interface NodeCalls {
   neighbours(request: object): readonly string[]
   /** The unverified records of an IPNS key in the DHT, in base64. */
   findRecords(request: { readonly name: string }): readonly string[]
+  /** Sends a record, given in base64, to the DHT. */
+  putRecord(request: { readonly name: string; readonly record: string }): void
   /** The addresses of each node, by its id. */
   setSiblings(request: { readonly siblings: readonly (readonly [string, readonly MultiaddrText[]])[] }): void
 

@@ -17,6 +17,7 @@ import {
   type Logger,
   MAX_GARBAGE_LISTED,
   messageOf,
+  type NameRecord,
   NoSpaceError,
   NotArrivedError,
   NotFoundError,
@@ -25,8 +26,10 @@ import {
   type ResolveOptions,
   StoppedError,
 } from '@pinset/interface'
+import { encodeUpload } from '@pinset/model'
 import { NameResolver } from '@pinset/sources'
 import { CID } from 'multiformats/cid'
+import { Readable } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
 import pLimit from 'p-limit'
 
@@ -84,7 +87,8 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const { api, authSecret, directory, logger, clusterId } = init
     const { responseTimeoutMs, stallMs, abandonedMs } = this.limits
     const rpc = (this.#rpc = new RpcClient(api, authSecret, responseTimeoutMs))
-    this.#names = new NameResolver({ dns: init.dns }, { label: 'Kubo', find: this.#findRecords.bind(this) })
+    const store = { label: 'Kubo', find: this.#findRecords.bind(this), put: this.#putRecord.bind(this) }
+    this.#names = new NameResolver({ dns: init.dns }, store)
     const scope = async (options: AbortOptions): Promise<string> =>
       `${clusterId()}/${this.#nodeId || (await this.id(options)).id}`
     this.#adopted = new AdoptedPins(directory, scope)
@@ -131,6 +135,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   }
 
   readonly resolveName: IpfsConnector['resolveName'] = (path, options) => this.#names.resolve(path, options)
+  readonly publishRecord: IpfsConnector['publishRecord'] = (record, options) => this.#names.publish(record, options)
   readonly neighbours: IpfsConnector['neighbours'] = (options) => this.#swarm.neighbours(options)
   readonly setSiblings: IpfsConnector['setSiblings'] = (nodes, options) => this.#swarm.setSiblings(nodes, options)
 
@@ -311,6 +316,14 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
       ({ Extra }) => [Buffer.from(Extra, 'base64')],
       (err: Error) => (err instanceof KuboError && err.message.includes('not found') ? [] : Promise.reject(err)),
     )
+  }
+
+  /** Unlike `name/put`, old versions of Kubo have this call too. */
+  async #putRecord({ name, bytes }: NameRecord, signal: AbortSignal): Promise<void> {
+    const boundary = crypto.randomUUID()
+    const files = Readable.from([{ path: 'record', content: [bytes] }])
+    const body = { contentType: `multipart/form-data; boundary=${boundary}`, bytes: encodeUpload(files, boundary) }
+    await this.#rpc.value('routing/put', { query: { arg: `/ipns/${name}` }, body, signal })
   }
 
   /** To an old Kubo, all pins seem to have no name. */

@@ -61,7 +61,9 @@ export function createStoreHandlers(
   }
 }
 
-export function createSwarmHandlers(node: IpfsNode): Handlers<'neighbours' | 'setSiblings' | 'findRecords'> {
+export function createSwarmHandlers(
+  node: IpfsNode,
+): Handlers<'neighbours' | 'setSiblings' | 'findRecords' | 'putRecord'> {
   const { libp2p, access, peering, routing } = node
   /** The addresses of each sibling, as one text. `peering` also has the bootstrap nodes of the DHT. */
   let known = new Map<string, string>()
@@ -72,6 +74,10 @@ export function createSwarmHandlers(node: IpfsNode): Handlers<'neighbours' | 'se
   return {
     neighbours: () => neighbours().slice(0, MAX_NEIGHBOURS_LISTED),
     findRecords: ({ name }, { signal }) => routing.findRecords(name, signal),
+    async putRecord({ name, record }, call) {
+      call.report()
+      await routing.putRecord(name, Buffer.from(record, 'base64'), call.signal)
+    },
     setSiblings({ siblings }) {
       const before = known
       const connected = neighbours()

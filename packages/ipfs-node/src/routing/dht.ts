@@ -29,6 +29,13 @@ export async function findDhtRecords(dht: KadDHT, name: string, wanted: AbortSig
   return [...records]
 }
 
+/** The library reports a success even if no node has stored the record. */
+export async function putDhtRecord(dht: KadDHT, name: string, record: Uint8Array, signal: AbortSignal): Promise<void> {
+  const events = await Array.fromAsync(requireResponse(dht.put(nameToRoutingKey(name), record, { signal })))
+  if (!events.some((event) => event.name === 'PEER_RESPONSE' && event.messageName === 'PUT_VALUE'))
+    throw new Error('no node of the DHT has stored the record')
+}
+
 /** A query has failed only if no node has responded. In a large DHT, it is normal to reach the time limit. */
 async function* requireResponse(query: AsyncIterable<QueryEvent>): AsyncGenerator<QueryEvent> {
   let hasResponse = false

@@ -19,7 +19,7 @@ import pLimit, { type LimitFunction } from 'p-limit'
 
 import type { Gateways } from '../bitswap/gateways.ts'
 import { toError } from '../errors.ts'
-import { findDhtProviders, findDhtRecords } from './dht.ts'
+import { findDhtProviders, findDhtRecords, putDhtRecord } from './dht.ts'
 import { checkAddresses, endpointToText } from './provider-addresses.ts'
 import { findProviders, type Provider } from './routing-server.ts'
 
@@ -104,6 +104,10 @@ export class Routing {
 
   async findRecords(name: string, signal: AbortSignal): Promise<readonly string[]> {
     return this.#dht === undefined ? [] : await findDhtRecords(this.#dht, name, signal)
+  }
+
+  async putRecord(name: string, record: Uint8Array, signal: AbortSignal): Promise<void> {
+    if (this.#dht !== undefined) await putDhtRecord(this.#dht, name, record, signal)
   }
 
   /**

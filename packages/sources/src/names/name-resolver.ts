@@ -1,6 +1,8 @@
-/** Follows IPNS keys and DNSLink domains to a CID. Nothing is cached. */
+/** Follows IPNS keys and DNSLink domains to a CID, and sends signed records. Nothing is cached. */
 import {
+  type AbortOptions,
   InvalidRequestError,
+  messageOf,
   type NameRecord,
   type ResolvedName,
   type ResolveOptions,
@@ -12,7 +14,7 @@ import { CID } from 'multiformats/cid'
 import { findDnsLink } from './dnslink.ts'
 import { parseLink } from './link.ts'
 import { createRoutingSource, createSource } from './record-servers.ts'
-import { findRecord, parseKey, type RecordSource } from './records.ts'
+import { findRecord, parseKey, type RecordStore } from './records.ts'
 
 export interface NameResolverInit {
   /** URLs of routing servers. */
@@ -23,20 +25,39 @@ export interface NameResolverInit {
 
 /** As in Kubo. */
 const MAX_NAMES = 32
+const PUT_MS = 60_000
 
 export class NameResolver {
-  readonly #sources: readonly RecordSource[]
+  readonly #sources: readonly RecordStore[]
   readonly #dns: readonly string[]
   readonly #stopped = new AbortController()
 
   /** @param node - the IPFS node of this peer, if it can find records. */
-  constructor({ routing = [], dns = [] }: NameResolverInit, node?: RecordSource) {
+  constructor({ routing = [], dns = [] }: NameResolverInit, node?: RecordStore) {
     this.#sources = [...routing.map(createRoutingSource), ...(node ? [node] : [])]
     this.#dns = dns
   }
 
   stop(reason: Error): void {
     this.#stopped.abort(reason)
+  }
+
+  /** See `IpfsConnector.publishRecord`. */
+  async publish(record: NameRecord, options: AbortOptions = {}): Promise<NameRecord | undefined> {
+    if (this.#sources.length === 0) return undefined
+    const signal = AbortSignal.any([this.#stopped.signal, ...(options.signal ? [options.signal] : [])])
+    const limit = new AbortController()
+    using _ = setTimeout(() => limit.abort(new Error(`no response within ${PUT_MS / 1000} s`)), PUT_MS)
+    const putting = AbortSignal.any([signal, limit.signal])
+    const failures: string[] = []
+    const put = (store: RecordStore): Promise<unknown> =>
+      store.put(record, putting).catch((err: unknown) => failures.push(`${store.label}: ${messageOf(err)}`))
+    await Promise.all(this.#sources.map(put))
+    const found = await findRecord(record.name, this.#sources, signal).catch(() => signal.throwIfAborted())
+    // Servers also refuse a record because they have a newer one.
+    if (found && (failures.length < this.#sources.length || found.sequence >= record.sequence)) return found
+    const details = failures.toSorted().join('; ') || 'it cannot be read back'
+    throw new SourceError(`nobody has taken the record (${details}); check the settings ipfs.routing and ipfs.dht`)
   }
 
   /** See `IpfsConnector.resolveName`. */
@@ -51,8 +72,8 @@ export class NameResolver {
     const follow = async (root: string): Promise<ContentAddress | undefined> => {
       const name = parseKey(root)
       if (name === undefined) return await findDnsLink(root, this.#dns, signal)
-      const { value, sequence, expiresMs } = await findRecord(name, sources, signal)
-      records.push({ name, sequence, expiresMs })
+      const { value, sequence, expiresMs, bytes } = await findRecord(name, sources, signal)
+      records.push({ name, sequence, expiresMs, bytes })
       return parseLink(value)
     }
     const seen = new Set<string>()

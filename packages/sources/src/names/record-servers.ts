@@ -1,15 +1,15 @@
-/** Gets IPNS records from routing servers and gateways. */
+/** Gets IPNS records from routing servers and gateways, and sends records to routing servers. */
 import { messageOf } from '@pinset/interface'
 import { buffer } from 'node:stream/consumers'
 
 import { Backoff } from '../network/backoff.ts'
 import { request } from '../network/http.ts'
-import { MAX_RECORD_BYTES, type RecordSource } from './records.ts'
+import { MAX_RECORD_BYTES, type RecordSource, type RecordStore } from './records.ts'
 
-const RECORD_TYPE = 'application/vnd.ipfs.ipns-record'
+export const RECORD_TYPE = 'application/vnd.ipfs.ipns-record'
 
 /** Searches for providers have their own backoff, because a server may know providers and no names. */
-export function createRoutingSource(server: string): RecordSource {
+export function createRoutingSource(server: string): RecordStore {
   const source = createSource(server, 'routing', true)
   const backoff = new Backoff()
   const find: RecordSource['find'] = async (name, signal) => {
@@ -21,7 +21,13 @@ export function createRoutingSource(server: string): RecordSource {
     backoff.note('')
     return records
   }
-  return { ...source, find }
+  const put: RecordStore['put'] = async ({ name, bytes: body }, signal) => {
+    const url = new URL(server.replace(/\/?$/u, `/routing/v1/ipns/${name}`))
+    const headers = { 'content-type': RECORD_TYPE }
+    using response = await request(url, { method: 'PUT', headers, body, allowsPrivate: true, maxBytes: 0, signal })
+    if (response.status >= 300) throw new Error(`HTTP status ${response.status}`)
+  }
+  return { ...source, find, put }
 }
 
 export function createSource(server: string, kind: 'routing' | 'gateway', allowsPrivate: boolean): RecordSource {

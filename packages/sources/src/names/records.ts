@@ -1,5 +1,5 @@
 /** Finds the best IPNS record of a key. No source is trusted. @see https://specs.ipfs.tech/ipns/ipns-record/ */
-import { messageOf, type NameRecord, NotFoundError, SourceError } from '@pinset/interface'
+import { messageOf, type NameRecord, NotFoundError, PUBLICATION_LIMITS, SourceError } from '@pinset/interface'
 import { attempt } from '@pinset/model'
 import { base36 } from 'multiformats/bases/base36'
 import { base58btc } from 'multiformats/bases/base58'
@@ -13,14 +13,18 @@ export interface RecordSource {
   find(name: string, signal: AbortSignal): Promise<readonly Uint8Array[]>
 }
 
+/** A source that also takes records. */
+export interface RecordStore extends RecordSource {
+  put(record: NameRecord, signal: AbortSignal): Promise<unknown>
+}
+
 interface VerifiedRecord extends NameRecord {
   readonly value: string
   /** The part of the expiry below a millisecond. */
   readonly expiresNs: number
-  readonly bytes: Uint8Array
 }
 
-export const MAX_RECORD_BYTES = 10 << 10
+export const MAX_RECORD_BYTES = PUBLICATION_LIMITS.maxRecordBytes
 const LIBP2P_KEY = 0x72
 /** The API waits for 30 seconds. */
 const TIMEOUT_MS = 25_000

@@ -30,11 +30,12 @@ export interface RequestOptions {
   /** @default 'GET' */
   readonly method?: string
   readonly headers?: Readonly<Record<string, string>>
+  readonly body?: Uint8Array
   /** The name or IP address to dial. @default the host of the URL */
   readonly host?: string
   /** False: only HTTPS to a public address. */
   readonly allowsPrivate: boolean
-  /** The limit for the body. */
+  /** The limit for the body of the response. */
   readonly maxBytes: number
   /** The longest wait for the next bytes. @default 60000 */
   readonly idleMs?: number | undefined
@@ -53,7 +54,7 @@ export interface SourceResponse extends Disposable {
   readonly body: AsyncIterable<Uint8Array>
 }
 
-/** Sends a request without a body. Follows no redirect. @throws {SourceError} when there is no response. */
+/** Sends a request. Follows no redirect. @throws {SourceError} when there is no response. */
 export async function request(url: URL, options: RequestOptions): Promise<SourceResponse> {
   const { allowsPrivate, retries = 0, signal } = options
   if (!allowsPrivate && (url.protocol !== 'https:' || isPrivateHost(options.host ?? url.hostname)))
@@ -111,7 +112,7 @@ async function requestOnce(url: URL, options: RequestOptions): Promise<SourceRes
   }
   const head = Promise.withResolvers<IncomingMessage>()
   sent.on('response', head.resolve).on('error', head.reject)
-  sent.on('close', () => head.reject(new Error('the connection has closed'))).end()
+  sent.on('close', () => head.reject(new Error('the connection has closed'))).end(options.body)
   const response = await waitFor(head.promise, 'cannot be reached')
   const chunks: AsyncIterator<Uint8Array, void> = response[Symbol.asyncIterator]()
   async function* body(): AsyncGenerator<Uint8Array> {

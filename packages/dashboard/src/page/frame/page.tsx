@@ -9,6 +9,7 @@ import { Files } from '../files/files.tsx'
 import { Follows } from '../machines/follows.tsx'
 import { MachineBar } from '../machines/machine-bar.tsx'
 import { Machines } from '../machines/machines.tsx'
+import { Publications } from '../machines/publications.tsx'
 import { Dialog } from '../parts/dialog.tsx'
 import { Button, withCode } from '../parts/elements.tsx'
 import { useTask } from '../parts/hooks.ts'
@@ -22,6 +23,7 @@ import { showFiles, Tabs } from './tabs.tsx'
 
 export function Page(): JSX.Element {
   const status = cluster.status.value
+  const failingNames = status?.publications?.filter(({ problem }) => problem !== '') ?? []
   const failing = status?.follows?.filter(({ problem }) => problem !== '') ?? []
   return (
     <>
@@ -38,6 +40,7 @@ export function Page(): JSX.Element {
         {tab.value === 'users' && <Users />}
         {tab.value === 'files' && status !== null && place.value === null && <MachineBar status={status} />}
         {tab.value === 'files' && place.value === null && <Follows follows={failing} title="Follows with a problem" />}
+        {tab.value === 'files' && place.value === null && <Publications all={failingNames} />}
         {tab.value === 'files' && status !== null && <Files />}
       </main>
       <DropArea />

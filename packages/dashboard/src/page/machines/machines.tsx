@@ -13,6 +13,7 @@ import { type Condition, conditionsOf } from './conditions.ts'
 import { Follows } from './follows.tsx'
 import { Invite, OpenInvitations } from './invitations.tsx'
 import { LinkPicture } from './link-picture.tsx'
+import { Publications } from './publications.tsx'
 
 /** Changes of the links have no events. */
 const REFRESH_MS = 3000
@@ -36,6 +37,7 @@ export function Machines({ status }: { readonly status: ClusterStatus }): JSX.El
           ))}
         </ul>
         {session.may('admin') && <OpenInvitations />}
+        <Publications all={status.publications ?? []} />
         <Follows follows={status.follows ?? []} title="Follows" />
       </section>
       {conditions.length > 1 && <LinkPicture status={status} conditions={conditions} />}

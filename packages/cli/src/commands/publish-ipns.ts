@@ -1,0 +1,61 @@
+/** The parts of `pinset publish` and `pinset unpublish` for IPNS names. */
+import { PUBLICATION } from '@pinset/endpoints'
+import { messageOf, type NewPublication, type PublicationStatus } from '@pinset/interface'
+import { ownerToName, publicationText, volunteerCommand } from '@pinset/model'
+import { writeFile } from 'node:fs/promises'
+
+import { CommandError } from '../command-error.ts'
+import type { Context } from '../context.ts'
+import { bytesFrom } from '../options/secrets.ts'
+import { visible } from '../output/format.ts'
+
+interface KeyFlags {
+  readonly key?: string | undefined
+  readonly exportKey?: string | undefined
+  readonly deleteKey?: boolean | undefined
+}
+
+export async function publishIpns(context: Context, what: NewPublication, flags: KeyFlags): Promise<void> {
+  const privateKey = flags.key && (await bytesFrom(flags.key, context.io, 'key')).toString('base64')
+  const { publication } = await context.client.addPublication({ ...what, privateKey })
+  const next = publication.isList
+    ? `Volunteers run this, with the address of your public gateway as HOST:\n  ${volunteerCommand(publication)}`
+    : `For DNSLink, add this DNS record to your domain:\n  _dnslink TXT "dnslink=/ipns/${publication.ipnsName}"`
+  await context.print(
+    PUBLICATION.write(publication),
+    `${visible(publicationText({ ...publication, problem: '' }))}\n${next}`,
+  )
+  if (flags.exportKey !== undefined) await saveKey(context, publication, flags.exportKey)
+}
+
+export async function unpublishIpns(context: Context, text: string, flags: KeyFlags): Promise<void> {
+  const publication = await findPublication(context, text)
+  if (flags.exportKey !== undefined) await saveKey(context, publication, flags.exportKey)
+  const deleteKey = flags.exportKey !== undefined || flags.deleteKey === true
+  await context.client.rmPublication(publication.ipnsName, { deleteKey })
+  await context.print(PUBLICATION.write(publication), `/ipns/${publication.ipnsName} is not published any more`)
+  if (!context.json) context.note(`${publication.name} stays public, and its last record is valid for up to a year`)
+}
+
+/** Those of `--owner`, if it is given. The status has them for everybody who sees all pins. */
+export async function listPublications({ client, options }: Context): Promise<readonly PublicationStatus[]> {
+  const { publications = [] } = await client.cluster()
+  return publications.filter(({ owner }) => [undefined, owner, ownerToName(owner)].includes(options.owner))
+}
+
+/** @param text - a name, or its IPNS name. */
+export async function findPublication(context: Context, text: string): Promise<PublicationStatus> {
+  const all = await listPublications(context)
+  const [found, other] = all.filter(({ name, ipnsName }) => [name, ipnsName, `/ipns/${ipnsName}`].includes(text))
+  if (found !== undefined && other === undefined) return found
+  throw new CommandError(`${text} has ${found ? 'several' : 'no'} IPNS names; give one that \`pinset publish\` lists`)
+}
+
+/** Replaces no file, because it may have another key. The key is on disk afterwards. */
+export async function saveKey(context: Context, { ipnsName }: PublicationStatus, file: string): Promise<void> {
+  const key = Buffer.from(await context.client.exportKey(ipnsName), 'base64')
+  await writeFile(file, key, { flag: 'wx', mode: 0o600, flush: true }).catch((cause: unknown) => {
+    throw new CommandError(`cannot save the key (${messageOf(cause)}); give the path of a new file`, { cause })
+  })
+  if (!context.json) context.note(`saved the key in ${file}; keep it secret`)
+}

@@ -1,0 +1,99 @@
+/**
+ * The leader runs a worker for each row of a table, so a slow server delays no other job.
+ *
+ * The results are not in the log. The other members copy them from the leader, so they outlast a change of the leader.
+ */
+import { Worker } from '@pinset/dag'
+import type { Consensus, Logger, PeerId, Rpc, Startable } from '@pinset/interface'
+import { declareCall, field } from '@pinset/protocol'
+import * as z from 'zod'
+
+export const MAX_PROBLEM_CHARACTERS = 500
+const MAX_RESULTS = 512
+const ROUND_MS = 1_000
+
+const result = z.object({
+  name: field.text({ max: 128 }),
+  revision: field.int(),
+  lastSuccessMs: field.int().nullable(),
+  problem: field.note(3 * MAX_PROBLEM_CHARACTERS),
+})
+type Result = z.output<typeof result>
+/** By name. A new revision restarts the job, without a result. */
+type Rows = ReadonlyMap<string, { readonly revision: number }>
+
+export interface LeaderJobsComponents {
+  readonly consensus: Consensus
+  readonly rpc: Rpc
+  readonly logger: Logger
+}
+
+interface LeaderJobsInit {
+  readonly self: PeerId
+  readonly table: 'follows' | 'publications'
+  /** One round of one job. @returns the pause before its next round. */
+  readonly run: (name: string, signal: AbortSignal) => Promise<number>
+}
+
+export class LeaderJobs implements Startable {
+  readonly #init: LeaderJobsInit & { readonly logger: Logger }
+  readonly #worker: Worker
+  readonly #results = new Map<string, Result>()
+  readonly #jobs = new Map<string, { readonly revision: number; readonly worker: Worker }>()
+
+  constructor({ consensus, logger, rpc }: LeaderJobsComponents, init: LeaderJobsInit) {
+    const { self, table } = init
+    this.#init = { ...init, logger }
+    const results = declareCall(`${table}.results`, z.null(), field.list(result, MAX_RESULTS))
+    let known: Rows = consensus[table]()
+    const subscribe = (): (() => void)[] => [
+      rpc.handle(results, async () => [...this.#results.values()]),
+      consensus.events.on('leader:change', () => this.#worker.wake()),
+      consensus.events.on('entries:apply', () => known === consensus[table]() || this.#worker.wake()),
+    ]
+    this.#worker = new Worker({ task: `keep the ${table}`, logger, subscribe }, async (signal) => {
+      known = consensus[table]()
+      const leader = consensus.leader()
+      await this.#setJobs(leader === self ? known : new Map())
+      for (const name of this.#results.keys()) if (!known.has(name)) this.#results.delete(name)
+      if (known.size > 0 && leader !== null && leader !== self)
+        for (const each of await rpc.call(leader, results, null, { signal })) this.report(each)
+      return ROUND_MS
+    })
+  }
+
+  async start(): Promise<void> {
+    await this.#worker.start()
+  }
+
+  async stop(): Promise<void> {
+    await this.#worker.stop()
+    await this.#setJobs(new Map())
+  }
+
+  wake(name: string): void {
+    this.#jobs.get(name)?.worker.wake()
+  }
+
+  report(newest: Result): void {
+    this.#results.set(newest.name, newest)
+  }
+
+  findResult({ name, revision }: Pick<Result, 'name' | 'revision'>): Result {
+    const found = this.#results.get(name)
+    return found?.revision === revision ? found : { name, revision, lastSuccessMs: null, problem: '' }
+  }
+
+  /** Afterwards, exactly these rows have a job. */
+  async #setJobs(rows: Rows): Promise<void> {
+    const { logger, table, run } = this.#init
+    const ended = [...this.#jobs].filter(([name, { revision }]) => rows.get(name)?.revision !== revision)
+    await Promise.all(ended.map(([name, { worker }]) => worker.stop().then(() => this.#jobs.delete(name))))
+    for (const [name, { revision }] of rows) {
+      if (this.#jobs.has(name)) continue
+      const worker = new Worker({ task: `update ${name} of the ${table}`, logger }, (signal) => run(name, signal))
+      this.#jobs.set(name, { revision, worker })
+      await worker.start()
+    }
+  }
+}

@@ -1,0 +1,70 @@
+/** A real peer sends its IPNS records to real Kubos. */
+import type { Cluster } from '@pinset/interface'
+import { signRecord } from '@pinset/sources'
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+
+import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { startOwnersPeer } from './owners-fixture.ts'
+
+const WAIT = { timeout: 40_000, interval: 200 }
+const findStatus = (cluster: Cluster) => cluster.publications.list()[0]
+
+async function startPeer(ipfs: object = {}) {
+  const peer = await startOwnersPeer(ipfs)
+  onTestFinished(peer.stop)
+  const addVersion = async (text: string) => `/ipfs/${(await peer.add('root', 'name=site', { text }))['']}`
+  return { ...peer, addVersion, first: await addVersion('one') }
+}
+
+describe.skipIf(!hasKubo)('publications, with Kubos @long', { timeout: 120_000 }, () => {
+  const stack = new AsyncDisposableStack()
+  let reader: TestKubo
+  let other: TestKubo
+  beforeAll(async () => {
+    reader = stack.use(await TestKubo.start({ dht: '' }))
+    other = stack.use(await TestKubo.start({ dht: await reader.address() }))
+  }, 120_000)
+  afterAll(() => stack.disposeAsync())
+
+  it.each([
+    ['the DHT', 'ed25519', async () => ({ dht: [await other.address()] })],
+    ['a routing server', 'rsa', async () => ({ routing: ['http://127.0.0.1:1', await other.gateway()] })],
+    ['its Kubo', 'ed25519', async () => ({ api: await other.url() })],
+  ])('takes a name over through %s, with an %s key', async (way, type, settings) => {
+    const { cluster, directory, first, addVersion } = await startPeer(await settings())
+    const [label, file] = [way.replaceAll(' ', '-'), join(directory, 'key')]
+    const name = (await reader.run('key', 'gen', `--type=${type}`, label)).trim()
+    await reader.run('key', 'export', label, '-o', file)
+    const privateKey = await readFile(file, 'base64')
+    const old = { value: '/ipfs/bafkqaalb', sequence: String(2n ** 60n), expiresMs: Date.now() + 3_600_000 }
+    await writeFile(file, await signRecord(privateKey, old))
+    await reader.run('name', 'put', name, file)
+    const resolve = (): Promise<string> => reader.call(`name/resolve?arg=${name}&nocache=true`)
+
+    await cluster.publications.add({ name: 'site', privateKey })
+    await vi.waitUntil(() => findStatus(cluster)?.lastSuccessMs, WAIT)
+    expect(findStatus(cluster)).toMatchObject({ ipnsName: name, sequence: String(2n ** 60n + 1n), problem: '' })
+    await expect.poll(resolve, WAIT).toContain(first)
+    const second = await addVersion('two')
+    await expect.poll(resolve, WAIT).toContain(second)
+
+    const { ipnsName } = (await cluster.publications.add({ isList: true })).publication
+    await writeFile(file, await cluster.publications.exportKey(ipnsName), 'base64')
+    expect((await other.run('key', 'import', label, file)).trim()).toBe(ipnsName)
+  })
+})
+
+describe('publications @long', { timeout: 120_000 }, () => {
+  it('reports a server that takes no record, and still renews the record after a day', async () => {
+    const { cluster, first } = await startPeer({ routing: ['http://127.0.0.1:1'] })
+    await cluster.publications.add({ name: 'site' })
+    await expect.poll(() => findStatus(cluster)?.problem, WAIT).toMatch(/nobody has taken the record \(127.0.0.1:1/u)
+    const before = findStatus(cluster)?.sequence
+    vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 25 * 3_600_000 })
+    onTestFinished(() => void vi.useRealTimers())
+    await vi.waitUntil(() => findStatus(cluster)?.sequence !== before, WAIT)
+    expect(findStatus(cluster)?.value).toBe(first)
+  })
+})
