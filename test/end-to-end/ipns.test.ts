@@ -107,6 +107,9 @@ describe('pinset publish --ipns', () => {
         expect((await visit(path, { host })).status, path).toBe(404)
     }
     expect((await visit('/ipns/other.example/')).status).toBe(404)
+    await client().changeDenyRules({ rules: [`/ipns/${key}`] })
+    expect((await visit(`/ipns/${key}/`)).status).toBe(410)
+    expect((await visit(`/routing/v1/ipns/${key}`)).status).toBe(404)
   })
 
   it('names the proxy as the provider, and no private address behind it', async () => {

@@ -35,6 +35,7 @@ export function createPublicRouting(
     },
 
     async findRecord(ipnsName) {
+      if (consensus.denylist().deniesName(ipnsName)) return undefined
       const own = consensus.publications().get(ipnsName)
       const followed = [...consensus.follows().values()].flatMap(({ name, records }) =>
         records.flatMap((each) => (each.name === ipnsName ? { ...each, owner: '', name, record: each.bytes } : [])),

@@ -86,7 +86,7 @@ export interface Publications {
 export interface PublicRouting {
   /** The content of a published or followed name. The caller must check that it is public. @param name - `k51…`, or a domain in lower case. */
   resolve(name: string, options?: AbortOptions): Promise<CID | undefined>
-  /** The signed record of a published or followed key. Undefined if it has expired, or its name has no public version. */
+  /** The signed record of a published or followed key. Undefined if it has expired or is denied, or its name has no public version. */
   findRecord(ipnsName: string): Promise<Uint8Array | undefined>
   /** The IPFS nodes of the members that respond. */
   nodes(): readonly IpfsIdentity[]
