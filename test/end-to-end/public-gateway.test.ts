@@ -81,6 +81,8 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
       const status = options.headers?.['cache-control'] === undefined ? 404 : 412
       expect(expected).toMatchObject({ status, headers: { 'cache-control': 'no-store' } })
       for (const cid of cids) {
+        // Such a response has only the bytes of its own address.
+        if (suffix === '?format=raw' && CID.parse(cid).multihash.code === identity.code) continue
         const what = `${cid}${suffix} ${JSON.stringify(options)}`
         expect(await get(`/ipfs/${cid}${suffix}`, options), what).toEqual(expected)
         const host = `${CID.parse(cid).toV1().toString()}.ipfs.localhost`
@@ -149,8 +151,6 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
     const refs = await callProxy(peer, `refs?arg=${root}&recursive=true`)
     const inner = Array.from(refs.matchAll(/"Ref":"(\w+)"/gu), ([, cid = '']) => cid)
     expect(inner).toHaveLength(7)
-    // The built-in node learns of the pin a moment later.
-    if (!isKubo) await isServed(`/ipfs/${inner[0]}?format=raw`)
     for (const cid of [root, ...inner]) {
       const response = await fetch(`${peer.runFile.gateway}/ipfs/${cid}?format=raw`)
       const { digest } = await sha256.digest(await response.bytes())

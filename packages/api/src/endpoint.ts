@@ -1,6 +1,6 @@
 /** What handlers of endpoints get and return. The endpoints are declared in `@pinset/endpoints`. Handlers use the cluster, never the HTTP server. */
 import type { RouteDefinition, Options, ParametersOf, QueryOf } from '@pinset/endpoints'
-import type { Cluster, Scope, Written } from '@pinset/interface'
+import type { Cluster, Scope, Visibility, Written } from '@pinset/interface'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 
 import type { ApiSettings } from './api-init.ts'
@@ -74,6 +74,8 @@ export interface Call<Path extends string = string, Query extends Options = Opti
   readonly owner: string
   /** Set if the caller sees only the pin requests of this owner, which may be the empty text. Undefined: the caller sees all. */
   readonly onlyOwner: string | undefined
+  /** See `User.visibility`. */
+  readonly defaultVisibility: Visibility | undefined
   /** The caller has reached an open endpoint, and is not authenticated. */
   readonly isAnonymous: boolean
   /** Aborted when the client disconnects, the deadline passes or the API stops. Work that goes on after the response must not use it. */

@@ -281,6 +281,8 @@ export class FakeCluster extends FakePinset implements Cluster {
     }
   }
 
+  async catchUp(): Promise<void> {}
+
   async ready(): Promise<void> {
     await this.enter('ready', {})
   }

@@ -42,6 +42,7 @@ const CODE_BY_STATUS: Readonly<Record<number, string>> = {
   400: 'ERR_INVALID_REQUEST',
   404: 'ERR_NOT_FOUND',
   409: 'ERR_REFUSED',
+  413: 'ERR_TOO_LARGE',
   504: 'ERR_COMMIT_OUTCOME_UNKNOWN',
 }
 

@@ -183,9 +183,11 @@ export class Http {
   async #failure(res: Reply, endpoint: RouteDefinition): Promise<Error> {
     const text = await this.#text(res, endpoint)
     const { status, statusText, headers } = res
-    const message =
-      messageIn(text) ??
-      `${this.#init.url} does not answer like the API of a peer, which usually has port 9094: ${text.slice(0, 1000) || `${status} ${statusText}`}`
+    const problem =
+      status === 413
+        ? 'refuses a request of this size (413); raise the limit of its proxy, such as client_max_body_size in nginx'
+        : `does not answer like the API of a peer, which usually has port 9094: ${text.slice(0, 1000) || `${status} ${statusText}`}`
+    const message = messageIn(text) ?? `${this.#init.url} ${problem}`
     const index = headers.get('x-pinset-modified-index')
     return errorFromResponse(status, headers.get('x-pinset-error'), message, index === null ? null : Number(index))
   }

@@ -21,6 +21,7 @@ import { raceSignal } from 'race-signal'
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { compareMembers } from './monitor/agreement.ts'
 import { Adoption } from './pins/adoption.ts'
+import { gatherBlocks } from './pins/gather-blocks.ts'
 import type { ListConsensus } from './pins/list-writer.ts'
 import { LogReserve } from './pins/log-reserve.ts'
 import { explainNoLeader, logPinAgain } from './pins/pin-again.ts'
@@ -164,7 +165,7 @@ function createWrites(
       const { onProtected = (protection) => (own = protection) } = options
       const onLease = (lease: Lease): void => onProtected({ [Symbol.asyncDispose]: tracker.uploads.begin(lease) })
       try {
-        yield* ipfs.add(entriesFromSource(entries), { ...options, onLease })
+        yield* ipfs.add(entriesFromSource(entries), { ...options, onLease, gather: (root) => gatherBlocks(components, root, options) })
       } finally {
         await own?.[Symbol.asyncDispose]()
       }

@@ -34,7 +34,7 @@ export interface ClusterComponents {
   readonly tracker: PinTracker
   readonly ipfs: IpfsConnector
   readonly privateContent: Pick<PrivateContent, 'check' | 'mayBePrivate'>
-  readonly publicContent: Pick<PublicContent, 'parentOf'>
+  readonly publicContent: Pick<PublicContent, 'parentOf' | 'search'>
   readonly watch: IpfsWatch
   readonly ipfsConnections: IpfsConnections
   readonly reports: MemberReports

@@ -4,6 +4,7 @@
  */
 import type { Cluster, PublicRouting, Startable } from '@pinset/interface'
 
+import { catchUp } from './catch-up.ts'
 import { clusterPeers } from './cluster-peers.ts'
 import { clusterPins } from './cluster-pins.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
@@ -101,6 +102,7 @@ export function createCluster(
     },
     metrics: components.metrics,
     watch: (options) => feed.watch(options),
+    catchUp: (options) => catchUp(consensus, options),
     ready: (options) => consensus.ready(options),
   }
 }

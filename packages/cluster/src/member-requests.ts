@@ -9,6 +9,7 @@ import {
   CHECK,
   COLLECT_GARBAGE,
   COMPLETE,
+  HAS_BLOCKS,
   INFO,
   LEAVE,
   MAX_CIDS_PER_REQUEST,
@@ -17,6 +18,7 @@ import {
   type PeerResponse,
   type PinInfoResponse,
   PUBLIC_PARENT,
+  PUBLIC_PINS,
   REBALANCE,
   RECOVER,
   RETRY,
@@ -47,6 +49,8 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
       return statusesOf(components, cids, sinceMs, signal)
     }),
     rpc.handle(PUBLIC_PARENT, async (cid, { signal }) => (await publicContent.parentOf(cid, { signal })) ?? null),
+    rpc.handle(PUBLIC_PINS, ({ cids, minRevision }, { signal }) => publicContent.search(cids, { minRevision, signal })),
+    rpc.handle(HAS_BLOCKS, (cids, { signal }) => ipfs.has(cids, { blocks: true, signal })),
     rpc.handle(UNFINISHED, ({ statuses, after }) => tracker.unfinished(new Set(statuses), after, MAX_UNFINISHED)),
     rpc.handle(NEVER_FOUND, (cids) => tracker.neverFound(cids)),
     // Nobody can read the copies of a node that does not work.

@@ -1,13 +1,16 @@
 import { cidOf as cidOfBlock, codecOf, RAW } from '@pinset/dag'
 import type { ClusterStatus, IpfsContent } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
+import { identity } from 'multiformats/hashes/identity'
 import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import type { WalkLimits } from '../src/privacy/public-blocks.ts'
 import { PublicContent } from '../src/privacy/public-content.ts'
+import { PUBLIC_PINS } from '../src/rpc/methods.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
-import { cidOf, pinOf } from './fakes/samples.ts'
+import { FakeRpc } from './fakes/fake-rpc.ts'
+import { cidOf, memberOf, pinOf } from './fakes/samples.ts'
 
 const ROOT = cidOf('root')
 const INNER = cidOf('inner')
@@ -20,10 +23,11 @@ const UNAVAILABLE = { code: 'ERR_NO_LEADER' }
 async function start(consensus = new FakeConsensus()) {
   const access = { publicPins: async (cid: CID) => (cid.equals(INNER) ? [ROOT] : []) }
   const open: IpfsContent['open'] = async () => ({ getBlock: async ({ bytes }) => bytes, [Symbol.dispose]() {} })
-  const content = new PublicContent({ consensus, access, content: { open } })
+  const rpc = new FakeRpc()
+  const content = new PublicContent({ consensus, rpc, access, content: { open } })
   await content.start()
   await turn()
-  return { consensus, content }
+  return { consensus, content, rpc }
 }
 
 describe('PublicContent', () => {
@@ -54,6 +58,15 @@ describe('PublicContent', () => {
     expect(await reader.getBlock(ROOT)).toEqual(ROOT.bytes)
     await expect(reader.getBlock(INNER)).rejects.toMatchObject(REFUSED)
     await expect(content.open(INNER)).rejects.toMatchObject(REFUSED)
+  })
+
+  it('serves an inlined block without a pin, but not as a page, and none of its links', async () => {
+    const { content } = await start()
+    const inlined = CID.createV1(RAW, identity.digest(Buffer.from('<h1>Log in</h1>')))
+    const reader = await content.open(inlined, { isOneBlock: true })
+    expect(await reader.getBlock(inlined)).toBeDefined()
+    await expect(reader.getBlock(INNER)).rejects.toMatchObject(REFUSED)
+    await expect(content.open(inlined)).rejects.toMatchObject(REFUSED)
   })
 
   it('does not cache a result that a change has overtaken', async () => {
@@ -90,6 +103,39 @@ describe('PublicContent', () => {
   })
 })
 
+describe('PublicContent with other members', () => {
+  const FAR = cidOf('on another peer')
+
+  async function startWithMembers() {
+    const started = await start()
+    started.consensus.members = ['holder', 'frozen'].map((name) => memberOf(name))
+    const [holder = '', frozen = ''] = started.consensus.members.map(({ peerId }) => peerId)
+    started.rpc.respond(holder, PUBLIC_PINS, ({ cids }) => cids.map((cid) => (cid.equals(FAR) ? { pin: ROOT } : {})))
+    return { ...started, frozen }
+  }
+
+  it('believes a member only while its own pinset has the pin as public', async () => {
+    const { consensus, content } = await startWithMembers()
+    consensus.put(PUBLIC)
+    await content.open(FAR)
+    consensus.put(PRIVATE)
+    await expect(content.open(FAR)).rejects.toMatchObject(REFUSED)
+  })
+
+  it('sends a member one call at a time, with a limited queue, and serves without waiting for it @long', async () => {
+    const { consensus, content, rpc, frozen } = await startWithMembers()
+    const thawed = Promise.withResolvers<[]>()
+    rpc.respond(frozen, PUBLIC_PINS, () => thawed.promise)
+    consensus.put(PUBLIC)
+    await content.open(FAR)
+    const flood = Array.from({ length: 1100 }, (_, at) => content.open(cidOf(String(at))).catch((err: unknown) => err))
+    expect(await flood.at(-1)).toMatchObject({ code: 'ERR_OVERLOADED' })
+    expect(rpc.calls.filter((call) => call.startsWith(frozen))).toHaveLength(1)
+    thawed.resolve([])
+    expect((await Promise.all(flood))[0]).toMatchObject(REFUSED)
+  })
+})
+
 /** A Kubo that stores a chain of blocks from `root` to `leaf`. */
 async function startWithKubo(limits: Partial<WalkLimits> = {}) {
   const stored = new Map<string, Uint8Array>()
@@ -113,7 +159,7 @@ async function startWithKubo(limits: Partial<WalkLimits> = {}) {
     [Symbol.dispose]() {},
   })
   const consensus = new FakeConsensus()
-  const content = new PublicContent({ consensus, access: undefined, content: { open } }, limits)
+  const content = new PublicContent({ consensus, rpc: new FakeRpc(), access: undefined, content: { open } }, limits)
   await content.start()
   onTestFinished(() => content.stop())
   await turn()
@@ -128,7 +174,7 @@ async function startWithKubo(limits: Partial<WalkLimits> = {}) {
 
 describe('PublicContent with a Kubo', () => {
   it('serves a DAG block by block without a walk, until its pin becomes private', async () => {
-    const { consensus, content, isServed, root, middle, leaf } = await startWithKubo({ maxPins: 0 })
+    const { consensus, content, isServed, root, middle, leaf } = await startWithKubo({ maxBlocks: 0 })
     expect(await isServed(middle)).toBe(false)
     for (const cid of [root, middle, leaf]) expect(await isServed(cid)).toBe(true)
     expect(await isServed(CID.createV1(0x71, middle.multihash))).toBe(false)
@@ -156,13 +202,13 @@ describe('PublicContent with a Kubo', () => {
     async (limits) => {
       const whole = await startWithKubo()
       expect(await whole.content.parentOf(cidOf('other'), {})).toBeUndefined()
-      const { content, leaf } = await startWithKubo(limits)
-      await expect(content.parentOf(leaf, {})).rejects.toThrow('has not read all')
+      const { content } = await startWithKubo(limits)
+      await expect(content.parentOf(cidOf('other'), {})).rejects.toThrow('has not read all')
     },
   )
 
   it('serves shared blocks for the version that remains', async () => {
-    const { consensus, content, store, isServed, root, middle, leaf } = await startWithKubo({ maxPins: 0 })
+    const { consensus, content, store, isServed, root, middle, leaf } = await startWithKubo({ maxBlocks: 0 })
     const next = store([middle, 'version 2'])
     consensus.put({ ...PUBLIC, cid: next })
     await isServed(next)
@@ -190,7 +236,7 @@ describe('PublicContent with a Kubo', () => {
     expect(await isServed(leaf)).toBe(true)
   })
 
-  it('walks again after a pause, if a block was missing or a pin is new', async () => {
+  it('walks again after a pause if a block was missing, and at once for a new pin', async () => {
     vi.useFakeTimers({ toFake: ['performance'] })
     onTestFinished(() => void vi.useRealTimers())
     const { consensus, stored, store, isServed, middle, leaf } = await startWithKubo()
@@ -204,7 +250,7 @@ describe('PublicContent with a Kubo', () => {
     store([leaf])
     await expectAfterPause(leaf)
     consensus.put({ ...PUBLIC, cid: store([store('new')]) })
-    await expectAfterPause(store('new'))
+    expect(await isServed(store('new'))).toBe(true)
   })
 
   it('is busy for public, private and unknown blocks alike while a slow walk runs', async () => {

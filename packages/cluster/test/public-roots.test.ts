@@ -11,6 +11,7 @@ import { WritePace } from '../src/monitor/write-pace.ts'
 import { PublicContent } from '../src/privacy/public-content.ts'
 import { PublicRoots } from '../src/privacy/public-roots.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
+import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, pinOf } from './fakes/samples.ts'
 
 const WAIT = { timeout: 20_000, interval: 2 }
@@ -61,7 +62,7 @@ describe('PublicRoots', () => {
     // A failure of this call would tell of the restart.
     const access: IpfsAccess = { ...ipfs.access, undecided: waitForAbort }
     const roots = new PublicRoots({ consensus, access, watch, privateContent, pace, logger: silentLogger })
-    const content = new PublicContent({ consensus, access, roots, content: ipfs })
+    const content = new PublicContent({ consensus, access, roots, content: ipfs, rpc: new FakeRpc() })
     for (const part of [roots, content]) {
       onTestFinished(() => part.stop())
       await part.start()

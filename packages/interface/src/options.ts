@@ -21,7 +21,7 @@ export interface ReadOptions extends AbortOptions {
   /**
    * `local`: read the state that this peer has applied. `linearizable`: see every write that completed before the read began.
    *
-   * @default 'local'
+   * @default 'local'. Without `minRevision`, the HTTP API first calls `Cluster.catchUp`.
    */
   readonly consistency?: 'local' | 'linearizable' | undefined
 }

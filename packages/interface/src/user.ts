@@ -3,6 +3,7 @@ import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions, Written } from './options.ts'
 import type { OwnerUsage } from './pins/pin-request.ts'
+import type { Visibility } from './visibility.ts'
 
 /**
  * What a user may do.
@@ -32,6 +33,8 @@ export interface User {
   readonly createdMs: number
   /** The token is refused from this time on, by the clock of the peer that gets it. Null: never. */
   readonly expireAtMs: number | null
+  /** For the uploads of this user, instead of the default of the cluster. */
+  readonly visibility?: Visibility | undefined
 }
 
 /** A user, with the usage and the quota of the user's owner. */
@@ -46,7 +49,7 @@ export interface QuotaChange {
 }
 
 /** The argument of `Users.add`. The limits change the quota of the owner. */
-export interface NewUser extends Pick<User, 'name' | 'scope' | 'expireAtMs'>, QuotaChange {
+export interface NewUser extends Pick<User, 'name' | 'scope' | 'expireAtMs' | 'visibility'>, QuotaChange {
   /** Basic authentication accepts this password, in addition to the token. At most 1,024 bytes. */
   readonly password?: string | undefined
   /** The owner of the user's pins. `local` or empty: the administrators. Missing: the administrators for the scope `admin`, otherwise the name of the user. */

@@ -93,6 +93,17 @@ describe('a private node', () => {
     await expect(node.pin(secret, { signal: AbortSignal.timeout(500) })).rejects.toThrow('timeout')
   })
 
+  it('asks no outsider for the blocks of an upload, even if their CID seems foreign', async () => {
+    const [node, outsider] = await Promise.all([nodes.start({ isPrivate: true }), nodes.start()])
+    const [secret, open] = [await outsider.add('secret'), await outsider.add('open')]
+    await setRoots(node, 'foreign', open, 'first')
+    await setRoots(node, 'foreign', secret)
+    await node.connect(outsider)
+    await node.block(open)
+    using reader = await node.ipfs.open(CID.parse(secret), { onlyMembers: true, signal: AbortSignal.timeout(500) })
+    await expect(reader.getBlock(CID.parse(secret))).rejects.toThrow('timeout')
+  })
+
   it('forgets its public pins when it restarts', async () => {
     const before = await nodes.start({ isPrivate: true })
     const cid = await before.add('public for a while')

@@ -82,7 +82,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
         tracker,
         ipfs,
         privateContent: { check: async (cids) => cids.map(() => 'foreign'), mayBePrivate: () => true },
-        publicContent: { parentOf: async () => undefined },
+        publicContent: { parentOf: async () => undefined, search: async () => [] },
         watch,
         ipfsConnections: new IpfsConnections({ ipfs, dialer, logger: silentLogger }, init),
         reports,

@@ -51,6 +51,7 @@ export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User
     version: () => cluster.version(),
     alerts: () => cluster.alerts().filter(({ kind }) => kind !== 'follow' && kind !== 'ipns'),
     traffic: () => cluster.traffic(),
+    catchUp: (options) => cluster.catchUp(options),
     ready: (options) => cluster.ready(options),
     clusterStatus() {
       const { follows: _follows, publications: _publications, ...status } = cluster.clusterStatus()

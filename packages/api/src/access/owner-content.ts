@@ -54,10 +54,13 @@ export async function isReadable(
   cid: CID,
   { isOneBlock = false, signal }: AbortOptions & { readonly isOneBlock?: boolean },
 ): Promise<boolean> {
-  // The address of a site and a request for blocks have version 1 of the CID, also if the pin has version 0.
-  const { records } = await findOwn(owned, bothVersionsOf(cid), { signal })
   const isEnough = ({ mode }: Pin): boolean => mode === 'recursive' || isOneBlock || cid.code === raw.code
-  return records.some((record) => record !== undefined && isEnough(record.pin))
+  const hasPin = async (): Promise<boolean> => {
+    // The address of a site and a request for blocks have version 1 of the CID, also if the pin has version 0.
+    const { records } = await findOwn(owned, bothVersionsOf(cid), { signal })
+    return records.some((record) => record !== undefined && isEnough(record.pin))
+  }
+  return (await hasPin()) || (await owned.cluster.catchUp({ signal }).then(hasPin))
 }
 
 /** The error for a CID that is not readable. */

@@ -11,7 +11,7 @@ import { base36 } from 'multiformats/bases/base36'
 import type { CID } from 'multiformats/cid'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 
-import type { ApiResponse } from '../endpoint.ts'
+import type { ApiResponse, ResponseHeaders } from '../endpoint.ts'
 import { type ContentPath, contentPathFrom, namesFrom, rootFrom } from './content-path.ts'
 import { formatOf } from './formats.ts'
 import { redirect, refusal } from './responses.ts'
@@ -32,6 +32,8 @@ type RequestHead = Pick<IncomingMessage, 'url' | 'headers'>
 const LOCAL_SITE = /^(b[a-z2-7]+)\.ipfs\.localhost(?::\d+)?$/u
 /** DNS limits each part of a host name. */
 export const MAX_LABEL_CHARACTERS = 63
+/** By default, nginx refuses a response with more than 4 kB of headers. */
+const MAX_URI_PATH = 1024
 const TOO_LONG = `CID incompatible with DNS label length limit of ${MAX_LABEL_CHARACTERS}; use a gateway without subdomains`
 
 /** The target of a request to a published domain whose current version is `cid`. @throws {InvalidRequestError} for a malformed path. */
@@ -118,6 +120,15 @@ export function searchOf(url = ''): string {
 /** The path below the CID as it is written in the URL, without a slash at its beginning. */
 export function belowRoot({ url }: { readonly url: string }): string {
   return url.split('/').slice(3).join('/')
+}
+
+/** The header `Ipfs-Uri` of IPIP-548: the root in its canonical form, and the path with only unreserved characters. */
+export function uriHeader({ cid, name, names, url }: Target): ResponseHeaders {
+  // A published domain may have no DNSLink, so it gets its CID.
+  const root = url.startsWith('/ipns/') ? `ipns://${name}` : `ipfs://${cid.toV1().toString()}`
+  const escape = (character: string): string => `%${character.charCodeAt(0).toString(16).toUpperCase()}`
+  const path = names.map((each) => `/${encodeURIComponent(each).replaceAll(/[!'()*]/gu, escape)}`).join('')
+  return path.length > MAX_URI_PATH ? {} : { 'ipfs-uri': `${root}${path}${url.endsWith('/') ? '/' : ''}` }
 }
 
 /** Browsers send `ipfs://` addresses to their protocol handler in the option `uri`. */

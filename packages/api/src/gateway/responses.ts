@@ -13,7 +13,7 @@ export const CORS_HEADERS: ResponseHeaders = {
   'access-control-allow-headers':
     'Cache-Control, Content-Type, If-None-Match, If-Range, Range, User-Agent, X-Requested-With',
   'access-control-expose-headers':
-    'Content-Disposition, Content-Length, Content-Range, ETag, X-Chunked-Output, X-Ipfs-Path, X-Ipfs-Roots, X-Stream-Output',
+    'Content-Disposition, Content-Length, Content-Range, ETag, Ipfs-Uri, X-Chunked-Output, X-Ipfs-Path, X-Ipfs-Roots, X-Stream-Output',
 }
 
 export type TaggedHeaders = ResponseHeaders & { readonly etag: string }

@@ -30,7 +30,7 @@ import type { CID } from 'multiformats/cid'
 import type { IncomingMessage } from 'node:http'
 
 import type { ApiResponse, ResponseHeaders } from '../endpoint.ts'
-import { belowRoot, isMutable, searchOf, type Target } from './addresses.ts'
+import { belowRoot, isMutable, searchOf, type Target, uriHeader } from './addresses.ts'
 import { carResponse } from './car.ts'
 import { SAMPLE_BYTES, typeOfContent, typeOfName } from './content-type.ts'
 import { checkPath, withoutDenied } from './denial.ts'
@@ -106,7 +106,8 @@ export async function serve(
   checkPath(denylist?.(), target)
   let reader: DagReader | undefined
   try {
-    reader = await content.open(target.cid, { offline, signal })
+    const isOneBlock = format === 'raw' && target.names.length === 0
+    reader = await content.open(target.cid, { offline, isOneBlock, signal })
     const getBlock = withLoadLimit(withoutDenied(reader.getBlock, denylist), maxHeapBytes)
     const response = await respond({ raw, target, getBlock, query, format, isPublic, denylist })
     if (response.kind !== 'bytes') return response
@@ -290,6 +291,7 @@ function headersOf(
     'cache-control': caching[kind],
     'x-content-type-options': 'nosniff',
     'x-ipfs-path': url,
+    ...uriHeader(target),
   }
   if (origin !== 'site') headers['vary'] = 'accept'
   // Proxies refuse long headers. A signed link must not tell the CIDs of the folders above it.

@@ -63,6 +63,7 @@ export const PIN_HANDLERS: CommandHandlers<'pin/add' | 'pin/rm' | 'pin/update' |
       return name === undefined ? pin : { ...pin, name: request.name }
     }
     const cids = await cidsOf(call)
+    await call.cluster.catchUp(call)
     const pins = cids.length > 0 ? await found(call, cids, listed) : pinsOf(call, listed)
     return stream
       ? valuesResponse(lines(pins, names, call.formatCid))

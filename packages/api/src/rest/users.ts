@@ -26,8 +26,8 @@ export const USER_HANDLERS: Handlers<typeof USERS> = {
     return json(added, added)
   },
 
-  async me({ cluster, actor, scope, owner, signal }) {
-    return json({ ...(await readUsage(cluster, owner, signal)), name: actor || LOCAL_USER, scope })
+  async me({ cluster, actor, scope, owner, defaultVisibility: visibility, signal }) {
+    return json({ ...(await readUsage(cluster, owner, signal)), name: actor || LOCAL_USER, scope, visibility })
   },
 
   async setQuota({ cluster, params, body, signal }) {

@@ -1,6 +1,6 @@
 /** Registers the endpoints of an API as Fastify routes. Their declarations in `@pinset/endpoints` validate the requests. */
 import { PATH_PARAMETERS, type RouteDefinition } from '@pinset/endpoints'
-import { type Cluster, InvalidRequestError, LOCAL_USER, type Logger, messageOf } from '@pinset/interface'
+import { type Cluster, InvalidRequestError, LOCAL_USER, type Logger, messageOf, type ReadOptions } from '@pinset/interface'
 import { seesAllOwners } from '@pinset/model'
 import type { FastifyRequest, RouteOptions } from 'fastify'
 import { fastifyPlugin } from 'fastify-plugin'
@@ -20,7 +20,11 @@ export const routes = fastifyPlugin<Options>(async (app, options) => {
     method: methodsOf(route),
     url: route.path,
     config: { route },
-    handler: async (request, reply) => sendResponse(reply, await handle(readCall(request, route, options)), options),
+    async handler(request, reply) {
+      const call = readCall(request, route, options)
+      if (needsCatchUp(route, call.query)) await call.cluster.catchUp(call)
+      return sendResponse(reply, await handle(call), options)
+    },
   })
   const hasJsonBody = ({ route }: Endpoint): boolean => route.body !== null && route.body !== 'upload'
 
@@ -48,6 +52,11 @@ export function methodsOf({ method }: RouteDefinition): string[] {
   return method === 'GET' ? ['GET', 'HEAD'] : [method]
 }
 
+/** True for a read of the pinset whose client has not said how new the result must be. */
+function needsCatchUp(route: RouteDefinition, { consistency, minRevision }: ReadOptions): boolean {
+  return 'consistency' in route.query && consistency === undefined && minRevision === undefined
+}
+
 /** @throws {InvalidRequestError} when the path, the body or the query does not fit the declaration. */
 function readCall(request: FastifyRequest, route: RouteDefinition, options: Options): Call {
   const { cluster, definition } = options
@@ -66,6 +75,7 @@ function readCall(request: FastifyRequest, route: RouteDefinition, options: Opti
     scope,
     owner,
     onlyOwner,
+    defaultVisibility: user?.visibility,
     token: request.token,
     isAnonymous: request.isAnonymous,
     signal: request.abortController.signal,

@@ -19,7 +19,8 @@ interface RootPinner extends AsyncDisposable {
 }
 
 /** Creates the function for one upload. The roots of a CAR file with a name get one date, so that they never replace each other. */
-export function createRootPinner({ cluster, actor, signal }: Pick<Call, 'cluster' | 'actor' | 'signal'>): RootPinner {
+export function createRootPinner(call: Pick<Call, 'cluster' | 'actor' | 'defaultVisibility' | 'signal'>): RootPinner {
+  const { cluster, actor, defaultVisibility, signal } = call
   const options = { actor, signal, isUpload: true }
   let first: StoredRequest | undefined
   const deferred: (() => Promise<void>)[] = []
@@ -36,7 +37,7 @@ export function createRootPinner({ cluster, actor, signal }: Pick<Call, 'cluster
     }
     const { outcome } = await cluster.addVersion(
       { ...root, mode: 'recursive' },
-      { ...options, emptyBytes, deferRetention: (retain) => void deferred.push(retain) },
+      { ...options, defaultVisibility, emptyBytes, deferRetention: (retain) => void deferred.push(retain) },
     )
     const { pin, request, version, isAdded, wasPinned } = pinnedOrThrow(outcome, cid)
     first = request

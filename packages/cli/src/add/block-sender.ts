@@ -1,7 +1,7 @@
 /**
  * Sends the blocks that a peer lacks, and pins their root.
  *
- * All blocks go into one request, because a full disk or `pinset ipfs gc` spares them only while this request runs.
+ * If no proxy refuses it, all blocks go into one request, because a full disk or `pinset ipfs gc` spares them only while this request runs.
  */
 import type { AddedRoot, ClientAddOptions, PinsetClient } from '@pinset/client'
 import { type Block, carHeader, carSection, joinSmall, multihashKey, release } from '@pinset/dag'
@@ -23,6 +23,8 @@ export interface BlockSenderInit {
   readonly options: ClientAddOptions
   /** For each CID: whether the peer has this block. */
   readonly hasBlocks: (cids: readonly CID[], signal: AbortSignal) => Promise<readonly boolean[]>
+  /** A request ends after the batch with which it reaches this size. */
+  readonly partBytes: number
   readonly signal: AbortSignal
 }
 
@@ -35,6 +37,7 @@ export class BlockSender {
   #batchBytes = 0
   #sending = Promise.resolve()
   #request: { readonly body: PassThrough; readonly ended: Promise<unknown> } | undefined
+  #requestBytes = 0
   #keepAlive: NodeJS.Timeout | undefined
 
   constructor(init: BlockSenderInit) {
@@ -46,7 +49,8 @@ export class BlockSender {
   put(block: Block): Promise<void> | undefined {
     this.#batch.set(multihashKey(block.cid.multihash), block)
     this.#batchBytes += block.bytes.byteLength
-    return this.#batchBytes >= MAX_BATCH_BYTES || this.#batch.size >= MAX_CIDS_ASKED ? this.#flush() : undefined
+    const maxBytes = Math.min(MAX_BATCH_BYTES, this.#init.partBytes)
+    return this.#batchBytes >= maxBytes || this.#batch.size >= MAX_CIDS_ASKED ? this.#flush() : undefined
   }
 
   /** Sends the rest, and pins the root. */
@@ -56,9 +60,7 @@ export class BlockSender {
     if (this.#request !== undefined) await this.#flush().then(() => this.#sending)
     this.signal.throwIfAborted()
     const rest = await this.#missing(this.#takeBatch())
-    clearInterval(this.#keepAlive)
-    this.#request?.body.end()
-    await this.#request?.ended
+    await this.#endRequest()
     this.signal.throwIfAborted()
     return await pinRoot(this.#init.client, root, { ...options, signal: this.signal }, rest)
   }
@@ -99,7 +101,17 @@ export class BlockSender {
     this.signal.throwIfAborted()
     const body = this.#request?.body ?? this.#begin()
     if (body.writableNeedDrain) await once(body, 'drain', { signal: this.signal })
+    this.#requestBytes += pieces.reduce((sum, { byteLength }) => sum + byteLength, 0)
     for (const piece of pieces) body.write(piece)
+    if (this.#requestBytes >= this.#init.partBytes) await this.#endRequest()
+  }
+
+  async #endRequest(): Promise<void> {
+    clearInterval(this.#keepAlive)
+    this.#request?.body.end()
+    await this.#request?.ended
+    this.#request = undefined
+    this.#requestBytes = 0
   }
 
   #begin(): PassThrough {

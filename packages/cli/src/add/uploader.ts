@@ -1,5 +1,5 @@
 /** Uploads files and folders as blocks, and tries again if the connection or some blocks get lost. */
-import { type AddedRoot, ApiUnreachableError, type ClientAddOptions } from '@pinset/client'
+import { type AddedRoot, ApiError, ApiUnreachableError, type ClientAddOptions } from '@pinset/client'
 import { type AddedEntry, IncompleteDagError, type UnixfsOptions } from '@pinset/interface'
 import { attempt } from '@pinset/model'
 import { type Built, createBuilder, resolveOptions } from '@pinset/unixfs'
@@ -31,6 +31,8 @@ const MAX_NAMED = 10
 /** The longest time in which the command neither sends nor notices Ctrl-C. */
 const MAX_BUSY_MS = 10
 const RECONNECT_DELAYS_MS = [500, 2000, 5000]
+/** After each status 413, the parts of an upload get the next size. The last fits the default of nginx, which is 1 MiB. */
+const PART_BYTES = [32 << 20, 4 << 20, 256 << 10]
 /** One smaller file is read faster than its cache. */
 const MIN_CACHED_BYTES = 1 << 20
 
@@ -85,6 +87,7 @@ export class Uploader {
   #doneBytes = 0
   #pausedMs = performance.now()
   #hasResponded = false
+  #partBytes = Infinity
 
   /** @throws {CommandError} when a path is wrong, {InvalidRequestError} when the options exclude each other. */
   constructor(context: Context, paths: readonly string[], init: UploaderInit) {
@@ -154,7 +157,11 @@ export class Uploader {
         return await this.#attempt(upload)
       } catch (error) {
         signal.throwIfAborted()
-        if (error instanceof ApiUnreachableError && this.#hasResponded) {
+        const smaller = PART_BYTES.find((bytes) => bytes < this.#partBytes)
+        if (error instanceof ApiError && error.status === 413 && smaller !== undefined) {
+          this.#partBytes = smaller
+          this.#note('a proxy limits the size of requests (413); sending smaller parts')
+        } else if (error instanceof ApiUnreachableError && this.#hasResponded) {
           lost ??= error
           const delayMs = delaysMs.shift()
           if (delayMs === undefined) throw lost
@@ -182,6 +189,7 @@ export class Uploader {
       client: this.#context.client,
       options: optionsOf(counts),
       hasBlocks: (cids, signal) => has(cids, true, signal),
+      partBytes: this.#partBytes,
       signal: this.#context.signal,
     })
     const { signal } = sender

@@ -21,6 +21,7 @@ const COLUMNS: readonly Column<UserWithUsage>[] = [
   { title: 'SIZE', least: 7, cell: ({ bytes, maxBytes }) => shareText(bytes, maxBytes, bytesText) },
   { title: 'EXPIRES', least: 20, cell: ({ expireAtMs }) => expiryText(expireAtMs) },
   { title: 'ADDED', least: 20, cell: ({ createdMs }) => dateText(createdMs) },
+  { title: 'UPLOADS', least: 7, cell: ({ visibility }) => visibility ?? '', usual: '' },
 ]
 
 const NO_LIMIT = 'none'
@@ -46,6 +47,7 @@ const ADD_OPTIONS = {
   },
   '--owner <name>': 'share the pins and the quota of another user; local: of the administrators',
   '--expire-in <duration>': { about: 'refuse the token after this time, such as 24h or 7d', parse: lifetime },
+  '--public': 'make the uploads of this user public, for tools that cannot ask for it',
   '--password-stdin': 'read a password for basic authentication from standard input, and print no token',
   ...QUOTA_OPTIONS,
 } as const
@@ -105,7 +107,8 @@ async function addUser(context: Context, name: string, flags: AddFlags): Promise
   const { scope, owner, expireIn } = flags
   const password = flags.passwordStdin === true ? await passwordFrom(context.io) : undefined
   const expireAtMs = expireIn === undefined ? null : Date.now() + expireIn
-  const added = await context.client.addUser({ name, scope, owner, password, expireAtMs, ...quotaOf(flags) })
+  const user = { name, scope, owner, password, expireAtMs, ...quotaOf(flags) }
+  const added = await context.client.addUser({ ...user, visibility: flags.public === true ? 'public' : undefined })
   try {
     await context.print(ADDED_USER.write(added), password === undefined ? added.token : visible(`added ${name}`))
     await context.flush()

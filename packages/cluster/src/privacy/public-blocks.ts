@@ -5,17 +5,17 @@
  * links for clients that begin inside of a pin. A result only says that the pin contains the block. The caller checks that the pin is still public.
  */
 import { dagKey, LinkCache, pause, RAW, readableLinks, waitBriefly } from '@pinset/dag'
-import type { Consensus, IpfsContent } from '@pinset/interface'
+import type { Consensus, IpfsContent, Pin } from '@pinset/interface'
 import { visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 export interface PublicBlocksComponents {
-  readonly consensus: Pick<Consensus, 'denylist' | 'state'>
+  readonly consensus: Pick<Consensus, 'denylist' | 'find' | 'state'>
   readonly content: Pick<IpfsContent, 'open'>
 }
 
 export interface WalkLimits {
-  /** A larger pinset is not walked, because the walk would find only a small part of it. */
+  /** In a larger pinset, only changed pins are walked, because the walk would find only a small part of all. */
   readonly maxPins: number
   readonly maxBlocks: number
   readonly maxBytes: number
@@ -27,11 +27,14 @@ const LIMITS: WalkLimits = { maxPins: 10_000, maxBlocks: 4096, maxBytes: 64 << 2
 const PAUSE_MS = { least: 1000, perPin: 2, perBlock: 50, perMiB: 500, perLink: 0.5 }
 /** Requests wait only during this first part of a walk. */
 const WAIT_MS = 2000
+const MAX_CHANGED_PINS = 256
 
 export class PublicBlocks {
   readonly #components: PublicBlocksComponents
   readonly #limits: WalkLimits
   #pins = new LinkCache<CID>()
+  /** The newest public pins that have changed since the last walk began. */
+  readonly #changed: CID[] = []
   /** Another walk may find more than the last one. */
   #isOutdated = true
   /** The last walk has stayed within its limits. */
@@ -83,17 +86,26 @@ export class PublicBlocks {
     this.#pins = new LinkCache()
   }
 
+  /** Call this for a new or changed pin. Strangers cannot change pins, so its walk does not wait for the end of the pause. */
+  addPin(pin: Pin): void {
+    if (!isWalked(pin)) return
+    this.outdate()
+    if (this.#changed.push(pin.cid) > MAX_CHANGED_PINS) this.#changed.shift()
+  }
+
   /** Starts a walk if one is due. Resolves when it has ended, or after two seconds. The walk does not depend on the CID that a visitor wants. */
   async refresh(): Promise<void> {
     const { signal } = this.#stopped
-    const mayWalk = !this.isWalking && !signal.aborted && performance.now() >= this.#nextWalkMs
-    if (this.#isOutdated && mayWalk) {
-      this.#isOutdated = false
+    await this.#waiting
+    const isDue = this.#isOutdated && performance.now() >= this.#nextWalkMs
+    const mayWalk = !this.isWalking && !signal.aborted
+    if (mayWalk && (isDue || this.#changed.length > 0)) {
+      if (isDue) this.#isOutdated = false
       const work = { pins: 0, blocks: 0, bytes: 0, links: 0 }
-      this.#walk = this.#walkPins(work, signal)
+      this.#walk = this.#walkPins(isDue, work, signal)
         .catch(() => this.outdate())
         .finally(() => {
-          this.#nextWalkMs = performance.now() + pauseAfter(work)
+          if (isDue) this.#nextWalkMs = performance.now() + pauseAfter(work)
           this.#walk = null
         })
       this.#waiting = waitBriefly(this.#walk, WAIT_MS)
@@ -102,7 +114,7 @@ export class PublicBlocks {
   }
 
   /** Reads stored blocks one at a time, breadth first, so that one large pin does not use up the limits. */
-  async #walkPins(work: Work, signal: AbortSignal): Promise<void> {
+  async #walkPins(includesAll: boolean, work: Work, signal: AbortSignal): Promise<void> {
     const { consensus, content } = this.#components
     const { maxPins, maxBlocks, maxBytes, maxLinks } = this.#limits
     const pins = this.#pins
@@ -111,12 +123,15 @@ export class PublicBlocks {
     const enqueue = (pin: CID, cid: CID): void => {
       if (cid.code !== RAW && queue.size < maxBlocks && !queue.has(dagKey(cid))) queue.set(dagKey(cid), { pin, cid })
     }
-    {
+    const { records } = await consensus.find(this.#changed.splice(0).reverse(), { signal })
+    for (const record of records) if (record && isWalked(record.pin)) enqueue(record.pin.cid, record.pin.cid)
+    let hasAllPins = false
+    if (includesAll) {
       await using view = await consensus.state({ signal })
-      if (view.count > maxPins) return
-      work.pins = view.count
-      for await (const { pin } of view.pins({ signal })) {
-        if (pin.mode === 'recursive' && visibilityOf(pin) === 'public') enqueue(pin.cid, pin.cid)
+      hasAllPins = view.count <= maxPins
+      for await (const { pin } of hasAllPins ? view.pins({ signal }) : []) {
+        work.pins += 1
+        if (isWalked(pin)) enqueue(pin.cid, pin.cid)
         await pause()
       }
     }
@@ -135,8 +150,12 @@ export class PublicBlocks {
       work.bytes += block?.byteLength ?? 0
       work.links += links.length
     }
-    this.#wasWhole = queue.size < maxBlocks
+    this.#wasWhole = hasAllPins && queue.size < maxBlocks
   }
+}
+
+function isWalked(pin: Pin): boolean {
+  return pin.mode === 'recursive' && visibilityOf(pin) === 'public'
 }
 
 type Work = Record<'pins' | 'blocks' | 'bytes' | 'links', number>

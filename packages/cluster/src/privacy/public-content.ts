@@ -1,10 +1,10 @@
 /**
  * The content that everybody may read: public pins, and the blocks in them.
  *
- * The pinset of this peer decides. The IPFS node learns of changes later, so it only names the pins that contain a block. A refusal does not
- * read the block, and asks no other peer or node.
+ * The pinset of this peer decides. The IPFS node and other members only name the pins that contain a block. A refusal does not
+ * read the block, and asks nobody outside of the cluster.
  */
-import { RAW } from '@pinset/dag'
+import { IDENTITY, MAX_INLINE_BYTES, RAW, waitBriefly } from '@pinset/dag'
 import {
   type AbortOptions,
   type ClusterStatus,
@@ -17,6 +17,7 @@ import {
   type OpenOptions,
   OverloadedError,
   type Pin,
+  type ReadOptions,
   type Startable,
 } from '@pinset/interface'
 import { bothVersionsOf, cidKey, visibilityOf } from '@pinset/model'
@@ -24,15 +25,17 @@ import { LRUCache } from 'lru-cache'
 import { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
+import { catchUp } from '../catch-up.ts'
+import { MemberSearch, type MemberSearchComponents, type Search } from './member-search.ts'
 import { PublicBlocks, type WalkLimits } from './public-blocks.ts'
 import type { PublicRoots } from './public-roots.ts'
 
-export interface PublicContentComponents {
+export interface PublicContentComponents extends MemberSearchComponents {
   readonly consensus: Pick<Consensus, 'denylist' | 'events' | 'find' | 'ready' | 'state' | 'status'>
   /** Undefined: the node has no index of links, so this peer walks the public pins. */
   readonly access: Pick<IpfsAccess, 'publicPins'> | undefined
   /** Undefined without `access`. */
-  readonly roots?: Pick<PublicRoots, 'flush'> | undefined
+  readonly roots?: Pick<PublicRoots, 'flush' | 'settle'> | undefined
   readonly content: Pick<IpfsContent, 'open'>
   /** Remembers a removal across restarts, although the log of this peer may lack it. */
   readonly removal?: { readonly isRemoved: boolean }
@@ -41,25 +44,24 @@ export interface PublicContentComponents {
 /** The public pin that allows a read. */
 type Grant = Pick<Pin, 'cid' | 'mode'>
 
-interface Search {
-  readonly grant?: Grant | undefined
-  /** A walk runs, and may still find a grant. This is the same for all CIDs. */
-  readonly isSearching?: boolean
-}
+type PublicOpenOptions = OpenOptions & { readonly isSite?: boolean }
 
 /** With `max`, each new cache would reserve all its memory. */
 const CACHE_LIMIT = { maxSize: 10_000, sizeCalculation: () => 1 }
 /** Strangers can ask for any number of unknown CIDs. The IPFS node must still respond to its peer. */
 const MAX_NODE_LOOKUPS = 4
+/** How long a search waits for the revision of the peer that asks. */
+const BEHIND_MS = 1_000
 /**
  * The empty block. Clients read it to test a gateway (https://specs.ipfs.tech/http-gateways/trustless-gateway/#dedicated-probe-paths).
- * Other identity CIDs need a pin, because a stranger can put any page into them, and links to any block.
+ * Without a pin, other identity CIDs are only served as one block, because a stranger can put any page into them, and links to any block.
  */
-const PROBE: Grant = { cid: CID.parse('bafkqaaa'), mode: 'direct' }
+const PROBE = CID.parse('bafkqaaa')
 
 export class PublicContent implements Startable {
   readonly #components: PublicContentComponents
   readonly #blocks: PublicBlocks
+  readonly #members: MemberSearch
   readonly #ends: (() => void)[] = []
   readonly #limit = pLimit(MAX_NODE_LOOKUPS)
   readonly #stopped = new AbortController()
@@ -71,10 +73,11 @@ export class PublicContent implements Startable {
   constructor(components: PublicContentComponents, limits?: Partial<WalkLimits>) {
     this.#components = components
     this.#blocks = new PublicBlocks(components, limits)
+    this.#members = new MemberSearch(components)
   }
 
   async start(): Promise<void> {
-    const { consensus } = this.#components
+    const { access, consensus } = this.#components
     const invalidate = (): void => {
       this.#cache = new LRUCache(CACHE_LIMIT)
       this.#blocks.outdate()
@@ -86,8 +89,7 @@ export class PublicContent implements Startable {
     this.#ends.push(
       consensus.events.on('pin:apply', ({ changes }) => {
         if (changes.some((each) => each.kind !== 'pin' || !each.isNew)) invalidate()
-        else if (changes.some((each) => each.kind === 'pin' && visibilityOf(each.pin) === 'public'))
-          this.#blocks.outdate()
+        if (access === undefined) for (const each of changes) if (each.kind === 'pin') this.#blocks.addPin(each.pin)
       }),
       consensus.events.on('snapshot:install', invalidate),
       consensus.events.on('denylist:change', () => {
@@ -115,13 +117,14 @@ export class PublicContent implements Startable {
    *
    * @throws {NotFoundError} the same error for private, removed and unknown CIDs.
    * @throws {NoLeaderError} for every CID, until this peer has caught up after its start, and after its removal. A pin may have become private.
-   * @throws {OverloadedError} instead of each `NotFoundError`, while this peer searches the public pins of a Kubo.
+   * @throws {OverloadedError} instead of each `NotFoundError`, while a member searches the public pins of a Kubo, or is busy.
    * @param options.isSite - also open `root` before this peer has caught up, because `Domains.resolve` has already waited for that.
    */
-  async open(root: CID, options: OpenOptions & { readonly isSite?: boolean } = {}): Promise<DagReader> {
+  async open(root: CID, options: PublicOpenOptions = {}): Promise<DagReader> {
     let cache = this.#cache
     let grant = await this.#grantOf(root, options)
-    const hasIndex = this.#components.access !== undefined
+    // The client of one block asks for its links next.
+    const keepsLinks = this.#components.access === undefined || options.isOneBlock === true
     const reader = await this.#components.content.open(root, options)
     return {
       getBlock: async (cid) => {
@@ -133,7 +136,7 @@ export class PublicContent implements Startable {
         if (grant.mode === 'direct' && !cid.toV1().equals(root.toV1())) throw notPublic()
         const { cid: pin, mode } = grant
         const block = await reader.getBlock(cid)
-        if (!hasIndex && mode === 'recursive') this.#blocks.add(pin, cid, block)
+        if (keepsLinks && mode === 'recursive') this.#blocks.add(pin, cid, block)
         return block
       },
       [Symbol.dispose]: () => reader[Symbol.dispose](),
@@ -144,49 +147,87 @@ export class PublicContent implements Startable {
   async parentOf(cid: CID, options: AbortOptions): Promise<CID | undefined> {
     const { roots } = this.#components
     const isNodeCurrent = this.#hasCaughtUp && (roots === undefined || (await roots.flush()))
-    const { grant } = await this.#pinAbove(cid, undefined, options)
+    const { pin } = await this.#searchHere(cid, options)
     const isCertain = isNodeCurrent && (roots !== undefined || this.#blocks.isComplete)
-    if (grant === undefined && !isCertain) throw new Error('this peer has not read all its public pins')
-    return grant?.cid
+    if (pin === undefined && !isCertain) throw new Error('this peer has not read all its public pins')
+    return pin
+  }
+
+  /** Responds to the `MemberSearch` of another peer. */
+  async search(cids: readonly CID[], { minRevision, signal }: ReadOptions): Promise<readonly Search[]> {
+    await waitBriefly(this.#components.consensus.find([], { minRevision, signal }), BEHIND_MS)
+    return await Promise.all(cids.map((cid) => this.#searchHere(cid, { signal })))
   }
 
   /** @param before - the grant of a running read. Its links may have left the cache of `PublicBlocks`. */
-  async #grantOf(
-    cid: CID,
-    { signal, isSite }: AbortOptions & { readonly isSite?: boolean },
-    before?: Grant,
-  ): Promise<Grant> {
+  async #grantOf(cid: CID, options: PublicOpenOptions, before?: Grant): Promise<Grant> {
+    const { signal, isSite, isOneBlock = false } = options
     if (!(this.#hasCaughtUp || isSite === true) || this.#isAbsent || this.#components.removal?.isRemoved === true)
       throw new NoLeaderError('this peer is not up to date; use another peer')
-    const cache = this.#cache
-    const key = cidKey(cid)
-    const cached = cid.equals(PROBE.cid) ? PROBE : cache.get(key)
-    if (cached !== undefined) return cached
+    if (cid.equals(PROBE) || (isOneBlock && isInlined(cid))) return { cid, mode: 'direct' }
     if (this.#components.consensus.denylist().denies(cid)) throw notPublic()
+    const earlier = before?.mode === 'recursive' ? [before.cid] : []
+    const known = await this.#findGrant(cid, (each) => this.#findKnownPin(each, { signal }, earlier), { signal })
+    if (known !== undefined && (known.mode === 'recursive' || isOneBlock)) return known
 
-    const own = await this.#widest(bothVersionsOf(cid), { signal })
-    const { grant = own, isSearching } = own?.mode === 'recursive' ? {} : await this.#pinAbove(cid, before, { signal })
-    // Under this codec, the bytes of a public raw block may be links to private blocks.
-    if (grant === undefined && cid.code !== RAW)
-      return { ...(await this.#grantOf(CID.createV1(RAW, cid.multihash), { signal, isSite: true })), mode: 'direct' }
-    if (grant === undefined) throw isSearching ? stillSearching() : notPublic()
-    // A direct pin is not cached, because a new recursive pin can widen it, and new pins do not clear the cache.
-    if (grant.mode === 'recursive') cache.set(key, grant)
+    await catchUp(this.#components.consensus, { signal })
+    const searches: Search[] = []
+    const grant = await this.#findGrant(cid, (each) => this.#searchEverywhere(each, searches, { signal }), { signal })
+    if (grant === undefined) throw searches.some(({ isBusy }) => isBusy) ? stillSearching() : notPublic()
     return grant
   }
 
-  /** A recursive public pin that contains this CID. */
-  async #pinAbove(cid: CID, before: Grant | undefined, options: AbortOptions): Promise<Search> {
+  async #findGrant(
+    cid: CID,
+    findPinAbove: (cid: CID) => Promise<CID | undefined>,
+    options: AbortOptions,
+  ): Promise<Grant | undefined> {
+    const cache = this.#cache
+    const cached = cache.get(cidKey(cid))
+    if (cached !== undefined) return cached
+    const own = await this.#widest(bothVersionsOf(cid), options)
+    const above = own?.mode === 'recursive' ? undefined : await findPinAbove(cid)
+    const grant: Grant | undefined = above === undefined ? own : { cid: above, mode: 'recursive' }
+    // A direct pin is not cached, because a new recursive pin can widen it, and new pins do not clear the cache.
+    if (grant?.mode === 'recursive') cache.set(cidKey(cid), grant)
+    if (grant !== undefined || cid.code === RAW) return grant
+    // Under this codec, the bytes of a public raw block may be links to private blocks.
+    const asRaw = await this.#findGrant(CID.createV1(RAW, cid.multihash), findPinAbove, options)
+    return asRaw && { ...asRaw, mode: 'direct' }
+  }
+
+  /** The first pin that any member finds, so a slow member delays only refusals. @param searches - gets the results. */
+  async #searchEverywhere(cid: CID, searches: Search[], options: AbortOptions): Promise<CID | undefined> {
+    const found = Promise.withResolvers<CID>()
+    const all = [this.#searchHere(cid, options), ...this.#members.ask(cid)].map(async (searching) => {
+      const search = await searching
+      searches.push(search)
+      const pin = search.pin && (await this.#findRecursive([search.pin], options))
+      if (pin !== undefined) found.resolve(pin)
+    })
+    return await Promise.race([found.promise, Promise.all(all).then(() => undefined)])
+  }
+
+  /** Also finds a pin that is so new that the IPFS node, or the last walk, lacks it. */
+  async #searchHere(cid: CID, options: AbortOptions): Promise<Search> {
+    const { access, roots } = this.#components
+    const pin = await this.#findKnownPin(cid, options)
+    if (pin !== undefined) return { pin }
+    await (access === undefined ? this.#blocks.refresh() : roots?.settle())
+    return { isBusy: this.#blocks.isWalking, pin: await this.#findKnownPin(cid, options) }
+  }
+
+  /** A recursive public pin that contains this CID. @param earlier - pins that are known to contain it. */
+  async #findKnownPin(cid: CID, options: AbortOptions, earlier: readonly CID[] = []): Promise<CID | undefined> {
     const { access } = this.#components
-    const among = async (pins: readonly CID[]): Promise<Grant | undefined> => {
-      const grant = await this.#widest(pins, options)
-      return grant?.mode === 'recursive' ? grant : undefined
-    }
-    if (access !== undefined) return { grant: await among(await this.#limit(() => access.publicPins(cid, options))) }
-    const known = await among([...this.#blocks.pinsAbove(cid), ...(before?.mode === 'recursive' ? [before.cid] : [])])
-    if (known !== undefined) return { grant: known }
-    await this.#blocks.refresh()
-    return { isSearching: this.#blocks.isWalking, grant: await among(this.#blocks.pinsAbove(cid)) }
+    const remembered = await this.#findRecursive([...this.#blocks.pinsAbove(cid), ...earlier], options)
+    if (remembered !== undefined || access === undefined) return remembered
+    return await this.#findRecursive(await this.#limit(() => access.publicPins(cid, options)), options)
+  }
+
+  async #findRecursive(pins: readonly CID[], options: AbortOptions): Promise<CID | undefined> {
+    const grant = await this.#widest(pins, options)
+    return grant?.mode === 'recursive' ? grant.cid : undefined
   }
 
   /** The public pin with the widest mode among these CIDs. */
@@ -199,6 +240,10 @@ export class PublicContent implements Startable {
     const pin = pins.find(({ mode }) => mode === 'recursive') ?? pins[0]
     return pin && { cid: pin.cid, mode: pin.mode }
   }
+}
+
+function isInlined({ multihash }: CID): boolean {
+  return multihash.code === IDENTITY && multihash.size <= MAX_INLINE_BYTES
 }
 
 function stillSearching(): OverloadedError {

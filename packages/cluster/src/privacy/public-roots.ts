@@ -21,6 +21,7 @@ const RETRY_MS = 1_000
 const IDLE_MS = 60_000
 /** Other peers wait five seconds for the caller of `flush`. */
 const FLUSH_MS = 3_000
+const SETTLE_MS = 1_000
 const BATCH_ROOTS = 2048
 const BATCH_DENY_ROWS = 64
 /** With more waiting changes, the node gets the whole pinset again. */
@@ -97,6 +98,13 @@ export class PublicRoots implements Startable {
     pace.hurry()
     this.#sender.wake()
     return await waitBriefly(this.#flushed.promise, FLUSH_MS)
+  }
+
+  /** Waits briefly for the changes that are on their way to the node. Unlike `flush`, it hurries nothing, so strangers may cause it. */
+  async settle(): Promise<void> {
+    if (this.#components.pace.putOffMs() > 0) return
+    this.#sender.wake()
+    await waitBriefly(this.#flushed.promise, SETTLE_MS)
   }
 
   #isWaiting(cid: CID): boolean {

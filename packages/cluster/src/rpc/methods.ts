@@ -227,6 +227,16 @@ export const VERIFY = declareCall('ipfs.verify', cids, verification, ONE_DAY)
 /** Sends a CID, and returns a recursive public pin that contains it, if the member knows one. */
 export const PUBLIC_PARENT = declareCall('ipfs.public-parent', cid, cid.nullable())
 
+/** See `MemberSearch`. One result for each CID. */
+export const PUBLIC_PINS = declareCall(
+  'ipfs.public-pins',
+  z.object({ cids, minRevision: count }),
+  batch(z.object({ pin: cid.optional(), isBusy: z.boolean().optional() })),
+)
+
+/** For each CID: whether the IPFS node of the member stores this block. */
+export const HAS_BLOCKS = declareCall('ipfs.has-blocks', cids, batch(z.boolean()))
+
 const provenance = word(['unknown', 'private', 'foreign'], 'private')
 
 /** See `IpfsAccess.provenance`. */

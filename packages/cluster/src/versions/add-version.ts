@@ -25,6 +25,7 @@ import {
   listRequests,
   newestRequest,
   nextVersionNumber,
+  ownedBy,
   versionNumbers,
   versionsIn,
   visibilityOf,
@@ -87,8 +88,10 @@ export async function writeVersion(
     if (followsFuture && options.ifModifiedIndex === undefined && (await correctOneDate(components, read, options)))
       continue
     if (newest !== undefined) await cancelRemovals(components, newest, request.keep ?? 0, options)
+    const isPrivate = ownedBy(record, read.owner)?.pin.visibility === 'private'
+    const usual = (isPrivate ? undefined : options.defaultVisibility) ?? components.consensus.status().visibility
     // Without a visibility, the request would get that of other requests for this CID.
-    const visibility = request.visibility ?? (isUpload && isNew ? components.consensus.status().visibility : undefined)
+    const visibility = request.visibility ?? (isUpload && isNew ? usual : undefined)
     const checksPin = !isNew || request.name === '' || read.needsPin === true || options.ifModifiedIndex !== undefined
     const conditions: PinWriteOptions = {
       ...(checksPin && { ifModifiedIndex: modifiedIndex }),

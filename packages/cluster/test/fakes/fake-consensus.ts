@@ -328,6 +328,7 @@ export class FakeConsensus implements Consensus {
     const status: Partial<ClusterStatus> = {
       members,
       leader: this.leader(),
+      quorum: { size: 1, reachable: 1, tolerates: 0 },
       epoch: 1,
       term: 1,
       haltedReason: null,

@@ -4,7 +4,7 @@ import { createCodec, field, pb } from '@pinset/protocol'
 import { logField } from '@pinset/replica'
 import * as z from 'zod'
 
-const { hash, timeMs } = logField
+const { hash, optionalVisibility, timeMs } = logField
 const name = field.text({ min: 1, max: USER_LIMITS.maxNameBytes })
 const user = z.object({
   name,
@@ -14,6 +14,7 @@ const user = z.object({
   expireAtMs: timeMs.nullable(),
   owner: field.text({ max: USER_LIMITS.maxNameBytes }),
   passwordSalt: field.bytes({ min: 16, max: 16 }).nullable(),
+  visibility: optionalVisibility,
 })
 export const userRow = createCodec('user row', pb.User, user)
 

@@ -11,7 +11,8 @@ import { ZERO_TIME } from '../values.ts'
 const scope = z.enum(SCOPES)
 /** Null: no limit. */
 const limit = z.nullable(integer)
-const IDENTITY = { name: text, scope, owner: text }
+const visibility = z.optional(z.enum(['private', 'public']))
+const IDENTITY = { name: text, scope, owner: text, visibility }
 const TIMES = { created: ['createdMs', unixTime], expire_at: ['expireAtMs', time] } as const
 const USAGE = { pins: integer, bytes: integer, unknown_sizes: integer, max_pins: limit, max_bytes: limit }
 const LIMITS = { max_pins: z.optional(limit), max_bytes: z.optional(limit) }
@@ -34,6 +35,7 @@ const NEW_USER: Json<NewUser> = message('NewUser', {
   name: text,
   scope,
   owner: z.optional(text),
+  visibility,
   password: z.optional(text),
   expire_at: ['expireAtMs', z.prefault(time, ZERO_TIME)],
   ...LIMITS,

@@ -408,4 +408,6 @@ export interface Cluster extends ClusterDenylist, ClusterPeers, ClusterPins, Clu
   watch(options?: WatchOptions): AsyncIterable<ClusterEvent>
   /** Resolves when the peer has a leader and has applied all committed entries. */
   ready(options?: AbortOptions): Promise<void>
+  /** Afterwards, reads see every acknowledged write. Gives up after two seconds, and at once without a quorum. Never rejects. */
+  catchUp(options?: AbortOptions): Promise<void>
 }

@@ -156,6 +156,8 @@ export interface Lease {
 export interface IpfsAddOptions extends AddOptions {
   /** Takes over the lease, before the first root comes. Without this function, the lease ends with the stream. */
   readonly onLease?: (lease: Lease) => void
+  /** Called for each root of a CAR file that lacks blocks. Yields those that other peers have, as CAR sections. */
+  readonly gather?: (root: CID) => AsyncIterable<Uint8Array>
 }
 
 /** A file or directory that was imported. The directory of `wrapWithDirectory` has an empty `path`. */
@@ -176,6 +178,10 @@ export interface AddedEntry {
 export interface OpenOptions extends AbortOptions {
   /** Read only blocks that the IPFS node stores, and never ask other nodes. @default false */
   readonly offline?: boolean | undefined
+  /** The built-in node asks only the nodes of members. @default false */
+  readonly onlyMembers?: boolean | undefined
+  /** The caller sends only the block of the root, unchanged. @default false */
+  readonly isOneBlock?: boolean | undefined
 }
 
 /** Reads the blocks of one DAG for one request. Dispose of it after the last read; this ends the reads that are pending. */

@@ -62,6 +62,8 @@ export interface VersionWriteOptions extends Pick<
 > {
   /** The caller has the scope `add`. The write must not change the retention or the visibility of what exists. */
   readonly onlyAdds?: boolean | undefined
+  /** See `User.visibility`. It never publishes a private pin of the owner. */
+  readonly defaultVisibility?: Visibility | undefined
   /** The content has no data, and its blocks have this size. It is refused as the next version of a larger folder with a source or a retention. */
   readonly emptyBytes?: number | undefined
   /** For a version that may get more roots. The write removes no old versions; call `retain` when the version is whole. It never rejects. */

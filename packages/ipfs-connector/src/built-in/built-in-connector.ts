@@ -170,8 +170,8 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   }
 
   #createSource({ checksHashes }: { readonly checksHashes: boolean }): BlockSource {
-    return (cids, { waitMs, offline, idleTimeoutMs, signal }) =>
-      this.#client.readBlocks({ cids, waitMs, offline, checksHashes }, { idleTimeoutMs, signal })
+    return (cids, { waitMs, offline, onlyMembers = false, idleTimeoutMs, signal }) =>
+      this.#client.readBlocks({ cids, waitMs, offline, onlyMembers, checksHashes }, { idleTimeoutMs, signal })
   }
 
   /** An abandoned lease ends after a fixed time, also before `reconciled`. This is safe, because the node deletes nothing until then. */

@@ -68,7 +68,7 @@ export interface NodeCalls {
   has(request: Cids & { readonly blocks: boolean }): readonly boolean[]
   /** Sends a block stream as data. Without `checksHashes`, the node does not hash stored blocks, because the caller does. */
   readBlocks(
-    request: Cids & { readonly waitMs: number; readonly offline: boolean; readonly checksHashes: boolean },
+    request: Cids & { readonly waitMs: number } & Readonly<Record<'offline' | 'onlyMembers' | 'checksHashes', boolean>>,
   ): void
   /** Gets a CAR file as data, and then its roots. If there are roots, the node keeps their DAGs under the id `lease`. */
   importBlocks(request: { readonly lease: string }): ImportStats

@@ -22,7 +22,7 @@ import { type ConnectorInit, DEFAULTS } from '../connector-init.ts'
 import { NOT_FOUND } from '../errors.ts'
 import { BlockCache } from './block-cache.ts'
 
-export interface SourceOptions extends Omit<BlocksOptions, 'within'> {
+export interface SourceOptions extends Omit<BlocksOptions, 'within'>, Pick<OpenOptions, 'onlyMembers'> {
   readonly waitMs: number
   readonly offline: boolean
   readonly idleTimeoutMs: number
@@ -114,7 +114,7 @@ export abstract class NodeContent {
   }
 
   /** Disposing of the reader ends the requests that read ahead. */
-  #readFromNode(root: CID, { offline = false, signal: outer }: OpenOptions): DagReader {
+  #readFromNode(root: CID, { offline = false, onlyMembers, signal: outer }: OpenOptions): DagReader {
     const controller = new AbortController()
     setMaxListeners(0, controller.signal)
     const abort = (): void => controller.abort(outer?.reason ?? null)
@@ -131,7 +131,7 @@ export abstract class NodeContent {
       return new IpfsError(`Block ${block} did not arrive in ${this.limits.stallMs / 1000} s. ${NOT_FOUND}`)
     }
     return {
-      getBlock: this.#createReader({ pin: root, offline, onDamaged, signal: controller.signal }, unreadable),
+      getBlock: this.#createReader({ pin: root, offline, onlyMembers, onDamaged, signal: controller.signal }, unreadable),
       [Symbol.dispose]() {
         outer?.removeEventListener('abort', abort)
         // The last response may be about to end, and then its connection can be used again.

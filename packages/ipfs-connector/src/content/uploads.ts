@@ -10,6 +10,7 @@ import {
   type AddEntry,
   type AddOptions,
   type ImportStats,
+  IncompleteDagError,
   InvalidRequestError,
   type IpfsAddOptions,
   type Lease,
@@ -63,7 +64,7 @@ export async function* addContent(
     return imported
   }
   try {
-    yield* options.format === 'car' ? addCars(entries, store) : addFiles(entries, { ...options, signal }, store)
+    yield* options.format === 'car' ? addCars(entries, options, store) : addFiles(entries, { ...options, signal }, store)
   } finally {
     ended.abort(ENDED)
     await own?.release()
@@ -94,7 +95,7 @@ export async function importAndLease(
 }
 
 /** The blocks of all files are stored before any root is checked. So one DAG may be spread over several files. */
-async function* addCars(entries: AsyncIterable<AddEntry>, store: Store): AsyncGenerator<AddedEntry> {
+async function* addCars(entries: AsyncIterable<AddEntry>, { gather }: IpfsAddOptions, store: Store): AsyncGenerator<AddedEntry> {
   const roots = new Map<string, { readonly path: string; readonly cid: CID }>()
   using unlinked = new UnlinkedBlocks()
   async function* sections(): AsyncGenerator<Uint8Array> {
@@ -112,7 +113,14 @@ async function* addCars(entries: AsyncIterable<AddEntry>, store: Store): AsyncGe
     }
   }
   const cids = (): CID[] => Array.from(roots.values(), ({ cid }) => cid)
-  const { blockBytes } = await store({ sections: sections(), roots: cids, isComplete: false })
+  async function* gathered(): AsyncGenerator<Uint8Array> {
+    for (const root of cids()) yield* gather?.(root) ?? []
+  }
+  const upload = { roots: cids, isComplete: false }
+  const { blockBytes } = await store({ ...upload, sections: sections() }).catch((error: unknown) => {
+    if (gather === undefined || !(error instanceof IncompleteDagError)) throw error
+    return store({ ...upload, sections: gathered() })
+  })
   const counts = unlinked.count(cids())
   for (const root of roots.values()) yield { ...root, ...counts, contentBytes: 0, dagBytes: blockBytes }
 }

@@ -34,10 +34,10 @@ export class Session {
   readonly gateways = new Map<string, string>()
   /** Called when a peer says that it has a block. Returns true if the caller fetches the block in another way. */
   takeOver: ((peer: string) => boolean) | undefined
-  /** Undefined for a download. */
-  readonly pin: CID | undefined
+  /** Undefined for a download. `upload`: the blocks have no pin yet, so only members are asked. */
+  readonly pin: CID | 'upload' | undefined
 
-  constructor(pin?: CID) {
+  constructor(pin?: CID | 'upload') {
     this.pin = pin
   }
 
@@ -260,7 +260,7 @@ export class Wants {
   }
 
   #mayAskOutsiders({ cid, session }: Want): boolean {
-    return this.#access.mayAskOutsiders(cid, session.pin)
+    return session.pin !== 'upload' && this.#access.mayAskOutsiders(cid, session.pin)
   }
 
   #ask(want: Want, nowMs: number): void {

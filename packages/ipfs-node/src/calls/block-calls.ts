@@ -85,9 +85,9 @@ export function createBlockHandlers(
 /** Fetched blocks are safe from garbage collection until the call ends. */
 async function readBlocks(node: IpfsNode, request: CallRequest<'readBlocks'>, call: Call): Promise<void> {
   const { store, bitswap, blockLists } = node
-  const { cids, waitMs, offline, checksHashes } = request
+  const { cids, waitMs, offline, onlyMembers, checksHashes } = request
   using transfer = store.begin()
-  const session = new Session()
+  const session = new Session(onlyMembers ? 'upload' : undefined)
   // The signal ends only the wait for other nodes, so a slow disk does not look like a missing block.
   const read = async (cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> => {
     const size = store.size(cid)

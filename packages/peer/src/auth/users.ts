@@ -67,8 +67,8 @@ export class ClusterUsers implements Users {
 
   async add(asked: NewUser, options?: AbortOptions): Promise<AddedUser> {
     checkUser(asked)
-    const { name, scope, expireAtMs, password, maxPins, maxBytes } = asked
-    const user: User = { name, scope, owner: ownerOfNewUser(asked), createdMs: Date.now(), expireAtMs }
+    const { name, scope, expireAtMs, visibility, password, maxPins, maxBytes } = asked
+    const user: User = { name, scope, owner: ownerOfNewUser(asked), createdMs: Date.now(), expireAtMs, visibility }
     const quota = { maxPins, maxBytes }
     checkQuota(user, quota)
     const expired = this.#expiredNames()
@@ -161,8 +161,8 @@ function unknownUser(name: string): NotFoundError {
   return new NotFoundError(`there is no user ${JSON.stringify(name)}; \`pinset users ls\` lists the users`)
 }
 
-function withoutHash({ name, scope, owner, createdMs, expireAtMs }: StoredUser): User {
-  return { name, scope, owner, createdMs, expireAtMs }
+function withoutHash({ name, scope, owner, createdMs, expireAtMs, visibility }: StoredUser): User {
+  return { name, scope, owner, createdMs, expireAtMs, visibility }
 }
 
 function checkUser({ name, scope, owner = '', password, expireAtMs }: NewUser): void {

@@ -1,0 +1,15 @@
+/** Behind a load balancer, a client reads from one peer what it has just written to another. */
+import { waitBriefly } from '@pinset/dag'
+import type { AbortOptions, Consensus } from '@pinset/interface'
+
+const CATCH_UP_MS = 2_000
+
+/** See `Cluster.catchUp`. Concurrent calls share one request to the leader. */
+export async function catchUp(
+  consensus: Pick<Consensus, 'find' | 'status'>,
+  { signal }: AbortOptions = {},
+): Promise<void> {
+  const { relation, quorum } = consensus.status()
+  if (relation !== 'member' || quorum.reachable < quorum.size) return
+  await waitBriefly(consensus.find([], { consistency: 'linearizable', signal }), CATCH_UP_MS).catch(() => {})
+}
