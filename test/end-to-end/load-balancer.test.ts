@@ -47,12 +47,17 @@ describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo
 
   it('serves every block of a public pin with one copy, and none after it has become private', async () => {
     const holder = cluster.peer(1)
-    const files = { 'a/b/c.txt': 'only one peer has this file '.repeat(3), 'long.txt': randomBytes(1000).toString('hex'), tiny: 'inlined' }
+    const files = {
+      'a/b/c.txt': 'only one peer has this file '.repeat(3),
+      'long.txt': randomBytes(1000).toString('hex'),
+      tiny: 'inlined',
+    }
     const form = new FormData()
     for (const [path, text] of Object.entries(files)) form.append('file', new Blob([text]), encodeURIComponent(path))
     const place = `replication=1&user-allocations=${holder.runFile.peerId}`
     const query = `${place}&wrap-with-directory=true&cid-version=1&chunker=size-500&inline=true&stream-channels=false`
     const added = await send(`${holder.runFile.api}/add?${query}`, { method: 'POST', body: form })
+    expect(added.status, await added.clone().text()).toBe(200)
     const entries = (await added.json()) as { cid: string }[]
     const root = entries.at(-1)?.cid ?? ''
 
@@ -80,7 +85,7 @@ describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo
     ['defaults', ''],
   ])('takes a folder from `pinset add` (%s)', async (name, directives) => {
     const api = await balance(name, 'api', directives)
-    const files = Object.fromEntries(['a', 'b/c', 'b/d'].map((path) => [path, randomBytes(2e6).toString('hex')]))
+    const files = Object.fromEntries(['a', 'b/c', 'b/d'].map((path) => [path, randomBytes(2.5e6).toString('hex')]))
     const added = await run(api, 'add', '--private', writeFiles(cluster.directoryOf(name), files))
     expect(added.code, added.stderr).toBe(0)
     expect(added.stderr).not.toContain('lost')
@@ -93,7 +98,10 @@ describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo
   it('names a limit that is too small for one block', async () => {
     const api = await balance('tiny', 'api', 'client_max_body_size 10k;')
     const { code, stderr } = await run(api, 'add', writeFiles(cluster.directoryOf('tiny'), { a: 'a'.repeat(50_000) }))
-    expect([code, stderr]).toEqual([2, expect.stringContaining('refuses a request of this size (413); raise the limit')])
+    expect([code, stderr]).toEqual([
+      2,
+      expect.stringContaining('refuses a request of this size (413); raise the limit'),
+    ])
   })
 
   it('shows an acknowledged pin at the next peer, in each API', async () => {

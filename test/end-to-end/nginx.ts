@@ -15,7 +15,11 @@ import { until } from './harness.ts'
  * @param server - the directives of its `server` block. They can use the cache `cache`.
  * @param http - more directives of its `http` block.
  */
-export async function startNginx(path: string, server: string, http = ''): Promise<AsyncDisposable & { readonly socket: string }> {
+export async function startNginx(
+  path: string,
+  server: string,
+  http = '',
+): Promise<AsyncDisposable & { readonly socket: string }> {
   const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((kind) => `${kind}_temp_path ${path}-tmp;`)
   writeFileSync(
     `${path}.conf`,

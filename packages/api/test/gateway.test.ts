@@ -1,8 +1,8 @@
 import { CID } from 'multiformats/cid'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { siteTarget, uriHeader } from '../src/gateway/addresses.ts'
 import { bytesOf } from '../../ipfs-connector/test/samples.ts'
+import { siteTarget, uriHeader } from '../src/gateway/addresses.ts'
 import { json, lines, send } from './api-fixture.ts'
 import type { RawResponse } from './api-fixture.ts'
 import { FakeContent } from './fake-content.ts'
@@ -161,7 +161,9 @@ describe('GET /ipfs: files and web pages', () => {
   it('names the content in the header Ipfs-Uri', async () => {
     const uri = `ipfs://${CID.parse(root).toV1().toString()}`
     expect((await get(`${root}/holiday/film%2emp4?x`, {}, 'HEAD')).headers['ipfs-uri']).toBe(`${uri}/holiday/film.mp4`)
-    expect(uriHeader(siteTarget(CID.parse(root), "/%c3%a4 (1)&'~/"))).toEqual({ 'ipfs-uri': `${uri}/%C3%A4%20%281%29%26%27~/` })
+    expect(uriHeader(siteTarget(CID.parse(root), "/%c3%a4 (1)&'~/"))).toEqual({
+      'ipfs-uri': `${uri}/%C3%A4%20%281%29%26%27~/`,
+    })
   })
 
   it('offers a file for download under a name', async () => {

@@ -165,7 +165,11 @@ function createWrites(
       const { onProtected = (protection) => (own = protection) } = options
       const onLease = (lease: Lease): void => onProtected({ [Symbol.asyncDispose]: tracker.uploads.begin(lease) })
       try {
-        yield* ipfs.add(entriesFromSource(entries), { ...options, onLease, gather: (root) => gatherBlocks(components, root, options) })
+        yield* ipfs.add(entriesFromSource(entries), {
+          ...options,
+          onLease,
+          gather: (root) => gatherBlocks(components, root, options),
+        })
       } finally {
         await own?.[Symbol.asyncDispose]()
       }

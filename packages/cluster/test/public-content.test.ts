@@ -108,7 +108,7 @@ describe('PublicContent with other members', () => {
 
   async function startWithMembers() {
     const started = await start()
-    started.consensus.members = ['holder', 'frozen'].map((name) => memberOf(name))
+    started.consensus.members.push(...['holder', 'frozen'].map((name) => memberOf(name)))
     const [holder = '', frozen = ''] = started.consensus.members.map(({ peerId }) => peerId)
     started.rpc.respond(holder, PUBLIC_PINS, ({ cids }) => cids.map((cid) => (cid.equals(FAR) ? { pin: ROOT } : {})))
     return { ...started, frozen }

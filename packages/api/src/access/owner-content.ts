@@ -23,7 +23,7 @@ export function ownContent(owned: Owned, mayRead: boolean): IpfsContent {
   return {
     async open(root, options) {
       if (!mayRead) throw onlyAdds('read content')
-      if (await isReadable(owned, root, options ?? {})) return await content.open(root, options)
+      if (await isReadable(owned, root, { signal: options?.signal })) return await content.open(root, options)
       await check(root, options, true)
       // A direct pin has only one block.
       const reader = await content.open(root, options)

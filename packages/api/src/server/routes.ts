@@ -1,6 +1,13 @@
 /** Registers the endpoints of an API as Fastify routes. Their declarations in `@pinset/endpoints` validate the requests. */
 import { PATH_PARAMETERS, type RouteDefinition } from '@pinset/endpoints'
-import { type Cluster, InvalidRequestError, LOCAL_USER, type Logger, messageOf, type ReadOptions } from '@pinset/interface'
+import {
+  type Cluster,
+  InvalidRequestError,
+  LOCAL_USER,
+  type Logger,
+  messageOf,
+  type ReadOptions,
+} from '@pinset/interface'
 import { seesAllOwners } from '@pinset/model'
 import type { FastifyRequest, RouteOptions } from 'fastify'
 import { fastifyPlugin } from 'fastify-plugin'

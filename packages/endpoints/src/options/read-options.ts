@@ -6,5 +6,8 @@ export const READ_OPTIONS = {
     'Wait until this peer knows this revision, from the header `X-Pinset-Revision` of an earlier response',
     REVISION,
   ),
-  consistency: about('`linearizable`: see every write that completed before, or fail. `local`: ask no other peer. By default, the peer tries the first for two seconds', word(['local', 'linearizable'])),
+  consistency: about(
+    '`linearizable`: see every write that completed before, or fail. `local`: ask no other peer. By default, the peer tries the first for two seconds',
+    word(['local', 'linearizable']),
+  ),
 }

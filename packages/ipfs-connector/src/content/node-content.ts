@@ -131,7 +131,10 @@ export abstract class NodeContent {
       return new IpfsError(`Block ${block} did not arrive in ${this.limits.stallMs / 1000} s. ${NOT_FOUND}`)
     }
     return {
-      getBlock: this.#createReader({ pin: root, offline, onlyMembers, onDamaged, signal: controller.signal }, unreadable),
+      getBlock: this.#createReader(
+        { pin: root, offline, onlyMembers, onDamaged, signal: controller.signal },
+        unreadable,
+      ),
       [Symbol.dispose]() {
         outer?.removeEventListener('abort', abort)
         // The last response may be about to end, and then its connection can be used again.

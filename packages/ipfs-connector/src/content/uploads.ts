@@ -64,7 +64,9 @@ export async function* addContent(
     return imported
   }
   try {
-    yield* options.format === 'car' ? addCars(entries, options, store) : addFiles(entries, { ...options, signal }, store)
+    yield* options.format === 'car'
+      ? addCars(entries, options, store)
+      : addFiles(entries, { ...options, signal }, store)
   } finally {
     ended.abort(ENDED)
     await own?.release()
@@ -95,7 +97,11 @@ export async function importAndLease(
 }
 
 /** The blocks of all files are stored before any root is checked. So one DAG may be spread over several files. */
-async function* addCars(entries: AsyncIterable<AddEntry>, { gather }: IpfsAddOptions, store: Store): AsyncGenerator<AddedEntry> {
+async function* addCars(
+  entries: AsyncIterable<AddEntry>,
+  { gather }: IpfsAddOptions,
+  store: Store,
+): AsyncGenerator<AddedEntry> {
   const roots = new Map<string, { readonly path: string; readonly cid: CID }>()
   using unlinked = new UnlinkedBlocks()
   async function* sections(): AsyncGenerator<Uint8Array> {
