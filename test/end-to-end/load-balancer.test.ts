@@ -1,5 +1,5 @@
 /** Three peers behind a real nginx, which sends each request to the next peer. */
-import { blockLinks, isBlockOf } from '@pinset/dag'
+import { blockLinks, carHeader, carSection, cidOf as cidOfBlock, codecOf, isBlockOf } from '@pinset/dag'
 import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -47,24 +47,22 @@ describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo
 
   it('serves every block of a public pin with one copy, and none after it has become private', async () => {
     const holder = cluster.peer(1)
-    const files = {
-      'a/b/c.txt': 'only one peer has this file '.repeat(3),
-      'long.txt': randomBytes(1000).toString('hex'),
-      tiny: 'inlined',
+    const sections: Uint8Array[] = []
+    const store = (value: unknown): CID => {
+      const bytes = codecOf('dag-json').encode(value)
+      const cid = cidOfBlock(bytes, 'dag-json', 'sha2-256', 1)
+      sections.push(...carSection({ cid, bytes }))
+      return cid
     }
-    const form = new FormData()
-    for (const [path, text] of Object.entries(files)) form.append('file', new Blob([text]), encodeURIComponent(path))
-    const place = `replication=1&user-allocations=${holder.runFile.peerId}`
-    const query = `${place}&wrap-with-directory=true&cid-version=1&chunker=size-500&inline=true&stream-channels=false`
-    const added = await send(`${holder.runFile.api}/add?${query}`, { method: 'POST', body: form })
-    expect(added.status, await added.clone().text()).toBe(200)
-    const entries = (await added.json()) as { cid: string }[]
-    const root = entries.at(-1)?.cid ?? ''
+    const deep = store('deep')
+    const root = store([store([store([deep])]), store([1, 2, 3, 4].map(store)), CID.parse(inlineCidOf('inlined'))])
+    const body = new Blob([Buffer.concat([carHeader([root]), ...sections])], { type: 'application/vnd.ipld.car' })
+    const query = `replication=1&user-allocations=${holder.runFile.peerId}&stream-channels=false`
+    expect((await send(`${holder.runFile.api}/add?${query}`, { method: 'POST', body })).status).toBe(200)
 
-    // Nobody has asked for the parents of this file.
-    const inner = await fetch(`${cluster.peer(3).runFile.gateway}/ipfs/${entries[0]?.cid}`)
-    expect(await inner.text()).toBe(files['a/b/c.txt'])
-    const cids = [CID.parse(root)]
+    // Nobody has asked for the parents of this block.
+    expect(await (await fetch(`${cluster.peer(3).runFile.gateway}/ipfs/${deep.toString()}`)).text()).toBe('"deep"')
+    const cids = [root]
     for (const cid of cids) {
       const bytes = await (await fetch(`${gateway}/ipfs/${cid.toString()}?format=raw`)).bytes()
       expect(isBlockOf(cid, bytes), cid.toString()).toBe(true)
@@ -73,7 +71,7 @@ describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo
     const hashed = cids.map(String).filter((cid) => cid !== inlineCidOf('inlined'))
     expect([cids.length, hashed.length]).toEqual([10, 9])
 
-    await holder.must('pin', 'set', root, '--private')
+    await holder.must('pin', 'set', root.toString(), '--private')
     await cluster.agree()
     for (const cid of [...hashed, cidOf('unknown')])
       for (const _ of cluster.peers) expect((await fetch(`${gateway}/ipfs/${cid}?format=raw`)).status).toBe(404)
