@@ -67,6 +67,7 @@ export class PublicContent implements Startable {
   readonly #stopped = new AbortController()
   #hasCaughtUp = false
   #isAbsent = false
+  #denyChanges = 0
   /** The grant for each CID. Each change that may take a right away replaces the cache, so a lookup that runs meanwhile fills the old one. */
   #cache = new LRUCache<string, Grant>(CACHE_LIMIT)
 
@@ -93,6 +94,7 @@ export class PublicContent implements Startable {
       }),
       consensus.events.on('snapshot:install', invalidate),
       consensus.events.on('denylist:change', () => {
+        this.#denyChanges += 1
         this.#blocks.forget()
         invalidate()
       }),
@@ -122,6 +124,7 @@ export class PublicContent implements Startable {
    */
   async open(root: CID, options: PublicOpenOptions = {}): Promise<DagReader> {
     let cache = this.#cache
+    const denyChanges = this.#denyChanges
     let grant = await this.#grantOf(root, options)
     // The client of one block asks for its links next.
     const keepsLinks = this.#components.access === undefined || options.isOneBlock === true
@@ -130,7 +133,8 @@ export class PublicContent implements Startable {
       getBlock: async (cid) => {
         if (cache !== this.#cache) {
           const current = this.#cache
-          grant = await this.#grantOf(root, options, grant)
+          // A new rule may deny a block between the pin and `root`.
+          grant = await this.#grantOf(root, options, denyChanges === this.#denyChanges ? grant : undefined)
           cache = current
         }
         if (grant.mode === 'direct' && !cid.toV1().equals(root.toV1())) throw notPublic()
