@@ -71,7 +71,7 @@ describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo
     const hashed = cids.map(String).filter((cid) => cid !== inlineCidOf('inlined'))
     expect([cids.length, hashed.length]).toEqual([10, 9])
 
-    await holder.must('pin', 'set', root.toString(), '--private')
+    await holder.must('pin', 'set', root.toString(), '--private', '--owner', 'ci')
     await cluster.agree()
     for (const cid of [...hashed, cidOf('unknown')])
       for (const _ of cluster.peers) expect((await fetch(`${gateway}/ipfs/${cid}?format=raw`)).status).toBe(404)
