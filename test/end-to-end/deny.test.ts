@@ -81,6 +81,7 @@ describe.skipIf(!hasKubo)('pinset deny, with the built-in node and with a Kubo (
       'prefix/x',
       'dir/x',
       'dirty',
+      'folder/x',
       'again',
       'old',
       'new',
@@ -88,17 +89,17 @@ describe.skipIf(!hasKubo)('pinset deny, with the built-in node and with a Kubo (
       'h2',
       'h3',
     ]
-    const open = ['exactly', 'pr', 'prefix/ok', 'undone', 'h11', 'excepted']
+    const open = ['exactly', 'pr', 'pretty', 'undone', 'h11', 'excepted']
     const root = await add('oracle', [...blocked, ...open])
     const at = `/ipfs/${root}`
     const list = write('oracle.deny', [
-      ...['version: 1', 'name: A test', 'hints:', '  reason: none', '---', '# a comment', ''],
+'version: 1', 'name: A test', 'hints:', '  reason: none', '---', '# a comment', '',
       `/ipfs/${asRaw(await resolve(`${root}/cid`))} reason:test`,
-      ...[`${at}/exact/`, `${at}/a%20b`, `${at}/pre*`, `!${at}/prefix/ok`, `${at}/dir/*`],
-      ...[`${at}/undone`, `!${at}/undone`, `!${at}/again`, `${at}/again`],
-      ...[`!${at}/excepted`, modern(root, '/excepted')],
-      ...[legacy(await resolve(`${root}/old`)), modern(await resolve(`${root}/new`))],
-      ...[legacy(root, 'h1'), modern(root, '/h2'), modern(root, '/h3', 'blake3')],
+`${at}/exact/`, `${at}/a%20b`, `${at}/pre*`, `!${at}/pretty`, `${at}/dir/*`,
+`${at}/folder`, `${at}/undone`, `!${at}/undone`, `!${at}/again`, `${at}/again`,
+`!${at}/excepted`, modern(root, '/excepted'),
+legacy(await resolve(`${root}/old`)), modern(await resolve(`${root}/new`)),
+legacy(root, 'h1'), modern(root, '/h2'), modern(root, '/h3', 'blake3'),
     ])
     await using oracle = await TestKubo.start()
     await connectNodeTo(a, await oracle.address())

@@ -43,6 +43,12 @@ describe('deny rules', () => {
     expect(consensus.denylist().denies(bad.cid)).toBe(false)
   })
 
+  it('allow an exception inside of a denied folder', async () => {
+    const consensus = await startPeer()
+    await consensus.logDenyChange({ rules: [`${RULE}/a*`, `!${RULE}/a/open`] })
+    expect(['open', 'other'].map((name) => consensus.denylist().denies(bad.cid, ['a', name]))).toEqual([false, true])
+  })
+
   it('match a name in every spelling, and never the empty folder', async () => {
     const consensus = await startPeer()
     const key = CID.createV1(0x72, good.cid.multihash)

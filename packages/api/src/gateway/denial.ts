@@ -13,7 +13,7 @@ export function checkPath(
   if (rules === undefined) return
   const { cid, name } = target
   const isNameDenied = name !== undefined && rules.deniesName(name, names)
-  if (isNameDenied || rules.denies(cid) || (names.length > 0 && rules.denies(cid, names))) throw denied()
+  if (isNameDenied || rules.denies(cid, names)) throw denied()
 }
 
 /** A new rule also stops a running download. */

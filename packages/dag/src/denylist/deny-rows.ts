@@ -7,17 +7,22 @@ import { hash } from 'node:crypto'
 import { multihashOf } from '../hashes.ts'
 import { parseName, rowKey, splitDenyLine, toSubject } from './rules.ts'
 
+/** A stranger chooses the path, and each folder costs hashes. */
+const MAX_FOLDER_DEPTH = 16
+const CACHE_LIMITS = { maxEntries: 4096, maxKeyCharacters: 512 }
 /** Empty blocks, the empty file and the empty folder are part of much unrelated content, so no rule denies them. */
-const EMPTY = [
+const EMPTY = new Set([
   'bafkqaaa',
   'bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku',
   'QmbFMke1KXqnYyBBWxB74N4c5SBnJMVAiMNRcGu6x1AwQH',
   'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn',
-].map((text) => toSubject('ipfs', CID.parse(text)))
+].map((text) => toSubject('ipfs', CID.parse(text))))
 
 /** Implements `Denylist`. As in Kubo, the last plain rule that matches decides. Double hashes count only if there is none. */
 export class DenyRows {
   readonly rows: ReadonlyMap<string, string>
+  /** Most requests pass the same few blocks. */
+  readonly #verdicts = new Map<string, boolean | undefined>()
   #hashKinds: readonly string[] | undefined
 
   constructor(rows: ReadonlyMap<string, string> = new Map()) {
@@ -25,36 +30,47 @@ export class DenyRows {
   }
 
   denies(cid: CID, names: readonly string[] = []): boolean {
-    return this.rows.size > 0 && this.#matches('ipfs', cid, names.join('/'))
+    return this.rows.size > 0 && this.#deniesPath('ipfs', cid, names)
   }
 
   deniesName(name: string, names: readonly string[] = []): boolean {
-    if (this.rows.size === 0) return false
-    const root = parseName(name)
-    return this.#matches('ipns', root, '') || this.#matches('ipns', root, names.join('/'))
+    return this.rows.size > 0 && this.#deniesPath('ipns', parseName(name), names)
   }
 
   *rules(): Generator<string> {
     for (const row of this.rows.values()) for (const line of row.split('\n').slice(1)) yield splitDenyLine(line).text
   }
 
-  #matches(namespace: string, root: CID | string, path: string): boolean {
-    const subject = toSubject(namespace, root)
-    if (EMPTY.includes(subject)) return false
-    const encoded = encodeURIComponent(path)
-    const fits = (rest: string): boolean => rest === `=${encoded}` || `*${encoded}`.startsWith(rest)
-    return this.#lookUp('plain', subject, fits) ?? this.#matchesHash(root, path)
+  /** A path without a rule of its own follows the nearest folder above it. */
+  #deniesPath(namespace: string, root: CID | string, names: readonly string[]): boolean {
+    let verdict = this.#matches(namespace, root, names.join('/'))
+    for (let depth = Math.min(names.length - 1, MAX_FOLDER_DEPTH); depth >= 0; depth -= 1)
+      verdict ??= this.#matches(namespace, root, names.slice(0, depth).join('/'))
+    return verdict === true
   }
 
-  #matchesHash(root: CID | string, path: string): boolean {
+  #matches(namespace: string, root: CID | string, path: string): boolean | undefined {
+    const subject = toSubject(namespace, root)
+    if (EMPTY.has(subject)) return false
+    const key = `${subject}${typeof root === 'string' ? '' : root.code}/${path}`
+    if (this.#verdicts.has(key)) return this.#verdicts.get(key)
+    const encoded = encodeURIComponent(path)
+    const fits = (rest: string): boolean => rest === `=${encoded}` || `*${encoded}`.startsWith(rest)
+    const verdict = this.#lookUp('plain', subject, fits) ?? this.#matchesHash(root, path)
+    if (this.#verdicts.size >= CACHE_LIMITS.maxEntries) this.#verdicts.clear()
+    if (key.length <= CACHE_LIMITS.maxKeyCharacters) this.#verdicts.set(key, verdict)
+    return verdict
+  }
+
+  #matchesHash(root: CID | string, path: string): boolean | undefined {
     this.#hashKinds ??= listHashKinds(this.rows.keys())
-    if (this.#hashKinds.length === 0) return false
+    if (this.#hashKinds.length === 0) return undefined
     const legacy = typeof root === 'string' ? root : base32.encode(root.toV1().bytes)
     const modern = typeof root === 'string' ? `/ipns/${root}` : base58btc.baseEncode(root.multihash.bytes)
     let verdict: boolean | undefined
     for (const text of [`${legacy}/${path}`, path === '' ? modern : `${modern}/${path}`])
       for (const kind of this.#hashKinds) verdict ??= this.#lookUp(kind, `//${hashText(kind, text)}`, (rest) => !rest)
-    return verdict === true
+    return verdict
   }
 
   /** Whether the last rule that fits denies. Undefined: none fits. @param fits - gets the id after the subject. */
