@@ -93,15 +93,33 @@ describe.skipIf(!hasKubo)('pinset deny, with the built-in node and with a Kubo (
     const root = await add('oracle', [...blocked, ...open])
     const at = `/ipfs/${root}`
     const list = write('oracle.deny', [
-'version: 1', 'name: A test', 'hints:', '  reason: none', '---', '# a comment', '',
+      'version: 1',
+      'name: A test',
+      'hints:',
+      '  reason: none',
+      '---',
+      '# a comment',
+      '',
       `/ipfs/${asRaw(await resolve(`${root}/cid`))} reason:test`,
-`${at}/exact/`, `${at}/a%20b`, `${at}/pre*`, `!${at}/pretty`, `${at}/dir/*`,
-`${at}/folder`, `${at}/undone`, `!${at}/undone`, `!${at}/again`, `${at}/again`,
-`!${at}/excepted`, modern(root, '/excepted'),
-legacy(await resolve(`${root}/old`)), modern(await resolve(`${root}/new`)),
-legacy(root, 'h1'), modern(root, '/h2'), modern(root, '/h3', 'blake3'),
+      `${at}/exact/`,
+      `${at}/a%20b`,
+      `${at}/pre*`,
+      `!${at}/pretty`,
+      `${at}/dir/*`,
+      `${at}/folder`,
+      `${at}/undone`,
+      `!${at}/undone`,
+      `!${at}/again`,
+      `${at}/again`,
+      `!${at}/excepted`,
+      modern(root, '/excepted'),
+      legacy(await resolve(`${root}/old`)),
+      modern(await resolve(`${root}/new`)),
+      legacy(root, 'h1'),
+      modern(root, '/h2'),
+      modern(root, '/h3', 'blake3'),
     ])
-    await using oracle = await TestKubo.start()
+    const oracle = stack.use(await TestKubo.start())
     await connectNodeTo(a, await oracle.address())
     await oracle.call(`pin/add?arg=${root}`)
     await Promise.all([oracle.deny(readFileSync(list, 'utf8')), deny('--file', list)])
@@ -152,6 +170,21 @@ legacy(root, 'h1'), modern(root, '/h2'), modern(root, '/h3', 'blake3'),
       const responses = visits.map(([host, path]) => visit(`${peer.runFile.gateway}/${path}`, { host: `${host}.test` }))
       expect((await Promise.all(responses)).map(({ status }) => status)).toEqual([200, 410, 410, 410])
     }
+  })
+
+  it('holds for IPNS names, their records and the providers of a CID', async () => {
+    const root = await add('named', ['file'])
+    const [name = ''] = /\/ipns\/\w+/u.exec(await a.must('publish', 'named', '--ipns')) ?? []
+    const ask = (path: string) => visit(`${a.runFile.gateway}${path}`)
+    const statuses = async () => [(await ask(`${name}/file`)).status, (await ask(`/routing/v1${name}`)).status].join()
+    await until('the name is served', async () => (await statuses()) === '200,200')
+    await deny(name)
+    expect(await statuses()).toBe('410,404')
+    expect((await ask(`/routing/v1/providers/${root}`)).body).toContain('Addrs')
+    await a.must('deny', 'rm', name)
+    await deny(root)
+    expect((await ask(`${name}/file`)).status).toBe(410)
+    expect((await ask(`/routing/v1/providers/${root}`)).body).toBe('{"Providers":[]}')
   })
 
   it('responds alike for a private and an unknown CID, and leaves the files to their owner', async () => {

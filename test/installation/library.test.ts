@@ -12,7 +12,18 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { until } from '../end-to-end/harness.ts'
 import { blocksOf, REPOSITORY } from '../end-to-end/pages.ts'
 
-const LIBRARIES = ['consensus', 'interface', 'libp2p', 'model', 'protocol', 'raft', 'replica', 'storage', 'transport']
+const LIBRARIES = [
+  'consensus',
+  'dag',
+  'interface',
+  'libp2p',
+  'model',
+  'protocol',
+  'raft',
+  'replica',
+  'storage',
+  'transport',
+]
 const READMES = ['replica', 'consensus', 'storage']
 const SECRET = randomBytes(32).toString('hex')
 

@@ -11,12 +11,14 @@ import { parseName, rowKey, splitDenyLine, toSubject } from './rules.ts'
 const MAX_FOLDER_DEPTH = 16
 const CACHE_LIMITS = { maxEntries: 4096, maxKeyCharacters: 512 }
 /** Empty blocks, the empty file and the empty folder are part of much unrelated content, so no rule denies them. */
-const EMPTY = new Set([
-  'bafkqaaa',
-  'bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku',
-  'QmbFMke1KXqnYyBBWxB74N4c5SBnJMVAiMNRcGu6x1AwQH',
-  'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn',
-].map((text) => toSubject('ipfs', CID.parse(text))))
+const EMPTY = new Set(
+  [
+    'bafkqaaa',
+    'bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku',
+    'QmbFMke1KXqnYyBBWxB74N4c5SBnJMVAiMNRcGu6x1AwQH',
+    'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn',
+  ].map((text) => toSubject('ipfs', CID.parse(text))),
+)
 
 /** Implements `Denylist`. As in Kubo, the last plain rule that matches decides. Double hashes count only if there is none. */
 export class DenyRows {
