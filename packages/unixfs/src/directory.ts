@@ -37,8 +37,7 @@ export async function buildDirectory(
   const hashed: Hashed[] = []
   for (const entry of entries) {
     checkName(entry.name, undefined)
-    // This hash function is synchronous.
-    hashed.push({ entry, hash: murmur364.encode(entry.name) as Uint8Array })
+    hashed.push({ entry, hash: hashName(entry.name) })
     await pause()
   }
   return await buildShard(writer, hashed, 0, attributes)
@@ -61,19 +60,35 @@ async function buildShard(
     )
   }
   const buckets = Map.groupBy(entries, ({ hash }) => bitsOf(hash, usedBits, bits))
+  const slots: Slot[] = []
+  for (const [position, bucket] of [...buckets].toSorted(([one], [other]) => one - other)) {
+    const only = bucket.length === 1 ? bucket[0]?.entry : undefined
+    slots.push({ ...(only ?? (await buildShard(writer, bucket, usedBits + bits))), position })
+  }
+  return await writer.node({ ...createShard(slots, fanout), attributes })
+}
+
+/** An entry, or a shard, which has no name. */
+type Slot = Built & { readonly position: number; readonly name?: Uint8Array }
+
+/** One block of a large directory. */
+export function createShard(slots: readonly Slot[], fanout: number): UnixfsNode {
   const digits = (fanout - 1).toString(16).length
   const bitfield = Buffer.alloc(fanout / 8)
   const links: Link[] = []
-  for (const [index, bucket] of [...buckets].toSorted(([one], [other]) => one - other)) {
-    const at = bitfield.length - 1 - (index >> 3)
-    bitfield[at] = (bitfield[at] as number) | (1 << (index & 7))
-    const prefix = Buffer.from(index.toString(16).toUpperCase().padStart(digits, '0'))
-    const only = bucket.length === 1 ? bucket[0]?.entry : undefined
-    if (only === undefined) links.push({ name: prefix, ...(await buildShard(writer, bucket, usedBits + bits)) })
-    else links.push({ name: Buffer.concat([prefix, only.name]), cid: only.cid, dagBytes: only.dagBytes })
+  for (const { position, name, cid, dagBytes } of slots.toSorted((one, other) => one.position - other.position)) {
+    const at = bitfield.length - 1 - (position >> 3)
+    bitfield[at] = (bitfield[at] as number) | (1 << (position & 7))
+    const prefix = Buffer.from(position.toString(16).toUpperCase().padStart(digits, '0'))
+    links.push({ name: name === undefined ? prefix : Buffer.concat([prefix, name]), cid, dagBytes })
   }
-  const data = bitfield.subarray(bitfield.findIndex((byte) => byte !== 0))
-  return await writer.node({ type: 'shard', links, data, fanout, attributes })
+  return { type: 'shard', links, data: bitfield.subarray(bitfield.findIndex((byte) => byte !== 0)), fanout }
+}
+
+/** The eight bytes that give a name its positions in the shards. */
+export function hashName(name: Uint8Array): Uint8Array {
+  // This hash function is synchronous.
+  return murmur364.encode(name) as Uint8Array
 }
 
 /** Counts from the highest bit of the first byte. */

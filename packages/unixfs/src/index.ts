@@ -1,7 +1,8 @@
 /** Builds the blocks of files and directories, with the same CIDs as Kubo. */
 export type { Built, PutBlock } from './blocks.ts'
 export { type Builder, createBuilder } from './builder.ts'
-export type { DirectoryEntry } from './directory.ts'
+export { createShard, type DirectoryEntry, hashName } from './directory.ts'
+export { encodeNode, type UnixfsNode as NewNode } from './encode.ts'
 export { resolveOptions, type Settings } from './settings.ts'
 export { buildTree, type BuiltEntry } from './tree.ts'
 export {

@@ -1,0 +1,127 @@
+/**
+ * Keeps a public list as the versions of a name, for its cluster and for each follower. A version pins the index of the list.
+ *
+ * Old versions expire. Retention would hash the whole list at each change, and take it away from those who still read it.
+ */
+import { carHeader, carSection, joinSmall } from '@pinset/dag'
+import {
+  type AddOptions,
+  type Cluster,
+  type Consensus,
+  LIST_ROOT_KEY,
+  RefusedError,
+  type StoredRequest,
+} from '@pinset/interface'
+import { versionsIn } from '@pinset/model'
+import type { PutBlock } from '@pinset/unixfs'
+import { CID } from 'multiformats/cid'
+
+import { checkSize, type ListChanges, malformedList, updateList } from './list-dag.ts'
+
+const OLD_VERSION_MS = 3_600_000
+const UPLOAD_BYTES = 1 << 20
+
+export interface ListVersionsComponents {
+  readonly consensus: Pick<Consensus, 'state'>
+  readonly cluster: Pick<Cluster, 'addVersion' | 'content' | 'createImportStream' | 'pin'>
+}
+
+export interface ListVersion {
+  readonly root: CID
+  readonly index: CID
+}
+
+interface NextVersion {
+  /** This peer must store it. Undefined: `changes` is the whole list. */
+  readonly base: ListVersion | undefined
+  readonly changes: ListChanges
+  /** For a follower: the signed root, the limit for the blocks, and the followed name. */
+  readonly root?: CID
+  readonly maxBytes?: number
+  readonly source?: string
+}
+
+export class ListVersions {
+  readonly #components: ListVersionsComponents
+  readonly #name: string
+  readonly #signal: AbortSignal
+
+  constructor(components: ListVersionsComponents, name: string, signal: AbortSignal) {
+    this.#components = components
+    this.#name = name
+    this.#signal = signal
+  }
+
+  /** The newest first. */
+  async list(): Promise<readonly StoredRequest[]> {
+    const signal = this.#signal
+    await using view = await this.#components.consensus.state({ consistency: 'linearizable', signal })
+    return await Array.fromAsync(versionsIn(view, { owner: '', name: this.#name }, { signal }), (each) => each.request)
+  }
+
+  /** Undefined unless the newest version is a list. */
+  async newest(): Promise<ListVersion | undefined> {
+    const [request] = await this.list()
+    const root = request?.metadata[LIST_ROOT_KEY]
+    return request === undefined || root === undefined ? undefined : { root: CID.parse(root), index: request.cid }
+  }
+
+  async isStored({ index }: ListVersion): Promise<boolean> {
+    return (await this.#components.cluster.content.has([index], { signal: this.#signal }))[0] === true
+  }
+
+  /** Writes nothing to the log if the list stays the same. @throws {SourceError} when the result is too large, or has another root. */
+  async add({ base, changes, root, maxBytes, source = 'pinset publish' }: NextVersion): Promise<ListVersion> {
+    const { cluster } = this.#components
+    const signal = this.#signal
+    await using stack = new AsyncDisposableStack()
+    const sections: Uint8Array[] = []
+    let waitingBytes = 0
+    const upload = async (roots: readonly CID[]): Promise<void> => {
+      const content = [carHeader(roots), ...joinSmall(sections.splice(0))]
+      const options: AddOptions = { format: 'car', signal, onProtected: (lease) => void stack.use(lease) }
+      waitingBytes = 0
+      await Array.fromAsync(cluster.createImportStream([{ path: '', content }], options))
+    }
+    const put: PutBlock = async (block) => {
+      sections.push(...carSection(block))
+      if ((waitingBytes += block.bytes.length) >= UPLOAD_BYTES) await upload([])
+    }
+    using reader = base && (await cluster.content.open(base.index, { offline: true, signal }))
+    const { block, index } = await updateList(reader && base && { root: base.index, get: reader.getBlock }, changes, put)
+    if (root?.equals(block.cid) === false) throw malformedList()
+    checkSize({ bytes: index.dagBytes }, maxBytes)
+    if (!index.cid.equals(base?.index)) await upload([index.cid])
+    const version = { root: block.cid, index: index.cid }
+    await this.#pin(version, { bytes: index.dagBytes, source })
+    return version
+  }
+
+  async #pin({ root, index }: ListVersion, more: { readonly bytes: number; readonly source: string }): Promise<void> {
+    const { cluster } = this.#components
+    const signal = this.#signal
+    const older = await this.list()
+    if (index.equals(older[0]?.cid) && older[0]?.source === more.source) return
+    const { outcome } = await cluster.addVersion(
+      {
+        ...more,
+        cid: index,
+        name: this.#name,
+        metadata: { [LIST_ROOT_KEY]: root.toString() },
+        visibility: 'public',
+        mode: 'recursive',
+        // Any peer may be the next leader.
+        replicationFactorMin: -1,
+        replicationFactorMax: -1,
+        keep: 0,
+        isNewSource: true,
+      },
+      { isUpload: true, signal },
+    )
+    if (outcome.kind !== 'pinned')
+      throw new RefusedError(`the list was not pinned: ${'reason' in outcome ? outcome.reason : outcome.kind}`)
+    for (const request of older.slice(outcome.isAdded ? 0 : 1))
+      if (request.expireAtMs === null && LIST_ROOT_KEY in request.metadata)
+        await cluster.pin({ ...request, expireAtMs: Date.now() + OLD_VERSION_MS }, { signal })
+  }
+}
