@@ -23,6 +23,7 @@ import {
 } from './monitor/alerts.ts'
 import { withLinks } from './monitor/links.ts'
 import { clusterVisibility } from './privacy/content-visibility.ts'
+import { ListBuilder } from './public-list/list-builder.ts'
 import { clusterPublications } from './publications/cluster-publications.ts'
 import { createPublicRouting } from './publications/public-routing.ts'
 import { Publisher } from './publications/publisher.ts'
@@ -44,7 +45,8 @@ export function createCluster(
   const pin: Cluster['pin'] = (...write) => pins.pin(...write)
   const versions = clusterVersions({ ...components, pin })
   const follows = new ClusterFollows({ ...components, cluster: { ...pins, ...versions } }, init.peerId)
-  const publisher = new Publisher({ ...components, served }, init.peerId)
+  const list = new ListBuilder({ ...components, cluster: { ...pins, ...versions }, pace: tracker.pace }, init.peerId)
+  const publisher = new Publisher({ ...components, served, list }, init.peerId)
   const publications = clusterPublications({ consensus, pin, served, publisher })
   const alerts = new Alerts()
   const otherReports = (): typeof reports.current => reports.current.filter(({ peerId }) => peerId !== init.peerId)
@@ -61,7 +63,7 @@ export function createCluster(
   return {
     async start() {
       ends.push(...handleMemberRequests(components, init), ...served.followPinset())
-      await Promise.all([feed.start(), follows.start(), publisher.start()])
+      await Promise.all([feed.start(), follows.start(), list.start(), publisher.start()])
       alerts.observe(consensus.status(), Date.now())
       ends.push(consensus.events.on('status:change', (status) => alerts.observe(status, Date.now())))
       ends.push(ipfsConnections.onAlert((alert) => alerts.add(alert)))
@@ -69,7 +71,7 @@ export function createCluster(
       ends.push(reports.onReport(observeProblems), watch.onCheck(observeProblems))
     },
     async stop() {
-      await Promise.all([feed.stop(), follows.stop(), publisher.stop()])
+      await Promise.all([feed.stop(), follows.stop(), list.stop(), publisher.stop()])
       for (const end of ends.splice(0)) end()
     },
     ...clusterPeers(components, init),
@@ -77,7 +79,7 @@ export function createCluster(
     ...versions,
     follows,
     publications,
-    routing: createPublicRouting(consensus, served, reports),
+    routing: createPublicRouting(consensus, served, reports, follows),
     ...clusterVisibility(components, init.peerId),
     domains: clusterDomains({ consensus, pin, served }),
     invitations,

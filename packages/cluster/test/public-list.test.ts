@@ -6,6 +6,7 @@ import { create } from 'multiformats/hashes/digest'
 import { hash } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 
+import { alignPause, scheduleText } from '../src/follows/schedule.ts'
 import { diffLists, type ListChanges, updateList } from '../src/public-list/list-dag.ts'
 import { Share } from '../src/public-list/share.ts'
 
@@ -42,7 +43,7 @@ describe('the blocks of the public list', () => {
   it('are the same after any changes as those of a new list, and give these changes back', async () => {
     const property = fc.asyncProperty(steps, async (all) => {
       const blocks = createBlocks()
-      let model: ListChanges = new Map()
+      let model = range(600, 601, 1)
       let list = await update(blocks, undefined, model)
       for (const step of [...all, [0, 600, null] as const]) {
         const changes = range(step[0], step[1], step[2])
@@ -80,6 +81,16 @@ describe('the blocks of the public list', () => {
     await expect(diffLists(undefined, { get, root: block.cid }, 20_000)).rejects.toThrow('too large')
     expect(reads).toBeLessThan(30)
   })
+})
+
+describe('alignPause', () => {
+  it.each([
+    ['just after the next poll of the source', scheduleText(12_000, 30_000), 13_000],
+    ['soon, while the source polls', scheduleText(-5, 30_000), 1_000],
+    ['only once an interval, if the source polls more often', scheduleText(500, 2_000), 29_500],
+    ['after an interval, if the source polls later', scheduleText(40_000, 60_000), 30_000],
+    ['after an interval, without a valid schedule', 'next=0, every=0', 30_000],
+  ])('polls %s', (_, schedule, pauseMs) => expect(alignPause(schedule, 30_000)).toBe(pauseMs))
 })
 
 describe('Share', () => {

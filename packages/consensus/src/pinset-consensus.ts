@@ -80,7 +80,13 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
 
   constructor({ allocate, admit, ...components }: PinsetConsensusComponents, init: ReplicaInit) {
     const changes: PinsetChange[] = []
-    const machine = createPinsetMachine({ allocate, admit, onChange: (change) => changes.push(change) })
+    const sized: CID[] = []
+    const machine = createPinsetMachine({
+      allocate,
+      admit,
+      onChange: (change) => changes.push(change),
+      onSize: (cid) => sized.push(cid),
+    })
     super({ ...components, machine }, init)
     this.whileLeading(expiry(this, this.clocks, components))
     let known: Denylist | undefined
@@ -95,6 +101,7 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
       for (const [at, change] of applied.entries())
         if (applied[at + 1]?.revision === change.revision) Object.assign(change, { more: true })
       if (applied.length > 0) this.emitter.emit('pin:apply', { revision, changes: applied })
+      if (sized.length > 0) this.emitter.emit('size:apply', { cids: sized.splice(0) })
     })
   }
 

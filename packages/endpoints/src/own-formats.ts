@@ -108,6 +108,9 @@ export const FOLLOW: Json<FollowStatus> = message('Follow', {
   every_ms: integer,
   keep: integer,
   keep_removed_ms: integer,
+  is_public_list: z.boolean(),
+  max_bytes: integer,
+  origins: z.array(text),
   last_success: ['lastSuccessMs', time],
   problem: text,
 })

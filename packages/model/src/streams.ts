@@ -1,7 +1,10 @@
 /** Functions on streams of items. */
 
 /** The items in order, in lists of `size`. Only the last list may be shorter, and no list is empty. */
-export async function* inBatches<Item>(items: AsyncIterable<Item>, size: number): AsyncGenerator<Item[]> {
+export async function* inBatches<Item>(
+  items: AsyncIterable<Item> | Iterable<Item>,
+  size: number,
+): AsyncGenerator<Item[]> {
   const batch: Item[] = []
   for await (const item of items) if (batch.push(item) === size) yield batch.splice(0)
   if (batch.length > 0) yield batch

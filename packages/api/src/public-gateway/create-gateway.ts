@@ -9,18 +9,20 @@ import {
   type Domains,
   InvalidRequestError,
   type IpfsContent,
+  LIST_FOLDER,
   type Logger,
   NotFoundError,
   type OpenOptions,
   type PublicRouting,
 } from '@pinset/interface'
+import { walkPath } from '@pinset/unixfs'
 import { fastify, type FastifyReply, type FastifyRequest } from 'fastify'
 import type { CID } from 'multiformats/cid'
 
 import { API_DEFAULTS, type ApiInit } from '../api-init.ts'
 import type { ApiResponse } from '../endpoint.ts'
 import { toFailure } from '../failure.ts'
-import { locate, siteTarget } from '../gateway/addresses.ts'
+import { locate, siteTarget, type Target } from '../gateway/addresses.ts'
 import { errorPage } from '../gateway/pages.ts'
 import { CORS_HEADERS, redirect } from '../gateway/responses.ts'
 import { type Policy, serve } from '../gateway/serve.ts'
@@ -142,8 +144,30 @@ async function respond(
   if (address.kind === 'routing') return await routingResponse(request, content, routing)
   if (address.kind === 'record') return await recordResponse(raw, address.name, routing)
   if (address.kind === 'redirect') return redirect(301, address.location)
-  const resolve = (): Promise<CID | undefined> => routing.resolve(address.name, { signal })
-  return await serveNewest(resolve, (cid) => serve(request, { ...address.target, name: address.name, cid }, content, policy))
+  return await serveName(request, { ...address.target, name: address.name }, { content, routing }, policy)
+}
+
+async function serveName(
+  request: Parameters<typeof serve>[0],
+  target: Omit<Target, 'cid'> & { readonly name: string },
+  { content, routing }: Required<Pick<GatewayComponents, 'content' | 'routing'>>,
+  policy: Policy,
+): Promise<ApiResponse<never>> {
+  const { signal } = request
+  const { name } = target
+  const found = await routing.resolve(name, { signal })
+  if (found?.isList === true) {
+    // No pin contains the folder of a list. Its blocks are public one by one.
+    const getBlock = async (cid: CID): Promise<Uint8Array> => {
+      using reader = await content.open(cid, { signal })
+      return await reader.getBlock(cid)
+    }
+    const { cid } = await walkPath(getBlock, found.cid, [LIST_FOLDER])
+    const blocks = { open: async () => ({ getBlock, [Symbol.dispose]() {} }) }
+    return await serve(request, { ...target, cid }, blocks, policy)
+  }
+  const resolve = async (): Promise<CID | undefined> => (await routing.resolve(name, { signal }))?.cid
+  return await serveNewest(resolve, (cid) => serve(request, { ...target, cid }, content, policy))
 }
 
 async function serveNewest(

@@ -51,10 +51,17 @@ export async function recordResponse(
   name: string,
   routing: PublicRouting,
 ): Promise<ApiResponse<never>> {
+  // The schedule comes first, so that a poll which ends in between is not missed.
+  const schedule = routing.findSchedule(requireKey(name))
   const bytes = await routing.findRecord(requireKey(name))
   if (bytes === undefined) throw new NotFoundError('this server has no record of this name')
   const caching = { etag: `"${hash('sha256', bytes)}"`, 'cache-control': 'no-cache', vary: 'accept' }
-  const headers = { ...caching, 'content-type': RECORD_TYPE, ...disposition('attachment', `${name}.ipns-record`) }
+  const headers = {
+    ...caching,
+    ...(schedule !== undefined && { 'pinset-poll': schedule }),
+    'content-type': RECORD_TYPE,
+    ...disposition('attachment', `${name}.ipns-record`),
+  }
   return notModified(raw.headers, headers) ?? { kind: 'buffer', status: 200, headers, bytes }
 }
 

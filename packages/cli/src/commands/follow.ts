@@ -1,12 +1,13 @@
 /** `pinset follow` and `pinset unfollow`. */
 import { FOLLOW } from '@pinset/endpoints'
 import type { Follow, FollowStatus } from '@pinset/interface'
-import { countText, durationText, followOwner, followsName } from '@pinset/model'
+import { bytesText, countText, durationText, followOwner, followsName, parseBytes } from '@pinset/model'
+import { InvalidArgumentError } from 'commander'
 
 import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
-import { lifetime, versionCount } from '../options/arguments.ts'
+import { lifetime, origins, versionCount } from '../options/arguments.ts'
 import { tokenFrom, TOKEN_FILE_OPTION } from '../options/secrets.ts'
 import { commandText, dateText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
@@ -31,6 +32,14 @@ const OPTIONS = {
     about: 'for a list: how long a pin stays after it has left the list, or forever (default: 30d)',
     parse: (text: string) => (text === 'forever' ? 0 : lifetime(text)),
   },
+  '--max-bytes <size>': {
+    about: 'for a published list: keep a share of this size, such as 2GB, or none',
+    parse: budget,
+  },
+  '--origin <address>': {
+    about: 'for a name: another gateway that has it (https://HOST); may be repeated',
+    parse: origins,
+  },
   ...TOKEN_FILE_OPTION,
   '--replace': 'also if the name has another source, or other versions',
 } as const
@@ -44,6 +53,7 @@ export const FOLLOW_SOURCE: Command = {
   options: OPTIONS,
   examples: [
     'pinset follow /ipns/example.org --name docs --keep 3',
+    'pinset follow https://example.org/ipns/k51… -n maps --max-bytes 2GB',
     'pinset follow https://pins.example.org -n anna --token-file anna.token',
   ],
   run: follow,
@@ -62,17 +72,27 @@ export const UNFOLLOW: Command = {
 }
 
 async function follow(context: Context, source: string | undefined, flags: Flags<typeof OPTIONS>): Promise<void> {
-  const { name, every: everyMs, keep, keepRemoved: keepRemovedMs, tokenFile, replace } = flags
+  const { name, every: everyMs, keep, keepRemoved: keepRemovedMs, maxBytes, tokenFile, replace } = flags
   if (source === undefined && name === undefined) return await listFollows(context)
   if (source === undefined || name === undefined)
     throw new CommandError('give a source and a name, such as `pinset follow /ipns/example.org --name docs`')
   const token = await tokenFrom(tokenFile, context.io)
-  await context.client.addFollow({ name, source, token, everyMs, keep, keepRemovedMs, replace })
-  for await (const each of context.client.follows())
-    if (each.name === name)
-      await context.print(FOLLOW.write(each), `${name} follows ${each.source} every ${durationText(each.everyMs)}`)
-  if (!context.json)
-    context.note(`${listCommand({ name, source })} shows its pins, and \`pinset follow\` its last success`)
+  await context.client.addFollow({
+    name,
+    source,
+    token,
+    everyMs,
+    keep,
+    keepRemovedMs,
+    maxBytes,
+    origins: flags.origin,
+    replace,
+  })
+  for await (const each of context.client.follows()) {
+    if (each.name !== name) continue
+    await context.print(FOLLOW.write(each), `${name} follows ${each.source} every ${durationText(each.everyMs)}`)
+    if (!context.json) context.note(`${listCommand(each)} shows its pins, and \`pinset follow\` its last success`)
+  }
 }
 
 async function listFollows(context: Context): Promise<void> {
@@ -82,11 +102,20 @@ async function listFollows(context: Context): Promise<void> {
   for (const { name, problem } of follows) if (problem !== '') await context.print(null, visible(`${name}: ${problem}`))
 }
 
-function keepText({ source, keep, keepRemovedMs }: Follow): string {
-  if (followsName({ source })) return keep === 0 ? 'all' : countText(keep, 'version')
+function budget(text: string): number {
+  const bytes = parseBytes(text)
+  if (text === 'none' || (Number.isSafeInteger(bytes) && bytes > 0)) return bytes || 0
+  throw new InvalidArgumentError('Write it like 2GB, or write none for no limit.')
+}
+
+function keepText({ source, keep, keepRemovedMs, isPublicList, maxBytes }: Follow): string {
+  if (maxBytes > 0) return `up to ${bytesText(maxBytes)}`
+  if (followsName({ source }) && !isPublicList) return keep === 0 ? 'all' : countText(keep, 'version')
   return keepRemovedMs === 0 ? 'all' : `${durationText(keepRemovedMs)} after removal`
 }
 
-function listCommand(follow: Pick<Follow, 'name' | 'source'>): string {
-  return followsName(follow) ? commandText('versions', undefined, follow.name) : commandText('ls', followOwner(follow))
+function listCommand(follow: Follow): string {
+  return followsName(follow) && !follow.isPublicList
+    ? commandText('versions', undefined, follow.name)
+    : commandText('ls', followOwner(follow))
 }

@@ -5,6 +5,7 @@ import {
   type Follows,
   type FollowStatus,
   InvalidRequestError,
+  LIST_NAME,
   messageOf,
   type NewFollow,
   NotFoundError,
@@ -15,14 +16,16 @@ import {
   type Written,
 } from '@pinset/interface'
 import { followsName, parseContentAddress } from '@pinset/model'
-import { hideSecrets, openSource } from '@pinset/sources'
+import { hideSecrets, openSource, parseGateway } from '@pinset/sources'
 
 import { LeaderJobs, type LeaderJobsComponents, MAX_PROBLEM_CHARACTERS } from '../members/leader-jobs.ts'
 import { checkText } from '../pins/validate-pin.ts'
-import { cancelExpiries, type ListComponents, ListPoll } from './poll-list.ts'
-import { findNewest, type NameComponents, pollName, resolveSource, withoutQuery } from './poll-name.ts'
+import { cancelExpiries, ListPoll } from './poll-list.ts'
+import { findNewest, pollName, resolveSource, withoutQuery } from './poll-name.ts'
+import { type PublicListComponents, PublicListFollower } from './public-list-follower.ts'
+import { scheduleText } from './schedule.ts'
 
-const DEFAULTS = { everyMs: 600_000, keep: 1, keepRemovedMs: 30 * 86_400_000, token: '' }
+const DEFAULTS = { everyMs: 600_000, keep: 1, keepRemovedMs: 30 * 86_400_000, maxBytes: 0 }
 const MIN_MS = 1_000
 const MAX_MS = 3650 * 86_400_000
 /** After a failure, a follow with a longer interval polls again after this time. */
@@ -30,11 +33,13 @@ const RETRY_MS = 600_000
 const REST_FACTOR = 10
 const CHECK_SOURCE_MS = 60_000
 
-export type FollowsComponents = NameComponents & ListComponents & LeaderJobsComponents
+export type FollowsComponents = PublicListComponents & LeaderJobsComponents
 
 export class ClusterFollows implements Follows, Startable {
   readonly #components: FollowsComponents
   readonly #jobs: LeaderJobs
+  /** By the signal of the job, so a follower ends with its job. */
+  readonly #followers = new WeakMap<AbortSignal, PublicListFollower>()
 
   constructor(components: FollowsComponents, self: PeerId) {
     this.#components = components
@@ -52,10 +57,17 @@ export class ClusterFollows implements Follows, Startable {
   list(): readonly FollowStatus[] {
     const follows = [...this.#components.consensus.follows().values()].sort((a, b) => (a.name < b.name ? -1 : 1))
     return follows.map((follow) => {
-      const { name, source, everyMs, keep, keepRemovedMs } = follow
+      const { token: _token, revision: _revision, records: _records, ...shown } = follow
       const { lastSuccessMs, problem } = this.#jobs.findResult(follow)
-      return { name, source: withoutQuery(source), everyMs, keep, keepRemovedMs, lastSuccessMs, problem }
+      return { ...shown, source: withoutQuery(follow.source), lastSuccessMs, problem }
     })
+  }
+
+  /** See `PublicRouting.findSchedule`. */
+  findSchedule(ipnsName: string): string | undefined {
+    const follows = [...this.#components.consensus.follows().values()]
+    const follow = follows.find(({ records }) => records.some(({ name }) => name === ipnsName))
+    return follow && scheduleText(this.#jobs.findResult(follow).nextMs - Date.now(), follow.everyMs)
   }
 
   async add(given: NewFollow, options: AbortOptions = {}): Promise<Written> {
@@ -74,17 +86,22 @@ export class ClusterFollows implements Follows, Startable {
     const before = present ?? DEFAULTS
     const { everyMs = before.everyMs, keep = before.keep, keepRemovedMs = before.keepRemovedMs } = given
     // A token must never go to another source.
-    const token = given.token ?? (present?.source === source ? present.token : '')
+    const same = present?.source === source ? present : undefined
+    const { token = same?.token ?? '', origins = same?.origins ?? [] } = given
+    let isPublicList = false
     if (followsName(given)) {
-      const { cid } = await resolveSource(this.#components, source, signal)
+      const value = await resolveSource(this.#components, { source, origins }, signal)
+      isPublicList = value.isPublicList
       const isForeign = newest !== undefined && newest.source !== withoutQuery(source)
       if (isForeign && !replace)
         throw new RefusedError(
-          `${name} has other versions, which ${cid.toString()} would replace; choose another name, or add --replace`,
+          `${name} has other versions, which ${value.cid.toString()} would replace; choose another name, or add --replace`,
         )
     } else await openSource(source, { token, signal })
-    const change = { kind: 'add', name, source, token, everyMs, keep, keepRemovedMs } as const
-    const written = await consensus.logFollowChange(change, options)
+    checkOptions(given, isPublicList)
+    const maxBytes = isPublicList ? (given.maxBytes ?? before.maxBytes) : 0
+    const follow = { name, source, token, origins, isPublicList, everyMs, keep, keepRemovedMs, maxBytes }
+    const written = await consensus.logFollowChange({ kind: 'add', ...follow }, options)
     if (keepRemovedMs !== before.keepRemovedMs) await cancelExpiries(this.#components, name, options)
     return written
   }
@@ -114,8 +131,14 @@ export class ClusterFollows implements Follows, Startable {
       problem: `the source is being read since ${new Date().toISOString()}; it is slow, or has much new content`,
     }
     using _ = setTimeout(() => this.#jobs.report(slow), RETRY_MS)
+    let pauseMs = follow.everyMs
     try {
-      if (followsName(follow)) problem = await pollName(this.#components, follow, signal)
+      if (follow.isPublicList) {
+        const follower = this.#followers.get(signal) ?? new PublicListFollower(this.#components, follow, signal)
+        this.#followers.set(signal, follower)
+        problem = await follower.poll(follow)
+        pauseMs = follower.pauseMs
+      } else if (followsName(follow)) problem = await pollName(this.#components, follow, signal)
       else problem = await new ListPoll(this.#components, follow, signal).run()
       lastSuccessMs = Date.now()
     } catch (error) {
@@ -123,17 +146,17 @@ export class ClusterFollows implements Follows, Startable {
       problem = hideSecrets(messageOf(error), follow.source, follow.token).slice(0, MAX_PROBLEM_CHARACTERS)
     }
     if (problem !== '' && problem !== before.problem) logger.warn('A follow has a problem', { follow: name, problem })
-    this.#jobs.report({ ...before, lastSuccessMs, problem })
-    if (problem === '') return follow.everyMs
     // A pin that does not fit is downloaded again at each poll. So a long poll with the same problem gets a long pause.
     const restMs = problem === before.problem ? REST_FACTOR * (performance.now() - beginMs) : 0
-    return Math.max(Math.min(follow.everyMs, RETRY_MS), restMs)
+    if (problem !== '') pauseMs = Math.max(Math.min(pauseMs, RETRY_MS), restMs)
+    this.#jobs.report({ ...before, lastSuccessMs, problem, nextMs: Math.ceil(Date.now() + pauseMs) })
+    return pauseMs
   }
 }
 
 /** @throws {InvalidRequestError} */
 function checkFollow(follow: NewFollow): void {
-  const { name, source, token = '', everyMs = MIN_MS, keep, keepRemovedMs } = follow
+  const { name, source, token = '', everyMs = MIN_MS, keepRemovedMs, origins = [] } = follow
   checkText('the name', name, FOLLOW_LIMITS.maxNameBytes)
   checkText('the source', source, REQUEST_LIMITS.maxSourceBytes)
   checkText('the token', token, FOLLOW_LIMITS.maxTokenBytes)
@@ -142,11 +165,24 @@ function checkFollow(follow: NewFollow): void {
     refuse('a time must be from 1s to 3650d')
   if (/^\w+:\/\/[^/]*@/u.test(source)) refuse('the URL must not contain a password; use --token-file')
   if (parseContentAddress(source)?.namespace === 'ipfs') refuse('a CID never changes; pin it with `pinset pin add`')
-  if (followsName(follow)) {
-    if (token !== '' || keepRemovedMs !== undefined)
-      refuse('only a list takes a token and --keep-removed; for a name, use --keep')
-  } else if (!source.includes('://')) refuse(`${JSON.stringify(source)} is not a source; write /ipns/NAME, or a URL`)
-  else if (keep !== undefined) refuse('only a name takes --keep; for a list, use --keep-removed')
+  if (!followsName(follow) && !source.includes('://'))
+    refuse(`${JSON.stringify(source)} is not a source; write /ipns/NAME, or a URL`)
+  if (followsName(follow) ? token !== '' : origins.length > 0)
+    refuse('a name takes no token, and only a name takes --origin')
+  if (origins.length > FOLLOW_LIMITS.maxOrigins || origins.some((each) => !URL.canParse(each) || !parseGateway(each)))
+    refuse(`give at most ${FOLLOW_LIMITS.maxOrigins} origins, each as https://HOST`)
+  if (name === LIST_NAME) refuse(`${LIST_NAME} is the name of this cluster's own list; choose another name`)
+}
+
+/** @throws {InvalidRequestError} when an option does not fit the kind of the source. */
+function checkOptions(follow: NewFollow, isPublicList: boolean): void {
+  const isList = isPublicList || !followsName(follow)
+  if (isList && follow.keep !== undefined) refuse('this source is a list, so use --keep-removed instead of --keep')
+  if (!isList && follow.keepRemovedMs !== undefined)
+    refuse('this source is no list, so use --keep instead of --keep-removed')
+  if (!isPublicList && follow.maxBytes) refuse('only a list from `pinset publish --pinset` takes --max-bytes')
+  if (follow.maxBytes && follow.keepRemovedMs !== undefined)
+    refuse('with --max-bytes, a removed pin goes at once; leave out --keep-removed')
 }
 
 function refuse(why: string): never {

@@ -70,7 +70,7 @@ export class ListPoll {
     const { failures } = await copyContent(source, this.#lacking, this.#destination)
     if (this.#refusal !== undefined) throw new SourceError(this.#refusal)
     if (this.#listed.size === 0) throw new SourceError(`${source.title} has no pins, so nothing was changed`)
-    if (this.#follow.keepRemovedMs > 0) await this.#record(this.#findRemoved())
+    await this.#record(this.#findRemoved())
     const [reason] = failures.values()
     if (reason !== undefined) return `cannot copy ${countText(failures.size, 'pin')}: ${reason}`
     return source.getBlock === undefined ? lackingText(this.#overdue) : ''
@@ -151,9 +151,8 @@ export class ListPoll {
   async *#findRemoved(): AsyncGenerator<PinRequest> {
     const { consensus } = this.#components
     const signal = this.#signal
-    const { latestMs } = consensus.time()
-    if (!Number.isFinite(latestMs)) return
-    const expireAtMs = Math.ceil(Math.max(latestMs, Date.now())) + this.#follow.keepRemovedMs
+    const expireAtMs = findExpiry(consensus, this.#follow)
+    if (expireAtMs === null) return
     const incomplete = new Set(this.#lacking.map(({ name }) => name))
     const isListed = (request: Keyed): boolean =>
       [request, { ...request, createdMs: undefined }].some((each) => this.#listed.has(toKey(each)))
@@ -178,6 +177,16 @@ export class ListPoll {
   }
 }
 
+/** The expiry for a pin that leaves its list now. Null: it stays, also while the time of the cluster is not known. */
+export function findExpiry(
+  consensus: Consensus,
+  { keepRemovedMs }: Pick<StoredFollow, 'keepRemovedMs'>,
+): number | null {
+  const { latestMs } = consensus.time()
+  if (keepRemovedMs === 0 || !Number.isFinite(latestMs)) return null
+  return Math.ceil(Math.max(latestMs, Date.now())) + keepRemovedMs
+}
+
 /** Keeps the pins that have left the list of a follow. A later poll gives them a new expiry. */
 export async function cancelExpiries(
   { cluster, consensus }: ListComponents,
@@ -196,7 +205,11 @@ export async function cancelExpiries(
 }
 
 /** A present request changes only if it has returned to the list, has become recursive or private, or needs a new origin. */
-function findChange(listed: PinRequest, record: PinRecord | undefined, isLacking: boolean): readonly PinRequest[] {
+export function findChange(
+  listed: PinRequest,
+  record: PinRecord | undefined,
+  isLacking: boolean,
+): readonly PinRequest[] {
   const present = record?.requests.find(
     ({ owner, name, createdMs }) =>
       owner === listed.owner && name === listed.name && createdMs === (versionDate(listed) ?? createdMs),

@@ -11,7 +11,7 @@ import {
   type StoredFollow,
   type StoredRequest,
 } from '@pinset/interface'
-import { countText, parseContentAddress, versionsIn } from '@pinset/model'
+import { countText, parseContentAddress, parseListPath, versionsIn } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { PrivateContent } from '../privacy/private-content.ts'
@@ -32,15 +32,17 @@ interface Value {
   readonly cid: CID
   readonly records: readonly NameRecord[]
   readonly origins: readonly string[]
+  readonly isPublicList: boolean
 }
 
 /** Writes nothing if the name has the same value and the same records. @returns a problem with the content, or an empty text. */
 export async function pollName(components: NameComponents, follow: StoredFollow, signal: AbortSignal): Promise<string> {
   const { cluster, consensus, privateContent } = components
-  const { name, keep, revision } = follow
+  const { name, keep } = follow
   const source = withoutQuery(follow.source)
   const newest = await findNewest(consensus, name, signal)
-  const { cid, records, origins } = await resolveSource(components, source, signal)
+  const { cid, records, origins, isPublicList } = await resolveSource(components, follow, signal)
+  if (isPublicList) throw new SourceError('the name now points to a list of pins; to keep them, follow it again')
   const isSame = newest?.cid.equals(cid) === true && newest.keep === keep && newest.source === source
   const hasNewRecord = checkRecords(follow, records, cid.equals(newest?.cid))
   // Only a public pin is fetched from outside. But the owner of the name must not publish private content.
@@ -48,14 +50,8 @@ export async function pollName(components: NameComponents, follow: StoredFollow,
     throw new RefusedError(
       `${cid.toString()} is private here, or a peer with private pins is off; if everybody may read it, run \`pinset pin add --public ${cid.toString()}\``,
     )
-  if (records.length > 0 && (hasNewRecord || !isSame)) {
-    // The records come first, so that no later leader goes back to an older value.
-    const others = follow.records.filter((known) => !records.some((each) => each.name === known.name))
-    const all = [...records.map((each) => ({ ...each, sequence: String(each.sequence) })), ...others]
-    const kept = all.map((each, at) => (at < MAX_SIGNED_RECORDS ? each : { ...each, bytes: new Uint8Array() }))
-    const change = { kind: 'accept', name, revision, records: kept.slice(0, FOLLOW_LIMITS.maxRecords) } as const
-    if ((await consensus.logFollowChange(change, { signal })).outcome.kind === 'refused') return ''
-  }
+  // The records come first, so that no later leader goes back to an older value.
+  if (records.length > 0 && (hasNewRecord || !isSame)) await acceptRecords(consensus, follow, records, signal)
   if (isSame) return lackingText((await cluster.retry([cid], { dryRun: true, signal })).length)
   const version = {
     cid,
@@ -73,6 +69,27 @@ export async function pollName(components: NameComponents, follow: StoredFollow,
   throw new RefusedError(`${cid.toString()} was not pinned: ${reason}`)
 }
 
+/** From now on, the cluster refuses older records, and passes these on. @throws {RefusedError} when the follow has changed. */
+export async function acceptRecords(
+  consensus: Consensus,
+  follow: StoredFollow,
+  records: readonly NameRecord[],
+  signal: AbortSignal,
+): Promise<void> {
+  const { name, revision } = follow
+  const others = follow.records.filter((known) => !records.some((each) => each.name === known.name))
+  const all = [...records.map((each) => ({ ...each, sequence: String(each.sequence) })), ...others]
+  const kept = all.map((each, at) => (at < MAX_SIGNED_RECORDS ? each : { ...each, bytes: new Uint8Array() }))
+  const change = { kind: 'accept', name, revision, records: kept.slice(0, FOLLOW_LIMITS.maxRecords) } as const
+  const { outcome } = await consensus.logFollowChange(change, { signal })
+  if (outcome.kind === 'refused') throw new RefusedError(outcome.reason)
+}
+
+/** The gateway of the source, and the other origins. */
+export function listGateways({ source, origins }: Pick<StoredFollow, 'source' | 'origins'>): string[] {
+  return [parseContentAddress(source)?.gateway ?? [], origins].flat()
+}
+
 /** @param count - the pins of earlier polls without a verified copy. */
 export function lackingText(count: number): string {
   return count === 0 ? '' : `the content of ${countText(count, 'pin')} has not arrived yet; \`pinset status\` shows why`
@@ -81,16 +98,17 @@ export function lackingText(count: number): string {
 /** The present value of a name. @throws {SourceError} also when it is an empty file or folder, which must replace no version. */
 export async function resolveSource(
   { cluster, ipfs }: NameComponents,
-  source: string,
+  follow: Pick<StoredFollow, 'source' | 'origins'>,
   signal: AbortSignal,
 ): Promise<Value> {
-  const { path = source, gateway } = parseContentAddress(source) ?? {}
-  const options = { origins: gateway === undefined ? [] : [gateway], allowsPrivate: true, signal }
+  const { path = '' } = parseContentAddress(withoutQuery(follow.source)) ?? {}
+  const options = { origins: listGateways(follow), allowsPrivate: true, signal }
   const resolved = await ipfs.resolveName(path, options)
-  const cid = await cluster.content.resolve(resolved.path, options)
+  const list = parseListPath(resolved.path)
+  const cid = list ?? (await cluster.content.resolve(resolved.path, options))
   if (EMPTY_BLOCKS.some((bytes) => isBlockOf(cid, bytes)))
     throw new SourceError(`${path} points to an empty file or folder; ask its owner to publish the content again`)
-  return { cid, records: resolved.records, origins: options.origins }
+  return { cid, records: resolved.records, origins: options.origins, isPublicList: list !== undefined }
 }
 
 export async function findNewest(
@@ -109,7 +127,7 @@ export function withoutQuery(source: string): string {
 }
 
 /** @returns whether a key has a newer record now. @throws {SourceError} when a record is older than the accepted one. */
-function checkRecords(follow: StoredFollow, records: readonly NameRecord[], hasSameValue: boolean): boolean {
+export function checkRecords(follow: StoredFollow, records: readonly NameRecord[], hasSameValue: boolean): boolean {
   let hasNewRecord = false
   for (const { name, sequence, expiresMs } of records) {
     const known = follow.records.find((each) => each.name === name)

@@ -16,6 +16,8 @@ const result = z.object({
   name: field.text({ max: 128 }),
   revision: field.int(),
   lastSuccessMs: field.int().nullable(),
+  /** When the next round begins, in Unix milliseconds. 0: not known. */
+  nextMs: field.int(),
   problem: field.note(3 * MAX_PROBLEM_CHARACTERS),
 })
 type Result = z.output<typeof result>
@@ -81,7 +83,7 @@ export class LeaderJobs implements Startable {
 
   findResult({ name, revision }: Pick<Result, 'name' | 'revision'>): Result {
     const found = this.#results.get(name)
-    return found?.revision === revision ? found : { name, revision, lastSuccessMs: null, problem: '' }
+    return found?.revision === revision ? found : { name, revision, lastSuccessMs: null, nextMs: 0, problem: '' }
   }
 
   /** Afterwards, exactly these rows have a job. */

@@ -3,8 +3,19 @@
  *
  * A pin has a size only after a peer has hashed all its blocks. So the size shows that a pin is verified.
  */
-import { pause } from '@pinset/dag'
-import { type Consensus, LIST_NAME, LIST_ROOT_KEY, MAX_CIDS_ASKED, type PinRecord } from '@pinset/interface'
+import { pause, Worker } from '@pinset/dag'
+import {
+  type Consensus,
+  LIST_NAME,
+  LIST_ROOT_KEY,
+  type Logger,
+  MAX_CIDS_ASKED,
+  messageOf,
+  type PeerId,
+  type PinRecord,
+  type PinsetChange,
+  type Startable,
+} from '@pinset/interface'
 import { cidText, inBatches, isFollowOwner, visibilityOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 
@@ -16,47 +27,68 @@ import { type ListVersion, ListVersions, type ListVersionsComponents } from './l
 const MAX_CHANGED = 200_000
 /** Each version that has not expired adds this to the pause before the next one. So a busy cluster makes one version a minute. */
 const PAUSE_MS_PER_VERSION = 1_000
-/** The list takes at most a twentieth of the time. */
-const REST_FACTOR = 20
+/** The pause is also this many times as long as the work. */
+const REST_FACTOR = 10
 /** A new version is an upload, which slows down a stream of pins for some seconds. */
 const STREAM_PAUSE_MS = 120_000
+const RETRY_MS = 10_000
+const ROUND_MS = 500
 
 export interface ListBuilderComponents extends ListVersionsComponents {
   readonly consensus: Consensus
   readonly pace: Pick<WritePace, 'gatherMs' | 'putOffMs'>
+  readonly logger: Logger
 }
 
-export class ListBuilder implements Disposable {
+export class ListBuilder implements Startable {
+  /** Why the list is not current. Empty: there is no problem. */
+  problem = ''
   readonly #components: ListBuilderComponents
-  readonly #ends: readonly (() => void)[]
+  readonly #worker: Worker
   /** The CIDs that may have changed since `#version`. Undefined: all. */
   #changed: Set<string> | undefined
   #version: ListVersion | undefined
-  #dueMs = 0
+  #dueMs = performance.now()
 
-  constructor(components: ListBuilderComponents) {
+  constructor(components: ListBuilderComponents, self: PeerId) {
     this.#components = components
-    const { events } = components.consensus
+    const { consensus, logger } = components
+    const forget = (): void => (this.#changed = undefined)
     const note = (cid: CID): void => {
-      if (this.#changed?.add(cidText(cid)).size === MAX_CHANGED) this.#changed = undefined
+      if (this.#changed?.add(cidText(cid)).size === MAX_CHANGED) forget()
     }
-    this.#ends = [
-      events.on('size:apply', ({ cids }) => cids.forEach(note)),
-      events.on('pin:apply', ({ changes }) => {
-        for (const change of changes) {
-          const after = change.kind === 'pin' ? change : undefined
-          if (listedBytes(change.before) !== listedBytes(after)) note(change.kind === 'pin' ? change.pin.cid : change.cid)
-        }
-      }),
+    const onChange = (change: PinsetChange): void => {
+      if (change.kind === 'unpin' && change.cid.equals(this.#version?.index)) forget()
+      else if (change.kind === 'unpin') note(change.cid)
+      else if (this.#listedBytes(change.before) !== this.#listedBytes(change)) note(change.pin.cid)
+    }
+    const subscribe = (): (() => void)[] => [
+      consensus.events.on('size:apply', ({ cids }) => cids.forEach(note)),
+      consensus.events.on('pin:apply', ({ changes }) => this.#changed && changes.forEach(onChange)),
+      consensus.events.on('denylist:change', forget),
+      consensus.events.on('leader:change', forget),
     ]
+    this.#worker = new Worker(
+      { task: 'update the public list', logger, logLevel: 'warn', subscribe },
+      async (signal) => {
+        const isPublished = [...consensus.publications().values()].some(({ isList }) => isList)
+        if (isPublished && consensus.leader() === self) await this.#update(signal)
+        else forget()
+        return ROUND_MS
+      },
+    )
   }
 
-  [Symbol.dispose](): void {
-    for (const end of this.#ends) end()
+  async start(): Promise<void> {
+    await this.#worker.start()
   }
 
-  /** Adds a version if one is due. Call this about once a second. */
-  async update(signal: AbortSignal): Promise<void> {
+  async stop(): Promise<void> {
+    await this.#worker.stop()
+  }
+
+  /** Adds a version if one is due. */
+  async #update(signal: AbortSignal): Promise<void> {
     const { pace } = this.#components
     const beginMs = performance.now()
     const isStream = pace.gatherMs() > 0 || pace.putOffMs() > 0
@@ -69,12 +101,16 @@ export class ListBuilder implements Disposable {
     try {
       const changes = await (changed ? this.#readChanged(changed, signal) : this.#readAll(signal))
       this.#version = await versions.add({ base: changed && base, changes })
+      this.problem = ''
     } catch (error) {
+      this.problem = `the list is not current: ${messageOf(error)}`
       this.#changed = undefined
       throw error
+    } finally {
+      const restMs = Math.min(REST_FACTOR * (performance.now() - beginMs), STREAM_PAUSE_MS)
+      const minRestMs = this.problem === '' ? (await versions.list()).length * PAUSE_MS_PER_VERSION : RETRY_MS
+      this.#dueMs = performance.now() + Math.max(restMs, minRestMs)
     }
-    const restMs = Math.min(REST_FACTOR * (performance.now() - beginMs), STREAM_PAUSE_MS)
-    this.#dueMs = beginMs + Math.max(restMs, (await versions.list()).length * PAUSE_MS_PER_VERSION)
   }
 
   async #readChanged(changed: ReadonlySet<string>, signal: AbortSignal): Promise<ListChanges> {
@@ -82,7 +118,7 @@ export class ListBuilder implements Disposable {
     for await (const names of inBatches(changed, MAX_CIDS_ASKED)) {
       const cids = names.map((name) => CID.parse(name))
       const { records } = await this.#components.consensus.find(cids, { signal })
-      for (const [at, name] of names.entries()) changes.set(name, listedBytes(records[at]))
+      for (const [at, name] of names.entries()) changes.set(name, this.#listedBytes(records[at]))
       await pause()
     }
     return changes
@@ -92,18 +128,24 @@ export class ListBuilder implements Disposable {
     const changes: ListChanges = new Map()
     await using view = await this.#components.consensus.state({ consistency: 'linearizable', signal })
     for await (const page of view.pages({ signal })) {
-      for (const record of page) if (listedBytes(record) !== null) changes.set(cidText(record.pin.cid), listedBytes(record))
+      for (const record of page) {
+        const bytes = this.#listedBytes(record)
+        if (bytes !== null) changes.set(cidText(record.pin.cid), bytes)
+      }
       checkSize({ pins: changes.size })
     }
     return changes
   }
-}
 
-/**
- * Null if the pin is not in the list. A mirror would fetch more than a direct pin has made public.
- * Two clusters that follow each other would keep the pins of their follows for ever.
- */
-function listedBytes({ pin, requests = [] }: Partial<PinRecord> = {}): number | null {
-  if (pin?.bytes === undefined || visibilityOf(pin) !== 'public' || pin.mode !== 'recursive') return null
-  return requests.some(({ owner, metadata }) => !isFollowOwner(owner) && !(LIST_ROOT_KEY in metadata)) ? pin.bytes : null
+  /**
+   * Null if the pin is not in the list. A mirror would fetch more than a direct pin has made public.
+   * Two clusters that follow each other would keep the pins of their follows for ever.
+   */
+  #listedBytes({ pin, requests = [] }: Partial<PinRecord> = {}): number | null {
+    if (pin?.bytes === undefined || visibilityOf(pin) !== 'public' || pin.mode !== 'recursive') return null
+    if (this.#components.consensus.denylist().denies(pin.cid)) return null
+    return requests.some(({ owner, metadata }) => !isFollowOwner(owner) && !(LIST_ROOT_KEY in metadata))
+      ? pin.bytes
+      : null
+  }
 }

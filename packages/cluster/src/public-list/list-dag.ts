@@ -87,7 +87,9 @@ async function updateShard(
       ? { position, ...slot.block }
       : { position, name: Buffer.from(slot.name), cid: CID.parse(slot.name), dagBytes: slot.bytes ?? 0 },
   )
-  const children = [...slots].flatMap(([position, slot]): Named[] => ('index' in slot ? [[`${position}`, slot.index]] : []))
+  const children = [...slots].flatMap(([position, slot]): Named[] =>
+    'index' in slot ? [[`${position}`, slot.index]] : [],
+  )
   return await writeIndexed(blocks, createShard(links, FANOUT), children)
 }
 
@@ -150,7 +152,7 @@ export interface ListReader {
  * Reads only the blocks that differ. The result also has the unchanged entries of these blocks.
  * `next` may be malformed: it is sound only if `updateList` makes its root from the result.
  *
- * @throws {SourceError} {UnixfsError} when `next` is too large, or no tree of folders.
+ * @throws {SourceError} {UnixfsError} when `next` is too large, has lost all its pins, or is no tree of folders.
  */
 export async function diffLists(
   old: ListReader | undefined,
@@ -158,6 +160,7 @@ export async function diffLists(
   maxBytes: number = LIST_LIMITS.maxBytes,
 ): Promise<ListChanges> {
   const changes: ListChanges = new Map()
+  if (next.root.equals(old?.root)) return changes
   const seen = new CidSet()
   const read = { bytes: 0, pins: 0, blocks: 0 }
   const readTop = async ({ root, get }: ListReader): Promise<CID | undefined> =>
@@ -182,6 +185,8 @@ export async function diffLists(
     for (const cid of oldShards.values()) waiting.push([cid, undefined])
   }
   while (waiting.length > 0) await Promise.all([pause(), ...waiting.splice(-PARALLEL_READS).map(compare)])
+  const isEmpty = read.pins + read.blocks === 0
+  if (isEmpty && changes.size > 0) throw new SourceError('the list has become empty, so nothing was changed')
   return changes
 }
 

@@ -5,7 +5,7 @@
  */
 import { carHeader, carSection, joinSmall } from '@pinset/dag'
 import {
-  type AddOptions,
+  type ImportOptions,
   type Cluster,
   type Consensus,
   LIST_ROOT_KEY,
@@ -79,7 +79,7 @@ export class ListVersions {
     let waitingBytes = 0
     const upload = async (roots: readonly CID[]): Promise<void> => {
       const content = [carHeader(roots), ...joinSmall(sections.splice(0))]
-      const options: AddOptions = { format: 'car', signal, onProtected: (lease) => void stack.use(lease) }
+      const options: ImportOptions = { format: 'car', signal, onProtected: (lease) => void stack.use(lease) }
       waitingBytes = 0
       await Array.fromAsync(cluster.createImportStream([{ path: '', content }], options))
     }
@@ -88,7 +88,11 @@ export class ListVersions {
       if ((waitingBytes += block.bytes.length) >= UPLOAD_BYTES) await upload([])
     }
     using reader = base && (await cluster.content.open(base.index, { offline: true, signal }))
-    const { block, index } = await updateList(reader && base && { root: base.index, get: reader.getBlock }, changes, put)
+    const { block, index } = await updateList(
+      reader && base && { root: base.index, get: reader.getBlock },
+      changes,
+      put,
+    )
     if (root?.equals(block.cid) === false) throw malformedList()
     checkSize({ bytes: index.dagBytes }, maxBytes)
     if (!index.cid.equals(base?.index)) await upload([index.cid])

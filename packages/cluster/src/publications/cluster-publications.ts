@@ -72,7 +72,6 @@ export function clusterPublications(components: PublicationsComponents): Publica
 async function checkListName(consensus: Consensus, { signal }: AbortOptions): Promise<void> {
   await using view = await consensus.state({ consistency: 'linearizable', signal })
   const inUse = `the list needs the name ${LIST_NAME}, which is in use`
-  if (consensus.follows().has(LIST_NAME)) throw new RefusedError(`${inUse}; end the follow with this name`)
   for await (const { metadata } of listRequests(view, { owner: '', name: LIST_NAME, signal }))
     if (metadata[LIST_ROOT_KEY] === undefined) throw new RefusedError(`${inUse}; rename or remove its versions`)
 }

@@ -15,6 +15,7 @@ export function createPublicRouting(
   consensus: Consensus,
   served: ServedVersions,
   reports: MemberReports,
+  follows: Pick<PublicRouting, 'findSchedule'>,
 ): PublicRouting {
   const findName = (text: string): OwnedName | undefined => {
     const follow = [...consensus.follows().values()].find((each) => findFollowedName(each) === text)
@@ -22,6 +23,7 @@ export function createPublicRouting(
   }
   return {
     nodes: () => reports.current.flatMap(({ ipfs }) => ipfs ?? []),
+    findSchedule: (ipnsName) => follows.findSchedule(ipnsName),
 
     async resolve(text, options) {
       const name = findName(text)
@@ -31,7 +33,7 @@ export function createPublicRouting(
         options?.signal,
       )
       const version = versions.find(({ cid }) => cid.equals(choice.served?.cid))
-      return version && versionToRoot(version)
+      return version && { cid: versionToRoot(version), isList: versionToRoot(version) !== version.cid }
     },
 
     async findRecord(ipnsName) {

@@ -7,7 +7,6 @@ import { Worker } from '@pinset/dag'
 import {
   type AbortOptions,
   type IpfsConnector,
-  type ListedRequest,
   messageOf,
   type PeerId,
   type PublicationStatus,
@@ -15,7 +14,7 @@ import {
   type Startable,
   type StoredPublication,
 } from '@pinset/interface'
-import { versionToRoot } from '@pinset/model'
+import { versionToPath } from '@pinset/model'
 import { signRecord } from '@pinset/sources'
 
 import type { ServedVersions } from '../domains/served-versions.ts'
@@ -35,6 +34,7 @@ const MAX_SEQUENCE = 2n ** 63n - 1n
 export interface PublisherComponents extends LeaderJobsComponents {
   readonly ipfs: Pick<IpfsConnector, 'publishRecord'>
   readonly served: ServedVersions
+  readonly list: { readonly problem: string }
 }
 
 export class Publisher implements Startable {
@@ -46,14 +46,15 @@ export class Publisher implements Startable {
     const { consensus, logger } = components
     this.#components = components
     this.#jobs = new LeaderJobs(components, { self, table: 'publications', run: this.#send.bind(this) })
-    /** What each job has to send: a sequence number, or nothing. */
-    let due = new Map<string, string | undefined>()
+    /** What each job has to send and to report: a sequence number and the problem of the list. */
+    let due = new Map<string, string>()
     this.#signer = new Worker({ task: 'sign IPNS records', logger }, async (signal) => {
       const before = due
       due = new Map()
       for (const name of consensus.leader() === self ? consensus.publications().keys() : []) {
         // The job meets the same error, and reports it.
-        due.set(name, (await this.sign(name, { signal }).catch(() => signal.throwIfAborted()))?.sequence)
+        const signed = await this.sign(name, { signal }).catch(() => signal.throwIfAborted())
+        due.set(name, [signed?.sequence, components.list.problem].join())
         if (due.get(name) !== before.get(name)) this.#jobs.wake(name)
       }
       return ROUND_MS
@@ -98,11 +99,11 @@ export class Publisher implements Startable {
   async #chooseValue(publication: StoredPublication): Promise<string | undefined> {
     const { served } = this.#components
     const [newest] = await served.candidates(publication)
-    if (newest && toPath(newest) === publication.value) return publication.value
+    if (newest && versionToPath(newest) === publication.value) return publication.value
     const chosen = (await served.choose(publication)).served
     const versions = await served.candidates(publication)
-    const version = versions.find((each) => each.cid.equals(chosen?.cid) || toPath(each) === publication.value)
-    return version && toPath(version)
+    const version = versions.find((each) => each.cid.equals(chosen?.cid) || versionToPath(each) === publication.value)
+    return version && versionToPath(version)
   }
 
   /** @returns the pause before the next round. */
@@ -115,7 +116,8 @@ export class Publisher implements Startable {
     const before = this.#jobs.findResult({ name: ipnsName, revision: publication.revision })
     try {
       const isReadBack = await this.#exchange(publication, signal)
-      this.#jobs.report({ ...before, ...(isReadBack && { lastSuccessMs: Date.now() }), problem: '' })
+      const problem = publication.isList ? this.#components.list.problem.slice(0, MAX_PROBLEM_CHARACTERS) : ''
+      this.#jobs.report({ ...before, ...(isReadBack && { lastSuccessMs: Date.now() }), problem })
       return isReadBack ? RESEND_MS : RETRY_MS
     } catch (error) {
       signal.throwIfAborted()
@@ -146,10 +148,6 @@ export class Publisher implements Startable {
       throw new RefusedError('the network keeps an older record; check the settings ipfs.routing and ipfs.dht')
     return false
   }
-}
-
-function toPath(version: ListedRequest): string {
-  return `/ipfs/${versionToRoot(version).toString()}`
 }
 
 function ageMs({ expiresMs }: StoredPublication): number {

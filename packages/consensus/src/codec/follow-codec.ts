@@ -11,6 +11,9 @@ const add = z.object({
   everyMs: field.int({ min: 1 }),
   keep: field.int(),
   keepRemovedMs: field.int(),
+  isPublicList: z.boolean(),
+  maxBytes: field.int(),
+  origins: field.list(field.text({ max: REQUEST_LIMITS.maxSourceBytes }), FOLLOW_LIMITS.maxOrigins),
 })
 const record = z.object({
   name: field.text({ max: 128 }),

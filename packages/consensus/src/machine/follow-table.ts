@@ -1,8 +1,10 @@
 /** The sources that the leader keeps reading. */
 import type { FollowChange, StoredFollow, UserOutcome } from '@pinset/interface'
+import { followOwner } from '@pinset/model'
 import type { ApplyContext, Table } from '@pinset/replica'
 
 import { followRow } from '../codec/follow-codec.ts'
+import { setQuota } from './owner-table.ts'
 import { REFUSALS, refused } from './refusals.ts'
 
 /** By name. */
@@ -16,5 +18,8 @@ export function changeFollow({ rows, index }: ApplyContext, change: FollowChange
     rows.set(FOLLOWS, name, { ...present, records: change.records })
   else if (change.kind === 'remove' && present !== undefined) rows.set(FOLLOWS, name, undefined)
   else return refused(REFUSALS.unknownFollow)
+  // The sizes in a list may be wrong. The quota counts the bytes that arrive.
+  const maxBytes = rows.get(FOLLOWS, name)?.maxBytes ?? 0
+  if (maxBytes !== (present?.maxBytes ?? 0)) setQuota(rows, followOwner(change), { maxBytes: maxBytes || null })
   return { kind: 'done' }
 }

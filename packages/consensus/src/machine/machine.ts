@@ -30,6 +30,8 @@ interface PinsetMachineOptions {
   readonly admit?: Admit | undefined
   /** Called for each change of a pin, in the order of the log. A new size alone is no change. */
   readonly onChange?: (change: PinsetChange) => void
+  /** Called for each pin that may have got its size. */
+  readonly onSize?: (cid: CID) => void
 }
 
 export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMachine<PinsetCommand, CommandOutcome> {
@@ -53,7 +55,10 @@ export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMa
     ...commandCodec,
     keys: ({ request }) => listCids(request).map((cid) => [PINS, cid.bytes]),
     prepare: (command, context) => prepareCommand(command, context, options),
-    apply: (command, context) => applyCommand(command, context, onChange),
+    apply(command, context) {
+      if (command.request.kind === 'update-many') for (const { cid } of command.request.updates) options.onSize?.(cid)
+      return applyCommand(command, context, onChange)
+    },
   }
 }
 

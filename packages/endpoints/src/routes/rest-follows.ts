@@ -14,6 +14,8 @@ const NEW_FOLLOW: Json<NewFollow> = message('NewFollow', {
   every_ms: z.optional(integer),
   keep: z.optional(integer),
   keep_removed_ms: z.optional(integer),
+  max_bytes: z.optional(integer),
+  origins: z.optional(z.array(text)),
   replace: z.optional(z.boolean()),
 })
 

@@ -13,6 +13,12 @@ export interface Follow {
   readonly keep: number
   /** For a list: how long a pin stays after it has left the list. 0: for ever. @default 30 days */
   readonly keepRemovedMs: number
+  /** The source is a name that points to the public list of a Pinset. Then the list becomes versions, and its entries become pins. */
+  readonly isPublicList: boolean
+  /** For a public list: keep only a share of this size. A pin that leaves the share goes at once. 0: keep all. @default 0 */
+  readonly maxBytes: number
+  /** For a name: the URLs of more gateways with its records and its content. */
+  readonly origins: readonly string[]
 }
 
 /** The argument of `Follows.add`. */
@@ -20,6 +26,8 @@ export interface NewFollow extends Pick<Follow, 'name' | 'source'> {
   readonly everyMs?: number | undefined
   readonly keep?: number | undefined
   readonly keepRemovedMs?: number | undefined
+  readonly maxBytes?: number | undefined
+  readonly origins?: readonly string[] | undefined
   /** For a list: a bearer token, or `NAME:PASSWORD`. Every member stores it, and no call returns it. */
   readonly token?: string | undefined
   /** Also if the name has another source, or versions with other content. */
@@ -72,4 +80,10 @@ export interface Follows {
 }
 
 /** Each peer keeps all follows in memory. A name has to fit into the name of an owner. */
-export const FOLLOW_LIMITS = Object.freeze({ maxFollows: 256, maxNameBytes: 56, maxTokenBytes: 8192, maxRecords: 32 })
+export const FOLLOW_LIMITS = Object.freeze({
+  maxFollows: 256,
+  maxNameBytes: 56,
+  maxTokenBytes: 8192,
+  maxRecords: 32,
+  maxOrigins: 8,
+})

@@ -6,7 +6,9 @@ import type { IpfsIdentity } from '../ports/ipfs-connector.ts'
 
 /** The versions of this name of the administrators keep the list of public pins. */
 export const LIST_NAME = 'pinset-list'
-/** In the metadata of a version of a list, this key has the CID of the list's folder. */
+/** The record of a list has the path `/ipfs/ROOT/` and this name, by which a follower recognizes it. */
+export const LIST_FOLDER = 'pinset-list-v1'
+/** In the metadata of a version of a list, this key has the CID of the list's root. */
 export const LIST_ROOT_KEY = 'pinset-list-root'
 /** Each peer keeps all publications in memory. The size of a record is that of the IPNS specification. */
 export const PUBLICATION_LIMITS = Object.freeze({ maxPublications: 256, maxKeyBytes: 8192, maxRecordBytes: 10 << 10 })
@@ -85,9 +87,11 @@ export interface Publications {
 /** What the public gateway knows about names and nodes. No call asks anybody outside of the cluster. */
 export interface PublicRouting {
   /** The content of a published or followed name. The caller must check that it is public. @param name - `k51…`, or a domain in lower case. */
-  resolve(name: string, options?: AbortOptions): Promise<CID | undefined>
+  resolve(name: string, options?: AbortOptions): Promise<{ readonly cid: CID; readonly isList: boolean } | undefined>
   /** The signed record of a published or followed key. Undefined if it has expired or is denied, or its name has no public version. */
   findRecord(ipnsName: string): Promise<Uint8Array | undefined>
+  /** For the header `Pinset-Poll`: when the follow of this key polls. Undefined: the key is not followed. */
+  findSchedule(ipnsName: string): string | undefined
   /** The IPFS nodes of the members that respond. */
   nodes(): readonly IpfsIdentity[]
 }

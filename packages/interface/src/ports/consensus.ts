@@ -127,6 +127,8 @@ export interface PinsetView extends AsyncDisposable {
 export interface ConsensusEvents extends ReplicaEvents {
   /** Every change of one batch of log entries, in order. Listeners may miss events, so they also have to compare with the pinset. */
   'pin:apply': { readonly revision: number; readonly changes: readonly PinsetChange[] }
+  /** These pins may have got their sizes. */
+  'size:apply': { readonly cids: readonly CID[] }
   /** The deny rules may have changed, also by a snapshot. A long list causes about a thousand events. */
   'denylist:change': Denylist
 }

@@ -288,6 +288,10 @@ export interface ResolveOptions extends AbortOptions {
   readonly origins?: readonly string[] | undefined
   /** Whether they may have plain HTTP or a private address. @default false */
   readonly allowsPrivate?: boolean | undefined
+  /** Ask nobody else for IPNS records. @default false */
+  readonly onlyOrigins?: boolean | undefined
+  /** Gets the header `Pinset-Poll` of the first gateway. */
+  readonly onSchedule?: ((schedule: string) => void) | undefined
 }
 
 /** A request for the RPC API of the IPFS node, as a client has sent it. */

@@ -1,4 +1,10 @@
-import { LIST_ROOT_KEY, type PinRequest, type Publication, type PublicationStatus } from '@pinset/interface'
+import {
+  LIST_FOLDER,
+  LIST_ROOT_KEY,
+  type PinRequest,
+  type Publication,
+  type PublicationStatus,
+} from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 
 import { attempt } from '../attempt.ts'
@@ -7,6 +13,18 @@ import { attempt } from '../attempt.ts'
 export function versionToRoot({ cid, owner = '', metadata }: Pick<PinRequest, 'cid' | 'owner' | 'metadata'>): CID {
   const root = owner === '' ? metadata[LIST_ROOT_KEY] : undefined
   return root === undefined ? cid : (attempt(() => CID.parse(root)) ?? cid)
+}
+
+/** The value of the IPNS record for this version. */
+export function versionToPath(version: Pick<PinRequest, 'cid' | 'owner' | 'metadata'>): string {
+  const root = versionToRoot(version)
+  return `/ipfs/${root.toString()}${root === version.cid ? '' : `/${LIST_FOLDER}`}`
+}
+
+/** The root of a public list. Undefined for any other path. */
+export function parseListPath(path: string): CID | undefined {
+  const [, , root = '', ...names] = path.split('/')
+  return names.join('/') === LIST_FOLDER ? CID.parse(root) : undefined
 }
 
 /** A sentence with the IPNS name of a publication, and its problem. */

@@ -67,7 +67,10 @@ export class NameResolver {
     const start = parseContentAddress(path)
     if (start === undefined) throw new InvalidRequestError('give a path such as /ipns/NAME')
     const gateways = origins.filter((origin) => /^https?:\/\//iu.test(origin))
-    const sources = [...this.#sources, ...gateways.map((url) => createSource(url, 'gateway', allowsPrivate))]
+    const sources = gateways.map((url, at) =>
+      createSource(url, 'gateway', allowsPrivate, at === 0 ? options.onSchedule : undefined),
+    )
+    if (options.onlyOrigins !== true) sources.unshift(...this.#sources)
     const records: NameRecord[] = []
     const follow = async (root: string): Promise<ContentAddress | undefined> => {
       const name = parseKey(root)

@@ -30,7 +30,12 @@ export function createRoutingSource(server: string): RecordStore {
   return { ...source, find, put }
 }
 
-export function createSource(server: string, kind: 'routing' | 'gateway', allowsPrivate: boolean): RecordSource {
+export function createSource(
+  server: string,
+  kind: 'routing' | 'gateway',
+  allowsPrivate: boolean,
+  onSchedule?: (schedule: string) => void,
+): RecordSource {
   const base = new URL(server.replace(/\/?$/u, '/'))
   // For a missing record, Kubo sends a text: with the status 200 as a routing server, and with 500 as a gateway.
   const missing = kind === 'routing' ? 200 : 500
@@ -39,6 +44,7 @@ export function createSource(server: string, kind: 'routing' | 'gateway', allows
     const path = kind === 'routing' ? `routing/v1/ipns/${name}` : `ipns/${name}?format=ipns-record`
     using response = await request(new URL(path, base), { ...options, signal })
     const { status, headers, body } = response
+    onSchedule?.(String(headers['pinset-poll']))
     if (status === 200 && headers['content-type']?.startsWith(RECORD_TYPE) === true) return [await buffer(body)]
     if (status === 404 || status === missing) return []
     throw new Error(`HTTP status ${status} without a record`)

@@ -1,0 +1,142 @@
+/**
+ * The list of public pins, with real peers.
+ *
+ *     npm run bench -- public-list change --pins 1000000    the bytes of one change, for a cluster and a follower
+ *     npm run bench -- public-list rate --runs 3            pins/s of three peers, with and without the list
+ *     npm run bench -- public-list chain --every 20         how long a change needs through ten followers in a chain
+ *
+ * The pins are identity CIDs that are as long as usual CIDs. Needs Linux.
+ */
+import { createClient } from '@pinset/client'
+import { once } from 'node:events'
+import { globSync, statSync } from 'node:fs'
+import { type AddressInfo, connect, createServer } from 'node:net'
+import { join } from 'node:path'
+import { pipeline } from 'node:stream'
+import { setTimeout as delay } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
+
+import { addText, publishList, startFollower } from '../test/end-to-end/followers.ts'
+import { inlineCidOf, TestCluster, type TestPeer, until } from '../test/end-to-end/harness.ts'
+import { count, figureText, spreadText, takeTurns } from './support/comparison.ts'
+import { LoadProcess } from './support/load-process.ts'
+import { writeList } from './support/pin-list.ts'
+import { PinLoad } from './support/pin-load.ts'
+import { pinsetSystem } from './support/pin-systems.ts'
+import { say } from './support/script.ts'
+import { memoryText, runCommand } from './support/usage.ts'
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    pins: { type: 'string', default: '20000' },
+    runs: { type: 'string', default: '3' },
+    every: { type: 'string', default: '20' },
+    seconds: { type: 'string', default: '10' },
+  },
+})
+const pins = count('--pins', values.pins, 2_000_000)
+const runs = count('--runs', values.runs, 100)
+const PATIENCE = { timeoutMs: 3_600_000, pauseMs: 500 }
+const part = { change: measureChange, rate: measureRate, chain: measureChain }[positionals[0] ?? '']
+if (part === undefined) throw new Error('name one of: change, rate, chain')
+await part()
+
+async function measureChange(): Promise<void> {
+  await using cluster = await TestCluster.of(1)
+  const member = cluster.peer(1)
+  const file = join(cluster.directory, 'list')
+  await writeList(file, pins, (n) => inlineCidOf(`${n}`.padEnd(32)))
+  await runCommand(member, ['state', 'import', file])
+  await timed('all pins are verified', member, () => hasAllSizes(member))
+  const key = await publishList(member)
+  const hasRecord = async ({ runFile }: TestPeer): Promise<boolean> =>
+    (await fetch(`${runFile.gateway}/routing/v1/ipns/${key}`)).ok
+  await timed('the list is published', member, () => hasRecord(member))
+
+  let wireBytes = 0
+  const proxy = createServer({ noDelay: true }, (visitor) => {
+    const gateway = connect(Number(new URL(member.runFile.gateway ?? '').port), '127.0.0.1').setNoDelay()
+    for (const socket of [visitor, gateway]) socket.on('data', ({ length }) => (wireBytes += length))
+    pipeline(visitor, gateway, visitor, () => {})
+  })
+  await once(proxy.listen(0, '127.0.0.1').unref(), 'listening')
+  const follower = await cluster.add([])
+  const source = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}/ipns/${key}`
+  await follower.must('follow', source, '--name', 'maps', '--every', `${values.every}s`)
+  await timed('the follower has recorded the list', follower, () => hasRecord(follower))
+  const listBytes = packBytes(member)
+  say(`the list of ${figureText(pins)} pins has ${figureText(listBytes)} bytes`)
+  const read = (): number[] => [packBytes(member), wireBytes, packBytes(follower)]
+  for (let run = 0; run < runs; run += 1) {
+    const before = read()
+    const cid = await addText(member, `change ${run}`)
+    await timed('the follower has the change', follower, () => isPinned(follower, cid))
+    const [stored, sent, copied] = read().map((after, at) => {
+      const bytes = after - (before[at] ?? 0)
+      return `${figureText(bytes)} bytes (1/${Math.floor(listBytes / bytes)})`
+    })
+    say(`  the cluster stores ${stored}; HTTP in both directions ${sent}; the follower stores ${copied}`)
+  }
+}
+
+async function measureRate(): Promise<void> {
+  await using stack = new AsyncDisposableStack()
+  const generator = stack.adopt(new LoadProcess('generator.ts'), (load) => load.stop())
+  const seconds = count('--seconds', values.seconds, 300)
+  const results = await takeTurns(['with', 'without'] as const, runs, async (side) => {
+    await using cluster = await TestCluster.of(3)
+    if (side === 'with') await publishList(cluster.peer(1))
+    const load = new PinLoad(pinsetSystem(cluster), generator)
+    await load.write('identity', { callers: 256, requests: pins })
+    const { perSecond } = await load.write('identity', { callers: 256, seconds })
+    say(`  ${side} the list: ${figureText(perSecond)} pins/s`)
+    return perSecond
+  })
+  say(`pins/s with the list: ${spreadText(results('with'))}; without: ${spreadText(results('without'))}`)
+}
+
+async function measureChain(): Promise<void> {
+  const everyMs = count('--every', values.every, 600) * 1000
+  await using cluster = await TestCluster.of(1)
+  const member = cluster.peer(1)
+  const cids = [await addText(member, 'change 0')]
+  const key = await publishList(member)
+  for (let n = 1; n <= 10; n += 1) await startFollower(cluster, cluster.peer(n), key, '--every', `${values.every}s`)
+  const followers = cluster.peers.slice(1)
+  for (let run = 1; run <= runs; run += 1) {
+    // Each change comes at another point of the interval.
+    await delay((everyMs * run) / runs)
+    const beginMs = performance.now()
+    const cid = await addText(member, `change ${run}`)
+    for (const peer of followers) await until('the change arrives', () => isPinned(peer, cid), PATIENCE)
+    say(`ten followers have a change after ${figureText((performance.now() - beginMs) / everyMs)} intervals`)
+    cids.push(cid)
+  }
+  for (const [at, { runFile, name }] of followers.entries()) {
+    await cluster.peer(at + 1).stop()
+    for (const [n, cid] of cids.entries())
+      if ((await (await fetch(`${runFile.gateway}/ipns/${key}/${cid}`)).text()) !== `change ${n}`)
+        throw new Error(`${name} does not serve ${cid}`)
+  }
+  say('each follower serves all changes after the cluster and the followers before it have stopped')
+}
+
+async function timed(title: string, peer: TestPeer, isReached: () => Promise<boolean>): Promise<void> {
+  const beginMs = performance.now()
+  await until(title, isReached, PATIENCE)
+  say(`${title} after ${figureText((performance.now() - beginMs) / 1000)} s; ${memoryText(peer)}`)
+}
+
+async function hasAllSizes({ runFile }: TestPeer): Promise<boolean> {
+  const usages = await Array.fromAsync(createClient({ url: runFile.api }).usage({ by: 'owner' }))
+  return usages.every(({ unknownSizes }) => unknownSizes === 0)
+}
+
+async function isPinned(peer: TestPeer, cid: string): Promise<boolean> {
+  return Object.values(await peer.statuses(cid)).includes('pinned')
+}
+
+function packBytes({ directory }: TestPeer): number {
+  return globSync(join(directory, 'ipfs/blocks/**/*.car')).reduce((sum, path) => sum + statSync(path).size, 0)
+}

@@ -1,0 +1,166 @@
+/** A cluster publishes its public pins. Real followers and a Kubo copy them, without any other server. */
+import { createClient, type PinsetClient } from '@pinset/client'
+import { CID } from 'multiformats/cid'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+
+import { type ListChanges, updateList } from '../../packages/cluster/src/public-list/list-dag.ts'
+import { createNameKey } from '../../packages/sources/test/name-servers.ts'
+import { serve } from '../../packages/sources/test/web-server.ts'
+import { createBuilder } from '../../packages/unixfs/src/index.ts'
+import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
+import { addText, publishList, startFollower } from './followers.ts'
+import { cidOf, inlineCidOf, TestCluster, type TestPeer, until } from './harness.ts'
+
+const client = (peer: TestPeer): PinsetClient => createClient({ url: peer.runFile.api })
+const visit = (peer: TestPeer, path: string): Promise<Response> => fetch(`${peer.runFile.gateway}${path}`)
+
+/** The complete pins of the follow that have no expiry. */
+async function kept(peer: TestPeer): Promise<string[]> {
+  const requests = await Array.fromAsync(client(peer).requests({ owner: 'follow:maps' }))
+  return requests
+    .flatMap(({ cid, bytes, expireAtMs }) => (bytes !== null && expireAtMs === null ? `${cid}` : []))
+    .sort()
+}
+
+async function untilKept(peer: TestPeer, cids: readonly string[]): Promise<void> {
+  await until(`${peer.name} keeps ${cids.length} pins`, async () => {
+    expect(await kept(peer), JSON.stringify((await client(peer).cluster()).follows)).toEqual(cids.toSorted())
+    return true
+  })
+}
+
+async function untilProblem(peer: TestPeer, text: string): Promise<void> {
+  await until(`the follow says: ${text}`, async () => {
+    expect((await client(peer).cluster()).follows?.[0]?.problem).toContain(text)
+    return true
+  })
+}
+
+describe('pinset publish --pinset', () => {
+  it.skipIf(!hasKubo)(
+    'gives a chain of followers and a Kubo all public pins and nothing else, also after its end',
+    async () => {
+      await using cluster = await TestCluster.of(3)
+      await using volunteers = new TestCluster()
+      const member = await cluster.follower()
+      const cids = await Promise.all(Array.from({ length: 60 }, (_, n) => addText(member, `map ${n}`, 'replication=2')))
+      const secret = await addText(member, 'secret diary', 'visibility=private')
+      cids.push(await addText(member, 'named', 'name=secret-name&meta-key=secret-value'), inlineCidOf('small'))
+      await member.must('pin', 'add', inlineCidOf('small'), cidOf('never verified'))
+      await member.must('pin', 'add', '--mode', 'direct', inlineCidOf('direct'))
+      const key = await publishList(member)
+      const first = await startFollower(volunteers, member, key)
+      const second = await startFollower(volunteers, first, key)
+      await untilKept(second, cids)
+
+      await member.must('pin', 'rm', cids.shift() ?? '')
+      await member.must('pin', 'add', '--private', cids.shift() ?? '')
+      await member.must('pin', 'add', inlineCidOf('later'))
+      cids.push(inlineCidOf('later'))
+      await untilKept(second, cids)
+      await member.must('deny', 'add', cids.shift() ?? '')
+      await untilKept(second, cids)
+      await (await cluster.leader()).kill()
+      const last = await addText(member, 'after the failover')
+      await untilKept(second, [...cids, last])
+      expect(Object.keys(await member.statuses(last))).toHaveLength(3)
+      expect((await visit(member, `/ipns/${key}/${secret}`)).status).toBe(404)
+
+      for (const peer of [...cluster.peers, first]) await peer.kill()
+      await second.stop()
+      await second.start()
+      await untilProblem(second, 'cannot be reached')
+      expect(await (await visit(second, `/ipns/${key}/${last}`)).text()).toBe('after the failover')
+      expect(await (await visit(second, `/ipns/${key}/`)).text()).toContain(last)
+      const methods = ['find-peers', 'find-providers', 'get-ipns', 'put-ipns', 'provide']
+      const Routing = {
+        Routers: { pinset: { Type: 'http', Parameters: { Endpoint: second.runFile.gateway } } },
+        Methods: Object.fromEntries(methods.map((method) => [method, { RouterName: 'pinset' }])),
+      }
+      await using kubo = await TestKubo.start({ routing: 'custom', config: { Routing } })
+      await kubo.call(`pin/add?arg=/ipns/${key}&timeout=60s`)
+      const lines = (await kubo.run('ls', `/ipns/${key}`)).trim().split('\n')
+      expect(lines.map((line) => line.split(' ').at(-1)).sort()).toEqual([...cids, last].sort())
+      expect(await kubo.run('--offline', 'cat', last)).toBe('after the failover')
+      const files = readdirSync(first.directory, { recursive: true, withFileTypes: true }).filter((each) =>
+        each.isFile(),
+      )
+      const disk = Buffer.concat(files.map(({ parentPath, name }) => readFileSync(join(parentPath, name))))
+      const hidden = ['secret diary', 'secret-name', 'secret-value', secret, CID.parse(secret).multihash.digest]
+      expect([last, ...hidden].filter((each) => disk.includes(Buffer.from(each as string)))).toEqual([last])
+    },
+    180_000,
+  )
+
+  it('lets a follower keep a share, change its budget, and fetch what another follower lacks from an origin', async () => {
+    await using cluster = await TestCluster.of(1)
+    const member = cluster.peer(1)
+    const key = await publishList(member)
+    const small = await startFollower(cluster, member, key, '--max-bytes', '5500B')
+    const cids = await Promise.all(Array.from({ length: 20 }, (_, n) => addText(member, `${n}`.padEnd(1000))))
+    const full = await startFollower(cluster, small, key, '--origin', member.runFile.gateway ?? '')
+    await untilKept(full, cids)
+    const follow = ['follow', `${member.runFile.gateway}/ipns/${key}`, '--name', 'maps', '--max-bytes']
+    await until('five pins fit', async () => (await kept(small)).length === 5)
+    await small.must(...follow, '2000B')
+    await until('two pins fit', async () => (await kept(small)).length === 2)
+    expect(await Array.fromAsync(client(small).requests({ owner: 'follow:maps' }))).toHaveLength(2)
+    await small.must(...follow, 'none')
+    await untilKept(small, cids)
+  })
+
+  it('changes nothing for a list that is older, forged, malformed, empty or too large', async () => {
+    await using cluster = await TestCluster.of(1)
+    const peer = cluster.peer(1)
+    const [key, stranger] = [await createNameKey(), await createNameKey()]
+    const blocks = new Map<string, Uint8Array>()
+    const put = ({ cid, bytes }: { cid: CID; bytes: Uint8Array }): void =>
+      void blocks.set(cid.multihash.bytes.join(), bytes)
+    const build = async (cids: readonly string[]): Promise<string> => {
+      const changes: ListChanges = new Map(cids.map((cid) => [cid, 1]))
+      return `/ipfs/${(await updateList(undefined, changes, put)).block.cid}/pinset-list-v1`
+    }
+    const [a, b] = [inlineCidOf('a'), inlineCidOf('b')]
+    let record = await key.sign(await build([a]), 5)
+    using source = await serve(({ pathname }, _request, response) => {
+      if (pathname.startsWith('/ipfs/')) return blocks.get(CID.parse(pathname.slice(6)).multihash.bytes.join()) ?? 404
+      response.setHeader('content-type', 'application/vnd.ipfs.ipns-record')
+      return record
+    })
+    await peer.must('follow', `${source.url}/ipns/${key.name}`, '-n', 'maps', '--every', '1s', '--max-bytes', '1000B')
+    await untilKept(peer, [a])
+    await until('the record is accepted', async () => (await visit(peer, `/routing/v1/ipns/${key.name}`)).ok)
+    const { appliedIndex } = await peer.cluster()
+
+    const builder = createBuilder({ cidVersion: 1 }, put)
+    const folder = await builder.directory([{ name: Buffer.from('b'), cid: CID.parse(b), dagBytes: 1 }])
+    const plain = await builder.directory([{ name: Buffer.from('pinset-list-v1'), ...folder }])
+    for (const [wrong, reason] of [
+      [await key.sign(await build([b]), 4), 'is older than'],
+      [await stranger.sign(await build([b]), 6), 'wrongly signed'],
+      [await key.sign(`/ipfs/${plain.cid}/pinset-list-v1`, 6), 'malformed'],
+      [await key.sign(await build([]), 6), 'empty'],
+      [await key.sign(`/ipfs/${b}`, 6), 'no longer points to a list'],
+      [
+        await key.sign(await build(Array.from({ length: 4000 }, (_, n) => inlineCidOf(`${n}`.padEnd(120)))), 6),
+        'too large',
+      ],
+    ] as const) {
+      record = wrong
+      await untilProblem(peer, reason)
+      expect((await peer.cluster()).appliedIndex).toBe(appliedIndex)
+    }
+
+    // The list says that each of these has one byte.
+    const large = await builder.file([Buffer.alloc(5000)])
+    const secret = await addText(peer, 'diary', 'visibility=private')
+    record = await key.sign(await build([a, secret, `${large.cid}`]), 6)
+    await until('the quota stops it', async () =>
+      (await (await peer.fetch(`/pins/${large.cid}`)).text()).includes('quota'),
+    )
+    expect(await kept(peer)).toEqual([a, secret].sort())
+    expect((await visit(peer, `/ipfs/${secret}`)).status).toBe(404)
+  })
+})
