@@ -48,7 +48,7 @@ describe('pinset publish --pinset', () => {
       const cids = await Promise.all(Array.from({ length: 60 }, (_, n) => addText(member, `map ${n}`, 'replication=2')))
       const secret = await addText(member, 'secret diary', 'visibility=private')
       cids.push(await addText(member, 'named', 'name=secret-name&meta-key=secret-value'), inlineCidOf('small'))
-      await member.must('pin', 'add', inlineCidOf('small'), cidOf('never verified'))
+      for (const cid of [inlineCidOf('small'), cidOf('never verified')]) await member.must('pin', 'add', cid)
       await member.must('pin', 'add', '--mode', 'direct', inlineCidOf('direct'))
       const key = await publishList(member)
       const first = await startFollower(volunteers, member, key)
