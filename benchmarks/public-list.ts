@@ -129,7 +129,7 @@ async function timed(title: string, peer: TestPeer, isReached: () => Promise<boo
 }
 
 async function hasAllSizes({ runFile }: TestPeer): Promise<boolean> {
-  const usages = await Array.fromAsync(createClient({ url: runFile.api }).usage({ by: 'owner' }))
+  const usages = await Array.fromAsync(createClient({ url: runFile.api }).usage('owner'))
   return usages.every(({ unknownSizes }) => unknownSizes === 0)
 }
 

@@ -12,6 +12,7 @@ import { createBuilder } from '../../packages/unixfs/src/index.ts'
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import { addText, publishList, startFollower } from './followers.ts'
 import { cidOf, inlineCidOf, TestCluster, type TestPeer, until } from './harness.ts'
+import { blocksOf, Machines } from './pages.ts'
 
 const client = (peer: TestPeer): PinsetClient => createClient({ url: peer.runFile.api })
 const visit = (peer: TestPeer, path: string): Promise<Response> => fetch(`${peer.runFile.gateway}${path}`)
@@ -93,6 +94,23 @@ describe('pinset publish --pinset', () => {
     },
     180_000,
   )
+
+  it('does what the guide says', async () => {
+    await using machines = new Machines()
+    const [nas, box] = [machines.machine('nas'), machines.machine('box')]
+    for (const machine of [nas, box]) {
+      await machine.must('init', '--listen', '/ip4/127.0.0.1/tcp/0', '--api', '127.0.0.1:0')
+      await machine.start()
+    }
+    for (const block of blocksOf('docs/guide/volunteers.md')) {
+      const key = (await client(nas).cluster()).publications?.[0]?.ipnsName
+      if (key) await until('a record', async () => (await visit(nas, `/routing/v1/ipns/${key}`)).ok)
+      const text = block.text.replace('https://HOST/ipns/KEY', `${nas.runFile.gateway}/ipns/${key}`)
+      await machines.type({ ...block, text, note: key ? 'box' : 'nas' })
+    }
+    const cid = await until('the pin has arrived', async () => (await kept(box))[0])
+    expect(await (await visit(box, `/ipfs/${cid}/`)).text()).toContain('My blog')
+  })
 
   it('lets a follower keep a share, change its budget, and fetch what another follower lacks from an origin', async () => {
     await using cluster = await TestCluster.of(1)

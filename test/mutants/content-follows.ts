@@ -21,4 +21,20 @@ export const followMutants: readonly Mutant[] = [
     harm: 'The old version expires although the new one never arrives.',
     test: { file, name: 'keeps what has left' },
   },
+  {
+    id: 'content-list-has-private-pins',
+    file: 'packages/cluster/src/public-list/list-builder.ts',
+    find: " || visibilityOf(pin) !== 'public'",
+    replace: '',
+    harm: 'Every follower learns the private CIDs.',
+    test: { file: 'test/end-to-end/followers.test.ts', name: 'nothing else' },
+  },
+  {
+    id: 'content-list-is-not-rebuilt',
+    file: 'packages/cluster/src/public-list/list-versions.ts',
+    find: 'root?.equals(block.cid) === false',
+    replace: 'root === null',
+    harm: 'A follower passes on a record whose list it cannot serve.',
+    test: { file: 'test/end-to-end/followers.test.ts', name: 'changes nothing' },
+  },
 ]
