@@ -172,6 +172,15 @@ describe.skipIf(!hasKubo)('pinset deny, with the built-in node and with a Kubo (
     }
   })
 
+  it('hides a raw block under another codec, although an old double hash names only one', async () => {
+    const folder = writeFiles(cluster.directoryOf('leaves'), { file: 'a leaf' })
+    await a.must('add', '--wait', '--public', '--cid-version', '1', '--no-preserve', folder)
+    const alias = `${CID.createV1(0x70, CID.parse(cidOf('a leaf')).multihash).toString()}?format=raw`
+    await becomes(200, alias)
+    await deny(legacy(cidOf('a leaf')))
+    await becomes(404, alias)
+  })
+
   it('holds for IPNS names, their records and the providers of a CID', async () => {
     const root = await add('named', ['file'])
     const [name = ''] = /\/ipns\/\w+/u.exec(await a.must('publish', 'named', '--ipns')) ?? []

@@ -35,7 +35,7 @@ export interface PublicContentComponents extends MemberSearchComponents {
   /** Undefined: the node has no index of links, so this peer walks the public pins. */
   readonly access: Pick<IpfsAccess, 'publicPins'> | undefined
   /** Undefined without `access`. */
-  readonly roots?: Pick<PublicRoots, 'flush' | 'settle'> | undefined
+  readonly roots?: Pick<PublicRoots, 'flush' | 'hasDenyRules' | 'settle'> | undefined
   readonly content: Pick<IpfsContent, 'open'>
   /** Remembers a removal across restarts, although the log of this peer may lack it. */
   readonly removal?: { readonly isRemoved: boolean }
@@ -140,7 +140,7 @@ export class PublicContent implements Startable {
         if (grant.mode === 'direct' && !cid.toV1().equals(root.toV1())) throw notPublic()
         const { cid: pin, mode } = grant
         const block = await reader.getBlock(cid)
-        if (keepsLinks && mode === 'recursive') this.#blocks.add(pin, cid, block)
+        if (keepsLinks && mode === 'recursive' && denyChanges === this.#denyChanges) this.#blocks.add(pin, cid, block)
         return block
       },
       [Symbol.dispose]: () => reader[Symbol.dispose](),
@@ -169,7 +169,6 @@ export class PublicContent implements Startable {
     if (!(this.#hasCaughtUp || isSite === true) || this.#isAbsent || this.#components.removal?.isRemoved === true)
       throw new NoLeaderError('this peer is not up to date; use another peer')
     if (cid.equals(PROBE) || (isOneBlock && isInlined(cid))) return { cid, mode: 'direct' }
-    if (this.#components.consensus.denylist().denies(cid)) throw notPublic()
     const earlier = before?.mode === 'recursive' ? [before.cid] : []
     const known = await this.#findGrant(cid, (each) => this.#findKnownPin(each, { signal }, earlier), { signal })
     if (known !== undefined && (known.mode === 'recursive' || isOneBlock)) return known
@@ -189,6 +188,7 @@ export class PublicContent implements Startable {
     const cache = this.#cache
     const cached = cache.get(cidKey(cid))
     if (cached !== undefined) return cached
+    if (this.#components.consensus.denylist().denies(cid)) throw notPublic()
     const own = await this.#widest(bothVersionsOf(cid), options)
     const above = own?.mode === 'recursive' ? undefined : await findPinAbove(cid)
     const grant: Grant | undefined = above === undefined ? own : { cid: above, mode: 'recursive' }
@@ -226,6 +226,8 @@ export class PublicContent implements Startable {
     const { access } = this.#components
     const remembered = await this.#findRecursive([...this.#blocks.pinsAbove(cid), ...earlier], options)
     if (remembered !== undefined || access === undefined) return remembered
+    // With older rules, the node may name a pin above a denied block, and the cache would keep it.
+    if ((await this.#components.roots?.hasDenyRules()) === false) throw stillSearching()
     return await this.#findRecursive(await this.#limit(() => access.publicPins(cid, options)), options)
   }
 

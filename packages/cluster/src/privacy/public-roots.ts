@@ -51,6 +51,8 @@ export class PublicRoots implements Startable {
   #instance: string | undefined
   /** The deny rules that this instance has. */
   #denyRows: ReadonlyMap<string, string> = new Map()
+  /** Resolves when the node has the present deny rules. Undefined: nobody waits. */
+  #rulesSent: PromiseWithResolvers<void> | undefined
   /** When the next batch of public pins may begin, as in `performance.now()`. */
   #nextBatchMs = 0
   /** Resolves when the node has got all pins that wait now. */
@@ -105,6 +107,14 @@ export class PublicRoots implements Startable {
     if (this.#components.pace.putOffMs() > 0) return
     this.#sender.wake()
     await waitBriefly(this.#flushed.promise, SETTLE_MS)
+  }
+
+  /** Waits briefly until the node has the deny rules of this moment. @returns false if it lacks them. */
+  async hasDenyRules(): Promise<boolean> {
+    const { rows } = this.#components.consensus.denylist()
+    if (rows.size === 0 || rows === this.#denyRows) return true
+    this.#sender.wake()
+    return await waitBriefly((this.#rulesSent ??= Promise.withResolvers()).promise, SETTLE_MS)
   }
 
   #isWaiting(cid: CID): boolean {
@@ -164,7 +174,10 @@ export class PublicRoots implements Startable {
       this.#denyRows = new Map()
       await access.setRoots([], 'first', { signal })
     }
+    const waiting = this.#rulesSent
+    this.#rulesSent = undefined
     await this.#sendDenyRules(signal)
+    waiting?.resolve()
     while (this.#urgent.size > 0) {
       const roots = takeBatch(this.#urgent).map(([, root]) => root)
       await access.setRoots(roots, 'changes', { signal })
