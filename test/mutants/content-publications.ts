@@ -15,7 +15,7 @@ export const publicationMutants: readonly Mutant[] = [
   {
     id: 'content-ipns-goes-back',
     file: 'packages/cluster/src/publications/publisher.ts',
-    find: ' || toPath(each) === publication.value',
+    find: ' || versionToPath(each) === publication.value',
     replace: '',
     harm: 'A new leader without a copy of the signed version publishes an older version.',
     test,
