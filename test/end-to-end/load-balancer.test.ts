@@ -1,5 +1,6 @@
 /** Three peers behind a real nginx, which sends each request to the next peer. */
-import { blockLinks, carHeader, carSection, cidOf as cidOfBlock, codecOf, isBlockOf } from '@pinset/dag'
+import { type Block, blockLinks, carHeader, carSection, cidOf as cidOfBlock, codecOf, isBlockOf } from '@pinset/dag'
+import { CAR_TYPE } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -11,6 +12,11 @@ import { hasTools } from '../tools.ts'
 import { cidOf, inlineCidOf, pinset, TestCluster, type TestPeer, until } from './harness.ts'
 import { startLoadBalancer } from './nginx.ts'
 import { writeFiles } from './sample-files.ts'
+
+function encode(value: unknown): Block {
+  const bytes = codecOf('dag-json').encode(value)
+  return { cid: cidOfBlock(bytes, 'dag-json', 'sha2-256', 1), bytes }
+}
 
 describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo'])('a round robin with %s', (kind) => {
   const stack = new AsyncDisposableStack()
@@ -49,14 +55,13 @@ describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo
     const holder = cluster.peer(1)
     const sections: Uint8Array[] = []
     const store = (value: unknown): CID => {
-      const bytes = codecOf('dag-json').encode(value)
-      const cid = cidOfBlock(bytes, 'dag-json', 'sha2-256', 1)
-      sections.push(...carSection({ cid, bytes }))
-      return cid
+      const block = encode(value)
+      sections.push(...carSection(block))
+      return block.cid
     }
     const deep = store('deep')
     const root = store([store([store([deep])]), store([1, 2, 3, 4].map(store)), CID.parse(inlineCidOf('inlined'))])
-    const body = new Blob([Buffer.concat([carHeader([root]), ...sections])], { type: 'application/vnd.ipld.car' })
+    const body = new Blob([Buffer.concat([carHeader([root]), ...sections])], { type: CAR_TYPE })
     const query = `replication=1&user-allocations=${holder.runFile.peerId}&stream-channels=false`
     expect((await send(`${holder.runFile.api}/add?${query}`, { method: 'POST', body })).status).toBe(200)
 
@@ -91,6 +96,19 @@ describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo
     const copy = cluster.directoryOf(`${name}-copy`)
     expect(await run(api, 'get', name, '-o', copy)).toMatchObject({ code: 0 })
     for (const [path, text] of Object.entries(files)) expect(readFileSync(join(copy, path), 'utf8') === text).toBe(true)
+  })
+
+  it('pins an upload whose blocks are on other peers, but not before all have arrived', async () => {
+    const upload = async (peer: number, roots: CID[], ...blocks: Block[]): Promise<number> => {
+      const body = new Blob([Buffer.concat([carHeader(roots), ...blocks.flatMap(carSection)])], { type: CAR_TYPE })
+      return (await send(`${cluster.peer(peer).runFile.api}/add?stream-channels=false`, { method: 'POST', body })).status
+    }
+    const leaf = encode('spread')
+    const root = encode([leaf.cid])
+    await upload(1, [], root)
+    expect(await upload(3, [root.cid])).toBe(422)
+    await upload(2, [], leaf)
+    expect(await upload(3, [root.cid])).toBe(200)
   })
 
   it('names a limit that is too small for one block', async () => {

@@ -143,7 +143,7 @@ async function respond(
   }
   if (address.kind === 'routing') return await routingResponse(request, content, routing)
   if (address.kind === 'record') return await recordResponse(raw, address.name, routing)
-  if (address.kind === 'redirect') return redirect(301, address.location)
+  if (address.kind === 'redirect') return redirect(address.status ?? 301, address.location)
   return await serveName(request, { ...address.target, name: address.name }, { content, routing }, policy)
 }
 

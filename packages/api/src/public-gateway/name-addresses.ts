@@ -11,7 +11,7 @@ import { formatOf } from '../gateway/formats.ts'
 export type NameAddress =
   | { readonly kind: 'content'; readonly name: string; readonly target: Omit<Target, 'cid'> }
   | { readonly kind: 'record'; readonly name: string }
-  | { readonly kind: 'redirect'; readonly location: string }
+  | { readonly kind: 'redirect'; readonly location: string; readonly status?: 302 }
   | { readonly kind: 'routing' }
 
 /** Undefined for any other address. The rules for hosts are those of `locate`. @throws {InvalidRequestError} */
@@ -28,9 +28,11 @@ export function locateName(
 
   const [path = ''] = (isSubdomain ? `/ipns/${label}${url}` : url).split('?', 1)
   const [, , root = '', ...segments] = path.split('/')
+  const query = new URLSearchParams(searchOf(url))
+  const uri = root === '' ? URL.parse(query.get('uri') ?? '') : null
+  if (uri?.protocol === 'ipns:') return { kind: 'redirect', location: `/ipns/${uri.host}${uri.pathname}${uri.search}` }
   if (!/^[\w.-]{1,253}$/u.test(root)) throw new InvalidRequestError('give an IPNS key such as k51…, or a domain')
   const name = parseKey(root) ?? labelToDomain(root.toLowerCase())
-  const query = new URLSearchParams(searchOf(url))
   const wantsRecord = query.has('format')
     ? query.get('format') === 'ipns-record'
     : headers.accept?.includes(RECORD_TYPE)
@@ -42,6 +44,8 @@ export function locateName(
   const fitsSubdomain = hasSubdomains(host) && ownLabel.length <= MAX_LABEL_CHARACTERS
   if (fitsSubdomain && !isSubdomain && !isDownload)
     return { kind: 'redirect', location: `${scheme}://${ownLabel}.ipns.${host}/${segments.join('/')}${searchOf(url)}` }
+  const isPeerId = /^[1Q]/u.test(root) && name.startsWith('k')
+  if (isPeerId && !isSubdomain) return { kind: 'redirect', status: 302, location: url.replace(root, name) }
   const origin = isSubdomain ? 'subdomain' : 'path'
   return { kind: 'content', name, target: { url: path, names: namesFrom(segments), origin } }
 }

@@ -11,7 +11,7 @@ import { hash } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 
 import type { ApiResponse } from '../endpoint.ts'
-import { visitedOrigin } from '../gateway/addresses.ts'
+import { searchOf, visitedOrigin } from '../gateway/addresses.ts'
 import { rootFrom } from '../gateway/content-path.ts'
 import { disposition, notModified, refusal } from '../gateway/responses.ts'
 
@@ -60,7 +60,7 @@ export async function recordResponse(
     ...caching,
     ...(schedule !== undefined && { 'pinset-poll': schedule }),
     'content-type': RECORD_TYPE,
-    ...disposition('attachment', `${name}.ipns-record`),
+    ...disposition('attachment', file),
   }
   return notModified(raw.headers, headers) ?? { kind: 'buffer', status: 200, headers, bytes }
 }
