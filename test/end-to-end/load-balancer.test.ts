@@ -101,7 +101,8 @@ describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo
   it('pins an upload whose blocks are on other peers, but not before all have arrived', async () => {
     const upload = async (peer: number, roots: CID[], ...blocks: Block[]): Promise<number> => {
       const body = new Blob([Buffer.concat([carHeader(roots), ...blocks.flatMap(carSection)])], { type: CAR_TYPE })
-      return (await send(`${cluster.peer(peer).runFile.api}/add?stream-channels=false`, { method: 'POST', body })).status
+      return (await send(`${cluster.peer(peer).runFile.api}/add?stream-channels=false`, { method: 'POST', body }))
+        .status
     }
     const leaf = encode('spread')
     const root = encode([leaf.cid])
