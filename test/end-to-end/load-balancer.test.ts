@@ -36,7 +36,7 @@ describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo
 
   beforeAll(async () => {
     const kubos: TestKubo[] = []
-    while (kind === 'Kubo' && kubos.length < 3) kubos.push(stack.use(await TestKubo.start()))
+    if (kind === 'Kubo') while (kubos.length < 3) kubos.push(stack.use(await TestKubo.start()))
     cluster = stack.use(new TestCluster())
     const add = async (kubo: TestKubo | undefined, ...flags: readonly string[]): Promise<TestPeer> =>
       await cluster.add([...flags, ...(kubo ? ['--ipfs', await kubo.url()] : [])])

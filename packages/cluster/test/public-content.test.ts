@@ -108,8 +108,9 @@ describe('PublicContent with other members', () => {
 
   async function startWithMembers() {
     const started = await start()
-    started.consensus.members.push(...['holder', 'frozen'].map((name) => memberOf(name)))
-    const [holder = '', frozen = ''] = started.consensus.members.map(({ peerId }) => peerId)
+    const members = [memberOf('holder'), memberOf('frozen')] as const
+    started.consensus.members.push(...members)
+    const [{ peerId: holder }, { peerId: frozen }] = members
     started.rpc.respond(holder, PUBLIC_PINS, ({ cids }) => cids.map((cid) => (cid.equals(FAR) ? { pin: ROOT } : {})))
     return { ...started, frozen }
   }

@@ -56,6 +56,7 @@ export async function recordResponse(
   const bytes = await routing.findRecord(requireKey(name))
   if (bytes === undefined) throw new NotFoundError('this server has no record of this name')
   const caching = { etag: `"${hash('sha256', bytes)}"`, 'cache-control': 'no-cache', vary: 'accept' }
+  const file = new URLSearchParams(searchOf(raw.url)).get('filename') || `${name}.ipns-record`
   const headers = {
     ...caching,
     ...(schedule !== undefined && { 'pinset-poll': schedule }),

@@ -123,7 +123,7 @@ export class PublicBlocks {
     const enqueue = (pin: CID, cid: CID): void => {
       if (cid.code !== RAW && queue.size < maxBlocks && !queue.has(dagKey(cid))) queue.set(dagKey(cid), { pin, cid })
     }
-    const { records } = await consensus.find(this.#changed.splice(0).reverse(), { signal })
+    const { records } = await consensus.find(this.#changed.splice(0).toReversed(), { signal })
     for (const record of records) if (record && isWalked(record.pin)) enqueue(record.pin.cid, record.pin.cid)
     let hasAllPins = false
     if (includesAll) {
