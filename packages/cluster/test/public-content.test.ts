@@ -208,6 +208,13 @@ describe('PublicContent with a Kubo', () => {
     },
   )
 
+  it('serves the public list after a restart, also in a pinset that is too large to walk', async () => {
+    const { consensus, store, isServed } = await startWithKubo({ maxPins: 0 })
+    const shard = store('shard')
+    consensus.putSilently({ ...PUBLIC, name: 'pinset-list', cid: store([CID.createV1(RAW, shard.multihash)]) })
+    expect(await isServed(shard)).toBe(true)
+  })
+
   it('serves shared blocks for the version that remains', async () => {
     const { consensus, content, store, isServed, root, middle, leaf } = await startWithKubo({ maxBlocks: 0 })
     const next = store([middle, 'version 2'])

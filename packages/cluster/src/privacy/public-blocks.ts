@@ -5,12 +5,12 @@
  * links for clients that begin inside of a pin. A result only says that the pin contains the block. The caller checks that the pin is still public.
  */
 import { dagKey, LinkCache, pause, RAW, readableLinks, waitBriefly } from '@pinset/dag'
-import type { Consensus, IpfsContent, Pin } from '@pinset/interface'
-import { visibilityOf } from '@pinset/model'
+import { type Consensus, type IpfsContent, LIST_NAME, type Pin } from '@pinset/interface'
+import { take, versionsIn, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 export interface PublicBlocksComponents {
-  readonly consensus: Pick<Consensus, 'denylist' | 'find' | 'state'>
+  readonly consensus: Pick<Consensus, 'denylist' | 'find' | 'follows' | 'state'>
   readonly content: Pick<IpfsContent, 'open'>
 }
 
@@ -128,6 +128,11 @@ export class PublicBlocks {
     let hasAllPins = false
     if (includesAll) {
       await using view = await consensus.state({ signal })
+      // Nobody reads a public list from the root of its pin, so only a walk finds its blocks.
+      const followed = [...consensus.follows().values()].flatMap(({ name, isPublicList }) => (isPublicList ? name : []))
+      for (const name of [LIST_NAME, ...followed])
+        for await (const { record } of take(versionsIn(view, { owner: '', name }, { signal }), 1))
+          if (isWalked(record.pin)) enqueue(record.pin.cid, record.pin.cid)
       hasAllPins = view.count <= maxPins
       for await (const { pin } of hasAllPins ? view.pins({ signal }) : []) {
         work.pins += 1

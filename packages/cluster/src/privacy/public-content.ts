@@ -31,7 +31,7 @@ import { PublicBlocks, type WalkLimits } from './public-blocks.ts'
 import type { PublicRoots } from './public-roots.ts'
 
 export interface PublicContentComponents extends MemberSearchComponents {
-  readonly consensus: Pick<Consensus, 'denylist' | 'events' | 'find' | 'ready' | 'state' | 'status'>
+  readonly consensus: Pick<Consensus, 'denylist' | 'events' | 'find' | 'follows' | 'ready' | 'state' | 'status'>
   /** Undefined: the node has no index of links, so this peer walks the public pins. */
   readonly access: Pick<IpfsAccess, 'publicPins'> | undefined
   /** Undefined without `access`. */
