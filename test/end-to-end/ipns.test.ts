@@ -40,16 +40,12 @@ describe('pinset publish --ipns', () => {
   it.skipIf(!hasKubo).each(['Bitswap', 'HTTP'])('lets a Kubo read a site with one URL, by %s', async (way) => {
     const cid = await addSite(way, `by ${way}`, ['--wait'])
     const key = await publish(way, '--ipns')
-    const methods = ['find-peers', 'find-providers', 'get-ipns', 'put-ipns', 'provide']
     const config = {
-      Routing: {
-        Routers: { pinset: { Type: 'http', Parameters: { Endpoint: cluster.peer(2).runFile.gateway } } },
-        Methods: Object.fromEntries(methods.map((method) => [method, { RouterName: 'pinset' }])),
-      },
+      'Routing.DelegatedRouters': [cluster.peer(2).runFile.gateway],
       // The filter keeps only libp2p from loopback.
       ...(way === 'HTTP' ? { 'Swarm.AddrFilters': ['/ip4/127.0.0.0/ipcidr/8'] } : { 'HTTPRetrieval.Enabled': false }),
     }
-    await using kubo = await TestKubo.start({ routing: 'custom', config })
+    await using kubo = await TestKubo.start({ routing: 'auto', config })
     await untilSigned(cid, cluster.peer(2))
     expect(await kubo.call(`cat?arg=/ipns/${key}/index.html&timeout=40s`)).toBe(`by ${way}`)
     const record = new FormData()
