@@ -152,6 +152,11 @@ describe('pinset publish --ipns', () => {
     expect(await Array.fromAsync(client().requests({ name: 'other' }))).toMatchObject([{ visibility: 'private' }])
 
     const file = join(cluster.directory, 'keys.key')
+    expect(await peer.must('publish', 'keys', '--ipns', '--export-key', `${file}.1`)).toContain(
+      `_dnslink TXT "dnslink=/ipns/${key}"`,
+    )
+    await peer.must('publish', 'keys', '--export-key', `${file}.2`)
+    for (const at of [1, 2]) expect(readFileSync(`${file}.${at}`, 'base64')).toBe(privateKey)
     expect((await peer.cli('unpublish', 'keys', '--ipns')).stderr).toContain('--export-key')
     expect((await peer.cli('unpublish', 'keys', '--export-key', cluster.directory)).stderr).toContain('cannot save')
     await peer.must('unpublish', 'keys', '--ipns', '--export-key', file)

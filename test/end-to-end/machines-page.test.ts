@@ -158,14 +158,6 @@ describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the we
     expect((await me()).stderr).toContain('not valid')
   })
 
-  it('shows the IPNS name of the list with the command for volunteers', async () => {
-    const command = /pinset follow .*/u.exec(await peer.must('publish', '--pinset'))?.[0]
-    await link('Machines').click()
-    expect(await page.getByRole('region', { name: 'IPNS names' }).getByRole('textbox').inputValue()).toBe(command)
-    await expectAccessible(page)
-    await peer.must('unpublish', '--pinset', '--delete-key')
-  })
-
   it('asks for a name only with a password', async () => {
     await pinset(['users', 'add', 'bob', '--password-stdin', '--data', peer.directory], { input: 'größer als 3' })
     await button('Sign out root').click()
@@ -229,6 +221,13 @@ describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the we
     const frame = await page.locator('.graph').boundingBox()
     for (const name of await page.locator('.graph text').all())
       expect(contains(frame, await name.boundingBox())).toBe(true)
+    await expectAccessible(page)
+  })
+
+  it('shows the IPNS name of the list with the command for volunteers', async () => {
+    const command = /pinset follow .*/u.exec(await peer.must('publish', '--pinset'))?.[0]
+    await link('Machines').click()
+    expect(await page.getByRole('region', { name: 'IPNS names' }).getByRole('textbox').inputValue()).toBe(command)
     await expectAccessible(page)
   })
 })

@@ -2,7 +2,6 @@
 import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions, WriteOptions, Written } from '../options.ts'
-import type { IpfsIdentity } from '../ports/ipfs-connector.ts'
 
 /** The versions of this name of the administrators keep the list of public pins. */
 export const LIST_NAME = 'pinset-list'
@@ -93,5 +92,5 @@ export interface PublicRouting {
   /** For the header `Pinset-Poll`: when the follow of this key polls. Undefined: the key is not followed. */
   findSchedule(ipnsName: string): string | undefined
   /** The IPFS nodes of the members that respond. */
-  nodes(): readonly IpfsIdentity[]
+  nodes(): readonly { readonly id: string; readonly addresses: readonly string[] }[]
 }

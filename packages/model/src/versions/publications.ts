@@ -28,8 +28,9 @@ export function parseListPath(path: string): CID | undefined {
 }
 
 /** A sentence with the IPNS name of a publication, and its problem. */
-export function publicationText({ name, ipnsName, problem }: PublicationStatus): string {
-  return `${name} is published as /ipns/${ipnsName}${problem && `, but ${problem}`}`
+export function publicationText({ name, ipnsName, value, problem }: PublicationStatus): string {
+  const waiting = value === '' ? ', once a public version has its copies' : ''
+  return `${name} is published as /ipns/${ipnsName}${problem === '' ? waiting : `, but ${problem}`}`
 }
 
 /** The command with which a volunteer follows the list of pins. A peer does not know the host name of its proxy. */
