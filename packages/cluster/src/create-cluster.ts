@@ -13,14 +13,7 @@ import { ServedVersions } from './domains/served-versions.ts'
 import { EventFeed } from './events/event-feed.ts'
 import { ClusterFollows } from './follows/cluster-follows.ts'
 import { handleMemberRequests } from './member-requests.ts'
-import {
-  Alerts,
-  findFollowProblems,
-  findIpfsProblems,
-  findPublicationProblems,
-  findRoutingProblems,
-  type Problem,
-} from './monitor/alerts.ts'
+import { Alerts, findIpfsProblems, findJobProblems, findRoutingProblems, type Problem } from './monitor/alerts.ts'
 import { withLinks } from './monitor/links.ts'
 import { clusterVisibility } from './privacy/content-visibility.ts'
 import { ListBuilder } from './public-list/list-builder.ts'
@@ -55,10 +48,10 @@ export function createCluster(
     const states = [own, ...otherReports()]
     return findIpfsProblems(states.map((each) => ({ ...each, ipfsPeerId: reports.get(each.peerId).node?.id })))
   }
-  const findJobProblems = (): readonly Problem[] => [
-    ...findFollowProblems(follows.list(), init.peerId),
-    ...findPublicationProblems(publications.list(), init.peerId),
-  ]
+  const observeProblems = (): void => {
+    const jobs = { follows: follows.list(), publications: publications.list() }
+    alerts.observeProblems([...findProblems(), ...findJobProblems(jobs, init.peerId)], Date.now())
+  }
   const ends: (() => void)[] = []
   return {
     async start() {
@@ -67,7 +60,6 @@ export function createCluster(
       alerts.observe(consensus.status(), Date.now())
       ends.push(consensus.events.on('status:change', (status) => alerts.observe(status, Date.now())))
       ends.push(ipfsConnections.onAlert((alert) => alerts.add(alert)))
-      const observeProblems = (): void => alerts.observeProblems([...findProblems(), ...findJobProblems()], Date.now())
       ends.push(reports.onReport(observeProblems), watch.onCheck(observeProblems))
     },
     async stop() {

@@ -1,13 +1,5 @@
 /** Remembers when other members stopped answering, and other alerts. */
-import type {
-  Alert,
-  ClusterStatus,
-  FollowStatus,
-  IpfsState,
-  PeerId,
-  PinCounts,
-  PublicationStatus,
-} from '@pinset/interface'
+import type { Alert, ClusterStatus, IpfsState, PeerId, PinCounts } from '@pinset/interface'
 import {
   damageText,
   findSharedNodes,
@@ -89,20 +81,17 @@ export function findIpfsProblems(states: readonly NodeState[]): readonly Problem
   return problems
 }
 
-export function findFollowProblems(follows: readonly FollowStatus[], peerId: PeerId): readonly Problem[] {
+export function findJobProblems(
+  { follows = [], publications = [] }: Pick<ClusterStatus, 'follows' | 'publications'>,
+  peerId: PeerId,
+): readonly Problem[] {
   const timeText = (timeMs: number): string => new Date(timeMs).toISOString()
-  const failing = follows.filter(({ problem }) => problem !== '')
-  return failing.map((each) => ({
-    peerId,
-    kind: 'follow',
-    key: `follow ${each.name}`,
-    message: followText(each, timeText),
-  }))
-}
-
-export function findPublicationProblems(all: readonly PublicationStatus[], peerId: PeerId): readonly Problem[] {
-  const failing = all.filter(({ problem }) => problem !== '')
-  return failing.map((each) => ({ peerId, kind: 'ipns', key: each.ipnsName, message: publicationText(each) }))
+  const problems: Problem[] = []
+  for (const each of follows.filter(({ problem }) => problem !== ''))
+    problems.push({ peerId, kind: 'follow', key: `follow ${each.name}`, message: followText(each, timeText) })
+  for (const each of publications.filter(({ problem }) => problem !== ''))
+    problems.push({ peerId, kind: 'ipns', key: each.ipnsName, message: publicationText(each) })
+  return problems
 }
 
 /** One sentence for all members whose searches fail. This is no alert, because no copy is in danger. */
