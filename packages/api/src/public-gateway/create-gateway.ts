@@ -3,6 +3,7 @@
  *
  * Its connections and requests have their own limits, so visitors cannot use up those of the API.
  */
+import { IDENTITY } from '@pinset/dag'
 import { bytes, get } from '@pinset/endpoints'
 import {
   type DagReader,
@@ -22,7 +23,7 @@ import type { CID } from 'multiformats/cid'
 import { API_DEFAULTS, type ApiInit } from '../api-init.ts'
 import type { ApiResponse } from '../endpoint.ts'
 import { toFailure } from '../failure.ts'
-import { locate, siteTarget, type Target } from '../gateway/addresses.ts'
+import { locate, siteTarget } from '../gateway/addresses.ts'
 import { errorPage } from '../gateway/pages.ts'
 import { CORS_HEADERS, redirect } from '../gateway/responses.ts'
 import { type Policy, serve } from '../gateway/serve.ts'
@@ -41,6 +42,8 @@ import { withAdmission } from './admission.ts'
 import { DownloadLimit, isDownload } from './download-limit.ts'
 import { locateName } from './name-addresses.ts'
 import { recordResponse, routingResponse } from './routing.ts'
+
+type Content = Pick<IpfsContent, 'open'>
 
 export interface GatewayComponents extends Omit<ApiComponents, 'cluster'>, Pick<Policy, 'denylist'> {
   /** Must refuse all content that is not public, always with the same `NotFoundError`. `isSite`: the root is from `domains.resolve`. */
@@ -130,11 +133,11 @@ async function respond(
   if (raw.url?.startsWith('/') !== true) throw new InvalidRequestError('the address must begin with a slash')
   const name = domains.find(host)?.domain
   if (name !== undefined) {
-    const site: Pick<IpfsContent, 'open'> = {
-      open: (root, options) => content.open(root, { ...options, isSite: true }),
-    }
-    const resolve = async (): Promise<CID | undefined> => (await domains.resolve(host, { signal }))?.cid
-    return await serveNewest(resolve, (cid) => serve(request, { ...siteTarget(cid, raw.url), name }, site, policy))
+    const site: Content = { open: (root, options) => content.open(root, { ...options, isSite: true }) }
+    return await serveNewest(
+      () => domains.resolve(host, { signal }),
+      ({ cid }) => serve(request, { ...siteTarget(cid, raw.url), name }, site, policy),
+    )
   }
   const address = locateName(raw, subdomainHosts)
   if (routing === undefined || address === undefined) {
@@ -144,45 +147,39 @@ async function respond(
   if (address.kind === 'routing') return await routingResponse(request, content, routing)
   if (address.kind === 'record') return await recordResponse(raw, address.name, routing)
   if (address.kind === 'redirect') return redirect(address.status ?? 301, address.location)
-  return await serveName(request, { ...address.target, name: address.name }, { content, routing }, policy)
+  return await serveNewest(
+    () => routing.resolve(address.name, { signal }),
+    async ({ cid, isList }) => {
+      const root = isList ? await openList(content, cid, signal) : { cid, content }
+      return await serve(request, { ...address.target, name: address.name, cid: root.cid }, root.content, policy)
+    },
+  )
 }
 
-async function serveName(
-  request: Parameters<typeof serve>[0],
-  target: Omit<Target, 'cid'> & { readonly name: string },
-  { content, routing }: Required<Pick<GatewayComponents, 'content' | 'routing'>>,
-  policy: Policy,
-): Promise<ApiResponse<never>> {
-  const { signal } = request
-  const { name } = target
-  const found = await routing.resolve(name, { signal })
-  if (found?.isList === true) {
-    // No pin contains the folder of a list. Its blocks are public one by one.
-    const getBlock = async (cid: CID): Promise<Uint8Array> => {
-      using reader = await content.open(cid, { signal })
-      return await reader.getBlock(cid)
-    }
-    const { cid } = await walkPath(getBlock, found.cid, [LIST_FOLDER])
-    const blocks = { open: async () => ({ getBlock, [Symbol.dispose]() {} }) }
-    return await serve(request, { ...target, cid }, blocks, policy)
+/** No pin contains the folder of a list as a DAG. So each block needs its own check. */
+async function openList(content: Content, root: CID, signal: AbortSignal): Promise<{ cid: CID; content: Content }> {
+  const getBlock = async (cid: CID): Promise<Uint8Array> => {
+    // `isOneBlock` saves a search at the other members. But it would allow an inlined page without a pin.
+    using reader = await content.open(cid, { isOneBlock: cid.multihash.code !== IDENTITY, signal })
+    return await reader.getBlock(cid)
   }
-  const resolve = async (): Promise<CID | undefined> => (await routing.resolve(name, { signal }))?.cid
-  return await serveNewest(resolve, (cid) => serve(request, { ...target, cid }, content, policy))
+  const { cid } = await walkPath(getBlock, root, [LIST_FOLDER])
+  return { cid, content: { open: async () => ({ getBlock, [Symbol.dispose]() {} }) } }
 }
 
-async function serveNewest(
-  resolve: () => Promise<CID | undefined>,
-  serveRoot: (cid: CID) => Promise<ApiResponse<never>>,
+async function serveNewest<Version extends { readonly cid: CID }>(
+  resolve: () => Promise<Version | undefined>,
+  serveVersion: (version: Version) => Promise<ApiResponse<never>>,
 ): Promise<ApiResponse<never>> {
   for (let newest = await resolve(); newest !== undefined;) {
-    const cid = newest
+    const { cid } = newest
     try {
-      return await serveRoot(cid)
+      return await serveVersion(newest)
     } catch (error) {
       if (!(error instanceof NotFoundError)) throw error
       // Retention may have removed this version during the request.
       newest = await resolve()
-      if (cid.equals(newest)) throw error
+      if (cid.equals(newest?.cid)) throw error
     }
   }
   throw new NotFoundError('nothing is published at this address')
