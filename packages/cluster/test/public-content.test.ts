@@ -115,6 +115,14 @@ describe('PublicContent with other members', () => {
     return { ...started, frozen }
   }
 
+  it('asks no member about a direct pin of a raw block', async () => {
+    const { consensus, content, rpc } = await startWithMembers()
+    const cid = CID.createV1(RAW, ROOT.multihash)
+    consensus.put({ ...PUBLIC, cid, mode: 'direct' })
+    await content.open(cid)
+    expect(rpc.calls).toEqual([])
+  })
+
   it('believes a member only while its own pinset has the pin as public', async () => {
     const { consensus, content } = await startWithMembers()
     consensus.put(PUBLIC)

@@ -126,7 +126,7 @@ export class PublicContent implements Startable {
     let cache = this.#cache
     const denyChanges = this.#denyChanges
     let grant = await this.#grantOf(root, options)
-    // The client of one block asks for its links next.
+    // A client that fetches block by block asks for the linked blocks next.
     const keepsLinks = this.#components.access === undefined || options.isOneBlock === true
     const reader = await this.#components.content.open(root, options)
     return {
@@ -171,7 +171,8 @@ export class PublicContent implements Startable {
     if (cid.equals(PROBE) || (isOneBlock && isInlined(cid))) return { cid, mode: 'direct' }
     const earlier = before?.mode === 'recursive' ? [before.cid] : []
     const known = await this.#findGrant(cid, (each) => this.#findKnownPin(each, { signal }, earlier), { signal })
-    if (known !== undefined && (known.mode === 'recursive' || isOneBlock)) return known
+    // A direct pin is enough if the caller follows no links.
+    if (known !== undefined && (known.mode === 'recursive' || isOneBlock || cid.code === RAW)) return known
 
     await catchUp(this.#components.consensus, { signal })
     const searches: Search[] = []
