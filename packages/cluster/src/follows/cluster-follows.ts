@@ -38,7 +38,7 @@ export type FollowsComponents = PublicListComponents & LeaderJobsComponents
 export class ClusterFollows implements Follows, Startable {
   readonly #components: FollowsComponents
   readonly #jobs: LeaderJobs
-  /** By the signal of the job, so a follower ends with its job. */
+  /** A job has the same signal in all its rounds. So a new job, after a change of the follow or the leader, gets a new follower. */
   readonly #followers = new WeakMap<AbortSignal, PublicListFollower>()
 
   constructor(components: FollowsComponents, self: PeerId) {

@@ -41,7 +41,7 @@ const MAX_REMOVALS = 50
 
 export type PublicListComponents = NameComponents & ListComponents & ListVersionsComponents
 
-/** The list that the pins are equal to. */
+/** The last list whose pins are all recorded. */
 interface Applied extends ListVersion {
   readonly share: Share | undefined
   readonly denylist: Denylist
@@ -147,7 +147,7 @@ export class PublicListFollower {
     }
   }
 
-  /** Adds a removal for each other pin of this follow. */
+  /** Adds a removal for each pin of this follow that `wanted` lacks. */
   async #addUnlisted(wanted: ListChanges): Promise<ListChanges> {
     const signal = this.#signal
     await using view = await this.#components.consensus.state({ signal })

@@ -7,7 +7,7 @@ import type { ClusterComponents } from '../components.ts'
 import { askMembers } from '../rpc/ask-members.ts'
 import { HAS_BLOCKS } from '../rpc/methods.ts'
 
-/** So many blocks are in memory at a time. */
+/** The largest number of blocks in memory at a time. */
 const BATCH_BLOCKS = 32
 
 /** See `IpfsAddOptions.gather`. Ends at the first block that no member stores. */

@@ -1,7 +1,7 @@
 /**
- * Finds the public pin above a block if the IPFS node is a Kubo, which has no index for this.
+ * Finds the public pin above a block if the IPFS node cannot: Kubo has no index for this, and the built-in node indexes only its stored blocks.
  *
- * It knows the links of the blocks that the gateway has served, so a client can fetch a DAG block by block. A limited walk of the public pins adds the
+ * It knows the links of the blocks that the gateway has served, so a client can fetch a DAG block by block. With Kubo, a limited walk of the public pins adds the
  * links for clients that begin inside of a pin. A result only says that the pin contains the block. The caller checks that the pin is still public.
  */
 import { dagKey, LinkCache, pause, RAW, readableLinks, waitBriefly } from '@pinset/dag'

@@ -27,9 +27,9 @@ import { type ListVersion, ListVersions, type ListVersionsComponents } from './l
 const MAX_CHANGED = 200_000
 /** Each version that has not expired adds this to the pause before the next one. So a busy cluster makes one version a minute. */
 const PAUSE_MS_PER_VERSION = 1_000
-/** The pause is also this many times as long as the work. */
+/** The pause is at least this many times as long as the last update, up to `STREAM_PAUSE_MS`. */
 const REST_FACTOR = 10
-/** A new version is an upload, which slows down a stream of pins for some seconds. */
+/** An extra pause during a stream of pins, because each new version slows the stream down for some seconds. */
 const STREAM_PAUSE_MS = 120_000
 const RETRY_MS = 10_000
 const ROUND_MS = 500
@@ -138,8 +138,8 @@ export class ListBuilder implements Startable {
   }
 
   /**
-   * Null if the pin is not in the list. A mirror would fetch more than a direct pin has made public.
-   * Two clusters that follow each other would keep the pins of their follows for ever.
+   * Null if the pin is not in the list. Direct pins are left out, because a mirror would ask for the blocks below them.
+   * So are the pins of followed lists, because two clusters that follow each other would keep them for ever.
    */
   #listedBytes({ pin, requests = [] }: Partial<PinRecord> = {}): number | null {
     if (pin?.bytes === undefined || visibilityOf(pin) !== 'public' || pin.mode !== 'recursive') return null

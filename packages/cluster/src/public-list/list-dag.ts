@@ -2,7 +2,7 @@
  * The public list as blocks: a sharded UnixFS folder with one entry for each pin, named by its CID. The same pins always give the same blocks.
  *
  * A pin of this folder would keep all content too. So a second tree, the *index*, links to the blocks of the folder as raw blocks.
- * The index of a shard without shards below it is this raw CID. Any other index is a folder with the raw CID and the indexes below it.
+ * The index of a leaf shard is the raw CID of its block. The index of any other block is a folder with its raw CID and the indexes of its children.
  */
 import { CidSet, DAG_PB, type GetBlock, hasherOf, isSliceOver, pause, RAW } from '@pinset/dag'
 import { LIST_FOLDER, SourceError } from '@pinset/interface'
@@ -11,7 +11,7 @@ import { type Built, createShard, decodeNode, type DirectoryNode, encodeNode, ha
 import type { NewNode, PutBlock } from '@pinset/unixfs'
 import { CID } from 'multiformats/cid'
 
-/** An ordinary pin needs about 115 bytes. */
+/** The entry of an ordinary pin has about 115 bytes. */
 export const LIST_LIMITS = Object.freeze({ maxBytes: 256 << 20, maxPins: 3_000_000, maxBlocks: 500_000 })
 /** Each level uses one of the eight bytes of a hash. */
 const FANOUT = 256

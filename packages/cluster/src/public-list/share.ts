@@ -1,7 +1,7 @@
 /**
  * The part of a list that fits into the budget of one follower.
  *
- * Rendezvous hashing (Thaler and Ravishankar, 1998) gives each follower its own random order of the pins. It takes each pin that still fits.
+ * Rendezvous hashing (Thaler and Ravishankar, 1998) gives each follower its own random order of the pins. In this order, the follower takes each pin that still fits.
  * So followers cover the list evenly, and a change of the list moves few pins.
  */
 import { isSliceOver, pause } from '@pinset/dag'
@@ -10,9 +10,9 @@ import { hash } from 'node:crypto'
 import type { ListChanges } from './list-dag.ts'
 
 const BUCKETS = 256
-/** The choice ends when the pins so far have this many times the budget. */
+/** Only the first pins in the order can be chosen, up to this many times the budget. */
 const CONSIDERED = 2
-/** Later pins are forgotten, so the memory depends on the budget, and not on the list. */
+/** Pins beyond this many times the budget are forgotten. So the memory depends on the budget, and not on the list. */
 const REMEMBERED = 4
 
 export class Share {

@@ -51,7 +51,7 @@ export function createPublicRouting(
   }
 }
 
-/** The key or domain of a follow. Undefined for a list, and for a path below a name, because its versions lack the rest of the name. */
+/** The key or domain of a follow. Undefined unless it follows a whole name: a follow of `/ipns/NAME/docs` cannot serve the rest of NAME. */
 function findFollowedName(follow: Follow): string | undefined {
   if (!followedNames.has(follow)) {
     const { path, root = '' } = parseContentAddress(follow.source) ?? {}

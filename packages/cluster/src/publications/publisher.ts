@@ -46,7 +46,7 @@ export class Publisher implements Startable {
     const { consensus, logger } = components
     this.#components = components
     this.#jobs = new LeaderJobs(components, { self, table: 'publications', run: this.#send.bind(this) })
-    /** What each job has to send and to report: a sequence number and the problem of the list. */
+    /** By IPNS name: its sequence number and the problem of the list. When they change, the job must run. */
     let due = new Map<string, string>()
     this.#signer = new Worker({ task: 'sign IPNS records', logger }, async (signal) => {
       const before = due
@@ -86,7 +86,7 @@ export class Publisher implements Startable {
     if (present === undefined || value === undefined) return undefined
     const own = BigInt(present.sequence)
     if (value === present.value && ageMs(present) < RENEW_MS && own > above) return present
-    // With the time, the number also grows for an imported key whose last record nobody can tell.
+    // The last number of an imported key may be unknown. The time is almost certainly higher.
     const next = [own + 1n, above + 1n, BigInt(Date.now())].reduce((a, b) => (a > b ? a : b))
     if (next > MAX_SEQUENCE) throw new RefusedError('this key has no sequence numbers left; publish with a new key')
     const fields = { ipnsName, value, sequence: String(next), expiresMs: Date.now() + LIFETIME_MS }

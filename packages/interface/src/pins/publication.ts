@@ -3,9 +3,9 @@ import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions, WriteOptions, Written } from '../options.ts'
 
-/** The versions of this name of the administrators keep the list of public pins. */
+/** The list of public pins is stored as the versions of this name. The administrators own it. */
 export const LIST_NAME = 'pinset-list'
-/** The record of a list has the path `/ipfs/ROOT/` and this name, by which a follower recognizes it. */
+/** The record of a list points to `/ipfs/ROOT/pinset-list-v1`. A follower recognizes a list by this path. */
 export const LIST_FOLDER = 'pinset-list-v1'
 /** In the metadata of a version of a list, this key has the CID of the list's root. */
 export const LIST_ROOT_KEY = 'pinset-list-root'
