@@ -118,8 +118,14 @@ describe('pinset publish --pinset', () => {
     const key = await publishList(member)
     const small = await startFollower(cluster, member, key, '--max-bytes', '5500B')
     const cids = await Promise.all(Array.from({ length: 20 }, (_, n) => addText(member, `${n}`.padEnd(1000))))
+    const tooLarge = await addText(member, 'x'.repeat(6000), 'cid-version=0')
+    cids.push(tooLarge)
     const full = await startFollower(cluster, small, key, '--origin', member.runFile.gateway ?? '')
     await untilKept(full, cids)
+    await until('the page also lists a pin outside of the share', async () => {
+      expect(await (await visit(small, `/ipns/${key}/`)).text()).toContain(tooLarge)
+      return true
+    })
     const follow = ['follow', `${member.runFile.gateway}/ipns/${key}`, '--name', 'maps', '--max-bytes']
     await until('five pins fit', async () => (await kept(small)).length === 5)
     await small.must(...follow, '2000B')

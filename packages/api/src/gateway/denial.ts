@@ -21,12 +21,6 @@ export function withoutDenied(getBlock: GetBlock, denylist: (() => Denylist) | u
   return (cid) => (denylist?.().denies(cid) === true ? Promise.reject(denied()) : getBlock(cid))
 }
 
-/** One denied entry must not break the page of its folder. */
-export function skipDenied(error: unknown): '' {
-  if (error instanceof DeniedError) return ''
-  throw error
-}
-
 function denied(): DeniedError {
   return new DeniedError('the operator of this server has blocked this content')
 }

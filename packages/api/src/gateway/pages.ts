@@ -1,6 +1,6 @@
 /** The web pages that the gateway writes itself. All their links are relative, so they also work in signed links and behind a proxy with a sub-path. */
 import { CODECS, type GetBlock } from '@pinset/dag'
-import type { IpfsLink } from '@pinset/interface'
+import { DeniedError, type IpfsLink, NotFoundError } from '@pinset/interface'
 import { bytesText, countText, numberText } from '@pinset/model'
 import { createDescriber, type DirectoryNode, type Link, readEntries } from '@pinset/unixfs'
 import { CID } from 'multiformats/cid'
@@ -8,7 +8,6 @@ import { STATUS_CODES } from 'node:http'
 
 import type { ResponseHeaders } from '../endpoint.ts'
 import { isMutable, type Target } from './addresses.ts'
-import { skipDenied } from './denial.ts'
 
 /** Increase this number when a page changes. Browsers keep pages with the same version. */
 export const PAGE_VERSION = 3
@@ -49,14 +48,22 @@ export async function* directoryPage(
     `${heading(`Index of ${name || '/'}`, target)}<p>${download}</p><table class="files"><tr><th>Name<th>Size\n` +
     (target.names.length > 0 ? '<tr><td><a href="../">../</a><td>\n' : '')
   const describe = createDescriber(getBlock)
+  const toRow = async (link: Link): Promise<string> => {
+    try {
+      return entryRow(link, await describe(link))
+    } catch (error) {
+      if (error instanceof DeniedError) return ''
+      // A follower with a budget has the whole list, but only some of its pins.
+      if (!(error instanceof NotFoundError && target.url.startsWith('/ipns/'))) throw error
+      return entryRow(link, { name: link.name.toString(), cid: link.cid, kind: 'unknown', contentBytes: 0 })
+    }
+  }
   let seen = 0
   for await (const links of readEntries(getBlock, directory)) {
     const shown = links.slice(Math.max(0, first - seen), Math.max(0, end - seen))
     seen += links.length
     if (seen > first) {
-      const rows = await Promise.all(
-        shown.map((link) => describe(link).then((each) => entryRow(link, each), skipDenied)),
-      )
+      const rows = await Promise.all(shown.map(toRow))
       yield Buffer.from(html + rows.join(''))
       html = ''
     }
