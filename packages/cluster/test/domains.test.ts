@@ -105,7 +105,7 @@ class Site {
       logPublicationChange: async (change: PublicationChange) => change.kind === 'sign' && values.push(change.value),
     })
     const components = { consensus, served: this.#served, ipfs: new FakeIpfs(), rpc: {} as Rpc, logger: silentLogger }
-    await new Publisher(components, idOf('a')).sign('key', {})
+    await new Publisher({ ...components, list: { problem: '' } }, idOf('a')).sign('key', {})
     return values
   }
 
