@@ -21,7 +21,7 @@ const visit = (peer: TestPeer, path: string): Promise<Response> => fetch(`${peer
 async function kept(peer: TestPeer): Promise<string[]> {
   const requests = await Array.fromAsync(client(peer).requests({ owner: 'follow:maps' }))
   return requests
-    .flatMap(({ cid, bytes, expireAtMs }) => (bytes !== null && expireAtMs === null ? `${cid}` : []))
+    .flatMap(({ cid, bytes, expireAtMs }) => (bytes !== null && expireAtMs === null ? cid.toString() : []))
     .sort()
 }
 
@@ -83,14 +83,14 @@ describe('pinset publish --pinset', () => {
       await using kubo = await TestKubo.start({ routing: 'custom', config: { Routing } })
       await kubo.call(`pin/add?arg=/ipns/${key}&timeout=60s`)
       const lines = (await kubo.run('ls', `/ipns/${key}`)).trim().split('\n')
-      expect(lines.map((line) => line.split(' ').at(-1)).sort()).toEqual([...cids, last].sort())
+      expect(lines.map((line) => line.split(' ').at(-1) ?? '').sort()).toEqual([...cids, last].sort())
       expect(await kubo.run('--offline', 'cat', last)).toBe('after the failover')
       const files = readdirSync(first.directory, { recursive: true, withFileTypes: true }).filter((each) =>
         each.isFile(),
       )
       const disk = Buffer.concat(files.map(({ parentPath, name }) => readFileSync(join(parentPath, name))))
       const hidden = ['secret diary', 'secret-name', 'secret-value', secret, CID.parse(secret).multihash.digest]
-      expect([last, ...hidden].filter((each) => disk.includes(Buffer.from(each as string)))).toEqual([last])
+      expect([last, ...hidden].filter((each) => disk.includes(Buffer.from(each as string), 0))).toEqual([last])
     },
     180_000,
   )
@@ -144,7 +144,7 @@ describe('pinset publish --pinset', () => {
       void blocks.set(cid.multihash.bytes.join(), bytes)
     const build = async (cids: readonly string[]): Promise<string> => {
       const changes: ListChanges = new Map(cids.map((cid) => [cid, 1]))
-      return `/ipfs/${(await updateList(undefined, changes, put)).block.cid}/pinset-list-v1`
+      return `/ipfs/${(await updateList(undefined, changes, put)).block.cid.toString()}/pinset-list-v1`
     }
     const [a, b] = [inlineCidOf('a'), inlineCidOf('b')]
     let record = await key.sign(await build([a]), 5)
@@ -164,7 +164,7 @@ describe('pinset publish --pinset', () => {
     for (const [wrong, reason] of [
       [await key.sign(await build([b]), 4), 'is older than'],
       [await stranger.sign(await build([b]), 6), 'wrongly signed'],
-      [await key.sign(`/ipfs/${plain.cid}/pinset-list-v1`, 6), 'malformed'],
+      [await key.sign(`/ipfs/${plain.cid.toString()}/pinset-list-v1`, 6), 'malformed'],
       [await key.sign(await build([]), 6), 'empty'],
       [await key.sign(`/ipfs/${b}`, 6), 'no longer points to a list'],
       [
@@ -180,9 +180,9 @@ describe('pinset publish --pinset', () => {
     // The list says that each of these has one byte.
     const large = await builder.file([Buffer.alloc(5000)])
     const secret = await addText(peer, 'diary', 'visibility=private')
-    record = await key.sign(await build([a, secret, `${large.cid}`]), 6)
+    record = await key.sign(await build([a, secret, large.cid.toString()]), 6)
     await until('the quota stops it', async () =>
-      (await (await peer.fetch(`/pins/${large.cid}`)).text()).includes('quota'),
+      (await (await peer.fetch(`/pins/${large.cid.toString()}`)).text()).includes('quota'),
     )
     expect(await kept(peer)).toEqual([a, secret].sort())
     expect((await visit(peer, `/ipfs/${secret}`)).status).toBe(404)

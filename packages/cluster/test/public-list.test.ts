@@ -1,6 +1,6 @@
 import { type GetBlock, multihashKey, storedLinks } from '@pinset/dag'
 import { createBuilder, type DirectoryNode, type PutBlock, readNode } from '@pinset/unixfs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { create } from 'multiformats/hashes/digest'
 import { hash } from 'node:crypto'

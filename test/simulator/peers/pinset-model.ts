@@ -169,6 +169,7 @@ export class PinsetModel {
         for (const update of request.updates.filter(isUnchanged)) this.#update(operation, update)
         return
       case 'follow':
+      case 'deny':
       case 'publication':
       case 'domain':
         return
