@@ -49,6 +49,7 @@ class Affected {
         if (request.change.kind === 'rm-user') this.#change({ kind: 'user', name: request.change.name })
         return
       case 'deny':
+        return this.#change({ kind: 'denylist' })
       case 'follow':
       case 'publication':
         return
@@ -79,5 +80,7 @@ function keyOf(subject: EntrySubject): string {
       return `user ${subject.name}`
     case 'domain':
       return `domain ${subject.host}`
+    case 'denylist':
+      return subject.kind
   }
 }

@@ -44,6 +44,7 @@ export function clusterDomains(components: DomainsComponents): Domains {
       if (!domain || !version) return undefined
       const unapplied = await consensus.unapplied()
       const mayBeTakenDown =
+        unapplied.mayChange({ kind: 'denylist' }) ||
         unapplied.mayChange({ kind: 'domain', host: domain.domain }) ||
         unapplied.mayChange({ kind: 'name', owner: domain.owner, name: domain.name }) ||
         unapplied.mayChange({ kind: 'pin', cid: version.cid })

@@ -12,6 +12,8 @@ export type EntrySubject =
   /** The removal of this user. */
   | { readonly kind: 'user'; readonly name: string }
   | { readonly kind: 'domain'; readonly host: string }
+  /** Any deny rule. */
+  | { readonly kind: 'denylist' }
 
 /**
  * The entries that were in the log at the start of a peer, but not applied. After a power cut, the peer may have confirmed them already. So it must
