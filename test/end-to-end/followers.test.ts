@@ -5,6 +5,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
+import { send } from '../../packages/api/test/api-fixture.ts'
 import { type ListChanges, updateList } from '../../packages/cluster/src/public-list/list-dag.ts'
 import { createNameKey } from '../../packages/sources/test/name-servers.ts'
 import { serve } from '../../packages/sources/test/web-server.ts'
@@ -186,5 +187,37 @@ describe('pinset publish --pinset', () => {
     )
     expect(await kept(peer)).toEqual([a, secret].sort())
     expect((await visit(peer, `/ipfs/${secret}`)).status).toBe(404)
+
+    // A list with a refused entry is the newest list too.
+    record = await key.sign(await build([a, b, await addText(peer, 'own'.padEnd(5000))]), 8)
+    await untilProblem(peer, 'does not fit')
+    record = await key.sign(await build([a]), 7)
+    await untilProblem(peer, 'is older than')
+    expect(await kept(peer)).toEqual([a, b])
+  })
+
+  it('sandboxes the entries, keeps a denied pin, and does not publish an upload with the name of the follow', async () => {
+    await using cluster = await TestCluster.of(1)
+    const member = cluster.peer(1)
+    const page = await addText(member, '<html>a page</html>')
+    const key = await publishList(member)
+    const peer = await startFollower(cluster, member, key)
+    await untilKept(peer, [page])
+    const entry = await send(`${member.runFile.gateway}/${page}`, { headers: { host: `${key}.ipns.localhost` } })
+    expect
+      .soft(entry)
+      .toMatchObject({ status: 200, headers: { 'content-security-policy': expect.stringContaining('sandbox') } })
+
+    await peer.must('deny', 'add', page)
+    const later = await addText(member, 'later')
+    await until('the next list has arrived', async () => (await kept(peer)).includes(later))
+    expect.soft(await kept(peer)).toContain(page)
+
+    const body = new FormData()
+    body.append('file', new Blob(['diary']))
+    const added = await peer.fetch('/add?name=maps&cid-version=1', { method: 'POST', body })
+    expect(await added.text()).toContain(cidOf('diary'))
+    expect((await visit(peer, `/ipfs/${cidOf('diary')}`)).status).toBe(404)
+    await untilKept(peer, [page, later, await addText(member, 'last')])
   })
 })

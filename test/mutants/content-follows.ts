@@ -30,6 +30,14 @@ export const followMutants: readonly Mutant[] = [
     test: { file: 'test/end-to-end/followers.test.ts', name: 'nothing else' },
   },
   {
+    id: 'content-upload-inherits-from-a-list',
+    file: 'packages/cluster/src/versions/add-version.ts',
+    find: ' || LIST_ROOT_KEY in parent.metadata',
+    replace: '',
+    harm: 'An upload with the name of a follow becomes public.',
+    test: { file: 'test/end-to-end/followers.test.ts', name: 'does not publish an upload' },
+  },
+  {
     id: 'content-list-is-not-rebuilt',
     file: 'packages/cluster/src/public-list/list-versions.ts',
     find: 'root?.equals(block.cid) === false',

@@ -41,7 +41,7 @@ import { blockPage, directoryPage, errorPage, PAGE_HEADERS, PAGE_VERSION } from 
 import { applyRedirects } from './redirects-file.ts'
 import { bytesResponse, disposition, notModified, redirect, refusal, type TaggedHeaders } from './responses.ts'
 
-const SANDBOX = 'sandbox allow-scripts allow-popups allow-popups-to-escape-sandbox allow-downloads'
+export const SANDBOX = 'sandbox allow-scripts allow-popups allow-popups-to-escape-sandbox allow-downloads'
 /** The header `Cache-Control` for content, and for pages that the gateway writes. */
 const CACHING = {
   public: {

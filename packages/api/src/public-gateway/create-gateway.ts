@@ -26,7 +26,7 @@ import { toFailure } from '../failure.ts'
 import { locate, siteTarget } from '../gateway/addresses.ts'
 import { errorPage } from '../gateway/pages.ts'
 import { CORS_HEADERS, redirect } from '../gateway/responses.ts'
-import { type Policy, serve } from '../gateway/serve.ts'
+import { type Policy, SANDBOX, serve } from '../gateway/serve.ts'
 import { visitorCaller } from '../limits/callers.ts'
 import { concurrencyLimits } from '../plugins/concurrency-limits.ts'
 import { connections, discardRest, MAX_HEADER_BYTES } from '../plugins/connections.ts'
@@ -151,7 +151,10 @@ async function respond(
     () => routing.resolve(address.name, { signal }),
     async ({ cid, isList }) => {
       const root = isList ? await openList(content, cid, signal) : { cid, content }
-      return await serve(request, { ...address.target, name: address.name, cid: root.cid }, root.content, policy)
+      const target = { ...address.target, name: address.name, cid: root.cid }
+      const response = await serve(request, target, root.content, policy)
+      // Under the subdomain of a list, the pins of all users have the same origin.
+      return isList ? { ...response, headers: { 'content-security-policy': SANDBOX, ...response.headers } } : response
     },
   )
 }

@@ -85,8 +85,13 @@ export class PublicListFollower {
     const hasNewRecord = checkRecords(follow, records, root.equals(newest?.root))
     const problem = lackingText(await this.#countLacking())
     const isSame = root.equals(newest?.root) && root.equals(this.#applied?.root)
-    if (!isSame || this.#applied?.denylist !== consensus.denylist()) await this.#update(root, newest)
-    if (hasNewRecord) await acceptRecords(consensus, follow, records, signal)
+    try {
+      if (!isSame || this.#applied?.denylist !== consensus.denylist()) await this.#update(root, newest)
+    } finally {
+      // Also after a refused pin. Otherwise, an older record could remove the other pins of this list.
+      if (hasNewRecord && root.equals((await this.#versions.newest())?.root))
+        await acceptRecords(consensus, follow, records, signal)
+    }
     return problem
   }
 
@@ -183,7 +188,9 @@ export class PublicListFollower {
       const expireAtMs = findExpiry(consensus, this.#follow)
       for (const [at, cid] of cids.entries()) {
         const record = records[at]
-        if (batch[at]?.[1] !== null && !consensus.denylist().denies(cid))
+        const isListed = batch[at]?.[1] !== null
+        if (isListed && consensus.denylist().denies(cid)) continue
+        if (isListed)
           yield* findChange({ ...DEFAULT_PIN_OPTIONS, cid, owner, origins }, record, record?.pin.bytes === undefined)
         else if (expireAtMs !== null)
           for (const request of record?.requests ?? [])

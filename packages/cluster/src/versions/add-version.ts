@@ -4,6 +4,7 @@ import {
   type Committed,
   DEFAULT_PIN_OPTIONS,
   InvalidRequestError,
+  LIST_ROOT_KEY,
   type ListedRequest,
   messageOf,
   NotFoundError,
@@ -210,7 +211,8 @@ function decide(
 
 /** A request without a visibility is public only because its content came from outside. This says nothing about the next version. */
 function inherited(parent: StoredRequest | undefined): Partial<PinRequest> {
-  if (parent === undefined) return {}
+  // Nobody has chosen the options of a public list for other content.
+  if (parent === undefined || LIST_ROOT_KEY in parent.metadata) return {}
   const { replicationFactorMin, replicationFactorMax, mode, userAllocations, metadata, origins, visibility } = parent
   return { replicationFactorMin, replicationFactorMax, mode, userAllocations, metadata, origins, visibility }
 }
