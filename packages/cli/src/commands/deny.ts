@@ -64,6 +64,7 @@ async function send(context: Context, rules: readonly DenyRule[], remove: boolea
     }
     context.progress.show(`sent ${countText(sent, 'rule')}`)
   }
+  context.progress.remove()
   return sent
 }
 
@@ -95,8 +96,9 @@ async function readList(context: Context, path: string): Promise<readonly DenyRu
   return lines.map(({ text, line }) => parse(text.replace(/\s.*/su, ''), `${path}: line ${line}: `))
 }
 
+/** An IPNS key is a valid CID too, but below `/ipfs/` it would block nothing. */
 function withNamespace(text: string): string {
-  return text.replace(/^!?(?=\w)/u, '$&/ipfs/')
+  return text.replace(/^!?(?=k51|k2k4|kzwf|12D3Koo)/u, '$&/ipns/').replace(/^!?(?=\w)(?!https?:)/u, '$&/ipfs/')
 }
 
 function parse(text: string, place: string): DenyRule {

@@ -74,11 +74,19 @@ export function parseName(name: string): CID | string {
 function parsePath(text: string): { row: string; id: string } {
   const [, namespace, root = '', rest = '', star] = /^!?\/(ip[fn]s)\/([\w.-]+)(?:\/(.*?)(\*)?)?$/u.exec(text) ?? []
   if (namespace === undefined) throw new Error('write /ipfs/CID, /ipfs/CID/PATH, /ipns/NAME or //HASH')
-  const name = namespace === 'ipfs' ? CID.parse(root) : parseName(root)
+  const name = namespace === 'ipfs' ? parseRoot(root) : parseName(root)
   if (typeof name === 'string' && !name.includes('.')) throw new Error('the name is neither a key nor a domain')
   const subject = toSubject(namespace, name)
   const path = decodeURIComponent(rest).split('/').filter(Boolean).join('/')
   return { row: rowKey('plain', subject), id: `${subject}${star ?? '='}${encodeURIComponent(path)}` }
+}
+
+function parseRoot(root: string): CID {
+  try {
+    return CID.parse(root)
+  } catch (cause) {
+    throw new Error('it has no valid CID; give the CID of the content, or /ipns/DOMAIN', { cause })
+  }
 }
 
 function parseHash(hash: string): { row: string; id: string } {
