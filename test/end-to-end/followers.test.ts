@@ -103,7 +103,8 @@ describe('pinset publish --pinset', () => {
       await machine.must('init', '--listen', '/ip4/127.0.0.1/tcp/0', '--api', '127.0.0.1:0')
       await machine.start()
     }
-    for (const block of blocksOf('docs/guide/volunteers.md')) {
+    const blocks = blocksOf('docs/guide/volunteers.md')
+    for (const block of blocks.slice(0, -1)) {
       const key = (await client(nas).cluster()).publications?.[0]?.ipnsName
       if (key) await until('a record', async () => (await visit(nas, `/routing/v1/ipns/${key}`)).ok)
       const text = block.text.replace('https://HOST/ipns/KEY', `${nas.runFile.gateway}/ipns/${key}`)
@@ -111,6 +112,8 @@ describe('pinset publish --pinset', () => {
     }
     const cid = await until('the pin has arrived', async () => (await kept(box))[0])
     expect(await (await visit(box, `/ipfs/${cid}/`)).text()).toContain('My blog')
+    for (const block of blocks.slice(-1)) await machines.type({ ...block, note: 'box' })
+    expect(await Array.fromAsync(client(box).requests())).toEqual([])
   })
 
   it('lets a follower keep a share, change its budget, and fetch what another follower lacks from an origin', async () => {
@@ -134,6 +137,8 @@ describe('pinset publish --pinset', () => {
     expect(await Array.fromAsync(client(small).requests({ owner: 'follow:maps' }))).toHaveLength(2)
     await small.must(...follow, 'none')
     await untilKept(small, cids)
+    await small.must('deny', 'add', key)
+    expect(await small.must('deny', 'ls')).toContain(`/ipns/${key}`)
   })
 
   it('changes nothing for a list that is older, forged, malformed, empty or too large', async () => {

@@ -60,7 +60,9 @@ describe('publications @long', { timeout: 120_000 }, () => {
   it('reports a server that takes no record, and still renews the record after a day', async () => {
     const { cluster, first } = await startPeer({ routing: ['http://127.0.0.1:1'] })
     await cluster.publications.add({ name: 'site' })
-    await expect.poll(() => findStatus(cluster)?.problem, WAIT).toMatch(/nobody has taken the record \(127.0.0.1:1/u)
+    await expect
+      .poll(() => findStatus(cluster)?.problem, WAIT)
+      .toMatch(/only your own gateways have the record \(127.0.0.1:1/u)
     const before = findStatus(cluster)?.sequence
     vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 25 * 3_600_000 })
     onTestFinished(() => void vi.useRealTimers())

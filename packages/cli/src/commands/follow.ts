@@ -9,7 +9,7 @@ import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
 import { lifetime, origins, versionCount } from '../options/arguments.ts'
 import { tokenFrom, TOKEN_FILE_OPTION } from '../options/secrets.ts'
-import { commandText, dateText, visible } from '../output/format.ts'
+import { commandText, dateText, quoted, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 
 const COLUMNS: readonly Column<FollowStatus>[] = [
@@ -33,11 +33,11 @@ const OPTIONS = {
     parse: (text: string) => (text === 'forever' ? 0 : lifetime(text)),
   },
   '--max-bytes <size>': {
-    about: 'for a published list: keep a share of this size, such as 2GB, or none',
+    about: 'for a published list: keep a share of this size, such as 2GB; none means no limit',
     parse: budget,
   },
   '--origin <address>': {
-    about: 'for a name: another gateway that has it (https://HOST); may be repeated',
+    about: 'for an IPNS name: another gateway that has it (https://HOST); may be repeated',
     parse: origins,
   },
   ...TOKEN_FILE_OPTION,
@@ -66,8 +66,14 @@ export const UNFOLLOW: Command = {
   async run(context, name: string) {
     const found = (await Array.fromAsync(context.client.follows())).find((each) => each.name === name)
     await context.client.rmFollow(name)
-    if (found !== undefined)
-      await context.print(FOLLOW.write(found), `ended the follow; its pins stay, and ${listCommand(found)} shows them`)
+    if (found === undefined) return
+    await context.print(FOLLOW.write(found), `ended the follow; its pins stay, and ${listCommand(found)} shows them`)
+    if (!found.isPublicList || context.json) return
+    const owner = `--owner ${quoted(followOwner(found))}`
+    context.note('To get the space back:')
+    context.note(`  \`pinset ls ${owner} | cut -f3 | xargs pinset rm ${owner}\``)
+    context.note(`  ${commandText('rm --all', undefined, name)}`)
+    context.note('  `pinset ipfs gc`')
   },
 }
 
@@ -90,7 +96,12 @@ async function follow(context: Context, source: string | undefined, flags: Flags
   })
   for await (const each of context.client.follows()) {
     if (each.name !== name) continue
-    await context.print(FOLLOW.write(each), `${name} follows ${each.source} every ${durationText(each.everyMs)}`)
+    const share = each.maxBytes > 0 ? keepText(each) : 'all its pins (--max-bytes sets a limit)'
+    const keeps = each.isPublicList ? `, and keeps ${share}` : ''
+    await context.print(
+      FOLLOW.write(each),
+      `${name} follows ${each.source} every ${durationText(each.everyMs)}${keeps}`,
+    )
     if (!context.json) context.note(`${listCommand(each)} shows its pins, and \`pinset follow\` its last success`)
   }
 }

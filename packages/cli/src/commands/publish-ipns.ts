@@ -1,7 +1,7 @@
 /** The parts of `pinset publish` and `pinset unpublish` for IPNS names. */
 import { PUBLICATION } from '@pinset/endpoints'
 import { messageOf, type NewPublication, type PublicationStatus } from '@pinset/interface'
-import { ownerToName, publicationText, volunteerCommand } from '@pinset/model'
+import { isLoopback, ownerToName, publicationText, volunteerCommand } from '@pinset/model'
 import { writeFile } from 'node:fs/promises'
 
 import { CommandError } from '../command-error.ts'
@@ -26,6 +26,12 @@ export async function publishIpns(context: Context, what: NewPublication, flags:
     `${visible(publicationText({ ...publication, problem: '' }))}\n${next}`,
   )
   if (flags.exportKey !== undefined) await saveKey(context, publication, flags.exportKey)
+  if (context.json) return
+  const gateways = await Array.fromAsync(context.client.peers(), ({ gateway }) => gateway)
+  if (gateways.every((url) => url === undefined || isLoopback(new URL(url).hostname)))
+    context.note(
+      'Other machines cannot reach your public gateway without a proxy. To open it as http://HOST:9098, run `pinset config api.gateway 0.0.0.0:9098`, and restart the peer.',
+    )
 }
 
 export async function unpublishIpns(context: Context, text: string, flags: KeyFlags): Promise<void> {

@@ -53,7 +53,12 @@ export const PUBLISH: Command = {
   usage: '[options] [<pin> --domain <domain> | <pin> --ipns]',
   arguments: { '[pin]': 'the name' },
   options: OPTIONS,
-  examples: ['pinset publish site --domain www.example.org', 'pinset publish site --ipns', 'pinset publish'],
+  examples: [
+    'pinset publish site --domain www.example.org',
+    'pinset publish site --ipns',
+    'pinset publish --pinset',
+    'pinset publish',
+  ],
   async run(context, name: string | undefined, flags: PublishFlags) {
     const { domain, ipns, pinset, key, exportKey } = flags
     if (pinset === true) {
@@ -77,7 +82,8 @@ export const UNPUBLISH: Command = {
   async run(context, text: string | undefined, flags: Flags<typeof END_OPTIONS>) {
     const { ipns, pinset, exportKey, deleteKey } = flags
     if ((text === undefined) !== (pinset === true)) throw new CommandError('give a domain, NAME --ipns, or --pinset')
-    if (text !== undefined && (ipns ?? exportKey ?? deleteKey) === undefined) await unpublish(context, text)
+    if (text?.startsWith('/ipns/') === false && (ipns ?? exportKey ?? deleteKey) === undefined)
+      await unpublish(context, text)
     else await unpublishIpns(context, text ?? LIST_NAME, flags)
   },
 }

@@ -74,7 +74,9 @@ export function clusterDomains(components: DomainsComponents): Domains {
       const domain = found && (await status(found))
       const written = domain && (await consensus.logDomainChange({ kind: 'unpublish', domain: host }, options))
       if (domain === undefined || written?.outcome.kind !== 'done')
-        throw new NotFoundError(`${host} is not published; \`pinset publish\` lists the domains`)
+        throw new NotFoundError(
+          `${host} is not published as a domain; see \`pinset publish\`, and add --ipns for an IPNS name`,
+        )
       return { domain, revision: written.revision }
     },
   }

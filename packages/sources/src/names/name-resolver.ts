@@ -57,7 +57,9 @@ export class NameResolver {
     // Servers also refuse a record because they have a newer one.
     if (found && (failures.length < this.#sources.length || found.sequence >= record.sequence)) return found
     const details = failures.toSorted().join('; ') || 'it cannot be read back'
-    throw new SourceError(`nobody has taken the record (${details}); check the settings ipfs.routing and ipfs.dht`)
+    throw new SourceError(
+      `only your own gateways have the record (${details}); check the settings ipfs.routing and ipfs.dht, or turn them off`,
+    )
   }
 
   /** See `IpfsConnector.resolveName`. */

@@ -102,7 +102,10 @@ async function requestOnce(url: URL, options: RequestOptions): Promise<SourceRes
       return value
     } catch (cause) {
       signal.throwIfAborted()
-      const reason = messageOf(cause instanceof AggregateError ? cause.errors[0] : cause)
+      const isTlsError = (cause as NodeJS.ErrnoException).code === 'EPROTO'
+      const reason = isTlsError
+        ? 'the TLS handshake has failed; if this port has no TLS, write http://'
+        : messageOf(cause instanceof AggregateError ? cause.errors[0] : cause)
       throw new SourceError(
         `${url.origin} ${isSilent ? `has sent nothing for ${idleMs / 1000} s` : `${failure}: ${reason}`}`,
       )

@@ -22,7 +22,7 @@ export function Publications({ all }: { readonly all: readonly PublicationStatus
             {isList && (
               <div class="machine-advice">
                 <p class="small">Volunteers keep copies with this command. HOST is your public gateway.</p>
-                <Copyable noun="command for volunteers" text={volunteerCommand({ ipnsName })} />
+                <Copyable noun="command" text={volunteerCommand({ ipnsName })} />
               </div>
             )}
           </li>
