@@ -148,8 +148,8 @@ describe('pinset publish --pinset', () => {
     const blocks = new Map<string, Uint8Array>()
     const put = ({ cid, bytes }: { cid: CID; bytes: Uint8Array }): void =>
       void blocks.set(cid.multihash.bytes.join(), bytes)
-    const build = async (cids: readonly string[]): Promise<string> => {
-      const changes: ListChanges = new Map(cids.map((cid) => [cid, 1]))
+    const build = async (cids: readonly string[], bytes = 1): Promise<string> => {
+      const changes: ListChanges = new Map(cids.map((cid) => [cid, bytes]))
       return `/ipfs/${(await updateList(undefined, changes, put)).block.cid.toString()}/pinset-list-v1`
     }
     const [a, b] = [inlineCidOf('a'), inlineCidOf('b')]
@@ -172,6 +172,7 @@ describe('pinset publish --pinset', () => {
       [await stranger.sign(await build([b]), 6), 'wrongly signed'],
       [await key.sign(`/ipfs/${plain.cid.toString()}/pinset-list-v1`, 6), 'malformed'],
       [await key.sign(await build([]), 6), 'empty'],
+      [await key.sign(await build([b, inlineCidOf('c'.repeat(200))]), 6), 'malformed'],
       [await key.sign(`/ipfs/${b}`, 6), 'no longer points to a list'],
       [
         await key.sign(await build(Array.from({ length: 4000 }, (_, n) => inlineCidOf(`${n}`.padEnd(120)))), 6),
@@ -199,6 +200,19 @@ describe('pinset publish --pinset', () => {
     record = await key.sign(await build([a]), 7)
     await untilProblem(peer, 'is older than')
     expect(await kept(peer)).toEqual([a, b])
+
+    // Each of these lists has more than half of the largest size, so only two stay.
+    for (const sequence of [9, 10]) {
+      const path = await build(
+        Array.from({ length: 1700 }, (_, n) => inlineCidOf(`${sequence} ${n}`.padEnd(120))),
+        5000,
+      )
+      record = await key.sign(path, sequence)
+      await until('it is passed on', async () =>
+        (await (await visit(peer, `/routing/v1/ipns/${key.name}`)).text()).includes(path),
+      )
+    }
+    expect(await Array.fromAsync(client(peer).requests({ name: 'maps' }))).toHaveLength(2)
   })
 
   it('sandboxes the entries, keeps a denied pin, and does not publish an upload with the name of the follow', async () => {

@@ -216,12 +216,19 @@ describe('PublicContent with a Kubo', () => {
     },
   )
 
-  it('serves the public list after a restart, also in a pinset that is too large to walk', async () => {
-    const { consensus, store, isServed } = await startWithKubo({ maxPins: 0 })
-    const shard = store('shard')
-    consensus.putSilently({ ...PUBLIC, name: 'pinset-list', cid: store([CID.createV1(RAW, shard.multihash)]) })
-    expect(await isServed(shard)).toBe(true)
-  })
+  it.each([{ maxPins: 0 }, { maxBlocks: 2 }])(
+    'serves the public list after a restart, also beyond %o',
+    async (limits) => {
+      const { consensus, store, isServed } = await startWithKubo(limits)
+      const shard = store('shard')
+      consensus.putSilently({
+        ...PUBLIC,
+        name: 'pinset-list',
+        cid: store([store([CID.createV1(RAW, shard.multihash)])]),
+      })
+      expect(await isServed(shard)).toBe(true)
+    },
+  )
 
   it('serves shared blocks for the version that remains', async () => {
     const { consensus, content, store, isServed, root, middle, leaf } = await startWithKubo({ maxBlocks: 0 })

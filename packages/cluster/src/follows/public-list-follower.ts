@@ -1,7 +1,8 @@
 /**
  * Follows the public list of another cluster. The first poll compares the whole list with the pinset, and later polls only its changes.
  *
- * A poll stores the list, then records its pins, and then accepts its record. So this peer passes a record on only when it can serve the list.
+ * A poll stores the list, accepts its sequence number, records its pins, and then passes its record on.
+ * So no crash lets an older list remove pins, and the next follower finds all pins of the record.
  */
 import type { GetBlock } from '@pinset/dag'
 import {
@@ -85,13 +86,20 @@ export class PublicListFollower {
     const hasNewRecord = checkRecords(follow, records, root.equals(newest?.root))
     const problem = lackingText(await this.#countLacking())
     const isSame = root.equals(newest?.root) && root.equals(this.#applied?.root)
-    try {
-      if (!isSame || this.#applied?.denylist !== consensus.denylist()) await this.#update(root, newest)
-    } finally {
-      // Also after a refused pin. Otherwise, an older record could remove the other pins of this list.
-      if (hasNewRecord && root.equals((await this.#versions.newest())?.root))
-        await acceptRecords(consensus, follow, records, signal)
+    if (isSame && this.#applied?.denylist === consensus.denylist()) {
+      if (hasNewRecord) await acceptRecords(consensus, follow, records, signal)
+      return problem
     }
+    const { wanted, applied } = await this.#store(root, newest)
+    const withOldBytes = records.map((each) => {
+      const { bytes = new Uint8Array() } = follow.records.find(({ name }) => name === each.name) ?? {}
+      return { ...each, bytes }
+    })
+    if (hasNewRecord) await acceptRecords(consensus, follow, withOldBytes, signal)
+    const refusal = await this.#record(wanted)
+    await acceptRecords(consensus, follow, records, signal)
+    if (refusal !== undefined) throw new RefusedError(refusal)
+    this.#applied = applied
     return problem
   }
 
@@ -100,7 +108,8 @@ export class PublicListFollower {
     return (await view.usage(followOwner(this.#follow))).unknownSizes
   }
 
-  async #update(root: CID, newest: ListVersion | undefined): Promise<void> {
+  /** Makes the list the newest version. @returns the changes of the pins, and the state after them. */
+  async #store(root: CID, newest: ListVersion | undefined): Promise<{ wanted: ListChanges; applied: Applied }> {
     const { cluster, consensus } = this.#components
     const { maxBytes: budget, source } = this.#follow
     const base = newest && (await this.#versions.isStored(newest)) ? newest : undefined
@@ -123,8 +132,7 @@ export class PublicListFollower {
       share = budget === 0 ? undefined : new Share(consensus.status().clusterId ?? '', budget)
       wanted = await this.#addUnlisted((await share?.update(all)) ?? all)
     }
-    await this.#record(wanted)
-    this.#applied = { ...version, share, denylist }
+    return { wanted, applied: { ...version, share, denylist } }
   }
 
   /** Undefined if the follow has no gateway. */
@@ -161,7 +169,8 @@ export class PublicListFollower {
     return wanted
   }
 
-  async #record(wanted: ListChanges): Promise<void> {
+  /** @returns why the first refused pin was refused. */
+  async #record(wanted: ListChanges): Promise<string | undefined> {
     const { cluster, consensus } = this.#components
     const signal = this.#signal
     // A budget needs the room before the new pins come.
@@ -174,7 +183,7 @@ export class PublicListFollower {
     let refusal: string | undefined
     for await (const { refused } of cluster.pinMany(this.#findWrites(wanted), { signal }))
       for (const { request, reason } of refused) refusal ??= `${request.cid.toString()}: ${reason}`
-    if (refusal !== undefined) throw new RefusedError(refusal)
+    return refusal
   }
 
   /** Without a visibility, a request never publishes private content. */

@@ -113,35 +113,43 @@ export class PublicBlocks {
     await this.#waiting
   }
 
-  /** Reads stored blocks one at a time, breadth first, so that one large pin does not use up the limits. */
   async #walkPins(includesAll: boolean, work: Work, signal: AbortSignal): Promise<void> {
-    const { consensus, content } = this.#components
-    const { maxPins, maxBlocks, maxBytes, maxLinks } = this.#limits
-    const pins = this.#pins
+    const { consensus } = this.#components
     this.#wasWhole = false
+    const { records } = await consensus.find(this.#changed.splice(0).toReversed(), { signal })
+    const roots = records.flatMap((record) => (record && isWalked(record.pin) ? record.pin.cid : []))
+    const lists: CID[] = []
+    let hasAllPins = false
+    if (includesAll) {
+      await using view = await consensus.state({ signal })
+      const followed = [...consensus.follows().values()].flatMap(({ name, isPublicList }) => (isPublicList ? name : []))
+      for (const name of [LIST_NAME, ...followed])
+        for await (const { record } of take(versionsIn(view, { owner: '', name }, { signal }), 1))
+          if (isWalked(record.pin)) lists.push(record.pin.cid)
+      hasAllPins = view.count <= this.#limits.maxPins
+      for await (const { pin } of hasAllPins ? view.pins({ signal }) : []) {
+        work.pins += 1
+        if (isWalked(pin)) roots.push(pin.cid)
+        await pause()
+      }
+    }
+    // Nobody reads a public list from the root of its pin, so only a walk finds its blocks.
+    await this.#walkBlocks(lists, work, signal)
+    this.#wasWhole = (await this.#walkBlocks(roots, work, signal)) && hasAllPins
+  }
+
+  /** Reads stored blocks one at a time, breadth first, so that one large pin does not use up the limits. @returns whether it has read all. */
+  async #walkBlocks(roots: readonly CID[], work: Work, signal: AbortSignal): Promise<boolean> {
+    const { consensus, content } = this.#components
+    const { maxBlocks, maxBytes, maxLinks } = this.#limits
+    const pins = this.#pins
     const queue = new Map<string, { readonly pin: CID; readonly cid: CID }>()
     const enqueue = (pin: CID, cid: CID): void => {
       if (cid.code !== RAW && queue.size < maxBlocks && !queue.has(dagKey(cid))) queue.set(dagKey(cid), { pin, cid })
     }
-    const { records } = await consensus.find(this.#changed.splice(0).toReversed(), { signal })
-    for (const record of records) if (record && isWalked(record.pin)) enqueue(record.pin.cid, record.pin.cid)
-    let hasAllPins = false
-    if (includesAll) {
-      await using view = await consensus.state({ signal })
-      // Nobody reads a public list from the root of its pin, so only a walk finds its blocks.
-      const followed = [...consensus.follows().values()].flatMap(({ name, isPublicList }) => (isPublicList ? name : []))
-      for (const name of [LIST_NAME, ...followed])
-        for await (const { record } of take(versionsIn(view, { owner: '', name }, { signal }), 1))
-          if (isWalked(record.pin)) enqueue(record.pin.cid, record.pin.cid)
-      hasAllPins = view.count <= maxPins
-      for await (const { pin } of hasAllPins ? view.pins({ signal }) : []) {
-        work.pins += 1
-        if (isWalked(pin)) enqueue(pin.cid, pin.cid)
-        await pause()
-      }
-    }
+    for (const root of roots) enqueue(root, root)
     for (const [key, { pin, cid }] of queue) {
-      if (work.bytes >= maxBytes || work.links >= maxLinks) return
+      if (work.bytes >= maxBytes || work.links >= maxLinks) return false
       await pause()
       if (consensus.denylist().denies(cid)) continue
       using reader = await content.open(pin, { offline: true, signal })
@@ -155,7 +163,7 @@ export class PublicBlocks {
       work.bytes += block?.byteLength ?? 0
       work.links += links.length
     }
-    this.#wasWhole = hasAllPins && queue.size < maxBlocks
+    return queue.size < maxBlocks
   }
 }
 

@@ -57,9 +57,12 @@ export class ListBuilder implements Startable {
     const note = (cid: CID): void => {
       if (this.#changed?.add(cidText(cid)).size === MAX_CHANGED) forget()
     }
+    /** The list is built again if somebody removes it, or hides it behind another version. */
     const onChange = (change: PinsetChange): void => {
       if (change.kind === 'unpin' && change.cid.equals(this.#version?.index)) forget()
       else if (change.kind === 'unpin') note(change.cid)
+      else if (change.pin.name === LIST_NAME && !(LIST_ROOT_KEY in change.pin.metadata) && change.owners?.includes(''))
+        forget()
       else if (this.#listedBytes(change.before) !== this.#listedBytes(change)) note(change.pin.cid)
     }
     const subscribe = (): (() => void)[] => [

@@ -5,7 +5,7 @@
  * The index of a leaf shard is the raw CID of its block. The index of any other block is a folder with its raw CID and the indexes of its children.
  */
 import { CidSet, DAG_PB, type GetBlock, hasherOf, isSliceOver, pause, RAW } from '@pinset/dag'
-import { LIST_FOLDER, SourceError } from '@pinset/interface'
+import { LIST_FOLDER, PIN_LIMITS, SourceError } from '@pinset/interface'
 import { bytesText, cidText, countText } from '@pinset/model'
 import { type Built, createShard, decodeNode, type DirectoryNode, encodeNode, hashName } from '@pinset/unixfs'
 import type { NewNode, PutBlock } from '@pinset/unixfs'
@@ -173,6 +173,7 @@ export async function diffLists(
     read.pins += after?.entries.length ?? 0
     read.blocks += after?.shards.length ?? 0
     checkSize(read, maxBytes)
+    if (after?.entries.some(({ cid }) => cid.multihash.size > PIN_LIMITS.maxDigestBytes)) throw malformedList()
     for (const { cid } of before?.entries ?? []) if (!changes.has(cidText(cid))) changes.set(cidText(cid), null)
     for (const { cid, dagBytes } of after?.entries ?? []) changes.set(cidText(cid), Math.max(0, dagBytes))
     const oldShards = new Map(before?.shards.map(({ name, cid }) => [name.toString(), cid]))

@@ -5,25 +5,29 @@
  */
 import { carHeader, carSection, joinSmall } from '@pinset/dag'
 import {
-  type ImportOptions,
   type Cluster,
   type Consensus,
+  type ImportOptions,
   LIST_ROOT_KEY,
+  type PinRequest,
   RefusedError,
   type StoredRequest,
 } from '@pinset/interface'
-import { versionsIn } from '@pinset/model'
+import { requestIdOf, versionsIn } from '@pinset/model'
 import type { PutBlock } from '@pinset/unixfs'
 import { CID } from 'multiformats/cid'
 
-import { checkSize, type ListChanges, malformedList, updateList } from './list-dag.ts'
+import { checkSize, LIST_LIMITS, type ListChanges, malformedList, updateList } from './list-dag.ts'
 
 const OLD_VERSION_MS = 3_600_000
+const MAX_VERSIONS = 128
+/** In the metadata of a version: the size of the blocks that it has added. */
+const NEW_BYTES_KEY = 'pinset-list-new-bytes'
 const UPLOAD_BYTES = 1 << 20
 
 export interface ListVersionsComponents {
   readonly consensus: Pick<Consensus, 'state'>
-  readonly cluster: Pick<Cluster, 'addVersion' | 'content' | 'createImportStream' | 'pin'>
+  readonly cluster: Pick<Cluster, 'addVersion' | 'content' | 'createImportStream' | 'pin' | 'unpin'>
 }
 
 export interface ListVersion {
@@ -71,21 +75,27 @@ export class ListVersions {
   }
 
   /** Writes nothing to the log if the list stays the same. @throws {SourceError} when the result is too large, or has another root. */
-  async add({ base, changes, root, maxBytes, source = 'pinset publish' }: NextVersion): Promise<ListVersion> {
+  async add({
+    base,
+    changes,
+    root,
+    maxBytes = LIST_LIMITS.maxBytes,
+    source = 'pinset publish',
+  }: NextVersion): Promise<ListVersion> {
     const { cluster } = this.#components
     const signal = this.#signal
     await using stack = new AsyncDisposableStack()
     const sections: Uint8Array[] = []
-    let waitingBytes = 0
+    let [newBytes, sentBytes] = [0, 0]
     const upload = async (roots: readonly CID[]): Promise<void> => {
       const content = [carHeader(roots), ...joinSmall(sections.splice(0))]
       const options: ImportOptions = { format: 'car', signal, onProtected: (lease) => void stack.use(lease) }
-      waitingBytes = 0
+      sentBytes = newBytes
       await Array.fromAsync(cluster.createImportStream([{ path: '', content }], options))
     }
     const put: PutBlock = async (block) => {
       sections.push(...carSection(block))
-      if ((waitingBytes += block.bytes.length) >= UPLOAD_BYTES) await upload([])
+      if ((newBytes += block.bytes.length) >= sentBytes + UPLOAD_BYTES) await upload([])
     }
     using reader = base && (await cluster.content.open(base.index, { offline: true, signal }))
     const { block, index } = await updateList(
@@ -96,22 +106,21 @@ export class ListVersions {
     if (root?.equals(block.cid) === false) throw malformedList()
     checkSize({ bytes: index.dagBytes }, maxBytes)
     if (!index.cid.equals(base?.index)) await upload([index.cid])
-    const version = { root: block.cid, index: index.cid }
-    await this.#pin(version, { bytes: index.dagBytes, source })
-    return version
+    const metadata = { [LIST_ROOT_KEY]: block.cid.toString(), [NEW_BYTES_KEY]: `${newBytes}` }
+    await this.#pin({ cid: index.cid, bytes: index.dagBytes, source, metadata })
+    await this.#retire(maxBytes)
+    return { root: block.cid, index: index.cid }
   }
 
-  async #pin({ root, index }: ListVersion, more: { readonly bytes: number; readonly source: string }): Promise<void> {
+  async #pin(version: Pick<PinRequest, 'cid' | 'bytes' | 'source' | 'metadata'>): Promise<void> {
     const { cluster } = this.#components
     const signal = this.#signal
-    const older = await this.list()
-    if (index.equals(older[0]?.cid) && older[0]?.source === more.source) return
+    const [newest] = await this.list()
+    if (version.cid.equals(newest?.cid) && newest?.source === version.source) return
     const { outcome } = await cluster.addVersion(
       {
-        ...more,
-        cid: index,
+        ...version,
         name: this.#name,
-        metadata: { [LIST_ROOT_KEY]: root.toString() },
         visibility: 'public',
         mode: 'recursive',
         // Any peer may be the next leader.
@@ -124,8 +133,20 @@ export class ListVersions {
     )
     if (outcome.kind !== 'pinned')
       throw new RefusedError(`the list was not pinned: ${'reason' in outcome ? outcome.reason : outcome.kind}`)
-    for (const request of older.slice(outcome.isAdded ? 0 : 1))
-      if (request.expireAtMs === null && LIST_ROOT_KEY in request.metadata)
+  }
+
+  /** Gives the old versions an expiry. The oldest go at once if the newer ones have added more than `maxBytes`, so a source cannot fill the disk. */
+  async #retire(maxBytes: number): Promise<void> {
+    const { cluster } = this.#components
+    const signal = this.#signal
+    const versions = (await this.list()).filter(({ metadata }) => LIST_ROOT_KEY in metadata)
+    let newerBytes = 0
+    for (const [at, request] of versions.entries()) {
+      if (newerBytes > maxBytes || at >= MAX_VERSIONS)
+        await cluster.unpin(request.cid, { requestId: requestIdOf(request), signal })
+      else if (at > 0 && request.expireAtMs === null)
         await cluster.pin({ ...request, expireAtMs: Date.now() + OLD_VERSION_MS }, { signal })
+      newerBytes += Number(request.metadata[NEW_BYTES_KEY] ?? 0)
+    }
   }
 }
