@@ -155,8 +155,8 @@ export interface RequestCalls {
    * @throws {RefusedError} when the name is in use.
    */
   addFollow(follow: NewFollow, options?: AbortOptions): Promise<Written>
-  /** Ends a follow. Its pins stay. A write; needs the scope `admin`. @throws {NotFoundError} */
-  rmFollow(name: string, options?: AbortOptions): Promise<Written>
+  /** Ends a follow. Its pins stay, except those of a list with `removePins`. A write; needs the scope `admin`. @throws {NotFoundError} */
+  rmFollow(name: string, options?: AbortOptions & { readonly removePins?: boolean | undefined }): Promise<Written>
   /** Lists the deny rules. Needs the scope `admin`. */
   denyRules(options?: AbortOptions): AsyncIterable<{ readonly rule: string }>
   /** Adds or removes up to 64 KiB of deny rules. A write; needs the scope `admin`. @throws {NotFoundError} when none of the rules to remove exists. */

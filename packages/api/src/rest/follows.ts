@@ -7,5 +7,6 @@ import { done, type Handlers, lines } from '../endpoint.ts'
 export const FOLLOW_HANDLERS: Handlers<typeof FOLLOWS> = {
   follows: ({ cluster }) => lines(Readable.from(cluster.follows.list())),
   addFollow: async ({ cluster, body, signal }) => done(await cluster.follows.add(body, { signal })),
-  rmFollow: async ({ cluster, params, signal }) => done(await cluster.follows.remove(params.name, { signal })),
+  rmFollow: async ({ cluster, params, query, signal }) =>
+    done(await cluster.follows.remove(params.name, { ...query, signal })),
 }

@@ -9,7 +9,7 @@ import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
 import { lifetime, origins, versionCount } from '../options/arguments.ts'
 import { tokenFrom, TOKEN_FILE_OPTION } from '../options/secrets.ts'
-import { commandText, dateText, quoted, visible } from '../output/format.ts'
+import { commandText, dateText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 
 const COLUMNS: readonly Column<FollowStatus>[] = [
@@ -62,18 +62,14 @@ export const FOLLOW_SOURCE: Command = {
 export const UNFOLLOW: Command = {
   description: 'Stop following a source; its pins stay',
   arguments: { '<name>': 'name of the follow' },
+  options: { '--remove-pins': 'for a list: remove its pins too, also after the follow has ended' },
   examples: ['pinset unfollow docs'],
-  async run(context, name: string) {
+  async run(context, name: string, { removePins }: { readonly removePins?: boolean }) {
     const found = (await Array.fromAsync(context.client.follows())).find((each) => each.name === name)
-    await context.client.rmFollow(name)
+    await context.client.rmFollow(name, { removePins })
+    if (removePins) return await context.print({ name }, 'ended the follow, and removed its pins')
     if (found === undefined) return
     await context.print(FOLLOW.write(found), `ended the follow; its pins stay, and ${listCommand(found)} shows them`)
-    if (!found.isPublicList || context.json) return
-    const owner = `--owner ${quoted(followOwner(found))}`
-    context.note('To get the space back:')
-    context.note(`  \`pinset ls ${owner} | cut -f3 | xargs pinset rm ${owner}\``)
-    context.note(`  ${commandText('rm --all', undefined, name)}`)
-    context.note('  `pinset ipfs gc`')
   },
 }
 

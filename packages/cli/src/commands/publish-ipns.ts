@@ -2,6 +2,7 @@
 import { PUBLICATION } from '@pinset/endpoints'
 import { messageOf, type NewPublication, type PublicationStatus } from '@pinset/interface'
 import { isLoopback, ownerToName, publicationText, volunteerCommand } from '@pinset/model'
+import { existsSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 
 import { CommandError } from '../command-error.ts'
@@ -16,6 +17,8 @@ interface KeyFlags {
 }
 
 export async function publishIpns(context: Context, what: NewPublication, flags: KeyFlags): Promise<void> {
+  if (flags.exportKey !== undefined && existsSync(flags.exportKey))
+    throw new CommandError(`cannot save the key, because ${flags.exportKey} exists; give the path of a new file`)
   const privateKey = flags.key && (await bytesFrom(flags.key, context.io, 'key')).toString('base64')
   const { publication } = await context.client.addPublication({ ...what, privateKey })
   const next = publication.isList

@@ -20,7 +20,7 @@ import { hideSecrets, openSource, parseGateway } from '@pinset/sources'
 
 import { LeaderJobs, type LeaderJobsComponents, MAX_PROBLEM_CHARACTERS } from '../members/leader-jobs.ts'
 import { checkText } from '../pins/validate-pin.ts'
-import { cancelExpiries, ListPoll } from './poll-list.ts'
+import { cancelExpiries, ListPoll, removePins } from './poll-list.ts'
 import { findNewest, pollName, resolveSource, withoutQuery } from './poll-name.ts'
 import { type PublicListComponents, PublicListFollower } from './public-list-follower.ts'
 import { scheduleText } from './schedule.ts'
@@ -88,8 +88,10 @@ export class ClusterFollows implements Follows, Startable {
     // A token must never go to another source.
     const same = present?.source === source ? present : undefined
     const { token = same?.token ?? '', origins = same?.origins ?? [] } = given
-    let isPublicList = false
-    if (followsName(given)) {
+    // A volunteer can change the budget while the source is down.
+    let isPublicList = same?.isPublicList === true && !replace
+    if (!followsName(given)) await openSource(source, { token, signal })
+    else if (!isPublicList) {
       const value = await resolveSource(this.#components, { source, origins }, signal)
       isPublicList = value.isPublicList
       const isForeign = newest !== undefined && newest.source !== withoutQuery(source)
@@ -97,7 +99,7 @@ export class ClusterFollows implements Follows, Startable {
         throw new RefusedError(
           `${name} has other versions, which ${value.cid.toString()} would replace; choose another name, or add --replace`,
         )
-    } else await openSource(source, { token, signal })
+    }
     checkOptions(given, isPublicList)
     const maxBytes = isPublicList ? (given.maxBytes ?? before.maxBytes) : 0
     const follow = { name, source, token, origins, isPublicList, everyMs, keep, keepRemovedMs, maxBytes }
@@ -106,10 +108,16 @@ export class ClusterFollows implements Follows, Startable {
     return written
   }
 
-  async remove(name: string, options?: AbortOptions): Promise<Written> {
+  async remove(...[name, options = {}]: Parameters<Follows['remove']>): Promise<Written> {
     checkText('the name', name, FOLLOW_LIMITS.maxNameBytes)
-    const written = await this.#components.consensus.logFollowChange({ kind: 'remove', name }, options)
+    const { consensus } = this.#components
+    const follow = consensus.follows().get(name)
+    if (options.removePins && follow && followsName(follow) && !follow.isPublicList)
+      refuse(`${name} follows no list; leave out --remove-pins, and remove its versions like any others`)
+    const written = await consensus.logFollowChange({ kind: 'remove', name }, options)
     // Also without a follow, so that a repeated call finishes this.
+    const revision = options.removePins ? await removePins(consensus, name, options) : undefined
+    if (revision !== undefined) return { revision }
     await cancelExpiries(this.#components, name, options)
     if (written.outcome.kind === 'done') return written
     throw new NotFoundError(`there is no follow ${JSON.stringify(name)}; \`pinset follow\` lists the follows`)

@@ -9,6 +9,7 @@ import {
   type Cluster,
   type Consensus,
   DEFAULT_PIN_OPTIONS,
+  LIST_ROOT_KEY,
   MAX_CIDS_ASKED,
   messageOf,
   type PinRecord,
@@ -16,8 +17,9 @@ import {
   RefusedError,
   SourceError,
   type StoredFollow,
+  type Written,
 } from '@pinset/interface'
-import { cidKey, countText, findRequests, followOwner, inBatches, isFollowOwner } from '@pinset/model'
+import { cidKey, countText, findRequests, followOwner, inBatches, isFollowOwner, listRequests } from '@pinset/model'
 import {
   copyContent,
   type Destination,
@@ -37,6 +39,8 @@ import { lackingText } from './poll-name.ts'
 /** Each pin of the list needs about 150 bytes of memory. */
 const MAX_LISTED = 5_000_000
 const MAX_WRONG_LINES = 100
+/** So many removals of the longest CIDs fit into one operation. */
+export const MAX_REMOVALS = 50
 const RESOLVE_MS = 30_000
 
 export interface ListComponents {
@@ -202,6 +206,25 @@ export async function cancelExpiries(
   }
   for await (const { refused } of cluster.pinMany(kept(), { signal }))
     if (refused[0] !== undefined) throw new RefusedError(`some pins of ${owner} still expire: ${refused[0].reason}`)
+}
+
+/** Removes the pins of a follow, and its copy of a public list. @returns the last revision. Undefined: there was nothing. */
+export async function removePins(
+  consensus: Consensus,
+  name: string,
+  { signal }: AbortOptions,
+): Promise<number | undefined> {
+  await using view = await consensus.state({ consistency: 'linearizable', signal })
+  const owner = followOwner({ name })
+  let last: Written | undefined
+  for await (const records of inBatches(view.pins({ select: { by: 'owner', owner }, signal }), MAX_REMOVALS))
+    last = await consensus.logUnpins(
+      records.map(({ pin }) => pin.cid),
+      { owner, signal },
+    )
+  for await (const { id, metadata } of listRequests(view, { owner: '', name, signal }))
+    if (LIST_ROOT_KEY in metadata) last = await consensus.logUnpins([id], { signal })
+  return last?.revision
 }
 
 /** A present request changes only if it has returned to the list, has become recursive or private, or needs a new origin. */

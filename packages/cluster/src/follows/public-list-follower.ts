@@ -22,7 +22,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { diffLists, LIST_LIMITS, type ListChanges } from '../public-list/list-dag.ts'
 import { type ListVersion, ListVersions, type ListVersionsComponents } from '../public-list/list-versions.ts'
 import { Share } from '../public-list/share.ts'
-import { findChange, findExpiry, type ListComponents } from './poll-list.ts'
+import { findChange, findExpiry, type ListComponents, MAX_REMOVALS } from './poll-list.ts'
 import {
   acceptRecords,
   checkRecords,
@@ -38,7 +38,6 @@ const MIN_LIST_BYTES = 1 << 20
 /** A large list needs many requests, and one that fails must not end the poll. */
 const RETRY_PAUSES_MS = [200, 2_000]
 const BLOCK_MS = 60_000
-const MAX_REMOVALS = 50
 
 export type PublicListComponents = NameComponents & ListComponents & ListVersionsComponents
 
@@ -55,6 +54,8 @@ export class PublicListFollower {
   readonly #signal: AbortSignal
   readonly #versions: ListVersions
   #applied: Applied | undefined
+  /** False: the accepted sequence numbers may still have the bytes of older records. */
+  #hasPassedOn = false
   #nextPollMs = 0
 
   constructor(components: PublicListComponents, follow: StoredFollow, signal: AbortSignal) {
@@ -73,6 +74,12 @@ export class PublicListFollower {
   async poll(follow: StoredFollow): Promise<string> {
     const { consensus, ipfs } = this.#components
     const signal = this.#signal
+    const newest = await this.#versions.newest()
+    // A new budget must not wait for the source.
+    if (this.#applied === undefined && newest !== undefined && (await this.#versions.isStored(newest))) {
+      const { wanted, applied } = await this.#store(newest.root, newest)
+      if ((await this.#record(wanted)) === undefined) this.#applied = applied
+    }
     const onSchedule = (text = ''): void =>
       void (this.#nextPollMs = performance.now() + alignPause(text, follow.everyMs))
     onSchedule()
@@ -82,15 +89,16 @@ export class PublicListFollower {
     const { path, records } = await ipfs.resolveName(parseContentAddress(follow.source)?.path ?? '', options)
     const root = parseListPath(path)
     if (root === undefined) throw new SourceError('the name no longer points to a list of pins; ask its owner')
-    const newest = await this.#versions.newest()
     const hasNewRecord = checkRecords(follow, records, root.equals(newest?.root))
     const problem = lackingText(await this.#countLacking())
     const isSame = root.equals(newest?.root) && root.equals(this.#applied?.root)
     if (isSame && this.#applied?.denylist === consensus.denylist()) {
-      if (hasNewRecord) await acceptRecords(consensus, follow, records, signal)
+      if (hasNewRecord || !this.#hasPassedOn) await acceptRecords(consensus, follow, records, signal)
+      this.#hasPassedOn = true
       return problem
     }
     const { wanted, applied } = await this.#store(root, newest)
+    this.#hasPassedOn = false
     const withOldBytes = records.map((each) => {
       const { bytes = new Uint8Array() } = follow.records.find(({ name }) => name === each.name) ?? {}
       return { ...each, bytes }
@@ -98,6 +106,7 @@ export class PublicListFollower {
     if (hasNewRecord) await acceptRecords(consensus, follow, withOldBytes, signal)
     const refusal = await this.#record(wanted)
     await acceptRecords(consensus, follow, records, signal)
+    this.#hasPassedOn = true
     if (refusal !== undefined) throw new RefusedError(refusal)
     this.#applied = applied
     return problem
@@ -118,7 +127,9 @@ export class PublicListFollower {
     const remote = { root, get: this.#readFromGateways() ?? node.getBlock }
     const maxBytes = Math.min(LIST_LIMITS.maxBytes, Math.max(budget || Infinity, MIN_LIST_BYTES))
     const changes = await diffLists(base && { root: base.root, get: stored.getBlock }, remote, maxBytes)
-    const version = await this.#versions.add({ base, changes, root, maxBytes, source: withoutQuery(source) })
+    const version = base?.root.equals(root)
+      ? base
+      : await this.#versions.add({ base, changes, root, maxBytes, source: withoutQuery(source) })
 
     const denylist = consensus.denylist()
     const before = this.#applied

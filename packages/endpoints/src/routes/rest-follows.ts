@@ -6,6 +6,7 @@ import { EMPTY, get, lines, post, remove } from '../declare.ts'
 import { integer, text } from '../fields.ts'
 import { type Json, message } from '../format.ts'
 import { FOLLOW } from '../own-formats.ts'
+import { about, FLAG } from '../parameter.ts'
 
 const NEW_FOLLOW: Json<NewFollow> = message('NewFollow', {
   name: text,
@@ -35,6 +36,7 @@ export const FOLLOWS = {
   }),
   rmFollow: remove('/follows/:name', {
     summary: 'End a follow. Its pins stay',
+    query: { 'remove-pins': about('For a list: remove its pins too, also after the follow has ended', FLAG) },
     scope: 'admin',
     deadline: 'none',
     response: EMPTY,

@@ -75,8 +75,8 @@ export interface Follows {
    * @throws {RefusedError} when the name is in use, or there are too many follows.
    */
   add(follow: NewFollow, options?: AbortOptions): Promise<Written>
-  /** Ends a follow. Its pins stay, also those that have left its list. @throws {NotFoundError} */
-  remove(name: string, options?: AbortOptions): Promise<Written>
+  /** Ends a follow. Its pins stay, also those that have left its list. `removePins` removes the pins of a list, also in a later call. @throws {NotFoundError} */
+  remove(name: string, options?: AbortOptions & { readonly removePins?: boolean | undefined }): Promise<Written>
 }
 
 /** Each peer keeps all follows in memory. A name has to fit into the name of an owner. */
