@@ -174,6 +174,7 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
       'notes',
       { 'a.json': JSON.stringify({ a: { '/': secret } }) },
       '--public',
+      '--no-preserve',
       '--cid-version',
       '1',
     )
