@@ -18,7 +18,7 @@ import { parseArgs } from 'node:util'
 
 import { addText, publishList, startFollower } from '../test/end-to-end/followers.ts'
 import { inlineCidOf, TestCluster, type TestPeer, until } from '../test/end-to-end/harness.ts'
-import { count, figureText, spreadText, takeTurns } from './support/comparison.ts'
+import { count, figureText, spreadText } from './support/comparison.ts'
 import { LoadProcess } from './support/load-process.ts'
 import { writeList } from './support/pin-list.ts'
 import { PinLoad } from './support/pin-load.ts'
@@ -80,20 +80,26 @@ async function measureChange(): Promise<void> {
   }
 }
 
+/** Both clusters run at the same time, because the speed of a shared machine changes by more than the difference. */
 async function measureRate(): Promise<void> {
-  await using stack = new AsyncDisposableStack()
-  const generator = stack.adopt(new LoadProcess('generator.ts'), (load) => load.stop())
   const seconds = count('--seconds', values.seconds, 300)
-  const results = await takeTurns(['with', 'without'] as const, runs, async (side) => {
-    await using cluster = await TestCluster.of(3)
-    if (side === 'with') await publishList(cluster.peer(1))
-    const load = new PinLoad(pinsetSystem(cluster), generator)
-    await load.write('identity', { callers: 256, requests: pins })
-    const { perSecond } = await load.write('identity', { callers: 256, seconds })
-    say(`  ${side} the list: ${figureText(perSecond)} pins/s`)
-    return perSecond
-  })
-  say(`pins/s with the list: ${spreadText(results('with'))}; without: ${spreadText(results('without'))}`)
+  const ratios: number[] = []
+  while (ratios.length < runs) {
+    await using stack = new AsyncDisposableStack()
+    const listed = stack.use(await TestCluster.of(3))
+    await publishList(listed.peer(1))
+    const loads = [listed, stack.use(await TestCluster.of(3))].map((cluster) => {
+      const generator = stack.adopt(new LoadProcess('generator.ts'), (load) => load.stop())
+      return new PinLoad(pinsetSystem(cluster), generator)
+    })
+    const measure = (): Promise<number[]> =>
+      Promise.all(loads.map(async (load) => (await load.write('identity', { callers: 256, seconds })).perSecond))
+    // The first load is the warm-up.
+    const [withList = 0, without = 0] = await measure().then(measure)
+    say(`  with the list ${figureText(withList)} pins/s, without ${figureText(without)}`)
+    ratios.push(withList / without)
+  }
+  say(`with the list, pins/s are ${spreadText(ratios)} of those without it`)
 }
 
 async function measureChain(): Promise<void> {

@@ -48,7 +48,9 @@ export class Judge {
 
     for (const item of this.#load.kept.filter(({ privateOn }) => privateOn.has(peer))) {
       const domain = this.#load.domains.get(item)
-      if ((await serves(peer, `/ipfs/${item.cid}?format=raw`)) || (domain && (await serves(peer, '/file-0', domain))))
+      // Everybody gets an identity CID as a raw block, because it contains its own bytes.
+      const format = item.cid.startsWith('bafkqa') ? '' : '?format=raw'
+      if ((await serves(peer, `/ipfs/${item.cid}${format}`)) || (domain && (await serves(peer, '/file-0', domain))))
         throw new Violation(`${peer.name} has confirmed that ${nameOf(item)} is private, but serves it to everybody`)
     }
   }

@@ -1,5 +1,5 @@
 /** `pinset deny`. */
-import { batchDenyRules, type DenyRule, parseDenyRule, splitDenyLine } from '@pinset/dag'
+import type { DenyRule } from '@pinset/dag'
 import { messageOf, NotFoundError } from '@pinset/interface'
 import { countText, type Line, readLineBatches } from '@pinset/model'
 
@@ -52,6 +52,7 @@ export const DENY: Command = {
 }
 
 async function send(context: Context, rules: readonly DenyRule[], remove: boolean): Promise<number> {
+  const { batchDenyRules, splitDenyLine } = await import('@pinset/dag')
   let sent = 0
   let hasChanged = false
   for (const batch of batchDenyRules(rules)) {
@@ -72,11 +73,19 @@ async function send(context: Context, rules: readonly DenyRule[], remove: boolea
 async function readRules(context: Context, texts: readonly string[], path?: string): Promise<readonly DenyRule[]> {
   if (texts.length === 0 && path === undefined) throw new CommandError('give a CID or a path, or a list with --file')
   const listed = path === undefined ? [] : await readList(context, path)
-  return [...listed, ...texts.map((text) => parse(withNamespace(text), ''))]
+  // Loaded here, so that the other commands start without the hash functions.
+  const { parseDenyRule } = await import('@pinset/dag')
+  return [...listed, ...texts.map((text) => ({ text: withNamespace(text), line: 0 }))].map(({ text, line }) => {
+    try {
+      return parseDenyRule(text)
+    } catch (error) {
+      throw new CommandError(`${line === 0 ? '' : `${path}: line ${line}: `}${messageOf(error)}; nothing has changed`)
+    }
+  })
 }
 
 /** Ignores hints, and all of the header except its version. */
-async function readList(context: Context, path: string): Promise<readonly DenyRule[]> {
+async function readList(context: Context, path: string): Promise<readonly Pick<Line, 'text' | 'line'>[]> {
   const toError = (problem: string): Error => new CommandError(`${path}: ${problem}; nothing has changed`)
   const lines: Line[] = []
   let characters = 0
@@ -93,18 +102,10 @@ async function readList(context: Context, path: string): Promise<readonly DenyRu
   const header = lines[end]?.text === '---' ? lines.splice(0, end + 1) : []
   const version = header.find(({ text }) => /^version:(?!\s*["']?1\b)/u.test(text))
   if (version !== undefined) throw toError(`line ${version.line}: Pinset reads only version 1`)
-  return lines.map(({ text, line }) => parse(text.replace(/\s.*/su, ''), `${path}: line ${line}: `))
+  return lines.map(({ text, line }) => ({ text: text.replace(/\s.*/su, ''), line }))
 }
 
 /** An IPNS key is a valid CID too, but below `/ipfs/` it would block nothing. */
 function withNamespace(text: string): string {
   return text.replace(/^!?(?=k51|k2k4|kzwf|12D3Koo)/u, '$&/ipns/').replace(/^!?(?=\w)(?!https?:)/u, '$&/ipfs/')
-}
-
-function parse(text: string, place: string): DenyRule {
-  try {
-    return parseDenyRule(text)
-  } catch (error) {
-    throw new CommandError(`${place}${messageOf(error)}; nothing has changed`)
-  }
 }
