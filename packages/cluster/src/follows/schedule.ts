@@ -12,7 +12,7 @@ export function scheduleText(nextMs: number, everyMs: number): string {
   return `next=${Math.max(0, Math.ceil(nextMs))}, every=${everyMs}`
 }
 
-/** The pause until just after the last poll of the source within `everyMs`. A source that lies can only cause 30 polls in an interval. */
+/** The pause until just after the last poll of the source within `everyMs`. A wrong schedule causes at most 30 polls in an interval. */
 export function alignPause(schedule: string, everyMs: number): number {
   const [, nextMs = Infinity, theirsMs = 1] =
     /^next=(\d{1,15}), every=([1-9]\d{0,14})$/u.exec(schedule)?.map(Number) ?? []
