@@ -32,7 +32,7 @@ const { values, positionals } = parseArgs({
     pins: { type: 'string', default: '20000' },
     runs: { type: 'string', default: '3' },
     every: { type: 'string', default: '20' },
-    seconds: { type: 'string', default: '10' },
+    seconds: { type: 'string', default: '180' },
   },
 })
 const pins = count('--pins', values.pins, 2_000_000)
@@ -50,9 +50,7 @@ async function measureChange(): Promise<void> {
   await runCommand(member, ['state', 'import', file])
   await timed('all pins are verified', member, () => hasAllSizes(member))
   const key = await publishList(member)
-  const hasRecord = async ({ runFile }: TestPeer): Promise<boolean> =>
-    (await fetch(`${runFile.gateway}/routing/v1/ipns/${key}`)).ok
-  await timed('the list is published', member, () => hasRecord(member))
+  await timed('the list is published', member, () => hasRecord(member, key))
 
   let wireBytes = 0
   const proxy = createServer({ noDelay: true }, (visitor) => {
@@ -64,7 +62,7 @@ async function measureChange(): Promise<void> {
   const follower = await cluster.add([])
   const source = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}/ipns/${key}`
   await follower.must('follow', source, '--name', 'maps', '--every', `${values.every}s`)
-  await timed('the follower has recorded the list', follower, () => hasRecord(follower))
+  await timed('the follower has recorded the list', follower, () => hasRecord(follower, key))
   const listBytes = packBytes(member)
   say(`the list of ${figureText(pins)} pins has ${figureText(listBytes)} bytes`)
   const read = (): number[] => [packBytes(member), wireBytes, packBytes(follower)]
@@ -80,23 +78,27 @@ async function measureChange(): Promise<void> {
   }
 }
 
-/** Both clusters run at the same time, because the speed of a shared machine changes by more than the difference. */
+/**
+ * Both clusters start and run at the same time, because the speed of a shared machine changes by more than the difference.
+ * Under load, the list gets a new version every two minutes. So a shorter run leaves out the main cost.
+ */
 async function measureRate(): Promise<void> {
-  const seconds = count('--seconds', values.seconds, 300)
+  const load = { callers: 256, seconds: count('--seconds', values.seconds, 600), mostPerSecond: 5_000 }
   const ratios: number[] = []
   while (ratios.length < runs) {
     await using stack = new AsyncDisposableStack()
-    const listed = stack.use(await TestCluster.of(3))
-    await publishList(listed.peer(1))
-    const loads = [listed, stack.use(await TestCluster.of(3))].map((cluster) => {
-      const generator = stack.adopt(new LoadProcess('generator.ts'), (load) => load.stop())
-      return new PinLoad(pinsetSystem(cluster), generator)
-    })
-    const measure = (): Promise<number[]> =>
-      Promise.all(loads.map(async (load) => (await load.write('identity', { callers: 256, seconds })).perSecond))
-    // The first load is the warm-up.
-    const [withList = 0, without = 0] = await measure().then(measure)
-    say(`  with the list ${figureText(withList)} pins/s, without ${figureText(without)}`)
+    const start = async (): Promise<TestCluster> => stack.use(await TestCluster.of(3))
+    const clusters = await Promise.all([start(), start()])
+    const member = clusters[0].peer(1)
+    const key = await publishList(member)
+    await until('the list is published', () => hasRecord(member, key))
+    const measure = async (cluster: TestCluster): Promise<number> => {
+      const generator = stack.adopt(new LoadProcess('generator.ts'), (each) => each.stop())
+      return (await new PinLoad(pinsetSystem(cluster), generator).write('identity', load)).perSecond
+    }
+    const [withList = 0, without = 0] = await Promise.all(clusters.map(measure))
+    const listText = `the list (${figureText(packBytes(member))} bytes)`
+    say(`  with ${listText} ${figureText(withList)} pins/s, without ${figureText(without)}`)
     ratios.push(withList / without)
   }
   say(`with the list, pins/s are ${spreadText(ratios)} of those without it`)
@@ -132,6 +134,10 @@ async function timed(title: string, peer: TestPeer, isReached: () => Promise<boo
   const beginMs = performance.now()
   await until(title, isReached, PATIENCE)
   say(`${title} after ${figureText((performance.now() - beginMs) / 1000)} s; ${memoryText(peer)}`)
+}
+
+async function hasRecord({ runFile }: TestPeer, key: string): Promise<boolean> {
+  return (await fetch(`${runFile.gateway}/routing/v1/ipns/${key}`)).ok
 }
 
 async function hasAllSizes({ runFile }: TestPeer): Promise<boolean> {

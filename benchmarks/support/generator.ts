@@ -9,9 +9,11 @@ const CALLERS_PER_CONNECTION = 16
 
 serveRuns<Buffer>(async ({ work, callers, requests, first }) => {
   if (work.kind === 'pin' || work.kind === 'read') {
+    // This comes first, because a server closes a connection that stays silent.
+    const all = prepared(work, requests, (number) => httpRequest(work, first + number))
     const connections = await Promise.all(Array.from({ length: callers }, () => HttpConnection.open(work.port)))
     return {
-      prepared: prepared(work, requests, (number) => httpRequest(work, first + number)),
+      prepared: all,
       send: (caller, request, responded) => connections[caller]?.send(request, responded),
       end: () => connections.forEach((connection) => connection.close()),
     }

@@ -10,7 +10,7 @@ const MAX_SECONDS = 600
 
 /** A load lasts for a time, or until a number of requests have their response. */
 export type Load = { readonly callers: number; readonly via?: 'leader' | 'follower' } & (
-  | { readonly seconds: number }
+  | { readonly seconds: number; readonly mostPerSecond?: number }
   | { readonly requests: number }
 )
 
@@ -68,7 +68,7 @@ export class PinLoad {
     const port = machines[load.via === 'follower' ? 1 : 0]?.port ?? 0
     const size: Pick<Run, 'seconds' | 'requests'> =
       'seconds' in load
-        ? { seconds: load.seconds, requests: load.seconds * MOST_PER_SECOND }
+        ? { seconds: load.seconds, requests: load.seconds * (load.mostPerSecond ?? MOST_PER_SECOND) }
         : { seconds: MAX_SECONDS, requests: load.requests }
     const measured = await this.#generator.measure(
       { work: { ...work, port }, callers: load.callers, first, ...size },

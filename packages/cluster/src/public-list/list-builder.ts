@@ -31,8 +31,6 @@ const PAUSE_MS_PER_VERSION = 1_000
 const REST_FACTOR = 10
 /** An extra pause during a stream of pins, because each new version slows the stream down for some seconds. */
 const STREAM_PAUSE_MS = 120_000
-/** Bursts with a shorter gap count as one stream. */
-const BURST_GAP_MS = 10_000
 const RETRY_MS = 10_000
 const ROUND_MS = 500
 
@@ -50,7 +48,6 @@ export class ListBuilder implements Startable {
   /** The CIDs that may have changed since `#version`. Undefined: all. */
   #changed: Set<string> | undefined
   #version: ListVersion | undefined
-  #lastBurstMs = -Infinity
   #dueMs = performance.now()
 
   constructor(components: ListBuilderComponents, self: PeerId) {
@@ -97,8 +94,7 @@ export class ListBuilder implements Startable {
   async #update(signal: AbortSignal): Promise<void> {
     const { pace } = this.#components
     const beginMs = performance.now()
-    if (pace.putOffMs() > 0) this.#lastBurstMs = beginMs
-    const isStream = pace.gatherMs() > 0 || beginMs < this.#lastBurstMs + BURST_GAP_MS
+    const isStream = pace.gatherMs() > 0 || pace.putOffMs() > 0
     if (this.#changed?.size === 0) this.#dueMs = Math.max(this.#dueMs, beginMs)
     if (this.#changed?.size === 0 || beginMs < this.#dueMs + (isStream ? STREAM_PAUSE_MS : 0)) return
     const versions = new ListVersions(this.#components, LIST_NAME, signal)
