@@ -32,7 +32,7 @@ const { values, positionals } = parseArgs({
     pins: { type: 'string', default: '20000' },
     runs: { type: 'string', default: '3' },
     every: { type: 'string', default: '20' },
-    seconds: { type: 'string', default: '180' },
+    seconds: { type: 'string', default: '420' },
   },
 })
 const pins = count('--pins', values.pins, 2_000_000)
@@ -80,10 +80,10 @@ async function measureChange(): Promise<void> {
 
 /**
  * Both clusters start and run at the same time, because the speed of a shared machine changes by more than the difference.
- * Under load, the list gets a new version every two minutes. So a shorter run leaves out the main cost.
+ * Under load, the list gets a new version after five minutes. So a shorter run leaves out the main cost.
  */
 async function measureRate(): Promise<void> {
-  const load = { callers: 256, seconds: count('--seconds', values.seconds, 600), mostPerSecond: 5_000 }
+  const load = { callers: 256, seconds: count('--seconds', values.seconds, 600), mostPerSecond: 2_000 }
   const ratios: number[] = []
   while (ratios.length < runs) {
     await using stack = new AsyncDisposableStack()

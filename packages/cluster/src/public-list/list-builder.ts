@@ -27,10 +27,11 @@ import { type ListVersion, ListVersions, type ListVersionsComponents } from './l
 const MAX_CHANGED = 200_000
 /** Each version that has not expired adds this to the pause before the next one. So a busy cluster makes one version a minute. */
 const PAUSE_MS_PER_VERSION = 1_000
-/** The pause is at least this many times as long as the last update, up to `STREAM_PAUSE_MS`. */
+/** The pause is at least this many times as long as the last update, up to `MAX_REST_MS`. */
 const REST_FACTOR = 10
-/** An extra pause during a stream of pins, because each new version slows the stream down for some seconds. */
-const STREAM_PAUSE_MS = 120_000
+const MAX_REST_MS = 120_000
+/** An extra pause during a stream of pins, because each new version slows the stream down. Followers poll half as often by default. */
+const STREAM_PAUSE_MS = 300_000
 const RETRY_MS = 10_000
 const ROUND_MS = 500
 
@@ -110,7 +111,7 @@ export class ListBuilder implements Startable {
       this.#changed = undefined
       throw error
     } finally {
-      const restMs = Math.min(REST_FACTOR * (performance.now() - beginMs), STREAM_PAUSE_MS)
+      const restMs = Math.min(REST_FACTOR * (performance.now() - beginMs), MAX_REST_MS)
       const minRestMs = this.problem === '' ? (await versions.list()).length * PAUSE_MS_PER_VERSION : RETRY_MS
       this.#dueMs = performance.now() + Math.max(restMs, minRestMs)
     }
