@@ -1,14 +1,9 @@
 /** `pinset leave`. */
-import process from 'node:process'
-import { setTimeout as sleep } from 'node:timers/promises'
-
 import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
-import { findRunningPeer, isAlive } from '../connection/target.ts'
+import { stopPeer } from '../connection/stop-peer.ts'
 import type { Context } from '../context.ts'
 import { removeWithReport } from './peers.ts'
-
-const LOOK_EVERY_MS = 50
 
 export const LEAVE: Command = {
   summary: 'Take this peer out of its cluster, and stop it',
@@ -26,7 +21,6 @@ async function leave(context: Context, { force = false }): Promise<void> {
       'run `pinset leave` on the machine of the peer, because it also stops the peer. On other machines: `pinset peers rm PEER`',
     )
   const client = context.connect({ data: directory })
-  const run = findRunningPeer(directory)
   const { peerId, members, relation } = await client.cluster()
   if (relation === 'joining')
     throw new CommandError('this peer is in no cluster yet; to stop it, press Ctrl-C where it runs')
@@ -38,21 +32,12 @@ async function leave(context: Context, { force = false }): Promise<void> {
     const what = members.find((member) => member.peerId === peerId)?.name || peerId
     await removeWithReport(context, client, { peer: peerId, what, force })
   }
-  if (run !== null) await stop(run.pid, signal)
+  await stopPeer(directory, { signal }).catch((cause: Error) => {
+    throw signal.aborted ? cause : new CommandError(`this peer has left the cluster, but ${cause.message}`, { cause })
+  })
   await context.print(
     { left: peerId, data: directory },
     `this peer has left the cluster and has stopped. Its files are still in ${directory}; delete them when you no longer need them.\n` +
       'To join a cluster again, run `pinset init --force --join` with a new invitation.',
   )
-}
-
-async function stop(pid: number, signal: AbortSignal): Promise<void> {
-  try {
-    process.kill(pid, 'SIGTERM')
-  } catch (error) {
-    throw new CommandError(`this peer has left the cluster, but could not be stopped; stop the process ${pid}`, {
-      cause: error,
-    })
-  }
-  while (isAlive(pid)) await sleep(LOOK_EVERY_MS, undefined, { signal })
 }

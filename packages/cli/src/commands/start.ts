@@ -6,6 +6,7 @@ import { aborted, promisify } from 'node:util'
 
 import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
+import { waitForStop } from '../connection/stop-peer.ts'
 import type { Context } from '../context.ts'
 import type { Io, PeerModule } from '../io.ts'
 import { invitationFrom, textFrom } from '../options/secrets.ts'
@@ -60,8 +61,12 @@ async function start(context: Context, flags: StartFlags): Promise<void> {
     if (context.isTerminal)
       context.note('Open this address in a browser on this machine. Press Ctrl-C to stop the peer.')
     await notifyReady(env, logger)
-    await Promise.race([aborted(interrupt, context), running.failed])
-    logger.info('Stopping', { signal: String(interrupt.reason) })
+    await Promise.race([
+      aborted(interrupt, context),
+      waitForStop(context.directory, { signal: interrupt }),
+      running.failed,
+    ])
+    logger.info('Stopping', { signal: String(interrupt.reason ?? 'none') })
   } finally {
     await running.stop()
   }

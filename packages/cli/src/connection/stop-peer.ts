@@ -1,0 +1,53 @@
+/**
+ * Stops `pinset start` from another process, with a request file in the data directory. The peer deletes the file, and stops.
+ *
+ * A signal would not do: on Windows it kills at once, and after a crash another program may have the process id in `run.json`.
+ */
+import { describeErrno } from '@pinset/config'
+import { existsSync } from 'node:fs'
+import { access, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+import { CommandError } from '../command-error.ts'
+import { findRunningPeer, isAlive } from './target.ts'
+
+const PEER_POLL_MS = 500
+const COMMAND_POLL_MS = 50
+const ACCEPT_MS = 15_000
+
+/**
+ * Stops the peer of this directory cleanly. Resolves when its process has ended.
+ *
+ * @returns false if no peer was running.
+ * @throws {CommandError} without the right to write to the directory, or if the peer does not accept the request.
+ */
+export async function stopPeer(directory: string, { signal }: { readonly signal: AbortSignal }): Promise<boolean> {
+  const pid = findRunningPeer(directory)?.pid
+  if (pid === undefined) return false
+  const request = join(directory, `stop-${pid}`)
+  const failure = (reason: string): CommandError =>
+    new CommandError(`process ${pid} was not stopped: ${reason}. If it is the peer of ${directory}, end it yourself`)
+  await writeFile(request, '').catch((error: unknown) => Promise.reject(failure(describeErrno(error))))
+  try {
+    for (const endMs = performance.now() + ACCEPT_MS; isAlive(pid); await sleep(COMMAND_POLL_MS, null, { signal }))
+      if (performance.now() > endMs && existsSync(request)) throw failure('it does not respond')
+    return true
+  } finally {
+    await rm(request, { force: true })
+  }
+}
+
+/** Resolves when `stopPeer` asks this process to stop, or when the signal is aborted. */
+export async function waitForStop(directory: string, { signal }: { readonly signal: AbortSignal }): Promise<void> {
+  const request = join(directory, `stop-${process.pid}`)
+  while (!signal.aborted) {
+    try {
+      await sleep(PEER_POLL_MS, null, { signal, ref: false })
+      await access(request)
+      return await rm(request)
+    } catch {
+      // There is no request.
+    }
+  }
+}
