@@ -29,7 +29,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            The leader does not hear the peer {{ $labels.member }}. Check whether its machine runs, start the peer with `pinset start`, and check the
+            The leader does not hear the peer {{ $labels.member }}. Check whether its machine runs, start the peer with `pinset up`, and check the
             network. Until then, its pins have one copy less.
 
       - alert: PinsetMemberBehind
@@ -72,7 +72,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            Prometheus gets no metrics from {{ $labels.instance }}. Check whether the machine and the peer run, and start the peer with `pinset start`. The
+            Prometheus gets no metrics from {{ $labels.instance }}. Check whether the machine and the peer run, and start the peer with `pinset up`. The
             page "Targets" of Prometheus has the exact error.
 
       - alert: PinsetPeerHalted

@@ -36,7 +36,7 @@ describe('the dates of pins (N=1)', () => {
     return (JSON.parse(await request('POST', `/add?name=${name}${query}`, form)) as { cid: string }).cid
   }
 
-  it('return with an import, so rm --old keeps the newest version', async () => {
+  it('return with an import, so rm --keep 1 keeps the newest version', async () => {
     const versions: string[] = []
     for (const number of [1, 2, 3, 4]) versions.push(await add('report', `version ${number}`))
     const file = join(cluster.directory, 'pins.ndjson')
@@ -51,7 +51,7 @@ describe('the dates of pins (N=1)', () => {
     await peer.must('state', 'import', '--replace', '--yes', file)
     expect(await dates()).toEqual(exported)
 
-    await peer.must('rm', 'report', '--old')
+    await peer.must('rm', 'report', '--keep=1')
     expect(await peer.must('cat', 'report')).toBe('version 4')
   })
 
@@ -89,7 +89,7 @@ describe('the dates of pins (N=1)', () => {
     const draft = await add('draft', 'the draft')
     await add('live', 'a quick fix')
     await request('POST', `/pins/${draft}?name=live`)
-    await peer.must('rm', 'live', '--old')
+    await peer.must('rm', 'live', '--keep=1')
     expect(await peer.must('cat', 'live')).toBe('the draft')
   })
 
@@ -102,7 +102,7 @@ describe('the dates of pins (N=1)', () => {
     expect((await peer.cli('state', 'import', file)).stderr).toContain('has all pins of the list already')
 
     // Nobody knows which of the two future dates is the newer one.
-    expect((await peer.cli('rm', 'odd', '--old', '--wait')).stderr).toContain('2 versions of odd stay')
+    expect((await peer.cli('rm', 'odd', '--keep=1', '--wait')).stderr).toContain('2 versions of odd stay')
     const pins = await peer.pins()
     expect(listed.map((timestamp) => pins.has(inlineCidOf(timestamp)))).toEqual([true, true, false, false])
     await add('odd', 'added later')

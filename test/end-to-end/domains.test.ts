@@ -84,11 +84,11 @@ describe('domains on three peers', () => {
     await expect(alice.publish('blog', { domain: 'alice.test' })).rejects.toMatchObject({ status: 403 })
     await expect(alice.unpublish('blog.test')).rejects.toMatchObject({ status: 403 })
     const takeOver = ['publish', 'blog', '--owner', 'alice', '--domain', 'blog.test']
-    expect(await said(...takeOver)).toMatch(/^2 .*already serves "blog"; use --replace/u)
+    expect(await said(...takeOver)).toMatch(/^2 .*already serves "blog"; use --reassign/u)
     expect(await peer.must('versions', 'blog', '--owner', 'alice'), 'a refusal publishes nothing').not.toMatch(
       /public/u,
     )
-    const replaced: unknown = JSON.parse(await peer.must(...takeOver, '--replace', '--json'))
+    const replaced: unknown = JSON.parse(await peer.must(...takeOver, '--reassign', '--json'))
     expect(replaced).toMatchObject({ domain: 'blog.test', owner: 'alice', served: { version: 1 }, problem: '' })
     expect(await visit(peer, 'blog.test')).toBe('of alice')
     const seen = []

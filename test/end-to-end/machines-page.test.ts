@@ -92,10 +92,10 @@ describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the we
     await page.locator('input:focus').fill('peer-2')
     await page.keyboard.press('Enter')
 
-    const [init = '', start] = (await copyAndPaste('Copy the command')).split(' && ')
+    const command = await copyAndPaste('Copy the command')
     await expectAccessible(page)
-    expect([init, start]).toEqual([expect.stringMatching(/^pinset init --name peer-2 --join [\w-]+$/u), 'pinset start'])
-    await cluster.add(init.split(' ').slice(2))
+    expect(command).toMatch(/^pinset up --name peer-2 [\w-]+$/u)
+    await cluster.add(command.split(' ').slice(2).toSpliced(2, 0, '--join'))
     await heading('peer-2 has joined').waitFor()
     await page.keyboard.press('Escape')
     await expect.poll(() => page.locator(':focus').innerText(), WAIT).toContain('Invite a machine')
@@ -180,7 +180,7 @@ describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the we
     await link('Machines').click()
     await expect.poll(() => page.locator('.graph .edge-direct').count(), WAIT).toBe(3)
     await last.kill()
-    const failed = /^peer-3\s+No answer.*pinset peers rm peer-3/su
+    const failed = /^peer-3\s+No answer.*pinset peers rm --help/su
     await expect.poll(() => machines().first().innerText(), WAIT).toMatch(failed)
     await expect.poll(() => page.locator('.graph .edge-down').count(), WAIT).toBe(2)
     await page.getByText('The link between peer-1 and peer-3 is down').waitFor()

@@ -63,9 +63,9 @@ async function userNamed(name: string): Promise<{ token: string; cli: (...args: 
 const failure = (code: number, text: string): object => ({ code, stderr: expect.stringContaining(text) })
 
 describe('versions', () => {
-  it('keep A after A, B, A and rm --old', async () => {
+  it('keep A after A, B, A and rm --keep 1', async () => {
     const [a, b] = [await add('site', 'A'), await add('site', 'B'), await add('site', 'A')]
-    await peer.must('rm', 'site', '--old', '--wait')
+    await peer.must('rm', 'site', '--keep=1', '--wait')
     await untilVersions('site', 3)
 
     expect(await peer.must('cat', 'site/f')).toBe('site A')
@@ -81,7 +81,7 @@ describe('versions', () => {
     await peer.must('add', work)
     expect(await peer.cli('add', home)).toMatchObject({ ...failure(2, '--new-source'), stdout: '' })
     await peer.must('add', home, '--name', 'home-photos')
-    await peer.must('rm', 'photos', '--old')
+    await peer.must('rm', 'photos', '--keep=1')
     expect([await peer.must('cat', 'photos/f'), await peer.must('cat', 'home-photos/f')]).toEqual(['work', 'home'])
     expect((await peer.cli('add', home, '--new-source')).stderr).toContain('this is version 2 of photos')
   })
@@ -90,7 +90,7 @@ describe('versions', () => {
     await add('disk', 'a year of work', '--keep', '1')
     const empty = folder('disk', {})
     expect(await peer.cli('add', empty)).toMatchObject(failure(2, '--allow-empty'))
-    await peer.must('rm', 'disk', '--old')
+    await peer.must('rm', 'disk', '--keep=1')
     expect(await peer.must('cat', 'disk/f')).toBe('disk a year of work')
 
     await peer.must('add', empty, '--allow-empty')
@@ -105,12 +105,12 @@ describe('versions', () => {
     writeFileSync(list, `${lines.filter((line) => line.includes('"name":"report"')).join('\n')}\n`)
     const identity = ({ cid, version, created }: RequestJson): unknown => [cid, version, created]
 
-    for (const removed of ['--old', '--all']) {
+    for (const removed of ['--keep=1', '--all']) {
       await peer.must('rm', 'report', removed, '--wait')
       await peer.must('state', 'import', list)
       expect((await requests('report')).map(identity), removed).toEqual(before.map(identity))
     }
-    await peer.must('rm', 'report', '--old')
+    await peer.must('rm', 'report', '--keep=1')
     await untilVersions('report', 6)
     expect(await peer.must('cat', 'report/f')).toBe('report version 6')
   })
@@ -207,7 +207,7 @@ describe('owners', () => {
     const headers = { authorization: `Bearer ${bob.token}` }
     expect(await (await peer.fetch('/allocations', { headers })).text()).not.toMatch(new RegExp(`${cid}|secret`, 'u'))
     expect((await peer.fetch(`/pins/${cid}`, { method: 'DELETE', headers })).status).toBe(404)
-    expect((await bob.cli('rm', 'public', '--old')).code).toBe(0)
+    expect((await bob.cli('rm', 'public', '--keep=1')).code).toBe(0)
     expect((await bob.cli('pin', 'set', cid, '--expire-in', '1h')).code).toBe(2)
     await bob.cli('pin', 'add', cid, '--name', 'taken', '--replication', '1', '--expire-in', '1h')
     expect((await bob.cli('rm', cid)).code).toBe(0)

@@ -49,9 +49,15 @@ export function blocksOf(page: string): readonly Block[] {
   return blocks
 }
 
+/** The text that a reader copies from the output, and pastes for the word INVITATION. */
+export function findInvitation(output: string): string | undefined {
+  return /pinset1[\w-]+/u.exec(output)?.[0]
+}
+
 /** All machines share one computer, so each new peer needs its own name and free ports. */
+const ANY_PORTS = ['--listen', '/ip4/127.0.0.1/tcp/0', '--api', '127.0.0.1:0']
 const PINSET = `#!/bin/sh
-[ "$1" = init ] && shift && set -- init --name "$MACHINE" --listen /ip4/127.0.0.1/tcp/0 --api 127.0.0.1:0 "$@"
+[ "$1" = init ] && shift && set -- init --name "$MACHINE" ${ANY_PORTS.join(' ')} "$@"
 exec "$NODE" "${join(REPOSITORY, 'packages', 'cli', 'bin', 'pinset.js')}" "$@"
 `
 const SCP = `#!/bin/sh
@@ -69,6 +75,7 @@ const FILES = {
 /** Each machine has a home directory, and its peer is in `~/.pinset` there. */
 export class Machines extends TestCluster {
   readonly #typed = new Set<string>()
+  #invitation = ''
 
   /** The peer on this machine. The first call makes the machine. */
   machine(name: string): TestPeer {
@@ -117,14 +124,15 @@ export class Machines extends TestCluster {
     }
   }
 
-  /** After `pinset start`, the next command runs when the peer is ready. A reader has stopped the peer before. */
+  /** `pinset up` must install no service on this computer, so the peer runs in the foreground. */
   async #run(machine: TestPeer, text: string): Promise<void> {
-    for (const [index, commands] of text.split(/^pinset start$/mu).entries()) {
-      if (index > 0) {
+    for (const commands of text.replace('INVITATION', this.#invitation).split(/^(pinset up\b.*)$/mu)) {
+      if (commands.startsWith('pinset up')) {
         await machine.stop()
-        await machine.start()
+        await machine.start({}, [...commands.split(' ').slice(1), '--foreground', '--name', machine.name, ...ANY_PORTS])
+      } else if (commands.trim() !== '') {
+        this.#invitation = findInvitation(await this.shell(machine, commands)) ?? this.#invitation
       }
-      if (commands.trim() !== '') await this.shell(machine, commands)
     }
   }
 

@@ -182,7 +182,7 @@ describe('options of pins (N=3)', () => {
     const next = await add('version 2', '--no-pin')
     const { stderr } = await peer.cli('pin', 'update', 'site', next, '--wait')
 
-    expect(stderr).toContain('`pinset rm --successor site@2 site@1`')
+    expect(stderr).toContain('still pinned; see `pinset status site@1`')
     const [before, after] = [await pinOf(peer, old), await pinOf(peer, next)]
     const { name, metadata, allocations, replication_factor_min } = before
     expect(after).toMatchObject({ name, metadata, allocations, replication_factor_min })

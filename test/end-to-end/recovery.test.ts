@@ -62,7 +62,7 @@ describe('pinset cluster recover', () => {
     const unasked = await survivor.cli('cluster', 'recover')
     expect(unasked.stderr).toMatch(/has 22 pins.*gives up .* for good.*--yes/su)
     expect(await survivor.must('cluster', 'recover', '--yes')).toMatch(
-      /only peer of the cluster.*pinset start.*pinset invite/su,
+      /only peer of the cluster.*pinset up.*pinset invite/su,
     )
 
     await survivor.start()
@@ -78,7 +78,7 @@ describe('pinset cluster recover', () => {
       returning.log.includes('the cluster was recovered without this peer'),
     )
     const refused = await returning.cli('pin', 'add', cidOf('too late'))
-    expect(refused).toMatchObject({ code: 2, stderr: expect.stringMatching(/pinset init --force --join/u) })
+    expect(refused).toMatchObject({ code: 2, stderr: expect.stringMatching(/pinset up --force INVITATION/u) })
     await returning.stop()
     const invitation = (await survivor.must('invite')).trim()
     await returning.must('init', '--force', '--name', 'back', ...returning.host.initArguments, '--join', invitation)

@@ -60,7 +60,7 @@ describe('three peers', () => {
     for (const way of ['command', 'proxy', 'service']) await provide(peer, `old ${way}`)
 
     await peer.must('pin', 'update', 'site', cidOf('new command'), '--no-status')
-    const { stderr } = await peer.cli('rm', 'site', '--old')
+    const { stderr } = await peer.cli('rm', 'site', '--keep=1')
     const update = `${peer.runFile.ipfsProxy}/api/v0/pin/update?arg=${proxy}&arg=${cidOf('new proxy')}`
     expect((await fetch(update, { method: 'POST', headers: login(peer) })).ok).toBe(true)
     await service(`/${await service(`/${first}`, cidOf('never arrives'))}`, cidOf('new service'))

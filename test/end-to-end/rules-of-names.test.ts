@@ -177,7 +177,7 @@ describe('blocks of a CAR file that no root links to', () => {
   it('are counted by every API', async () => {
     const path = join(cluster.directory, 'extra.car')
     writeFileSync(path, car)
-    expect(await peer.cli('add', '-Q', '-f', 'car', path)).toMatchObject({
+    expect(await peer.cli('add', '-Q', '--format', 'car', path)).toMatchObject({
       code: 0,
       stderr: expect.stringContaining('1 block is not kept'),
     })

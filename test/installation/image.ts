@@ -2,14 +2,12 @@
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { copyFileSync, cpSync, mkdirSync, readFileSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
+import { copyFileSync, cpSync, mkdirSync, readFileSync, realpathSync, rmSync, symlinkSync } from 'node:fs'
 import { basename, join } from 'node:path'
 
 import { until } from '../end-to-end/harness.ts'
 import { checkAbility, hasTools, isRoot } from '../tools.ts'
 
-/** The home directories of all machines are beside each other. */
-const SCP = '#!/bin/sh\ncp "$1" "../${2%:}/"\n'
 const PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 const REPOSITORY = join(import.meta.dirname, '..', '..')
 
@@ -41,16 +39,16 @@ export class Image {
         encoding: 'utf8',
       },
     ).split(/\s/u)
-    const packages = '--include=dbus,sudo,systemd-sysv,systemd-timesyncd'
+    const packages = '--include=dbus,libpam-systemd,sudo,systemd-sysv,systemd-timesyncd'
     // The image is thrown away, so dpkg need not wait for the disk.
     const options = ['--quiet', '--variant=minbase', '--dpkgopt=force-unsafe-io', packages]
     execFileSync('mmdebstrap', [...options, release, root, mirror])
+    rmSync(join(root, 'etc/hostname'), { force: true })
     copyFileSync(process.execPath, join(root, 'usr/local/bin/node'))
     const npm = join(realpathSync(execFileSync('sh', ['-c', 'command -v npm'], { encoding: 'utf8' }).trim()), '../..')
     mkdirSync(join(root, 'usr/local/lib/node_modules'), { recursive: true })
     cpSync(npm, join(root, 'usr/local/lib/node_modules/npm'), { recursive: true })
     symlinkSync('../lib/node_modules/npm/bin/npm-cli.js', join(root, 'usr/local/bin/npm'))
-    writeFileSync(join(root, 'usr/local/bin/scp'), SCP, { mode: 0o755 })
   }
 
   /** Runs a command as root. */
@@ -76,28 +74,29 @@ export class Image {
   }
 }
 
-/** What the installer of Debian does, too. */
+/** What the installer of Debian does, too. Only alice may use `sudo`. */
 const SET_UP = `
 useradd --create-home --shell /bin/bash alice
+useradd --create-home --shell /bin/bash bob
 echo "alice ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/alice
 echo "127.0.1.1 $(uname -n)" >>/etc/hosts`
 
-/** A machine without a network that was started with systemd. It leaves the image as it is. */
+/** A machine that was started with systemd. It leaves the image as it is. */
 export class RunningMachine implements AsyncDisposable {
   readonly #container: ChildProcess
   readonly #ended: Promise<unknown>
   #init = ''
 
-  private constructor(image: Image) {
-    const options = ['--boot', '--volatile=overlay', '--private-network', '--register=no', '--keep-unit']
+  private constructor(image: Image, hostname: string, namespace: string) {
+    const options = ['--boot', '--volatile=overlay', `--hostname=${hostname}`, '--register=no', '--keep-unit']
     const name = `--machine=pinset-${randomUUID().slice(0, 8)}`
-    this.#container = spawn('systemd-nspawn', [...options, name, `--directory=${image.root}`], { stdio: 'ignore' })
+    this.#container = spawn('systemd-nspawn', [...options, name, `--network-namespace-path=/run/netns/${namespace}`, `--directory=${image.root}`], { stdio: 'ignore' })
     this.#ended = once(this.#container, 'exit')
   }
 
   /** @returns undefined if systemd cannot run on this computer, for example in some containers. Then prints this. */
-  static async boot(image: Image): Promise<RunningMachine | undefined> {
-    const machine = new RunningMachine(image)
+  static async boot(image: Image, hostname: string, namespace: string): Promise<RunningMachine | undefined> {
+    const machine = new RunningMachine(image, hostname, namespace)
     const booted = await until('systemd runs', async () => machine.#hasEnded || machine.#isReady()).catch(() => false)
     if (booted && !machine.#hasEnded) {
       machine.run(SET_UP)
@@ -124,13 +123,13 @@ export class RunningMachine implements AsyncDisposable {
     return this.#enter('env', '--ignore-environment', `PATH=${PATH}`, 'sh', '-euc', command)
   }
 
-  /** Types commands as the user alice, who may use `sudo`. */
-  type(commands: string): string {
-    return this.#enter('su', '--login', 'alice', '--command', `set -eu\n${commands}`)
+  /** Types commands as a user. @throws with their standard error. */
+  type(commands: string, user = 'alice'): string {
+    return this.#enter('su', '--login', user, '--command', `set -eu\n${commands}`)
   }
 
   #enter(...command: readonly string[]): string {
-    const options = { encoding: 'utf8', timeout: 60_000 } as const
+    const options = { encoding: 'utf8', timeout: 120_000, stdio: 'pipe' } as const
     return execFileSync('nsenter', ['--target', this.#init, '--all', ...command], options)
   }
 

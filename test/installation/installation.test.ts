@@ -2,42 +2,12 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
-import { type TestPeer, until } from '../end-to-end/harness.ts'
-import { blocksOf, Machines } from '../end-to-end/pages.ts'
+import { until } from '../end-to-end/harness.ts'
+import { blocksOf, findInvitation } from '../end-to-end/pages.ts'
 import { canMakeMachines, MachineCluster } from '../machines/machines.ts'
 import { canMakeImage, Image, pack, RunningMachine } from './image.ts'
-
-/** The machines of the guide, each with the files of the image. */
-class FreshMachines extends Machines {
-  readonly #network: MachineCluster
-
-  constructor(image: Image) {
-    super()
-    this.#network = new MachineCluster(image.root)
-  }
-
-  override directoryOf(name: string): string {
-    return this.#network.directoryOf(name)
-  }
-
-  protected override makeHome(name: string): string {
-    this.#network.addMachine(name)
-    return this.directoryOf(name)
-  }
-
-  protected override createPeer(name: string): TestPeer {
-    const peer = this.#network.peers.find((peer) => peer.name === name)
-    if (peer === undefined) throw new Error(`there is no machine ${name}`)
-    return peer
-  }
-
-  override async [Symbol.asyncDispose](): Promise<void> {
-    await this.#network[Symbol.asyncDispose]()
-    await super[Symbol.asyncDispose]()
-  }
-}
 
 describe.skipIf(!canMakeImage() || !canMakeMachines())('on a fresh machine', () => {
   let directory: string
@@ -71,37 +41,98 @@ describe.skipIf(!canMakeImage() || !canMakeMachines())('on a fresh machine', () 
     expect(image.run('node /root/embed.mjs')).toBe('function function NotFoundError\n')
   })
 
-  it('the page "Your first cluster" leads to a cluster of three machines', async () => {
-    await using machines = new FreshMachines(image)
-    for (const name of ['nas', 'office', 'attic']) machines.machine(name)
-    const blocks = blocksOf('docs/guide/first-cluster.md').filter(({ language }) =>
-      ['sh', 'console'].includes(language),
-    )
-    for (const block of blocks) {
-      if (block.section === '4. Look at it') await machines.allVoters(3)
-      await machines.type(block)
-    }
-    expect(blocks.length).toBeGreaterThan(5)
-  })
+  describe('with systemd', () => {
+    const stack = new AsyncDisposableStack()
+    const machines = new Map<string, RunningMachine>()
+    const on = (name: string): RunningMachine => machines.get(name) as RunningMachine
+    const state = (name: string, property: string): string =>
+      on(name).run(`systemctl show --value --property ${property} pinset-alice`).trim()
+    const unitFiles = (name: string): string => on(name).run('find /etc/systemd /home -name "pinset*.service"')
+    const allReady = (): Promise<boolean> =>
+      until('all vote', async () => on('nas').type('pinset cluster status --json').includes('"tolerates":1'))
+    const ANY_PORTS = '--listen /ip4/0.0.0.0/tcp/0 --api 127.0.0.1:0'
+    let invitation = ''
 
-  it('systemd starts the peer, starts it again after a crash, and sets the clock', async ({ skip }) => {
-    await using machine = await RunningMachine.boot(image)
-    if (machine === undefined) return skip()
-    machine.type('pinset init')
-    machine.type(commandsOf('docs/guide/install.md', 'Start Pinset together with the machine'))
-    machine.type('echo sun > photo; pinset add photo --wait')
-    machine.run('systemctl kill --signal KILL pinset')
-    const state = (): string => machine.run('systemctl show --property ActiveState,NRestarts pinset')
-    await until('the peer runs again', async () => state() === 'NRestarts=1\nActiveState=active\n')
+    beforeAll(async () => {
+      const network = stack.use(new MachineCluster())
+      for (const name of ['nas', 'office', 'attic']) {
+        const machine = await RunningMachine.boot(image, name, network.namespaceOf(network.addMachine(name)))
+        if (machine !== undefined) machines.set(name, stack.use(machine))
+      }
+    })
+    beforeEach(({ skip }) => skip(machines.size < 3))
+    afterAll(() => stack.disposeAsync())
 
-    expect(machine.type('pinset status')).toMatch(/^photo\t\w+\t1 of 1/u)
-    machine.run('systemctl stop pinset; journalctl --sync')
-    expect(machine.run('systemctl show --property Result pinset')).toBe('Result=success\n')
-    expect(machine.type('journalctl --quiet --unit pinset')).toContain('INFO: Stopping ')
+    it('the page "Your first cluster" makes three services a cluster in at most 5 commands', async () => {
+      const blocks = blocksOf('docs/guide/first-cluster.md').filter(({ section }) => /^[123]\. /u.test(section))
+      expect(blocks.flatMap(({ text }) => text.split(/[\n;|]|&&/u)).length).toBeLessThanOrEqual(5)
+      let printed = ''
+      for (const { note, text } of blocks) {
+        printed = on(note || 'nas').type(text.replace('INVITATION', invitation))
+        invitation = findInvitation(printed) ?? invitation
+      }
+      expect(printed).toContain('The cluster has 3 machines')
+      for (const name of machines.keys()) expect(state(name, 'ActiveState,UnitFileState')).toBe('active\nenabled')
+      await allReady()
+      expect(on('nas').type('echo sun > photo; pinset add photo --wait 2>&1')).toContain('pinned on 3 of 3')
+      expect(on('attic').type('pinset cat photo')).toBe('sun\n')
+    })
 
-    machine.run('timedatectl set-ntp false')
-    machine.type(commandsOf('docs/guide/troubleshooting.md', 'A clock is wrong'))
-    expect(machine.run('systemctl is-enabled systemd-timesyncd')).toBe('enabled\n')
+    it('a second `up` restarts nothing, and refuses what the service would not do', () => {
+      const pid = state('office', 'MainPID')
+      on('office').type(`pinset up ${invitation}; pinset up`)
+      expect(() => on('office').type('sudo pinset up')).toThrow('without sudo')
+      expect(() => on('office').type('PINSET_NAME=other pinset up')).toThrow('does not get PINSET_NAME')
+      expect(() => on('office').type('pinset up --force')).toThrow('still runs')
+      expect(state('office', 'MainPID')).toBe(pid)
+    })
+
+    it('systemd starts the peer again after a crash', async () => {
+      on('attic').run('systemctl kill --signal KILL pinset-alice')
+      await until('the peer runs again', async () => state('attic', 'ActiveState,NRestarts') === '1\nactive')
+    })
+
+    it('`down` stops cleanly and leaves only the data, and `up` brings the peer back', async () => {
+      expect(on('attic').type('pinset down; pinset down')).toMatch(/has stopped.*\nNo peer runs/u)
+      expect([unitFiles('attic'), state('attic', 'LoadState')]).toEqual(['', 'not-found'])
+      expect(on('attic').run('journalctl --sync; journalctl -t pinset-alice')).toContain('INFO: Stopping ')
+      expect(on('attic').type('pinset up >/dev/null; pinset cat photo')).toBe('sun\n')
+      await allReady()
+    })
+
+    it('a peer that cannot start leaves no service, and its log says why', () => {
+      expect(() => on('nas').type('pinset up --data second')).toThrow(/no service is installed.*port/su)
+      expect(unitFiles('nas')).not.toMatch(/pinset-(?!alice)/u)
+    })
+
+    it('a user without rights gets advice, and with lingering a service that `leave` removes', () => {
+      const type = (commands: string): string => on('nas').type(commands, 'bob')
+      const up = `pinset up --name bob ${ANY_PORTS}`
+      expect(() => type(`${up} ${invitation}`)).toThrow('`loginctl enable-linger bob`')
+      expect(type('ls -A')).not.toMatch(/pinset|config/u)
+
+      on('nas').run('loginctl enable-linger bob; systemctl start user@$(id -u bob)')
+      const revoked = findInvitation(on('nas').type('pinset invite bob; pinset invitations rm bob'))
+      expect(() => type(`${up} --timeout 20s ${revoked}`)).toThrow(/keeps trying.*could not join/su)
+      expect(type(`${up} ${invitation}`)).toContain('The cluster has 4 machines')
+      expect(unitFiles('nas')).toContain('/home/bob/.config/systemd/user/default.target.wants/pinset-bob.service')
+      type('pinset leave')
+      expect(unitFiles('nas')).not.toContain('bob')
+    })
+
+    it('`up --peers` forms a cluster of services, one machine after the other', async () => {
+      const up = 'pinset up --force --peers 10.77.0.1,10.77.0.2,10.77.0.3 --prepared-secret secret'
+      for (const machine of machines.values()) machine.type(`pinset down; echo ${'ab'.repeat(32)} > secret`)
+      for (const machine of machines.values()) machine.type(up)
+      await allReady()
+      expect(() => on('nas').type('pinset up')).toThrow('give these options again')
+    })
+
+    it('the guide sets the clock', () => {
+      on('nas').run('timedatectl set-ntp false')
+      on('nas').type(commandsOf('docs/guide/troubleshooting.md', 'A clock is wrong'))
+      expect(on('nas').run('systemctl is-enabled systemd-timesyncd')).toBe('enabled\n')
+    })
   })
 })
 

@@ -9,7 +9,7 @@ import { type ChildProcess, spawn, type SpawnOptions, spawnSync } from 'node:chi
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { chmodSync, chownSync, mkdirSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 
 import { type Host, TestCluster, TestPeer } from '../end-to-end/harness.ts'
 import { checkAbility, hasTools, isRoot } from '../tools.ts'
@@ -17,7 +17,7 @@ import { addBridge, addNamespace, ip, nft, replaceAddress } from './namespaces.t
 import { Router } from './router.ts'
 
 const NOBODY = 65_534
-const REQUEST_AGENT = join(import.meta.dirname, 'request-agent.ts')
+const REQUEST_AGENT = join(import.meta.'request-agent.ts')
 
 /** Sets the host name and the names of the network, then runs a command as an unprivileged user who can read the project in any directory. */
 const LOG_IN = `
@@ -25,16 +25,6 @@ const LOG_IN = `
   [ ! -f ../hosts ] || mount --bind ../hosts /etc/hosts
   exec setpriv --reuid=${NOBODY} --regid=${NOBODY} --clear-groups \
     --inh-caps=-all,+dac_read_search --ambient-caps=-all,+dac_read_search -- "$@"`
-
-/** Does the same in the root directory `$2`, which has its own programs. Only the home directories, in `$3`, are the same. */
-const LOG_IN_TO_IMAGE = `
-  echo "$1" >/proc/sys/kernel/hostname
-  mkdir -p "$2$3"
-  mount --bind "$3" "$2$3"
-  mount --rbind /dev "$2/dev"
-  mount -t proc proc "$2/proc"
-  root=$2; shift 3
-  exec chroot "$root" setpriv --reuid=${NOBODY} --regid=${NOBODY} --clear-groups sh -c 'cd; exec "$@"' sh "$@"`
 
 const REMOVE_WHEN_INPUT_ENDS = `
   cat >/dev/null
@@ -70,13 +60,11 @@ class Machine implements Host {
   readonly router: Router | null
   address = ''
   readonly #name: string
-  readonly #image: string | null
   readonly #agent: ChildProcess
   #requests = 0
 
-  constructor(name: string, init: Pick<Machine, 'namespace' | 'home' | 'router'> & { readonly image: string | null }) {
+  constructor(name: string, init: Pick<Machine, 'namespace' | 'home' | 'router'>) {
     this.#name = name
-    this.#image = init.image
     this.namespace = init.namespace
     this.home = init.home
     this.router = init.router
@@ -88,13 +76,7 @@ class Machine implements Host {
   }
 
   spawn(command: string, args: readonly string[], options: SpawnOptions): ChildProcess {
-    if (this.#image === null) return this.#enter(['sh', '-c', LOG_IN, 'sh', this.#name, command, ...args], options)
-    const logIn = ['sh', '-c', LOG_IN_TO_IMAGE, 'sh', this.#name, this.#image, dirname(this.home)]
-    // The image has its own `pinset`.
-    const line = command === process.execPath ? ['pinset', ...args.slice(1)] : [command, ...args]
-    const variables = Object.entries(options.env ?? {}).filter(([name]) => /^(?:PINSET_|TERM$)/u.test(name))
-    const env = { ...Object.fromEntries(variables), PATH: '/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin' }
-    return this.#enter([...logIn, ...line], { ...options, env })
+    return this.#enter(['sh', '-c', LOG_IN, 'sh', this.#name, command, ...args], options)
   }
 
   #enter(command: readonly string[], options: SpawnOptions): ChildProcess {
@@ -134,12 +116,9 @@ export class MachineCluster extends TestCluster {
   readonly #machines = new Map<TestPeer, Machine>()
   readonly #routers: Router[] = []
   readonly #remover: ChildProcess
-  readonly #image: string | null
 
-  /** @param image - the root directory of the machines. By default they have the files of this computer. */
-  constructor(image: string | null = null) {
+  constructor() {
     super()
-    this.#image = image
     chmodSync(this.directory, 0o711)
     this.#remover = spawn('sh', ['-c', REMOVE_WHEN_INPUT_ENDS, 'sh', this.#id, this.directory], {
       stdio: ['pipe', 'ignore', 'inherit'],
@@ -178,7 +157,7 @@ export class MachineCluster extends TestCluster {
     const number = this.#machines.size + 1
     addNamespace(namespace, { network: router?.namespace ?? this.#lan, port: `port${number}` })
     nft(namespace, 'add table inet faults; add chain inet faults arriving { type filter hook input priority 0; }')
-    const machine = new Machine(name, { namespace, home, router, image: this.#image })
+    const machine = new Machine(name, { namespace, home, router })
     const peer = new TestPeer(name, join(home, '.pinset'), machine)
     this.#machines.set(peer, machine)
     this.setAddress(peer, `${router?.subnet ?? '10.77.0'}.${number}`)

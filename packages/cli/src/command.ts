@@ -29,7 +29,6 @@ export interface Command {
   readonly summary?: string
   readonly description: string
   readonly usage?: string
-  readonly alias?: string
   readonly arguments?: ParameterTable
   readonly options?: ParameterTable
   readonly examples?: readonly string[]
@@ -38,6 +37,8 @@ export interface Command {
   /** Its group runs this command if the user names none. */
   readonly isDefault?: true
   readonly isHidden?: true
+  /** It works on the data directory, so the commands in its errors get `--data`. */
+  readonly isLocal?: true
   /** @default 'continue', so a new command is never cut short by mistake */
   readonly onClosedOutput?: OnClosedOutput
   /** Gets the value of each argument, and then the `Flags`. */

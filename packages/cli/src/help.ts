@@ -10,16 +10,16 @@ const MAX_UNGROUPED_OPTIONS = 6
 /** The groups after "Options:", in their order. An option has the same group in every command. */
 const OPTION_GROUPS: Readonly<Record<string, string>> = {
   'Less common options:':
-    '--replication-min --replication-max --allocations --metadata --mode --owner --tag --new-source --allow-empty --wrap-with-directory --format --no-pin --old --successor',
+    '--replication-min --replication-max --allocations --metadata --mode --owner --tag --new-source --allow-empty --wrap-with-directory --format --no-pin --successor',
   'Options for scripts:':
-    '--quiet --quieter --if-newest --if-modified-index --if-missing --no-status --no-wait --wait-limit --wait-timeout',
+    '--quiet --quieter --if-newest --if-modified-index --no-status --no-wait --wait-limit --wait-timeout --peers --prepared-secret',
   'Options that change the blocks, and so the CIDs:':
     '--no-preserve --profile --cid-version --raw-leaves --chunker --trickle --hash',
 }
 
 const ENDING = `Examples:
+  $ pinset up
   $ pinset add photos
-  $ pinset get photos -o copy
   $ pinset add --help            # each command has its own help
 
 Exit codes: 0 done, 1 wrong request, 2 refused by the peer, 62 timed out
@@ -70,5 +70,6 @@ function programHelp(program: Command, help: Help, common: CommandGroups, rare: 
   const topics = Object.entries(rare).map(([topic, group]) => [topic, Object.keys(group).join(', ')] as const)
   const options = program.options.map(({ flags, description }) => [flags, description] as const)
   const sections = [...groups, section('More commands:', topics), section('Options of all commands:', options)]
-  return [`Usage: ${help.commandUsage(program)}\n`, `${program.description()}\n`, ...sections, ENDING].join('\n')
+  const about = help.boxWrap(program.description(), Math.min(80, help.helpWidth ?? 80))
+  return [`${about}\n`, `Usage: ${help.commandUsage(program)}\n`, ...sections, ENDING].join('\n')
 }

@@ -14,7 +14,6 @@ import { FOLLOW_SOURCE, UNFOLLOW } from './commands/follow.ts'
 import { INIT } from './commands/init.ts'
 import { INVITATIONS, INVITE } from './commands/invite.ts'
 import { IPFS } from './commands/ipfs.ts'
-import { LEAD } from './commands/lead.ts'
 import { LEAVE } from './commands/leave.ts'
 import { LINK } from './commands/link.ts'
 import { ID, PEERS, VERSION } from './commands/peers.ts'
@@ -23,10 +22,10 @@ import { PUBLISH, UNPUBLISH } from './commands/publish.ts'
 import { CAT, GET, LS } from './commands/read.ts'
 import { REBALANCE } from './commands/rebalance.ts'
 import { REMOVE } from './commands/remove.ts'
-import { SERVICE } from './commands/service.ts'
 import { START } from './commands/start.ts'
 import { STATE } from './commands/state.ts'
 import { RETRY, STATUS } from './commands/status.ts'
+import { DOWN, UP } from './commands/up.ts'
 import { USERS } from './commands/users.ts'
 import { VERIFY } from './commands/verify.ts'
 import { DIFF, ROLLBACK, VERSIONS } from './commands/versions.ts'
@@ -34,6 +33,7 @@ import { WATCH } from './commands/watch.ts'
 import type { Context, GlobalOptions } from './context.ts'
 import { helpLayout } from './help.ts'
 import { duration } from './options/arguments.ts'
+import { withDataOption } from './output/format.ts'
 
 const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')) as {
   version: string
@@ -41,34 +41,17 @@ const { version } = JSON.parse(readFileSync(new URL('../package.json', import.me
 
 /** The help describes each of these commands. */
 const COMMON = {
-  'Everyday commands:': {
-    add: ADD,
-    status: STATUS,
-    ls: LS,
-    get: GET,
-    rm: { ...REMOVE, alias: 'remove' },
-    versions: VERSIONS,
-    rollback: ROLLBACK,
-    publish: PUBLISH,
-  },
-  'Set up a cluster:': { init: INIT, start: START, invite: INVITE, cluster: CLUSTER, users: USERS },
+  'Machines:': { up: UP, invite: INVITE, peers: PEERS, cluster: CLUSTER, down: DOWN },
+  'Content:': { pin: PIN_GROUP, add: ADD, status: STATUS, ls: LS, get: GET, rm: REMOVE, versions: VERSIONS },
 }
 
 /** The help only names these commands, so that it fits on a screen. */
 const RARE = {
-  'files:': {
-    cat: CAT,
-    diff: DIFF,
-    du: DU,
-    link: LINK,
-    pin: PIN_GROUP,
-    unpublish: UNPUBLISH,
-    follow: FOLLOW_SOURCE,
-    unfollow: UNFOLLOW,
-  },
-  'machines:': { peers: PEERS, invitations: INVITATIONS, id: ID, leave: LEAVE, version: VERSION },
+  'files:': { cat: CAT, diff: DIFF, rollback: ROLLBACK, du: DU, follow: FOLLOW_SOURCE, unfollow: UNFOLLOW },
+  'sharing:': { link: LINK, publish: PUBLISH, unpublish: UNPUBLISH, users: USERS, deny: DENY },
+  'machines:': { init: INIT, start: START, id: ID, config: CONFIG, invitations: INVITATIONS, leave: LEAVE },
   'operation:': { watch: WATCH, verify: VERIFY, retry: RETRY, rebalance: REBALANCE, state: STATE, ipfs: IPFS },
-  'system:': { config: CONFIG, deny: DENY, service: SERVICE, completion: COMPLETION, lead: LEAD },
+  'shell:': { completion: COMPLETION },
 }
 
 /** `onUsageError` gets the messages of commander about a wrong command line. */
@@ -76,7 +59,7 @@ export function createProgram(context: Context, onUsageError: (text: string) => 
   const { stdout } = context.io
   const print = (text: string): void => void stdout.write(text)
   const program = new Parser('pinset')
-    .description('Keep your files alive on several machines.')
+    .description('Pinset keeps files and IPFS content on several machines. Each machine runs a peer, and the peers agree by Raft on what stays pinned.')
     .option('--data <dir>', 'data directory (env PINSET_PATH, default ~/.pinset)')
     .option('--api <url>', 'use the peer at this URL (env PINSET_API, PINSET_TOKEN)')
     .option('--json', 'print JSON, one document per line')
@@ -91,21 +74,21 @@ export function createProgram(context: Context, onUsageError: (text: string) => 
       command.parent === null ? '' : '\n`pinset --help` shows the options of all commands, such as --data and --json.',
     )
   for (const commands of Object.values({ ...COMMON, ...RARE })) addCommands(program, commands, context)
-  // `ipfs-cluster-ctl` has the name `recover`.
-  addCommands(program, { recover: { ...RETRY, isHidden: true }, complete: createCompleteCommand(program) }, context)
+  // `ipfs-cluster-ctl` has these two names. They are hidden, because they look like `cluster recover` and `versions`.
+  addCommands(program, { recover: { ...RETRY, isHidden: true }, version: { ...VERSION, isHidden: true } }, context)
+  addCommands(program, { complete: createCompleteCommand(program) }, context)
   return program
 }
 
 function addCommands(parent: Parser, commands: Readonly<Record<string, Command>>, context: Context): void {
   for (const [name, command] of Object.entries(commands)) {
-    const { summary = '', description, usage, alias, examples = [], isDefault = false, isHidden = false, run } = command
+    const { summary = '', description, usage, examples = [], isDefault = false, isHidden = false, run } = command
     const parser = parent
       .command(name, { isDefault, hidden: isHidden })
       .summary(summary)
       .description(description)
       .helpCommand(false)
     if (usage !== undefined) parser.usage(usage)
-    if (alias !== undefined) parser.alias(alias)
     for (const [syntax, parameter] of listParameters(command.arguments))
       parser.addArgument(withValues(new Argument(syntax, parameter.about), parameter))
     for (const [syntax, parameter] of listParameters(command.options)) parser.addOption(toOption(syntax, parameter))
@@ -117,7 +100,10 @@ function addCommands(parent: Parser, commands: Readonly<Record<string, Command>>
       context.options = parser.optsWithGlobals()
       context.onClosedOutput = command.onClosedOutput ?? 'continue'
       checkNotEmpty(parser, context.options)
-      await run(context, ...(values as never[]))
+      await run(context, ...(values as never[])).catch((error: unknown) => {
+        if (command.isLocal !== true || !(error instanceof Error) || error instanceof DOMException) throw error
+        throw Object.assign(error, { message: withDataOption(error.message, context.options.data) })
+      })
     })
   }
 }
@@ -146,8 +132,8 @@ function withValues<Target extends Argument | Option>(
 
 /** For example, `pinset init --data "$DIR"` must not use the current directory. */
 function checkNotEmpty(command: Parser, { data, api }: GlobalOptions): void {
-  // These two commands take the words of another command line, which may be empty.
-  const isPassing = ['complete', 'lead'].includes(command.name())
+  // This command takes the words of another command line, which may be empty.
+  const isPassing = command.name() === 'complete'
   if (data === '' || api === '' || (command.args.includes('') && !isPassing))
     throw new CommandError('an argument is empty; perhaps a variable of your shell is not set')
 }

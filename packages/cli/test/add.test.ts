@@ -271,11 +271,11 @@ describe('commands/add.ts', () => {
     const first = await write('site.car', [root.cid], root)
     const rest = [await write('rest.car', [], leaf), await write('single.car', [single.cid], single)]
 
-    expect(await pinset(['add', '-f', 'car', first])).toMatchObject({
+    expect(await pinset(['add', '--format', 'car', first])).toMatchObject({
       code: 2,
       stderr: expect.stringContaining(leaf.cid.toString()),
     })
-    expect(await pinset(['add', '-f', 'car', first, ...rest])).toMatchObject({
+    expect(await pinset(['add', '--format', 'car', first, ...rest])).toMatchObject({
       code: 0,
       stdout: `added ${root.cid.toString()} site.car\nadded ${single.cid.toString()} single.car\n`,
     })

@@ -241,7 +241,7 @@ describe('commands/cluster.ts', () => {
     )
     const { code, stdout } = await run('--yes')
     expect(code).toBe(0)
-    expect(stdout).toMatch(/pinset start.*\n.*pinset invite.*\n.*pinset init --force --join.*\n.*set replication 1/u)
+    expect(stdout).toMatch(/pinset up.*\n.*pinset invite.*\n.*pinset up --force INVITATION.*\n.*set replication 1/u)
     expect(isDone).toBe(true)
   })
 

@@ -29,12 +29,14 @@ function section(help: string, heading: string): string {
 }
 
 describe('help.ts', () => {
-  it('the first page fits on a screen, begins with the everyday commands, and names all commands', async () => {
+  it('the first page fits on a screen, begins with what Pinset is, and names all commands', async () => {
     const help = await helpOf()
 
     expect(help.split('\n').length).toBeLessThanOrEqual(45)
-    expect(help.split('\n\n')[2]).toMatch(/^Everyday commands:\n {2}add .*\n {2}status /u)
-    expect(section(help, 'More commands:')).toMatch(/\blead\b/u)
+    expect(help).toMatch(/^Pinset keeps /u)
+    expect(section(help, 'Machines:')).toMatch(/^Machines:\n {2}up .*\n {2}peers /su)
+    expect(section(help, 'Content:')).toMatch(/^Content:\n {2}pin /u)
+    expect(section(help, 'More commands:')).toMatch(/\binit\b/u)
     const named = [...help.matchAll(/^ {2}([a-z]+) {2}|(?<=: {2,}|, )([a-z]+)(?=,|$)/gmu)].map(
       ([, own, listed]) => own ?? listed,
     )

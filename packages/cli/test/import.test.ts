@@ -52,9 +52,9 @@ describe('state import, with a list of CIDs', () => {
     expect((await pinset(['pin', 'ls', '--json'])).stdout).toBe(stdin)
   })
 
-  it('records only what is new when a longer list is imported, also as `pin import`', async () => {
+  it('records only what is new when a longer list is imported', async () => {
     await pinset(['state', 'import'], { stdin: cids.slice(1).join('\n') })
-    expect((await pinset(['pin', 'import'], { stdin: cids.join('\n') })).stderr).toBe(
+    expect((await pinset(['state', 'import'], { stdin: cids.join('\n') })).stderr).toBe(
       'recorded 1 pin, had 2 pins already; `pinset status` shows which peers have the content\n',
     )
   })

@@ -50,11 +50,11 @@ describe('commands/init.ts and commands/start.ts', () => {
     expect(seen).toMatchObject([{ directory, name: 'alice', mode: { kind: 'found' } }])
     expect(ran).toMatchObject({ code: 0, stderr: '' })
     expect(ran.stdout).toBe(
-      `Created a peer in ${directory}.\nStart it with \`pinset start --data ${directory}\`. Then invite other machines with \`pinset invite --data ${directory}\` in a second terminal.\n`,
+      `Created a peer in ${directory}.\nStart it with \`pinset start --data ${directory}\`, or as a service with \`pinset up --data ${directory}\`.\n`,
     )
   })
 
-  it('init says how to remove the replaced peer, that its content stays, and what a second vote means', async () => {
+  it('init names the replaced peer, says that its content stays, and what a second vote means', async () => {
     const initPeer = async (): Promise<Awaited<ReturnType<PeerModule['initPeer']>>> => ({
       peerId: PEERS[0],
       directory,
@@ -67,10 +67,10 @@ describe('commands/init.ts and commands/start.ts', () => {
     })
     const ran = await runCommand(['init', '--data', directory, '--force'], { peer: { initPeer } })
 
-    expect(ran.stdout).toContain(`\`pinset peers rm ${PEERS[1]}\``)
-    expect(ran.stdout).toContain('The content has stayed in place')
-    expect(ran.stdout).toContain('`pinset peers vote NAME off`')
-    expect(ran.stderr).toBe(`Choose a port with \`pinset config --data ${directory} ipfs.listen ADDRESS\`.\n`)
+    expect(ran.stderr).toContain(`${PEERS[1]} may still be a member`)
+    expect(ran.stderr).toContain('The content has stayed in place')
+    expect(ran.stderr).toContain('`pinset peers vote NAME off`')
+    expect(ran.stderr).toContain(`Choose a port with \`pinset config --data ${directory} ipfs.listen ADDRESS\`.\n`)
   })
 
   it('init names the data directory in the commands that an error recommends', async () => {
@@ -119,7 +119,7 @@ describe('commands/init.ts and commands/start.ts', () => {
     expect(seen).toMatchObject([
       {
         directory,
-        mode: { kind: 'join', token: 'pinset1token', mayBeAway: false },
+        mode: { kind: 'join', token: 'pinset1token' },
         tags: { site: 'berlin', rack: '2' },
         listen: ['/ip4/127.0.0.1/tcp/0', '/ip6/::1/tcp/0'],
         api: '127.0.0.1:0',
@@ -138,24 +138,24 @@ describe('commands/init.ts and commands/start.ts', () => {
     await runCommand(['init'], { peer, env: { PINSET_JOIN: file } })
 
     expect(seen.map((options) => options.mode)).toEqual([
-      { kind: 'join', token: 'pinset1file', mayBeAway: false },
-      { kind: 'join', token: 'pinset1stdin', mayBeAway: false },
-      { kind: 'join', token: 'pinset1file', mayBeAway: false },
+      { kind: 'join', token: 'pinset1file' },
+      { kind: 'join', token: 'pinset1stdin' },
+      { kind: 'join', token: 'pinset1file' },
     ])
   })
 
-  it('init and start --init create no cluster if the machine is meant to use a list', async () => {
+  it('init and up create no cluster if the machine is meant to use a list', async () => {
     const { seen, peer } = recordingInit()
     const stderrOf = async (argv: string[], env: Record<string, string>): Promise<string> =>
       (await runCommand([...argv, '--data', directory], { peer, env })).stderr
 
-    expect(await stderrOf(['init', '--if-missing'], { PINSET_PEERS: 'a,b' })).toContain('run only `pinset start`')
-    expect(await stderrOf(['start', '--init'], { PINSET_PEERS: 'a,b' })).toContain('--peers needs a secret')
-    expect(await stderrOf(['start', '--init'], { PINSET_SECRET: 'ab'.repeat(32) })).toContain('add --peers')
+    expect(await stderrOf(['init'], { PINSET_PEERS: 'a,b' })).toContain('run only `pinset start`')
+    expect(await stderrOf(['up', '--foreground'], { PINSET_PEERS: 'a,b' })).toContain('--peers needs a secret')
+    expect(await stderrOf(['up', '--foreground'], { PINSET_SECRET: 'ab'.repeat(32) })).toContain('add --peers')
     expect(seen).toEqual([])
   })
 
-  it('start takes the list and the file of the secret, and start --init takes an invitation', async () => {
+  it('up takes the list and the file of the secret, or an invitation', async () => {
     const { seen, peer: creating } = recordingInit()
     const bootstraps: unknown[] = []
     const startPeer: PeerModule['startPeer'] = async ({ bootstrap }) => {
@@ -165,11 +165,11 @@ describe('commands/init.ts and commands/start.ts', () => {
     const peer = { ...creating, startPeer }
     const file = join(directory, 'secret')
     await writeFile(file, 'the secret\n')
-    await runCommand(['start', '--init', '--peers', 'a, b', '--secret', file, '--data', directory], { peer })
-    await runCommand(['start', '--init', '--data', directory], { peer, env: { PINSET_JOIN: 'pinset1token' } })
+    await runCommand(['up', '--foreground', '--peers', 'a, b', '--prepared-secret', file, '--data', directory], { peer })
+    await runCommand(['up', '--foreground', '--data', directory], { peer, env: { PINSET_JOIN: 'pinset1token' } })
 
     expect(bootstraps).toEqual([{ peers: ['a', 'b'], secret: 'the secret' }, undefined])
-    expect(seen).toMatchObject([{ ifMissing: true, mode: { kind: 'join', token: 'pinset1token' } }])
+    expect(seen).toMatchObject([{ mode: { kind: 'list' } }, { mode: { kind: 'join', token: 'pinset1token' } }])
   })
 
   it('init --wait reads the secret from a file or from standard input', async () => {
@@ -215,7 +215,7 @@ describe('commands/init.ts and commands/start.ts', () => {
     })
 
     expect(ran).toEqual({ code: 0, stdout: expect.stringMatching(/^pinset1[\w-]+\n$/), stderr: '' })
-    expect(screen, 'a person sees what to do next').toContain('`pinset init --join INVITATION`')
+    expect(screen, 'a person sees what to do next').toContain('`pinset up INVITATION`')
     expect((await file.stat()).mode & 0o777, 'only this user can read the file').toBe(0o600)
     expect(remote).toEqual(ran)
   })
@@ -374,13 +374,13 @@ describe('target.ts', () => {
 
     expect(none).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining(`create one with \`pinset init --data ${directory}\``),
+      stderr: expect.stringContaining(`create one with \`pinset up --data ${directory}\``),
     })
     for (const ran of [stopped, dead]) {
       expect(ran).toEqual({
         code: 1,
         stdout: '',
-        stderr: `pinset: no peer is running in ${directory}; start it with \`pinset start --data ${directory}\`\n`,
+        stderr: `pinset: no peer is running in ${directory}; start it with \`pinset up --data ${directory}\`\n`,
       })
     }
     expect(broken).toMatchObject({

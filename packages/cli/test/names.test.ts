@@ -79,7 +79,7 @@ describe('owners', () => {
   it('need --owner for every change by an administrator', async () => {
     const [old, cid] = [await version('site', '1', { owner: 'bob' }), await version('site', '2', { owner: 'bob' })]
     expect((await pinset(['cat', 'site'])).stderr).toContain('site@2 of bob')
-    const changes = ['rm site@1', 'rm site --old', `rm ${cid}`, 'rollback site', `pin update site ${old}`]
+    const changes = ['rm site@1', 'rm site --keep 1', `rm ${cid}`, 'rollback site', `pin update site ${old}`]
     for (const line of [...changes, 'pin set site --public', `pin set ${cid} --public`])
       expect(await pinset(line.split(' ')), line).toMatchObject(failure(1, 'belongs to bob; add --owner bob'))
     expect(stored()).toEqual(['bob/site@1', 'bob/site@2'])
@@ -102,7 +102,7 @@ describe('owners', () => {
 describe('rm', () => {
   it('removes several versions only with --all', async () => {
     for (const text of ['1', '2', '3']) await version('photos', text)
-    expect((await pinset(['rm', 'photos'])).stderr).toMatch(/photos has 3 versions\n.*--old.*\n.*photos@1.*\n.*--all/u)
+    expect((await pinset(['rm', 'photos'])).stderr).toMatch(/photos has 3 versions; `pinset versions photos`.*--keep or --all/u)
     await pinset(['rm', 'photos@2'])
     expect(stored()).toEqual(['photos@1', 'photos@3'])
     await pinset(['rm', 'photos', '--all'])
@@ -112,7 +112,7 @@ describe('rm', () => {
   it('--keep leaves the old versions to the cluster, and says so', async () => {
     for (const text of ['1', '2', '3']) await version('photos', text)
     expect((await pinset(['rm', 'photos', '--keep', '3'])).stderr).toBe('photos has no older versions to remove\n')
-    expect(await pinset(['rm', 'photos@2', '--old'])).toMatchObject(failure(1, 'need a name, without a version'))
+    expect(await pinset(['rm', 'photos@2', '--keep=1'])).toMatchObject(failure(1, 'a name, without a version'))
     const ran = await pinset(['rm', 'photos', '--keep', '2', '--wait', '--wait-timeout', '1ms'])
     expect(ran).toMatchObject(failure(62, '1 old version stays until'))
     expect(stored(({ successor }) => successor !== undefined)).toEqual(['photos@1'])
@@ -150,7 +150,7 @@ describe('a plain pin', () => {
     const pin = async (cid: string): Promise<string> => (await pinset(['pin', 'add', cid, '--name', 'site'])).stderr
     expect(await pin(old)).toBe('')
     expect(await pin((await cidOf('3')).toString())).toMatch(
-      /^site now keeps all versions.*`pinset pin set --keep 5 site`/u,
+      /^site now keeps all versions.*it had --keep 5/u,
     )
   })
 })

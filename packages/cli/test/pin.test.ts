@@ -72,7 +72,7 @@ describe('commands/pin.ts', () => {
     await pinset(['pin', 'add', text, '--name', '-photos'])
     expect(await pinset(['rm', '--', '-photos/cat.jpg'])).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('again without cat.jpg, then run `pinset rm --old -- -photos`'),
+      stderr: expect.stringContaining('again without cat.jpg; older versions still have it'),
     })
     expect(cluster.records.size).toBe(1)
   })
@@ -129,7 +129,7 @@ describe('commands/pin.ts', () => {
 
     expect(ran.code).toBe(0)
     expect(ran.stderr).toBe(
-      `new: pinned on 3 of 3 peers\nthe old version is still pinned; to remove it: \`pinset rm --successor new@1 site@1\`\n`,
+      `new: pinned on 3 of 3 peers\nthe old version is still pinned; see \`pinset status site@1\`\n`,
     )
     expect(cluster.records.get(next.toString())?.pin).toMatchObject({ pinUpdate: cid, name: 'new' })
   })
@@ -202,7 +202,7 @@ describe('commands/pin.ts', () => {
     expect(await pinset(['rm', 'photos', 'fotos'])).toEqual({
       code: 1,
       stdout: '',
-      stderr: 'pinset: no pin has the name or CID "fotos"; nothing was removed; `pinset ls` lists the pins\n',
+      stderr: 'pinset: no pin has the name or CID "fotos"; nothing was removed; `pinset ls` lists the names\n',
     })
     expect(await pinset(['rm', 'photos', other])).toEqual({
       code: 2,

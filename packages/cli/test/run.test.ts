@@ -60,7 +60,7 @@ describe('run.ts', () => {
 describe('usage errors', () => {
   it.each([
     [['pin', 'add', 'xx'], 'not a CID: "xx"; a CID looks like bafy… or Qm…. To add files or folders, use `pinset add`'],
-    [['cat', 'xx'], 'no pin has the name or CID "xx"; `pinset ls` lists the pins'],
+    [['cat', 'xx'], 'no pin has the name or CID "xx"; `pinset ls` lists the names'],
     [['peers', 'rm', 'nope'], 'no peer is named "nope", and it is not a peer id; the peers are p0, p1, p2'],
     [
       ['peers', 'add', 'foo'],
@@ -84,20 +84,17 @@ describe('usage errors', () => {
       "too many arguments for 'start'. Expected 0 arguments but got 1: now; see `pinset start --help`",
     ],
     [['peers', 'rm'], "missing required argument 'peer'; see `pinset peers rm --help`"],
-    [['pin', 'remove', 'photos'], "unknown command 'remove'; use `pinset pin rm`"],
-    [['peers', 'delete', 'bob'], "unknown command 'delete'; use `pinset peers rm`"],
-    [['restore', 'pins'], "unknown command 'restore'; use `pinset state import`"],
     [['peers', 'vote', 'bob', 'no'], "'no' is not one of auto, on, off"],
     [['users', 'add', 'bob', '--scope', 'all'], '--scope all is invalid: it takes read, add, pin, admin'],
     [['rm', '-old-'], "unknown option '-old-'; if this is a name, write -- before it"],
     [
       ['get', 'a', '/home/bob'],
-      'no pin has the name or CID "a"; `pinset ls` lists the pins. Write the target after -o',
+      'no pin has the name or CID "a"; `pinset ls` lists the names. Write the target after -o',
     ],
-    [['status', './a'], 'no pin has the name or CID "./a"; `pinset ls` lists the pins'],
+    [['status', './a'], 'no pin has the name or CID "./a"; `pinset ls` lists the names'],
     [
       ['pin', 'add', '/home/a'],
-      'no pin has the name or CID "/home/a"; `pinset ls` lists the pins, and `pinset add` adds files and folders',
+      'no pin has the name or CID "/home/a"; `pinset ls` lists the names, and `pinset add` adds files and folders',
     ],
     [['tree'], "unknown command 'tree'; see `pinset --help`"],
     [['init', '--join', '/nonexistent'], 'cannot read the invitation from /nonexistent: there is no such file'],
@@ -125,7 +122,7 @@ describe('usage errors', () => {
   ])('%j shows its help', async (argv, command) => {
     const ran = await pinset(argv)
     expect(ran).toMatchObject({ code: 0, stderr: '' })
-    expect(ran.stdout).toMatch(new RegExp(`^Usage: ${command} \\[`))
+    expect(ran.stdout).toMatch(new RegExp(`^Usage: ${command} \\[`, 'mu'))
   })
 })
 

@@ -1,28 +1,51 @@
-import { spawnSync } from 'node:child_process'
+/** Independent programs read the files of the services. `test/installation` runs the services of systemd. */
+import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir, userInfo } from 'node:os'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 
 import { hasTools } from '../../../test/tools.ts'
-import { runCommand } from './cli-fixture.ts'
+import { launchdService } from '../src/service/launchd.ts'
+import { systemdServices } from '../src/service/systemd.ts'
+import { windowsService } from '../src/service/windows.ts'
 
-const hasSystemd = hasTools('systemd-analyze')
+const hasSystemd = process.platform === 'linux' && hasTools('systemd-analyze')
+const hasPython = process.platform !== 'win32' && hasTools('python3')
+const program = [process.execPath, 'start', '--data', '/srv/"pins" & <café> 100% $HOME']
+const init = { name: 'pinset-alice', user: 'alice', home: '/home/alice', program }
 
-it('pinset service names this program, the user and the data directory', async () => {
-  const { code, stdout } = await runCommand(['service', '--data', '/srv/all my "pins" 100%'])
+function python(module: string, expression: string, input: Buffer): unknown {
+  const script = `import json, sys, ${module}; data = sys.stdin.buffer.read(); print(json.dumps(${expression}))`
+  return JSON.parse(execFileSync('python3', ['-c', script], { input, encoding: 'utf8' }))
+}
 
-  expect(code).toBe(0)
-  expect(stdout).toContain(`\nUser=${userInfo().username}\n`)
-  expect(stdout).toMatch(/^ExecStart=\S*node\S* \S+ start --data "\/srv\/all my \\"pins\\" 100%%"$/mu)
+it.skipIf(!hasSystemd).each([true, false])('systemd accepts the unit; of the system: %s', async (isSystem) => {
+  const directory = await mkdtemp(join(tmpdir(), 'pinset-unit-'))
+  onTestFinished(() => rm(directory, { recursive: true }))
+  const text = String(systemdServices(init).find(({ needsRoot }) => needsRoot === isSystem)?.definition)
+  const unit = join(directory, 'pinset.service')
+  await writeFile(unit, text)
+
+  expect(spawnSync('systemd-analyze', ['verify', unit], { encoding: 'utf8' })).toMatchObject({ status: 0, stderr: '' })
+  expect(text).toContain(String.raw`"/srv/\"pins\" & <café> 100%% $$HOME"`)
+  expect(text.includes('\nUser=alice\n')).toBe(isSystem)
 })
 
-it.skipIf(!hasSystemd)('systemd accepts the unit file of pinset service without a warning', async () => {
-  const directory = await mkdtemp(join(tmpdir(), 'pinset-unit-'))
-  const unit = join(directory, 'pinset.service')
-  await writeFile(unit, (await runCommand(['service'])).stdout)
-  const { status, stderr } = spawnSync('systemd-analyze', ['verify', unit], { encoding: 'utf8' })
-  await rm(directory, { recursive: true })
+it.skipIf(!hasPython)('plistlib reads the daemon of launchd', () => {
+  expect(python('plistlib', 'plistlib.loads(data)', launchdService(init).definition)).toMatchObject({
+    Label: 'pinset-alice',
+    UserName: 'alice',
+    ProgramArguments: program,
+    KeepAlive: { SuccessfulExit: false },
+  })
+})
 
-  expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
+it.skipIf(!hasPython)('an XML parser reads the task of Windows', () => {
+  const { definition } = windowsService({ ...init, home: 'C:\\Zoë & Al', program: ['C:\\a b\\node.exe', 'D:\\'] })
+  const fields = '{each.tag.split("}")[1]: each.text for each in tree.fromstring(data).iter()}'
+  expect(python('xml.etree.ElementTree as tree', fields, definition)).toMatchObject({
+    UserId: 'alice',
+    Arguments: String.raw`/d /s /c ""C:\a b\node.exe" "D:\\" 2>>"C:\Zoë & Al\AppData\Local\pinset\pinset-alice.log""`,
+  })
 })

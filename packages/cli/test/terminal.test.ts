@@ -72,7 +72,7 @@ describe('a terminal window', () => {
     const cid = await pin('photos')
 
     expect(await openWindow(72).run('pinset rm holiday')).toBe(
-      ['pinset: no pin has the name or CID "holiday"; nothing was removed;', '`pinset ls` lists the pins'].join('\n'),
+      ['pinset: no pin has the name or CID "holiday"; nothing was removed;', '`pinset ls` lists the names'].join('\n'),
     )
     const removed = `removed photos; to keep it again: \`pinset pin add ${cid} --name photos --private\``
     expect(await openWindow(64).run('pinset rm photos')).toBe(

@@ -84,7 +84,7 @@ function adviceFor(code: string, url: string): string | null {
     return 'this machine does not trust its certificate; set NODE_EXTRA_CA_CERTS to the file of the certificate'
   if (code !== 'ECONNREFUSED') return null
   return isLoopback(new URL(url).hostname)
-    ? 'no peer runs there; start it with `pinset start`, or create one with `pinset init`'
+    ? 'no peer runs there; run `pinset up` there, with an invitation if you have a cluster'
     : 'unless its setting api.listen says otherwise, a peer answers only programs on its own machine; open a tunnel with `ssh -L 9094:127.0.0.1:9094 HOST` and use http://127.0.0.1:9094'
 }
 

@@ -13,13 +13,13 @@ export const OTHER_VARIABLES: Readonly<Record<string, string>> = {
   PINSET_API: 'The URL of the API that commands use, like `--api`.',
   PINSET_TOKEN: 'The token for this API.',
   PINSET_LOG: 'What `pinset start` logs: `debug`, `info`, `warn`, `error` or `silent`.',
-  PINSET_JOIN: 'The invitation for `pinset init`, like `--join`, and for `pinset start --init`.',
+  PINSET_JOIN: 'The invitation for `pinset up` and `pinset init`.',
   PINSET_PEERS: 'The machines of the cluster for `pinset start`, like `--peers`.',
   PINSET_SECRET: 'The prepared secret for `pinset start --peers`.',
-  PINSET_SECRET_FILE: 'A file with this secret, like `--secret`.',
+  PINSET_SECRET_FILE: 'A file with this secret, like `--prepared-secret`.',
 }
-/** Set by `bin/pinset.js` and `pinset lead`. */
-const INTERNAL_VARIABLES = new Set(['PINSET_NODE', 'PINSET_TERM'])
+/** Set by `bin/pinset.js`. */
+const INTERNAL_VARIABLES = new Set(['PINSET_NODE'])
 
 /** Kubernetes sets such variables for a service with the name `pinset`. */
 const OF_KUBERNETES = /_(?:SERVICE_(?:HOST|PORT(?:_\w+)?)|PORT(?:_\d+_(?:TCP|UDP)(?:_\w+)?)?)$/u

@@ -53,7 +53,7 @@ describe('conditionsOf', () => {
     const status = statusOf({ a: {}, b: {}, c: OFF })
     const advice = (reachable: number): string | undefined =>
       conditionsOf({ status: { ...status, quorum: { size: 2, reachable, tolerates: 0 } }, peers: new Map() })[0]?.advice
-    expect(advice(2)).toContain('`pinset peers rm c`')
+    expect(advice(2)).toContain('`pinset peers rm --help`')
     expect(advice(1)).not.toContain('peers rm')
   })
 })

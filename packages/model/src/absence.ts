@@ -11,7 +11,7 @@ export function absenceText({
   if (isLeftBehind)
     return (
       'the cluster was recovered without this peer. Use another peer. To bring this machine back, save its pins with ' +
-      '`pinset state export FILE`, run `pinset invite` on a member, and then `pinset init --force --join` here with the invitation'
+      '`pinset state export FILE`, run `pinset invite` on a member, and then `pinset up --force INVITATION` here'
     )
   if (relation === 'removed')
     return (
@@ -25,7 +25,7 @@ export function absenceText({
 export function haltedText(reason: string): string {
   return (
     'this peer has halted and only answers local reads. Solve the problem. If the peer does not go on by itself then, restart it. If it halts ' +
-    `again, run \`pinset invite\` on another peer, and then \`pinset init --force --join\` here with the invitation. The problem: ${reason}`
+    `again, run \`pinset invite\` on another peer, and then \`pinset up --force INVITATION\` here with the invitation. The problem: ${reason}`
   )
 }
 

@@ -91,10 +91,8 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
   const owned: Owned = []
   try {
     const bootstrap = options.bootstrap && parseBootstrap(options.bootstrap)
-    if (bootstrap !== undefined) {
-      const secret = Buffer.from(bootstrap.secret).toString('hex')
-      await initPeer({ directory: directory.path, env, ifMissing: true, mode: { kind: 'wait', secret } })
-    }
+    if (options.bootstrap !== undefined)
+      await initPeer({ directory: directory.path, env, ifMissing: true, mode: { kind: 'list', ...options.bootstrap } })
     const { file, config } = await readConfig(directory, env)
     for (const problem of unknownVariables(env)) logger.warn(problem)
     const lock = await lockDirectory(directory.path)

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
+import { invitationToToken } from '../src/auth/invitation-text.ts'
 import { initPeer } from '../src/offline/init-peer.ts'
 import { ipfsHint } from '../src/offline/ipfs-hint.ts'
 import { dataDirectory } from '../src/repo/data-directory.ts'
@@ -209,6 +210,29 @@ describe('a directory with a prepared config.json', () => {
 })
 
 describe('initPeer() with ifMissing', () => {
+  const invite = (byte: number): string =>
+    invitationToToken({
+      secret: new Uint8Array(32).fill(byte),
+      clusterId: 'ab'.repeat(32),
+      addresses: ['/ip4/127.0.0.1/tcp/1'],
+      ticket: new Uint8Array(16).fill(byte),
+      mayBeAway: false,
+    })
+  const joinWith = (token: string) => initPeer({ directory: root, ifMissing: true, mode: { kind: 'join', token } })
+
+  it('refuses the invitation of another cluster, and keeps the secret', async () => {
+    await found(root)
+    const secret = await readFile(join(root, 'cluster.key'), 'utf8')
+    await expect(joinWith(invite(1))).rejects.toThrow('not made for the cluster of this invitation')
+    expect(await readFile(join(root, 'cluster.key'), 'utf8')).toBe(secret)
+  })
+
+  it('replaces an invitation that the peer has not used', async () => {
+    const { peerId } = await joinWith(invite(1))
+    expect(await joinWith(invite(2))).toMatchObject({ peerId, isNew: false })
+    expect(await readFile(join(root, 'invitation'), 'utf8')).toBe(`${invite(2)}\n`)
+  })
+
   it('creates the peer once, and then changes nothing', async () => {
     const first = await initPeer({ directory: root, ifMissing: true })
     const config = await readFile(join(root, 'config.json'), 'utf8')

@@ -39,7 +39,7 @@ export function clusterMismatch(a: Side, b: Side): string | null {
   const [old, recovered] = a.hello.epoch < b.hello.epoch ? [a, b] : [b, a]
   return (
     `${recovered.peer} has gone on with \`pinset cluster recover\` without ${old.peer}, so there are two clusters now. Keep one of ` +
-    'them: run `pinset invite` there, and then `pinset init --force --join` on the peers of the other one'
+    'them: run `pinset invite` there, and then `pinset up --force INVITATION` on the peers of the other one'
   )
 }
 

@@ -145,7 +145,7 @@ class Campaign {
       const add = this.#adding(random, targets, folder)
       return async (peer) => {
         await add(peer)
-        await peer.must('rm', '--old', folder.name)
+        await peer.must('rm', '--keep=1', folder.name)
       }
     }
     if (operation === 'move') {

@@ -45,7 +45,7 @@ function whyNotReady(status: ClusterStatus): string | null {
   const reason = absenceText(status)
   if (reason !== null) return reason
   if (status.relation === 'joining')
-    return 'this peer is not a member yet. Its log says what it waits for. After `pinset init --wait`, run `pinset peers add` with its address on a member'
+    return 'this peer is not a member yet. Its log says what it waits for. It needs a valid invitation, or `pinset peers add` on a member'
   return status.leader === null ? whyNoLeader(status) : null
 }
 

@@ -3,6 +3,7 @@ import type { AddedRoot, ClientAddOptions, ListedRequest } from '@pinset/client'
 import { ADDED, CHUNKER } from '@pinset/endpoints'
 import { type AddedEntry, HASH_NAMES, PROFILE_NAMES, type UnixfsOptions } from '@pinset/interface'
 import { bytesText, countCopies, SAFE_COPIES, visibilityOf } from '@pinset/model'
+import { existsSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 
 import { checkPlannedPins, mayHaveNewSource, sourceOf } from '../add/safety-checks.ts'
@@ -23,6 +24,7 @@ import {
   VISIBILITY_OPTIONS,
 } from '../options/arguments.ts'
 import { explainingConflict, IF_NEWEST_OPTION, ifNewestOf } from '../options/if-newest.ts'
+import { isContentAddress } from '../options/names.ts'
 import { commandText, dateText, requestText, versionText, visible, visibleJson } from '../output/format.ts'
 import { wrapped } from '../output/table.ts'
 import { noteDomains, noteStronger, noteVainAllocations } from '../views/pin-notes.ts'
@@ -70,7 +72,7 @@ const OPTIONS = {
     about: 'version of the CIDs, 0 by default; 1 with --no-preserve implies --raw-leaves',
     choices: ['0', '1'],
   },
-  '-f, --format <format>': {
+  '--format <format>': {
     about: 'car: the paths are CAR files, as `pinset get --format car` writes them; add what is in them',
     choices: ['unixfs', 'car'],
     default: 'unixfs',
@@ -113,6 +115,9 @@ interface Added {
 
 async function add(context: Context, paths: readonly string[], flags: AddFlags): Promise<void> {
   const { names } = context
+  const address = paths.find((path) => isContentAddress(path) && !existsSync(path))
+  if (address !== undefined)
+    throw new CommandError(`this is no file or folder; to pin it, use ${commandText('pin add', context.options.owner, address)}`)
   const added: Added[] = []
   const total: Counts = { files: 0, bytes: 0, unreadable: 0, changed: 0 }
   const onInterrupt = (): void => context.note('stopped before everything was added; to finish, run the command again')

@@ -37,9 +37,9 @@ async function recover(context: Context, { yes = false }): Promise<void> {
   const { peerId, pins, lost, replication } = recovered
   const lines = [
     `${recovered.name} is now the only peer of the cluster. Next:`,
-    `1. Start it: \`pinset start${data}\``,
+    `1. Start it: \`pinset up${data}\``,
     `2. Add other machines: \`pinset invite${data}\``,
-    '3. If an old machine comes back, run `pinset init --force --join` there with a new invitation.',
+    '3. If an old machine comes back, run `pinset up --force INVITATION` there with a new invitation.',
   ]
   if (replication.min > 1)
     lines.push(

@@ -121,7 +121,7 @@ function secretText({ secretIsChanging, members }: ClusterStatus): string {
   if (!secretIsChanging)
     return 'all peers have the new secret; the old one and all old invitations do not work any more'
   const who = visible(silentNames(members).join(' and ')) || 'some peers'
-  return `the old secret still works, because ${who} did not get the new one yet; start ${who} again, or remove it with \`pinset peers rm\``
+  return `the old secret still works, because ${who} did not get the new one yet; start ${who} again, or see \`pinset peers rm --help\``
 }
 
 function memberColumns({ leader }: ClusterStatus): readonly Column<MemberStatus>[] {

@@ -124,7 +124,7 @@ function readWords(program: Parser, words: readonly string[]): Line {
   const values: Record<string, string> = {}
   for (const word of words) {
     const known = [command, ...parents].flatMap(({ options }) => options)
-    const subcommand = command.commands.find((each) => each.name() === word || each.aliases().includes(word))
+    const subcommand = command.commands.find((each) => each.name() === word)
     if (option !== undefined) {
       values[option.attributeName()] = word
       option = undefined

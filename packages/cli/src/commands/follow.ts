@@ -41,7 +41,7 @@ const OPTIONS = {
     parse: origins,
   },
   ...TOKEN_FILE_OPTION,
-  '--replace': 'also if the name has another source, or other versions',
+  '--reassign': 'also if the name has another source, or other versions',
 } as const
 
 export const FOLLOW_SOURCE: Command = {
@@ -74,7 +74,7 @@ export const UNFOLLOW: Command = {
 }
 
 async function follow(context: Context, source: string | undefined, flags: Flags<typeof OPTIONS>): Promise<void> {
-  const { name, every: everyMs, keep, keepRemoved: keepRemovedMs, maxBytes, tokenFile, replace } = flags
+  const { name, every: everyMs, keep, keepRemoved: keepRemovedMs, maxBytes, tokenFile, reassign } = flags
   if (source === undefined && name === undefined) return await listFollows(context)
   if (source === undefined || name === undefined)
     throw new CommandError('give a source and a name, such as `pinset follow /ipns/example.org --name docs`')
@@ -88,7 +88,7 @@ async function follow(context: Context, source: string | undefined, flags: Flags
     keepRemovedMs,
     maxBytes,
     origins: flags.origin,
-    replace,
+    replace: reassign,
   })
   for await (const each of context.client.follows()) {
     if (each.name !== name) continue

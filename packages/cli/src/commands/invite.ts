@@ -18,7 +18,7 @@ const COLUMNS: readonly Column<OpenInvitation>[] = [
 ]
 
 interface InviteFlags {
-  readonly for: number
+  readonly expireIn: number
   readonly mayBeAway?: boolean
 }
 
@@ -28,20 +28,20 @@ export const INVITE: Command = {
     'Print an invitation for new peers. With a name, it works for one machine. Without a name, it works for any number of machines. It contains the secret of the cluster, so send it only to people whom you trust.',
   arguments: { '[name]': 'the person or machine that you invite' },
   options: {
-    '--for <duration>': { about: 'how long the invitation works', parse: lifetime, default: '24h' },
+    '--expire-in <duration>': { about: 'how long the invitation works', parse: lifetime, default: '24h' },
     '--may-be-away': 'the new peer may be off for weeks, so the cluster does not rely on it',
   },
-  examples: ['pinset invite bob --for 7d > invitation', 'pinset invite | ssh bob pinset init --join -'],
+  examples: ['pinset invite bob --expire-in 7d > invitation', 'pinset invite | ssh bob pinset up -'],
   onClosedOutput: 'fail',
   run: invite,
 }
 
-async function invite(context: Context, name = '', { for: validMs, mayBeAway = false }: InviteFlags): Promise<void> {
+async function invite(context: Context, name = '', { expireIn, mayBeAway = false }: InviteFlags): Promise<void> {
   const { client, io } = context
   // In `pinset invite > invitation`, make the file readable only by this user.
   const { fd } = io.stdout
   if (fd !== undefined && fstatSync(fd).isFile()) fchmodSync(fd, 0o600)
-  const asked = { name, expireAtMs: Date.now() + validMs, mayBeAway }
+  const asked = { name, expireAtMs: Date.now() + expireIn, mayBeAway }
   const status = await client.cluster()
   const { token } = await client.invite(asked)
   await context.print({ token }, token)
@@ -49,7 +49,7 @@ async function invite(context: Context, name = '', { for: validMs, mayBeAway = f
   if (io.stderr.isTTY !== true || context.json) return
   if (io.stdout.isTTY === true)
     context.note(
-      'On the new machine, run `pinset init --join INVITATION` with this text, and then `pinset start`. Keep the text secret: whoever has it can join.',
+      'On the new machine, run `pinset up INVITATION` with this text. Keep the text secret: whoever has it can join.',
     )
   const addresses = status.members.flatMap((member) => member.addresses)
   const [, port] = /\/tcp\/(\d+)/u.exec(addresses[0] ?? '') ?? []

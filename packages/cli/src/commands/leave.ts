@@ -1,11 +1,12 @@
 /** `pinset leave`. */
 import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
-import { stopPeer } from '../connection/stop-peer.ts'
 import type { Context } from '../context.ts'
+import { takeDown } from '../service/this-machine.ts'
 import { removeWithReport } from './peers.ts'
 
 export const LEAVE: Command = {
+  isLocal: true,
   summary: 'Take this peer out of its cluster, and stop it',
   description:
     'Take this peer out of its cluster, and stop it. Before that, other peers get its pins, and another peer leads if this one did. The files stay on this machine.',
@@ -23,21 +24,21 @@ async function leave(context: Context, { force = false }): Promise<void> {
   const client = context.connect({ data: directory })
   const { peerId, members, relation } = await client.cluster()
   if (relation === 'joining')
-    throw new CommandError('this peer is in no cluster yet; to stop it, press Ctrl-C where it runs')
+    throw new CommandError('this peer is in no cluster yet; to stop it, run `pinset down`')
   if (relation === 'member') {
     if (members.length === 1)
       throw new CommandError(
-        'this is the only peer of its cluster, so its pins would be lost. To stop it, press Ctrl-C where it runs',
+        'this is the only peer of its cluster, so its pins would be lost. To stop it, run `pinset down`',
       )
     const what = members.find((member) => member.peerId === peerId)?.name || peerId
     await removeWithReport(context, client, { peer: peerId, what, force })
   }
-  await stopPeer(directory, { signal }).catch((cause: Error) => {
+  await takeDown(directory, signal).catch((cause: Error) => {
     throw signal.aborted ? cause : new CommandError(`this peer has left the cluster, but ${cause.message}`, { cause })
   })
   await context.print(
     { left: peerId, data: directory },
-    `this peer has left the cluster and has stopped. Its files are still in ${directory}; delete them when you no longer need them.\n` +
-      'To join a cluster again, run `pinset init --force --join` with a new invitation.',
+    `this peer has left the cluster and has stopped. Its files are still in ${directory}.\n` +
+      'To join a cluster again, run `pinset up --force INVITATION` with a new invitation.',
   )
 }

@@ -15,7 +15,7 @@ import {
   VISIBILITY_OPTIONS,
 } from '../options/arguments.ts'
 import { explainingConflict, IF_NEWEST_OPTION, ifNewestOf } from '../options/if-newest.ts'
-import { commandText, quoted, versionText } from '../output/format.ts'
+import { commandText, versionText } from '../output/format.ts'
 import {
   noteEndOfRetention,
   noteNewExpiry,
@@ -24,7 +24,6 @@ import {
   noteVainAllocations,
 } from '../views/pin-notes.ts'
 import { checkPrivate } from '../views/still-public.ts'
-import { IMPORT } from './import.ts'
 import { LIST_PINS } from './list.ts'
 import { SET_PIN } from './pin-set.ts'
 import { REMOVE } from './remove.ts'
@@ -57,7 +56,7 @@ const UPDATE_OPTIONS = {
 type UpdateFlags = Flags<typeof UPDATE_OPTIONS>
 
 export const PIN_GROUP: Command = {
-  description: 'Add, remove and list pins',
+  description: 'Pin content that has a CID; list, change and remove pins',
   commands: {
     add: {
       description: 'Pin a CID on the peers of the cluster',
@@ -68,7 +67,6 @@ export const PIN_GROUP: Command = {
       examples: ['pinset pin add --name site --wait bafybei…'],
       run: addPin,
     },
-    import: { ...IMPORT, isHidden: true },
     rm: { ...REMOVE, examples: ['pinset pin rm --wait site'] },
     update: {
       summary: 'Pin a new version with the options of an old pin',
@@ -142,15 +140,14 @@ async function updatePin(context: Context, oldText: string, what: string, flags:
     ifNewest: ifNewestOf(flags),
   }
   const found = await names.findContent(path)
-  const { pin, revision, version } = await explainingConflict(names, name, flags, () =>
+  const { pin, revision } = await explainingConflict(names, name, flags, () =>
     client.pin(found, options, { ifModifiedIndex: flags.ifModifiedIndex }),
   )
   notePrivate(context, flags, pin)
   await checkPrivate(context, flags, [{ cid: pin.cid, label: name || pin.cid.toString() }])
   await waitAndPrint(context, flags, { pin, revision, target: 'pinned' })
   if (context.json || old === undefined || pin.cid.equals(pinUpdate)) return
-  const next = versionText({ name, version, cid: pin.cid })
-  const remove = commandText(`rm --successor ${quoted(next)}`, owner, versionText(old))
+  const list = commandText('status', owner, versionText(old))
   // With retention, the cluster removes old versions by itself.
-  if (old.keep === 0 || name !== old.name) context.note(`the old version is still pinned; to remove it: ${remove}`)
+  if (old.keep === 0 || name !== old.name) context.note(`the old version is still pinned; see ${list}`)
 }

@@ -33,7 +33,7 @@ const OPTIONS = {
   '--pinset': 'publish the list of all public pins with IPNS, for volunteers',
   '--key <file>': 'use this key from `ipfs key export`; - is standard input',
   ...EXPORT_OPTION,
-  '--replace': 'also if the domain serves another name',
+  '--reassign': 'also if the domain serves another name',
   '--force': 'also if the folder has files that may have secrets, such as .env',
   ...OWNER_OPTION,
 } as const
@@ -89,7 +89,7 @@ export const UNPUBLISH: Command = {
 }
 
 async function listPublished(context: Context, flags: PublishFlags): Promise<void> {
-  if ((flags.domain ?? flags.replace ?? flags.key ?? flags.exportKey) !== undefined)
+  if ((flags.domain ?? flags.reassign ?? flags.key ?? flags.exportKey) !== undefined)
     throw new CommandError('name what to publish, such as `pinset publish site --domain www.example.org`')
   const { client, options } = context
   const domains = flags.ipns === true ? [] : await Array.fromAsync(client.domains({ owner: options.owner }))
@@ -102,7 +102,7 @@ async function listPublished(context: Context, flags: PublishFlags): Promise<voi
 }
 
 async function publish(context: Context, text: string, flags: PublishFlags): Promise<void> {
-  const { domain: hosts = [], replace, force } = flags
+  const { domain: hosts = [], reassign: replace, force } = flags
   const { client, options } = context
   const { request, hasNumber } = await context.names.findVersions(text, { isChange: true })
   const { name, owner, cid } = request

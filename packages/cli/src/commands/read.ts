@@ -46,7 +46,7 @@ export const GET: Command = {
 }
 
 export const LS: Command = {
-  summary: 'List the files in a folder, or all pins',
+  summary: 'List the files in a folder, or all names',
   description: 'List the files in a pinned folder. Without a name, list all names with their newest version.',
   arguments: { '[pin[/path]]': 'NAME, NAME@VERSION or CID of a pin, and the path of a folder in it' },
   options: OWNER_OPTION,

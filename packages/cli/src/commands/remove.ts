@@ -18,7 +18,7 @@ import { WAIT_OPTIONS, waitAndPrint } from './wait-flags.ts'
 /** How long the command waits for the verification of a successor, without `--wait`. */
 const RELEASE_WAIT_MS = 3_000
 const RELEASE_PAUSE_MS = 100
-const FIND = { isChange: true, hint: 'nothing was removed; `pinset ls` lists the pins' }
+const FIND = { isChange: true, hint: 'nothing was removed; `pinset ls` lists the names' }
 
 type Removal =
   | { readonly kind: 'request'; readonly request: ListedRequest }
@@ -38,7 +38,6 @@ const OPTIONS = {
     about: 'remove all but the newest n complete versions, as soon as the newest is verified',
     parse: versionCount,
   },
-  '--old': { about: 'the same as --keep 1', implies: { keep: 1 } },
   '--successor <pin>': { about: 'remove the pins as soon as this pin is verified', conflicts: 'keep' },
   ...OWNER_OPTION,
   ...WAIT_OPTIONS,
@@ -112,14 +111,12 @@ class Remover {
     }
     const { request, ...found } = await this.#names.find(text, FIND)
     const { cid, path, hasNumber } = found
-    if (path !== '') {
-      const remove = commandText('rm --old', this.#context.options.owner, request?.name ?? 'NAME')
+    if (path !== '')
       throw new CommandError(
-        `nothing was removed, because a pin can only be removed as a whole. Add the folder again without ${path}, then run ${remove}`,
+        `nothing was removed, because a pin can only be removed as a whole. Add the folder again without ${path}; older versions still have it`,
       )
-    }
     if (keep !== undefined && (request === undefined || hasNumber))
-      throw new CommandError('nothing was removed, because --old and --keep need a name, without a version')
+      throw new CommandError('nothing was removed, because --keep needs a name, without a version')
     if (request !== undefined) return this.#versionsOf({ ...found, request })
     const { owner } = this.#context.options
     const requests = await (all ? this.#names.requests({ cid, owner }) : this.#names.ownRequests(cid))
@@ -128,20 +125,16 @@ class Remover {
     throw refusal(`${cid.toString()} is not pinned; nothing was removed${hint ? `; ${hint}` : ''}`)
   }
 
-  /** A forgotten `--old` must not remove the backups of a year. */
+  /** A forgotten `--keep` must not remove the backups of a year. */
   #versionsOf({ request, versions, hasNumber }: FoundName): readonly Removal[] {
     const { name } = request
     if (this.#flags.keep !== undefined) return [{ kind: 'old', name, versions: versions.length }]
     if (hasNumber || versions.length === 1) return [{ kind: 'request', request }]
     if (this.#flags.all === true) return versions.toReversed().map((each) => ({ kind: 'request', request: each }))
-    const { owner } = this.#context.options
-    throw new CommandError(`nothing was removed, because ${name} has ${versions.length} versions`, {
-      details: [
-        `to keep only the newest: ${commandText('rm --old', owner, name)}`,
-        `to remove one: ${commandText('rm', owner, versionText(versions.at(-1) ?? request))}`,
-        `to remove all: ${commandText('rm --all', owner, name)}`,
-      ],
-    })
+    const list = commandText('versions', this.#context.options.owner, name)
+    throw new CommandError(
+      `nothing was removed, because ${name} has ${versions.length} versions; ${list} lists them. Choose with NAME@VERSION, --keep or --all`,
+    )
   }
 
   /** The modified index belongs to a CID. */

@@ -9,51 +9,48 @@ import type { Command, Flags } from '../command.ts'
 import { waitForStop } from '../connection/stop-peer.ts'
 import type { Context } from '../context.ts'
 import type { Io, PeerModule } from '../io.ts'
-import { invitationFrom, textFrom } from '../options/secrets.ts'
-import { quoted } from '../output/format.ts'
+import { textFrom } from '../options/secrets.ts'
 
 type Bootstrap = Parameters<PeerModule['startPeer']>[0]['bootstrap']
 
-const OPTIONS = {
-  '--init':
-    'create the peer if it is missing. It joins with the invitation in PINSET_JOIN, or else creates a new cluster',
+export const UNATTENDED_OPTIONS = {
   '--peers <addresses>':
     'create the peer if it is missing, and form or join the cluster of these machines: host names or multiaddrs, with commas between them. Use the same list everywhere (env PINSET_PEERS)',
-  '--secret <file>':
+  '--prepared-secret <file>':
     'with --peers: a file with the output of `openssl rand -hex 32`, the same on all machines (env PINSET_SECRET_FILE, or the text in PINSET_SECRET)',
 } as const
 
-type StartFlags = Flags<typeof OPTIONS>
+type StartFlags = Flags<typeof UNATTENDED_OPTIONS>
 
 export const START: Command = {
+  isLocal: true,
   summary: 'Run a peer until you press Ctrl-C',
   description:
     'Run the peer of the data directory until Ctrl-C or SIGTERM. Set PINSET_LOG to debug, info, warn, error or silent to see more or less of its log.',
-  options: OPTIONS,
+  options: UNATTENDED_OPTIONS,
   examples: [
     'pinset start',
     'PINSET_LOG=debug pinset start --data /srv/bob',
-    'pinset start --peers nas,office,attic --secret /etc/pinset/secret',
+    'pinset start --peers nas,office,attic --prepared-secret secret',
   ],
-  run: start,
+  async run(context, flags: StartFlags) {
+    if (context.options.api !== undefined)
+      throw new CommandError('this command takes no --api; run `pinset config api.listen HOST:PORT` first')
+    await runPeer(context, await bootstrapFrom(flags, context.io))
+  },
 }
 
-async function start(context: Context, flags: StartFlags): Promise<void> {
+export async function runPeer(context: Context, bootstrap: Bootstrap): Promise<void> {
   const { interrupt, env } = context.io
-  if (context.options.api !== undefined) {
-    throw new CommandError(`\`pinset start\` takes no --api; run \`pinset config api.listen HOST:PORT\` first`)
-  }
   const { createLogger } = await import('../output/logger.ts') // only this command needs the libraries for logs
   const logger = createLogger(context.io)
-  const bootstrap = await bootstrapFrom(flags, context.io)
   const { startPeer } = await context.io.loadPeer()
   let running: Awaited<ReturnType<PeerModule['startPeer']>>
   try {
-    if (flags.init === true && bootstrap === undefined) await createIfMissing(context)
     running = await startPeer({ directory: context.directory, env, bootstrap, logger, signal: interrupt })
   } catch (error) {
     if (interrupt.aborted) return
-    throw errorWithDataOption(error, context.options.data)
+    throw error
   }
   try {
     const { api, peerId, addresses } = running
@@ -72,40 +69,20 @@ async function start(context: Context, flags: StartFlags): Promise<void> {
   }
 }
 
-async function bootstrapFrom(flags: StartFlags, io: Io): Promise<Bootstrap> {
+export async function bootstrapFrom(flags: StartFlags, io: Io): Promise<Bootstrap> {
   const { PINSET_PEERS, PINSET_SECRET, PINSET_SECRET_FILE } = io.env
   const peers = flags.peers ?? (PINSET_PEERS || undefined)
-  const file = flags.secret ?? (PINSET_SECRET_FILE || undefined)
+  const file = flags.preparedSecret ?? (PINSET_SECRET_FILE || undefined)
   const secret = file === undefined ? PINSET_SECRET || undefined : await textFrom(file, io, 'secret')
   if (peers === undefined && secret === undefined) return undefined
-  // With --init, a forgotten list would create a second cluster.
+  // With `pinset up`, a forgotten list would create a second cluster.
   if (peers === undefined)
     throw new CommandError('a prepared secret needs the list of machines; add --peers, or set PINSET_PEERS')
   if (secret === undefined)
     throw new CommandError(
-      '--peers needs a secret. Run `openssl rand -hex 32 > secret` once, copy the file to all machines, and add --secret secret',
+      '--peers needs a secret. Run `openssl rand -hex 32 > secret` once, copy the file to all machines, and add --prepared-secret secret',
     )
   return { peers: peers.split(/[\s,]+/u).filter((entry) => entry !== ''), secret }
-}
-
-async function createIfMissing({ directory, io }: Context): Promise<void> {
-  const { hasPeer, initPeer } = await io.loadPeer()
-  if (await hasPeer(directory)) return
-  const invitation = io.env['PINSET_JOIN']?.trim()
-  const mode = invitation ? ({ kind: 'join', token: await invitationFrom(invitation, io) } as const) : undefined
-  await initPeer({ directory, env: io.env, mode, ifMissing: true })
-}
-
-/** Messages of a peer name commands for the default directory. */
-export function withDataOption(message: string, data: string | undefined): string {
-  if (data === undefined) return message
-  return message.replaceAll(/`pinset (?:config|init|start)\b/gu, (words) => `${words} --data ${quoted(data)}`)
-}
-
-export function errorWithDataOption(error: unknown, data: string | undefined): unknown {
-  if (!(error instanceof Error)) return error
-  const message = withDataOption(error.message, data)
-  return message === error.message ? error : new CommandError(message, { cause: error })
 }
 
 /** Tells systemd that the peer is ready, so that `systemctl start` waits for this moment. Needs `Type=notify` in the unit file. */

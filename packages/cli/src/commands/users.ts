@@ -113,7 +113,7 @@ async function addUser(context: Context, name: string, flags: AddFlags): Promise
     await context.print(ADDED_USER.write(added), password === undefined ? added.token : visible(`added ${name}`))
     await context.flush()
   } catch (error) {
-    context.note(`${name} was added; for a new token, run \`pinset users rm ${name}\`, and add the user again`)
+    context.note(`${name} was added; for a new token, see \`pinset users --help\``)
     throw error
   }
   if (context.json) return
@@ -152,7 +152,7 @@ async function removeUser(context: Context, name: string): Promise<void> {
   }
   if (others.length > 0)
     context.note(
-      `These users still have access to the pins of ${name}: ${someOf(others).join(', ')}. Remove them with \`pinset users rm NAME\`.`,
+      `These users still have access to the pins of ${name}: ${someOf(others).join(', ')}. \`pinset users ls\` shows them.`,
     )
 }
 

@@ -51,7 +51,7 @@ async function verifyContent(context: Context, pins: readonly string[]): Promise
   await context.print(VERIFICATION.write(peers), resultsText(peers, contentText))
   if (peers.some(({ lost }) => lost.length > 0))
     throw refusal(
-      'some content is damaged and no other peer has it; add the same files again with `pinset add`, or remove the pins with `pinset rm`. `pinset status --filter error` lists them',
+      'some content is damaged and no other peer has it; add the same files again with `pinset add`. `pinset status --filter error` lists the pins',
     )
   if (peers.some(({ missing }) => missing > 0))
     throw refusal('some peers have lost pins, and fetch them again; `pinset status` shows the progress')

@@ -62,8 +62,8 @@ export function targetOf(options: TargetOptions, env: Environment): Target {
   const data = directory === dataDirectoryOf({}, env) ? '' : ` --data ${quoted(directory)}`
   throw new CommandError(
     hasPeer
-      ? `no peer is running in ${directory}; start it with \`pinset start${data}\``
-      : `there is no peer in ${directory}; create one with \`pinset init${data}\`, or name a running peer with --data DIR or --api URL`,
+      ? `no peer is running in ${directory}; start it with \`pinset up${data}\``
+      : `there is no peer in ${directory}; create one with \`pinset up${data}\`, or name a running peer with --data DIR or --api URL`,
   )
 }
 
@@ -92,7 +92,7 @@ export async function stoppedStore(options: TargetOptions, env: Environment): Pr
   return null
 }
 
-export const NOT_JOINED = 'this peer is not in a cluster yet; the output of `pinset start` shows why'
+export const NOT_JOINED = 'this peer is not in a cluster yet; its log shows why'
 
 /** @throws {CommandError} when this peer is not in a cluster, or not any more. Its lists of members and pins would be wrong. */
 export async function checkMember(client: PinsetClient): Promise<ClusterStatus> {

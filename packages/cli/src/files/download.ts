@@ -56,7 +56,7 @@ export async function get(context: Context, wanted: readonly string[], flags: Ge
   await withSource(context, flags, async (source) => {
     const found = new Map<string, Content>()
     // People who know `cp` may write the target as the last argument.
-    const hint = wanted.length > 1 ? '`pinset ls` lists the pins. Write the target after -o' : undefined
+    const hint = wanted.length > 1 ? '`pinset ls` lists the names. Write the target after -o' : undefined
     for (const what of wanted) {
       const content = await findContent(context, source, what, hint)
       if (isFolder && ['', '.', '..'].includes(content.name))

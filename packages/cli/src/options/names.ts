@@ -64,3 +64,8 @@ export function someOf(lines: readonly string[]): readonly string[] {
   const more = lines.length - MAX_CANDIDATES
   return more > 0 ? [...lines.slice(0, MAX_CANDIDATES), `and ${more} more`] : lines
 }
+
+/** Whether the text is a CID, or a path below one. */
+export function isContentAddress(text: string): boolean {
+  return attempt(() => parseContent(text)) !== undefined
+}

@@ -16,7 +16,7 @@ import { parseContent, someOf, splitPath, withoutEmptyNames } from './names.ts'
 
 /** The first characters of all CIDs are similar, so a shorter beginning does not identify a CID. */
 const LEAST_CID_CHARACTERS = 12
-const LIST_HINT = '`pinset ls` lists the pins'
+const LIST_HINT = '`pinset ls` lists the names'
 
 /** Lists pins and requests. It is a client, or the disk of a stopped peer. */
 export interface PinFinder extends Pick<PinsetClient, 'requests'> {

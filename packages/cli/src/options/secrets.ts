@@ -17,6 +17,11 @@ export async function invitationFrom(text: string, io: Io): Promise<string> {
   return text.startsWith('pinset1') ? text : await textFrom(text, io, 'invitation')
 }
 
+/** People delete the file after they have joined. */
+export function isInvitationThere(text: string): boolean {
+  return text.trim().startsWith('pinset1') || text === '-' || existsSync(text)
+}
+
 /** The error does not name the file, because people give the token itself by mistake. */
 export async function tokenFrom(file: string | undefined, io: Io): Promise<string | undefined> {
   if (file !== undefined && file !== '-' && !existsSync(file))

@@ -1,18 +1,26 @@
 /** Explains a wrong command line, with the messages of commander. */
 import type { Command } from 'commander'
 
-/** Words that people know from other programs. */
-const SYNONYMS: Readonly<Record<string, string>> = {
-  backup: 'export',
-  delete: 'rm',
-  download: 'get',
-  join: 'init',
-  list: 'ls',
-  remove: 'rm',
-  restore: 'import',
-  unpin: 'rm',
-  upload: 'add',
-}
+import { commandText } from '../output/format.ts'
+import { isContentAddress } from './names.ts'
+
+/** What to use instead of words that people know from other programs. */
+const ADVICE = new Map([
+  ['backup', '`pinset add` for files, or `pinset state export` for the state of the cluster'],
+  ['download', '`pinset get`'],
+  ['export', '`pinset state export`'],
+  ['import', '`pinset state import`'],
+  ['join', '`pinset up INVITATION`'],
+  ['list', '`pinset ls`'],
+  ['restore', '`pinset get` for files, or `pinset state import` for a backup of the cluster'],
+  ['service', '`pinset up`'],
+  ['stop', '`pinset down`'],
+  ['upload', '`pinset add`'],
+])
+
+/** commander guesses by spelling, so it would answer `pinset pin run` with `rm`. */
+const HARMFUL_GUESS =
+  / \(Did you mean [^)]*\b(?:rm|gc|down|leave|recover|un\w+|all|force|keep|replace|delete|remove)\b[^)]*\)/u
 
 /** The message of commander, without its repetition of the argument, and with what to do next. */
 export function usageMessage(text: string, program: Command, argv: readonly string[]): string {
@@ -29,19 +37,19 @@ export function usageMessage(text: string, program: Command, argv: readonly stri
     .replace('Allowed choices are ', 'it takes ')
     .replace(/\.$/u, '')
     .replaceAll(/\s*\n\s*/gu, ' ')
-  const { group, path } = groupOf(program, argv)
-  const unknown = /^unknown command '(.*?)'/su.exec(message)?.[1]
-  const meant =
-    unknown === undefined ? undefined : (find(group, path, unknown) ?? find(program, program.name(), unknown))
-  if (meant !== undefined) return `unknown command '${unknown}'; use \`${meant}\``
+    .replace(HARMFUL_GUESS, '')
+  const path = commandWords(program, argv)
+  const unknown = /^unknown command '(.*?)'/su.exec(message)?.[1] ?? ''
+  if (path === 'pinset' && ADVICE.has(unknown)) return `unknown command '${unknown}'; use ${ADVICE.get(unknown)}`
+  if (path === 'pinset pin' && isContentAddress(unknown)) return `to pin it, use ${commandText('pin add', undefined, unknown)}`
   if (/^unknown option '-[^-'].+'$/u.test(message)) return `${message}; if this is a name, write -- before it`
   const needsHelp =
     /^(?:unknown|missing|too many)|argument missing$/u.test(message) && !message.includes('(Did you mean')
   return needsHelp ? `${message}; see \`${path} --help\`` : message
 }
 
-/** The command that the command line names, and its words, such as `pinset pin add`. */
-function groupOf(program: Command, argv: readonly string[]): { readonly group: Command; readonly path: string } {
+/** The words of the command that the command line names, such as `pinset pin add`. */
+function commandWords(program: Command, argv: readonly string[]): string {
   let group = program
   let path = program.name()
   for (const word of argv.filter((argument) => argument !== '--json')) {
@@ -50,17 +58,5 @@ function groupOf(program: Command, argv: readonly string[]): { readonly group: C
     group = next
     path += ` ${word}`
   }
-  return { group, path }
-}
-
-/** Finds a command with this name or meaning in a group, or in the groups below it. */
-function find(group: Command, path: string, word: string): string | undefined {
-  const commands = group.createHelp().visibleCommands(group)
-  const found = commands.find((command) => [word, SYNONYMS[word]].includes(command.name()))
-  if (found !== undefined) return `${path} ${found.name()}`
-  for (const command of commands) {
-    const below = find(command, `${path} ${command.name()}`, word)
-    if (below !== undefined) return below
-  }
-  return undefined
+  return path
 }

@@ -151,6 +151,13 @@ export function commandText(command: string, owner: string | undefined, ...names
   return `\`${['pinset', command, ...option, ...endOfOptions, ...names.map(quoted)].join(' ')}\``
 }
 
+/** Adds `--data` to the commands in a message that are meant for this machine. Without it, they would use another peer. */
+export function withDataOption(message: string, data: string | undefined): string {
+  if (data === undefined) return message
+  const local = /`pinset (?:(?:add|config|down|id|init|start|up)\b(?![^`]*(?:--data|` there))|invite(?=` here))/gu
+  return message.replaceAll(local, (words) => `${words} --data ${quoted(data)}`)
+}
+
 export const PUBLIC_BY_DEFAULT = 'added content is public, unless `pinset add` has --private'
 
 export function clusterText(status: ClusterStatus): string {

@@ -38,9 +38,8 @@ export function noteNewExpiry(context: Context, before: readonly ListedRequest[]
 export function noteEndOfRetention(context: Context, request: ListedRequest, versions: readonly ListedRequest[]): void {
   const [newest, before] = versions
   if (newest?.id !== request.id || request.keep !== 0 || before === undefined || before.keep === 0) return
-  const undo = commandText(`pin set --keep ${before.keep}`, context.options.owner, request.name)
   context.note(
-    `${request.name} now keeps all versions, because a pin without --new-version inherits no options; to change that: ${undo}`,
+    `${request.name} now keeps all versions, because a pin without --new-version inherits no options; it had --keep ${before.keep}`,
   )
 }
 

@@ -82,7 +82,7 @@ export class ClusterFollows implements Follows, Startable {
         `the cluster has the maximum of ${FOLLOW_LIMITS.maxFollows} follows; end one with \`pinset unfollow\``,
       )
     if (present !== undefined && present.source !== source && !replace)
-      throw new RefusedError(`${name} follows ${withoutQuery(present.source)}; choose another name, or add --replace`)
+      throw new RefusedError(`${name} follows ${withoutQuery(present.source)}; choose another name, or add --reassign`)
     const before = present ?? DEFAULTS
     const { everyMs = before.everyMs, keep = before.keep, keepRemovedMs = before.keepRemovedMs } = given
     // A token must never go to another source.
@@ -97,7 +97,7 @@ export class ClusterFollows implements Follows, Startable {
       const isForeign = newest !== undefined && newest.source !== withoutQuery(source)
       if (isForeign && !replace)
         throw new RefusedError(
-          `${name} has other versions, which ${value.cid.toString()} would replace; choose another name, or add --replace`,
+          `${name} has other versions, which ${value.cid.toString()} would replace; choose another name, or add --reassign`,
         )
     }
     checkOptions(given, isPublicList)

@@ -74,7 +74,7 @@ const ELECTION: Summary = {
 export function blocked(status: ClusterStatus): Summary | null {
   const { relation, isLeftBehind, haltedReason, members, quorum } = status
   if (relation === 'joining')
-    return problem('This machine is not in a cluster yet', 'The output of `pinset start` says what it waits for.')
+    return problem('This machine is not in a cluster yet', 'The log of its peer says what it waits for.')
   if (relation === 'removed' || isLeftBehind)
     return problem('This machine is not in the cluster any more', fullSentence(absenceText(status) ?? ''))
   if (haltedReason !== null) return problem('This machine has stopped taking part', haltedReason)

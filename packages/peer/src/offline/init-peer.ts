@@ -21,12 +21,14 @@ import { foundCluster, type Founder } from '@pinset/replica'
 import { createStorage, LevelEnvironment, lockDirectory, readClusterFile } from '@pinset/storage'
 import { generateSecret, parseMultiaddr, parseSecret } from '@pinset/transport'
 import { randomUUID } from 'node:crypto'
+import { existsSync } from 'node:fs'
 import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { basename, join } from 'node:path'
 
 import { atEnd } from '../at-end.ts'
 import { type InvitationText, invitationToToken, tokenToInvitation } from '../auth/invitation-text.ts'
+import { type BootstrapOptions, parseBootstrap } from '../bootstrap/bootstrap.ts'
 import { hasPeer, type InitSettings, newSettings, withInitSettings } from '../repo/config.ts'
 import {
   dataDirectory,
@@ -43,8 +45,10 @@ import { ipfsHint } from './ipfs-hint.ts'
 export type InitMode =
   /** Create a new cluster with this peer as its only member. */
   | { readonly kind: 'found' }
-  /** Join the cluster of this invitation at the first start. `mayBeAway`: this peer may be off for weeks. */
-  | { readonly kind: 'join'; readonly token: string; readonly mayBeAway?: boolean }
+  /** Join the cluster of this invitation at the first start. */
+  | { readonly kind: 'join'; readonly token: string }
+  /** Form or join the cluster of the listed peers. `startPeer` needs the same values as `bootstrap`. */
+  | ({ readonly kind: 'list' } & BootstrapOptions)
   /** Wait until a member runs `pinset peers add`. `secret` is the text of a swarm key file, or its 64 hex digits. */
   | { readonly kind: 'wait'; readonly secret: string }
 
@@ -54,7 +58,7 @@ export interface InitPeerOptions extends InitSettings {
   readonly directory: string
   /** If the directory already contains a peer, move its files to another directory. @default false */
   readonly force?: boolean | undefined
-  /** If the directory already contains a peer, change nothing and return that peer. @default false */
+  /** If the directory already contains a peer, return that peer. An invitation must be for its cluster, or replaces an unused invitation. @default false */
   readonly ifMissing?: boolean | undefined
   /** @default { kind: 'found' } */
   readonly mode?: InitMode | undefined
@@ -101,10 +105,11 @@ const VOLUME_ENTRY =
 export async function initPeer(options: InitPeerOptions): Promise<InitializedPeer> {
   const directory = dataDirectory(options.directory)
   if (options.ifMissing === true && options.force === true)
-    throw new InvalidRequestError('use --force or --if-missing, not both')
+    throw new InvalidRequestError('use force or ifMissing, not both')
   const exists = await hasPeer(directory.path)
   if (options.ifMissing === true && exists) {
     const { peerId } = await readIdentity(directory)
+    if (options.mode?.kind === 'join') await inviteAgain(directory, tokenToInvitation(options.mode.token))
     const nothing = { movedAside: null, keepsContent: false, isSecond: false, replacedPeerId: null, ipfsHint: null }
     return { peerId, directory: directory.path, isNew: false, ...nothing }
   }
@@ -131,6 +136,18 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
   }
 }
 
+/** The first invitation may have expired before the peer could join. */
+async function inviteAgain(directory: DataDirectory, invitation: InvitationText): Promise<void> {
+  const clusterId = await formerCluster(directory)
+  if (clusterId === invitation.clusterId) return
+  if (clusterId !== null || !existsSync(directory.invitation))
+    throw new InvalidRequestError(
+      `the peer in ${directory.path} was not made for the cluster of this invitation; nothing was changed. If you no longer need its pins, add --force, which moves its files aside`,
+    )
+  await writeClusterKey(directory, invitation.secret)
+  await writeFileAtomic(directory.invitation, `${invitationToToken(invitation)}\n`, 0o600)
+}
+
 interface NewPeer {
   /** `config.json`, without the peer id. */
   readonly file: ConfigFile
@@ -151,9 +168,10 @@ function prepare(options: InitPeerOptions, mode: InitMode, prepared: ConfigFile 
   const config = effectiveConfig(file, options.env ?? {})
   const settings = { file, isInPlace: file === prepared, config }
   for (const address of config.cluster.listen) parseMultiaddr(address)
+  if (mode.kind === 'list') return { ...settings, secret: parseBootstrap(mode).secret, invitation: null }
   if (mode.kind !== 'join')
     return { ...settings, secret: mode.kind === 'wait' ? parseSecret(mode.secret) : generateSecret(), invitation: null }
-  const invitation = { ...tokenToInvitation(mode.token), mayBeAway: mode.mayBeAway ?? false }
+  const invitation = tokenToInvitation(mode.token)
   return { ...settings, secret: invitation.secret, invitation }
 }
 

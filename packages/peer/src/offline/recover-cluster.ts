@@ -147,7 +147,7 @@ function checkNeeded(
   if (later !== undefined)
     throw new RefusedError(
       `the cluster was recovered on ${nameOf(later.member)} already, without this peer. To bring this machine back, ` +
-        'run `pinset invite` there, and then `pinset init --force --join` here with the invitation. ' +
+        'run `pinset invite` there, and then `pinset up --force INVITATION` here. ' +
         `If that recovery was a mistake, stop ${nameOf(later.member)}, and run this command again`,
     )
   const voters = members.filter(({ suffrage }) => suffrage === 'voter')

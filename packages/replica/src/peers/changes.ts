@@ -203,7 +203,7 @@ export async function newcomerAt(
   if (clusterId !== null && epoch !== own.epoch) {
     throw new RefusedError(
       `the cluster was recovered without ${self.peerId}, so this peer cannot be added as it is. ` +
-        'Run `pinset invite` here, and then `pinset init --force --join` on its machine',
+        'Run `pinset invite` here, and then `pinset up --force INVITATION` on its machine',
     )
   }
   return self.addresses.length > 0 ? self : { ...self, addresses: [address] }

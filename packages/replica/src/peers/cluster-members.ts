@@ -57,7 +57,7 @@ export class ClusterMembers implements Admission {
     const [known] = records
     if (known === undefined) return `${peer} is not a member here`
     if (records.some((record) => record.storageId === storageId)) return null
-    return `${peer} has lost its data, or uses an old copy: its database is ${storageId}, not ${known.storageId}. Run "pinset peers rm ${peer}" on a member, and then invite it again`
+    return `${peer} has lost its data, or uses an old copy: its database is ${storageId}, not ${known.storageId}. Remove it with "pinset peers rm" on a member, and then invite it again`
   }
 
   contacted(by: PeerId): void {
@@ -105,7 +105,7 @@ export class ClusterMembers implements Admission {
     if (this.#silentRounds === MAX_SILENT_ROUNDS && this.#replica.peerset.relation !== 'removed') {
       this.#replica.logger.warn(
         'No other member answers. If all of them were replaced while this peer was away, ' +
-          `run "pinset peers rm ${this.#replica.peerId}" on a member, and "pinset init --force --join INVITATION" here. Otherwise, start them`,
+          `remove ${this.#replica.peerId} on a member, and run "pinset up --force INVITATION" here. Otherwise, start them`,
         { members: [...others].map(([peerId, name]) => (name === peerId ? name : `${name} ${peerId}`)) },
       )
     }

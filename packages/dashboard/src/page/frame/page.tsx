@@ -118,7 +118,7 @@ function summarize(): Summary {
     return {
       tone: 'problem',
       title: `${here === undefined ? 'This machine' : nameOf(here)} does not answer`,
-      detail: `This page needs it to show the cluster. Start it again with \`pinset start\`, and the page continues by itself.${othersText(status)}`,
+      detail: `This page needs it to show the cluster. Start it again with \`pinset up\`, and the page continues by itself.${othersText(status)}`,
     }
   }
   if (status === null) return CONNECTING

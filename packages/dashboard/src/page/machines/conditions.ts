@@ -39,8 +39,8 @@ function silent(member: MemberStatus, { status: { quorum } }: Machines): State {
   const since = member.respondedAtMs === null ? '' : ` since ${timeText(member.respondedAtMs)}`
   if (isSpare(member)) return { level: 'away', mark: 'off', text: `Away${since}`, advice: '' }
   const mayRemove = quorum.reachable >= quorum.size && !member.mayBeAway
-  const removal = mayRemove ? ` If it is gone for good: \`pinset peers rm ${nameOf(member)}\`` : ''
-  return failed(`No answer${since}`, `Check its power and its network, and run \`pinset start\` there.${removal}`)
+  const removal = mayRemove ? ' If it is gone for good, see `pinset peers rm --help`.' : ''
+  return failed(`No answer${since}`, `Check its power and its network, and run \`pinset up\` there.${removal}`)
 }
 
 function running(member: MemberStatus, { status, peers }: Machines): State {

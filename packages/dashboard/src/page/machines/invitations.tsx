@@ -115,7 +115,7 @@ function JoinCommand(props: CreatedInvitation & { readonly before: readonly Peer
         Install Pinset on {name}, and paste this command into a terminal there. <b>Keep it secret:</b> whoever has it
         can join, and read or remove all files. You cannot see it again.
       </p>
-      <Copyable noun="command" text={`pinset init --name ${name} --join ${token} && pinset start`} />
+      <Copyable noun="command" text={`pinset up --name ${name} ${token}`} />
       {members.every(({ addresses }) => addresses.every(isPrivateAddress)) && (
         <p class="soft">
           It works only in the local network. For a machine outside, first forward a port on your router, and set{' '}

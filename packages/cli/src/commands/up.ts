@@ -1,0 +1,191 @@
+/** `pinset up` and `pinset down`. docs/decisions/services.md has the reasons. */
+import { settingVariables } from '@pinset/config'
+import { messageOf } from '@pinset/interface'
+import { existsSync, readFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import process from 'node:process'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+import { CommandError, EXIT } from '../command-error.ts'
+import type { Command, Flags } from '../command.ts'
+import { findRunningPeer } from '../connection/target.ts'
+import type { Context } from '../context.ts'
+import { isInvitationThere } from '../options/secrets.ts'
+import { withDataOption } from '../output/format.ts'
+import { execute, installService, type Service, succeeds, withRights } from '../service/service.ts'
+import { chooseService, isInstalled, listServices, takeDown } from '../service/this-machine.ts'
+import { createPeer, joinOrFound, NEW_PEER_OPTIONS } from './init.ts'
+import { bootstrapFrom, runPeer, UNATTENDED_OPTIONS } from './start.ts'
+
+const POLL_MS = 200
+/** Each of the two waits has this limit, unless `--timeout` is given: for the process, and for the cluster. */
+const WAIT_MS = 45_000
+const CLEAN_UP_MS = 120_000
+
+const OPTIONS = {
+  '--foreground': 'install no service, and run the peer until you press Ctrl-C',
+  ...NEW_PEER_OPTIONS,
+  ...UNATTENDED_OPTIONS,
+} as const
+
+type UpFlags = Flags<typeof OPTIONS>
+
+export const UP: Command = {
+  isLocal: true,
+  summary: 'Create a cluster or join one, and keep the peer running',
+  description:
+    'Create the peer if it is missing, and run it as a service that starts with the machine. Without an invitation, a new peer creates a new cluster. You can repeat the command. Without a service manager, the peer runs until you press Ctrl-C.',
+  arguments: {
+    '[invitation]': 'the output of `pinset invite`, a file with it, or - for standard input (env PINSET_JOIN)',
+  },
+  options: OPTIONS,
+  examples: ['pinset up', 'pinset up pinset1…', 'pinset up --peers nas,office,attic --prepared-secret secret'],
+  run: up,
+}
+
+export const DOWN: Command = {
+  summary: 'Stop the peer and its service; the data stays',
+  description: 'Stop the peer, and remove its service. The data stays, and the peer stays a member of its cluster.',
+  examples: ['pinset down'],
+  async run(context) {
+    const { directory, options, signal } = context
+    if (options.api !== undefined) throw new CommandError('run this command on the machine of the peer, without --api')
+    const stopped = await takeDown(directory, signal)
+    const text = stopped
+      ? `The peer has stopped. Its data stays in ${directory}; \`pinset up\` starts it again.`
+      : `No peer runs in ${directory}, and it has no service.`
+    await context.print({ stopped, directory }, withDataOption(text, options.data))
+  },
+}
+
+async function up(context: Context, given: string | undefined, flags: UpFlags): Promise<void> {
+  const { directory, io, signal } = context
+  const invitation = given ?? (io.env['PINSET_JOIN'] || undefined)
+  const bootstrap = await bootstrapFrom(flags, io)
+  if (bootstrap !== undefined && invitation !== undefined)
+    throw new CommandError('give an invitation or --peers, not both')
+  const { peers, preparedSecret = '' } = flags
+  const startOptions = peers === undefined ? [] : ['--peers', peers, '--prepared-secret', resolve(preparedSecret)]
+  const services = flags.foreground === true ? [] : listServices(directory, startOptions)
+  const prepare = (): Promise<void> => preparePeer(context, flags, { invitation, bootstrap })
+  if (services.length === 0) {
+    await prepare()
+    if (flags.foreground !== true) context.note('This system has no service manager, so the peer runs here.')
+    return await runPeer(context, bootstrap)
+  }
+  let service = services.find(isInstalled)
+  checkServiceOptions(context, flags, service)
+  if (service !== undefined && (await runsAsWanted(context, service))) await prepare()
+  else {
+    service = await chooseService(services, signal)
+    await prepare()
+    await startService(context, service)
+  }
+  // The other listed machines may get their command only after this one has ended.
+  if (bootstrap === undefined) await waitUntilReady(context, service)
+  await printNextStep(context, service)
+}
+
+/** Refuses what the service would silently do in another way than the user expects. */
+function checkServiceOptions({ directory, options, io }: Context, flags: UpFlags, installed?: Service): void {
+  const { SUDO_USER, PINSET_PATH } = io.env
+  if (SUDO_USER && process.getuid?.() === 0 && !(options.data ?? PINSET_PATH) && !existsSync(directory))
+    throw new CommandError('run this command without sudo; it asks for the right itself. For a peer of root, add --data')
+  const unattended = ['PINSET_PEERS', 'PINSET_SECRET', 'PINSET_SECRET_FILE'].filter((name) => io.env[name])
+  const [variable] = [...Object.keys(settingVariables(io.env)), ...unattended]
+  if (variable !== undefined)
+    throw new CommandError(`a service does not get ${variable}; use an option or config.json, or add --foreground`)
+  if (flags.preparedSecret === '-') throw new CommandError('a service reads the secret at each start; name a file')
+  // The file on Windows has UTF-16.
+  const definition = installed && readFileSync(installed.file, 'latin1').replaceAll('\0', '')
+  if (flags.peers === undefined && definition?.includes('--prepared-secret') === true)
+    throw new CommandError('the service was installed with --peers and --prepared-secret; give these options again')
+}
+
+async function runsAsWanted({ directory, signal }: Context, service: Service): Promise<boolean> {
+  // A peer deletes this file when it has joined. Until then it may get a new invitation, which it reads only at its start.
+  if (findRunningPeer(directory) === null || existsSync(join(directory, 'invitation'))) return false
+  return readFileSync(service.file).equals(service.definition) && (await succeeds([service.isEnabled], signal))
+}
+
+async function preparePeer(
+  context: Context,
+  flags: UpFlags,
+  { invitation, bootstrap }: { invitation: string | undefined; bootstrap: Parameters<typeof runPeer>[1] },
+): Promise<void> {
+  const { directory, io, options } = context
+  const stays = flags.force !== true && (await (await io.loadPeer()).hasPeer(directory))
+  if (stays && (flags.name ?? flags.tag ?? flags.listen ?? flags.ipfs ?? options.api) !== undefined)
+    context.note(withDataOption('The peer exists, and keeps its settings; `pinset config` changes them.', options.data))
+  if (stays && invitation !== undefined && !isInvitationThere(invitation))
+    return context.note('The file with the invitation is missing, so the peer stays as it is.')
+  if (flags.force === true && findRunningPeer(directory) !== null)
+    throw new CommandError('the old peer still runs; stop it with `pinset down` first')
+  const mode = bootstrap === undefined ? await joinOrFound(invitation, io) : ({ kind: 'list', ...bootstrap } as const)
+  const { isNew } = await createPeer(context, { ...flags, mode, ifMissing: stays })
+  if (isNew) context.note(`Created ${mode.kind === 'found' ? 'a new cluster' : 'a peer'} in ${directory}.`)
+}
+
+/** Replaces a running peer and its service. If the peer does not start, no service is left. */
+async function startService(context: Context, service: Service): Promise<void> {
+  const { directory, signal } = context
+  await takeDown(directory, signal)
+  context.progress.show('starting the service')
+  try {
+    await installService(service, signal)
+    await retry(context, () => context.connect({ data: directory }).health())
+  } catch (cause) {
+    const details = await readLog(service)
+    await takeDown(directory, AbortSignal.timeout(CLEAN_UP_MS))
+    const message = 'the peer did not start, so no service is installed. Solve the problem, and run the command again'
+    throw new CommandError(message, { cause, details: [messageOf(cause), ...details] })
+  }
+}
+
+async function waitUntilReady(context: Context, service: Service): Promise<void> {
+  context.progress.show('waiting for the cluster')
+  try {
+    await retry(context, () => context.connect({ data: context.directory }).ready())
+  } catch (cause) {
+    const details = await readLog(service)
+    const message = `the service runs and keeps trying, but ${messageOf(cause)}`
+    throw new CommandError(message, { cause, details, exitCode: EXIT.timedOut })
+  }
+}
+
+/** @throws the last error of `check` when the time is over. */
+async function retry({ options, signal }: Context, check: () => Promise<void>): Promise<void> {
+  let problem: unknown = new Error('the peer does not respond')
+  const endMs = performance.now() + (options.timeout ?? WAIT_MS)
+  for (; !signal.aborted && performance.now() < endMs; await sleep(POLL_MS)) {
+    try {
+      return await check()
+    } catch (error) {
+      if (!signal.aborted) problem = error
+    }
+  }
+  throw problem
+}
+
+async function readLog(service: Service): Promise<readonly string[]> {
+  const log = await execute(service.showLog, AbortSignal.timeout(CLEAN_UP_MS)).catch(() => '')
+  return log.split(/\r?\n/u).filter((line) => line !== '')
+}
+
+async function printNextStep(context: Context, service: Service): Promise<void> {
+  const client = context.connect({ data: context.directory })
+  // A peer restarts its API when it has created a cluster.
+  const { members = [] } = await client.cluster().catch(() => ({ members: undefined }))
+  let next = `The cluster has ${members.length} machines. Next, keep a folder on them: \`pinset add FOLDER\``
+  if (members.length === 0) next = 'Next, run the same command on the other listed machines.'
+  else if (members.length < 3)
+    next = 'Next, add a machine: run `pinset invite` here, and `pinset up INVITATION` there. With three, one may fail.'
+  const text = [
+    `Pinset runs as the service ${service.name}, and starts with this machine.`,
+    `Web page: ${client.url}`,
+    `Log: ${withRights(service, service.showLog).join(' ')}`,
+    withDataOption(next, context.options.data),
+  ]
+  context.progress.remove()
+  await context.print({ service: service.name, api: client.url, members: members.length }, text.join('\n'))
+}

@@ -1,0 +1,70 @@
+/** People paste hints without thinking. So no hint is a command that removes something. `scripts/check-docs.ts` checks that all hinted commands exist. */
+import type { Command } from 'commander'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+
+import { Context } from '../src/context.ts'
+import type { Io } from '../src/io.ts'
+import { createProgram } from '../src/program.ts'
+import { runCommand } from './cli-fixture.ts'
+
+const PACKAGES = join(import.meta.dirname, '..', '..')
+const CID = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'
+const REMOVES = /^(?:\w+ )?(?:rm|unpublish|unfollow|recover)\b|--(?:keep|replace|delete-key|remove-pins)\b|\.keep \d/u
+
+/** The commands in the messages of a package, without the word `pinset`. */
+function listHints(name: string): readonly string[] {
+  const source = join(PACKAGES, name, 'src')
+  const files = readdirSync(source, { recursive: true, encoding: 'utf8' }).filter((file) => /\.tsx?$/u.test(file))
+  return files.flatMap((file) => {
+    const code = readFileSync(join(source, file), 'utf8').replaceAll(/^ *(?:\/\*\*|\*|\/\/).*$/gmu, '')
+    return Array.from(code.matchAll(/(?:[`"]pinset |commandText\(\s*['`])([^`"'\\]*)/gu), ([, words = '']) => words)
+  })
+}
+
+function isRemoval(hint: string): boolean {
+  return REMOVES.test(hint) && !hint.endsWith('--help')
+}
+
+function listCommands(command: Command): readonly Command[] {
+  return command.commands.flatMap((child) => [child, ...listCommands(child)])
+}
+
+describe('hints', () => {
+  it('of the commands remove nothing', () => {
+    expect(listHints('cli')).toContain('up INVITATION')
+    expect(listHints('cli').filter(isRemoval)).toEqual([])
+  })
+
+  it('of a peer may name a command that removes, for example at a limit, but never say what to remove', () => {
+    const packages = ['api', 'client', 'cluster', 'consensus', 'dashboard', 'model', 'peer', 'replica', 'transport']
+    const removals = packages.flatMap(listHints).filter(isRemoval)
+    expect(removals.filter((hint) => !/(?:rm|unpublish|unfollow|recover)$/u.test(hint))).toEqual([])
+  })
+
+  it.each(['rn a', 'pin rn a', 'cluster rm bob', 'dow', 'leaf', 'unpublic a', 'rm a --al', 'leave --forc', 'gc'])(
+    'do not guess that `%s` should remove something',
+    async (line) => {
+      const { stderr } = await runCommand(line.split(' '))
+      expect(stderr).toMatch(/^pinset: unknown \w+ '[\w-]+'; see `pinset [a-z ]*--help`\n$/u)
+    },
+  )
+
+  it.each([
+    ['stauts', 'status?'],
+    ['restore photos', '`pinset get` for files'],
+    ['join', '`pinset up INVITATION`'],
+    [`add ${CID}`, `\`pinset pin add ${CID}\``],
+    [`pin ${CID}`, `\`pinset pin add ${CID}\``],
+  ])('lead from `%s` to the right command', async (line, hint) => {
+    expect(await runCommand(line.split(' '))).toMatchObject({ code: 1, stderr: expect.stringContaining(hint) })
+  })
+})
+
+it('a letter stands for one option, except where ipfs-cluster-ctl has two', () => {
+  const program = createProgram(new Context(process as unknown as Io), () => {})
+  const options = listCommands(program).flatMap((command) => command.options.filter(({ short }) => short))
+  const ambiguous = options.filter((one) => options.some(({ short, long }) => short === one.short && long !== one.long))
+  expect(new Set(ambiguous.map(({ short }) => short))).toEqual(new Set(['-r', '-w']))
+})
