@@ -242,7 +242,7 @@ describe('pin add and pin set', () => {
     const { code, stderr } = await pinset(['pin', 'add', cid.toString(), '-r', '1', '--expire-in', '2d', '--private'])
     const change = 'pin set --replication 1 --expire-in 2d --private --owner bob site@1'
     expect(stderr).toBe(
-      `site@1 of bob has the same content and still counts: it is kept on all peers, and it never expires, and it is public; to change that: \`pinset ${change}\`\n` +
+      `site@1 of bob has the same content and still counts: it is kept on all peers, and it never expires, and it is public\n` +
         `pinset: ${cid.toString()} is still public, because site@1 of bob is public and has the same content; to change that: \`pinset pin set --private --owner bob site@1\`\n`,
     )
     expect(code).toBe(2)

@@ -90,7 +90,7 @@ describe('the sentence at the top', () => {
     expect(said({ nas: {}, attic: {}, office: {} })).toEqual([
       'good',
       'Everything is on 3 of 3 machines',
-      '12 pins. You can lose any machine and go on working.',
+      '12 pins, counting all versions. You can lose any machine and go on working.',
     ])
   })
 
@@ -169,7 +169,7 @@ describe('the sentence at the top', () => {
     expect(said({ nas: { pins }, attic: { pins }, office: { pins } })).toEqual([
       'good',
       'Everything has all of its copies',
-      '12 pins. Some are not on all machines. Open a pin to see where it is.',
+      '12 pins, counting all versions. Some are not on all machines. Open a pin to see where it is.',
     ])
   })
 

@@ -8,8 +8,6 @@ import type { Context } from '../context.ts'
 import { dateText, quoted } from '../output/format.ts'
 import { confirm } from '../views/confirm.ts'
 
-const LIST = new Intl.ListFormat('en')
-
 export const RECOVER: Command = {
   summary: 'Go on alone when most peers are lost for good',
   description:
@@ -50,7 +48,8 @@ async function recover(context: Context, { yes = false }): Promise<void> {
 
 function planSentences(plan: RecoveryPlan): string[] {
   const { name, pins, pinsElsewhere, lastChangeMs, lost, responding, newer, isDamaged } = plan
-  const others = LIST.format(lost)
+  const list = new Intl.ListFormat('en')
+  const others = list.format(lost)
   return [
     `${name} has ${countText(pins, 'pin')}. The last change was at ${dateText(lastChangeMs)} UTC.`,
     `The cluster gives up ${others} for good. What only ${lost.length === 1 ? 'that peer' : 'those peers'} had is lost.`,
@@ -59,8 +58,8 @@ function planSentences(plan: RecoveryPlan): string[] {
     isDamaged && `Warning: the log of ${name} is damaged, so its last changes may be missing.`,
     responding.length === 0
       ? `Do not go on if only the connection to ${others} is broken: there would be two clusters, and this one has to be given up again.`
-      : `Warning: ${LIST.format(responding)} still ${responding.length === 1 ? 'answers' : 'answer'}, and can then only come back as a new peer.`,
+      : `Warning: ${list.format(responding)} still ${responding.length === 1 ? 'answers' : 'answer'}, and can then only come back as a new peer.`,
     newer.length > 0 &&
-      `Warning: ${LIST.format(newer)} ${newer.length === 1 ? 'has' : 'have'} newer changes than ${name}. Stop ${newer[0]}, and run this command there instead.`,
+      `Warning: ${list.format(newer)} ${newer.length === 1 ? 'has' : 'have'} newer changes than ${name}. Stop ${newer[0]}, and run this command there instead.`,
   ].filter((sentence) => sentence !== false)
 }

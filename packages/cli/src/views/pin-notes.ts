@@ -51,37 +51,24 @@ export function noteStronger(
   all: readonly ListedRequest[],
 ): void {
   const notes = all.flatMap((other) => {
-    const found = strongerOptions(flags, request, other)
-    if (found.size === 0) return []
-    const owner = other.owner === request.owner ? context.options.owner : other.owner
-    const change = commandText(`pin set ${[...found.keys()].join(' ')}`, owner, versionText(other))
-    const effects = [...found.values()].join(', and ')
-    return `${requestText(other, request.owner)} has the same content and still counts: ${effects}; to change that: ${change}`
+    const effects = strongerEffects(flags, request, other).join(', and ')
+    return effects ? `${requestText(other, request.owner)} has the same content and still counts: ${effects}` : []
   })
   for (const note of notes.slice(0, MOST_NOTES)) context.note(note)
 }
 
-/** The effect of the other request, by the option that ends it. */
-function strongerOptions(flags: PinFlags, request: ListedRequest, other: ListedRequest): ReadonlyMap<string, string> {
+function strongerEffects(flags: PinFlags, request: ListedRequest, other: ListedRequest): readonly string[] {
   const { replicationFactorMin: min, replicationFactorMax: max, expireAtMs } = request
   const wanted = { min: other.replicationFactorMin, max: other.replicationFactorMax }
   const hasFactors = (flags.replication ?? flags.replicationMin ?? flags.replicationMax) !== undefined
-  const effects = new Map<string, string>()
-  if (hasFactors && max !== -1 && (wanted.max === -1 || wanted.max > max || wanted.min > min))
-    effects.set(`--replication ${min === max ? min : `${min}..${max}`}`, `it is kept on ${replicationText(wanted)}`)
-  if (flags.expireIn !== undefined && (other.expireAtMs ?? Infinity) > (expireAtMs ?? Infinity)) {
-    const effect = other.expireAtMs === null ? 'it never expires' : `it stays until ${dateText(other.expireAtMs)} UTC`
-    effects.set(`--expire-in ${durationText(flags.expireIn)}`, effect)
-  }
-  if (flags.mode === 'direct' && other.mode !== 'direct') effects.set('--mode direct', 'it keeps all blocks')
-  if (flags.private === true && visibilityOf(other) === 'public') effects.set('--private', 'it is public')
-  return effects
-}
-
-function durationText(milliseconds: number): string {
-  const units = { d: 86_400_000, h: 3_600_000, m: 60_000 }
-  const [unit, length] = Object.entries(units).find(([, each]) => milliseconds % each === 0) ?? ['s', 1000]
-  return `${milliseconds / length}${unit}`
+  const hasMoreCopies = max !== -1 && (wanted.max === -1 || wanted.max > max || wanted.min > min)
+  const staysLonger = flags.expireIn !== undefined && (other.expireAtMs ?? Infinity) > (expireAtMs ?? Infinity)
+  return [
+    hasFactors && hasMoreCopies && `it is kept on ${replicationText(wanted)}`,
+    staysLonger && (other.expireAtMs === null ? 'it never expires' : `it stays until ${dateText(other.expireAtMs)} UTC`),
+    flags.mode === 'direct' && other.mode !== 'direct' && 'it keeps all blocks',
+    flags.private === true && visibilityOf(other) === 'public' && 'it is public',
+  ].filter((effect) => effect !== false)
 }
 
 /** Says what the visitors of these names get now. It never fails, because the command has done its work. */

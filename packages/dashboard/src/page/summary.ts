@@ -315,7 +315,7 @@ function complete(status: ClusterStatus, { count, isSpread }: HeldPins): Summary
     const title = machines === 1 ? 'This machine is ready' : `${all} are ready`
     return good(title, machines === 1 ? INVITE : `New files and folders are kept on ${homeText(status)}.${relayed}`)
   }
-  const pins = countText(count, 'pin')
+  const pins = countText(count, 'pin', 'pins, counting all versions')
   if (machines === 1) return good('Everything is on this machine', `${pins}. ${INVITE}`)
   // Some pins may have only one copy.
   const spread = `${pins}. Some are not on all machines. Open a pin to see where it is.${relayed}`
