@@ -90,7 +90,11 @@ export class RunningMachine implements AsyncDisposable {
   private constructor(image: Image, hostname: string, namespace: string) {
     const options = ['--boot', '--volatile=overlay', `--hostname=${hostname}`, '--register=no', '--keep-unit']
     const name = `--machine=pinset-${randomUUID().slice(0, 8)}`
-    this.#container = spawn('systemd-nspawn', [...options, name, `--network-namespace-path=/run/netns/${namespace}`, `--directory=${image.root}`], { stdio: 'ignore' })
+    this.#container = spawn(
+      'systemd-nspawn',
+      [...options, name, `--network-namespace-path=/run/netns/${namespace}`, `--directory=${image.root}`],
+      { stdio: 'ignore' },
+    )
     this.#ended = once(this.#container, 'exit')
   }
 

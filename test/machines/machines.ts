@@ -17,7 +17,7 @@ import { addBridge, addNamespace, ip, nft, replaceAddress } from './namespaces.t
 import { Router } from './router.ts'
 
 const NOBODY = 65_534
-const REQUEST_AGENT = join(import.meta.'request-agent.ts')
+const REQUEST_AGENT = join(import.meta.dirname, 'request-agent.ts')
 
 /** Sets the host name and the names of the network, then runs a command as an unprivileged user who can read the project in any directory. */
 const LOG_IN = `

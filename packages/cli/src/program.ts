@@ -59,7 +59,9 @@ export function createProgram(context: Context, onUsageError: (text: string) => 
   const { stdout } = context.io
   const print = (text: string): void => void stdout.write(text)
   const program = new Parser('pinset')
-    .description('Pinset keeps files and IPFS content on several machines. Each machine runs a peer, and the peers agree by Raft on what stays pinned.')
+    .description(
+      'Pinset keeps files and IPFS content on several machines. Each machine runs a peer, and the peers agree by Raft on what stays pinned.',
+    )
     .option('--data <dir>', 'data directory (env PINSET_PATH, default ~/.pinset)')
     .option('--api <url>', 'use the peer at this URL (env PINSET_API, PINSET_TOKEN)')
     .option('--json', 'print JSON, one document per line')

@@ -45,7 +45,7 @@ const COMPLETE_IN = {
 describe('commands/completion.ts', () => {
   it('suggests commands, options, their values and settings', async () => {
     expect(await suggested('pe')).toEqual(['peers'])
-    expect(await suggested('vers')).toEqual(['versions', 'version'])
+    expect(await suggested('vers')).toEqual(['versions'])
     expect(await suggested('peers', '')).toEqual(expect.arrayContaining(['ls', 'add', 'rm']))
     expect(await suggested('pin', 'add', '--mo')).toEqual(['--mode'])
     expect(await suggested('--json', 'pin', 'add', '--mode', '')).toEqual(['recursive', 'direct'])

@@ -11,7 +11,8 @@ import { runCommand } from './cli-fixture.ts'
 
 const PACKAGES = join(import.meta.dirname, '..', '..')
 const CID = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'
-const REMOVES = /^(?:\w+ )?(?:rm|unpublish|unfollow|recover)\b|--(?:expire-in|keep|replace|delete-key|remove-pins)\b|\.keep \d/u
+const REMOVES =
+  /^(?:\w+ )?(?:rm|unpublish|unfollow|recover)\b|--(?:expire-in|keep|replace|delete-key|remove-pins)\b|\.keep \d/u
 
 /** The commands in the messages of a package, without the word `pinset`. */
 function listHints(name: string): readonly string[] {

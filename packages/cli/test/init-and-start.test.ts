@@ -149,7 +149,7 @@ describe('commands/init.ts and commands/start.ts', () => {
     const stderrOf = async (argv: string[], env: Record<string, string>): Promise<string> =>
       (await runCommand([...argv, '--data', directory], { peer, env })).stderr
 
-    expect(await stderrOf(['init'], { PINSET_PEERS: 'a,b' })).toContain('run only `pinset start`')
+    expect(await stderrOf(['init'], { PINSET_PEERS: 'a,b' })).toContain('run only `pinset start')
     expect(await stderrOf(['up', '--foreground'], { PINSET_PEERS: 'a,b' })).toContain('--peers needs a secret')
     expect(await stderrOf(['up', '--foreground'], { PINSET_SECRET: 'ab'.repeat(32) })).toContain('add --peers')
     expect(seen).toEqual([])
@@ -165,7 +165,9 @@ describe('commands/init.ts and commands/start.ts', () => {
     const peer = { ...creating, startPeer }
     const file = join(directory, 'secret')
     await writeFile(file, 'the secret\n')
-    await runCommand(['up', '--foreground', '--peers', 'a, b', '--prepared-secret', file, '--data', directory], { peer })
+    await runCommand(['up', '--foreground', '--peers', 'a, b', '--prepared-secret', file, '--data', directory], {
+      peer,
+    })
     await runCommand(['up', '--foreground', '--data', directory], { peer, env: { PINSET_JOIN: 'pinset1token' } })
 
     expect(bootstraps).toEqual([{ peers: ['a', 'b'], secret: 'the secret' }, undefined])

@@ -102,7 +102,9 @@ describe('owners', () => {
 describe('rm', () => {
   it('removes several versions only with --all', async () => {
     for (const text of ['1', '2', '3']) await version('photos', text)
-    expect((await pinset(['rm', 'photos'])).stderr).toMatch(/photos has 3 versions; `pinset versions photos`.*--keep or --all/u)
+    expect((await pinset(['rm', 'photos'])).stderr).toMatch(
+      /photos has 3 versions; `pinset versions photos`.*--keep or --all/u,
+    )
     await pinset(['rm', 'photos@2'])
     expect(stored()).toEqual(['photos@1', 'photos@3'])
     await pinset(['rm', 'photos', '--all'])
@@ -149,9 +151,7 @@ describe('a plain pin', () => {
     await version('site', '2')
     const pin = async (cid: string): Promise<string> => (await pinset(['pin', 'add', cid, '--name', 'site'])).stderr
     expect(await pin(old)).toBe('')
-    expect(await pin((await cidOf('3')).toString())).toMatch(
-      /^site now keeps all versions.*it had --keep 5/u,
-    )
+    expect(await pin((await cidOf('3')).toString())).toMatch(/^site now keeps all versions.*it had --keep 5/u)
   })
 })
 

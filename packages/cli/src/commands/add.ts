@@ -117,7 +117,9 @@ async function add(context: Context, paths: readonly string[], flags: AddFlags):
   const { names } = context
   const address = paths.find((path) => isContentAddress(path) && !existsSync(path))
   if (address !== undefined)
-    throw new CommandError(`this is no file or folder; to pin it, use ${commandText('pin add', context.options.owner, address)}`)
+    throw new CommandError(
+      `this is no file or folder; to pin it, use ${commandText('pin add', context.options.owner, address)}`,
+    )
   const added: Added[] = []
   const total: Counts = { files: 0, bytes: 0, unreadable: 0, changed: 0 }
   const onInterrupt = (): void => context.note('stopped before everything was added; to finish, run the command again')

@@ -90,7 +90,9 @@ async function up(context: Context, given: string | undefined, flags: UpFlags): 
 function checkServiceOptions({ directory, options, io }: Context, flags: UpFlags, installed?: Service): void {
   const { SUDO_USER, PINSET_PATH } = io.env
   if (SUDO_USER && process.getuid?.() === 0 && !(options.data ?? PINSET_PATH) && !existsSync(directory))
-    throw new CommandError('run this command without sudo; it asks for the right itself. For a peer of root, add --data')
+    throw new CommandError(
+      'run this command without sudo; it asks for the right itself. For a peer of root, add --data',
+    )
   const unattended = ['PINSET_PEERS', 'PINSET_SECRET', 'PINSET_SECRET_FILE'].filter((name) => io.env[name])
   const [variable] = [...Object.keys(settingVariables(io.env)), ...unattended]
   if (variable !== undefined)

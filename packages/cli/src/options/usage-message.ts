@@ -18,7 +18,7 @@ const ADVICE = new Map([
   ['upload', '`pinset add`'],
 ])
 
-/** commander guesses by spelling, so it would answer `pinset pin run` with `rm`. */
+/** commander guesses by spelling, so it would answer `run` with `rm`. */
 const HARMFUL_GUESS =
   / \(Did you mean [^)]*\b(?:rm|gc|down|leave|recover|un\w+|all|force|keep|replace|delete|remove)\b[^)]*\)/u
 
@@ -41,7 +41,8 @@ export function usageMessage(text: string, program: Command, argv: readonly stri
   const path = commandWords(program, argv)
   const unknown = /^unknown command '(.*?)'/su.exec(message)?.[1] ?? ''
   if (path === 'pinset' && ADVICE.has(unknown)) return `unknown command '${unknown}'; use ${ADVICE.get(unknown)}`
-  if (path === 'pinset pin' && isContentAddress(unknown)) return `to pin it, use ${commandText('pin add', undefined, unknown)}`
+  if (path === 'pinset pin' && isContentAddress(unknown))
+    return `to pin it, use ${commandText('pin add', undefined, unknown)}`
   if (/^unknown option '-[^-'].+'$/u.test(message)) return `${message}; if this is a name, write -- before it`
   const needsHelp =
     /^(?:unknown|missing|too many)|argument missing$/u.test(message) && !message.includes('(Did you mean')

@@ -65,7 +65,8 @@ function strongerEffects(flags: PinFlags, request: ListedRequest, other: ListedR
   const staysLonger = flags.expireIn !== undefined && (other.expireAtMs ?? Infinity) > (expireAtMs ?? Infinity)
   return [
     hasFactors && hasMoreCopies && `it is kept on ${replicationText(wanted)}`,
-    staysLonger && (other.expireAtMs === null ? 'it never expires' : `it stays until ${dateText(other.expireAtMs)} UTC`),
+    staysLonger &&
+      (other.expireAtMs === null ? 'it never expires' : `it stays until ${dateText(other.expireAtMs)} UTC`),
     flags.mode === 'direct' && other.mode !== 'direct' && 'it keeps all blocks',
     flags.private === true && visibilityOf(other) === 'public' && 'it is public',
   ].filter((effect) => effect !== false)

@@ -96,7 +96,9 @@ async function write(directory: string, view: PinsetView, timeMs: number, signal
   await mkdir(directory, { recursive: true, mode: 0o700 })
   const { bavail, bsize } = await statfs(directory)
   if (bavail * bsize < RESERVED_BYTES + view.count * MAX_BYTES_PER_PIN)
-    throw new NoSpaceError('the disk is nearly full; free some space, or keep fewer backups with the setting backups.keep')
+    throw new NoSpaceError(
+      'the disk is nearly full; free some space, or keep fewer backups with the setting backups.keep',
+    )
   const temporary = join(directory, 'new')
   await using _ = atEnd(() => rm(temporary, { force: true }))
   const file = createWriteStream(temporary, { mode: 0o600, flush: true })

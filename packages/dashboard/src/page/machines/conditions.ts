@@ -1,6 +1,6 @@
 /** The state of each machine, in the words of the page. */
 import type { MemberStatus, PinCounts } from '@pinset/interface'
-import { countProgress, countText, damageText, isSpare, nameOf, numberText } from '@pinset/model'
+import { countProgress, countText, damageText, isSpare, numberText } from '@pinset/model'
 
 import type { Mark } from '../copies.ts'
 import { isAlmostFull, type Known } from '../summary.ts'
