@@ -149,3 +149,20 @@ tests:
           - { labels: '{alertname="PinsetPinsBelowMinimum", instance="alice"}', value: 1 }
           - { labels: '{alertname="PinsetSlowDisk", instance="carol"}', value: 1 }
           - { labels: '{alertname="PinsetWritesFail", instance="dave"}', value: 1 }
+
+  - name: a name is stale after 26 hours without a write, also if it does not exist, but not because one peer is behind
+    interval: 5m
+    input_series:
+      - { series: 'pinset_name_revision{job="pinset", instance="alice", name="nightly"}', values: '7x287 9x60' }
+      - { series: 'pinset_name_revision{job="pinset", instance="bob", name="nightly"}', values: '7x348' }
+      - { series: 'pinset_name_revision{job="pinset", instance="alice", name="stopped"}', values: '8x348' }
+      - { series: 'pinset_name_revision{job="pinset", instance="alice", name="mistyped"}', values: '0x348' }
+    promql_expr_test:
+      - expr: ALERTS{alertname="PinsetNameStale"}
+        eval_time: 25h
+        exp_samples: []
+      - expr: count by (name) (ALERTS{alertname="PinsetNameStale", alertstate="firing"})
+        eval_time: 28h
+        exp_samples:
+          - { labels: '{name="mistyped"}', value: 1 }
+          - { labels: '{name="stopped"}', value: 1 }

@@ -243,3 +243,14 @@ groups:
           summary: >-
             For 6 hours, some pins have had fewer copies than they should: {{ $labels.instance }} still lacks {{ $value }} of them.
             `pinset status --filter queued,pinning,error` shows which.
+
+      # Only for the `names` in prometheus.yml. 26 hours suit a nightly `pinset add`. The range bridges a time without measurements.
+      - alert: PinsetNameStale
+        expr: max by (job, name) (pinset_name_revision) == max by (job, name) (max_over_time(pinset_name_revision[1d] offset 26h))
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            No complete `pinset add` of {{ $labels.name }} has arrived for 26 hours. Check its timer and its log. If the name is not in use any more, remove it
+            from prometheus.yml.

@@ -14,6 +14,8 @@ scrape_configs:
     #   credentials_file: token
     # For peers with a certificate (`api.tls` in their config.json):
     # scheme: https
+    # The names that a timer adds every night, for the alert PinsetNameStale:
+    # params: { names: ['photos,alice/documents'] }
     static_configs:
       - targets:
           - 127.0.0.1:9094

@@ -64,6 +64,7 @@ export class TestPrometheus implements AsyncDisposable {
     const directory = mkdtempSync(join(tmpdir(), 'pinset-prometheus-'))
     const config = read('prometheus.yml')
       .replaceAll('15s', '1s')
+      .replace('# params:', 'params:')
       .replace('alerts.yml', join(MONITORING, 'alerts.yml'))
       .replace('- 127.0.0.1:9094', apis.map((api) => `- ${new URL(api).host}`).join('\n          '))
     writeFileSync(join(directory, 'prometheus.yml'), config)

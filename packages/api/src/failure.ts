@@ -129,3 +129,13 @@ export function toFailure(thrown: unknown, effect: Effect): Failure {
     'the change was not confirmed in time and may still take effect; check the current state, or repeat the request'
   return { status: 504, code: 'ERR_COMMIT_OUTCOME_UNKNOWN', message: unknown }
 }
+
+/** Errors of the peer may name members, files, commands and private CIDs. So a visitor sees only errors about the request. */
+export function hideDetails(failure: Failure): Failure {
+  const { status } = failure
+  if ([400, 403, 404, 410, 429].includes(status)) return failure
+  if (status === 502 || status === 504)
+    return { ...failure, message: 'the content cannot be read now; try again later' }
+  if (status === 503) return { ...failure, message: 'this server is not ready, or busy; try again later' }
+  return { ...failure, status: 500, message: 'this server has failed' }
+}

@@ -1,14 +1,6 @@
 /** The users of `FakeCluster`. */
-import { signatureCode } from '@pinset/endpoints'
-import {
-  type AddedUser,
-  type NewUser,
-  NotFoundError,
-  type QuotaChange,
-  type SignedLink,
-  type User,
-  type Users,
-} from '@pinset/interface'
+import { decryptLink } from '@pinset/endpoints'
+import { type AddedUser, type NewUser, NotFoundError, type QuotaChange, type User, type Users } from '@pinset/interface'
 import { ownerOfNewUser } from '@pinset/model'
 import { hash } from 'node:crypto'
 
@@ -66,10 +58,16 @@ export class FakeUsers implements Users {
     return this.byToken.get(token) ?? null
   }
 
-  signerOf(link: SignedLink): User | null {
-    const signer = [...this.byToken].find(
-      ([token]) => signatureCode(hash('sha256', token, 'buffer'), link) === link.code,
-    )
-    return signer?.[1] ?? null
+  openLink(signature: Uint8Array, name: string): ReturnType<Users['openLink']> {
+    for (const [token, signer] of this.byToken) {
+      const link = decryptLink(hash('sha256', token, 'buffer'), signature, name)
+      if (link !== undefined) return { ...link, signer }
+    }
+    return null
+  }
+
+  async localLinkKey(): Promise<Uint8Array> {
+    const { token } = await this.add({ name: 'local-links', scope: 'read', expireAtMs: null })
+    return hash('sha256', token, 'buffer')
   }
 }

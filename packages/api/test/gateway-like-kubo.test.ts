@@ -147,7 +147,10 @@ describe.skipIf(!hasKubo)('the gateway beside the gateway of Kubo', () => {
       resources.defer(() => content.stop())
       if (kind !== 'Kubo') await collect(content.add(streamOf([file('all.car', car)]), { format: 'car' }))
       const domains = { find: () => undefined, resolve: async () => undefined }
-      const gateway = createGateway({ content, domains, logger: silentLogger }, { port: 0, stopGraceMs: 50 })
+      const gateway = createGateway(
+        { content, domains, links: fixture.cluster, logger: silentLogger },
+        { port: 0, stopGraceMs: 50 },
+      )
       resources.defer(() => gateway.stop())
       urls[kind] = (await gateway.start()).url
     }

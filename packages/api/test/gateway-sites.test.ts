@@ -9,6 +9,7 @@ import { afterAll, beforeEach, describe, expect, it } from 'vitest'
 import { bytesOf, collect, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { createGateway } from '../src/index.ts'
 import { type RawResponse, send } from './api-fixture.ts'
+import { FakeCluster } from './fake-cluster.ts'
 
 const DAG_CBOR = 0x71
 
@@ -18,6 +19,7 @@ let published: CID
 let openReaders = 0
 
 const components: Parameters<typeof createGateway>[0] = {
+  links: new FakeCluster(),
   logger: silentLogger,
   content: {
     async open() {

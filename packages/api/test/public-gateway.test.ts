@@ -19,7 +19,7 @@ async function startGateway(init: Parameters<typeof createGateway>[1] = {}) {
   const cluster = new FakeCluster()
   const { content, domains } = cluster
   const gateway = createGateway(
-    { content, domains, logger: silentLogger },
+    { content, domains, links: cluster, logger: silentLogger },
     { port: 0, stopGraceMs: 50, hosts: ['Files.example'], ...init },
   )
   const { url } = await gateway.start()

@@ -36,8 +36,9 @@ export async function prepareForSamples(cluster: FakeCluster): Promise<void> {
 export async function sampleRequest(endpoint: RouteDefinition, isFull = false): Promise<SampleRequest> {
   const cid = await cidText(CONTENT)
   const name = NAMES[endpoint.path] ?? 'alice'
-  const [, , signature = ''] = signedPath('token-of-alice', await cidOf(CONTENT), Date.now() + 60_000).split('/')
   const id = requestIdOf({ ...SAMPLE, cid: await cidOf(CONTENT) })
+  const link = { requestId: id, path: '', expireAtMs: Date.now() + 60_000 }
+  const [, , signature = ''] = signedPath('token-of-alice', link, cid).split('/')
   const values: Readonly<Record<string, string>> = {
     cid,
     domain: DOMAIN,

@@ -1,6 +1,7 @@
 /** Each caller uses up only its own share of every limit. */
 import { signedPath } from '@pinset/endpoints'
-import { LOCAL_USER, silentLogger } from '@pinset/interface'
+import { DEFAULT_PIN_OPTIONS, LOCAL_USER, silentLogger } from '@pinset/interface'
+import { requestIdOf } from '@pinset/model'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { get, type IncomingMessage } from 'node:http'
@@ -21,7 +22,12 @@ const as = (name: string): Headers => ({ authorization: `Bearer token-of-${name}
 const from = (address: string): Headers => ({ 'x-forwarded-for': address })
 const statusOf = async (url: string, headers: Headers = {}): Promise<number> => (await send(url, { headers })).status
 const cid = await cidOf('a file')
-const LINK = signedPath('token-of-alice', cid, Date.now() + 3_600_000)
+const SHARED = { ...DEFAULT_PIN_OPTIONS, cid, owner: '', createdMs: 1 }
+const LINK = signedPath(
+  'token-of-alice',
+  { requestId: requestIdOf(SHARED), path: '', expireAtMs: Date.now() + 3_600_000 },
+  'a',
+)
 /** Larger than the buffers of a connection, so a client that does not read blocks the response. */
 const LARGE = new Uint8Array(16 << 20)
 
@@ -31,6 +37,7 @@ async function start(init: ApiInit = {}) {
   for (const name of ['alice', 'bob', 'carol', LOCAL_USER])
     await cluster.users.add({ name, scope: 'admin', expireAtMs: null })
   cluster.files.set(cid.toString(), Buffer.from('a file'))
+  await cluster.pin(SHARED)
   return fixture
 }
 
@@ -171,7 +178,10 @@ describe('the limits of the public gateway', () => {
   async function startGateway(init: Parameters<typeof createGateway>[1]) {
     const cluster = new FakeCluster()
     const { content, domains } = cluster
-    const gateway = createGateway({ content, domains, logger: silentLogger }, { port: 0, stopGraceMs: 50, ...init })
+    const gateway = createGateway(
+      { content, domains, links: cluster, logger: silentLogger },
+      { port: 0, stopGraceMs: 50, ...init },
+    )
     onTestFinished(() => gateway.stop())
     cluster.files.set(cid.toString(), LARGE)
     return { cluster, url: `${(await gateway.start()).url}/ipfs/${cid.toString()}?format=tar` }

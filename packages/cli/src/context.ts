@@ -96,11 +96,6 @@ export class Context {
     return client
   }
 
-  /** The URL of the API for other machines. Undefined: the same as for this command. */
-  get publicUrl(): string | undefined {
-    return targetOf(this.options, this.io.env).publicUrl
-  }
-
   /** Names the peers that are missing, because changes wait for them. */
   async #explainWaiting(client: PinsetClient): Promise<void> {
     const status = await client.cluster().catch(() => null)

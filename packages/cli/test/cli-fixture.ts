@@ -84,7 +84,9 @@ async function unexpected(): Promise<never> {
 }
 
 /** Runs commands with the API of the fixture. */
-export function against(fixture: ApiFixture): (argv: readonly string[], options?: RunOptions) => Promise<Ran> {
+export function against(
+  fixture: Pick<ApiFixture, 'url'>,
+): (argv: readonly string[], options?: RunOptions) => Promise<Ran> {
   return (argv, options = {}) => runCommand(argv, { ...options, env: { PINSET_API: fixture.url, ...options.env } })
 }
 

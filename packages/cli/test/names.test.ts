@@ -43,10 +43,11 @@ describe('NAME@VERSION', () => {
       stderr: 'the newest of 2 versions is site@2, added 2026-01-01 00:00:00\n',
     })
     expect(await pinset(['cat', 'site@1'])).toEqual({ code: 0, stdout: 'old', stderr: '' })
-    for (const command of [['status'], ['retry'], ['pin', 'ls'], ['ls'], ['link']]) {
+    for (const command of [['status'], ['retry'], ['pin', 'ls'], ['ls']]) {
       expect((await pinset([...command, 'site@1'])).stdout, command.join()).toContain(old)
       expect((await pinset([...command, 'site'])).stdout, command.join()).toContain(newest)
     }
+    expect(await (await fetch((await pinset(['link', 'site@1'])).stdout)).text()).toBe('old')
     await pinset(['verify', 'site@1'])
     expect(JSON.stringify(cluster.calls.at(-1))).toContain(old)
     expect(await pinset(['cat', 'site@3'])).toMatchObject(failure(1, 'no version 3; `pinset versions site` lists'))

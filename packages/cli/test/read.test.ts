@@ -278,8 +278,8 @@ describe('pinset link', () => {
     expect(await (await fetch(url)).text()).toContain('ünï')
     expect((await pinset(['link', 'photos'], { env })).stderr).toContain('everything in the folder photos')
     expect(await pinset(['link', 'photos/nothing'], { env })).toMatchObject({
-      code: 1,
-      stderr: expect.stringContaining('`pinset ls PIN`') as string,
+      code: 2,
+      stderr: expect.stringContaining('nothing at this path') as string,
     })
   })
 })

@@ -13,6 +13,7 @@ import type {
   HasOptions,
   Invitation,
   IpfsLink,
+  ListedRequest,
   MemberSettingsChange,
   MultiaddrText,
   OpenInvitation,
@@ -49,6 +50,8 @@ import type {
   ClientAddOptions,
   ClientPinOptions,
   ListOptions,
+  OwnerOption,
+  PinInput,
   PinFilters,
   PinListOptions,
   PinListSource,
@@ -116,9 +119,9 @@ export interface ClusterCalls {
   /** Sets whether added content is private or public, unless its upload says so. Existing pins do not change. */
   setDefaultVisibility(visibility: Visibility, options?: AbortOptions): Promise<Written>
   /** Whether the content of a pin is public, also through another pin. @throws {NotFoundError} when the CID is not pinned. */
-  visibility(cid: CidInput, options?: ReadOptions): Promise<ContentVisibility>
+  visibility(what: PinInput, options?: ReadOptions & OwnerOption): Promise<ContentVisibility>
   /** Makes a pin public or private, and changes nothing else. @throws {NotFoundError} when the CID is not pinned. */
-  setVisibility(cid: CidInput, visibility: Visibility, options?: AbortOptions): Promise<Pin>
+  setVisibility(what: PinInput, visibility: Visibility, options?: AbortOptions & OwnerOption): Promise<Pin>
   /**
    * Lets this voter lead, or the voter with the newest log if `to` is null. Needs the scope `admin`.
    *
@@ -182,7 +185,7 @@ export interface PinCalls {
    * Adds a request for a CID, or replaces the options of the caller's request with this CID and name. Resolves when a
    * majority has it on disk. The peers fetch the content afterwards; see `status`. A write; needs the scope `pin`.
    *
-   * @param what - a CID, or a path such as `/ipfs/CID/album` or `/ipns/NAME`. The peer resolves a path once, and pins
+   * @param what - a CID, a name, or a path such as `/ipfs/CID/album` or `/ipns/NAME`. The peer resolves a path once, and pins
    *   its CID.
    * @throws {CommitOutcomeUnknownError} when the pin may have been recorded. Repeat the call.
    * @throws {RefusedError} when the cluster cannot keep the pin, for example with too few peers.
@@ -194,7 +197,7 @@ export interface PinCalls {
    * const { pin } = await client.pin('bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4', { name: 'hello' })
    * ```
    */
-  pin(what: CidInput, pinOptions?: ClientPinOptions, options?: WriteOptions): Promise<PinResult>
+  pin(what: PinInput, pinOptions?: ClientPinOptions, options?: WriteOptions): Promise<PinResult>
   /**
    * Pins a list, much faster than single calls. Nothing is written for a pin that is already as in the list, so it is
    * safe to send a list again. A write; needs the scope `pin`.
@@ -216,7 +219,7 @@ export interface PinCalls {
    * Removes the caller's requests for a CID. An administrator removes those of all owners, unless `owner` is given.
    * The content stays on the disks until a garbage collection. A write; needs the scope `pin`.
    *
-   * @param what - a CID or a path, as for `pin`.
+   * @param what - a CID or a path, as for `pin`. Or one version: `NAME@VERSION`, or a name that has only one.
    * @throws {NotFoundError} when the CID is not pinned.
    * @throws {CommitOutcomeUnknownError} when the pin may have been removed. Repeat the call.
    * @throws {ApiError} with the code `ERR_CONFLICT` when `ifModifiedIndex` does not match.
@@ -225,7 +228,7 @@ export interface PinCalls {
    * await client.unpin(cid)
    * ```
    */
-  unpin(what: CidInput, options?: UnpinOptions & { readonly owner?: string | undefined }): Promise<UnpinResult>
+  unpin(what: PinInput, options?: UnpinOptions & OwnerOption): Promise<UnpinResult>
   /**
    * Lists the pinset at one revision, in the order of the CID bytes. This does not show whether peers have the content;
    * `statusAll` does.
@@ -249,7 +252,10 @@ export interface PinCalls {
    *
    * @throws {NotFoundError} when the CID is not pinned.
    */
-  get(cid: CidInput, options?: ReadOptions): Promise<Omit<PinRecord, 'requests'> & { readonly revision: number }>
+  get(
+    what: PinInput,
+    options?: ReadOptions & OwnerOption,
+  ): Promise<Omit<PinRecord, 'requests'> & { readonly revision: number }>
   /**
    * Tells for each peer whether its IPFS node has the content. A CID without a pin is not an error.
    *
@@ -259,7 +265,7 @@ export interface PinCalls {
    * for (const { peerName, status } of (await client.status(cid)).peers) console.log(peerName, status)
    * ```
    */
-  status(cid: CidInput, options?: PinStatusOptions): Promise<GlobalPinInfo>
+  status(what: PinInput, options?: PinStatusOptions & OwnerOption): Promise<GlobalPinInfo>
   /**
    * Lists the status of many pins on every peer. An unreachable peer gets the status `cluster_error`.
    *
@@ -272,9 +278,12 @@ export interface PinCalls {
   /**
    * Lets the peers retry a failed pin now. Returns the status without waiting for the content. Needs the scope `pin`.
    */
-  recover(cid: CidInput, options?: AbortOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
+  recover(what: PinInput, options?: AbortOptions & OwnerOption & { readonly local?: boolean }): Promise<GlobalPinInfo>
   /** Lets the peers look for the content of up to 512 pins now. With `dryRun`, it only asks. @returns the CIDs that have no verified copy yet. */
-  retry(cids: readonly CidInput[], options?: AbortOptions & { readonly dryRun?: boolean }): Promise<readonly CID[]>
+  retry(
+    pins: readonly PinInput[],
+    options?: AbortOptions & OwnerOption & { readonly dryRun?: boolean },
+  ): Promise<readonly CID[]>
   /** Like `recover`, for all failed pins. Needs the scope `pin`. */
   recoverAll(options?: AbortOptions & { readonly local?: boolean }): Operation<GlobalPinInfo>
 }
@@ -312,7 +321,7 @@ export interface ContentCalls {
    * ```
    */
   addCar(
-    car: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+    car: Blob | Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
     options?: Pick<ClientAddOptions, 'pin' | 'noPin' | 'signal'>,
   ): Operation<AddedRoot>
   /**
@@ -327,27 +336,26 @@ export interface ContentCalls {
    * @throws {ApiUnreachableError} when the response ends before the file does.
    * @example
    * ```ts
-   * await pipeline(client.cat(album, { path: 'cat.jpg' }), createWriteStream('cat.jpg'))
+   * await pipeline(client.cat('album/cat.jpg'), createWriteStream('cat.jpg'))
    * ```
    */
-  cat(cid: CidInput, options?: ContentOptions): AsyncIterable<Uint8Array>
+  cat(what: PinInput, options?: ContentOptions): AsyncIterable<Uint8Array>
   /**
    * Reads up to 128 blocks. The bytes have one frame for each CID, in order: a length of four bytes (big-endian), and the
    * block. The frame of a missing or damaged block is empty.
    */
   blocks(cids: readonly CidInput[], options?: BlocksOptions): AsyncIterable<Uint8Array>
   /** Lists a directory. For a file, the file is the only entry. Throws the same errors as `cat`. */
-  list(cid: CidInput, options?: ContentOptions): AsyncIterable<IpfsLink>
+  list(what: PinInput, options?: ContentOptions): AsyncIterable<IpfsLink>
   /** Reads a file or a whole directory as one archive. Throws the same errors as `cat`. */
-  archive(cid: CidInput, options?: ArchiveOptions): AsyncIterable<Uint8Array>
+  archive(what: PinInput, options?: ArchiveOptions): AsyncIterable<Uint8Array>
   /**
-   * The URL of this content for a browser. Sends no request.
+   * Makes a URL on the public gateway that opens only this file or folder, without a token. The URL of a folder ends with a slash. The link ends
+   * with its version of the pin, with the token of this client, and at `expireAtMs` (by default in seven days).
    *
-   * If the client has a token, the URL is signed. Whoever has the URL can then read this CID without a token, until
-   * `expireAtMs` (Unix milliseconds), and only while the token of the client is valid. With `path`, the URL opens only this file or folder.
-   * For a user with the scope `pin`, the CID must be that of an own pin, and the URL ends with this pin.
+   * @throws {NotFoundError} when the content is not pinned, or the path does not exist.
    */
-  link(cid: CidInput, options: { readonly expireAtMs: number; readonly path?: string }): string
+  link(what: PinInput | ListedRequest, options?: ContentOptions & { readonly expireAtMs?: number }): Promise<string>
   /**
    * Deletes unpinned content on the IPFS nodes. May take hours. If a node fails, its `error` is in the result. Needs
    * the scope `admin`.
@@ -357,9 +365,9 @@ export interface ContentCalls {
    * Compares content with its hashes on every peer, and fetches damaged blocks again. May take hours. If a node fails,
    * its `error` is in the result. Needs the scope `admin`.
    *
-   * @param cids - empty: all pins.
+   * @param pins - empty: all pins.
    */
-  verifyContent(cids: readonly CidInput[], options?: AbortOptions): Promise<readonly PeerVerification[]>
+  verifyContent(pins: readonly PinInput[], options?: AbortOptions & OwnerOption): Promise<readonly PeerVerification[]>
 }
 
 /**

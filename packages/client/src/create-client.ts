@@ -1,16 +1,26 @@
 /** Implements the client. Each method calls one endpoint, whose declaration says which of the given options are sent. */
-import { chosenUnixfsOptions, type Options, REST, type RouteDefinition, signedPath, toCid } from '@pinset/endpoints'
+import { chosenUnixfsOptions, type Options, REST, type RouteDefinition, toCid } from '@pinset/endpoints'
 import type { ClusterEvent, DomainResult, DomainStatus, ListedRequest, Pin, RequestResult } from '@pinset/interface'
-import { CAR_TYPE, CorruptError, InvalidRequestError, MAX_CIDS_ASKED } from '@pinset/interface'
-import { take } from '@pinset/model'
+import { CorruptError, InvalidRequestError, MAX_CIDS_ASKED, NotFoundError } from '@pinset/interface'
+import { isLoopback, take } from '@pinset/model'
 
 import type { ClusterCalls, ContentCalls, PinCalls, PinsetClient } from './client.ts'
 import { ApiUnreachableError } from './errors.ts'
 import { Http, type HttpInit, type Input, readInteger, type Result } from './http.ts'
+import { type FindOptions, findPin, type FoundPin, UnknownNameError } from './names.ts'
 import { createOperation } from './operation.ts'
-import type { CidInput, ClientAddOptions, ClientInit, ClientPinOptions, ResponseHeaders } from './options.ts'
+import type {
+  CidInput,
+  ClientAddOptions,
+  ClientInit,
+  ClientPinOptions,
+  ContentOptions,
+  PinInput,
+  StatusOptions,
+  ResponseHeaders,
+} from './options.ts'
 import type { RequestCalls } from './request-calls.ts'
-import { encodedList, multipartUpload, streamUpload } from './uploads.ts'
+import { carUpload, encodedList, multipartUpload, streamUpload } from './uploads.ts'
 import type { UserCalls } from './user-calls.ts'
 
 type PinRoute<Query extends Options> = RouteDefinition<string, Query, null, Pin>
@@ -28,7 +38,7 @@ const DEFAULT_TIMEOUT_MS = 120_000
  * ```
  */
 export function createClient(init: ClientInit): PinsetClient {
-  const { url, token, authorization } = addressOf(init)
+  const { url, authorization } = addressOf(init)
   if (!/^https?:\/\/[^/]+/u.test(url) || !URL.canParse(url)) {
     throw new InvalidRequestError(
       `${JSON.stringify(init.url)} is not the URL of an API; write it like http://127.0.0.1:9094`,
@@ -42,17 +52,17 @@ export function createClient(init: ClientInit): PinsetClient {
     ...userCalls(http),
     ...pinCalls(http),
     ...requestCalls(http),
-    ...contentCalls(http, token),
+    ...contentCalls(http),
   }
 }
 
 /** Takes the credentials out of the URL, because `fetch` refuses them there, and error messages contain the URL. */
-function addressOf({ url, token }: ClientInit): Pick<HttpInit, 'authorization' | 'url'> & { readonly token: string } {
+function addressOf({ url, token }: ClientInit): Pick<HttpInit, 'authorization' | 'url'> {
   const [, scheme = '', name = '', password = '', rest = ''] = /^(https?:\/\/)([^/@:]*):([^/@]*)@(.*)$/u.exec(url) ?? []
   const given = token ?? decodeURIComponent(password)
   const login = token === undefined && name !== '' ? basic(decodeURIComponent(name), given) : `Bearer ${given}`
   const plain = scheme === '' ? url : `${scheme}${rest}`
-  return { token: given, url: plain.replace(/\/+$/u, ''), authorization: given === '' ? null : login }
+  return { url: plain.replace(/\/+$/u, ''), authorization: given === '' ? null : login }
 }
 
 /** Other servers, such as IPFS Cluster, need the name too. */
@@ -73,8 +83,13 @@ function clusterCalls(http: Http): ClusterCalls {
     copies: (options) => http.value(REST.copies, options),
     cluster: (options) => http.value(REST.cluster, options),
     setDefaultVisibility: (visibility, options) => http.write(REST.setDefaultVisibility, { ...options, visibility }),
-    visibility: (cid, options) => http.value(REST.visibility, { ...options, cid }),
-    setVisibility: (cid, visibility, options) => http.value(REST.setVisibility, { ...options, cid, visibility }),
+    visibility: async (what, options) => http.value(REST.visibility, await withCid(http, what, options)),
+    async setVisibility(what, visibility, options) {
+      const { cid, request } = await findWhole(http, what, { ...options, isChange: true })
+      if (request === undefined) return await http.value(REST.setVisibility, { ...options, cid, visibility })
+      await http.call(REST.changeRequest, { ...options, id: request.id, visibility })
+      return await http.value(REST.getPin, { ...options, cid })
+    },
     setReplication: (factors, options) => http.write(REST.setReplication, { ...options, ...factors }),
     transferLeadership: async (to, options) =>
       (await http.value(REST.transferLeadership, { ...options, to: to ?? undefined })).leader,
@@ -111,7 +126,9 @@ function userCalls(http: Http): UserCalls {
 function pinCalls(http: Http): PinCalls {
   return {
     async pin(what, pinOptions, options) {
-      const [endpoint, address] = chooseEndpoint(what, REST.pin, REST.pinIpfsPath, REST.pinIpnsPath)
+      const found = isAddress(what) ? undefined : await find(http, what, { ...options, owner: pinOptions?.owner })
+      const content = found?.path ? `/ipfs/${found.cid.toString()}/${found.path}` : (found?.cid ?? what)
+      const [endpoint, address] = chooseEndpoint(content, REST.pin, REST.pinIpfsPath, REST.pinIpnsPath)
       const { value, revision, headers } = await http.call(endpoint, { ...chosen(pinOptions), ...options, ...address })
       return {
         pin: value,
@@ -129,8 +146,12 @@ function pinCalls(http: Http): PinCalls {
     },
     exportRequests: (options) => http.lines(REST.exportRequests, options),
     async unpin(what, options) {
-      const [endpoint, address] = chooseEndpoint(what, REST.unpin, REST.unpinIpfsPath, REST.unpinIpnsPath)
-      const { value: pin, revision } = await http.call(endpoint, { ...options, ...address })
+      const found = isAddress(what) ? undefined : await findWhole(http, what, { ...options, isChange: true })
+      if (found !== undefined && found.versions.length > 1 && !found.hasNumber)
+        throw new InvalidRequestError(`${what.toString()} has several versions; write NAME@VERSION, or use prune()`)
+      const requestId = found?.request?.id ?? options?.requestId
+      const [endpoint, address] = chooseEndpoint(found?.cid ?? what, REST.unpin, REST.unpinIpfsPath, REST.unpinIpnsPath)
+      const { value: pin, revision } = await http.call(endpoint, { ...options, ...address, requestId })
       return { pin, revision }
     },
     pins({ onRevision, ...options } = {}) {
@@ -138,19 +159,24 @@ function pinCalls(http: Http): PinCalls {
       return http.lines(REST.pins, { ...options, onHeaders })
     },
     countPins: async (options) => (await http.value(REST.countPins, options)).count,
-    async get(cid, options) {
-      const { value: pin, revision, headers } = await http.call(REST.getPin, { ...options, cid })
+    async get(what, options) {
+      const { value: pin, revision, headers } = await http.call(REST.getPin, await withCid(http, what, options))
       return { pin, modifiedIndex: readInteger(headers, 'x-pinset-modified-index'), revision }
     },
-    status: (cid, options) => http.value(REST.status, { ...options, cid }),
-    statusAll: (options) => http.lines(REST.statusAll, { ...options, allPeers: options?.filter && true }),
+    status: async (what, options) => http.value(REST.status, await withCid(http, what, options)),
+    async *statusAll(options) {
+      yield* http.lines(REST.statusAll, await statusInput(http, options))
+    },
     jsonLines: {
       pins: (options) => http.jsonLines(REST.pins, options),
       exportRequests: (options) => http.jsonLines(REST.exportRequests, options),
-      statusAll: (options) => http.jsonLines(REST.statusAll, { ...options, allPeers: options?.filter && true }),
+      async *statusAll(options) {
+        yield* http.jsonLines(REST.statusAll, await statusInput(http, options))
+      },
     },
-    recover: (cid, options) => http.value(REST.recover, { ...options, cid }),
-    retry: async (cids, options) => (await http.value(REST.retry, options, { cids: cids.map(toCid) })).cids,
+    recover: async (what, options) => http.value(REST.recover, await withCid(http, what, options)),
+    retry: async (pins, options) =>
+      (await http.value(REST.retry, options, { cids: await findCids(http, pins, options) })).cids,
     recoverAll: (options) => createOperation(http.lines(REST.recoverAll, options)),
   }
 }
@@ -196,12 +222,10 @@ function requestCalls(http: Http): RequestCalls {
 const asRequest = ({ value, revision }: Result<ListedRequest>): RequestResult => ({ request: value, revision })
 const asDomain = ({ value, revision }: Result<DomainStatus>): DomainResult => ({ domain: value, revision })
 
-/** @param token - for links. Empty: none. */
-function contentCalls(http: Http, token: string): ContentCalls {
+function contentCalls(http: Http): ContentCalls {
   return {
     add: (entries, options) => createOperation(http.lines(REST.add, addInput(options), () => multipartUpload(entries))),
-    addCar: (car, options) =>
-      createOperation(http.lines(REST.add, addInput(options), () => streamUpload(CAR_TYPE, car))),
+    addCar: (car, options) => createOperation(http.lines(REST.add, addInput(options), () => carUpload(car))),
     async has(cids, options) {
       const results: boolean[] = []
       for (let at = 0; at < cids.length; at += MAX_CIDS_ASKED) {
@@ -213,28 +237,40 @@ function contentCalls(http: Http, token: string): ContentCalls {
       }
       return results
     },
-    async *cat(cid, { path, signal } = {}) {
-      yield* http.bytes(REST.file, { ...contentPath(cid, path), signal })
+    async *cat(what, options) {
+      yield* http.bytes(REST.file, await contentInput(http, what, options))
     },
     blocks: (cids, options) => http.bytes(REST.blocks, { ...options, cids }),
-    async *list(cid, { path, signal } = {}) {
-      yield* http.lines(REST.list, { ...contentPath(cid, path), signal })
+    async *list(what, options) {
+      yield* http.lines(REST.list, await contentInput(http, what, options))
     },
-    async *archive(cid, { path, format = 'tar', onSize, signal } = {}) {
+    async *archive(what, { format = 'tar', onSize, ...options } = {}) {
       const onHeaders = (headers: ResponseHeaders): void => {
         const size = readInteger(headers, 'x-pinset-dag-size')
         if (size > 0) onSize?.(size)
       }
-      yield* http.bytes(REST.file, { ...contentPath(cid, path), format, onHeaders, signal })
+      yield* http.bytes(REST.file, { ...(await contentInput(http, what, options)), format, onHeaders })
     },
-    link(cid, { expireAtMs, path = '' }) {
-      if (token !== '') return `${http.url}${signedPath(token, toCid(cid), expireAtMs, path)}`
-      const names = path.split('/').filter((name) => name !== '')
-      return `${http.url}/ipfs/${[toCid(cid).toString(), ...names.map(encodeURIComponent)].join('/')}`
+    async link(what, { path: below = '', ...options } = {}) {
+      const isRequest = typeof what === 'object' && 'id' in what
+      const { cid, path, request } = isRequest ? { ...what, path: '', request: what } : await find(http, what, options)
+      const [shared] = request
+        ? [request]
+        : await Array.fromAsync(http.lines(REST.requests, { ...options, cid, limit: 1 }))
+      if (shared === undefined) throw new NotFoundError(`${cid.toString()} is not pinned; give a pin and a path in it`)
+      const link = await http.value(REST.link, {
+        ...options,
+        id: shared.id,
+        path: [path, below].filter(Boolean).join('/'),
+      })
+      // The API serves links too.
+      const isClosed = link.gateway === '' || (isLocal(link.gateway) && !isLocal(http.url))
+      return `${isClosed ? http.url : link.gateway}${link.path}`
     },
     // Read as a stream, because streams have no time limit.
     collectGarbage: (options) => only(http.lines(REST.collectGarbage, options)),
-    verifyContent: (cids, options) => only(http.lines(REST.verifyContent, { ...options, cids })),
+    verifyContent: async (pins, options) =>
+      only(http.lines(REST.verifyContent, { ...options, cids: await findCids(http, pins, options) })),
   }
 }
 
@@ -248,9 +284,46 @@ function addInput(options: ClientAddOptions = {}): Input<string, typeof REST.add
   return { ...chosen(pin), ...chosenUnixfsOptions(options), format, allowEmpty, noPin, signal }
 }
 
-function contentPath(cid: CidInput, path = ''): { readonly '*': string } {
-  return { '*': `${toCid(cid).toString()}/${path}` }
+function find(http: Http, what: PinInput, options?: FindOptions): Promise<FoundPin> {
+  return findPin(
+    { requests: (filters) => http.lines(REST.requests, filters), me: (read) => http.value(REST.me, read) },
+    what,
+    options,
+  )
 }
+
+/** Refuses a path. */
+async function findWhole(http: Http, what: PinInput, options?: FindOptions): Promise<FoundPin> {
+  const found = await find(http, what, options)
+  if (found.path !== '') throw new UnknownNameError({ kind: 'name', name: what.toString() })
+  return found
+}
+
+async function findCids(http: Http, pins: readonly PinInput[], options?: FindOptions): Promise<FoundPin['cid'][]> {
+  // One after the other, because a peer sends only a few lists at the same time.
+  return await Array.fromAsync(pins, async (what) => (await findWhole(http, what, options)).cid)
+}
+
+async function withCid(http: Http, what: PinInput, options?: FindOptions): Promise<{ readonly cid: CidInput }> {
+  return { ...options, cid: (await findWhole(http, what, options)).cid }
+}
+
+async function statusInput(
+  http: Http,
+  options: StatusOptions = {},
+): Promise<Input<string, typeof REST.statusAll.query>> {
+  const cids = options.cids && (await findCids(http, options.cids, options))
+  return { ...options, cids, allPeers: options.filter && true }
+}
+
+async function contentInput(http: Http, what: PinInput, options: ContentOptions = {}): Promise<Input<'/*', {}>> {
+  const { cid, path } = await find(http, what, options)
+  return { '*': `${cid.toString()}/${path}/${options.path ?? ''}`, signal: options.signal }
+}
+
+/** The peer resolves these paths, and a CID needs nothing. */
+const isAddress = (what: PinInput): boolean => typeof what !== 'string' || /^\/ip[fn]s\//u.test(what)
+const isLocal = (url: string): boolean => isLoopback(new URL(url).hostname)
 
 async function only<Value>(values: AsyncIterable<Value>): Promise<Value> {
   // Read to the end, so that the connection can be used again.
@@ -264,6 +337,6 @@ function chooseEndpoint<Query extends Options>(
   what: CidInput,
   ...[ofCid, ofIpfs, ofIpns]: readonly [PinRoute<Query>, PinRoute<Query>, PinRoute<Query>]
 ): [PinRoute<Query>, object] {
-  if (typeof what !== 'string' || !/^\/ip[fn]s\//u.test(what)) return [ofCid, { cid: what }]
+  if (typeof what !== 'string' || !isAddress(what)) return [ofCid, { cid: what }]
   return [what.startsWith('/ipfs/') ? ofIpfs : ofIpns, { '*': what.slice('/ipfs/'.length) }]
 }

@@ -12,7 +12,7 @@ import type { CID } from 'multiformats/cid'
 
 import { cutShort, errorFromResponse, unreachable } from './errors.ts'
 import type { CidInput, Fetch, Reply, ResponseHeaders } from './options.ts'
-import type { Upload } from './uploads.ts'
+import { prepareBody, type Upload } from './uploads.ts'
 
 type Given<Value> = Value extends CID ? CidInput : Value extends readonly CID[] ? readonly CidInput[] : Value
 
@@ -156,6 +156,7 @@ export class Http {
     const { idempotencyKey, signal } = input
     const values: Values = { ...input }
     const address = `${url}${pathOf(endpoint, values)}${queryText(endpoint, values)}`
+    const body = upload && (await prepareBody(upload, signal))
     let res: Reply
     try {
       res = await this.#init.fetch(address, {
@@ -168,8 +169,8 @@ export class Http {
         },
         // The API redirects when a directory is read as a file. The client treats this as an error.
         redirect: 'manual',
-        ...(upload && { body: upload.body }),
-        ...(upload?.body instanceof ReadableStream && { duplex: 'half' as const }),
+        ...(body !== undefined && { body }),
+        ...(body instanceof ReadableStream && { duplex: 'half' as const }),
         ...(signal && { signal }),
       })
     } catch (error) {

@@ -5,6 +5,7 @@
  */
 export { createClient } from './create-client.ts'
 export { follow, type FollowedEvent } from './follow.ts'
+export * from './names.ts'
 export type { Operation } from './operation.ts'
 export type { AddedRoot } from '@pinset/endpoints'
 export type * from './client.ts'

@@ -57,6 +57,15 @@ export interface NewUser extends Omit<CompleteNewUser, 'expireAtMs'> {
 /** A CID, as an object of `multiformats` or as a string such as `bafy…` or `Qm…`. */
 export type CidInput = CID | string
 
+/** A CID, or a name as the commands take it: `photos` for the newest version, or `photos@2`. Methods for content also take a path: `photos/cat.jpg`. */
+export type PinInput = CID | string
+
+/** For methods that take a name. */
+export interface OwnerOption {
+  /** The owner of the name. Empty: the administrators. @default the caller; for a read, also the only other owner with this name */
+  readonly owner?: string | undefined
+}
+
 /** For example `/ipfs/CID/album`. */
 export type IpfsPath = `/ipfs/${string}` | `/ipns/${string}`
 
@@ -88,8 +97,8 @@ export interface StatusOptions extends ReadOptions, PinFilters {
   readonly local?: boolean
   /** Only pins that have one of these statuses on at least one peer. `error` and `queued` each mean several statuses. */
   readonly filter?: readonly StatusWord[]
-  /** Only these CIDs. */
-  readonly cids?: readonly CidInput[]
+  /** Only these pins. */
+  readonly cids?: readonly PinInput[]
   /** The highest number of pins. @default all */
   readonly limit?: number
 }
@@ -126,7 +135,7 @@ export interface ClientAddOptions extends Omit<AddOptions, 'onImported'> {
 }
 
 /** The options for reading content. */
-export interface ContentOptions extends AbortOptions {
+export interface ContentOptions extends AbortOptions, OwnerOption {
   /** Leads from the CID to an entry below it, such as `album/one.jpg`. @default the CID itself */
   readonly path?: string
 }

@@ -1,6 +1,6 @@
 /** The bodies of uploads. The usual body is a stream that reads its source while it is sent. */
 import { PIN_REQUEST, toCid } from '@pinset/endpoints'
-import { type AddSource, type AddSourceEntry, DEFAULT_PIN_OPTIONS, pathToBytes } from '@pinset/interface'
+import { type AddSource, type AddSourceEntry, CAR_TYPE, DEFAULT_PIN_OPTIONS, pathToBytes } from '@pinset/interface'
 import { encodeUpload, entriesFromSource, partHead } from '@pinset/model'
 
 import type { PinListSource } from './options.ts'
@@ -32,6 +32,25 @@ export function streamUpload(type: string, source: Iterable<Uint8Array> | AsyncI
   const cancel = async (): Promise<void> => void (await chunks.return(undefined))
   const upload: Upload = { type, body: new ReadableStream({ pull, cancel }, { highWaterMark: 0 }) }
   return upload
+}
+
+export function carUpload(car: Blob | Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Upload {
+  return car instanceof Blob ? { type: CAR_TYPE, body: car } : streamUpload(CAR_TYPE, car)
+}
+
+/** Chromium sends a stream only over HTTP/2, and other browsers never. So a browser first reads the stream into a `Blob`, which it may keep on disk. */
+export async function prepareBody({ body }: Upload, signal: AbortSignal | undefined): Promise<Upload['body']> {
+  const isBrowser = 'document' in globalThis || 'importScripts' in globalThis
+  if (!isBrowser || !(body instanceof ReadableStream)) return body
+  // A pipe would wait until the source is closed, which may take for ever.
+  const abortable = body.pipeThrough(new TransformStream(), { preventCancel: true, ...(signal && { signal }) })
+  try {
+    return await new Response(abortable).blob()
+  } catch (cause) {
+    body.cancel().catch(() => {})
+    signal?.throwIfAborted()
+    throw new Error('the browser has no space for this upload; give a File or a Blob instead of a stream', { cause })
+  }
 }
 
 /** Files and directories as multipart/form-data. Browsers cannot send streams, but they can send a `Blob`, and read its files from the disk meanwhile. */

@@ -73,25 +73,13 @@ describe('create-client.ts', () => {
     expect((await client.recover(text)).cid).toEqual(one)
     expect(await all(client.statusAll({ cids: [text] }))).toMatchObject([{ cid: one }])
     expect(await all(client.pins({ after: text }))).toEqual(await all(client.pins({ after: one })))
-    const signing = createClient({ url, token: 'token' })
-    expect(signing.link(text, { expireAtMs: 1000 })).toBe(signing.link(one, { expireAtMs: 1000 }))
     expect((await client.unpin(text)).pin.cid).toEqual(one)
     expect(await all(client.pins())).toMatchObject([{ cid: other }])
   })
 
-  it('refuses a string that is not a CID, without a request', async () => {
+  it('refuses a name where only a CID fits, without a request', async () => {
     const offline = createClient({ url, fetch: () => Promise.reject(new Error('a request was sent')) })
-    const calls = [
-      offline.pin('photos'),
-      offline.unpin('photos'),
-      offline.get('photos'),
-      offline.verifyContent(['photos']),
-      all(offline.cat('photos')),
-      all(offline.list('photos')),
-      all(offline.archive('photos')),
-      all(offline.pins({ after: 'photos' })),
-      all(offline.statusAll({ cids: ['photos'] })),
-    ]
+    const calls = [offline.has(['photos']), all(offline.pins({ after: 'photos' }))]
     for (const failure of await Promise.all(calls.map(toFailure))) {
       expect(failure).toBeInstanceOf(InvalidRequestError)
       expect(String(failure)).toContain('not a CID: "photos"')

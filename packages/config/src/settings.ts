@@ -146,7 +146,7 @@ export const CONFIG = z.strictObject({
     }),
     gateway: setting(HTTP_API_OR_OFF, {
       about:
-        'Address of the public gateway. It serves published domains and public pins to everybody, without a token and without TLS.',
+        'Address of the public gateway. It serves published domains, public pins and links to everybody, without a token and without TLS.',
       default: DEFAULT_GATEWAY,
       example: '0.0.0.0:9098',
     }),
@@ -155,6 +155,11 @@ export const CONFIG = z.strictObject({
         'At these host names, the public gateway gives each CID its own origin, `CID.ipfs.HOST`. Each needs a DNS record for `*.ipfs.HOST`. `localhost` always works.',
       default: [],
       example: 'files.example.org',
+    }),
+    linkUrl: setting(text('a URL', isUrl), {
+      about: 'Links begin with this URL. Set it if people reach the public gateway through a proxy or a router.',
+      default: undefined,
+      example: 'https://files.example.org',
     }),
     requireLogin: setting(FLAG, {
       about:

@@ -1,5 +1,4 @@
 /** The users of a cluster: who may use the HTTP API of its peers, and for what. */
-import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions, Written } from './options.ts'
 import type { OwnerUsage } from './pins/pin-request.ts'
@@ -89,14 +88,13 @@ export type UserChange =
 /** The outcome of `Consensus.logUserChange` and `Consensus.logDomainChange`. */
 export type UserOutcome = { readonly kind: 'done' } | { readonly kind: 'refused'; readonly reason: string }
 
-/** A link to a CID that works without a token. It is signed with the token of a user. */
+/** A link that works without a token. It is signed with the token of a user. */
 export interface SignedLink {
-  readonly cid: CID
-  /** The link opens only this file or folder below the CID, such as `album/one.jpg`. Missing or empty: the whole CID. */
-  readonly path?: string
+  /** The link ends when this pin request is removed. */
+  readonly requestId: string
+  /** The link opens only this file or folder in the pin, such as `album/one.jpg`. Empty: the whole pin. */
+  readonly path: string
   readonly expireAtMs: number
-  /** Proves that the user has made this link. */
-  readonly code: string
 }
 
 /** A new user with its token. */
@@ -138,8 +136,10 @@ export interface Users {
   tokenOfPassword(name: string, password: string, address?: string): Promise<string | null>
   /** The user with this token. Null if the token is wrong or has expired. */
   authenticate(token: string): User | null
-  /** The user who has signed this link. Null if the signature is wrong or the token of the user is not valid any more. Does not check `expireAtMs`. */
-  signerOf(link: SignedLink): User | null
+  /** Null if the signature is wrong, or the token of the user is not valid any more. Checks neither `expireAtMs` nor the pin. */
+  openLink(signature: Uint8Array, name: string): (SignedLink & { readonly signer: User }) | null
+  /** The key for the links of `LOCAL_USER`, whose token only one peer knows. The first call in a cluster is a write. */
+  localLinkKey(options?: AbortOptions): Promise<Uint8Array>
 }
 
 /** Each peer keeps all users in memory. `maxExpiredPerChange`: a new user removes at most so many expired users. */

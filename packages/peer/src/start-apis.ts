@@ -13,8 +13,6 @@ import { apiAddress, DEFAULT_GATEWAY, OFF } from '@pinset/config'
 import { pageDirectory } from '@pinset/dashboard'
 import { isLoopback } from '@pinset/model'
 import type { Owned } from '@pinset/replica'
-import { X509Certificate } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
 import { hostname, networkInterfaces } from 'node:os'
 import { resolve } from 'node:path'
 
@@ -24,8 +22,6 @@ import { type ApiName, recallPort, rememberPort } from './repo/ports-file.ts'
 /** A missing URL means that the peer does not have this API. */
 export interface ApiUrls {
   readonly api: string
-  /** The URL of the API for other machines. */
-  readonly publicApi?: string
   readonly ipfsProxy?: string
   readonly pinningService?: string
   readonly gateway?: string
@@ -52,6 +48,7 @@ export async function startApis(options: StartOptions): Promise<{ readonly api: 
     maxRequestsPerSecond,
     hostNames: [hostname(), ...hostNames],
     corsOrigins: cors.origins,
+    linkUrl: () => config.api.linkUrl?.replace(/\/+$/u, '') ?? peer.gateway.url ?? '',
   }
   const create = (name: keyof typeof CREATE, init: ApiInit): Api => {
     const onResponse: ApiComponents['onResponse'] = (request) => peer.counters.responded(name, request)
@@ -71,13 +68,11 @@ export async function startApis(options: StartOptions): Promise<{ readonly api: 
     return url
   }
   const api = await start('api', listen)
-  const { host } = apiAddress(listen)
   return {
     api,
     local: {
       // The certificate is for other names than 127.0.0.1, so programs on this machine use a port without encryption.
       api: api.startsWith('https:') ? await startOne(create('api', { port: 0 }), owned) : api,
-      ...(isLoopback(host) ? {} : { publicApi: await publicUrl(api, host, files?.cert) }),
       ...(ipfsProxy === OFF ? {} : { ipfsProxy: await start('ipfsProxy', ipfsProxy) }),
       ...(pinningService === OFF ? {} : { pinningService: await start('pinningService', pinningService) }),
       ...(gateway === OFF ? {} : { gateway: await startGateway(options) }),
@@ -92,7 +87,7 @@ async function startGateway(options: StartOptions): Promise<string> {
   const { host, port: wanted } = apiAddress(address)
   const onResponse: ApiComponents['onResponse'] = (request) => peer.counters.responded('gateway', request)
   const { domains, routing } = peer.cluster
-  const components = { content: peer.publicContent, domains, routing, logger, onResponse }
+  const components = { content: peer.publicContent, links: peer.cluster, domains, routing, logger, onResponse }
   const create = (port: number): Api =>
     createGateway({ ...components, denylist: () => peer.cluster.denylist() }, { host, port, hosts })
   const url = await listenOn(options, 'gateway', wanted, create).catch(async (error: unknown) => {
@@ -105,7 +100,7 @@ async function startGateway(options: StartOptions): Promise<string> {
     )
     return other
   })
-  peer.gateway.url = isLoopback(host) ? url : await publicUrl(url, host, undefined)
+  peer.gateway.url = ['0.0.0.0', '::'].includes(host) ? `http://${ownAddress()}:${new URL(url).port || 80}` : url
   return url
 }
 
@@ -124,15 +119,6 @@ async function listenOn(
 async function startOne(api: Api, owned: Owned): Promise<string> {
   owned.push(() => api.stop())
   return (await api.start()).url
-}
-
-/** The URL for other machines, with a name that is in the certificate. */
-async function publicUrl(api: string, host: string, certificate: string | undefined): Promise<string> {
-  const names = certificate === undefined ? '' : new X509Certificate(await readFile(certificate)).subjectAltName
-  const [, name] = /DNS:([^*,]+)(?:,|$)/u.exec(names ?? '') ?? []
-  const url = new URL(api)
-  url.hostname = name ?? (['0.0.0.0', '::'].includes(host) ? ownAddress() : host)
-  return url.origin
 }
 
 function ownAddress(): string {

@@ -19,20 +19,20 @@ const USERS = {
 export type UserName = keyof typeof USERS
 export type ApiName = 'api' | 'ipfsProxy' | 'pinningService'
 
-/** @param ipfs - settings of the IPFS node. */
-export async function startOwnersPeer(ipfs: object = {}) {
+/** @param ipfs - settings of the IPFS node. `settings` are those of the APIs. */
+export async function startOwnersPeer(ipfs: object = {}, { logger = silentLogger, settings = {} } = {}) {
   const directory = await mkdtemp(join(tmpdir(), 'pinset-owners-'))
   const address = '127.0.0.1:0'
   await initPeer({ directory, listen: ['/ip4/127.0.0.1/tcp/0'], api: address })
   const path = join(directory, 'config.json')
   const config = JSON.parse(await readFile(path, 'utf8')) as { readonly api: object; readonly ipfs: object }
-  const api = { ...config.api, ipfsProxy: address, pinningService: address, requireLogin: true }
+  const api = { ...config.api, ipfsProxy: address, pinningService: address, requireLogin: true, ...settings }
   await writeFile(path, JSON.stringify({ ...config, api, ipfs: { ...config.ipfs, routing: [], ...ipfs } }))
-  const peer = await startPeer({ directory, logger: silentLogger })
+  const peer = await startPeer({ directory, logger })
   const { cluster } = peer
   await cluster.ready()
   await vi.waitUntil(async () => (await cluster.id()).ipfs !== null, { timeout: 120_000 })
-  const urls = JSON.parse(await readFile(join(directory, 'run.json'), 'utf8')) as Record<ApiName, string>
+  const urls = JSON.parse(await readFile(join(directory, 'run.json'), 'utf8')) as Record<ApiName | 'gateway', string>
   const tokens = {} as Record<UserName, string>
   for (const [name, user] of Object.entries(USERS))
     tokens[name as UserName] = (await cluster.users.add({ ...user, name, expireAtMs: null })).token

@@ -21,7 +21,7 @@ const DECISIONS: Readonly<Record<ApiName, Partial<Record<Decision, string>>>> = 
   api: {
     hides: `
       unpin unpinIpfsPath unpinIpnsPath unpinIpldPath pinIpnsPath setVisibility visibility pins countPins getPin statusAll status recover retry recoverAll
-      usage exportRequests requests names changeRequest rmRequest prune rollback domains file signedFile list blocks
+      usage exportRequests requests names changeRequest rmRequest prune rollback domains file signedFile link list blocks
       id version peers cluster verify copies events graph alerts bandwidth monitorNames monitorMetric me token`,
     pins: 'pin pinIpfsPath pinIpldPath pinMany add has',
     refuses: 'metrics',
@@ -65,8 +65,9 @@ const requestsOfBob = async () =>
 const before = await requestsOfBob()
 
 function sample(route: RouteDefinition, api: ApiName, user: 'alice' | 'ci', cid: string): [string, RawRequest] {
-  const [, , signature = ''] = signedPath(peer.tokens[user], CID.parse(cid), Date.now() + 600_000).split('/')
   const id = before[0]?.map(requestIdOf)[0]?.replace(file, cid) ?? ''
+  const link = { requestId: id, path: '', expireAtMs: Date.now() + 600_000 }
+  const [, , signature = ''] = signedPath(peer.tokens[user], link, cid).split('/')
   const values: Readonly<Record<string, string>> = { cid, id, signature, name: 'ping', '*': cid }
   const path = route.path.replaceAll(/:([a-z]+)|\*/gu, (_part, name?: string) => values[name ?? '*'] ?? '')
   const query = new URLSearchParams(api === 'ipfsProxy' && route.path !== '/api/v0/id' ? { arg: cid } : {})

@@ -1,5 +1,4 @@
 /** What each scope sees and may do on a real peer. alice and bob pin one CID together. */
-import { signedPath } from '@pinset/endpoints'
 import { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
@@ -144,14 +143,6 @@ describe('content', () => {
     expect(await Promise.all(paths.map((path) => statusOf('alice', `GET ${path}`)))).toEqual([200, 404, 404])
     await ask('alice', `DELETE /pins/${ofBob}`)
   })
-
-  it('is open for a link only while the signer pins it', async () => {
-    const link = `GET ${signedPath(peer.tokens.alice, CID.parse(ofBob), Date.now() + 600_000, 'b.txt')}`
-    await ask('alice', `POST /pins/${ofBob}`)
-    expect((await ask('bob', link)).text).toBe('only bob')
-    await ask('alice', `DELETE /pins/${ofBob}`)
-    expect(await ask('root', link)).toMatchObject({ status: 403, text: expect.stringContaining('new link') as string })
-  })
 })
 
 describe('events', () => {
@@ -218,7 +209,6 @@ describe('a token that can only add', () => {
       'POST /names/rollback?name=site',
       `POST /api/v0/pin/update?arg=${first}&arg=${shared}`,
       `GET /ipfs/${first}/index.html`,
-      `GET ${signedPath(peer.tokens.ci, CID.parse(first), Date.now() + 600_000)}`,
     ])
       expect(await statusOf('ci', line), line).toBe(403)
     // The scope `read` would show the content of all owners.

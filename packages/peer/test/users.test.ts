@@ -1,12 +1,5 @@
-import { parseSignature, signedPath } from '@pinset/endpoints'
-import {
-  InvalidRequestError,
-  NotFoundError,
-  OverloadedError,
-  RefusedError,
-  type SignedLink,
-  USER_LIMITS,
-} from '@pinset/interface'
+import { signedPath } from '@pinset/endpoints'
+import { InvalidRequestError, NotFoundError, OverloadedError, RefusedError, USER_LIMITS } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { hash, scryptSync } from 'node:crypto'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
@@ -34,9 +27,9 @@ afterEach(async () => {
   await cluster.stop()
 })
 
-function linkWith(token: string): SignedLink {
-  const [, , signature = ''] = signedPath(token, A, Date.now() + 60_000).split('/')
-  return { code: '', expireAtMs: 0, ...parseSignature(signature), cid: A }
+function linkWith(key: string | Uint8Array): [Uint8Array, string] {
+  const link = { requestId: `${A.toString()}-0123456789abcdef`, path: '', expireAtMs: 0 }
+  return [Buffer.from(signedPath(key, link, 'a').split('/')[2] ?? '', 'base64url'), 'a']
 }
 
 describe('ClusterUsers', () => {
@@ -65,7 +58,7 @@ describe('ClusterUsers', () => {
     await peer.start()
     const restarted = new ClusterUsers(peer.consensus, local, await peer.consensus.unapplied())
     expect(tokens.filter((token, at) => restarted.authenticate(token)?.name !== `user-${at}`)).toEqual([])
-    expect(restarted.signerOf(linkWith(tokens[9999] ?? ''))?.name).toBe('user-9999')
+    expect(restarted.openLink(...linkWith(tokens[9999] ?? ''))?.signer.name).toBe('user-9999')
   })
 
   it('gives each user an owner', async () => {
@@ -87,7 +80,7 @@ describe('ClusterUsers', () => {
     expect(await users.tokenOfPassword('alice', 'sesame')).toBe(token)
     vi.setSystemTime(expireAtMs)
     expect(users.authenticate(token)).toBeNull()
-    expect(users.signerOf(linkWith(token))).toBeNull()
+    expect(users.openLink(...linkWith(token))).toBeNull()
     expect(await users.tokenOfPassword('alice', 'sesame')).toBeNull()
     await users.add({ name: 'bob', ...forever })
     expect(users.list()).toMatchObject([{ name: 'bob' }])
@@ -96,15 +89,17 @@ describe('ClusterUsers', () => {
   it('knows who has signed a link, as long as the token is valid', async () => {
     const { token } = await users.add({ name: 'alice', ...forever })
     const link = linkWith(token)
-    expect(users.signerOf(link)?.name).toBe('alice')
-    expect(users.signerOf(linkWith(local))?.name).toBe('local')
-    expect(users.signerOf({ ...link, cid: B })).toBeNull()
-    expect(users.signerOf({ ...link, expireAtMs: link.expireAtMs + 1000 })).toBeNull()
-    for (const code of ['', link.code.slice(1), link.code.slice(0, 12), `é${link.code.slice(1)}`])
-      expect(users.signerOf({ ...link, code })).toBeNull()
+    expect(users.openLink(...link)?.signer.name).toBe('alice')
+    expect(users.openLink(...linkWith(local))?.signer.name).toBe('local')
     await users.remove('alice')
     await users.add({ name: 'alice', ...forever })
-    expect(users.signerOf(link)).toBeNull()
+    expect(users.openLink(...link)).toBeNull()
+  })
+
+  it('has one key for the links of all machines, also if two ask at once', async () => {
+    const keys = await Promise.all([users.localLinkKey(), users.localLinkKey()])
+    for (const key of keys) expect(users.openLink(...linkWith(key))?.signer.name).toBe('local-links')
+    expect(users.count).toBe(0)
   })
 
   it('stores a salted slow hash of a password, and forgets the password with its user', async () => {

@@ -49,7 +49,7 @@ export function ownContent(owned: Owned, mayRead: boolean): IpfsContent {
 }
 
 /** Whether the owner has a pin of this CID. @param options.isOneBlock - only the first block is read, so a direct pin is enough. */
-export async function isReadable(
+async function isReadable(
   owned: Owned,
   cid: CID,
   { isOneBlock = false, signal }: AbortOptions & { readonly isOneBlock?: boolean },

@@ -20,10 +20,12 @@ import { redirect, refusal } from './responses.ts'
 export interface Target extends Pick<ContentPath, 'cid' | 'names'> {
   /** `/ipfs/CID/path` or `/ipns/NAME/path`, with the path as it is written in the URL. */
   readonly url: string
-  /** `site`: a published domain, whose CID changes. `signed`: a link that opens only this path, and not the folders above it. */
+  /** `site`: a published domain, whose CID changes. `signed`: a link to the CID, whose `url` is `/signed/TITLE/path`. */
   readonly origin: 'path' | 'subdomain' | 'site' | 'signed'
   /** The domain or IPNS name that has led to the CID. */
   readonly name?: string
+  /** The name of the shared file or folder. */
+  readonly title?: string
 }
 
 type RequestHead = Pick<IncomingMessage, 'url' | 'headers'>
@@ -53,13 +55,14 @@ export function siteTarget(cid: CID, requestUrl = '/'): Target {
 export function locate(
   { url = '/', headers }: RequestHead,
   subdomainHosts: readonly string[],
-): Target | ApiResponse<never> {
+): Target | ApiResponse<never> | 'link' {
   const hasSubdomains = (host: string): boolean => subdomainHosts.includes(host.replace(/:\d+$/u, ''))
   const [, label, parent = ''] = /^([^.]+)\.ipfs\.(.+)$/u.exec(headers.host?.toLowerCase() ?? '') ?? []
   if (label !== undefined && hasSubdomains(parent))
     return label.length > MAX_LABEL_CHARACTERS
       ? refusal(400, TOO_LONG)
       : { ...siteTarget(rootFrom(label), url), origin: 'subdomain' }
+  if (url.startsWith('/signed/')) return 'link'
   if (!url.startsWith('/ipfs/')) throw new NotFoundError('nothing is published at this address')
 
   const query = new URLSearchParams(searchOf(url))

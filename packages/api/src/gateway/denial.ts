@@ -4,9 +4,11 @@ import { DeniedError, type Denylist } from '@pinset/interface'
 
 import type { Target } from './addresses.ts'
 
+export type Rules = Pick<Denylist, 'denies' | 'deniesName'>
+
 /** @throws {DeniedError} */
 export function checkPath(
-  rules: Denylist | undefined,
+  rules: Rules | undefined,
   target: Pick<Target, 'cid' | 'names' | 'name'>,
   names = target.names,
 ): void {
@@ -17,7 +19,7 @@ export function checkPath(
 }
 
 /** A new rule also stops a running download. */
-export function withoutDenied(getBlock: GetBlock, denylist: (() => Denylist) | undefined): GetBlock {
+export function withoutDenied(getBlock: GetBlock, denylist: (() => Rules) | undefined): GetBlock {
   return (cid) => (denylist?.().denies(cid) === true ? Promise.reject(denied()) : getBlock(cid))
 }
 

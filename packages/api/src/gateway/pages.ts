@@ -37,7 +37,7 @@ export async function* directoryPage(
   target: Target,
   query: URLSearchParams,
 ): AsyncGenerator<Uint8Array> {
-  const name = target.names.at(-1) ?? query.get('filename') ?? ''
+  const name = target.names.at(-1) ?? target.title ?? query.get('filename') ?? ''
   const page = Math.max(1, Number.parseInt(query.get('page') ?? '', 10) || 1)
   const [first, end] = [(page - 1) * MAX_ROWS, page * MAX_ROWS]
   const named = name === '' ? {} : { filename: name }
@@ -45,7 +45,7 @@ export async function* directoryPage(
   const download = target.origin === 'site' ? '' : queryLink('Download everything', { format: 'tar', ...archive })
   // The beginning is sent with the first rows, so that an early error has its status.
   let html =
-    `${heading(`Index of ${name || '/'}`, target)}<p>${download}</p><table class="files"><tr><th>Name<th>Size\n` +
+    `${heading(target.title === undefined ? `Index of ${name || '/'}` : name, target)}<p>${download}</p><table class="files"><tr><th>Name<th>Size\n` +
     (target.names.length > 0 ? '<tr><td><a href="../">../</a><td>\n' : '')
   const describe = createDescriber(getBlock)
   const toRow = async (link: Link): Promise<string> => {
@@ -108,10 +108,11 @@ export function errorPage(
 }
 
 function heading(title: string, target: Target): string {
-  const { cid, names, origin } = target
-  // The root of a site changes, and the ETag of this page does not. A signed link may not open the folders above it.
-  const steps = [isMutable(target) ? 'Home' : cid.toString(), ...names].map((name, depth) =>
-    origin === 'signed' || depth === names.length || names.length - depth > MAX_FIELD_DEPTH
+  const { cid, names } = target
+  if (title === target.title && names.length === 0) return beginning(title)
+  // The root of a site changes, and the ETag of this page does not.
+  const steps = [isMutable(target) ? 'Home' : (target.title ?? cid.toString()), ...names].map((name, depth) =>
+    depth === names.length || names.length - depth > MAX_FIELD_DEPTH
       ? escaped(name)
       : `<a href="${'../'.repeat(names.length - depth)}">${escaped(name)}</a>`,
   )

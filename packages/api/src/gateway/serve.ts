@@ -7,14 +7,7 @@
  * @see https://specs.ipfs.tech/http-gateways/path-gateway/
  */
 import { DAG_PB, DagLimitError, type GetBlock, RAW } from '@pinset/dag'
-import {
-  type DagReader,
-  type Denylist,
-  InvalidRequestError,
-  type IpfsContent,
-  NotFoundError,
-  NotStoredError,
-} from '@pinset/interface'
+import { type DagReader, InvalidRequestError, type IpfsContent, NotFoundError, NotStoredError } from '@pinset/interface'
 import {
   type DirectoryNode,
   type FileNode,
@@ -33,7 +26,7 @@ import type { ApiResponse, ResponseHeaders } from '../endpoint.ts'
 import { belowRoot, isMutable, searchOf, type Target, uriHeader } from './addresses.ts'
 import { carResponse } from './car.ts'
 import { SAMPLE_BYTES, typeOfContent, typeOfName } from './content-type.ts'
-import { checkPath, withoutDenied } from './denial.ts'
+import { checkPath, type Rules, withoutDenied } from './denial.ts'
 import { noSuchName } from './entries.ts'
 import { CODEC_FORMATS, type Format, FORMAT_TYPES, formatOf } from './formats.ts'
 import { withLoadLimit } from './load-limit.ts'
@@ -50,6 +43,8 @@ const CACHING = {
   },
   // A shared cache would give the content to clients without a token (RFC 9111, section 3.5).
   private: { content: 'private, max-age=29030400, immutable', page: 'private, no-cache' },
+  // A link may end at any time.
+  link: { content: 'private, no-cache', page: 'private, no-cache' },
   // Clients ask again each time, so they see a new version or a rollback at once.
   site: { content: 'no-cache', page: 'no-cache' },
 }
@@ -63,7 +58,7 @@ export interface Policy {
   /** With a larger heap, expensive requests get the status 503. @default half of the limit of Node.js, at most 1 GiB */
   readonly maxHeapBytes?: number | undefined
   /** Gives the present rules. @default no rules */
-  readonly denylist?: (() => Denylist) | undefined
+  readonly denylist?: (() => Rules) | undefined
 }
 
 /** One request, with everything that its response depends on. */
@@ -132,14 +127,12 @@ function finalError(error: unknown): unknown {
 async function respond(exchange: Exchange): Promise<ApiResponse<never>> {
   const { target, getBlock, format } = exchange
   // For a missing path, the public gateway sends the blocks that prove it is missing. The API sends an error, or clients would save the proof as their archive.
-  if (format === 'car' && exchange.isPublic) return await car(exchange, target)
+  if (format === 'car' && exchange.isPublic) return await car(exchange)
   const { kind, cid, cids } = await walkPath(getBlock, target.cid, target.names)
-  const found = { cid, cids, name: target.names.at(-1) ?? '', status: 200 }
+  const found = { cid, cids, name: target.names.at(-1) ?? target.title ?? '', status: 200 }
   if (kind === 'missing') return await missing(exchange, target.names[cids.length - 1] ?? '')
-  if (format === 'car' && target.origin !== 'signed') return await car(exchange, target)
+  if (format === 'car') return await car(exchange)
   if (kind === 'field') return refusal(501, 'this path ends inside of a block; ask for the whole block')
-  // The blocks on the path would show the other entries of the folders above the link.
-  if (format === 'car') return await car(exchange, { cid, names: [] })
   if (format === 'tar') return await tar(exchange, found)
   return format === 'raw' ? await block(exchange, found, format) : await entry(exchange, found)
 }
@@ -265,15 +258,16 @@ async function tar(exchange: Exchange, found: Found): Promise<ApiResponse<never>
   return notModified(raw.headers, headers) ?? { kind: 'bytes', headers, chunks }
 }
 
-async function car(exchange: Exchange, { cid, names }: Pick<Target, 'cid' | 'names'>): Promise<ApiResponse<never>> {
+async function car(exchange: Exchange): Promise<ApiResponse<never>> {
   const { raw, target, getBlock, query } = exchange
+  const { cid, names } = target
   const archive = await carResponse({ root: cid, names, search: query, accept: raw.headers.accept ?? '' }, getBlock)
   if (archive.target !== undefined) checkPath(exchange.denylist?.(), { cid: archive.target, names: [] })
   const headers = {
     ...headersOf(exchange, { cids: [cid] }, ''),
     ...archive.headers,
     ...locationOf(exchange, archive.accepted),
-    ...disposition('attachment', query.get('filename') || `${target.names.at(-1) ?? cid.toString()}.car`),
+    ...disposition('attachment', query.get('filename') || `${names.at(-1) ?? target.title ?? cid.toString()}.car`),
   }
   return notModified(raw.headers, headers) ?? { kind: 'bytes', headers, chunks: archive.chunks }
 }
@@ -285,17 +279,18 @@ function headersOf(
   kind: 'content' | 'page' = 'content',
 ): Record<string, string> & { etag: string } {
   const { origin, url } = target
-  const caching = CACHING[isMutable(target) ? 'site' : isPublic ? 'public' : 'private']
+  const caching =
+    origin === 'signed' ? CACHING.link : CACHING[isMutable(target) ? 'site' : isPublic ? 'public' : 'private']
   const headers: Record<string, string> & { etag: string } = {
     etag,
     'cache-control': caching[kind],
     'x-content-type-options': 'nosniff',
-    'x-ipfs-path': url,
+    'x-ipfs-path': origin === 'signed' ? `/ipfs/${target.cid.toString()}/${belowRoot(target)}` : url,
     ...uriHeader(target),
   }
   if (origin !== 'site') headers['vary'] = 'accept'
-  // Proxies refuse long headers. A signed link must not tell the CIDs of the folders above it.
-  if (origin !== 'signed' && cids.length > 0 && cids.length <= MAX_ROOTS) headers['x-ipfs-roots'] = cids.join(',')
+  // Proxies refuse long headers.
+  if (cids.length > 0 && cids.length <= MAX_ROOTS) headers['x-ipfs-roots'] = cids.join(',')
   return headers
 }
 

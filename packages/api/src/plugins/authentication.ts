@@ -8,25 +8,23 @@
  *
  * A removed peer does not learn which users were removed later. So it accepts only its local token.
  */
-import { parseSignature } from '@pinset/endpoints'
 import {
   type Cluster,
   CommitOutcomeUnknownError,
   LOCAL_USER,
   messageOf,
   type Permission,
-  type SignedLink,
   UnauthorizedError,
   type User,
 } from '@pinset/interface'
 import { includesScope, isLoopback, ownerToName } from '@pinset/model'
 import type { FastifyRequest } from 'fastify'
 import { fastifyPlugin } from 'fastify-plugin'
-import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
+import type { IncomingHttpHeaders } from 'node:http'
 
 import type { ApiSettings } from '../api-init.ts'
 import { effectOf, ForbiddenError } from '../failure.ts'
-import { contentPathFrom } from '../gateway/content-path.ts'
+import { checkSignature, takeSignature } from '../gateway/links.ts'
 import { clientAddress, linkCaller, strangerCaller, userCaller } from '../limits/callers.ts'
 import { isFromThisMachine } from './fetch-metadata.ts'
 
@@ -45,8 +43,6 @@ type Options = ApiSettings & { readonly cluster: Cluster }
 
 /** For a request that still runs: throws if it would be refused now. It does not count as a new request. */
 type Recheck = () => unknown
-
-const SIGNED_PATH = /^\/signed\/([^/]*?)(?:\.(\d{1,3}))?(\/.*)$/u
 
 /**
  * Sets `request.user` and `request.caller`, or refuses the request with the status 401, 403 or 429.
@@ -76,7 +72,7 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
       request.isAnonymous = isShutOut(user, options) || (user === null && mustLogIn(request, options))
       request.caller = request.isAnonymous ? strangerCaller(request.raw) : userCaller(user)
       done()
-    } else if (scope === 'link') admitLink(request, options).then(admitted, done)
+    } else if (scope === 'link') admitLink(request, options).then(() => done(), done)
     else {
       const given = credentialsOf(request.headers)
       if (given === null) admitted(admitWithoutToken(request, options))
@@ -142,17 +138,14 @@ async function withToken(
   return token === null ? given : { ...given, token }
 }
 
-async function admitLink(request: FastifyRequest, { cluster }: Options): Promise<Recheck> {
-  const link = takeLink(request.raw)
-  // To check a signature takes a millisecond. So the link counts as wrong until the check is done.
+/** Only applies the limits. `serveLink` decides what the link opens, and for how long. */
+async function admitLink(request: FastifyRequest, { cluster }: Options): Promise<void> {
+  const signature = takeSignature(request.raw)
+  // The link counts as wrong until the check is done.
   await request.server.limitWrongTokens(request)
-  const signer = cluster.users.signerOf(link)
-  if (signer !== null) await request.server.limitWrongTokens(request, { refund: true })
-  const user = checkLink(link, signer, cluster)
-  request.user = { ...user, name: `links of ${user.name}` }
-  request.caller = linkCaller(request.raw, user)
+  request.caller = linkCaller(request.raw, checkSignature(cluster, signature, request.raw).signer)
+  await request.server.limitWrongTokens(request, { refund: true })
   await request.server.limitCaller(request)
-  return () => checkLink(link, cluster.users.signerOf(link), cluster)
 }
 
 function abortIfRefused({ route, abortController }: FastifyRequest, recheck: Recheck): void {
@@ -162,18 +155,6 @@ function abortIfRefused({ route, abortController }: FastifyRequest, recheck: Rec
     const message = `the request has ended, and a part of it may have taken effect: ${messageOf(cause)}`
     abortController.abort(effectOf(route) === 'write' ? new CommitOutcomeUnknownError(message, { cause }) : cause)
   }
-}
-
-function checkLink({ expireAtMs }: SignedLink, signer: User | null, { users }: Cluster): User {
-  if (users.isLocalOnly)
-    throw new ForbiddenError('this peer was removed from its cluster; ask for a link to another peer')
-  if (signer === null)
-    throw new ForbiddenError(
-      'this link is not complete, or the user who made it has no valid token any more; ask for a new link',
-    )
-  if (expireAtMs <= Date.now())
-    throw new ForbiddenError(`this link was valid until ${new Date(expireAtMs).toUTCString()}; ask for a new link`)
-  return signer
 }
 
 function checkScope(user: User, needed: Permission): void {
@@ -206,15 +187,6 @@ function howToLogIn({ cluster, requireLogin }: Options): string {
   return requireLogin
     ? how
     : `${how}. Programs on this machine need no token if they use the name 127.0.0.1 and no proxy`
-}
-
-/** Reads a signed link, and removes the signature from the URL, so that it gets into no log. @throws {InvalidRequestError} when there is no CID. */
-function takeLink(request: IncomingMessage): SignedLink {
-  const [, signature = '', depth = '0', url = ''] = SIGNED_PATH.exec(request.url ?? '') ?? []
-  request.url = url
-  const { cid, path } = contentPathFrom(url)
-  const signed = path.split('/', Number(depth)).join('/')
-  return { ...(parseSignature(signature) ?? { expireAtMs: Infinity, code: '' }), cid, path: signed }
 }
 
 interface Credentials {

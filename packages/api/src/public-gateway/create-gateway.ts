@@ -1,5 +1,5 @@
 /**
- * The public gateway: a port for strangers. It has no API, reads no credentials, and knows only the public names and the public content.
+ * The public gateway: a port for strangers. It has no API, and reads no tokens. It serves public names, public content and signed links.
  *
  * Its connections and requests have their own limits, so visitors cannot use up those of the API.
  */
@@ -22,8 +22,9 @@ import type { CID } from 'multiformats/cid'
 
 import { API_DEFAULTS, type ApiInit } from '../api-init.ts'
 import type { ApiResponse } from '../endpoint.ts'
-import { toFailure } from '../failure.ts'
+import { hideDetails, toFailure } from '../failure.ts'
 import { locate, siteTarget } from '../gateway/addresses.ts'
+import { type LinkCluster, serveLink, takeSignature } from '../gateway/links.ts'
 import { errorPage } from '../gateway/pages.ts'
 import { CORS_HEADERS, redirect } from '../gateway/responses.ts'
 import { type Policy, SANDBOX, serve } from '../gateway/serve.ts'
@@ -53,6 +54,8 @@ export interface GatewayComponents extends Omit<ApiComponents, 'cluster'>, Pick<
   readonly domains: Pick<Domains, 'find' | 'resolve'>
   /** Without it, the gateway has neither `/ipns/` nor `/routing/v1`. */
   readonly routing?: PublicRouting
+  /** Only for signed links, because it has private content too. */
+  readonly links: LinkCluster
 }
 
 export interface GatewayInit extends Omit<ApiInit, 'tls'>, Pick<Policy, 'maxHeapBytes'> {
@@ -124,7 +127,7 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
 /** Only the header `Host` chooses a domain, because caches do not know other headers. At a domain, every path belongs to its site. */
 async function respond(
   request: Parameters<typeof serve>[0],
-  { content, domains, routing }: GatewayComponents,
+  { content, domains, routing, links }: GatewayComponents,
   subdomainHosts: readonly string[],
   policy: Policy,
 ): Promise<ApiResponse<never>> {
@@ -142,6 +145,7 @@ async function respond(
   const address = locateName(raw, subdomainHosts)
   if (routing === undefined || address === undefined) {
     const target = locate(raw, subdomainHosts)
+    if (target === 'link') return await serveLink(request, takeSignature(raw), links, policy)
     return 'origin' in target ? await serve(request, target, content, policy) : target
   }
   if (address.kind === 'routing') return await routingResponse(request, content, routing)
@@ -188,13 +192,11 @@ async function serveNewest<Version extends { readonly cid: CID }>(
   throw new NotFoundError('nothing is published at this address')
 }
 
-/** The status and the message for a visitor. Errors of the peer may name members, files and commands, so a visitor sees only errors about the request. */
+/** The status and the message for a visitor. */
 function visitorError(error: unknown): readonly [status: number, message: string] {
   const { statusCode = 500 } = (error ?? {}) as { readonly statusCode?: number }
   if (statusCode === 405) return [405, 'this server only sends content; use GET or HEAD']
   if (statusCode < 500) return [400, 'the request is malformed; check its address']
-  const { status, message } = toFailure(error, 'read')
-  if (status === 400 || status === 404 || status === 410) return [status, message]
-  if (status === 502 || status === 504) return [status, 'the content cannot be read now; try again later']
-  return status === 503 ? [503, 'this server is not ready, or busy; try again later'] : [500, 'this server has failed']
+  const { status, message } = hideDetails(toFailure(error, 'read'))
+  return [status, message]
 }

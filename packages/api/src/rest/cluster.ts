@@ -40,8 +40,9 @@ export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {
 
   newSecret: async ({ cluster, signal }) => done(await cluster.newSecret({ signal })),
 
-  async metrics({ cluster, signal }) {
-    return { kind: 'text', headers: { 'content-type': METRICS_TYPE }, text: await cluster.metrics({ signal }) }
+  async metrics({ cluster, query, signal }) {
+    const text = await cluster.metrics({ ...query, signal })
+    return { kind: 'text', headers: { 'content-type': METRICS_TYPE }, text }
   },
 
   events({ cluster, query, headers, signal }) {

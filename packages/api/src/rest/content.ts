@@ -6,9 +6,13 @@ import { CAR_TYPE, DEFAULT_PIN_OPTIONS, InvalidRequestError } from '@pinset/inte
 import { buildTree, resolveOptions } from '@pinset/unixfs'
 
 import { type Call, type Handlers, lines, slowLine } from '../endpoint.ts'
+import { isSite, searchOf, siteAddressOf } from '../gateway/addresses.ts'
 import { contentPathFrom } from '../gateway/content-path.ts'
 import { entriesAt } from '../gateway/entries.ts'
-import { file, signedFile } from '../gateway/handlers.ts'
+import { formatOf } from '../gateway/formats.ts'
+import { createLink, serveLink } from '../gateway/links.ts'
+import { redirect } from '../gateway/responses.ts'
+import { serve } from '../gateway/serve.ts'
 import { type BodyCall, bodyChunks, bodyParts } from '../upload/body-chunks.ts'
 import { entriesFromParts } from '../upload/entries.ts'
 import { boundaryOf, type Part } from '../upload/multipart.ts'
@@ -59,8 +63,19 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
   has: ({ cluster, query: { blocks }, body, signal }) =>
     slowLine(async () => ({ has: await cluster.content.has(body.cids, { blocks, signal }) })),
 
-  file,
-  signedFile,
+  /** Pinned web pages never share the origin of the API, and `fetch-metadata.ts` refuses their calls. */
+  async file(call) {
+    const { cluster, headers, raw } = call
+    const path = contentPathFrom(raw.url ?? '')
+    const site = siteAddressOf(headers, path)
+    if (site !== undefined && formatOf(new URLSearchParams(searchOf(raw.url)), headers.accept) === undefined)
+      return redirect(301, `${site}${searchOf(raw.url)}`)
+    const target = { ...path, origin: isSite(headers.host) ? 'subdomain' : 'path' } as const
+    return await serve(call, target, cluster.content, { isPublic: false, denylist: () => cluster.denylist() })
+  },
+
+  signedFile: (call) => serveLink(call, call.params.signature, call.cluster),
+  link: createLink,
 
   list: ({ cluster, raw, signal }) => lines(entriesAt(cluster.content, contentPathFrom(raw.url ?? ''), signal)),
 

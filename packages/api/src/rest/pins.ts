@@ -110,8 +110,9 @@ async function pin(cid: CID, call: PinCall): Promise<ApiResponse<Pin>> {
 
 async function unpin(cid: CID, call: UnpinCall): Promise<ApiResponse<Pin>> {
   const { cluster } = call
-  const { owner, successor } = call.query
-  const committed = await cluster.unpin(cid, { ...writeOptions(call), owner: selectedOwner(call, owner), successor })
+  const { owner, successor, requestId } = call.query
+  const selection = { owner: selectedOwner(call, owner), successor, requestId }
+  const committed = await cluster.unpin(cid, { ...writeOptions(call), ...selection })
   if (committed.outcome.kind === 'not-pinned') throw await notPinned(cluster, cid, call)
   return json(unpinnedOrThrow(committed.outcome, cid).pin, committed)
 }

@@ -4,7 +4,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify'
 
 import type { ApiSettings } from '../api-init.ts'
 import type { ApiDefinition } from '../endpoint.ts'
-import { effectOf, MethodNotAllowedError, toFailure, TooLargeError } from '../failure.ts'
+import { effectOf, hideDetails, MethodNotAllowedError, toFailure, TooLargeError } from '../failure.ts'
 import { errorPage } from '../gateway/pages.ts'
 import { discardRest } from '../plugins/connections.ts'
 import { DEFAULT_HEADERS } from '../plugins/default-headers.ts'
@@ -25,13 +25,14 @@ export function errorHandler(
       logger.warn('A request could not be served', { method, url, status: failure.status, reason: message })
     if (!request.raw.complete) discardRest(reply, lingerMs)
 
-    const { status, json } = definition.failure(failure)
+    const shown = request.route?.scope === 'link' ? hideDetails(failure) : failure
+    const { status, json } = definition.failure(shown)
     reply.code(status).headers(DEFAULT_HEADERS).header('x-pinset-error', code)
     if (status === 401) reply.header('www-authenticate', challengesFor(request))
     if (status === 503 || retryAfterSeconds !== undefined) reply.header('retry-after', retryAfterSeconds ?? 1)
     if (modifiedIndex !== undefined) reply.header('x-pinset-modified-index', modifiedIndex)
     if (headers.accept?.includes('text/html') === true) {
-      const page = errorPage(status, message, headers.accept)
+      const page = errorPage(status, shown.message, headers.accept)
       reply.headers(page.headers).send(page.text)
     } else reply.type('application/json; charset=utf-8').send(JSON.stringify(json))
   }

@@ -1,5 +1,5 @@
 /** `pinset pin set`. */
-import type { ListedRequest, RequestChange } from '@pinset/client'
+import type { FoundPin, ListedRequest, RequestChange } from '@pinset/client'
 import { LISTED_REQUEST } from '@pinset/endpoints'
 import { countText, visibilityOf } from '@pinset/model'
 
@@ -7,7 +7,7 @@ import { CommandError, refusal } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
 import { CHANGEABLE_OPTIONS, MODE_OPTION, OWNER_OPTION, pinOptionsOf, versionCount } from '../options/arguments.ts'
-import type { FoundPin, PinNames } from '../options/pin-names.ts'
+import type { PinNames } from '../options/pin-names.ts'
 import { commandText, dateText, replicationText, tagsText, versionText, visible } from '../output/format.ts'
 import { noteDomains, noteNewExpiry, noteStronger, noteVainAllocations } from '../views/pin-notes.ts'
 import { failIfStillPublic, findStillPublic } from '../views/still-public.ts'

@@ -65,8 +65,10 @@ async function list(context: Context, what: string | undefined): Promise<void> {
       : printLinks(context, storedLinks(context, source, what)))
   }
   if (what === undefined) return await listNames(context)
-  const { cid, path } = await context.names.findRead(what)
-  await printLinks(context, context.client.list(cid, { path }))
+  const found = await context.names.findRead(what)
+  await printLinks(context, context.client.list(found.cid, { path: found.path })).catch(async (error: unknown) =>
+    (await import('../files/history.ts')).rethrowWithHint(error, context, found),
+  )
 }
 
 async function printLinks(context: Context, links: AsyncIterable<IpfsLink>): Promise<void> {

@@ -16,16 +16,20 @@ import { noteDomains } from '../views/pin-notes.ts'
 
 export const VERSIONS: Command = {
   summary: 'List the versions of a name',
-  description: 'List the versions of a name, the oldest first. Other commands take a version as NAME@VERSION.',
-  arguments: { '<pin>': 'the name' },
-  options: OWNER_OPTION,
-  examples: ['pinset versions photos', 'pinset get photos@2 -o old-photos'],
+  description:
+    'List the versions of a name, the oldest first. With a path, list the versions that have added, changed or removed it. Other commands take a version as NAME@VERSION.',
+  arguments: { '<pin[/path]>': 'the name, and perhaps a file or folder in it' },
+  options: { ...BLOCK_TIMEOUT_OPTION, ...OWNER_OPTION },
+  examples: ['pinset versions photos', 'pinset versions photos/cat.jpg', 'pinset get photos@2 -o old-photos'],
   run: listVersions,
 }
 
-async function listVersions(context: Context, text: string): Promise<void> {
+async function listVersions(context: Context, text: string, flags: ReadFlags): Promise<void> {
   const { names } = context
-  const { request, versions } = await names.findVersions(text)
+  const found = await names.findVersions(text, { takesPath: true })
+  if (found.path !== '')
+    return await (await import('../files/history.ts')).listChanges(context, found, flags.blockTimeout)
+  const { request, versions } = found
   const oldestFirst = versions.toReversed()
   if (context.json) return await context.printAll(oldestFirst, LISTED_REQUEST.write)
   const { isTerminal } = context

@@ -39,16 +39,11 @@ function ownHome(): string {
   }
 }
 
-interface Target extends ClientInit {
-  /** The URL for other machines, if it is not `url`. */
-  readonly publicUrl?: string | undefined
-}
-
 function namedApi(options: TargetOptions, env: Environment): string | undefined {
   return options.api ?? (options.data === undefined ? env['PINSET_API'] : undefined)
 }
 
-export function targetOf(options: TargetOptions, env: Environment): Target {
+export function targetOf(options: TargetOptions, env: Environment): ClientInit {
   const api = namedApi(options, env)
   const withToken = (url: string, token = env['PINSET_TOKEN']): ClientInit => (token ? { url, token } : { url })
   if (api) return api.includes('@') ? { url: apiUrl(api) } : withToken(apiUrl(api))
@@ -57,7 +52,7 @@ export function targetOf(options: TargetOptions, env: Environment): Target {
   const hasPeer = existsSync(join(directory, 'config.json'))
   if (!isNamed && !hasPeer) return withToken(USUAL_API)
   const run = findRunningPeer(directory)
-  if (run !== null) return { ...withToken(run.api, localToken(directory)), publicUrl: run.publicApi }
+  if (run !== null) return withToken(run.api, localToken(directory))
   // Commands in the message need the option only for another directory than the usual one.
   const data = directory === dataDirectoryOf({}, env) ? '' : ` --data ${quoted(directory)}`
   throw new CommandError(

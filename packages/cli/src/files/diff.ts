@@ -1,10 +1,11 @@
 /** The work of `pinset diff`. */
+import type { FoundPin } from '@pinset/client'
 import { countText, numberText } from '@pinset/model'
 import { type Difference, diffTrees } from '@pinset/unixfs'
 
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
-import { type FoundPin, PinNames } from '../options/pin-names.ts'
+import { PinNames } from '../options/pin-names.ts'
 import { versionText, visible } from '../output/format.ts'
 import { openContent, type ReadFlags, withSource } from './download.ts'
 

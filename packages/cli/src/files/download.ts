@@ -1,7 +1,8 @@
 /** The work of `pinset get`, `cat` and `ls`. It is loaded only for them, so that other commands start faster. */
+import type { FoundPin } from '@pinset/client'
 import { type Block, exportDag, type GetBlock, release } from '@pinset/dag'
 import { LISTED_REQUEST } from '@pinset/endpoints'
-import type { IpfsLink } from '@pinset/interface'
+import { type IpfsLink, NotFoundError } from '@pinset/interface'
 import { bytesText, countText } from '@pinset/model'
 import { decodeNode, createDescriber, readEntries, readFile, readNode, resolvePath, UnixfsError } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
@@ -11,11 +12,12 @@ import { join } from 'node:path'
 import { CommandError } from '../command-error.ts'
 import { stoppedStore } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { type FoundPin, PinNames } from '../options/pin-names.ts'
+import { PinNames } from '../options/pin-names.ts'
 import { dateText, quoted, requestText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { transferReporter } from '../views/progress.ts'
 import { type ContentSource, runningSource, stoppedSource, type StoppedSource } from './content-source.ts'
+import { rethrowWithHint } from './history.ts'
 import { unpack, type Unpacked, type UnpackOptions, UnreadableError } from './unpack.ts'
 import { writeFileOnce } from './write-file.ts'
 
@@ -185,13 +187,16 @@ async function findContent(context: Context, source: ContentSource, what: string
   const found = await new PinNames(context, source).findRead(what, hint)
   // The plain name is often the folder that the person works in. An old version must not be mixed into it.
   const number = found.hasNumber && found.path === '' ? `@${found.request?.version}` : ''
-  return { ...(await openContent(source, found)), name: `${found.name}${number}` }
+  const content = await openContent(source, found).catch((error: unknown) =>
+    rethrowWithHint(error, context, found, source),
+  )
+  return { ...content, name: `${found.name}${number}` }
 }
 
 /** Follows the path. */
 export async function openContent(source: ContentSource, { cid, path }: FoundPin): Promise<Omit<Content, 'name'>> {
   const getBlock = source.reader(cid)
   const missing = (entry: string): Error =>
-    new CommandError(`there is nothing at this path: no file or folder is named ${JSON.stringify(entry)}`)
+    new NotFoundError(`there is nothing at this path: no file or folder is named ${JSON.stringify(entry)}`)
   return { cid: await resolvePath(getBlock, cid, path === '' ? [] : path.split('/'), missing), getBlock }
 }

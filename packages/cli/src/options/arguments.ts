@@ -1,3 +1,4 @@
+import { splitPath } from '@pinset/client'
 import type { PinsetClient } from '@pinset/client'
 /** Parses arguments and options. */
 import { InvalidRequestError, type PeerId, type PinOptions, type ReplicationFactors } from '@pinset/interface'
@@ -6,7 +7,7 @@ import { InvalidArgumentError } from 'commander'
 
 import { CommandError } from '../command-error.ts'
 import type { Flags } from './flags.ts'
-import { findPeer, parseContent, splitPath } from './names.ts'
+import { findPeer, parseContent } from './names.ts'
 
 /** Turns errors of a parser into usage errors of the option. */
 export function parsing<Value>(parse: (text: string) => Value, advice = ''): (text: string) => Value {

@@ -1,5 +1,5 @@
 /** Reads the CIDs, paths and names of peers that a person has typed. `pin-names.ts` finds the names of pins. */
-import type { IpfsPath, PinsetClient } from '@pinset/client'
+import { type IpfsPath, type PinsetClient, splitPath } from '@pinset/client'
 import { cidFromText, peerIdFromText } from '@pinset/endpoints'
 import type { PeerId } from '@pinset/interface'
 import { attempt, nameOf } from '@pinset/model'
@@ -8,7 +8,6 @@ import type { CID } from 'multiformats/cid'
 import { CommandError } from '../command-error.ts'
 
 const MAX_CANDIDATES = 10
-const IPFS_PREFIX = /^(?:ipfs:\/\/|\/ipfs\/)/u
 const IPNS_PATH = /^(?:ipns:\/\/|\/ipns\/)(.+)$/u
 
 /** Reads a CID, or a path such as `CID/album`, `/ipfs/CID/album` or `/ipns/NAME`. @throws {InvalidRequestError} */
@@ -18,19 +17,6 @@ export function parseContent(text: string): CID | IpfsPath {
   const { pin, path } = splitPath(text)
   const cid = cidFromText(pin)
   return path === '' ? cid : `/ipfs/${cid.toString()}/${path}`
-}
-
-/** Splits `PIN/path`, `/ipfs/CID/path` or `ipfs://CID/path`. */
-export function splitPath(text: string): { readonly pin: string; readonly path: string } {
-  const [pin = ''] = text.replace(IPFS_PREFIX, '').split('/', 1)
-  return { pin, path: withoutEmptyNames(text.replace(IPFS_PREFIX, '').slice(pin.length)) }
-}
-
-export function withoutEmptyNames(path: string): string {
-  return path
-    .split('/')
-    .filter((name) => name !== '')
-    .join('/')
 }
 
 /** Returns a peer id unchanged. Otherwise finds the member with this name. */

@@ -1,27 +1,21 @@
-/**
- * Finds the pin for a text that a person has typed: `CID`, `NAME` or `NAME@VERSION`, perhaps with a path.
- *
- * Names belong to owners. The caller's own names always come first, so another owner cannot change what a command means. A command that only reads
- * may use the name of another owner, if no other has it. A command that changes something needs `--owner` for that.
- */
-import type { IpfsPath, ListedRequest, PinsetClient, RequestFilters } from '@pinset/client'
-import { cidFromText } from '@pinset/endpoints'
+/** Finds the pin for a text that a person has typed. `findPin` of the client has the rules; this module adds notes and advice for the command line. */
+import type { FoundPin, IpfsPath, ListedRequest, NameSource, RequestFilters } from '@pinset/client'
+import { findPin, splitPath, UnknownNameError } from '@pinset/client'
 import { attempt, otherVersionOf, ownerToName } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { posix } from 'node:path'
 
 import { CommandError } from '../command-error.ts'
 import { commandText, dateText, quoted, requestText, versionText } from '../output/format.ts'
-import { parseContent, someOf, splitPath, withoutEmptyNames } from './names.ts'
+import { parseContent, someOf } from './names.ts'
 
 /** The first characters of all CIDs are similar, so a shorter beginning does not identify a CID. */
 const LEAST_CID_CHARACTERS = 12
 const LIST_HINT = '`pinset ls` lists the names'
 
 /** Lists pins and requests. It is a client, or the disk of a stopped peer. */
-export interface PinFinder extends Pick<PinsetClient, 'requests'> {
+export interface PinFinder extends NameSource {
   pins(): AsyncIterable<{ readonly cid: CID }>
-  me(): Promise<{ readonly owner: string }>
 }
 
 /** The part of the context of a command that the search needs. */
@@ -30,32 +24,15 @@ interface Context {
   note(text: string): void
 }
 
-export interface FoundPin {
-  readonly cid: CID
-  /** Below the CID. */
-  readonly path: string
-  /** The version that is meant. Undefined: the text was a CID. */
-  readonly request: ListedRequest | undefined
-  /** All versions of the name, the newest first. */
-  readonly versions: readonly ListedRequest[]
-  /** The text was `NAME@VERSION`. */
-  readonly hasNumber: boolean
-}
-
 export type FoundName = FoundPin & { readonly request: ListedRequest }
 
 interface FindOptions {
   /** The command changes or removes the pin. */
   readonly isChange?: boolean
+  /** `findWhole` accepts a path too. */
+  readonly takesPath?: boolean
   /** What the person can do if there is no such pin. */
   readonly hint?: string | undefined
-}
-
-/** One way to understand a text. */
-interface Reading {
-  readonly name: string
-  readonly version?: number
-  readonly path: string
 }
 
 export class PinNames {
@@ -80,22 +57,32 @@ export class PinNames {
 
   /** Returns a CID without asking the peer. Also accepts the beginning of a CID, because tables shorten CIDs. */
   async find(text: string, options: FindOptions = {}): Promise<FoundPin> {
-    const { pin, path } = splitPath(text)
-    const byCid = (cid: CID): FoundPin => ({ cid, path, request: undefined, versions: [], hasNumber: false })
-    const cid = attempt(() => cidFromText(pin))
-    if (cid !== undefined) return byCid(cid)
-    const named = await this.#findName(text, options)
-    if (named !== undefined) return named
-    const begun = await this.#findBeginning(pin)
-    if (begun !== undefined) return byCid(begun)
-    // A path on this machine, such as `./photos` or `/home/alice`.
-    throw notFound(['', '.', '..'].includes(pin) ? text : pin, options)
+    const { owner } = this.#context.options
+    const { isChange = false } = options
+    const source: NameSource = {
+      requests: (filters) => this.#finder.requests(filters),
+      me: async () => ({ owner: await this.owner() }),
+    }
+    try {
+      return await findPin(source, text, { owner, isChange })
+    } catch (error) {
+      if (!(error instanceof UnknownNameError)) throw error
+      const { problem } = error
+      const { name } = problem
+      if (problem.kind === 'owner') throw ownedByOthers(JSON.stringify(name), problem.requests, isChange)
+      const list = commandText('versions', owner, name)
+      if (problem.kind === 'version')
+        throw new CommandError(`${name} has no version ${problem.version}; ${list} lists its versions`)
+      const cid = await this.#findBeginning(name)
+      if (cid === undefined) throw notFound(name, options)
+      return { ...(await findPin(source, cid)), path: splitPath(text).path }
+    }
   }
 
   /** Does the same as `find`, but refuses a path. */
   async findWhole(text: string, options: FindOptions = {}): Promise<FoundPin> {
     const found = await this.find(text, options)
-    if (found.path !== '') throw notFound(text, options)
+    if (found.path !== '' && options.takesPath !== true) throw notFound(text, options)
     return found
   }
 
@@ -148,29 +135,6 @@ export class PinNames {
     return (await this.requests({ cid })).length > 0 ? undefined : `the same content is pinned as ${other.toString()}`
   }
 
-  async #findName(text: string, { isChange = false }: FindOptions): Promise<FoundName | undefined> {
-    let foreign: { readonly reading: Reading; readonly all: readonly ListedRequest[] } | undefined
-    for (const reading of readingsOf(text)) {
-      const all = await this.requests({ name: reading.name, owner: this.#context.options.owner })
-      if (all.length === 0) continue
-      const owner = await this.owner()
-      const own = all.filter((request) => request.owner === owner)
-      if (own.length > 0) return this.#choose(reading, own)
-      foreign ??= { reading, all }
-    }
-    if (foreign === undefined) return undefined
-    const { reading, all } = foreign
-    if (isChange || ownersOf(all).length > 1) throw ownedByOthers(JSON.stringify(reading.name), all, isChange)
-    return this.#choose(reading, all)
-  }
-
-  #choose({ name, version, path }: Reading, versions: readonly ListedRequest[]): FoundName {
-    const request = versions.find((each) => version === undefined || each.version === version)
-    if (request !== undefined) return { cid: request.cid, path, request, versions, hasNumber: version !== undefined }
-    const list = commandText('versions', this.#context.options.owner, name)
-    throw new CommandError(`${name} has no version ${version}; ${list} lists its versions`)
-  }
-
   async #findBeginning(text: string): Promise<CID | undefined> {
     const start = text.replace(/…$/u, '')
     if (start.length < LEAST_CID_CHARACTERS || !/^\w+$/u.test(start)) return undefined
@@ -184,27 +148,12 @@ export class PinNames {
   }
 }
 
-/** Names may contain `/` and `@`. So the longest name comes first, and the name `a@2` comes before version 2 of `a`. */
-function* readingsOf(text: string): Generator<Reading> {
-  for (let end = text.length; end > 0; end = text.lastIndexOf('/', end - 1)) {
-    const name = text.slice(0, end)
-    const path = withoutEmptyNames(text.slice(end))
-    yield { name, path }
-    const [, before, digits] = /^(.+)@(\d{1,15})$/su.exec(name) ?? []
-    if (before !== undefined) yield { name: before, version: Number(digits), path }
-  }
-}
-
 function notFound(text: string, { hint = LIST_HINT }: FindOptions): CommandError {
   return new CommandError(`no pin has the name or CID ${JSON.stringify(text)}; ${hint}`)
 }
 
-function ownersOf(requests: readonly ListedRequest[]): readonly string[] {
-  return [...new Set(requests.map(({ owner }) => ownerToName(owner)))]
-}
-
 function ownedByOthers(what: string, requests: readonly ListedRequest[], isChange: boolean): CommandError {
-  const owners = ownersOf(requests)
+  const owners = [...new Set(requests.map(({ owner }) => ownerToName(owner)))]
   const next = owners.length > 1 ? 'choose one with --owner' : `add --owner ${quoted(owners[0] ?? '')}`
   const result = isChange ? 'nothing has changed, because ' : ''
   return new CommandError(`${result}${what} belongs to ${someOf(owners).join(', ')}; ${next}`)

@@ -19,8 +19,10 @@ import {
   REMOVAL_PROGRESS,
   REPLICATION,
 } from '../own-formats.ts'
-import { about, FACTOR, FLAG, PEER_ID, TEXT, REVISION } from '../parameter.ts'
+import { about, FACTOR, FLAG, PEER_ID, TEXT, REVISION, values } from '../parameter.ts'
 import { ALERT, CONNECT_GRAPH, MONITOR_METRIC, PEER, TRAFFIC } from '../peer-formats.ts'
+
+const PIN_NAME = format<string, string>(z.string().check(z.regex(/^\P{Cc}+$/u, 'a name has no control characters')))
 
 /** The endpoints that show, invite, add and remove peers. */
 export const PEERS = {
@@ -134,6 +136,9 @@ export const CLUSTER = {
   metrics: get('/metrics', {
     summary: 'The metrics of this peer, for Prometheus',
     scope: 'read',
+    query: {
+      names: about('Up to 100 names for `pinset_name_revision`, each as `NAME` or `OWNER/NAME`', values(PIN_NAME, 100)),
+    },
     response: bytes('text/plain'),
   }),
   events: get('/events', {

@@ -23,6 +23,7 @@ import {
   parsedText,
   PEER_ID,
   TEXT,
+  TIME,
   values,
   word,
   REVISION,
@@ -67,6 +68,7 @@ const PIN_QUERY = {
 const UNPIN_QUERY = {
   ...WRITE_OPTIONS,
   owner: VERSION_OPTIONS.owner,
+  'request-id': about('Remove only this request', TEXT),
   successor: about('A pinned newer version. The pin stays until enough peers have verified all of it', CID_TEXT),
 }
 const PIN_WRITE = { scope: 'add', query: PIN_QUERY, response: json(PIN) } as const
@@ -247,10 +249,19 @@ export const CONTENT = {
     response: lines(format(z.object({ has: z.readonly(z.array(z.boolean())) }))),
   }),
   file: get('/ipfs/*', { ...FILE, summary: 'A file, a directory or a web page; also as an archive', scope: 'read' }),
-  signedFile: get('/signed/:signature/ipfs/*', {
+  signedFile: get('/signed/:signature/*', {
     ...FILE,
     summary: 'The same for whoever has the link, without a token',
     scope: 'link',
+  }),
+  link: post('/requests/:id/link', {
+    summary: 'Make a link that opens a file or folder of this request without a token',
+    scope: 'read',
+    query: {
+      path: about('The file or folder in the pin; by default the whole pin', TEXT),
+      'valid-until': named('expireAtMs', about('When the link ends; by default in seven days', TIME)),
+    },
+    response: json(format(z.object({ gateway: z.string(), path: z.string() }))),
   }),
   list: get('/ls/*', {
     summary: 'The entries of a directory; a file is its own only entry',

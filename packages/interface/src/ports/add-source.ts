@@ -3,7 +3,7 @@ import type { AddEntry } from './ipfs-connector.ts'
 
 /** A file, symbolic link or directory to add. Directories come before what they contain. */
 export interface AddSourceEntry extends Omit<AddEntry, 'content'> {
-  /** Missing for a directory. A string is stored as UTF-8. In a browser, each file is a `Blob`. */
+  /** Missing for a directory. A string is stored as UTF-8. A browser reads streams to their end before it sends them. */
   readonly content?: string | Uint8Array | Blob | Iterable<Uint8Array> | AsyncIterable<Uint8Array>
 }
 

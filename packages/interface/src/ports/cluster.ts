@@ -393,8 +393,8 @@ export interface Cluster extends ClusterDenylist, ClusterPeers, ClusterPins, Clu
   newSecret(options?: AbortOptions): Promise<Written>
   /** The leader, the members and the quorum, as this peer sees them. Reads only memory. */
   clusterStatus(): ClusterStatus
-  /** The metrics of this peer in the text format of Prometheus. */
-  metrics(options?: AbortOptions): Promise<string>
+  /** The metrics of this peer in the text format of Prometheus. `names` are those for `pinset_name_revision`. */
+  metrics(options?: AbortOptions & { readonly names?: readonly string[] | undefined }): Promise<string>
   /**
    * Follows everything that happens in the cluster, until the signal is aborted.
    *

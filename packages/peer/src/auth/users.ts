@@ -1,6 +1,6 @@
 /** The users of the cluster, and the administrator of this machine, whose token is in a file that only its owner can read. */
 import { checkExpiry, checkText } from '@pinset/cluster'
-import { signatureCode } from '@pinset/endpoints'
+import { decryptLink } from '@pinset/endpoints'
 import {
   type AbortOptions,
   type AddedUser,
@@ -13,19 +13,21 @@ import {
   type QuotaChange,
   RefusedError,
   SCOPES,
-  type SignedLink,
   type StoredUser,
   type UnappliedEntries,
   type User,
   type Users,
   USER_LIMITS,
 } from '@pinset/interface'
-import { countText, ownerOfNewUser } from '@pinset/model'
+import { cidOfRequestId, countText, ownerOfNewUser } from '@pinset/model'
 import { timingSafeEqual } from 'node:crypto'
 
 import { type DataDirectory, tryReadFile, writeFileAtomic } from '../repo/data-directory.ts'
 import { hashNewPassword, PasswordChecker } from './passwords.ts'
 import { createToken, hashOf, TOKEN } from './tokens.ts'
+
+/** Nobody has the token of this user. The secret of the cluster would be no key for links, because invitations contain it. */
+const LINK_USER = { name: 'local-links', scope: 'read', expireAtMs: null } as const
 
 export class ClusterUsers implements Users {
   readonly #consensus: Pick<Consensus, 'find' | 'logUserChange' | 'time' | 'users'>
@@ -49,7 +51,8 @@ export class ClusterUsers implements Users {
   }
 
   get count(): number {
-    return this.#consensus.users().byName.size
+    const { byName } = this.#consensus.users()
+    return byName.size - Number(byName.has(LINK_USER.name))
   }
 
   get isLocalOnly(): boolean {
@@ -116,17 +119,27 @@ export class ClusterUsers implements Users {
     return this.#find(given, ({ tokenHash }) => timingSafeEqual(tokenHash, given))
   }
 
-  signerOf(link: SignedLink): User | null {
-    const given = Buffer.from(link.code)
-    // The code begins with the id of the token.
-    const signer = this.#find(Buffer.from(link.code, 'base64url'), ({ tokenHash }) => {
-      const code = Buffer.from(signatureCode(tokenHash, link))
-      return code.length === given.length && timingSafeEqual(code, given)
-    })
-    // The removal of a pin ends the links of its owner.
-    if (signer !== null && this.#unapplied.mayChange({ kind: 'pin', cid: link.cid }))
+  openLink(signature: Uint8Array, name: string): ReturnType<Users['openLink']> {
+    const { tokenHash } = this.#consensus.users().withTokenId(signature) ?? this.#local
+    const link = decryptLink(tokenHash, signature, name)
+    const signer = this.#find(signature, () => link !== undefined)
+    const cid = cidOfRequestId(link?.requestId ?? '')
+    if (link === undefined || signer === null || cid === null) return null
+    if (this.#unapplied.mayChange({ kind: 'pin', cid }) || this.#unapplied.mayChange({ kind: 'denylist' }))
       throw new NoLeaderError('this peer is not up to date; try again later')
-    return signer
+    return { ...link, signer }
+  }
+
+  async localLinkKey(options?: AbortOptions): Promise<Uint8Array> {
+    const findKey = (): Uint8Array | undefined => this.#consensus.users().byName.get(LINK_USER.name)?.tokenHash
+    try {
+      return findKey() ?? hashOf((await this.add(LINK_USER, options)).token)
+    } catch (error) {
+      // Another request may have added the user at the same time.
+      const key = findKey()
+      if (key === undefined) throw error
+      return key
+    }
   }
 
   #find(tokenId: Uint8Array, isRight: (user: StoredUser) => boolean): User | null {
@@ -144,7 +157,7 @@ export class ClusterUsers implements Users {
   }
 }
 
-/** The token of the administrator of this machine. It stays the same after a restart, because links are signed with it. */
+/** The token of the administrator of this machine. It stays the same after a restart. */
 export async function localToken({ token: path }: DataDirectory): Promise<string> {
   const known = (await tryReadFile(path))?.trim() ?? ''
   if (TOKEN.test(known)) return known

@@ -12,16 +12,8 @@ import {
   type PinTracker,
   withLinks,
 } from '@pinset/cluster'
-import type {
-  AbortOptions,
-  ClusterStatus,
-  Consensus,
-  FollowStatus,
-  PeerId,
-  PinCounts,
-  PinStatus,
-} from '@pinset/interface'
-import { countByState, isSpare, UNFINISHED_STATUSES } from '@pinset/model'
+import type { Cluster, ClusterStatus, Consensus, FollowStatus, PeerId, PinCounts, PinStatus } from '@pinset/interface'
+import { countByState, isSpare, nameToOwner, take, UNFINISHED_STATUSES, versionsIn } from '@pinset/model'
 import type { StatsFs } from 'node:fs'
 import { statfs } from 'node:fs/promises'
 import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client'
@@ -56,14 +48,18 @@ interface Reading extends MetricsComponents {
   readonly pins: { readonly total: number; readonly here: PinCounts } | null
   readonly health: { readonly error: string }
   readonly disk: StatsFs | null
+  readonly names: Value
 }
 
+type Options = Parameters<Cluster['metrics']>[0]
 type Labels = Readonly<Record<string, string>>
 /** One value, or one value for each set of labels. */
 type Value = number | boolean | null | undefined | readonly (readonly [Labels, number | boolean | null])[]
 
 /** The statuses that a pin can have on its peer. */
 const LOCAL_STATUSES: readonly PinStatus[] = ['pinned', 'remote', ...UNFINISHED_STATUSES]
+
+const MAX_PARTIAL_VERSIONS = 100
 
 const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Reading) => Value]>> = {
   pinset_peer_info: [
@@ -160,6 +156,10 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
     '1 if the last poll of this follow had a problem. The label `reason` names it.',
     ({ follows }) => follows?.map(({ name, problem }) => [{ follow: name, reason: problem }, problem !== '']),
   ],
+  pinset_name_revision: [
+    'The last write of the newest complete version, for each name in the option `names`. Each `add` raises it, also without a change. 0: no such version.',
+    ({ names }) => names,
+  ],
   pinset_clock_seconds: [
     'The clock of this peer, in Unix time. Compare it with the time of the measurement to find a wrong clock.',
     () => Date.now() / 1000,
@@ -169,16 +169,30 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
 export async function metricsText(
   components: MetricsComponents,
   init: MetricsInit,
-  options?: AbortOptions,
+  options?: Options,
 ): Promise<string> {
-  const [pins, health, disk] = await Promise.all([
+  const [pins, health, disk, names] = await Promise.all([
     countPins(components, init.peerId, options).catch(() => null),
     components.watch.health(),
     statfs(init.directory).catch(() => null),
+    readRevisions(components, options).catch(() => null),
   ])
   const status = withLinks(components.consensus.status(), components.links)
-  const gauges = gaugesText({ ...components, init, status, pins, health, disk })
+  const gauges = gaugesText({ ...components, init, status, pins, health, disk, names })
   return (await Promise.all([gauges, components.counters.text(), processRegistry().metrics()])).join('\n')
+}
+
+async function readRevisions({ consensus }: MetricsComponents, { names = [], signal }: Options = {}): Promise<Value> {
+  if (names.length === 0) return null
+  await using view = await consensus.state({ signal })
+  const read = async (text: string): Promise<number> => {
+    const [, owner = '', name = text] = /^([^/]+)\/(.+)$/su.exec(text) ?? []
+    const versions = versionsIn(view, { owner: nameToOwner(owner), name }, { signal })
+    for await (const { request, record } of take(versions, MAX_PARTIAL_VERSIONS))
+      if (!request.isPartial) return record.modifiedIndex
+    return 0
+  }
+  return await Array.fromAsync(names, async (name) => [{ name }, await read(name)] as const)
 }
 
 /** A new registry each time, so that a member that has left is not in the text any more. */

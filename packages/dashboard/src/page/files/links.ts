@@ -1,35 +1,34 @@
 /** URLs of pinned content. A new tab, a picture or a download cannot send the token, so the URL has a signature instead. */
-import { createClient } from '@pinset/client'
-import type { Pin } from '@pinset/interface'
+import { signedPath } from '@pinset/endpoints'
+import type { ListedRequest } from '@pinset/interface'
 
 import { client, session } from '../app.ts'
 import { DAY_MS } from '../text.ts'
 
 /** A file or a folder in a pin. */
 export interface Content {
-  /** The CID of the pin. */
-  readonly cid: Pin['cid']
+  readonly pin: ListedRequest
   /** Below the CID. Empty: the root. */
   readonly path: string
   /** The browser saves the content with this name. */
   readonly name: string
 }
 
-export function inFolder({ cid, path }: Content, { name }: { readonly name: string }): Content {
-  return { cid, name, path: path === '' ? name : `${path}/${name}` }
+export function inFolder({ pin, path }: Content, { name }: { readonly name: string }): Content {
+  return { pin, name, path: path === '' ? name : `${path}/${name}` }
 }
 
 /** A URL that opens only this file or folder. */
-export function linkTo({ cid, path, name }: Content, expireAtMs = endOfTomorrow()): string {
-  const url = signed(cid, path, expireAtMs)
-  return path === '' ? `${url}?filename=${encodeURIComponent(name)}` : url
+export function linkTo(content: Content): string {
+  const url = signed(content)
+  return content.path === '' ? `${url}?filename=${encodeURIComponent(content.name)}` : url
 }
 
 /** A URL for a web page. Its relative links may lead anywhere in the pin, so the signature is for the whole pin. */
 export function pageLinkTo(content: Content): string {
-  const { cid, path } = content
+  const { pin, path } = content
   if (path === '') return linkTo(content)
-  return `${signed(cid, '', endOfTomorrow())}/${path.split('/').map(encodeURIComponent).join('/')}`
+  return `${signed({ pin, path: '', name: pin.name })}${encodePath(path)}`
 }
 
 /**
@@ -46,15 +45,21 @@ export function siteLinkTo(content: Content): string | undefined {
 export type Archive = 'tar' | 'car'
 
 /** A URL that the browser saves. */
-export function downloadLinkTo({ cid, path, name }: Content, format?: Archive): string {
+export function downloadLinkTo({ pin, path, name }: Content, format?: Archive): string {
   const query = format === undefined ? 'download=true' : `format=${format}`
   const filename = encodeURIComponent(format === undefined ? name : `${name}.${format}`)
-  return `${signed(cid, path, endOfTomorrow())}?${query}&filename=${filename}`
+  return `${signed({ pin, path, name })}?${query}&filename=${filename}`
 }
 
-function signed(cid: Pin['cid'], path: string, expireAtMs: number): string {
-  const signer = createClient({ url: client.url, token: session.credentials.value?.token ?? '' })
-  return signer.link(cid, { expireAtMs, path })
+/** A person without credentials is on the machine of the peer, and needs no signature. */
+function signed({ pin, path, name }: Content): string {
+  const token = session.credentials.value?.token
+  if (token === undefined) return `${client.url}/ipfs/${pin.cid.toString()}${encodePath(path)}`
+  return `${client.url}${signedPath(token, { requestId: pin.id, path, expireAtMs: endOfTomorrow() }, name)}`
+}
+
+function encodePath(path: string): string {
+  return path && `/${path.split('/').map(encodeURIComponent).join('/')}`
 }
 
 /** The same for a whole day, so that the browser can keep what it has loaded. */

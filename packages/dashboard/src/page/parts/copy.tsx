@@ -18,9 +18,10 @@ export function copy(text: string, message: string): void {
   void notices.report(writeClipboard(text), message)
 }
 
-/** Browsers offer `navigator.clipboard` only to HTTPS pages and to pages of the same machine. */
+/** Browsers offer `navigator.clipboard` only to HTTPS pages and to pages of the same machine. Some refuse it after a request. */
 async function writeClipboard(text: string): Promise<void> {
-  if (navigator.clipboard !== undefined) return await navigator.clipboard.writeText(text)
+  const writing = navigator.clipboard?.writeText(text).then(() => true)
+  if (await writing?.catch(() => false)) return
   const focused = document.activeElement
   const field = document.createElement('textarea')
   field.value = text

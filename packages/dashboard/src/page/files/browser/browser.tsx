@@ -30,7 +30,7 @@ interface Props {
 /** @param isDirect - the cluster keeps only the first block. */
 export function Browser({ isDirect, ...props }: Props & { readonly isDirect: boolean }): JSX.Element {
   const { cid, name } = props.pin
-  const root = { cid, path: '', name: name || cid.toString() }
+  const root = { pin: props.pin, path: '', name: name || cid.toString() }
   if (!session.may('read'))
     return (
       <Message title="You cannot open files">
@@ -57,7 +57,7 @@ function Tree({ place, pin, copies }: Props): JSX.Element {
   const attempt = `${clicks} ${copies.complete}`
   const listing = useListing(cid, place.path, attempt)
   const { entries, state, error } = listing
-  const folder = { cid, path: place.path, name: place.path.split('/').at(-1) || pin.name || cid.toString() }
+  const folder = { pin, path: place.path, name: place.path.split('/').at(-1) || pin.name || cid.toString() }
   // The API lists a file as its own only entry.
   const isFilePin = place.path === '' && entries[0]?.cid.equals(cid) === true
   const file = isFilePin ? entries[0] : entries.find((entry) => entry.name === place.file && isFile(entry))

@@ -3,14 +3,13 @@ import { isLoopback } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 
-import { client, cluster, pins, session } from '../../app.ts'
+import { client, cluster, notices, pins, session } from '../../app.ts'
 import { copy } from '../../parts/copy.tsx'
 import { openDialog } from '../../parts/dialog.tsx'
 import { Button } from '../../parts/elements.tsx'
 import { useReading } from '../../parts/hooks.ts'
 import { isAddressable } from '../../state/place.ts'
-import { DAY_MS, readable, timeText, titleOf } from '../../text.ts'
-import { linkTo } from '../links.ts'
+import { DAY_MS, readable, reasonOf, timeText, titleOf } from '../../text.ts'
 import { Publish, PublishedDomain } from './domains.tsx'
 import type { VersionProps } from './versions.tsx'
 
@@ -55,31 +54,33 @@ function CopyLink({ place, shown }: Props): JSX.Element {
   const [days, setDays] = useState(7)
   const names = [...place.path.split('/'), place.file].filter(isAddressable)
   const title = readable(names.at(-1) ?? titleOf(shown))
-  const copyLink = (): void => {
+  const copyLink = async (): Promise<void> => {
     const expireAtMs = Date.now() + days * DAY_MS
-    const content = { cid: shown.cid, path: names.join('/'), name: shown.name || shown.cid.toString() }
+    const url = await client.link(shown, { path: names.join('/'), expireAtMs })
     copy(
-      linkTo(content, expireAtMs),
-      isLoopback(location.hostname)
+      url,
+      isLoopback(new URL(url).hostname)
         ? 'Link copied. It works only on this computer'
         : `Link copied. Whoever has it can see ${title} until ${timeText(expireAtMs)}`,
     )
   }
   return (
     <div class="actions row wraps">
-      <Button label={`Copy link to ${title}`} look="small" onClick={copyLink} />
-      {session.credentials.value !== null && (
-        <label class="soft">
-          Whoever gets the link can see this for{' '}
-          <select value={days} onChange={({ currentTarget }) => setDays(Number(currentTarget.value))}>
-            {Object.entries(LIFETIMES).map(([value, text]) => (
-              <option key={value} value={value}>
-                {text}
-              </option>
-            ))}
-          </select>
-        </label>
-      )}
+      <Button
+        label={`Copy link to ${title}`}
+        look="small"
+        onClick={() => void copyLink().catch((error: unknown) => notices.show(reasonOf(error)))}
+      />
+      <label class="soft">
+        Whoever gets the link can see this for{' '}
+        <select value={days} onChange={({ currentTarget }) => setDays(Number(currentTarget.value))}>
+          {Object.entries(LIFETIMES).map(([value, text]) => (
+            <option key={value} value={value}>
+              {text}
+            </option>
+          ))}
+        </select>
+      </label>
     </div>
   )
 }
