@@ -38,7 +38,7 @@ const LONG_TEST = '@long'
 /** The longest files of their projects. After all others, they would leave a core without work. */
 const FIRST = [
   'test/simulator/peers/{seeds-to-*,crash-points}.test.ts',
-  'test/end-to-end/{pages,faults,membership,content,dashboard,files-page,file-browser,problems,recovery,backups,allocations,copies,clients}.test.ts',
+  'test/end-to-end/{pages,faults,membership,content,dashboard,files-page,file-browser,problems,recovery,backups,restore,allocations,copies,clients}.test.ts',
   'test/scenarios/peer/peers.test.ts',
   'packages/consensus/test/{lost-database,recovery}.test.ts',
   'packages/cluster/test/move-pins-away.test.ts',

@@ -37,7 +37,7 @@ await WatchedCluster.run({ maxSeconds: 600, profiles: values.profiles }, async (
   }
   await run('state', 'import', list)
   await run('state', 'import', list)
-  await run('state', 'export', join(cluster.directory, 'export.ndjson'))
+  await run('state', 'export', '--pins-only', join(cluster.directory, 'export.ndjson'))
   await run('state', 'import', '--replace', '--dry-run', other)
   await run('state', 'import', '--replace', '--yes', other)
   await run('status', '--filter', 'pinned')

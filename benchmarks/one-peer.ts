@@ -41,7 +41,7 @@ await restart('stop')
 await run('pin', 'ls', '--json')
 if (values.all) {
   await run('ls')
-  await run('state', 'export', join(cluster.directory, 'export.ndjson'))
+  await run('state', 'export', '--pins-only', join(cluster.directory, 'export.ndjson'))
   await restart('kill')
 }
 

@@ -1,7 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { gzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
 
 import { packedBlocks, rot } from '../pack-files.ts'
@@ -31,7 +30,7 @@ describe('backups', () => {
     writeFileSync(photo, bytesOf('photo', 600_000))
     const photoCid = (await first.must('add', photo, '--quieter', '--wait')).trim()
     const file = join(cluster.directory, 'pins.ndjson')
-    await first.must('state', 'export', file)
+    await first.must('state', 'export', '--pins-only', file)
 
     await first.must('pin', 'rm', A, '--no-status')
     await first.must('pin', 'rm', 'photo.jpg', '--wait')
@@ -42,7 +41,7 @@ describe('backups', () => {
     expect(restored).toMatchObject({ code: 0, stderr: expect.stringContaining('+2 −1 ~1') as string })
     expect(restored.stderr).not.toContain('changed meanwhile')
     expect(await third.must('verify')).toBe('3 of 3 peers hold the same 4 pins\n')
-    expect(await third.must('state', 'export')).toBe(readFileSync(file, 'utf8'))
+    expect(await third.must('state', 'export', '--pins-only')).toBe(readFileSync(file, 'utf8'))
     expect((await first.cli('state', 'import', '--replace', file)).stderr).toContain('has all pins of the list already')
     await until('all peers have the photo again', async () =>
       Object.values(await third.statuses(photoCid)).every((status) => status === 'pinned'),
@@ -75,7 +74,7 @@ describe('backups', () => {
     ).toBe('54325432')
     expect(before.match(/"successor":"/gu)).toHaveLength(2)
     const file = join(cluster.directory, 'pins.ndjson')
-    await peer.must('state', 'export', file)
+    await peer.must('state', 'export', '--pins-only', file)
 
     for (const cid of [A, B, C]) await call('DELETE', `/pins/${cid}`)
     await peer.must('state', 'import', file)
@@ -99,7 +98,7 @@ describe('backups', () => {
     await leader.kill()
     await Promise.all(unanswered)
 
-    const stopped = await leader.cli('state', 'export')
+    const stopped = await leader.cli('state', 'export', '--pins-only')
     expect(stopped).toMatchObject({ code: 0, stderr: expect.stringContaining('is stopped') as string })
     expect(pinsIn(stopped.stdout).sort()).toEqual([`${A} a`, `${B} b`, `${B} later`, `${C} c`].sort())
     // The peer can still start, and has not changed.
@@ -133,8 +132,8 @@ describe('backups', () => {
     expect(listing()).toBe(before)
     rmSync(join(second.directory, 'consensus'), { recursive: true })
     mkdirSync(join(second.directory, 'backups'))
-    const backup = join(second.directory, 'backups', 'pins-2030-01-01T00-00-00Z.ndjson.gz')
-    writeFileSync(backup, gzipSync(await first.must('state', 'export')))
+    const backup = join(second.directory, 'backups', 'pinset-2030-01-01T00-00-00Z.backup')
+    await first.must('state', 'export', backup)
     await second.must('get', 'film.bin', '-o', `${path}.backup`)
     for (const copy of ['disk', 'backup']) expect(readFileSync(`${path}.${copy}`).equals(readFileSync(path))).toBe(true)
   })

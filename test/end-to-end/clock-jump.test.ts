@@ -47,7 +47,7 @@ describe('fault: the clocks of all voters are a year ahead', () => {
       await addVersion('3')
       // The log has the wrong time now, and there is no earlier reading of the monotonic clock.
       await expectWarning(restart)
-      await peer.must('state', 'export', cluster.directoryOf('pins'))
+      await peer.must('state', 'export', '--pins-only', cluster.directoryOf('pins'))
       await peer.must('state', 'import', '--replace', '--yes', cluster.directoryOf('pins'))
       expect(await peer.pins()).toContain(cidOf('a month'))
 

@@ -40,7 +40,7 @@ describe('the dates of pins (N=1)', () => {
     const versions: string[] = []
     for (const number of [1, 2, 3, 4]) versions.push(await add('report', `version ${number}`))
     const file = join(cluster.directory, 'pins.ndjson')
-    await peer.must('state', 'export', file)
+    await peer.must('state', 'export', '--pins-only', file)
     const exported = datesIn(readFileSync(file, 'utf8'))
 
     for (const cid of versions) await request('DELETE', `/pins/${cid}`)

@@ -101,7 +101,7 @@ describe('versions', () => {
     for (const number of [1, 2, 3, 4, 5, 6]) await add('report', `version ${number}`, '--no-wait')
     const before = await requests('report')
     const list = join(cluster.directory, 'list.ndjson')
-    const lines = (await peer.must('state', 'export')).split('\n')
+    const lines = (await peer.must('state', 'export', '--pins-only')).split('\n')
     writeFileSync(list, `${lines.filter((line) => line.includes('"name":"report"')).join('\n')}\n`)
     const identity = ({ cid, version, created }: RequestJson): unknown => [cid, version, created]
 

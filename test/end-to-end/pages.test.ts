@@ -3,7 +3,6 @@ import { execFile } from 'node:child_process'
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { type Block, blocksOf, Machines, REPOSITORY } from './pages.ts'
@@ -21,7 +20,7 @@ const PAGES = [FIRST, 'README.md', ...OTHERS.filter((page) => page !== FIRST && 
 const EVENTS: Readonly<Record<string, (machines: Machines) => Promise<void>>> = {
   '4. Look at it': (machines) => machines.allVoters(3),
   'Move your pins': async (machines) => {
-    await machines.machine('nas').must('state', 'export', join(machines.directoryOf('nas'), 'pins.json'))
+    await machines.machine('nas').must('state', 'export', '--pins-only', join(machines.directoryOf('nas'), 'pins.json'))
   },
   'A machine is dead': async (machines) => {
     // Until now, nobody had the content of the pin `hello`. This computer may not reach the IPFS network.
@@ -41,7 +40,7 @@ const EVENTS: Readonly<Record<string, (machines: Machines) => Promise<void>>> = 
     const nas = machines.machine('nas')
     const backups = join(nas.directory, 'backups')
     mkdirSync(backups, { recursive: true })
-    writeFileSync(join(backups, 'pins-2026-12-23T03-00-00Z.ndjson.gz'), gzipSync(await nas.must('state', 'export')))
+    await nas.must('state', 'export', join(backups, 'pinset-2026-12-23T03-00-00Z.backup'))
     await nas.must('pin', 'rm', 'hello')
   },
   'A machine was stolen, or somebody has your secret': async (machines) => {

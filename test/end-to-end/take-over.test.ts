@@ -116,7 +116,7 @@ describe.skipIf(!hasKubo)('a take-over from IPFS Cluster', () => {
       )
     }
     expect(await all(), 'no block was copied, and no pin has changed').toEqual(before)
-    const exported = (await first.must('state', 'export')).trim().split('\n')
+    const exported = (await first.must('state', 'export', '--pins-only')).trim().split('\n')
     const essence = (line: string): string => {
       const { cid, name, metadata, timestamp, user_allocations } = JSON.parse(line) as Record<string, unknown>
       return JSON.stringify([cid, name, metadata, Date.parse(String(timestamp)), user_allocations])

@@ -1,4 +1,5 @@
 /** All mutants. */
+import { backupMutants } from './backups.ts'
 import { consensusDriverMutants } from './consensus-driver.ts'
 import { consensusMembershipMutants } from './consensus-membership.ts'
 import { consensusMutants } from './consensus.ts'
@@ -44,4 +45,5 @@ export const mutants: readonly Mutant[] = [
   ...originMutants,
   ...denialMutants,
   ...followMutants,
+  ...backupMutants,
 ]

@@ -141,6 +141,11 @@ export class FakeCluster extends FakePinset implements Cluster {
     return to ?? PEERS[1]
   }
 
+  async *backup(): AsyncGenerator<Uint8Array> {
+    await this.enter('backup', {})
+    yield Uint8Array.of(0)
+  }
+
   async newSecret(): Promise<{ readonly revision: number }> {
     await this.enter('newSecret', {})
     return { revision: 1 }

@@ -5,7 +5,7 @@ import type { Readable, Writable } from 'node:stream'
 /** Functions that create and run a peer. */
 export type PeerModule = Pick<
   typeof peer,
-  'hasPeer' | 'initPeer' | 'startPeer' | 'recoverCluster' | 'storedPins' | 'salvageBlocks' | 'salvagePins'
+  'hasPeer' | 'initPeer' | 'startPeer' | 'recoverCluster' | 'readBackupPins' | `salvage${'Backup' | 'Blocks' | 'Pins'}`
 >
 
 /** `columns` is set if `isTTY` is true. It is 0 if the terminal does not know its width. `fd` is the file descriptor, if there is one. */

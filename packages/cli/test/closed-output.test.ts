@@ -45,13 +45,16 @@ describe('a command whose output is closed', () => {
     expect(await closed('add', '--wait-timeout', '100ms', await folder('alone'))).toMatchObject({ code: 62 })
   })
 
-  it.each(['state export', 'users add alice', 'invite'])('fails if the output is the result: %s', async (line) => {
-    await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf('a') })
-    expect(await closed(...line.split(' '))).toMatchObject({
-      code: 1,
-      stderr: expect.stringContaining('the output was closed'),
-    })
-  })
+  it.each(['state export --pins-only', 'users add alice', 'invite'])(
+    'fails if the output is the result: %s',
+    async (line) => {
+      await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf('a') })
+      expect(await closed(...line.split(' '))).toMatchObject({
+        code: 1,
+        stderr: expect.stringContaining('the output was closed'),
+      })
+    },
+  )
 
   it.each(['pin ls', 'watch'])('ends quietly if it only prints: %s', async (line) => {
     await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf('a') })

@@ -160,7 +160,7 @@ describe('format.ts', () => {
     expect((await pinset(['pin', 'ls'])).stdout).toContain(`${text} | ${shown} | PIN`)
     expect((await pinset(['status'])).stdout).toBe(`${shown}\t${text}\t3 of 3\t\n`)
     expect((await pinset(['status', text])).stdout).toContain(`${text} | ${shown}:\n`)
-    for (const command of ['pin ls --json', 'status --json', 'state export']) {
+    for (const command of ['pin ls --json', 'status --json', 'state export --pins-only']) {
       const json = await pinset(command.split(' '))
       expect(json.stdout.trimEnd()).not.toMatch(/[\p{Cc}\u2028\u202e]/u)
       expect(jsonLines(json)[0]?.['name']).toBe(name)

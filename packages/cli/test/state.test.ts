@@ -1,4 +1,4 @@
-import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
+import { BACKUP_SIGNATURE, DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -40,7 +40,7 @@ const namesOf = (): Record<string, string> =>
 
 /** Exports the pins, then changes one, adds one and removes one. */
 async function exportThenChange(): Promise<void> {
-  await pinset(['state', 'export', file])
+  await pinset(['state', 'export', '--pins-only', file])
   await pinset(['pin', 'add', a, '--name', 'a', '--metadata', 'note=changed'])
   await pinset(['pin', 'rm', b])
   await pinset(['pin', 'add', c, '--name', 'new'])
@@ -48,30 +48,42 @@ async function exportThenChange(): Promise<void> {
 
 describe('state export', () => {
   it('writes every pin as a line, to a file or to standard output', async () => {
-    const ran = await pinset(['state', 'export', file])
+    const ran = await pinset(['state', 'export', '--pins-only', file])
     expect(ran).toEqual({ code: 0, stdout: '', stderr: `wrote 2 pins to ${file}\n` })
-    expect((await pinset(['state', 'export'])).stdout).toBe(await readFile(file, 'utf8'))
+    expect((await pinset(['state', 'export', '--pins-only'])).stdout).toBe(await readFile(file, 'utf8'))
   })
 
   it('has no line break at its end if it is cut off, so that --replace refuses it', async () => {
     for (let at = 0; at < 300; at += 1) await fixture.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf(`${at}`) })
     const pieces: string[] = []
-    const { stdout } = await pinset(['state', 'export'], { onOutput: (piece) => pieces.push(piece) })
+    const { stdout } = await pinset(['state', 'export', '--pins-only'], { onOutput: (piece) => pieces.push(piece) })
     expect(stdout.split('\n')).toHaveLength(303)
     expect(pieces.filter((piece) => piece.endsWith('\n'))).toEqual(['\n'])
     await writeFile(file, pieces[0] ?? '')
     expect((await pinset(['state', 'import', '--replace', '--yes', file])).stderr).toContain('may be cut off')
   })
 
+  it('keeps the old backup if the new one ends too early', async () => {
+    await writeFile(file, 'old')
+    const whole = Buffer.concat([Buffer.from(BACKUP_SIGNATURE, 'latin1'), gzipSync('state')])
+    for (const length of [0, BACKUP_SIGNATURE.length, whole.length - 1]) {
+      fixture.cluster.backup = async function* () {
+        yield whole.subarray(0, length)
+      }
+      expect((await pinset(['state', 'export', file])).stderr, `${length}`).toContain('the backup broke off')
+    }
+    expect(await readFile(file, 'utf8')).toBe('old')
+  })
+
   it('asks for a file if the path is a folder', async () => {
-    const { code, stderr } = await pinset(['state', 'export', directory])
+    const { code, stderr } = await pinset(['state', 'export', '--pins-only', directory])
     expect([code, stderr]).toEqual([1, `pinset: ${directory} is a folder; name a file\n`])
   })
 
   it('leaves the old file if the peer fails meanwhile', async () => {
     await writeFile(file, 'old')
     fixture.cluster.state = async () => await Promise.reject(new Error('the disk is on fire'))
-    expect((await pinset(['state', 'export', file])).code).not.toBe(0)
+    expect((await pinset(['state', 'export', '--pins-only', file])).code).not.toBe(0)
     expect(await readFile(file, 'utf8')).toBe('old')
     expect(await readdir(directory)).toEqual(['pins.ndjson'])
   })
@@ -107,7 +119,7 @@ describe('state import', () => {
     expect(shown, 'output to a file does not draw the progress again').toEqual([...new Set(shown)])
 
     expect((await pinset(['state', 'import', '--replace', '--yes', file])).code).toBe(0)
-    const now = (await pinset(['state', 'export'])).stdout
+    const now = (await pinset(['state', 'export', '--pins-only'])).stdout
     expect(now.split('\n').sort()).toEqual((await readFile(file, 'utf8')).split('\n').sort())
   })
 
@@ -129,7 +141,7 @@ describe('state import', () => {
   })
 
   it('unpins only what it has shown, even if the file changes meanwhile', async () => {
-    await pinset(['state', 'export', file])
+    await pinset(['state', 'export', '--pins-only', file])
     const { cluster } = fixture
     const pinMany = cluster.pinMany.bind(cluster)
     cluster.pinMany = async function* (...list) {

@@ -83,7 +83,7 @@ describe('a terminal window', () => {
   it('asks before pinset state import --replace unpins something', async () => {
     await pin('old')
     const terminal = openWindow(200)
-    await terminal.run(`pinset state export ${directory}/pins`)
+    await terminal.run(`pinset state export --pins-only ${directory}/pins`)
     await pin('new')
     for (const response of ['\u0003', '', 'n', 'y']) {
       const ended = terminal.run(`pinset state import --replace ${directory}/pins`)

@@ -97,6 +97,7 @@ function clusterCalls(http: Http): ClusterCalls {
     invitations: (options) => http.lines(REST.invitations, options),
     invite: (invitation, options) => http.value(REST.invite, options, invitation),
     rmInvitation: (name, options) => http.value(REST.rmInvitation, { ...options, name }),
+    backup: (options) => http.bytes(REST.backup, options),
     newSecret: (options) => http.write(REST.newSecret, options),
     async *events(options) {
       const held: ClusterEvent[] = []

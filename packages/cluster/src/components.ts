@@ -26,7 +26,7 @@ import type { PinTracker } from './tracker/pin-tracker.ts'
 
 export interface ClusterComponents {
   readonly consensus: Consensus
-  readonly backups: { readonly status: BackupStatus | undefined }
+  readonly backups: { readonly status: BackupStatus | undefined; readonly create: Cluster['backup'] }
   readonly users: Users
   readonly invitations: Invitations
   readonly secret: { readonly renew: Cluster['newSecret'] }

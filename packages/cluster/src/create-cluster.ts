@@ -81,6 +81,7 @@ export function createCluster(
     version: () => init.version,
     alerts: () => alerts.list(),
     traffic: () => dialer.traffic(),
+    backup: backups.create,
     newSecret: (options) => secret.renew(options),
     clusterStatus() {
       const routing = findRoutingProblems([{ ...init, routingError: watch.routingError }, ...otherReports()])

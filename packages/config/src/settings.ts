@@ -284,7 +284,7 @@ export const CONFIG = z.strictObject({
   }),
   backups: group({
     every: setting(duration('1m', '365d'), {
-      about: 'How often to save the list of all pins in the folder `backups` of the data directory.',
+      about: 'How often to save a backup of the cluster in the folder `backups` of the data directory.',
       default: '24h',
       example: '6h',
     }),

@@ -4,11 +4,11 @@
  * @module @pinset/peer
  */
 export type { Admit } from '@pinset/consensus'
-export { storedPins } from './backups/stored-pins.ts'
+export { readBackupPins } from './backups/backup-file.ts'
 export type { BootstrapOptions } from './bootstrap/bootstrap.ts'
 export { type InitializedPeer, type InitMode, initPeer, type InitPeerOptions } from './offline/init-peer.ts'
 export { recoverCluster, type RecoverClusterOptions, type RecoveryPlan } from './offline/recover-cluster.ts'
-export { salvageBlocks, salvagePins } from './offline/salvage.ts'
+export { salvageBackup, salvageBlocks, salvagePins } from './offline/salvage.ts'
 export { hasPeer } from './repo/config.ts'
 export { type RunFile, type RunningPeer, startPeer, type StartPeerOptions } from './start-peer.ts'
 export { VERSION } from './version.ts'

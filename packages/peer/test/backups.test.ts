@@ -1,30 +1,35 @@
-import { PIN } from '@pinset/endpoints'
+import { type PinsetConsensus, startPinset } from '@pinset/consensus'
 import { DEFAULT_PIN_OPTIONS, silentLogger } from '@pinset/interface'
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { randomBytes } from 'node:crypto'
+import { createReadStream } from 'node:fs'
+import { mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { gunzipSync } from 'node:zlib'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { FakeConsensus } from '../../cluster/test/fakes/fake-consensus.ts'
 import { cidOf } from '../../cluster/test/fakes/samples.ts'
+import { readBackupPins } from '../src/backups/backup-file.ts'
 import { type Backups, type BackupsInit, startBackups } from '../src/backups/backups.ts'
 
 const DAY_MS = 86_400_000
 
 let parent: string
 let directory: string
-let consensus: FakeConsensus
+let consensus: PinsetConsensus
+let node: Awaited<ReturnType<typeof startPinset>>
 let running: Backups | undefined
 
 beforeEach(async () => {
   parent = await mkdtemp(join(tmpdir(), 'pinset-backups-'))
   directory = join(parent, 'backups')
-  consensus = new FakeConsensus()
-  consensus.putSilently({ ...DEFAULT_PIN_OPTIONS, cid: cidOf('a'), name: 'a', allocations: [], timestampMs: 1 })
+  const network = { listen: ['/ip4/127.0.0.1/tcp/0'], secret: randomBytes(32).toString('hex') }
+  node = await startPinset({ directory: join(parent, 'node'), ...network, mode: { kind: 'found' } })
+  consensus = node.replica
+  await consensus.logPin({ ...DEFAULT_PIN_OPTIONS, cid: cidOf('a'), name: 'a' })
 })
 afterEach(async () => {
   await running?.stop()
+  await node.stop()
   await rm(parent, { recursive: true })
 })
 
@@ -44,8 +49,8 @@ async function until(condition: () => boolean | Promise<boolean>): Promise<void>
 async function old(days: number): Promise<string> {
   const time = new Date(Date.now() - days * DAY_MS).toISOString().replace(/\..*$/u, 'Z').replaceAll(':', '-')
   await mkdir(directory, { recursive: true })
-  await writeFile(join(directory, `pins-${time}.ndjson.gz`), '')
-  return `pins-${time}.ndjson.gz`
+  await writeFile(join(directory, `pinset-${time}.backup`), '')
+  return `pinset-${time}.backup`
 }
 
 describe('backups', () => {
@@ -57,8 +62,9 @@ describe('backups', () => {
 
     const [notes, kept, newest = ''] = await readdir(directory)
     expect([notes, kept]).toEqual(['notes.txt', names[2]])
-    const text = gunzipSync(await readFile(join(directory, newest))).toString()
-    expect(PIN.read(JSON.parse(text))).toMatchObject({ name: 'a', mode: 'recursive' })
+    const file = join(directory, newest)
+    expect(await Array.fromAsync(readBackupPins(createReadStream(file)))).toMatchObject([[{ name: 'a' }]])
+    if (process.platform !== 'win32') expect((await stat(file)).mode & 0o777).toBe(0o600)
     expect(Date.now() - (backups.status?.lastMs ?? 0)).toBeLessThan(60_000)
   })
 
@@ -70,7 +76,7 @@ describe('backups', () => {
     expect(await readdir(directory)).toEqual([name])
 
     await rm(directory, { recursive: true })
-    consensus.remove(cidOf('a'))
+    await consensus.logUnpin(cidOf('a'))
     const state = consensus.state.bind(consensus)
     let views = 0
     consensus.state = async () => {
@@ -80,7 +86,7 @@ describe('backups', () => {
     start()
     await until(() => views > 0)
     await running?.stop()
-    expect(await readdir(parent)).toEqual([])
+    expect(await readdir(parent)).toEqual(['node'])
   })
 
   it('with a date in the future stay, and do not take the place of new ones', async () => {
@@ -89,7 +95,7 @@ describe('backups', () => {
     const backups = start()
     await until(() => Date.now() - (backups.status?.lastMs ?? 0) < 60_000)
     await backups.stop()
-    expect(await readdir(directory)).toEqual([kept, expect.stringContaining('pins-'), ...future])
+    expect(await readdir(directory)).toEqual([kept, expect.stringContaining('pinset-'), ...future])
   })
 
   it('tell why they fail', async () => {

@@ -89,7 +89,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
         awayCopies,
         counters: new Counters(),
         metrics: async () => '',
-        backups: { status: undefined },
+        backups: { status: undefined, create: async function* () {} },
         rpc,
         logger: silentLogger,
         dialer,

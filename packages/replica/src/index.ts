@@ -15,6 +15,7 @@ export {
   RevisionTimeoutError,
   StoppedError,
 } from '@pinset/interface'
+export { encodeBackup, restoreBackup } from './backup.ts'
 export * as logField from './codec/fields.ts'
 export { LOG_LIMITS, UpgradeRequiredError } from './codec/limits.ts'
 export {
@@ -32,6 +33,7 @@ export { newestMembership, readWholeLog, recoverCluster } from './recovery.ts'
 export { Replica } from './replica.ts'
 export { DEFAULT_LIMITS } from './settings.ts'
 export type { JoinInit, ProposeOptions, ReplicaInit, ReplicaLimits } from './settings.ts'
+export { SnapshotVerifier } from './snapshot/chunks.ts'
 export { type Founder, foundIfEmpty, isEmpty } from './start/found.ts'
 export { openDirectory, type OpenedDirectory } from './start/open-directory.ts'
 export { parsePreparedSecret, preparedInvitation, type PreparedSecret } from './start/prepared-secret.ts'

@@ -1,5 +1,5 @@
 /** Creates the databases of a peer. */
-import { EMPTY_STATE_META, InvalidRequestError } from '@pinset/interface'
+import { EMPTY_STATE_META, InvalidRequestError, type StateMeta, type StateReceiver } from '@pinset/interface'
 import { type Entry, invariant } from '@pinset/raft'
 
 import type { KeyValueEnvironment, BatchOperation } from './key-value.ts'
@@ -17,6 +17,7 @@ import type { LogHead, LogState } from './log/log-records.ts'
 import { CREATING_DIRECTORY, DIRECTORY, LOG_NAME, databasePath, stateName } from './names.ts'
 import { EMPTY } from './record/bytes.ts'
 import { formatOperation } from './record/format.ts'
+import { ReceivedState } from './state/state-receiver.ts'
 import { metaToPut } from './state/state-records.ts'
 import type { StorageInit } from './types.ts'
 
@@ -47,6 +48,32 @@ export async function createStorage(environment: KeyValueEnvironment, init: Stor
   ])
   await fill(environment, databasePath(LOG_NAME, CREATING_DIRECTORY), logOperations(init))
   await environment.rename(CREATING_DIRECTORY, DIRECTORY)
+}
+
+/**
+ * Creates databases with a given state, and an empty log after it. Use a temporary directory, and delete it after a failure.
+ *
+ * @param writeRows - writes all rows, and returns the meta data of the state.
+ */
+export async function restoreStorage(
+  environment: KeyValueEnvironment,
+  ids: { readonly storageId: string; readonly clusterId: string; readonly epoch: number },
+  writeRows: (state: Pick<StateReceiver, 'write'>) => Promise<StateMeta>,
+): Promise<void> {
+  const path = databasePath(stateName(FIRST_STATE))
+  const store = await environment.open(path, { create: true })
+  try {
+    await store.batch([formatOperation('pinset-state')], { sync: false })
+    const state = new ReceivedState(FIRST_STATE, store, () => environment.remove(path))
+    const meta = await writeRows(state)
+    await state.finish(meta)
+    const { appliedIndex: index, appliedTerm: term, membership, membershipIndex } = meta
+    const roots = { identity: { ...ids, admission: EMPTY }, base: { index, term, membership, membershipIndex } }
+    const head = { hardState: { term, vote: null }, commitIndex: index, stateNumber: FIRST_STATE }
+    await fill(environment, databasePath(LOG_NAME), newLog({ ...roots, ...head, entry: null }))
+  } finally {
+    await store.close()
+  }
 }
 
 function checkInit(init: StorageInit): void {

@@ -4,7 +4,7 @@
  * @module @pinset/storage
  */
 export { readClusterFile } from './cluster-file.ts'
-export { createStorage } from './create-storage.ts'
+export { createStorage, restoreStorage } from './create-storage.ts'
 export { DatabaseMissingError, StorageFailedError, StorageFormatError } from './errors.ts'
 export { isOutOfSpace } from './fail-stop.ts'
 export type {

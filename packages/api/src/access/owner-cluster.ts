@@ -45,6 +45,7 @@ export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User
     },
     domains: ownDomains(owned),
     visibility: (cid, options) => ownVisibility(owned, cid, options),
+    backup: needsAdmin,
     newSecret: needsAdmin,
     denylist: () => cluster.denylist(),
     changeDenyRules: needsAdmin,

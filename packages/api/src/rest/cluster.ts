@@ -40,6 +40,11 @@ export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {
 
   newSecret: async ({ cluster, signal }) => done(await cluster.newSecret({ signal })),
 
+  backup({ cluster, signal }) {
+    const headers = { 'content-type': 'application/octet-stream' }
+    return { kind: 'bytes', headers, chunks: cluster.backup({ signal }) }
+  },
+
   async metrics({ cluster, query, signal }) {
     const text = await cluster.metrics({ ...query, signal })
     return { kind: 'text', headers: { 'content-type': METRICS_TYPE }, text }

@@ -12,12 +12,15 @@ import { TOKEN_FILE_OPTION } from '../options/secrets.ts'
 import { visible } from '../output/format.ts'
 import { confirm } from '../views/confirm.ts'
 import { waitForList } from '../wait-for-list.ts'
+import { listBackupPins, restoreCluster } from './restore.ts'
 import { WAIT_OPTIONS } from './wait-flags.ts'
 
 /** Without `--json`, the command names so many refused lines. */
 const MOST_NAMED = 20
 
 const OPTIONS = {
+  '--pins-only': 'take only the pins of a backup, and add them to the running cluster',
+  '--force': 'restore a backup in the place of a stopped peer; its files are moved aside, not deleted',
   '--from <url>': 'read the pins of a running pinning service, Kubo, IPFS Cluster or Pinset',
   ...TOKEN_FILE_OPTION,
   '--replace': 'also unpin what is not in the list, so that the pinset is as it was',
@@ -36,15 +39,16 @@ const OPTIONS = {
 type ImportFlags = Flags<typeof OPTIONS>
 
 export const IMPORT: Command = {
-  summary: 'Pin everything in a list, or on another service',
+  summary: 'Restore a backup, or pin everything in a list or on another service',
   description:
-    'Pin everything in a list. The list has one CID or URL per line, is CSV with the column `cid`, or comes from `pinset state export`, the folder `backups` of a peer, `ipfs pin ls`, a pinning service, or IPFS Cluster. The options below apply to all pins of the list.',
-  arguments: { '[file]': 'the list; without a file, read standard input' },
+    'Restore a backup, or pin everything in a list. A backup becomes the first peer of a new cluster. A list has one CID or URL per line, is CSV with the column `cid`, or comes from `ipfs pin ls`, a pinning service, or IPFS Cluster. The options below apply to all pins of the list.',
+  arguments: { '[file]': 'the backup or the list; without a file, read standard input' },
   options: OPTIONS,
   examples: [
+    'pinset state import pinset.backup',
     'pinset state import cids.txt --replication 2',
     'pinset state import --from http://127.0.0.1:5001 --wait',
-    'pinset state import --replace --dry-run pins.ndjson',
+    'pinset state import --pins-only --replace --dry-run pinset.backup',
     'pinset state import --adopt --dry-run pins.json',
   ],
   run: importPins,
@@ -63,8 +67,14 @@ async function importPins(context: Context, path: string | undefined, flags: Imp
       ? undefined
       : await (await import('../files/remote-source.ts')).openRemoteSource(context, from, tokenFile)
   const title = source?.title ?? path ?? '-'
-  await using list = new ListFile(title, context)
-  if (source === undefined) await list.open({ again: replace && !dryRun })
+  await using file = new ListFile(title, context)
+  if (source === undefined) await file.open({ again: replace && !dryRun })
+  const isBackup = source === undefined && (await file.isBackup())
+  if (isBackup && flags.pinsOnly !== true) return await restoreCluster(context, file, flags)
+  // The whole backup is checked before the first pin changes.
+  await using backupPins = new ListFile('the pins of the backup', context)
+  if (isBackup) await backupPins.download(listBackupPins(context, file))
+  const list = isBackup ? backupPins : file
   const brokenOff = source && (await list.download(source.list()))
   if (brokenOff !== undefined && replace) throw brokenOff
   const { client } = context

@@ -1,8 +1,10 @@
 /** `pinset state`. */
-import { EXPORTED_REQUEST } from '@pinset/endpoints'
-import type { ExportedRequest } from '@pinset/interface'
-import { countText, inBatches } from '@pinset/model'
+import { BACKUP_SIGNATURE } from '@pinset/interface'
+import { bytesText, countText } from '@pinset/model'
+import { fchmodSync, fstatSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
+import { finished } from 'node:stream/promises'
+import { createGunzip } from 'node:zlib'
 
 import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
@@ -11,60 +13,87 @@ import type { Context } from '../context.ts'
 import { writeFileOnce } from '../files/write-file.ts'
 import { visibleJsonLines } from '../output/format.ts'
 import { IMPORT } from './import.ts'
-
-const LINES_IN_WRITE = 256
+import { backupToLines } from './restore.ts'
 
 export const STATE: Command = {
-  description: 'Write the list of pins to a file, or pin everything in a list',
+  description: 'Back up and restore the cluster, or pin everything in a list',
   commands: {
     export: {
-      summary: 'Write the whole pinset to a file',
+      summary: 'Write a backup of the cluster',
       description:
-        'Write the whole pinset to a file, one line for each pin of each owner, in the format of IPFS Cluster. Also works while the peer is stopped. The file has no content of pins and no keys.',
-      arguments: { '[file]': 'the file; it is replaced if it exists. Without a file, print the pins' },
-      examples: ['pinset state export pins.ndjson'],
+        'Write a backup of the cluster: pins, users, tokens, quotas, domains, settings, follows, keys and deny rules, but no content. Keep it secret. Also works while the peer is stopped.',
+      arguments: { '[file]': 'the file; it is replaced if it exists. Without a file, write to standard output' },
+      options: { '--pins-only': 'write only the pins, as lines in the format of IPFS Cluster' },
+      examples: ['pinset state export pinset.backup', 'pinset state export --pins-only pins.ndjson'],
       onClosedOutput: 'fail',
-      run: exportPins,
+      run: exportState,
     },
     import: IMPORT,
+    'import-blocks': {
+      summary: 'Copy missing content from an old disk',
+      description:
+        'Copy the content that the pins of the cluster lack from an old disk. The disk is only read, and may be damaged. Repeat the command to continue, or with another disk.',
+      arguments: { '<source>': 'the data directory of an old peer, its folder ipfs, or the API URL of an old Kubo' },
+      examples: ['pinset state import-blocks /mnt/old/.pinset', 'pinset state import-blocks http://127.0.0.1:5001'],
+      run: async (context, source: string) => (await import('../files/remote-source.ts')).importBlocks(context, source),
+    },
   },
 }
 
-async function exportPins(context: Context, path: string | undefined): Promise<void> {
-  const { signal } = context
+/** Shows how much is written, such as `3 pins`. */
+type Report = (amount: string) => void
+
+async function exportState(context: Context, path: string | undefined, { pinsOnly = false }): Promise<void> {
+  const { io, signal } = context
   const found = path === undefined ? null : await stat(path).catch(() => null)
   if (found?.isDirectory() === true) throw new CommandError(`${path} is a folder; name a file`)
-  const directory = stoppedPeer(context.options, context.io.env)
-  const batches =
-    directory === null
-      ? context.client.jsonLines.exportRequests({ signal })
-      : requestsToLines((await context.io.loadPeer()).storedPins({ directory, signal }))
-  let count = 0
-  const chunks = async function* (): AsyncGenerator<Uint8Array> {
-    for await (const lines of batches) {
-      // A list that is cut off must not end with a line break. Then `--replace` refuses it.
-      yield Buffer.from(`${count === 0 ? '' : '\n'}${visibleJsonLines(lines)}`)
-      count += lines.length
-      context.progress.show(`wrote ${countText(count, 'pin')}`)
-    }
-    if (count > 0) yield Buffer.from('\n')
-  }
+  if (path === undefined && !pinsOnly && io.stdout.isTTY === true)
+    throw new CommandError('name a file for the backup, or add --pins-only to print the pins')
+  const directory = stoppedPeer(context.options, io.env)
+  const salvaged = directory === null ? null : (await io.loadPeer()).salvageBackup({ directory, signal })
+  let amount = countText(0, 'pin')
+  const report: Report = (text) => context.progress.show(`wrote ${(amount = text)}`)
+  const chunks = pinsOnly
+    ? joinLines(salvaged ? backupToLines(context, salvaged) : context.client.jsonLines.exportRequests(), report)
+    : checkComplete(salvaged ?? context.client.backup(), report)
   if (path === undefined) {
+    const { fd } = io.stdout
+    if (!pinsOnly && fd !== undefined && fstatSync(fd).isFile()) fchmodSync(fd, 0o600)
     try {
-      for await (const chunk of chunks()) await context.write(chunk)
+      for await (const chunk of chunks) await context.write(chunk)
       await context.flush()
     } catch (error) {
       context.note('the output is not complete; do not use it')
       throw error
     }
-  } else await writeFileOnce(chunks(), path, { replace: true })
+  } else await writeFileOnce(chunks, path, { replace: true, isBackup: !pinsOnly })
   context.progress.remove()
   const where = path === undefined ? '' : ` to ${path}`
   const source = directory === null ? '' : `; the peer in ${directory} is stopped, so others may know newer pins`
-  context.note(`wrote ${countText(count, 'pin')}${where}${source}`)
+  context.note(`wrote ${amount}${where}${source}`)
 }
 
-async function* requestsToLines(requests: AsyncIterable<ExportedRequest>): AsyncGenerator<readonly string[]> {
-  for await (const batch of inBatches(requests, LINES_IN_WRITE))
-    yield batch.map((request) => JSON.stringify(EXPORTED_REQUEST.write(request)))
+async function* joinLines(batches: AsyncIterable<readonly string[]>, report: Report): AsyncGenerator<Uint8Array> {
+  let count = 0
+  for await (const lines of batches) {
+    // A list that is cut off must not end with a line break. Then `--replace` refuses it.
+    yield Buffer.from(`${count === 0 ? '' : '\n'}${visibleJsonLines(lines)}`)
+    report(countText((count += lines.length), 'pin'))
+  }
+  if (count > 0) yield Buffer.from('\n')
+}
+
+/** A proxy may end a broken response as if it were complete. The checksum of gzip shows this now, and not only at the restore. */
+async function* checkComplete(backup: AsyncIterable<Uint8Array>, report: Report): AsyncGenerator<Uint8Array> {
+  const gunzip = createGunzip().resume()
+  const failure = finished(gunzip).catch((error: unknown) => error)
+  let bytes = 0
+  for await (const chunk of backup) {
+    const compressed = chunk.subarray(Math.max(0, BACKUP_SIGNATURE.length - bytes))
+    await Promise.race([failure, new Promise((resolve) => gunzip.write(compressed, resolve))])
+    report(`a backup of ${bytesText((bytes += chunk.length))}`)
+    yield chunk
+  }
+  gunzip.end()
+  if (await failure) throw new CommandError('the backup broke off; see the log of the peer, and run the command again')
 }

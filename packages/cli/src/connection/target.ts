@@ -39,7 +39,7 @@ function ownHome(): string {
   }
 }
 
-function namedApi(options: TargetOptions, env: Environment): string | undefined {
+export function namedApi(options: TargetOptions, env: Environment): string | undefined {
   return options.api ?? (options.data === undefined ? env['PINSET_API'] : undefined)
 }
 
@@ -79,7 +79,10 @@ export interface StoppedStore {
 export async function stoppedStore(options: TargetOptions, env: Environment): Promise<StoppedStore | null> {
   if (namedApi(options, env)) return null
   const directory = dataDirectoryOf(options, env)
-  if (findRunningPeer(directory) !== null) return null
+  return findRunningPeer(directory) === null ? await findStore(directory) : null
+}
+
+export async function findStore(directory: string): Promise<StoppedStore | null> {
   for (const blocks of [join(directory, 'ipfs', 'blocks'), join(directory, 'blocks'), directory]) {
     const names: string[] = await readdir(blocks).catch(() => [])
     if (names.some((name) => /^\d+\.car$/u.test(name))) return { directory, blocks }

@@ -1,11 +1,11 @@
 /** The list for `pinset state import`: a file, a compressed file, standard input, or a download. */
-import { SourceError } from '@pinset/interface'
+import { BACKUP_SIGNATURE, SourceError } from '@pinset/interface'
 import { bytesText } from '@pinset/model'
 import { createReadStream, type ReadStream } from 'node:fs'
 import { mkdtemp, open, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { pipeline } from 'node:stream'
+import { addAbortSignal, pipeline } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 
 import type { Context } from '../context.ts'
@@ -20,6 +20,8 @@ export class ListFile implements AsyncDisposable {
   #temporary: string | null = null
   #bytes = 0
   #file: ReadStream | null = null
+  /** The read that `isBackup` has begun. A pipe cannot begin again. */
+  #begun: AsyncIterable<Uint8Array> | undefined
 
   /** @param path - `-` is standard input. */
   constructor(path: string, context: Context) {
@@ -37,6 +39,19 @@ export class ListFile implements AsyncDisposable {
     await writeFile(await this.#useCopy(), this.#read(this.#path), { signal }).catch((error: unknown) => {
       throw signal.aborted ? error : cannotRead(this.#path, error)
     })
+  }
+
+  /** Call this after `open`. A crash may leave a backup that is empty or has only zeros; then its name tells. */
+  async isBackup(): Promise<boolean> {
+    const chunks = this.chunks()
+    const first = await chunks.next()
+    const start = first.done === false ? [first.value] : []
+    this.#begun = (async function* () {
+      yield* start
+      yield* chunks
+    })()
+    const byte = start[0]?.[0] ?? 0
+    return byte === BACKUP_SIGNATURE.charCodeAt(0) || (byte === 0 && this.#path.endsWith('.backup'))
   }
 
   /** Call this instead of `open`. The peer would not wait for a source that asks for a pause. @returns why the end of the list is missing. */
@@ -60,6 +75,7 @@ export class ListFile implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#file?.destroy()
     if (this.#temporary !== null) await rm(this.#temporary, { recursive: true, force: true })
   }
 
@@ -71,16 +87,19 @@ export class ListFile implements AsyncDisposable {
 
   /** Reads the list from its beginning. */
   async *chunks(): AsyncGenerator<Uint8Array> {
+    const begun = this.#begun
+    this.#begun = undefined
+    if (begun !== undefined) return yield* begun
     try {
       yield* this.#path.endsWith('.gz') ? pipeline(this.#read(), createGunzip(), () => {}) : this.#read()
     } catch (error) {
+      this.#context.signal.throwIfAborted()
       throw cannotRead(this.#path, error)
     }
   }
 
   async *#read(path = this.#source): AsyncGenerator<Uint8Array> {
-    if (path === '-') return yield* this.#context.io.stdin as AsyncIterable<Uint8Array>
-    this.#file = createReadStream(path)
-    yield* this.#file
+    const { io, signal } = this.#context
+    yield* addAbortSignal(signal, path === '-' ? io.stdin : (this.#file = createReadStream(path)))
   }
 }

@@ -1,8 +1,9 @@
-/** The source of `pinset state import --from`. The command reads it, so the peer needs neither its token nor a way to reach it. */
+/** The sources of `pinset state import --from` and `import-blocks`. The command reads them, so the peer needs no token and no way to reach them. */
 import { bytesText, countText, numberText } from '@pinset/model'
 import { copyContent, type Destination, openSource, type PinToCopy, type Source } from '@pinset/sources'
 
-import { refusal } from '../command-error.ts'
+import { CommandError, refusal } from '../command-error.ts'
+import { findStore } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { someOf } from '../options/names.ts'
 import { tokenFrom } from '../options/secrets.ts'
@@ -13,30 +14,50 @@ export interface RemoteSource extends Source {
 }
 
 export async function openRemoteSource(context: Context, url: string, tokenFile?: string): Promise<RemoteSource> {
-  const { client, progress, signal } = context
+  const { progress, signal } = context
   const token = await tokenFrom(tokenFile, context.io)
   const onPause = (pauseMs: number): void => progress.show(`the source is busy; waiting ${Math.ceil(pauseMs / 1000)} s`)
   const source = await openSource(url, { token, onPause, signal })
   context.note(`reading the pins of ${source.title}`)
+  const advice = 'the peers keep searching, and --origin names another place'
+  return { ...source, copy: (pins) => copy(context, source, pins, advice) }
+}
+
+/** Takes only the blocks that pins need. So the garbage of the old disk stays behind, and no pin changes. */
+export async function importBlocks(context: Context, from: string): Promise<void> {
+  const { client, io, signal } = context
+  const found = await findStore(from)
+  using disk = found && (await (await io.loadPeer()).salvageBlocks({ directory: found.blocks, signal }))
+  const remote = /^https?:\/\//u.test(from) ? await openSource(from, { signal }) : undefined
+  const getBlock: Source['getBlock'] = disk ? async (cid) => (await disk.get(cid)) ?? Buffer.of() : remote?.getBlock
+  const title = remote?.title ?? from
+  if (getBlock === undefined)
+    throw new CommandError(
+      `cannot read blocks in ${title}; name the data directory of an old peer, and check that you may read it. For the disk of a Kubo, run \`ipfs daemon --offline\` on a copy, and name the URL of its API`,
+    )
+  const pins = await Array.fromAsync(client.pins(), ({ cid, mode }) => ({ cid, mode }))
+  if (pins.length === 0) throw refusal('the cluster has no pins; first restore a backup with `pinset state import`')
+  const failure = await copy(context, { title, getBlock }, pins, 'run the command again with the disk of another peer')
+  if (failure !== undefined) throw failure
+  context.note(`the cluster has the content of its ${countText(pins.length, 'pin')}`)
+}
+
+async function copy(
+  context: Context,
+  source: Pick<Source, 'title' | 'getBlock'>,
+  pins: readonly PinToCopy[],
+  advice: string,
+): Promise<Error | undefined> {
+  const { client, progress } = context
   const destination: Destination = { ...client, store: async (car) => await client.addCar(car, { noPin: true }) }
-  return {
-    ...source,
-    async copy(pins) {
-      const { bytes, failures } = await copyContent(source, pins, destination, (done) =>
-        progress.show(
-          `copied ${bytesText(done.bytes)}, and ${numberText(done.pins)} of ${countText(pins.length, 'pin')}`,
-        ),
-      ).catch((error: unknown) => {
-        context.note('the content is not complete; to continue, run the same command again')
-        throw error
-      })
-      progress.remove()
-      if (bytes > 0) context.note(`copied ${bytesText(bytes)}`)
-      for (const line of someOf([...failures].map(([cid, reason]) => `${cid}: ${reason}`))) context.note(line)
-      if (failures.size === 0) return undefined
-      return refusal(
-        `cannot copy ${countText(failures.size, 'pin')}; the peers keep searching, and --origin names another place`,
-      )
-    },
-  }
+  const { bytes, failures } = await copyContent(source, pins, destination, (done) =>
+    progress.show(`copied ${bytesText(done.bytes)}, and ${numberText(done.pins)} of ${countText(pins.length, 'pin')}`),
+  ).catch((error: unknown) => {
+    context.note('the content is not complete; to continue, run the same command again')
+    throw error
+  })
+  progress.remove()
+  if (bytes > 0) context.note(`copied ${bytesText(bytes)}`)
+  for (const line of someOf([...failures].map(([cid, reason]) => `${cid}: ${reason}`))) context.note(line)
+  return failures.size === 0 ? undefined : refusal(`cannot copy ${countText(failures.size, 'pin')}; ${advice}`)
 }

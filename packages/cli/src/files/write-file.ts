@@ -9,6 +9,8 @@ import { CommandError, DISK_FULL } from '../command-error.ts'
 export interface WriteOptions {
   /** Replace the target if it is a file. */
   readonly replace: boolean
+  /** Only its owner may read the file, and it is on disk before it replaces the target. */
+  readonly isBackup?: boolean
   /** Called after each write, with the number of bytes. */
   readonly onBytes?: (bytes: number) => void
 }
@@ -17,7 +19,7 @@ export interface WriteOptions {
 export async function writeFileOnce(
   chunks: AsyncIterable<Uint8Array>,
   target: string,
-  { replace, onBytes }: WriteOptions,
+  { replace, isBackup, onBytes }: WriteOptions,
 ): Promise<void> {
   const counted = async function* (): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
@@ -31,7 +33,7 @@ export async function writeFileOnce(
     checkTarget(target, replace)
     const directory = await mkdtemp(join(dirname(target), '.pinset-'))
     try {
-      await writeFile(join(directory, 'new'), counted())
+      await writeFile(join(directory, 'new'), counted(), isBackup ? { mode: 0o600, flush: true } : {})
       checkTarget(target, replace)
       await rename(join(directory, 'new'), target)
     } finally {

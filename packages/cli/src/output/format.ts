@@ -154,7 +154,8 @@ export function commandText(command: string, owner: string | undefined, ...names
 /** Adds `--data` to the commands in a message that are meant for this machine. Without it, they would use another peer. */
 export function withDataOption(message: string, data: string | undefined): string {
   if (data === undefined) return message
-  const local = /`pinset (?:(?:add|config|down|id|init|start|up)\b(?![^`]*(?:--data|` there))|invite(?=` here))/gu
+  const local =
+    /`pinset (?:(?:add|config|down|id|init|start|state import-blocks|up)\b(?![^`]*(?:--data|` there))|invite(?=` here))/gu
   return message.replaceAll(local, (words) => `${words} --data ${quoted(data)}`)
 }
 

@@ -24,7 +24,7 @@ import { cidKey, countText } from '@pinset/model'
 import { delay } from '@pinset/replica'
 
 import type { PinsLeft } from '../rpc/methods.ts'
-import { allocate, type Candidate } from './allocate.ts'
+import { allocate, type Candidate, hasRoom } from './allocate.ts'
 import { Candidates, type CandidatesComponents } from './candidates.ts'
 import { type Move, reallocate, Rebalancer } from './rebalance.ts'
 import { STUCK_STATUSES, type StuckPin, StuckPins } from './stuck-pins.ts'
@@ -73,6 +73,8 @@ interface MoveResult {
 interface Attempt extends MoveResult {
   /** When to look at the pins of this peer again. */
   readonly againMs: number
+  /** The number of members that could take pins. One more is a reason to try again at once. */
+  readonly healthy: number
 }
 
 export class Allocator {
@@ -234,10 +236,12 @@ export class Allocator {
     for (const known of this.#attempts.keys())
       if (!lost.some(({ peerId }) => peerId === known)) this.#attempts.delete(known)
     for (const { peerId, leaves } of lost) {
-      if (clock.nowMs() < (this.#attempts.get(peerId)?.againMs ?? 0)) continue
+      const last = this.#attempts.get(peerId)
+      const healthy = this.#candidates().filter(({ problem }) => problem === null).length
+      if (last && clock.nowMs() < last.againMs && (last.failures === 0 || healthy <= last.healthy)) continue
       const result = await this.#movePins(peerId, (pin) => (leaves || this.#lacksCopies(pin) ? {} : null), signal)
       const againMs = result.failures === 0 && !leaves ? Infinity : clock.nowMs() + RETRY_MS
-      this.#attempts.set(peerId, { ...result, againMs })
+      this.#attempts.set(peerId, { ...result, againMs, healthy })
     }
     if (clock.nowMs() < this.#surveyMs) return
     await this.#replaceStuckPeers(signal)
@@ -336,17 +340,35 @@ export class Allocator {
     return this.#members.countCopies(left) < replicationFactorMin
   }
 
+  /**
+   * After a restore or a recovery, there may be fewer members than a pin needs. Then each of them takes the place of a former member. The other
+   * former members stay in the allocations, so that the pin is found again when a peer joins.
+   */
+  #choose(pin: Pin, move: Move): { readonly allocations: readonly PeerId[]; readonly problem: string } {
+    const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations: present } = pin
+    try {
+      const request = { cid, min, max, userAllocations, present, bytes: pin.bytes }
+      return { allocations: max === -1 ? [] : this.#allocate(request, move), problem: '' }
+    } catch (error) {
+      if (!(error instanceof RefusedError)) throw error
+      const members = this.#recentCandidates()
+      const spare = members.filter((each) => !each.problem && hasRoom(each, pin) && !present.includes(each.peerId))
+      const stays = (peer: PeerId): boolean => members.some(({ peerId }) => peerId === peer)
+      const allocations = present.map((peer) => (stays(peer) ? peer : (spare.pop()?.peerId ?? peer)))
+      return { allocations, problem: error.message }
+    }
+  }
+
   /** Allocates the pin again. Returns why this failed, or an empty text. */
   async #move({ pin, modifiedIndex }: PinRecord, move: Move, signal: AbortSignal): Promise<string> {
-    const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations: present } = pin
     const { consensus, clock } = this.#components
     for (;;) {
       try {
-        const request = { cid, min, max, userAllocations, present, bytes: pin.bytes }
-        const allocations = max === -1 ? [] : this.#allocate(request, move)
+        const { allocations, problem } = this.#choose(pin, move)
+        if (problem !== '' && allocations.join() === pin.allocations.join()) return problem
         // Somebody may have changed the pin in the meantime. Then that change is right.
-        await consensus.logUpdates([{ cid, allocations }], { ifUnchangedSince: modifiedIndex, signal })
-        return ''
+        await consensus.logUpdates([{ cid: pin.cid, allocations }], { ifUnchangedSince: modifiedIndex, signal })
+        return problem
       } catch (error) {
         signal.throwIfAborted()
         if (!TEMPORARY_ERRORS.some((kind) => error instanceof kind)) return messageOf(error)

@@ -41,6 +41,7 @@ export class Publisher implements Startable {
   readonly #components: PublisherComponents
   readonly #jobs: LeaderJobs
   readonly #signer: Worker
+  #epoch = 0n
 
   constructor(components: PublisherComponents, self: PeerId) {
     const { consensus, logger } = components
@@ -79,7 +80,11 @@ export class Publisher implements Startable {
    *
    * @returns the publication with its committed record. Undefined: no version may be published now.
    */
-  async sign(ipnsName: string, options: AbortOptions, above = 0n): Promise<StoredPublication | undefined> {
+  async sign(
+    ipnsName: string,
+    options: AbortOptions,
+    above = this.#findEpoch(),
+  ): Promise<StoredPublication | undefined> {
     const { consensus } = this.#components
     const present = consensus.publications().get(ipnsName)
     const value = present && (await this.#chooseValue(present))
@@ -93,6 +98,11 @@ export class Publisher implements Startable {
     const record = await signRecord(present.privateKey, fields)
     await consensus.logPublicationChange({ kind: 'sign', ifSequence: present.sequence, record, ...fields }, options)
     return consensus.publications().get(ipnsName)
+  }
+
+  /** After a restore or a recovery, the epoch is its time. So it is above the sequence numbers of the records that were lost. */
+  #findEpoch(): bigint {
+    return (this.#epoch ||= BigInt(this.#components.consensus.status().epoch))
   }
 
   /** The version that a domain would serve, unless the signed version is newer. A new leader may lack a copy of the signed version. */

@@ -133,6 +133,12 @@ export const CLUSTER = {
     scope: 'admin',
     response: EMPTY,
   }),
+  backup: post('/cluster/backup', {
+    summary: 'A backup of all agreed state, for `pinset state import`. It contains keys',
+    scope: 'admin',
+    stream: 'list',
+    response: bytes('application/octet-stream'),
+  }),
   metrics: get('/metrics', {
     summary: 'The metrics of this peer, for Prometheus',
     scope: 'read',

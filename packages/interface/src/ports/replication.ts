@@ -35,6 +35,7 @@ export type ConsensusRole = 'follower' | 'pre-candidate' | 'candidate' | 'leader
 export interface ClusterStatus {
   /** In hex. Null: this peer does not belong to a cluster yet. */
   readonly clusterId: string | null
+  /** 1, or the time of the last recovery or restore, in Unix milliseconds. */
   readonly epoch: number
   readonly peerId: PeerId
   readonly relation: PeerRelation
@@ -104,6 +105,9 @@ export interface IpfsDisconnection {
   /** Names the machines and their ports, and says what to do. */
   readonly message: string
 }
+
+/** A backup file begins with these bytes, in Latin-1. No text begins with the first one. A gzip stream follows. */
+export const BACKUP_SIGNATURE = '\u0089pinset backup\n'
 
 /** The backups that this peer writes of the pinset. */
 export interface BackupStatus {

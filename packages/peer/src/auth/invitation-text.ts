@@ -32,24 +32,16 @@ const content = createCodec(
   z.object({
     secret: key,
     clusterId: key,
+    /** Of members, each with a `/p2p/` part. */
     addresses: field.list(field.text({ min: 1, max: 1024 }), MAX_ADDRESSES),
+    /** The leader lets a new peer in only if it knows this ticket. */
     ticket: field.bytes({ min: TICKET_BYTES, max: TICKET_BYTES }),
     mayBeAway: z.boolean(),
   }),
 )
 
-export interface InvitationText {
-  /** 32 bytes. */
-  readonly secret: Uint8Array
-  /** 64 hex digits. */
-  readonly clusterId: string
-  /** Addresses of members, each with a `/p2p/` part. At least one. */
-  readonly addresses: readonly MultiaddrText[]
-  /** The leader lets a new peer in only if it knows this ticket. */
-  readonly ticket: Uint8Array
-  /** The invited peer may be off for weeks. */
-  readonly mayBeAway: boolean
-}
+/** The id of the cluster is in hex. */
+export type InvitationText = Omit<ValueOf<typeof content>, 'clusterId'> & { readonly clusterId: string }
 
 /**
  * The addresses for an invitation. This peer comes first, because it is certainly running.

@@ -3,7 +3,7 @@
  *
  * - All files are created in a temporary directory and then moved, `config.json` last. A directory without `config.json` contains no peer.
  * - A prepared `config.json` stays as it is, unless the options change it. It may be read-only, or belong to a tool such as Ansible.
- * - Existing files are never deleted. `force` moves them to another directory.
+ * - Existing files are never deleted. `force` moves them to another directory, after the new files are complete.
  */
 import {
   type Config,
@@ -15,9 +15,9 @@ import {
   withSetting,
   writeConfigFile,
 } from '@pinset/config'
-import { OPERATION_VERSION } from '@pinset/consensus'
+import { createPinsetMachine, OPERATION_VERSION } from '@pinset/consensus'
 import { InvalidRequestError, isErrno, type PeerId } from '@pinset/interface'
-import { foundCluster, type Founder } from '@pinset/replica'
+import { foundCluster, type Founder, restoreBackup } from '@pinset/replica'
 import { createStorage, LevelEnvironment, lockDirectory, readClusterFile } from '@pinset/storage'
 import { generateSecret, parseMultiaddr, parseSecret } from '@pinset/transport'
 import { randomUUID } from 'node:crypto'
@@ -28,6 +28,7 @@ import { basename, join } from 'node:path'
 
 import { atEnd } from '../at-end.ts'
 import { type InvitationText, invitationToToken, tokenToInvitation } from '../auth/invitation-text.ts'
+import { readBackupFile } from '../backups/backup-file.ts'
 import { type BootstrapOptions, parseBootstrap } from '../bootstrap/bootstrap.ts'
 import { hasPeer, type InitSettings, newSettings, withInitSettings } from '../repo/config.ts'
 import {
@@ -43,8 +44,8 @@ import { ipfsHint } from './ipfs-hint.ts'
 
 /** How a new peer gets its cluster. */
 export type InitMode =
-  /** Create a new cluster with this peer as its only member. */
-  | { readonly kind: 'found' }
+  /** Create a new cluster with this peer as its only member. `backup`: the bytes of a backup file, whose state the cluster gets. */
+  | { readonly kind: 'found'; readonly backup?: AsyncIterable<Uint8Array> }
   /** Join the cluster of this invitation at the first start. */
   | { readonly kind: 'join'; readonly token: string }
   /** Form or join the cluster of the listed peers. `startPeer` needs the same values as `bootstrap`. */
@@ -96,6 +97,7 @@ const VOLUME_ENTRY =
  *
  * @throws {InvalidRequestError} when an option is wrong, or the directory is not writable or already contains a peer.
  * @throws {LockedError} with `force`, when the old peer still runs.
+ * @throws {CorruptError} when the backup is damaged. Nothing has changed.
  * @example
  * ```ts
  * await initPeer({ directory: './first' }) // a new cluster
@@ -115,7 +117,12 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
   }
   // Check all options before writing anything.
   const mode = options.mode ?? { kind: 'found' }
-  const made = prepare(options, mode, exists ? undefined : await readConfigFile(directory.config))
+  // A backup has no settings of machines, so a restored peer takes those of the peer that it replaces.
+  const made = prepare(
+    options,
+    mode,
+    exists && !('backup' in mode) ? undefined : await readConfigFile(directory.config),
+  )
   await makeDirectory(directory.path)
   try {
     // Check this before taking the lock. A running peer has the lock, and nobody should stop that peer because of a wrong `pinset init`.
@@ -126,9 +133,13 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
     const replacedPeerId = await tryReadPeerId(directory)
     const { invitation } = made
     const keepsContent = invitation !== null && (await formerCluster(directory)) === invitation.clusterId
-    const movedAside = await clear(directory, { force: options.force === true, keepsContent })
+    const old = await listOldFiles(directory)
+    if (old.length > 0 && options.force !== true) throw occupied(directory, old)
+    await using _building = atEnd(() => undoInterrupted(directory))
+    const peerId = await build(dataDirectory(directory.building), made, mode)
+    const movedAside = old.length === 0 ? null : await clear(directory, old, keepsContent)
+    await install(directory, { ...made, isInPlace: made.isInPlace && !exists }, peerId)
     const isSecond = new Set(invitation?.addresses.map((address) => parseMultiaddr(address).peerId)).size === 1
-    const peerId = await build(directory, made, mode)
     const advice = { isSecond, ipfsHint: await ipfsHint(directory, made.config) }
     return { peerId, directory: directory.path, isNew: true, movedAside, keepsContent, replacedPeerId, ...advice }
   } catch (error) {
@@ -195,17 +206,15 @@ async function undoInterrupted(directory: DataDirectory): Promise<void> {
   await rm(building.path, { recursive: true, force: true })
 }
 
-/** Moves the old files to another directory. @returns that directory, or null if there were no files. */
-async function clear(
-  directory: DataDirectory,
-  { force, keepsContent }: { readonly force: boolean; readonly keepsContent: boolean },
-): Promise<string | null> {
+async function listOldFiles(directory: DataDirectory): Promise<string[]> {
   // `ipfs` may be a second volume that is still empty.
   const isIpfsEmpty = (await namesIn(directory.ipfs).catch(() => null))?.length === 0
   const staying = new Set(['lock', isIpfsEmpty && 'ipfs', !(await hasPeer(directory.path)) && 'config.json'])
-  const there = (await namesIn(directory.path)).filter((name) => !staying.has(name))
-  if (there.length === 0) return null
-  if (!force) throw occupied(directory, there)
+  return (await namesIn(directory.path)).filter((name) => !staying.has(name))
+}
+
+/** Moves the old files to another directory. @returns that directory. */
+async function clear(directory: DataDirectory, there: readonly string[], keepsContent: boolean): Promise<string> {
   const aside = join(directory.path, `replaced-${randomUUID()}`)
   await mkdir(aside, { mode: 0o700 })
   // Move config.json first. A directory without this file contains no peer.
@@ -244,20 +253,28 @@ function occupied({ path }: DataDirectory, there: readonly string[]): InvalidReq
 }
 
 async function build(
-  directory: DataDirectory,
-  { file, isInPlace, config, secret, invitation }: NewPeer,
+  building: DataDirectory,
+  { config, secret, invitation }: NewPeer,
   mode: InitMode,
 ): Promise<PeerId> {
-  const building = dataDirectory(directory.building)
   await mkdir(building.path, { mode: 0o700 })
-  await using _ = atEnd(() => undoInterrupted(directory))
   await writeClusterKey(building, secret)
   if (invitation !== null) await writeFileAtomic(building.invitation, `${invitationToToken(invitation)}\n`, 0o600)
   const { peerId } = await createIdentity(building)
   const storageId = randomUUID()
   const member = { ...describeFounder(peerId, config), storageId, addresses: [] }
-  const cluster = mode.kind === 'found' ? { ...foundCluster({ member, secret, timeMs: Date.now() }), epoch: 1 } : null
-  await createStorage(new LevelEnvironment(building.path), { storageId, cluster })
+  const environment = new LevelEnvironment(building.path)
+  const founding = { member, secret, timeMs: Date.now() }
+  if (mode.kind !== 'found') await createStorage(environment, { storageId, cluster: null })
+  else if (mode.backup) await restoreBackup(environment, createPinsetMachine(), founding, readBackupFile(mode.backup))
+  else await createStorage(environment, { storageId, cluster: { ...foundCluster(founding), epoch: 1 } })
+  return peerId
+}
+
+/** Moves the new files to their place. */
+async function install(directory: DataDirectory, made: NewPeer, peerId: PeerId): Promise<void> {
+  const { file, isInPlace, invitation } = made
+  const building = dataDirectory(directory.building)
   await writeConfigFile({ ...withSetting(file, { path: ['peerId'] }, peerId), path: building.config })
   for (const piece of PIECES)
     if (piece !== 'invitation' || invitation !== null)
@@ -266,7 +283,6 @@ async function build(
   await syncDirectory(directory.path)
   await (isInPlace ? rm(building.config) : rename(building.config, directory.config))
   for (const { path } of [building, directory]) await syncDirectory(path)
-  return peerId
 }
 
 export function describeFounder(peerId: PeerId, { name, tags }: Config): Founder {

@@ -15,11 +15,11 @@ import { CONSENSUS_METHODS, newestMembership, recoverCluster as beginAlone } fro
 import { createTransport, NOBODY } from '@pinset/transport'
 
 import { atEnd } from '../at-end.ts'
-import { openStoppedPeer } from '../backups/stored-pins.ts'
 import { checkIdentity, readConfig } from '../repo/config.ts'
 import { dataDirectory } from '../repo/data-directory.ts'
 import { type Identity, readIdentity } from '../repo/keys.ts'
 import { VERSION } from '../version.ts'
+import { openStoppedPeer } from './stopped-peer.ts'
 
 /** The time for the other members to respond. Busy machines sometimes need more than 3 seconds. */
 const RESPONSE_TIMEOUT_MS = 10_000

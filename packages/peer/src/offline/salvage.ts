@@ -1,22 +1,20 @@
-/** Reads the content and the pins of a peer that does not run. Writes nothing to its directory, which may be read-only. */
-import { EXPORTED_REQUEST } from '@pinset/endpoints'
+/** Reads the content and the state of a peer that does not run. Writes nothing to its directory, which may be read-only. */
+import { createPinsetMachine } from '@pinset/consensus'
 import type { AbortOptions, ExportedRequest } from '@pinset/interface'
 import { openReadOnlyStore } from '@pinset/ipfs-node'
-import { readLines } from '@pinset/model'
+import { readWholeLog } from '@pinset/replica'
 import { createReadStream } from 'node:fs'
 import { mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { pipeline } from 'node:stream'
-import { createGunzip } from 'node:zlib'
 
 import { atEnd } from '../at-end.ts'
+import { readBackupPins, writeBackupFile } from '../backups/backup-file.ts'
 import { backupsIn } from '../backups/backups.ts'
-import { storedPins } from '../backups/stored-pins.ts'
 import { dataDirectory } from '../repo/data-directory.ts'
+import { openStoppedPeer } from './stopped-peer.ts'
 
-const MAX_LINE_CHARACTERS = 16 << 20
-/** The parts of a data directory that `storedPins` reads. */
+/** The parts of a data directory that `salvageBackup` reads. */
 const PINSET_FILES = ['consensus', 'cluster.json', 'cluster.abandoned.json']
 
 type SalvageOptions = AbortOptions & { readonly directory: string }
@@ -39,7 +37,8 @@ export async function salvagePins({ directory, signal }: SalvageOptions): Promis
   const newestFirst = (await backupsIn(backups)).map(({ name }) => join(backups, name)).toReversed()
   for (const backup of [undefined, ...newestFirst]) {
     try {
-      const pins = await Array.fromAsync(backup === undefined ? pinsInCopy(directory, signal) : pinsInBackup(backup))
+      const file = backup === undefined ? salvageBackup({ directory, signal }) : createReadStream(backup)
+      const pins = (await Array.fromAsync(readBackupPins(file))).flat()
       if (pins.length > 0) return backup === undefined ? { pins } : { pins, backup: basename(backup) }
     } catch {
       signal?.throwIfAborted()
@@ -48,12 +47,18 @@ export async function salvagePins({ directory, signal }: SalvageOptions): Promis
   return null
 }
 
-/** LevelDB writes even if it is only read, so this opens a copy. */
-async function* pinsInCopy(directory: string, signal: AbortSignal | undefined): AsyncGenerator<ExportedRequest> {
+/** A backup file with the state after the last entry of the log. The last entries may not be committed. */
+export async function* salvageBackup({ directory, signal }: SalvageOptions): AsyncGenerator<Uint8Array> {
+  // LevelDB writes even if it is only read, so open a copy.
   const copy = await mkdtemp(join(tmpdir(), 'pinset-'))
   await using _ = atEnd(() => rm(copy, { recursive: true, force: true }))
   for (const name of PINSET_FILES) await copyWritable(join(directory, name), join(copy, name))
-  yield* storedPins({ directory: copy, signal })
+  await using stopped = await openStoppedPeer(copy)
+  const { state } = stopped.storage
+  const { unwritten } = await readWholeLog(stopped.storage, createPinsetMachine())
+  if (unwritten.meta.appliedIndex > state.meta.appliedIndex) await state.write(unwritten, { sync: false })
+  await using snapshot = await state.snapshot()
+  yield* writeBackupFile(snapshot, signal)
 }
 
 /** Unlike `cp`, this does not copy the permissions. */
@@ -63,10 +68,4 @@ async function copyWritable(from: string, to: string): Promise<void> {
   if (found?.isDirectory() !== true) return
   await mkdir(to)
   for (const name of await readdir(from)) await copyWritable(join(from, name), join(to, name))
-}
-
-async function* pinsInBackup(path: string): AsyncGenerator<ExportedRequest> {
-  const bytes = pipeline(createReadStream(path), createGunzip(), () => {})
-  const lines = readLines(bytes, { maxCharacters: MAX_LINE_CHARACTERS, toError: (problem) => new Error(problem) })
-  for await (const { text } of lines) yield EXPORTED_REQUEST.read(JSON.parse(text))
 }

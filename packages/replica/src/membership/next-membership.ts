@@ -331,7 +331,7 @@ function otherDatabase(known: Member, storageId: string, advice: string): Member
   )
 }
 
-interface NewCluster {
+export interface NewCluster {
   readonly member: Omit<Newcomer, 'site'> & { readonly site?: string }
   /** 32 random bytes. */
   readonly secret: Uint8Array

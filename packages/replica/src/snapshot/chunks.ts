@@ -112,7 +112,7 @@ export function compareRowKeys(a: RowKey, b: RowKey): number {
  * @throws {CorruptError} the cursor is damaged, or belongs to another snapshot.
  */
 export async function* encodeSnapshot(
-  snapshot: StateSnapshot,
+  snapshot: Pick<StateSnapshot, 'meta' | 'rows'>,
   snapshotId: string,
   resumeAfter: Uint8Array,
 ): AsyncGenerator<Uint8Array> {
@@ -152,14 +152,15 @@ export async function* encodeSnapshot(
  * resumed after the chunk before it.
  */
 export class SnapshotVerifier {
-  readonly #offered: SnapshotMeta
+  readonly #offered: SnapshotMeta | undefined
   readonly #digest = new StateDigest(new Uint8Array(DIGEST_BYTES))
   /** The number of the next chunk. */
   #next = 0
   #lastRow: RowKey | null = null
   #meta: StateMeta | null = null
 
-  constructor(offered: SnapshotMeta) {
+  /** @param offered - missing for a backup, which may have any revision. */
+  constructor(offered?: SnapshotMeta) {
     this.#offered = offered
   }
 
@@ -183,14 +184,14 @@ export class SnapshotVerifier {
 
   /** The transfer can be resumed here. Empty: from the beginning. */
   cursor(): Uint8Array {
-    if (this.#lastRow === null) return new Uint8Array(0)
+    if (this.#lastRow === null || this.#offered === undefined) return new Uint8Array(0)
     const { table, key } = this.#lastRow
     return cursorMessage.encode({ snapshotId: this.#offered.id, sequence: this.#next - 1, table, key })
   }
 
   /** Call this after the last chunk. Returns the meta data of the state. @throws {CorruptError} rows are missing or wrong. */
   finish(): StateMeta {
-    const { id } = this.#offered
+    const id = this.#offered?.id ?? 'in the backup'
     const meta = this.#meta
     if (meta === null)
       throw new CorruptError(`the snapshot ${id} ended after ${this.#next} chunks of rows, without its meta data`)
@@ -204,6 +205,7 @@ export class SnapshotVerifier {
   }
 
   #checkMeta(meta: StateMeta): void {
+    if (this.#offered === undefined) return
     const { index, term, membership, membershipIndex } = this.#offered
     if (meta.appliedIndex !== index || meta.appliedTerm !== term) {
       throw new CorruptError(

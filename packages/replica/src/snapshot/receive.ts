@@ -4,7 +4,7 @@
  * Only one snapshot is received at a time. The core gets `snapshotReceived` when the new state is complete, verified and on disk, and
  * `snapshotReceiveFailed` when the stream has failed.
  */
-import { type Logger, type StateReceiver, StoppedError } from '@pinset/interface'
+import { type IndexKey, type Logger, type Row, type StateReceiver, StoppedError } from '@pinset/interface'
 import type { Input, InstallSnapshot, SnapshotResponse, SnapshotMeta, SnapshotSink } from '@pinset/raft'
 
 import type { Clock, ReplicaStorage } from '../ports.ts'
@@ -149,11 +149,7 @@ export class SnapshotReception {
 
   async #write({ receiver, verifier }: Reception, chunk: Uint8Array): Promise<void> {
     const rows = verifier.accept(chunk)
-    const indexKeys = this.#components.machine.tables.flatMap((table) => {
-      const own = table.indexKeys === undefined ? [] : rows.filter((row) => row.table === table.name)
-      return own.flatMap(({ key, value }) => table.indexKeys?.(table.decode(value, key)) ?? [])
-    })
-    if (rows.length > 0) await receiver.write(rows, indexKeys)
+    if (rows.length > 0) await receiver.write(rows, listIndexKeys(this.#components.machine, rows))
   }
 
   /** The snapshot counts as received even if its stream has broken off meanwhile. */
@@ -182,4 +178,12 @@ export class SnapshotReception {
         .catch((err: unknown) => logger.warn('a received state could not be deleted', { err }))
     })
   }
+}
+
+/** A snapshot contains no indexes, so its receiver computes them. */
+export function listIndexKeys({ tables }: SnapshotReceptionComponents['machine'], rows: readonly Row[]): IndexKey[] {
+  return tables.flatMap((table) => {
+    const own = table.indexKeys === undefined ? [] : rows.filter((row) => row.table === table.name)
+    return own.flatMap(({ key, value }) => table.indexKeys?.(table.decode(value, key)) ?? [])
+  })
 }

@@ -46,7 +46,7 @@ interface Wanted {
  * @throws {SourceError} when the source stops responding, or refuses the token. Errors of the destination pass unchanged.
  */
 export async function copyContent(
-  { title, getBlock }: Source,
+  { title, getBlock }: Pick<Source, 'title' | 'getBlock'>,
   pins: readonly PinToCopy[],
   destination: Destination,
   onProgress: (progress: Readonly<CopyProgress>) => void = () => {},

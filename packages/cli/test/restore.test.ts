@@ -1,0 +1,146 @@
+/** The commands back up a real peer, and restore it in other directories. */
+import { DEFAULT_PIN_OPTIONS, type Membership } from '@pinset/interface'
+import * as peerModule from '@pinset/peer'
+import { copyFile, mkdtemp, open, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { gunzipSync } from 'node:zlib'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+
+import { cidOf, cidText } from '../../api/test/fake-cluster.ts'
+import { createPinsetMachine } from '../../consensus/src/index.ts'
+import { writeBackupFile } from '../../peer/src/backups/backup-file.ts'
+import { openStoppedPeer } from '../../peer/src/offline/stopped-peer.ts'
+import { startOwnersPeer } from '../../peer/test/owners-fixture.ts'
+import { membershipOf } from '../../replica/src/index.ts'
+import { runCommand, type RunOptions } from './cli-fixture.ts'
+
+/** A new setting needs a decision here. */
+const IS_RESTORED: Record<keyof Membership, boolean> = {
+  replication: true,
+  visibility: true,
+  members: false,
+  secrets: false,
+  invitations: false,
+  returning: false,
+  replaced: false,
+}
+
+const pinset = (directory: string, argv: readonly string[], options?: RunOptions) =>
+  runCommand([...argv, '--data', directory], { peer: peerModule, ...options })
+
+describe('a backup @long', { timeout: 60_000 }, () => {
+  let old: Awaited<ReturnType<typeof startOwnersPeer>>
+  let parent: string
+  let file: string
+  const must = async (...argv: string[]): Promise<void> => {
+    const { code, stderr } = await pinset(old.directory, argv)
+    if (code !== 0) throw new Error(stderr)
+  }
+
+  beforeAll(async () => {
+    old = await startOwnersPeer()
+    parent = await mkdtemp(join(tmpdir(), 'pinset-restore-'))
+    file = join(parent, 'pinset.backup')
+    await old.add('root', 'name=site', { 'index.html': 'home' })
+    await must('publish', 'site', '--domain', 'site.test')
+    await must('publish', 'site', '--ipns')
+    await must('users', 'set', 'alice', '--max-pins', '7')
+    await must('deny', 'add', await cidText('denied'))
+    // This user has no pins, so the follow changes nothing.
+    await old.cluster.follows.add({ name: 'followed', source: old.urls.api, token: old.tokens.bob })
+    await must('invite')
+    await old.cluster.setReplication({ min: 1, max: 2 })
+    await old.cluster.setDefaultVisibility('public')
+    const time = Date.now().toString(16).padStart(12, '0')
+    const idempotencyKey = `${time.slice(0, 8)}-${time.slice(8)}-7000-8000-000000000000`
+    await old.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf('a'), name: 'a' }, { idempotencyKey })
+    await vi.waitUntil(() => old.cluster.publications.list()[0]?.value, 30_000)
+    await must('state', 'export', file)
+  }, 120_000)
+  afterAll(async () => {
+    await old.stop()
+    await rm(parent, { recursive: true })
+  })
+
+  it('restores every kind of agreed state', async () => {
+    const directory = join(parent, 'whole')
+    expect(await pinset(directory, ['state', 'import', file])).toMatchObject({ code: 0 })
+    await using restored = await openStoppedPeer(directory)
+    await using snapshot = await restored.storage.state.snapshot()
+    const tables = new Set((await Array.fromAsync(snapshot.rows())).flat().map(({ table }) => table))
+    // For a new table, add a row in `beforeAll`.
+    expect(createPinsetMachine().tables.filter(({ name }) => !tables.has(name))).toEqual([])
+    const before = old.cluster.clusterStatus()
+    // This compares the restored rows with their digest.
+    await Array.fromAsync(writeBackupFile(snapshot))
+    expect(Buffer.from(snapshot.meta.digest).toString('hex')).toBe(before.stateDigest)
+    const membership = membershipOf(snapshot.meta.membership)
+    const settings = Object.entries(membership).filter(([key]) => IS_RESTORED[key as keyof Membership])
+    expect(Object.fromEntries(settings)).toEqual({ replication: { min: 1, max: 2 }, visibility: 'public' })
+    expect(restored.storage.identity.clusterId).not.toBe(before.clusterId)
+    expect(snapshot.meta.appliedIndex).toBeGreaterThan(before.appliedIndex + 1e6)
+
+    const damaged = { ...snapshot, meta: snapshot.meta, rows: () => snapshot.rows({ table: 'pin' }) }
+    await expect(Array.fromAsync(writeBackupFile(damaged))).rejects.toThrow('digest')
+  })
+
+  it('is only for administrators, and lacks the secret of the cluster', async () => {
+    for (const user of ['reader', 'alice', 'ci'] as const)
+      expect((await old.ask(user, 'POST /cluster/backup')).status).toBe(403)
+    const secret = (await readFile(join(old.directory, 'cluster.key'), 'utf8')).trim().slice(-64)
+    const bytes = await readFile(file)
+    const plain = gunzipSync(bytes.subarray(bytes.indexOf('\n') + 1))
+    expect([plain.includes('site.test'), plain.includes(Buffer.from(secret, 'hex'))]).toEqual([true, false])
+  })
+
+  it.skipIf(process.platform === 'win32')('can be read only by its owner, also after a redirection', async () => {
+    await using output = await open(join(parent, 'redirected'), 'w', 0o644)
+    await pinset(old.directory, ['state', 'export'], { stdoutFd: output.fd })
+    for (const { mode } of [await output.stat(), await stat(file)]) expect(mode & 0o777).toBe(0o600)
+  })
+
+  it('changes nothing if it is damaged', async () => {
+    const directory = join(parent, 'occupied')
+    await peerModule.initPeer({ directory })
+    const names = await readdir(directory)
+    await must('pin', 'rm', 'a')
+    const bytes = await readFile(file)
+    const cut = [0, 5, 15, bytes.length >> 1, -1].map((end) => bytes.subarray(0, end))
+    const flipped = [3, bytes.length >> 1, -6].map((at) => bytes.with(at, (bytes.at(at) ?? 0) ^ 1))
+    const damaged = join(parent, 'damaged.backup')
+    for (const content of [...cut, ...flipped]) {
+      await writeFile(damaged, content)
+      for (const flag of ['--force', '--dry-run', '--pins-only']) {
+        const ran = await pinset(flag === '--force' ? directory : old.directory, ['state', 'import', flag, damaged])
+        expect(ran).toMatchObject({ code: 1, stderr: expect.stringContaining('the backup is damaged') })
+      }
+    }
+    expect(await readdir(directory)).toEqual(names)
+    const { stderr } = await pinset(old.directory, ['state', 'import', '--pins-only', file])
+    expect(stderr).toContain('recorded 1 pin, had 1 pin already')
+  })
+
+  it('leaves no peer if the restore is interrupted', async () => {
+    const directory = join(parent, 'interrupted')
+    const backup = (async function* () {
+      yield (await readFile(file)).subarray(0, -20)
+      throw new Error('interrupted')
+    })()
+    await expect(peerModule.initPeer({ directory, mode: { kind: 'found', backup } })).rejects.toThrow('interrupted')
+    expect(await readdir(directory)).toEqual(['lock'])
+    expect((await pinset(directory, ['state', 'import', file])).code).toBe(0)
+  })
+
+  it('replaces only a stopped peer, only with --force, and keeps its settings', async () => {
+    const directory = join(parent, 'replaced')
+    await peerModule.initPeer({ directory, name: 'attic' })
+    const inside = join(directory, 'copy')
+    await copyFile(file, inside)
+    expect((await pinset(old.directory, ['state', 'import', '--force', file])).stderr).toContain('contains a peer')
+    expect((await pinset(directory, ['state', 'import', inside])).stderr).toContain('contains a peer')
+    expect((await pinset(directory, ['state', 'import', '--force', inside])).stdout).toContain('replaced-')
+    expect(await readFile(join(directory, 'config.json'), 'utf8')).toContain('attic')
+    expect((await pinset(directory, ['state', 'export', '--pins-only'])).stderr).toContain('wrote 2 pins')
+  })
+})

@@ -1,0 +1,32 @@
+/** Mutants of "a backup restores a cluster, or changes nothing". */
+import type { Mutant } from './mutant.ts'
+
+const file = 'packages/cli/test/restore.test.ts'
+const allLost = { file: 'test/end-to-end/restore.test.ts', name: 'old tokens work' }
+
+export const backupMutants: readonly Mutant[] = [
+  {
+    id: 'content-backup-of-damaged-rows',
+    file: 'packages/replica/src/backup.ts',
+    find: '  verifier.finish()\n}',
+    replace: '}',
+    harm: 'Backups that cannot be restored replace the good ones.',
+    test: { file, name: 'every kind of agreed state' },
+  },
+  {
+    id: 'content-backup-has-the-secret',
+    file: 'packages/replica/src/backup.ts',
+    find: 'secrets: [], ',
+    replace: '',
+    harm: 'Whoever finds a backup can connect to the peers.',
+    test: { file, name: 'lacks the secret' },
+  },
+  {
+    id: 'content-backup-keeps-an-old-record',
+    file: 'packages/cluster/src/publications/publisher.ts',
+    find: 'BigInt(this.#components.consensus.status().epoch)',
+    replace: '0n',
+    harm: 'A restored cluster serves a lower sequence number than its followers have seen.',
+    test: allLost,
+  },
+]
