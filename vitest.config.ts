@@ -1,6 +1,6 @@
 import { globSync, readdirSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve as resolvePath, sep } from 'node:path'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
@@ -38,17 +38,22 @@ const LONG_TEST = '@long'
 /** The longest files of their projects. After all others, they would leave a core without work. */
 const FIRST = [
   'test/simulator/peers/{seeds-to-*,crash-points}.test.ts',
-  'test/end-to-end/{pages,faults,membership,content,dashboard,files-page,file-browser,problems,recovery,backups,restore,allocations,copies,clients}.test.ts',
+  'test/end-to-end/{pages,windows,faults,membership,content,dashboard,files-page,file-browser,problems,recovery,backups,restore,allocations,copies,clients}.test.ts',
   'test/scenarios/peer/peers.test.ts',
   'packages/consensus/test/{lost-database,recovery}.test.ts',
   'packages/cluster/test/move-pins-away.test.ts',
   'packages/ipfs-connector/test/conformance/*.test.ts',
 ]
 
+/** With slashes on every system, because Vitest takes these paths as patterns. */
+function findFiles(patterns: readonly string[]): string[] {
+  return globSync(patterns, { cwd: root }).map((file) => file.replaceAll(sep, '/'))
+}
+
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const first = new Set(globSync(FIRST, { cwd: root }).map((file) => join(root, file)))
-    const isLong = ({ moduleId }: TestSpecification): number => Number(first.has(moduleId))
+    const isLong = ({ moduleId }: TestSpecification): number => Number(first.has(resolvePath(moduleId)))
     return (await super.sort(files)).toSorted((one, other) => isLong(other) - isLong(one))
   }
 }
@@ -68,8 +73,8 @@ const env = { NODE_COMPILE_CACHE: join(root, 'node_modules', '.cache', 'pinset-t
  * @param mode - of `vitest --mode`. `quick`: without the long files. `long`: each file with a test that `quick` leaves out. Otherwise all.
  */
 function filesIn(folder: string, mode: string): string[] {
-  const long = new Set(globSync(LONG, { cwd: root }))
-  const files = globSync(`${folder}/**/*.test.ts`, { cwd: root })
+  const long = new Set(findFiles(LONG))
+  const files = findFiles([`${folder}/**/*.test.ts`])
   if (mode === 'quick') return files.filter((file) => !long.has(file))
   return files.filter(
     (file) => mode !== 'long' || long.has(file) || readFileSync(join(root, file), 'utf8').includes(LONG_TEST),

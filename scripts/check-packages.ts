@@ -4,7 +4,7 @@
  * Each one contains its licenses and needs only packages that are public, too. `pinset` contains all of its JavaScript, so it needs only packages
  * with native code.
  */
-import { execFileSync } from 'node:child_process'
+import { execSync } from 'node:child_process'
 import { globSync, readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { publint } from 'publint'
@@ -16,7 +16,7 @@ interface Manifest {
   readonly dependencies?: Readonly<Record<string, string>>
 }
 
-const NATIVE = new Set(['classic-level', 'fs-native-extensions'])
+const NATIVE = new Set(['classic-level'])
 const EXPECTED_FILES = ['LICENSE-APACHE', 'LICENSE-MIT', 'README.md']
 
 const problems: string[] = []
@@ -30,9 +30,9 @@ for (const { directory, manifest } of packages) {
   const report = (problem: string): number => problems.push(`${directory}: ${problem}`)
 
   // This also writes the files that exist only in packages.
-  const [packed] = JSON.parse(
-    execFileSync('npm', ['pack', '--dry-run', '--json'], { cwd: directory, encoding: 'utf8' }),
-  ) as [{ files: { path: string }[] }]
+  const [packed] = JSON.parse(execSync('npm pack --dry-run --json', { cwd: directory, encoding: 'utf8' })) as [
+    { files: { path: string }[] },
+  ]
   const files = new Set(packed.files.map(({ path }) => path))
   for (const file of EXPECTED_FILES) if (!files.has(file)) report(`the package would not contain ${file}`)
 

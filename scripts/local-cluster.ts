@@ -15,6 +15,9 @@ import { join, relative, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { parseArgs } from 'node:util'
 
+import { stopPeer } from '../packages/cli/src/connection/stop-peer.ts'
+import { quoted } from '../packages/cli/src/output/format.ts'
+
 const FIRST_API_PORT = 9094
 const FIRST_CLUSTER_PORT = 9096
 const PORT_STEP = 100
@@ -218,10 +221,6 @@ function isShown(peer: number, { level = WARN, msg = '' }: JournalLine): boolean
   return LEADER.has(msg) || level >= WARN
 }
 
-function quoted(path: string): string {
-  return /^[\w./-]+$/u.test(path) ? path : `'${path.replaceAll("'", String.raw`'\''`)}'`
-}
-
 /** Resolves when every peer is a voter and has a leader. */
 async function allReady(): Promise<void> {
   const deadline = Date.now() + READY_TIMEOUT_MS
@@ -283,7 +282,9 @@ function whatToTry(): string {
   return [
     `Open ${apiOf(1).replace('127.0.0.1', 'localhost')} in a browser. Or try, in another terminal:`,
     '',
-    ...(isDefaultTarget() ? [] : [`  export PINSET_API=${apiOf(1)}`]),
+    ...(isDefaultTarget()
+      ? []
+      : [process.platform === 'win32' ? `  $env:PINSET_API='${apiOf(1)}'` : `  export PINSET_API=${apiOf(1)}`]),
     '  npx pinset add README.md      add a file and pin it on all peers',
     '  npx pinset status             see on how many peers each pin is',
     '  npx pinset cluster status     see the peers, and which one leads',
@@ -305,12 +306,15 @@ async function stop(code: number): Promise<void> {
   stopping = true
   if (process.stderr.isTTY) process.stderr.write('\n') // The terminal has printed ^C. Continue in a new line.
   if (children.size > 0) say('stopping')
-  const ended = [...children.values()].map(
-    (child) =>
+  const ended = [...children].map(
+    ([peer, child]) =>
       new Promise<void>((done) => {
         child.once('exit', () => done())
         if (child.exitCode !== null || child.signalCode !== null) done()
-        child.kill('SIGTERM')
+        // A peer that is still starting takes no request.
+        void stopPeer(directoryOf(peer), { signal: AbortSignal.timeout(STOP_TIMEOUT_MS) })
+          .catch(() => false)
+          .then(() => child.kill('SIGTERM'))
       }),
   )
   const late = setTimeout(() => {

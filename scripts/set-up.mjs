@@ -6,8 +6,8 @@
  */
 import { spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
-import { delimiter, dirname, join } from 'node:path'
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { delimiter, dirname, join, normalize } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const MINIMUM_NODE_MAJOR = 24
@@ -16,6 +16,15 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const bin = join(root, 'node_modules', '.bin')
 const stamp = join(root, 'node_modules', '.pinset-installed')
 const isWindows = process.platform === 'win32'
+const ownNode = join(root, 'node_modules', 'node', 'bin', isWindows ? 'node.exe' : 'node')
+const path = [dirname(ownNode), bin, process.env['PATH'] ?? ''].join(delimiter)
+
+/** On Windows, npm and the installed tools are batch files, which need a shell. @param {string} command @param {string[]} args */
+function commandLine(command, args) {
+  if (!isWindows || command === 'node') return { file: command, words: args, shell: false }
+  const quoted = args.map((word) => `"${word.replaceAll('"', '""').replace(/\\+$/, '$&$&')}"`)
+  return { file: [normalize(command), ...quoted].join(' '), words: [], shell: true }
+}
 
 /** @param {string} what @returns {never} */
 function fail(what) {
@@ -25,15 +34,15 @@ function fail(what) {
 
 /** @param {string} command @param {string[]} args */
 function run(command, args) {
-  const path = `${bin}${delimiter}${process.env['PATH'] ?? ''}`
   // What npm tells its scripts about the outer run must not reach an inner npm. Output goes to standard error: standard output is the command's.
   const env = Object.fromEntries(
     Object.entries(process.env).filter(([name]) => !/^npm_(lifecycle|package|command)/.test(name)),
   )
-  const done = spawnSync(command, args, {
+  const { file, words, shell } = commandLine(command, args)
+  const done = spawnSync(file, words, {
     cwd: root,
     stdio: ['ignore', 2, 2],
-    shell: isWindows,
+    shell,
     env: { ...env, PATH: path },
   })
   if (done.error !== undefined) fail(`cannot run ${command}: ${done.error.message}`)
@@ -47,21 +56,23 @@ function installWhenNeeded() {
   const have = existsSync(stamp) ? readFileSync(stamp, 'utf8') : ''
   if (have !== wanted) {
     process.stderr.write('set-up: installing dependencies (npm ci)\n')
-    run('npm', ['ci', '--no-audit', '--no-fund', '--loglevel=error'])
+    // `npm ci` deletes the project's own Node, and Windows cannot delete a running program.
+    const install = isWindows && existsSync(ownNode) ? ['install', '--no-save'] : ['ci']
+    run('npm', [...install, '--no-audit', '--no-fund', '--loglevel=error'])
     writeFileSync(stamp, wanted)
     process.stderr.write('set-up: building; this takes a minute on a slow computer\n')
   }
 }
 
+/** The project's own Node needs glibc on Linux. Where it does not run, as on Alpine, it must not hide the Node of the system. */
 function checkNode() {
-  const version =
-    spawnSync(join(bin, 'node'), ['--version'], { encoding: 'utf8', shell: isWindows }).stdout?.trim() ?? ''
-  if (Number(version.slice(1).split('.')[0]) < MINIMUM_NODE_MAJOR || version === '') {
-    fail(
-      `the project's own Node ${MINIMUM_NODE_MAJOR} is missing (found ${version || 'none'} in node_modules/.bin). ` +
-        'It comes with the dev dependency "node", whose install script must be allowed: run `npm ci` and look for its warning.',
-    )
-  }
+  if (spawnSync(ownNode, ['--version']).status === 0) return
+  for (const file of [ownNode, join(bin, 'node')]) rmSync(file, { force: true })
+  if (Number.parseInt(process.versions.node, 10) >= MINIMUM_NODE_MAJOR) return
+  fail(
+    `the project's own Node is missing, or does not run on this system. Install Node ${MINIMUM_NODE_MAJOR} or newer. ` +
+      'Or run `npm ci`, and allow the install script of the dev dependency "node".',
+  )
 }
 
 installWhenNeeded()
@@ -73,16 +84,18 @@ run('vite', ['build', 'packages/cli'])
 
 const [command, ...args] = process.argv.slice(2)
 if (command !== undefined) {
-  const path = `${bin}${delimiter}${process.env['PATH'] ?? ''}`
-  const child = spawn(command, args, {
+  const { file, words, shell } = commandLine(command, args)
+  const child = spawn(file, words, {
     cwd: root,
     stdio: 'inherit',
-    shell: isWindows,
+    shell,
     env: { ...process.env, PATH: path },
   })
-  // ctrl-C reaches the whole process group: the command decides when to end, and this process ends with it.
+  // ctrl-C reaches the whole process group: the command decides when to end, and this process ends with it. On Windows, `kill` would end it at once.
   for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM', 'SIGHUP'])) {
-    process.on(signal, () => (signal === 'SIGINT' && process.stdin.isTTY ? undefined : child.kill(signal)))
+    process.on(signal, () =>
+      isWindows || (signal === 'SIGINT' && process.stdin.isTTY) ? undefined : child.kill(signal),
+    )
   }
   child.on('error', (error) => fail(`cannot run ${command}: ${error.message}`))
   child.on('exit', (code, signal) => process.exit(code ?? (signal === 'SIGINT' ? 130 : 1)))

@@ -1,7 +1,7 @@
 /**
  * Decides whether tests can run that need more than Node.js.
  *
- * - A missing program skips its tests. With `CI=true` it is an error, because `.ci/run` installs all programs.
+ * - A missing program skips its tests. With `CI=true` on Linux it is an error, because `.ci/run` installs all programs.
  * - A missing right or ability of the system always skips its tests, because nobody can install it.
  *
  * Both print a line with ": skipped, ". `.ci/run` repeats these lines at its end.
@@ -10,11 +10,14 @@ import { spawnSync } from 'node:child_process'
 import process from 'node:process'
 
 export const isRoot = process.getuid?.() === 0
+export const isLinux = process.platform === 'linux'
+export const isWindows = process.platform === 'win32'
 
 /** @returns `isInstalled`. @throws {Error} with `CI=true`, if the tool is not installed. */
 export function checkTool(name: string, isInstalled: boolean, advice = 'install it'): boolean {
   const reason = `${name} is missing; ${advice}`
-  if (!isInstalled && process.env['CI'] === 'true') throw new Error(`${reason}. With CI=true, its tests must run.`)
+  if (!isInstalled && isLinux && process.env['CI'] === 'true')
+    throw new Error(`${reason}. With CI=true, its tests must run.`)
   return checkAbility(`tests with ${name}`, isInstalled, reason)
 }
 
@@ -36,7 +39,9 @@ export function findBrowser(): string | null {
   return path
 }
 
+/** Null on Windows, where the tests use no other programs. */
 function findProgram(name: string): string | null {
+  if (isWindows) return null
   const { status, stdout } = spawnSync('/bin/sh', ['-c', 'command -v "$0"', name], { encoding: 'utf8' })
   return status === 0 ? stdout.trim() : null
 }

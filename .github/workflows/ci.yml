@@ -58,3 +58,29 @@ jobs:
         env:
           # Skip the tests that need a missing tool, such as Kubo. The other job runs them.
           CI: 'false'
+
+  systems:
+    name: Quick tests, ${{ matrix.system }}
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [windows-latest, macos-latest, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.system }}
+    timeout-minutes: 45
+    env:
+      # Skip the tests that need a missing tool.
+      CI: 'false'
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - run: npm test
+      - run: npm run pack
+      - name: Install the package, and create a peer
+        shell: bash
+        run: |
+          npm install --global --ignore-scripts ./release/pinset-[0-9]*.tgz
+          pinset init

@@ -65,7 +65,7 @@ export default defineConfig({
   ssr: {
     noExternal: true,
     // Packages with native code. `ws` works without the last two. QUIC loads its native package by itself.
-    external: ['classic-level', 'fs-native-extensions', 'bufferutil', 'utf-8-validate'],
+    external: ['classic-level', 'bufferutil', 'utf-8-validate'],
     resolve: { conditions: ['node', 'import', 'default'] },
   },
   build: {

@@ -113,7 +113,7 @@ describe('bad input gets a helpful message and changes nothing', () => {
     writeFileSync(join(directory, 'precious'), 'data')
     const { code } = await pinset(['init', '--data', directory])
     expect(code).not.toBe(0)
-    expect(readdirSync(directory).filter((name) => name !== 'lock')).toEqual(['precious'])
+    expect(readdirSync(directory).filter((name) => !name.startsWith('lock'))).toEqual(['precious'])
   })
 })
 

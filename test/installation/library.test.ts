@@ -15,6 +15,7 @@ import { blocksOf, REPOSITORY } from '../end-to-end/pages.ts'
 const LIBRARIES = [
   'consensus',
   'dag',
+  'disk',
   'interface',
   'libp2p',
   'model',

@@ -305,6 +305,14 @@ export const storageMutants: readonly Mutant[] = [
     harm: 'A synced write succeeds although earlier writes are not on disk.',
   },
   {
+    id: 's-macos-keeps-the-write-in-the-drive',
+    file: `${src}/level/level-store.ts`,
+    find: "process.platform === 'darwin') await syncDirectory",
+    replace: "process.platform === 'darwin') void syncDirectory",
+    test: 'packages/storage/test/level/macos-sync.test.ts',
+    harm: 'On macOS, a power cut takes back an acknowledged pin or vote.',
+  },
+  {
     id: 's-writes-after-a-gap',
     file: `${src}/level/level-environment.ts`,
     find: 'if (options.checkData !== true) await dropWritesAfterGap(path)\n',

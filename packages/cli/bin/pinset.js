@@ -12,8 +12,9 @@ const here = dirname(fileURLToPath(import.meta.url))
 const bundle = join(here, '..', 'bundle', 'pinset.js')
 // Only a clone of the repository has the sources.
 const isClone = existsSync(join(here, '..', 'src'))
+const isWindows = process.platform === 'win32'
 // In a clone, the repository brings its own Node as a development dependency.
-const ownNode = join(here, '..', '..', '..', 'node_modules', '.bin', process.platform === 'win32' ? 'node.cmd' : 'node')
+const ownNode = join(here, '..', '..', '..', 'node_modules', 'node', 'bin', isWindows ? 'node.exe' : 'node')
 
 function isNewEnough(version) {
   const [major, minor] = version.split('.').map(Number)
@@ -31,7 +32,8 @@ function runUnderOwnNode() {
     env: { ...process.env, PINSET_NODE: process.versions.node },
   })
   const forwarded = ['SIGINT', 'SIGTERM', 'SIGHUP']
-  for (const signal of forwarded) process.on(signal, () => child.kill(signal))
+  // On Windows, Ctrl-C reaches the child by itself, and `kill` would end it at once.
+  for (const signal of forwarded) process.on(signal, () => isWindows || child.kill(signal))
   child.on('error', (error) => fail(`cannot run ${ownNode}: ${error.message}`))
   child.on('exit', (code, signal) => {
     if (signal === null) {

@@ -4,7 +4,7 @@ import process from 'node:process'
 import type { Writable } from 'node:stream'
 import { isatty } from 'node:tty'
 
-import { exitCodeOf, STOP_SIGNALS } from './command-error.ts'
+import { CommandError, exitCodeOf, STOP_SIGNALS } from './command-error.ts'
 import { keepTicksFast, tuneHeap } from './heap.ts'
 import type { Io } from './io.ts'
 import { run } from './run.ts'
@@ -46,6 +46,15 @@ export async function main(): Promise<void> {
 
 async function loadPeer(): ReturnType<Io['loadPeer']> {
   keepTicksFast()
+  await import('classic-level').catch((cause: unknown) => {
+    const message = `a peer cannot run here, because its database does not load on ${process.platform} ${process.arch}; nothing was changed`
+    const details = [
+      'Peers run on Linux and macOS (x64, arm64), and on Windows with Node.js for x64. There, install Pinset again.',
+      'Elsewhere, install Python, make and a C++ compiler, and then Pinset without --ignore-scripts.',
+      'Commands for a peer on another machine work here, with --api URL.',
+    ]
+    throw new CommandError(message, { cause, details })
+  })
   const peer = await import('@pinset/peer')
   tuneHeap()
   return peer

@@ -1,6 +1,9 @@
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { spawn } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import { accessSync, constants, existsSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 
@@ -108,6 +111,14 @@ describe('bin/pinset.js', () => {
     ['22.19.0', 'started\n'],
   ])('restarts itself with the Node of the clone only if its Node is too old: %s', async (version, starts) => {
     expect(await versionWithNode(version)).toEqual({ code: 0, stdout: `${starts}0.1.0\n`, stderr: '' })
+  })
+
+  it('says what to do on a system without a build of the database, and creates nothing', async () => {
+    const data = join(tmpdir(), `pinset-${randomUUID()}`)
+    // With this variable, classic-level looks for the build of that processor.
+    const { code, stderr } = await pinset(['init', '--data', data], { ...FROM_SOURCES, npm_config_arch: 'riscv64' })
+    expect([code, existsSync(data)]).toEqual([1, false])
+    expect(stderr).toMatch(/^pinset: a peer cannot run here.*C\+\+ compiler/su)
   })
 
   it('names the Node that it needs if its Node is still too old after the restart', async () => {

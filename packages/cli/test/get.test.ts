@@ -231,6 +231,7 @@ describe('unpack.ts', () => {
     const leaf = await builderOf().file([Buffer.from('x')])
     const link = await builderOf().symlink(Buffer.from(outside))
     const hidden = `.pinset-${hash('sha256', 'large').slice(0, 16)}.partial`
+    fs.writeFileSync(join(target, hidden), '') // from an earlier run
     // The depths give this order: the file begins, the folder replaces it, the file ends, the link follows, the folder is filled.
     const root = node(
       SHARD,
@@ -250,6 +251,18 @@ describe('unpack.ts', () => {
     const { failures } = await unpacked(oddFolder(...files.map((file) => ['twice', file] as const)).cid)
     expect(failures).toEqual(['/twice: another entry has the same name on this disk'])
     expect(read('twice').equals(must(contents[0]))).toBe(true)
+  })
+
+  it('does not replace one entry with another entry of the same name', async () => {
+    const files = await Promise.all(['one', 'two'].map((text) => builderOf().file([Buffer.from(text)])))
+    const { cid } = oddFolder(...files.map((file) => ['twice', file] as const))
+    for (let run = 0; run < 2; run += 1) {
+      const { failures } = await unpacked(cid, { replace: true })
+      expect([failures, String(read('twice'))]).toEqual([
+        ['/twice: another entry has the same name on this disk'],
+        'one',
+      ])
+    }
   })
 
   it('stops at a limit if a few blocks repeat a folder very often, and so does the tar archive @long', async () => {

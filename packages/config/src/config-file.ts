@@ -1,4 +1,5 @@
 /** `config.json`: the settings that differ from their defaults. It may contain comments. It holds no secret. */
+import { writeFileAtomic } from '@pinset/disk'
 import { InvalidRequestError } from '@pinset/interface'
 import {
   applyEdits,
@@ -10,8 +11,8 @@ import {
   printParseErrorCode,
 } from 'jsonc-parser'
 
-import { describeErrno, tryReadFile, writeFileAtomic } from './atomic-file.ts'
 import { nearest } from './nearest.ts'
+import { describeErrno, tryReadFile } from './read-file.ts'
 import { ALL_SETTINGS, CONFIG, type NamedSetting } from './settings.ts'
 
 export interface ConfigFile {

@@ -13,4 +13,4 @@ export { effectiveConfig, settingValues, type SettingValue } from './effective-c
 export { type Environment, OTHER_VARIABLES, settingVariables, unknownVariables } from './environment.ts'
 export { OFF, valueToText } from './setting.ts'
 export { ALL_SETTINGS, type Config, DEFAULT_GATEWAY, type NamedSetting } from './settings.ts'
-export { describeErrno, syncDirectory, tryReadFile, tryReadFileSync, writeFileAtomic } from './atomic-file.ts'
+export { describeErrno, tryReadFile, tryReadFileSync } from './read-file.ts'

@@ -57,7 +57,7 @@ export class IpfsNodeProcess implements Startable {
 
   async stop(): Promise<void> {
     this.#stopped.abort(new Error('the IPFS node is stopping'))
-    this.#child?.kill('SIGTERM')
+    this.#child?.stdin?.end() // On Windows, a signal would kill the node at once.
     const timer = setTimeout(() => this.#child?.kill('SIGKILL'), STOP_MS)
     await this.#running
     clearTimeout(timer)

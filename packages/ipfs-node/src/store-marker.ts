@@ -2,12 +2,12 @@
  * A marker file on another disk says that the directory of the node has had a store. Without it, a disk that is not mounted would look like a first
  * start, and the node would fill the disk under the mount point.
  */
+import { syncDirectory } from '@pinset/disk'
 import type { Logger } from '@pinset/interface'
 import { existsSync } from 'node:fs'
 import { readFile, stat, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 
-import { syncPath } from './blockstore/pack-files.ts'
 import { NodeError } from './errors.ts'
 
 /**
@@ -35,9 +35,9 @@ export async function checkStoreMarker(marker: string, directory: string, logger
 export async function writeStoreMarker(marker: string, directory: string): Promise<void> {
   const text = markerText(await isMountPoint(directory))
   if ((await readFile(marker, 'utf8').catch(() => '')) === text) return
-  for (const path of [directory, dirname(directory)]) await syncPath(path)
+  for (const path of [directory, dirname(directory)]) await syncDirectory(path)
   await writeFile(marker, text, { flush: true })
-  await syncPath(dirname(marker))
+  await syncDirectory(dirname(marker))
 }
 
 function markerText(isMountPoint: boolean): string {

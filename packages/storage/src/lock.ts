@@ -1,50 +1,51 @@
-/** Lets only one process use a data directory. */
+/** Lets only one process use a data directory. Node.js has no file locks, but its SQLite has them on every system. */
 import { LockedError } from '@pinset/interface'
-import { tryLock, unlock } from 'fs-native-extensions'
-import { type FileHandle, mkdir, open } from 'node:fs/promises'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { DatabaseSync } from 'node:sqlite'
 
-/** Node.js closes a file when no variable refers to it any more, and this would release the lock. */
-const lockedFiles = new Set<FileHandle>()
+const SQLITE_BUSY = 5
+/** Node.js closes a database when no variable refers to it any more, and this would release the lock. */
+const locks = new Set<DatabaseSync>()
 
 interface DirectoryLock {
+  /** This file has the id of the process. */
   readonly path: string
   /** Further calls do nothing. */
   release(): Promise<void>
 }
 
 /**
- * Lock a data directory with the file `lock` in it. The kernel releases the lock when the process ends, even after a crash.
+ * Lock a data directory with the empty file `lock.sqlite` in it. The kernel releases the lock when the process ends, even after a crash.
+ * Other code of this process must not open that file, because closing it would release the lock, too.
  *
- * @throws {LockedError} another process uses the directory. The message says which one, and how to stop it.
+ * @throws {LockedError} another process uses the directory. The message says which one.
  */
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   await mkdir(directory, { recursive: true })
   const path = join(directory, 'lock')
-  // Keep the content: it is the id of the process that has the lock.
-  const file = await open(path, 'a+')
+  // Unlike SQLite, this call says why a directory refuses writes.
+  const owner = (await readFile(path, { encoding: 'utf8', flag: 'a+' })).trim()
+  const database = openQuietly(`${path}.sqlite`)
   try {
-    if (!tryLock(file.fd)) {
-      const owner = (await file.readFile('utf8')).trim()
-      throw new LockedError(
-        /^\d+$/.test(owner)
-          ? `the peer in ${directory} is already running as process ${owner}; stop it with: kill ${owner}`
-          : `the peer in ${directory} is already running; stop it first`,
-      )
-    }
-    await file.truncate(0)
-    await file.write(`${process.pid}\n`)
+    // This write is never committed.
+    database.exec('PRAGMA journal_mode = MEMORY; BEGIN IMMEDIATE; PRAGMA user_version = 1')
+    await writeFile(path, `${process.pid}\n`)
   } catch (err) {
-    await file.close()
-    throw err
+    database.close()
+    if ((err as { readonly errcode?: number }).errcode !== SQLITE_BUSY) throw err
+    const asProcess = /^\d+$/.test(owner) ? ` as process ${owner}` : ''
+    throw new LockedError(`the peer in ${directory} is already running${asProcess}; stop it first`)
   }
-  lockedFiles.add(file)
-  const release = async (): Promise<void> => {
-    await file.truncate(0)
-    unlock(file.fd)
-    lockedFiles.delete(file)
-    await file.close()
-  }
-  let released: Promise<void> | undefined
-  return { path, release: () => (released ??= release()) }
+  locks.add(database)
+  return { path, release: async () => void (locks.delete(database) && database.close()) }
+}
+
+/** Node.js 22 would print that its SQLite is experimental. */
+function openQuietly(path: string): DatabaseSync {
+  const emitWarning: unknown = Reflect.get(process, 'emitWarning')
+  process.emitWarning = () => {}
+  const sqlite = process.getBuiltinModule('node:sqlite')
+  Reflect.set(process, 'emitWarning', emitWarning)
+  return new sqlite.DatabaseSync(path)
 }

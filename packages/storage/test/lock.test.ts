@@ -2,13 +2,12 @@ import { LockedError } from '@pinset/interface'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
-import { fileURLToPath } from 'node:url'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
 import { lockDirectory } from '../src/lock.ts'
 import { temporaryDirectory } from './support/storages.ts'
 
-const LOCK_FILE = fileURLToPath(new URL('../src/lock.ts', import.meta.url))
+const LOCK_FILE = new URL('../src/lock.ts', import.meta.url)
 
 /** Another process locks the directory until it is killed. */
 async function owner(directory: string) {
@@ -45,8 +44,8 @@ describe('lockDirectory', () => {
   it('lockDirectory() refuses a second lock until the first one is released', async () => {
     const directory = await temporaryDirectory()
     const lock = await lockDirectory(`${directory}/made/here`)
-    expect((await owner(`${directory}/made/here`)).said).toBe('LockedError')
     await expect(lockDirectory(`${directory}/made/here`)).rejects.toBeInstanceOf(LockedError)
+    expect((await owner(`${directory}/made/here`)).said).toBe('LockedError')
     await lock.release()
     await lock.release()
     expect((await owner(`${directory}/made/here`)).said).toBe('held')

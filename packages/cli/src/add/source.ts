@@ -144,7 +144,7 @@ export class Source {
   #unwanted(stats: Stats): string | undefined {
     if (stats.isFile() || stats.isSymbolicLink()) return undefined
     if (!stats.isDirectory()) return NOT_A_FILE
-    return this.#options.ownDirectories.find((own) => own.stats.ino === stats.ino && own.stats.dev === stats.dev)?.what
+    return this.#options.ownDirectories.find((own) => isSameFile(own.stats, stats))?.what
   }
 
   #isExcluded(path: string, isDirectory: boolean): boolean {
@@ -154,6 +154,12 @@ export class Source {
       this.#matcher = ignore({ ignoreCase: false, allowRelativePaths: true }).add(exclude.join('\n'))
     return this.#matcher.ignores(toText(path.slice(path.indexOf('/') + 1)) + (isDirectory ? '/' : ''))
   }
+}
+
+/** The ids of files on Windows may be too large for a number, so neighbours can seem to have the same id. */
+function isSameFile(one: Stats, other: Stats): boolean {
+  if (process.platform === 'win32' && one.birthtimeMs !== other.birthtimeMs && one.ino >= 2 ** 53) return false
+  return one.ino === other.ino && one.dev === other.dev
 }
 
 export const NOT_A_FILE = 'neither a file nor a directory'
@@ -218,6 +224,7 @@ export function racyMs({ mtimeMs, ctimeMs }: Stats): number {
 
 /** Without the usual permissions, because they need no space, and all IPFS nodes then make the same CID. */
 export function attributesOf(stats: Stats): FileAttributes {
+  if (process.platform === 'win32') return { mtimeMs: stats.mtimeMs } // its modes would let everybody write
   const mode = (stats.mode & 0o777) | 0o400
   return { mtimeMs: stats.mtimeMs, mode: mode === (stats.isDirectory() ? 0o755 : 0o644) ? undefined : mode }
 }

@@ -7,7 +7,7 @@ import { bytesText, countText } from '@pinset/model'
 import { decodeNode, createDescriber, readEntries, readFile, readNode, resolvePath, UnixfsError } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { mkdir } from 'node:fs/promises'
-import { join } from 'node:path'
+import { join, sep } from 'node:path'
 
 import { CommandError } from '../command-error.ts'
 import { stoppedStore } from '../connection/target.ts'
@@ -18,7 +18,7 @@ import type { Column } from '../output/table.ts'
 import { transferReporter } from '../views/progress.ts'
 import { type ContentSource, runningSource, stoppedSource, type StoppedSource } from './content-source.ts'
 import { rethrowWithHint } from './history.ts'
-import { unpack, type Unpacked, type UnpackOptions, UnreadableError } from './unpack.ts'
+import { checkName, unpack, type Unpacked, type UnpackOptions, UnreadableError } from './unpack.ts'
 import { writeFileOnce } from './write-file.ts'
 
 export { stoppedSource }
@@ -51,7 +51,7 @@ interface Content {
 
 export async function get(context: Context, wanted: readonly string[], flags: GetFlags): Promise<void> {
   const { output = '', format } = flags
-  const isFolder = output === '' || output.endsWith('/')
+  const isFolder = output === '' || output.endsWith('/') || output.endsWith(sep)
   if (wanted.length > 1 && !isFolder)
     throw new CommandError(`to write all of them into one folder, add a slash: -o ${quoted(`${output}/`)}`)
   if (output === '-') throw new CommandError('`pinset get` writes files; to print one, use `pinset cat`')
@@ -61,7 +61,7 @@ export async function get(context: Context, wanted: readonly string[], flags: Ge
     const hint = wanted.length > 1 ? '`pinset ls` lists the names. Write the target after -o' : undefined
     for (const what of wanted) {
       const content = await findContent(context, source, what, hint)
-      if (isFolder && ['', '.', '..'].includes(content.name))
+      if (isFolder && checkName(Buffer.from(content.name)) !== undefined)
         throw new CommandError(`${JSON.stringify(what)} is no name for a file; give a name with -o`)
       const target = isFolder ? join(output, format === 'car' ? `${content.name}.car` : content.name) : output
       if (found.has(target))
@@ -71,7 +71,7 @@ export async function get(context: Context, wanted: readonly string[], flags: Ge
       found.set(target, content)
     }
     // If this fails, the download says why.
-    if (output.endsWith('/')) await mkdir(output).catch(() => {})
+    if (isFolder && output !== '') await mkdir(output).catch(() => {})
     let failures = 0
     let advice = ''
     const onFailure = (path: string, error: Error): void => {

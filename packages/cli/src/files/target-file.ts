@@ -73,8 +73,11 @@ export class TargetFile {
   }
 
   #open(): number {
+    if (this.#descriptor !== undefined) return this.#descriptor
+    // Windows has no O_NOFOLLOW.
+    if (!O_NOFOLLOW && fs.lstatSync(this.#openPath, { throwIfNoEntry: false })?.isSymbolicLink()) throw nameIsTaken()
     const flags = this.use === 'compare' ? O_RDONLY : O_RDWR | O_CREAT
-    return (this.#descriptor ??= fs.openSync(this.#openPath, flags | O_NOFOLLOW, modeOf(this.node) | 0o200))
+    return (this.#descriptor = fs.openSync(this.#openPath, flags | O_NOFOLLOW, modeOf(this.node) | 0o200))
   }
 }
 

@@ -25,7 +25,16 @@ import {
   type UnixfsNode,
 } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
-import { lstatSync, lutimesSync, mkdirSync, readlinkSync, type Stats, symlinkSync, unlinkSync } from 'node:fs'
+import {
+  lstatSync,
+  lutimesSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  type Stats,
+  symlinkSync,
+  unlinkSync,
+} from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 
 import { CommandError } from '../command-error.ts'
@@ -38,8 +47,8 @@ const MAX_BATCHES = 3
 /** The first block of an entry is rarely larger. */
 const USUAL_BLOCK_BYTES = 256 << 10
 const SLASH = Buffer.from('/')
-/** On Windows, these characters lead to other folders, or to hidden streams of a file. */
-const SEPARATORS = process.platform === 'win32' ? /[\\:]/u : undefined
+/** On Windows, such names lead to other folders, to hidden streams or to devices, or other programs cannot open them. */
+const NOT_ON_WINDOWS = /[\\:*?"<>|\p{Cc}\uFFFD]|[. ]$|^(?:con|prn|aux|nul|(?:com|lpt)[1-9¹²³]) *(?:\.|$)/iu
 const DIFFERS = 'it exists already, with other content; use --force to replace it'
 /** These errors concern one entry. Others, such as a full disk, end the command. */
 const ENTRY_ERRORS: Readonly<Record<string, string>> = {
@@ -50,6 +59,7 @@ const ENTRY_ERRORS: Readonly<Record<string, string>> = {
   EACCES: 'no permission',
   EPERM: 'this disk or its permissions do not allow it',
   ENOTSUP: 'this disk does not allow it',
+  EBUSY: 'another program has it open',
   EFBIG: 'it is too large for this disk',
   ELOOP: 'a link is in its place',
   EISDIR: 'a folder is in its place',
@@ -86,6 +96,8 @@ interface Place {
   readonly path: Buffer
   /** This run has created the folder around the path, so the path is free. */
   readonly isNew: boolean
+  /** The names that this folder had before, and that no entry has used yet. Undefined for the target itself. */
+  readonly unclaimed?: Set<string>
 }
 
 /** A block, and what to do with it. */
@@ -108,6 +120,20 @@ export async function unpack(getBlock: GetBlock, root: CID, target: string, opti
   } catch (error) {
     throw explained(error, target)
   }
+}
+
+/** @returns why no file may get this name, or undefined. */
+export function checkName(name: Buffer): string | undefined {
+  const isIllegal = process.platform === 'win32' && NOT_ON_WINDOWS.test(name.toString())
+  return dangerOf(name) ?? (isIllegal ? 'Windows does not allow its name' : undefined)
+}
+
+/** Many disks take `a` and `A`, or two Unicode forms, for one name. So each existing file belongs to one entry, which no other entry replaces. */
+function claimName({ path, unclaimed }: Place): void {
+  const name = path.subarray(path.lastIndexOf(SLASH) + 1)
+  if (unclaimed === undefined || unclaimed.delete(name.toString('latin1'))) return
+  // Older disks of macOS store all names in this form.
+  if (!unclaimed.delete(Buffer.from(name.toString().normalize('NFD')).toString('latin1'))) throw nameIsTaken()
 }
 
 class Unpacker {
@@ -174,6 +200,7 @@ class Unpacker {
       const node = decodeNode(cid, block)
       this.#totalBytes ??= node.dagBytes
       const found = place.isNew ? undefined : lstatSync(place.path, { throwIfNoEntry: false })
+      if (found !== undefined) claimName(place)
       if (node.kind === 'directory') this.#makeDirectory(place.path, cid, node, found)
       else if (found?.isDirectory() === true) throw new EntryError('a folder is in its place; move the folder away')
       else if (node.kind === 'symlink') this.#makeLink(place.path, node, found)
@@ -190,7 +217,7 @@ class Unpacker {
     if (isNew) mkdirSync(path, ((node.mode ?? 0o755) & 0o777) | 0o700)
     const time = timeOf(node)
     if (time !== undefined) this.#dates.push({ path, time })
-    this.#addEntries({ path, isNew }, cid, node)
+    this.#addEntries({ path, isNew, unclaimed: new Set(isNew ? [] : readdirSync(path, 'latin1')) }, cid, node)
   }
 
   #addEntries(folder: Place, cid: CID, node: DirectoryNode): void {
@@ -204,8 +231,8 @@ class Unpacker {
     }
     for (const link of node.entries.toReversed()) {
       const path = Buffer.concat([folder.path, SLASH, link.name])
-      const danger = SEPARATORS?.test(link.name.toString()) ? 'Windows does not allow its name' : dangerOf(link.name)
-      if (danger === undefined) this.#addEntry({ path, isNew: folder.isNew }, link)
+      const danger = checkName(link.name)
+      if (danger === undefined) this.#addEntry({ ...folder, path }, link)
       else this.#fail({ path }, new EntryError(danger))
     }
   }

@@ -139,7 +139,9 @@ function serve(): void {
   const db = new DatabaseSync(path, { timeout: 60_000 })
   const prepared = new Map<string, ReturnType<typeof db.prepare>>()
   let timer: NodeJS.Timeout | undefined
-  db.exec('PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL')
+  db.exec(
+    'PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA fullfsync = ON',
+  )
   db.exec(`PRAGMA temp_store = MEMORY; BEGIN; ${schema}; COMMIT`)
 
   function fail(error: unknown, isCommit: boolean): void {

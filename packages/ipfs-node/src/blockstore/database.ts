@@ -5,6 +5,7 @@
  * damaged database is deleted. Hashes are random keys, so each new block changes another page. Work on many blocks therefore uses
  * `batch`, which writes each page once a second.
  */
+import { syncFile } from '@pinset/disk'
 import { randomBytes } from 'node:crypto'
 import { existsSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -12,7 +13,6 @@ import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlit
 import { setImmediate } from 'node:timers/promises'
 
 import { NodeError } from '../errors.ts'
-import { syncPath } from './pack-files.ts'
 
 /** An index with another number is rebuilt. */
 const FORMAT = 2
@@ -21,6 +21,7 @@ const SETTINGS = `
   PRAGMA auto_vacuum = INCREMENTAL;
   PRAGMA journal_mode = WAL;
   PRAGMA synchronous = NORMAL;
+  PRAGMA fullfsync = ON;
   PRAGMA cache_size = -8192;
   PRAGMA temp_store = MEMORY;
 `
@@ -85,6 +86,8 @@ const ROOM_BYTES = 128 << 20
 const SAVE_CLOCK_MS = 86_400_000
 /** A step of `shrink` blocks the event loop for some milliseconds. */
 const SHRINK_PAGES = 512
+/** Marker file: the next start deletes the index. Windows cannot delete it while it is open. */
+const DAMAGED = '-damaged'
 const OTHER_FORMAT = new Error('the index has another format')
 
 export class Database {
@@ -116,6 +119,7 @@ export class Database {
     this.#ballast = join(directory, 'ballast')
     this.#onBroken = onBroken
     this.#onIoError = onIoError
+    if (existsSync(this.#path + DAMAGED)) this.#delete()
     try {
       this.#db = this.#withBallast(() => this.#open())
     } catch (cause) {
@@ -187,7 +191,7 @@ export class Database {
   /** Resolves when all changes survive a power cut. SQLite itself syncs what it moves out of this file. */
   async sync(): Promise<void> {
     if (this.#db.isTransaction) this.transaction(() => {})
-    await syncPath(`${this.#path}-wal`)
+    await syncFile(`${this.#path}-wal`)
   }
 
   /** Gives unused pages back to the disk, if they are a quarter of the file. This needs free space, so a full disk keeps them. */
@@ -230,7 +234,8 @@ export class Database {
   /** Deletes the database, so that the next start rebuilds it. */
   discard(cause: unknown): never {
     const err = new NodeError('the index of the blocks is damaged; the IPFS node restarts and rebuilds it', { cause })
-    if (!this.#isBroken) this.#delete()
+    if (process.platform === 'win32') writeFileSync(this.#path + DAMAGED, '')
+    else if (!this.#isBroken) this.#delete()
     this.#break(err)
     throw err
   }
@@ -324,7 +329,7 @@ export class Database {
   }
 
   #delete(): void {
-    for (const suffix of ['-wal', '']) rmSync(this.#path + suffix, { force: true })
+    for (const suffix of ['-wal', '', DAMAGED]) rmSync(this.#path + suffix, { force: true })
   }
 }
 

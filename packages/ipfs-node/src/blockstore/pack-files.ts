@@ -4,6 +4,7 @@
  * Only the newest pack of this process grows. Call the methods that write one at a time.
  */
 import { type Block, carHeader, carSection, IDENTITY, isBlockOf, MAX_BLOCK_BYTES } from '@pinset/dag'
+import { syncDirectory, syncFile } from '@pinset/disk'
 import { CID } from 'multiformats/cid'
 import { type FileHandle, open, readdir, readFile, rm, stat, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -89,8 +90,8 @@ export class PackFiles {
    */
   async scan(pack: number): Promise<{ readonly bytes: number; readonly blocks: readonly ScannedBlock[] }> {
     const file = await readFile(this.#path(pack))
-    await syncPath(this.#path(pack))
-    await syncPath(this.#directory)
+    await syncFile(this.#path(pack))
+    await syncDirectory(this.#directory)
     return { bytes: file.length, blocks: scanPack(pack, file) }
   }
 
@@ -124,7 +125,7 @@ export class PackFiles {
     // Writes to an open file succeed even if it was deleted.
     if ((await this.size(pack.id).catch(() => 0)) < pack.bytes)
       throw new NodeError(`${this.#path(pack.id)} was deleted or replaced while it was written; try again`)
-    if (pack.syncedBytes === 0) await syncPath(this.#directory)
+    if (pack.syncedBytes === 0) await syncDirectory(this.#directory)
     pack.syncedBytes = pack.bytes
   }
 
@@ -237,9 +238,4 @@ function blockAt(pack: number, file: Uint8Array, at: number): ScannedBlock | und
   } catch {
     return undefined
   }
-}
-
-export async function syncPath(path: string): Promise<void> {
-  await using file = await open(path)
-  await file.sync()
 }

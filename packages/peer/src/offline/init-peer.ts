@@ -16,13 +16,14 @@ import {
   writeConfigFile,
 } from '@pinset/config'
 import { createPinsetMachine, OPERATION_VERSION } from '@pinset/consensus'
+import { renamePath, restrictToOwner } from '@pinset/disk'
 import { InvalidRequestError, isErrno, type PeerId } from '@pinset/interface'
 import { foundCluster, type Founder, restoreBackup } from '@pinset/replica'
 import { createStorage, LevelEnvironment, lockDirectory, readClusterFile } from '@pinset/storage'
 import { generateSecret, parseMultiaddr, parseSecret } from '@pinset/transport'
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { mkdir, readdir, rename, rm } from 'node:fs/promises'
+import { mkdir, readdir, rm } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { basename, join } from 'node:path'
 
@@ -135,6 +136,7 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
     const keepsContent = invitation !== null && (await formerCluster(directory)) === invitation.clusterId
     const old = await listOldFiles(directory)
     if (old.length > 0 && options.force !== true) throw occupied(directory, old)
+    restrictToOwner(directory.path)
     await using _building = atEnd(() => undoInterrupted(directory))
     const peerId = await build(dataDirectory(directory.building), made, mode)
     const movedAside = old.length === 0 ? null : await clear(directory, old, keepsContent)
@@ -209,8 +211,8 @@ async function undoInterrupted(directory: DataDirectory): Promise<void> {
 async function listOldFiles(directory: DataDirectory): Promise<string[]> {
   // `ipfs` may be a second volume that is still empty.
   const isIpfsEmpty = (await namesIn(directory.ipfs).catch(() => null))?.length === 0
-  const staying = new Set(['lock', isIpfsEmpty && 'ipfs', !(await hasPeer(directory.path)) && 'config.json'])
-  return (await namesIn(directory.path)).filter((name) => !staying.has(name))
+  const staying = new Set([isIpfsEmpty && 'ipfs', !(await hasPeer(directory.path)) && 'config.json'])
+  return (await namesIn(directory.path)).filter((name) => !staying.has(name) && !/^lock(?:\.sqlite)?$/u.test(name))
 }
 
 /** Moves the old files to another directory. @returns that directory. */
@@ -232,13 +234,13 @@ async function namesIn(path: string): Promise<string[]> {
 
 async function moveAside(path: string, aside: string): Promise<void> {
   try {
-    await rename(path, join(aside, basename(path)))
+    await renamePath(path, join(aside, basename(path)))
   } catch (error) {
     if (!isErrno(error, 'EBUSY')) throw error
     // A mount point cannot move. Its files go into a directory on the same volume.
     const inside = join(path, basename(aside))
     await mkdir(inside, { mode: 0o700 })
-    for (const name of await namesIn(path)) await rename(join(path, name), join(inside, name))
+    for (const name of await namesIn(path)) await renamePath(join(path, name), join(inside, name))
     await syncDirectory(path)
   }
 }
@@ -278,10 +280,10 @@ async function install(directory: DataDirectory, made: NewPeer, peerId: PeerId):
   await writeConfigFile({ ...withSetting(file, { path: ['peerId'] }, peerId), path: building.config })
   for (const piece of PIECES)
     if (piece !== 'invitation' || invitation !== null)
-      await rename(join(building.path, piece), join(directory.path, piece))
+      await renamePath(join(building.path, piece), join(directory.path, piece))
   // The peer exists as soon as this file is gone from the temporary directory.
   await syncDirectory(directory.path)
-  await (isInPlace ? rm(building.config) : rename(building.config, directory.config))
+  await (isInPlace ? rm(building.config) : renamePath(building.config, directory.config))
   for (const { path } of [building, directory]) await syncDirectory(path)
 }
 

@@ -4,7 +4,8 @@ import { InvalidRequestError, isErrno } from '@pinset/interface'
 import { mkdir, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 
-export { syncDirectory, tryReadFile, writeFileAtomic } from '@pinset/config'
+export { tryReadFile } from '@pinset/config'
+export { syncDirectory, writeFileAtomic } from '@pinset/disk'
 
 const FILES = {
   config: 'config.json',

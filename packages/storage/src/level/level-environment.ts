@@ -3,10 +3,11 @@
  *
  * LevelDB trusts its files: it has lost writes without an error, and it has crashed. So the files are checked before LevelDB opens them.
  */
+import { renamePath, syncDirectory, writeFileAtomic } from '@pinset/disk'
 import { CorruptError, isErrno, LockedError, messageOf } from '@pinset/interface'
 import type { ClassicLevel } from 'classic-level'
 import { LevelDatastore } from 'datastore-level'
-import { access, mkdir, open, readFile, readdir, rename, rm, writeFile } from 'node:fs/promises'
+import { access, mkdir, readFile, readdir, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 
 import { DatabaseMissingError, StorageFailedError } from '../errors.ts'
@@ -86,10 +87,7 @@ export class LevelEnvironment implements KeyValueEnvironment {
   }
 
   async writeFile(name: string, content: Uint8Array): Promise<void> {
-    const path = join(this.location, name)
-    await writeFile(`${path}.new`, content, { flush: true, mode: OWNER_ONLY.file })
-    await rename(`${path}.new`, path)
-    await syncDirectory(dirname(path))
+    await writeFileAtomic(join(this.location, name), content, OWNER_ONLY.file)
   }
 
   async remove(path: string): Promise<void> {
@@ -103,7 +101,7 @@ export class LevelEnvironment implements KeyValueEnvironment {
     if (await exists(target)) throw new Error(`${target} exists already`)
     const source = join(this.location, from)
     await syncDirectory(source)
-    await rename(source, target)
+    await renamePath(source, target)
     await syncDirectory(dirname(target))
   }
 }
@@ -121,16 +119,6 @@ function openError(err: unknown, path: string): Error {
     return new StorageFailedError(message, { cause })
   }
   return new Error(`cannot open the database ${path}: ${messageOf(cause)}`, { cause })
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  try {
-    await using handle = await open(path, 'r')
-    await handle.sync()
-  } catch (err) {
-    // Windows cannot open directories. It does not need this sync.
-    if (process.platform !== 'win32') throw err
-  }
 }
 
 async function exists(path: string): Promise<boolean> {

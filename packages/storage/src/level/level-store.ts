@@ -1,4 +1,5 @@
 /** An open LevelDB database. */
+import { syncDirectory } from '@pinset/disk'
 import { CorruptError, StoppedError } from '@pinset/interface'
 import type { ClassicLevel, Iterator, Snapshot } from 'classic-level'
 import { readdir } from 'node:fs/promises'
@@ -46,10 +47,10 @@ function readError(err: unknown): unknown {
   return err
 }
 
-/** LevelDB reports a full disk only in the text of its error. */
+/** LevelDB reports a full disk only in the text of its error, which depends on the system. */
 const OUT_OF_SPACE = [
-  { code: 'ENOSPC', ending: /: No space left on device$/ },
-  { code: 'EDQUOT', ending: /: Dis[ck] quota exceeded$/ },
+  { code: 'ENOSPC', ending: /: (?:No space left on device|There is not enough space on the disk\.\s*)$/ },
+  { code: 'EDQUOT', ending: /: (?:Dis[ck] quota|Quota) exceeded$/ },
 ] as const
 
 /** The error, with the code ENOSPC or EDQUOT if the disk is full. */
@@ -240,7 +241,6 @@ export class LevelStore extends LevelReader implements KeyValueStore {
     }
     const startMs = performance.now()
     await batch.write({ sync })
-    if (sync) this.#onSync(performance.now() - startMs)
     if (!sync) {
       this.#hasUnsynced = true
     } else if (this.#hasUnsynced) {
@@ -251,6 +251,9 @@ export class LevelStore extends LevelReader implements KeyValueStore {
       if (logs.length > 1) await this.#assertWritten(logs)
       this.#hasUnsynced = false
     }
+    // On macOS, LevelDB's sync only hands the data to the drive. A sync of Node.js then makes the drive write its whole cache.
+    if (sync && process.platform === 'darwin') await syncDirectory(this.path)
+    if (sync) this.#onSync(performance.now() - startMs)
   }
 
   /** `compactRange` does not report errors. But after an error, the old logs are still there, and LevelDB refuses the next batch. */

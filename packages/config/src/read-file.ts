@@ -1,26 +1,7 @@
-/** Reads and writes small files as a whole, and explains the errors of the system. */
+/** Reads small files as a whole, and explains the errors of the system. */
 import { firstError, InvalidRequestError, isErrno } from '@pinset/interface'
 import { readFileSync } from 'node:fs'
-import { open, readFile, rename, rm, writeFile } from 'node:fs/promises'
-import { dirname } from 'node:path'
-
-/**
- * Writes a temporary file, syncs it, and renames it. So a reader sees the complete old or the complete new file. The file has this `mode` from the
- * beginning.
- */
-export async function writeFileAtomic(path: string, text: string, mode = 0o644): Promise<void> {
-  const beside = `${path}.new`
-  await rm(beside, { force: true })
-  await writeFile(beside, text, { flag: 'wx', mode, flush: true })
-  await rename(beside, path)
-  await syncDirectory(dirname(path))
-}
-
-/** After this, a power cut cannot undo a rename in the directory. */
-export async function syncDirectory(path: string): Promise<void> {
-  await using handle = await open(path, 'r')
-  await handle.sync()
-}
+import { readFile } from 'node:fs/promises'
 
 /** @returns undefined if the file does not exist. */
 export async function tryReadFile(path: string): Promise<string | undefined> {

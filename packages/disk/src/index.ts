@@ -1,0 +1,7 @@
+/**
+ * File operations that need different calls on Linux, macOS and Windows.
+ *
+ * @module @pinset/disk
+ */
+export { renamePath, syncDirectory, syncFile, writeFileAtomic } from './durable-files.ts'
+export { restrictToOwner } from './permissions.ts'
