@@ -7,6 +7,8 @@
  * Both print a line with ": skipped, ". `.ci/run` repeats these lines at its end.
  */
 import { spawnSync } from 'node:child_process'
+import { hash } from 'node:crypto'
+import { join } from 'node:path'
 import process from 'node:process'
 
 export const isRoot = process.getuid?.() === 0
@@ -44,4 +46,9 @@ function findProgram(name: string): string | null {
   if (isWindows) return null
   const { status, stdout } = spawnSync('/bin/sh', ['-c', 'command -v "$0"', name], { encoding: 'utf8' })
   return status === 0 ? stdout.trim() : null
+}
+
+/** The socket for an IPFS node in this directory. Windows has named pipes instead. */
+export function socketIn(directory: string): string {
+  return isWindows ? `\\\\.\\pipe\\pinset-${hash('sha256', directory)}` : join(directory, 'api')
 }

@@ -1,9 +1,3 @@
-/**
- * Real peers for end-to-end tests. Each has its own process and data directory. The tests control them with the command line and HTTP, like an
- * operator.
- *
- * A harness owns its directory and its processes. `await using` removes both.
- */
 import type { PinMode } from '@pinset/interface'
 import { BuiltInConnector } from '@pinset/ipfs-connector'
 import { CID } from 'multiformats/cid'
@@ -14,6 +8,13 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
+/**
+ * Real peers for end-to-end tests. Each has its own process and data directory. The tests control them with the command line and HTTP, like an
+ * operator.
+ *
+ * A harness owns its directory and its processes. `await using` removes both.
+ */
+import { isLinux } from '../tools.ts'
 import { childrenOf, isRunning, killProcess } from './processes.ts'
 
 export const PINSET = join(import.meta.dirname, '..', '..', 'packages', 'cli', 'bin', 'pinset.js')
@@ -170,8 +171,8 @@ export class TestPeer {
 
   /** Kills the peer and its IPFS node. Afterwards nothing writes to the data directory. */
   async kill(): Promise<void> {
-    // A stopped peer starts no further node.
-    const nodes = this.#child?.kill('SIGSTOP') === true ? childrenOf(this.pid as number) : []
+    // A stopped peer starts no further node. On other systems, the node ends by itself a moment later.
+    const nodes = isLinux && this.#child?.kill('SIGSTOP') === true ? childrenOf(this.pid as number) : []
     nodes.forEach(killProcess)
     await this.#end('SIGKILL')
     await until(`the IPFS node of ${this.name} has ended`, async () => !nodes.some(isRunning), { pauseMs: 10 })

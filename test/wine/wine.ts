@@ -1,7 +1,7 @@
 /** A Windows machine for tests: Node.js for Windows under Wine, with a drive C: of its own. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { homedir, tmpdir } from 'node:os'
 import { join } from 'node:path'
 
@@ -10,6 +10,11 @@ import { checkAbility, checkTool, hasTools, isLinux } from '../tools.ts'
 
 /** Where `install.sh` puts the program. */
 const NODE = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'pinset', 'node-22.19.0.exe')
+const STOP_PEER = new URL('../../packages/cli/dist/connection/stop-peer.js', import.meta.url)
+/** Node.js for Windows cannot write to the streams of Linux. So a first process gives the program pipes of Windows, and saves its output. */
+const LAUNCHER = `
+  const ran = child_process.spawnSync(process.execPath, process.argv.slice(2), { encoding: 'utf8' })
+  fs.writeFileSync(process.argv[1], JSON.stringify({ code: ran.status, stdout: ran.stdout, stderr: ran.stderr }))`
 
 export const hasWine =
   checkAbility('tests with Wine', isLinux && process.arch === 'x64', 'they need Linux on x64') &&
@@ -25,13 +30,17 @@ export class Wine implements AsyncDisposable {
   async boot(): Promise<void> {
     // By default the server ends with its last program, and the next program may meet it while it ends.
     for (const command of ['wineserver -p600', 'wine winecfg -v win10']) {
-      const { code, stderr } = await this.#run(command.split(' '), this.#prefix)
-      if (code !== 0) throw new Error(`${command} ended with ${code}: ${stderr}`)
+      const code = await this.#run(command.split(' '), this.#prefix)
+      if (code !== 0) throw new Error(`${command} ended with ${String(code)}`)
     }
   }
 
-  node(...args: readonly string[]): Promise<RunResult> {
-    return this.#run(['wine', NODE, ...args], this.drive)
+  async node(...args: readonly string[]): Promise<RunResult> {
+    const result = `result-${(this.#runs += 1)}.json`
+    const code = await this.#run(['wine', NODE, '-e', LAUNCHER, result, ...args], this.drive)
+    if (!existsSync(join(this.drive, result)))
+      return { code: null, stdout: '', stderr: `Wine ended with ${String(code)}` }
+    return JSON.parse(readFileSync(join(this.drive, result), 'utf8')) as RunResult
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -39,7 +48,7 @@ export class Wine implements AsyncDisposable {
     rmSync(this.#prefix, { recursive: true, force: true, maxRetries: 20 })
   }
 
-  async #run([command = '', ...args]: readonly string[], cwd: string): Promise<RunResult> {
+  async #run([command = '', ...args]: readonly string[], cwd: string): Promise<unknown> {
     const env = {
       PATH: process.env['PATH'],
       HOME: this.#prefix,
@@ -49,14 +58,8 @@ export class Wine implements AsyncDisposable {
       // No downloads of .NET and of a browser, and no entries in menus.
       WINEDLLOVERRIDES: 'mscoree,mshtml,winemenubuilder.exe=',
     }
-    // Node.js for Windows cannot use the pipes of Linux.
-    this.#runs += 1
-    const files = [0, 1, 2].map((stream) => join(this.#prefix, `run-${this.#runs}.${stream}`))
-    const stdio = files.map((file) => openSync(file, 'w+'))
-    const [code] = (await once(spawn(command, args, { cwd, env, stdio }), 'exit')) as [number | null]
-    for (const descriptor of stdio) closeSync(descriptor)
-    const [, stdout = '', stderr = ''] = files.map((file) => (existsSync(file) ? readFileSync(file, 'utf8') : ''))
-    return { code, stdout, stderr }
+    const [code] = await once(spawn(command, args, { cwd, env, stdio: 'ignore' }), 'exit')
+    return code
   }
 }
 
@@ -84,7 +87,9 @@ export class WindowsPeer extends TestPeer {
   }
 
   override async stop(): Promise<number | null> {
-    await this.must('down')
+    const script = `import('file:///Z:' + process.argv[1]).then((it) => it.stopPeer(process.argv[2], new AbortController()))`
+    const { code, stderr } = await this.#wine.node('-e', script, STOP_PEER.pathname, this.name)
+    if (code !== 0) throw new Error(stderr)
     return (await this.ended)?.code ?? null
   }
 

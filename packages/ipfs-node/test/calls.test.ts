@@ -1,4 +1,3 @@
-/** The sockets between a peer and its built-in node. The conformance suite of the connector tests what the calls do. */
 import { type AddEntry, IpfsError, type Lease, NoSpaceError, StoppedError } from '@pinset/interface'
 import { FrameSocket } from '@pinset/ipfs-connector'
 import { CID } from 'multiformats/cid'
@@ -6,9 +5,10 @@ import { create as createDigest } from 'multiformats/hashes/digest'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { connect, createServer, Socket } from 'node:net'
-import { join } from 'node:path'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
+/** The sockets between a peer and its built-in node. The conformance suite of the connector tests what the calls do. */
+import { socketIn } from '../../../test/tools.ts'
 import { leaf, pinOf, readable, store } from '../../ipfs-connector/test/conformance/blocks.ts'
 import { bytesOf, carOf, collect, file, MISSING, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { connectTo, type TestNode, TestNodes, until } from './test-nodes.ts'
@@ -38,7 +38,7 @@ const storedBlocks = ({ running }: TestNode): number => must(running).store.inde
 
 /** A server in place of the node. @returns its path. */
 async function listen(onConnection: (socket: Socket) => void): Promise<string> {
-  const path = join(await nodes.directory(), 'api')
+  const path = socketIn(await nodes.directory())
   const server = createServer((socket) => onConnection(socket.on('error', () => {})))
   onTestFinished(() => void server.close())
   await once(server.listen(path), 'listening')

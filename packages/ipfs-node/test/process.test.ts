@@ -1,4 +1,3 @@
-/** The IPFS node as a separate process, as a peer starts it. */
 import { type LogFields, type Logger, silentLogger } from '@pinset/interface'
 import { execFileSync, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
@@ -9,6 +8,8 @@ import { fileURLToPath } from 'node:url'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 
 import { packFiles } from '../../../test/pack-files.ts'
+/** The IPFS node as a separate process, as a peer starts it. */
+import { socketIn } from '../../../test/tools.ts'
 import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import { IpfsNodeProcess } from '../src/index.ts'
 import { TestNode, TestNodes, until } from './test-nodes.ts'
@@ -24,7 +25,7 @@ afterEach(async () => {
 async function start(directory: string, logger: Logger = silentLogger): Promise<IpfsNodeProcess> {
   const node = new IpfsNodeProcess(
     { logger },
-    { directory, listen: ['/ip4/127.0.0.1/tcp/0'], api: join(directory, 'api') },
+    { directory, listen: ['/ip4/127.0.0.1/tcp/0'], api: socketIn(directory) },
   )
   processes.push(node)
   await node.start()
@@ -34,7 +35,7 @@ async function start(directory: string, logger: Logger = silentLogger): Promise<
 describe('the IPFS node process', () => {
   it('answers on a Unix socket that only its user can open', async () => {
     const directory = await nodes.directory()
-    const socketPath = join(directory, 'api')
+    const socketPath = socketIn(directory)
     await start(directory)
 
     expect((await stat(socketPath)).mode & 0o777).toBe(0o600)
@@ -90,7 +91,7 @@ describe('the IPFS node process', () => {
       'pinset-source',
       '--experimental-transform-types',
       main,
-      JSON.stringify({ directory, listen: ['/ip4/127.0.0.1/tcp/0'], api: join(directory, 'api') }),
+      JSON.stringify({ directory, listen: ['/ip4/127.0.0.1/tcp/0'], api: socketIn(directory) }),
     ]
     const child = spawn(process.execPath, args, { stdio: ['pipe', 'pipe', 'ignore'] })
     await once(child.stdout, 'data')

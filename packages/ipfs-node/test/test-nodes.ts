@@ -1,4 +1,3 @@
-/** Starts real nodes on loopback with temporary directories, in this process, and closes all of them together. */
 import { type Block, createBlockReader, exportDag, type GetBlock, readCar } from '@pinset/dag'
 import { type FetchOptions, type IpfsCopies, type PinMode, silentLogger } from '@pinset/interface'
 import { BuiltInConnector, type BuiltInConnectorInit } from '@pinset/ipfs-connector'
@@ -8,6 +7,8 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
+/** Starts real nodes on loopback with temporary directories, in this process, and closes all of them together. */
+import { socketIn } from '../../../test/tools.ts'
 import { carOf, collect, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import type { IpfsNode } from '../src/node.ts'
 import { parsePeerAddress } from '../src/routing/peering.ts'
@@ -44,7 +45,7 @@ export class TestNode {
   /** Undefined for a node in another process. */
   readonly running: IpfsNode | undefined
 
-  constructor(directory: string, running?: IpfsNode, api = join(directory, 'api')) {
+  constructor(directory: string, running?: IpfsNode, api = socketIn(directory)) {
     this.ipfs = connectTo(api)
     this.api = api
     this.directory = directory
@@ -235,7 +236,7 @@ export class TestNodes {
 
   async start(settings: Partial<NodeSettings> = {}): Promise<TestNode> {
     const directory = settings.directory ?? (await this.directory())
-    const { api = join(directory, 'api'), listen = ['/ip4/127.0.0.1/tcp/0'] } = settings
+    const { api = socketIn(directory), listen = ['/ip4/127.0.0.1/tcp/0'] } = settings
     const node = new TestNode(
       directory,
       await serve({ logger: silentLogger }, { ...settings, listen, api, directory }),
