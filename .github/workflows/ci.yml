@@ -50,11 +50,11 @@ jobs:
           node-version: '22.19'
       - name: Install and build
         run: node scripts/set-up.mjs
-      # npm and npx would start the Node 24 in node_modules/.bin. The tests start all peers with the Node that runs vitest.
+      # The tests run with the Node 24 in node_modules/.bin. They start peers and commands with TEST_NODE.
       - name: Run the end-to-end tests
         run: |
           node --version | grep '^v22\.'
-          node node_modules/vitest/vitest.mjs run --project end-to-end
+          TEST_NODE="$(command -v node)" npx vitest run --project end-to-end
         env:
           # Skip the tests that need a missing tool, such as Kubo. The other job runs them.
           CI: 'false'

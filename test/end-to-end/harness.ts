@@ -18,6 +18,8 @@ import { isLinux } from '../tools.ts'
 import { childrenOf, isRunning, killProcess } from './processes.ts'
 
 export const PINSET = join(import.meta.dirname, '..', '..', 'packages', 'cli', 'bin', 'pinset.js')
+/** The tests need Node.js 24, but peers and commands can use another Node.js. */
+const NODE = process.env['TEST_NODE'] ?? process.execPath
 
 /** A condition that is not true after this time is a failure. */
 const CONDITION_TIMEOUT_MS = 60_000
@@ -78,7 +80,7 @@ export function pinset(
   } = {},
 ): Promise<RunResult> {
   return new Promise((resolve, reject) => {
-    const child = (options.host ?? thisMachine).spawn(process.execPath, [options.program ?? PINSET, ...args], {
+    const child = (options.host ?? thisMachine).spawn(NODE, [options.program ?? PINSET, ...args], {
       stdio: ['pipe', 'pipe', 'pipe'],
       env: { ...process.env, ...options.env },
     })
@@ -144,7 +146,7 @@ export class TestPeer {
 
   /** Runs `pinset start`. Resolves when the peer is ready. */
   async start(env: Readonly<Record<string, string>> = {}, args: readonly string[] = ['start']): Promise<void> {
-    const child = this.host.spawn(process.execPath, [this.program, ...args, '--data', this.directory], {
+    const child = this.host.spawn(NODE, [this.program, ...args, '--data', this.directory], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...process.env, PINSET_LOG: 'info', ...env },
     })

@@ -62,7 +62,7 @@ describe.runIf(hasWine)('a peer on Windows', { timeout: 300_000 }, () => {
   it('forms a cluster with two Linux peers, names the files that it cannot save, and leaves', async () => {
     await using cluster = await TestCluster.of(2)
     const [first, second] = [cluster.peer(1), cluster.peer(2)]
-    const peer = new WindowsPeer('windows', wine)
+    const peer = new WindowsPeer('office', wine)
     await peer.must(
       'init',
       '--name',

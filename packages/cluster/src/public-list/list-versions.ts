@@ -84,12 +84,16 @@ export class ListVersions {
   }: NextVersion): Promise<ListVersion> {
     const { cluster } = this.#components
     const signal = this.#signal
-    await using stack = new AsyncDisposableStack()
+    const leases: AsyncDisposable[] = []
+    await using _ = {
+      [Symbol.asyncDispose]: async () =>
+        void (await Promise.all(leases.map(async (lease) => lease[Symbol.asyncDispose]()))),
+    }
     const sections: Uint8Array[] = []
     let [newBytes, sentBytes] = [0, 0]
     const upload = async (roots: readonly CID[]): Promise<void> => {
       const content = [carHeader(roots), ...joinSmall(sections.splice(0))]
-      const options: ImportOptions = { format: 'car', signal, onProtected: (lease) => void stack.use(lease) }
+      const options: ImportOptions = { format: 'car', signal, onProtected: (lease) => void leases.push(lease) }
       sentBytes = newBytes
       await Array.fromAsync(cluster.createImportStream([{ path: '', content }], options))
     }

@@ -165,7 +165,9 @@ function serve(): void {
   function execute([sql, ...parameters]: Statement): string {
     const statement = prepared.get(sql) ?? db.prepare(sql)
     prepared.set(sql, statement)
-    const rows = statement.all(...parameters) as { json: string }[]
+    // Node.js 22.19 takes `?1` for a name. See findings/node-sqlite-numbered-parameters.sh.
+    const byName = sql.includes('?1') && Object.fromEntries(parameters.map((value, at) => [`?${at + 1}`, value]))
+    const rows = (byName ? statement.all(byName) : statement.all(...parameters)) as { json: string }[]
     return `[${rows.map(({ json }) => json).join()}]`
   }
 

@@ -87,7 +87,7 @@ describe('damage on LevelDB', () => {
     const storage = await openStorage(new LevelEnvironment(directory))
     const failed = new Promise((resolve) => storage.onFailure(resolve))
     const killed = await temporaryDirectory()
-    await cp(directory, killed, { recursive: true })
+    await cp(directory, killed, { recursive: true, filter: (path) => !path.endsWith('LOCK') })
     await writeFile(join(killed, 'consensus/state-1/OPEN'), '2')
     await storage.check({})
     expect(await failed).toBeInstanceOf(DataLossError)
