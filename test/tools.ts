@@ -52,3 +52,8 @@ function findProgram(name: string): string | null {
 export function socketIn(directory: string): string {
   return isWindows ? `\\\\.\\pipe\\pinset-${hash('sha256', directory)}` : join(directory, 'api')
 }
+
+/** The permissions that a file with this mode reports. Windows has no modes. */
+export function reportedMode(mode: number): number {
+  return isWindows ? 0o666 : mode
+}

@@ -1,3 +1,9 @@
+/**
+ * Real peers for end-to-end tests. Each has its own process and data directory. The tests control them with the command line and HTTP, like an
+ * operator.
+ *
+ * A harness owns its directory and its processes. `await using` removes both.
+ */
 import type { PinMode } from '@pinset/interface'
 import { BuiltInConnector } from '@pinset/ipfs-connector'
 import { CID } from 'multiformats/cid'
@@ -8,12 +14,6 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-/**
- * Real peers for end-to-end tests. Each has its own process and data directory. The tests control them with the command line and HTTP, like an
- * operator.
- *
- * A harness owns its directory and its processes. `await using` removes both.
- */
 import { isLinux } from '../tools.ts'
 import { childrenOf, isRunning, killProcess } from './processes.ts'
 

@@ -8,12 +8,14 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
 
-import { checkTool } from '../tools.ts'
+import { checkAbility, checkTool, isLinux } from '../tools.ts'
 
 /** Where `build.sh` puts the program. */
 export const BINARY = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'pinset', 'kubo-0.43.0')
 
-export const hasKubo = checkTool('Kubo', existsSync(BINARY), 'run test/kubo/build.sh once, which needs Go')
+export const hasKubo =
+  checkAbility('tests with Kubo', isLinux, 'they need Linux') &&
+  checkTool('Kubo', existsSync(BINARY), 'run test/kubo/build.sh once, which needs Go')
 
 /** Runs the command line of Kubo with the API of another program, such as `http://127.0.0.1:9095`. */
 export function ipfs(api: string, ...args: readonly string[]): ChildProcessWithoutNullStreams {

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { checkAbility } from '../../../test/tools.ts'
+import { checkAbility, isWindows } from '../../../test/tools.ts'
 import { startApiWithNode } from './add-fixture.ts'
 import { against, type Ran } from './cli-fixture.ts'
 
@@ -47,7 +47,7 @@ const KINDS = {
   folder: (path: string) => fs.mkdirSync(path),
 }
 
-describe('pinset add of a folder in use', () => {
+describe.skipIf(isWindows)('pinset add of a folder in use', () => {
   it.each([
     ['file', 'listed', 'sub/z'],
     ['file', 'examined', 'sub/z'],

@@ -51,7 +51,7 @@ describe('add and versions', () => {
     for (const line of [['home/papers'], ['home', '--name', 'papers'], ['home/papers/tax.pdf']] as const)
       expect(await add(...(line as readonly [string]))).toMatchObject({
         code: 2,
-        stderr: expect.stringMatching(/comes from \S+\/work\/papers.*\n.*--name\n.*--new-source\n$/u),
+        stderr: expect.stringMatching(/comes from .+work.papers.*\n.*--name\n.*--new-source\n$/u),
       })
     expect(sent).not.toHaveBeenCalled()
     expect(await firstNote('home/papers/tax.pdf', '--name', 'tax.pdf')).toBe('this is version 2 of tax.pdf')

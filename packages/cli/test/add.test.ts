@@ -14,6 +14,7 @@ import { dirname, join } from 'node:path'
 import { afterAll, describe, expect, it, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { isWindows } from '../../../test/tools.ts'
 import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
 import { startApiWithNode } from './add-fixture.ts'
 import { against, jsonLines, type Ran, withoutRoot } from './cli-fixture.ts'
@@ -25,35 +26,38 @@ const directory = await mkdtemp(join(tmpdir(), 'pinset-cli-'))
 afterAll(() => rm(directory, { recursive: true, force: true }))
 
 describe('commands/add.ts', () => {
-  it('add sends files and directories and prints like ipfs-cluster-ctl, and cat returns the same bytes', async () => {
-    const tree = join(directory, 'tree')
-    const content = randomBytes(700_000)
-    await mkdir(join(tree, 'sub'), { recursive: true })
-    await writeFile(join(tree, 'sub', 'a b.bin'), content)
-    await writeFile(join(tree, '.hidden'), 'h')
-    await writeFile(join(tree, 'z.txt'), 'z')
-    await symlink('z.txt', join(tree, 'link'))
-    execFileSync(
-      'mkfifo',
-      Array.from({ length: 12 }, (_, at) => join(tree, `pipe${at}`)),
-    )
-    const ran = await pinset(['add', '--name', 'n', '--wait', tree])
+  it.skipIf(isWindows)(
+    'add sends files and directories and prints like ipfs-cluster-ctl, and cat returns the same bytes',
+    async () => {
+      const tree = join(directory, 'tree')
+      const content = randomBytes(700_000)
+      await mkdir(join(tree, 'sub'), { recursive: true })
+      await writeFile(join(tree, 'sub', 'a b.bin'), content)
+      await writeFile(join(tree, '.hidden'), 'h')
+      await writeFile(join(tree, 'z.txt'), 'z')
+      await symlink('z.txt', join(tree, 'link'))
+      execFileSync(
+        'mkfifo',
+        Array.from({ length: 12 }, (_, at) => join(tree, `pipe${at}`)),
+      )
+      const ran = await pinset(['add', '--name', 'n', '--wait', tree])
 
-    expect(ran.code).toBe(0)
-    expect(
-      ran.stdout
-        .trimEnd()
-        .split('\n')
-        .map((line) => line.split(' ').slice(2).join(' ')),
-    ).toEqual(['tree/.hidden', 'tree/link', 'tree/sub/a b.bin', 'tree/z.txt', 'tree/sub', 'tree'])
-    expect(ran.stderr).toMatch(/left out .*pipe1: it is neither a file nor a directory/)
-    expect(ran.stderr).toContain('left out 2 more sockets, pipes or devices\n')
-    expect(ran.stderr).toMatch(/pinned on 3 of 3 peers/)
-    expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['n'])
-    const cat = await pinset(['cat', 'n/sub/a b.bin'])
-    expect(cat.code).toBe(0)
-    expect(cat.stdout).toBe(content.toString())
-  })
+      expect(ran.code).toBe(0)
+      expect(
+        ran.stdout
+          .trimEnd()
+          .split('\n')
+          .map((line) => line.split(' ').slice(2).join(' ')),
+      ).toEqual(['tree/.hidden', 'tree/link', 'tree/sub/a b.bin', 'tree/z.txt', 'tree/sub', 'tree'])
+      expect(ran.stderr).toMatch(/left out .*pipe1: it is neither a file nor a directory/)
+      expect(ran.stderr).toContain('left out 2 more sockets, pipes or devices\n')
+      expect(ran.stderr).toMatch(/pinned on 3 of 3 peers/)
+      expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['n'])
+      const cat = await pinset(['cat', 'n/sub/a b.bin'])
+      expect(cat.code).toBe(0)
+      expect(cat.stdout).toBe(content.toString())
+    },
+  )
 
   it('add prints JSON, only CIDs, or only the CIDs of the roots', async () => {
     const file = join(directory, 'f.txt')
@@ -96,13 +100,13 @@ describe('commands/add.ts', () => {
 
     expect(missing).toMatchObject({
       code: 1,
-      stderr: `pinset: cannot read ${directory}/none: there is no such file or directory; nothing was added\n`,
+      stderr: `pinset: cannot read ${join(directory, 'none')}: there is no such file or directory; nothing was added\n`,
     })
     expect(twice).toMatchObject({ code: 1, stderr: expect.stringMatching(/two of the paths are named same/) })
     expect(cluster.calls).toEqual([])
   })
 
-  it('add follows a symbolic link that the user names', async () => {
+  it.skipIf(isWindows)('add follows a symbolic link that the user names', async () => {
     await mkdir(join(directory, 'disk'))
     await writeFile(join(directory, 'disk', 'cat.jpg'), 'meow')
     await symlink('disk', join(directory, 'pictures'))
@@ -115,29 +119,32 @@ describe('commands/add.ts', () => {
     expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['pictures', 'best.jpg'])
   })
 
-  it('add of a folder with unreadable files adds the others, names the missing ones, and ends with 1', () =>
-    withoutRoot(async (tree) => {
-      await mkdir(join(tree, 'private'))
-      for (const name of ['a.jpg', 'b.jpg', 'private/c.jpg']) await writeFile(join(tree, name), name)
-      for (const name of ['b.jpg', 'private']) await chmod(join(tree, name), 0)
-      const ran = await pinset(['add', '--name', 'photos', tree])
-      await chmod(join(tree, 'private'), 0o700)
+  it.skipIf(isWindows)(
+    'add of a folder with unreadable files adds the others, names the missing ones, and ends with 1',
+    () =>
+      withoutRoot(async (tree) => {
+        await mkdir(join(tree, 'private'))
+        for (const name of ['a.jpg', 'b.jpg', 'private/c.jpg']) await writeFile(join(tree, name), name)
+        for (const name of ['b.jpg', 'private']) await chmod(join(tree, name), 0)
+        const ran = await pinset(['add', '--name', 'photos', tree])
+        await chmod(join(tree, 'private'), 0o700)
 
-      expect(ran.code).toBe(1)
-      expect(ran.stdout).toMatch(/^added \S+ [^/]+\/a\.jpg\nadded \S+ [^/]+\n$/)
-      expect(ran.stderr.replaceAll(tree, 'tree')).toBe(
-        'cannot read tree/b.jpg: no permission to read it\n' +
-          'cannot read tree/private: no permission to read it\n' +
-          'this is version 1 of photos; it is partial, so it replaces no other version\n' +
-          'added 1 file, 5 B; `pinset status photos` shows which peers have it\n' +
-          'pinset: not everything was added, because 2 files or folders cannot be read; make them readable, then add everything again\n',
-      )
-      expect([...cluster.records.values()].flatMap(({ requests }) => requests)).toMatchObject([
-        { name: 'photos', isPartial: true },
-      ])
-    }))
+        expect(ran.code).toBe(1)
+        expect(ran.stdout).toMatch(/^added \S+ [^/]+\/a\.jpg\nadded \S+ [^/]+\n$/)
+        expect(ran.stderr.replaceAll(tree, 'tree')).toBe(
+          'cannot read tree/b.jpg: no permission to read it\n' +
+            'cannot read tree/private: no permission to read it\n' +
+            'this is version 1 of photos; it is partial, so it replaces no other version\n' +
+            'added 1 file, 5 B; `pinset status photos` shows which peers have it\n' +
+            'pinset: not everything was added, because 2 files or folders cannot be read; make them readable, then add everything again\n',
+        )
+        expect([...cluster.records.values()].flatMap(({ requests }) => requests)).toMatchObject([
+          { name: 'photos', isPartial: true },
+        ])
+      }),
+  )
 
-  it('add of several files adds those that can be read, names the others, and ends with 1', () =>
+  it.skipIf(isWindows)('add of several files adds those that can be read, names the others, and ends with 1', () =>
     withoutRoot(async (tree) => {
       const paths = ['a.jpg', 'b.jpg', 'c.jpg'].map((name) => join(tree, name))
       for (const path of paths) await writeFile(path, path)
@@ -150,7 +157,8 @@ describe('commands/add.ts', () => {
           'pinset: not everything was added, because 1 file or folder cannot be read; make it readable, then add everything again\n',
       )
       expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['a.jpg', 'c.jpg'])
-    }))
+    }),
+  )
 
   it('add goes on with the next file when somebody deletes a file meanwhile', async () => {
     const paths = ['first', 'second', 'third'].map((name) => join(directory, name))
@@ -174,18 +182,21 @@ describe('commands/add.ts', () => {
     })
   })
 
-  it('add uses the name of the file or folder for the pin, and names the command for its status', async () => {
-    await mkdir(join(directory, 'my photos'))
-    await writeFile(join(directory, 'my photos', 'cat.jpg'), 'A')
-    await writeFile(join(directory, 'notes\n.txt'), 'B')
-    const folder = await pinset(['add', join(directory, 'my photos/')])
-    await pinset(['add', join(directory, 'notes\n.txt'), join(directory, 'my photos', 'cat.jpg')])
+  it.skipIf(isWindows)(
+    'add uses the name of the file or folder for the pin, and names the command for its status',
+    async () => {
+      await mkdir(join(directory, 'my photos'))
+      await writeFile(join(directory, 'my photos', 'cat.jpg'), 'A')
+      await writeFile(join(directory, 'notes\n.txt'), 'B')
+      const folder = await pinset(['add', join(directory, 'my photos/')])
+      await pinset(['add', join(directory, 'notes\n.txt'), join(directory, 'my photos', 'cat.jpg')])
 
-    expect(folder.stderr).toBe(
-      "this is version 1 of my photos\nadded 1 file, 1 B; `pinset status 'my photos'` shows which peers have it\n",
-    )
-    expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['my photos', 'notes .txt', 'cat.jpg'])
-  })
+      expect(folder.stderr).toBe(
+        "this is version 1 of my photos\nadded 1 file, 1 B; `pinset status 'my photos'` shows which peers have it\n",
+      )
+      expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['my photos', 'notes .txt', 'cat.jpg'])
+    },
+  )
 
   it('add fails if the response ends before it names what was added', async () => {
     const proxy = createServer(({ url = '' }, response) =>

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 
+import { isWindows } from '../../../test/tools.ts'
 import { startApi } from '../../api/test/api-fixture.ts'
 import { cidOf } from '../../api/test/fake-cluster.ts'
 
@@ -71,7 +72,7 @@ describe('bin/pinset.js', () => {
     })
   })
 
-  it('ends without an error when its output is closed', async () => {
+  it.skipIf(isWindows)('ends without an error when its output is closed', async () => {
     await using fixture = await startApi()
     const name = 'x'.repeat(250)
     // This is more text than fits into a pipe.

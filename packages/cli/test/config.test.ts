@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import process from 'node:process'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
+import { isWindows } from '../../../test/tools.ts'
 import { jsonLines, type Ran, runCommand, type RunOptions, withoutRoot } from './cli-fixture.ts'
 
 let directory: string
@@ -94,7 +95,7 @@ describe('commands/config.ts', () => {
     expect((await config(['name'], { env: { PINSET_NAME: 'terminal' } })).stdout).toBe('service\n')
   })
 
-  it('says who can change a file that this user cannot write', () =>
+  it.skipIf(isWindows)('says who can change a file that this user cannot write', () =>
     withoutRoot(async (data) => {
       await writeFile(join(data, 'config.json'), '{ "version": 2 }')
       await chmod(data, 0o500)
@@ -103,5 +104,6 @@ describe('commands/config.ts', () => {
 
       expect(code).toBe(1)
       expect(stderr).toMatch(/cannot write .*; run the command as the user who owns the file/)
-    }))
+    }),
+  )
 })

@@ -12,6 +12,7 @@ import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
 import { packedBlocks, rot } from '../../../test/pack-files.ts'
+import { isLinux, isWindows } from '../../../test/tools.ts'
 import { type GatewayFixture, startGateway } from '../../api/test/gateway-fixture.ts'
 import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import { unpack, type UnpackOptions, UnreadableError } from '../src/files/unpack.ts'
@@ -137,7 +138,7 @@ describe('pinset get', () => {
     expect([read('large').equals(large), String(read('text')), String(read('extra'))]).toEqual([true, 'ours', 'extra'])
   })
 
-  it('restores links, names that are not UTF-8, dates, permissions and large folders', async () => {
+  it.runIf(isLinux)('restores links, names that are not UTF-8, dates, permissions and large folders', async () => {
     const builder = builderOf()
     const name = Buffer.from('caf\xe9', 'latin1')
     const mtimeMs = Date.UTC(1960, 1)
@@ -205,45 +206,51 @@ describe('unpack.ts', () => {
     expect([fs.readdirSync(directory), fs.readdirSync(target)]).toEqual([['target'], ['good']])
   })
 
-  it.each([false, true])('does not write through links of an earlier version (replace: %s)', async (replace) => {
-    const outside = join(directory, 'outside')
-    fs.mkdirSync(outside)
-    const link = (to: string): Promise<Built> => builderOf().symlink(Buffer.from(join(outside, to)))
-    await unpacked((await folderOf({ folder: await link(''), large: await link('l'), small: await link('s') })).cid)
-    const { cid } = await folderOf({ folder: await folderOf({ file: 'x' }), large: bytesOf(600_000, 26), small: 'x' })
+  it.skipIf(isWindows).each([false, true])(
+    'does not write through links of an earlier version (replace: %s)',
+    async (replace) => {
+      const outside = join(directory, 'outside')
+      fs.mkdirSync(outside)
+      const link = (to: string): Promise<Built> => builderOf().symlink(Buffer.from(join(outside, to)))
+      await unpacked((await folderOf({ folder: await link(''), large: await link('l'), small: await link('s') })).cid)
+      const { cid } = await folderOf({ folder: await folderOf({ file: 'x' }), large: bytesOf(600_000, 26), small: 'x' })
 
-    expect((await unpacked(cid, { replace })).failures).toHaveLength(replace ? 0 : 3)
-    expect(fs.readdirSync(outside)).toEqual([])
-  })
+      expect((await unpacked(cid, { replace })).failures).toHaveLength(replace ? 0 : 3)
+      expect(fs.readdirSync(outside)).toEqual([])
+    },
+  )
 
-  it('writes nothing outside if a folder and a link take the name of an unfinished file', async () => {
-    const outside = join(directory, 'outside')
-    for (const path of [outside, target]) fs.mkdirSync(path)
-    const node = (data: readonly number[], ...Links: { Name?: string; Hash: CID }[]): CID => {
-      const bytes = codecOf('dag-pb').encode({ Data: Uint8Array.from(data), Links })
-      const cid = cidOf(bytes, 'dag-pb', 'sha2-256', 1)
-      put({ cid, bytes })
-      return cid
-    }
-    const SHARD = [8, 5, 0x30, 16]
-    const deep = (depth: number, Name: string, Hash: CID): CID =>
-      node(SHARD, depth === 0 ? { Name, Hash } : { Name: '0', Hash: deep(depth - 1, Name, Hash) })
-    const leaf = await builderOf().file([Buffer.from('x')])
-    const link = await builderOf().symlink(Buffer.from(outside))
-    const hidden = `.pinset-${hash('sha256', 'large').slice(0, 16)}.partial`
-    fs.writeFileSync(join(target, hidden), '') // from an earlier run
-    // The depths give this order: the file begins, the folder replaces it, the file ends, the link follows, the folder is filled.
-    const root = node(
-      SHARD,
-      { Name: '0large', Hash: node([8, 2, 0x12, 1, 120, 0x20, 1], { Hash: leaf.cid }) },
-      { Name: `1${hidden}`, Hash: deep(4, '0escaped', leaf.cid) },
-      { Name: '2', Hash: deep(1, `0${hidden}`, link.cid) },
-    )
+  it.skipIf(isWindows)(
+    'writes nothing outside if a folder and a link take the name of an unfinished file',
+    async () => {
+      const outside = join(directory, 'outside')
+      for (const path of [outside, target]) fs.mkdirSync(path)
+      const node = (data: readonly number[], ...Links: { Name?: string; Hash: CID }[]): CID => {
+        const bytes = codecOf('dag-pb').encode({ Data: Uint8Array.from(data), Links })
+        const cid = cidOf(bytes, 'dag-pb', 'sha2-256', 1)
+        put({ cid, bytes })
+        return cid
+      }
+      const SHARD = [8, 5, 0x30, 16]
+      const deep = (depth: number, Name: string, Hash: CID): CID =>
+        node(SHARD, depth === 0 ? { Name, Hash } : { Name: '0', Hash: deep(depth - 1, Name, Hash) })
+      const leaf = await builderOf().file([Buffer.from('x')])
+      const link = await builderOf().symlink(Buffer.from(outside))
+      const hidden = `.pinset-${hash('sha256', 'large').slice(0, 16)}.partial`
+      fs.writeFileSync(join(target, hidden), '') // from an earlier run
+      // The depths give this order: the file begins, the folder replaces it, the file ends, the link follows, the folder is filled.
+      const root = node(
+        SHARD,
+        { Name: '0large', Hash: node([8, 2, 0x12, 1, 120, 0x20, 1], { Hash: leaf.cid }) },
+        { Name: `1${hidden}`, Hash: deep(4, '0escaped', leaf.cid) },
+        { Name: '2', Hash: deep(1, `0${hidden}`, link.cid) },
+      )
 
-    const { failures } = await unpacked(root, { replace: true })
-    expect(fs.readdirSync(outside)).toEqual([])
-    expect(failures).toContain('/large: another entry has the same name on this disk')
-  })
+      const { failures } = await unpacked(root, { replace: true })
+      expect(fs.readdirSync(outside)).toEqual([])
+      expect(failures).toContain('/large: another entry has the same name on this disk')
+    },
+  )
 
   it('saves only one of two entries with the same name', async () => {
     const contents = [bytesOf(600_000, 27), bytesOf(600_000, 28)]

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
+import { reportedMode } from '../../../test/tools.ts'
 import { startApi } from '../../api/test/api-fixture.ts'
 import { FakeCluster, PEERS } from '../../api/test/fake-cluster.ts'
 import { targetOf } from '../src/connection/target.ts'
@@ -218,7 +219,7 @@ describe('commands/init.ts and commands/start.ts', () => {
 
     expect(ran).toEqual({ code: 0, stdout: expect.stringMatching(/^pinset1[\w-]+\n$/), stderr: '' })
     expect(screen, 'a person sees what to do next').toContain('`pinset up INVITATION`')
-    expect((await file.stat()).mode & 0o777, 'only this user can read the file').toBe(0o600)
+    expect((await file.stat()).mode & 0o777, 'only this user can read the file').toBe(reportedMode(0o600))
     expect(remote).toEqual(ran)
   })
 

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 
-import { isRoot } from '../../../test/tools.ts'
+import { isRoot, isWindows } from '../../../test/tools.ts'
 import { FakeContent } from '../../api/test/fake-content.ts'
 import { startGateway } from '../../api/test/gateway-fixture.ts'
 import type { GatewayFixture } from '../../api/test/gateway-fixture.ts'
@@ -19,10 +19,11 @@ import { against } from './cli-fixture.ts'
 import type { Ran, RunOptions } from './cli-fixture.ts'
 import { hasTerminal, TestTerminal } from './terminal.ts'
 
+const ODD = `a b/ünï 100%+&#${isWindows ? '' : '?'}.txt`
 const FILES: Readonly<Record<string, Uint8Array | string>> = {
   'one.jpg': bytesOf(600_000, 1),
-  'a b/ünï 100%+&#?.txt': 'odd',
-  'a b/<script>alert(1)<.html': 'odder',
+  [ODD]: 'odd',
+  [isWindows ? 'a b/alert(1).html' : 'a b/<script>alert(1)<.html']: 'odder',
   [`deep/${'long '.repeat(30)}name`]: 'long',
 }
 
@@ -67,7 +68,7 @@ describe('pinset get', () => {
     const { code, stdout } = await pinset(['get', 'photos/one.jpg', 'photos/a b', '-o', `${folder}/`])
     expect({ code, stdout }).toEqual({
       code: 0,
-      stdout: `wrote ${folder}/one.jpg: 1 file, 600 kB\nwrote ${folder}/a b: 2 files, 8 B\n`,
+      stdout: `wrote ${join(folder, 'one.jpg')}: 1 file, 600 kB\nwrote ${join(folder, 'a b')}: 2 files, 8 B\n`,
     })
     expect((await readdir(folder)).sort()).toEqual(['a b', 'one.jpg'])
   })
@@ -93,7 +94,9 @@ describe('pinset get', () => {
       await fixture.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid, name })
     }
 
-    expect((await pinset(['get', 'a b/c', '-o', `${directory}/`])).stdout).toContain(`wrote ${directory}/c: 1 file`)
+    expect((await pinset(['get', 'a b/c', '-o', `${directory}/`])).stdout).toContain(
+      `wrote ${join(directory, 'c')}: 1 file`,
+    )
     expect((await pinset(['cat', 'a b/c/d//e.txt'])).stdout).toBe('d/e.txt')
     expect((await pinset(['cat', 'a b/f/g.txt'])).stdout).toBe('f/g.txt')
     expect((await pinset(['pin', 'add', 'a b/c/d/e.txt', '--name', 'e'])).code).toBe(0)
@@ -125,56 +128,59 @@ describe('pinset get', () => {
     expect(await readdir(directory)).toEqual([])
   })
 
-  it('restores the dates and permissions that `pinset add` has kept, but no dangerous ones', async () => {
-    await using other = await startGateway()
-    other.cluster.createImportStream = async function* (entries, options) {
-      yield* other.ipfs.add(entriesFromSource(entries), options)
-    }
-    const umask = process.umask(0o022)
-    onTestFinished(() => void process.umask(umask))
-    const album = join(directory, 'album')
-    await mkdir(join(album, 'empty'), { recursive: true })
-    const kept = [
-      ['cat.jpg', 0o600, 1999],
-      ['scan', 0o644, 1965],
-      ['clock.jpg', 0o644, 2042],
-      ['tool', 0o4755, 2001],
-      ['locked', 0o000, 2002],
-      ['empty', 0o500, 2003],
-      ['', 0o750, 2004],
-    ] as const
-    for (const [name, mode, year] of kept) {
-      if (name !== '' && name !== 'empty') await writeFile(join(album, name), name)
-      await chmod(join(album, name), mode)
-      await utimes(join(album, name), new Date(), new Date(year, 5))
-    }
-    // Only root can add a file that nobody may read.
-    if (!isRoot) await chmod(join(album, 'locked'), 0o400)
+  it.skipIf(isWindows)(
+    'restores the dates and permissions that `pinset add` has kept, but no dangerous ones',
+    async () => {
+      await using other = await startGateway()
+      other.cluster.createImportStream = async function* (entries, options) {
+        yield* other.ipfs.add(entriesFromSource(entries), options)
+      }
+      const umask = process.umask(0o022)
+      onTestFinished(() => void process.umask(umask))
+      const album = join(directory, 'album')
+      await mkdir(join(album, 'empty'), { recursive: true })
+      const kept = [
+        ['cat.jpg', 0o600, 1999],
+        ['scan', 0o644, 1965],
+        ['clock.jpg', 0o644, 2042],
+        ['tool', 0o4755, 2001],
+        ['locked', 0o000, 2002],
+        ['empty', 0o500, 2003],
+        ['', 0o750, 2004],
+      ] as const
+      for (const [name, mode, year] of kept) {
+        if (name !== '' && name !== 'empty') await writeFile(join(album, name), name)
+        await chmod(join(album, name), mode)
+        await utimes(join(album, name), new Date(), new Date(year, 5))
+      }
+      // Only root can add a file that nobody may read.
+      if (!isRoot) await chmod(join(album, 'locked'), 0o400)
 
-    expect(await against(other)(['add', album])).toMatchObject({ code: 0 })
-    const copy = join(directory, 'copy')
-    expect(await against(other)(['get', 'album', '-o', copy])).toMatchObject({ code: 0 })
-    const found = await Promise.all(
-      kept.map(async ([name]) => {
-        const { mode, mtime } = await stat(join(copy, name))
-        return [name, mode & 0o7777, mtime.getFullYear()]
-      }),
-    )
-    expect(found).toEqual([
-      ['cat.jpg', 0o600, 1999],
-      ['scan', 0o644, 1965],
-      ['clock.jpg', 0o644, 2042],
-      ['tool', 0o755, 2001],
-      ['locked', 0o400, 2002],
-      ['empty', 0o700, 2003],
-      ['', 0o750, 2004],
-    ])
+      expect(await against(other)(['add', album])).toMatchObject({ code: 0 })
+      const copy = join(directory, 'copy')
+      expect(await against(other)(['get', 'album', '-o', copy])).toMatchObject({ code: 0 })
+      const found = await Promise.all(
+        kept.map(async ([name]) => {
+          const { mode, mtime } = await stat(join(copy, name))
+          return [name, mode & 0o7777, mtime.getFullYear()]
+        }),
+      )
+      expect(found).toEqual([
+        ['cat.jpg', 0o600, 1999],
+        ['scan', 0o644, 1965],
+        ['clock.jpg', 0o644, 2042],
+        ['tool', 0o755, 2001],
+        ['locked', 0o400, 2002],
+        ['empty', 0o700, 2003],
+        ['', 0o750, 2004],
+      ])
 
-    await against(other)(['add', '--no-preserve', album])
-    await utimes(join(album, 'cat.jpg'), new Date(), new Date())
-    await against(other)(['add', '--no-preserve', album])
-    expect(other.cluster.records.size, 'without dates, the CID depends only on names and content').toBe(2)
-  })
+      await against(other)(['add', '--no-preserve', album])
+      await utimes(join(album, 'cat.jpg'), new Date(), new Date())
+      await against(other)(['add', '--no-preserve', album])
+      expect(other.cluster.records.size, 'without dates, the CID depends only on names and content').toBe(2)
+    },
+  )
 
   it('writes a CAR file, from which `pinset add` restores the folder', async () => {
     const car = join(directory, 'photos.car')

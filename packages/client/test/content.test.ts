@@ -4,6 +4,7 @@ import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { describe, expect, it, vi } from 'vitest'
 
+import { isWindows } from '../../../test/tools.ts'
 import { startApi } from '../../api/test/api-fixture.ts'
 import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
 import { startGateway } from '../../api/test/gateway-fixture.ts'
@@ -164,7 +165,8 @@ describe('adding and reading content', () => {
     await expect(all(reader.cat(root, { path: '../../version' }))).rejects.toThrow(/without "\." and "\.\."/)
   })
 
-  it('cat() closes its connection when its reader stops', async () => {
+  // Windows may accept the whole response at once. Then there is nothing to abort.
+  it.skipIf(isWindows)('cat() closes its connection when its reader stops', async () => {
     const cid = await cidOf('large')
     cluster.files.set(cid.toString(), randomBytes(50_000_000))
     for await (const chunk of client.cat(cid)) {

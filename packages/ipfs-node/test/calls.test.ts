@@ -1,3 +1,4 @@
+/** The sockets between a peer and its built-in node. The conformance suite of the connector tests what the calls do. */
 import { type AddEntry, IpfsError, type Lease, NoSpaceError, StoppedError } from '@pinset/interface'
 import { FrameSocket } from '@pinset/ipfs-connector'
 import { CID } from 'multiformats/cid'
@@ -7,7 +8,6 @@ import { once } from 'node:events'
 import { connect, createServer, Socket } from 'node:net'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
-/** The sockets between a peer and its built-in node. The conformance suite of the connector tests what the calls do. */
 import { socketIn } from '../../../test/tools.ts'
 import { leaf, pinOf, readable, store } from '../../ipfs-connector/test/conformance/blocks.ts'
 import { bytesOf, carOf, collect, file, MISSING, must, streamOf } from '../../ipfs-connector/test/samples.ts'

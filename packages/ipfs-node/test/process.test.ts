@@ -1,3 +1,4 @@
+/** The IPFS node as a separate process, as a peer starts it. */
 import { type LogFields, type Logger, silentLogger } from '@pinset/interface'
 import { execFileSync, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
@@ -8,7 +9,6 @@ import { fileURLToPath } from 'node:url'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 
 import { packFiles } from '../../../test/pack-files.ts'
-/** The IPFS node as a separate process, as a peer starts it. */
 import { socketIn } from '../../../test/tools.ts'
 import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import { IpfsNodeProcess } from '../src/index.ts'

@@ -1,3 +1,4 @@
+/** Starts real nodes on loopback with temporary directories, in this process, and closes all of them together. */
 import { type Block, createBlockReader, exportDag, type GetBlock, readCar } from '@pinset/dag'
 import { type FetchOptions, type IpfsCopies, type PinMode, silentLogger } from '@pinset/interface'
 import { BuiltInConnector, type BuiltInConnectorInit } from '@pinset/ipfs-connector'
@@ -7,7 +8,6 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-/** Starts real nodes on loopback with temporary directories, in this process, and closes all of them together. */
 import { socketIn } from '../../../test/tools.ts'
 import { carOf, collect, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import type { IpfsNode } from '../src/node.ts'

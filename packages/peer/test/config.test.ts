@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
+import { reportedMode } from '../../../test/tools.ts'
 import { newSettings, readConfig } from '../src/repo/config.ts'
 import { dataDirectory, type DataDirectory, writeFileAtomic } from '../src/repo/data-directory.ts'
 import { createIdentity, readClusterKey, readIdentity, writeClusterKey } from '../src/repo/keys.ts'
@@ -62,7 +63,8 @@ describe('the files of a data directory', () => {
     const secret = parseSecret('0A'.repeat(32))
     await writeClusterKey(directory, secret)
     expect(await readClusterKey(directory)).toEqual(secret)
-    for (const path of [directory.identity, directory.clusterKey]) expect((await stat(path)).mode & 0o077).toBe(0)
+    for (const path of [directory.identity, directory.clusterKey])
+      expect((await stat(path)).mode & 0o777).toBe(reportedMode(0o600))
   })
 
   it('a damaged identity or secret is refused with the name of its file', async () => {

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
+import { reportedMode } from '../../../test/tools.ts'
 import { invitationToToken } from '../src/auth/invitation-text.ts'
 import { initPeer } from '../src/offline/init-peer.ts'
 import { ipfsHint } from '../src/offline/ipfs-hint.ts'
@@ -43,13 +44,13 @@ describe('init-peer.ts', () => {
 
   it('initPeer() creates missing parent directories, readable only by their owner', async () => {
     await found(join(root, 'a', 'b'))
-    expect((await stat(join(root, 'a'))).mode & 0o777).toBe(0o700)
+    expect((await stat(join(root, 'a'))).mode & 0o777).toBe(reportedMode(0o700))
   })
 
   it('initPeer() hides the database from other users of the machine, also in a directory that they can read', async () => {
     await mkdir(join(root, 'a'), { mode: 0o755 })
     await found(join(root, 'a'))
-    expect((await stat(join(root, 'a', 'consensus'))).mode & 0o777).toBe(0o700)
+    expect((await stat(join(root, 'a', 'consensus'))).mode & 0o777).toBe(reportedMode(0o700))
   })
 
   it.each([['lost+found'], ['@eaDir', '.snapshot'], ['lost+found', 'ipfs/lost+found']])(

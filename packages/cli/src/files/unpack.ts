@@ -124,8 +124,11 @@ export async function unpack(getBlock: GetBlock, root: CID, target: string, opti
 
 /** @returns why no file may get this name, or undefined. */
 export function checkName(name: Buffer): string | undefined {
-  const isIllegal = process.platform === 'win32' && NOT_ON_WINDOWS.test(name.toString())
-  return dangerOf(name) ?? (isIllegal ? 'Windows does not allow its name' : undefined)
+  const danger = dangerOf(name)
+  if (danger !== undefined || process.platform !== 'win32') return danger
+  // Windows would report a missing folder.
+  if (name.toString().length > 255) return ENTRY_ERRORS['ENAMETOOLONG']
+  return NOT_ON_WINDOWS.test(name.toString()) ? 'Windows does not allow its name' : undefined
 }
 
 /** Many disks take `a` and `A`, or two Unicode forms, for one name. So each existing file belongs to one entry, which no other entry replaces. */

@@ -252,8 +252,8 @@ export function byPeerName(a: NamedPeer, b: NamedPeer): number {
 export function quoted(text: string): string {
   if (process.platform === 'win32') {
     // cmd.exe knows only double quotes. Between those, PowerShell would run parts of some texts.
-    if (/^[\w./:\\~+=-]+$/u.test(text)) return text
-    if (/^[\p{L}\w ./:\\~-]+$/u.test(text)) return `"${text}"`
+    if (/^(?!@)[\w./:@\\~+=-]+$/u.test(text)) return text
+    if (/^[\p{L}\w ./:@\\~-]+$/u.test(text)) return `"${text}"`
     return `'${text.replaceAll(/['\u2018-\u201B]/gu, '$&$&')}'`
   }
   return /^[\w./:@%+=,-]+$/u.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`

@@ -1,9 +1,9 @@
+/** The two kinds of IPFS node. Only this file of the suite knows their connector, their RPC API and their files. */
 import { type IpfsConnector, silentLogger } from '@pinset/interface'
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
 import { TestKubo } from '../../../../test/kubo/test-kubo.ts'
-/** The two kinds of IPFS node. Only this file of the suite knows their connector, their RPC API and their files. */
 import { socketIn } from '../../../../test/tools.ts'
 import { connectTo as connectToBuiltIn, TestNodes } from '../../../ipfs-node/test/test-nodes.ts'
 import { KuboConnector } from '../../src/index.ts'

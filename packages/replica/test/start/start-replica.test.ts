@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
+import { reportedMode } from '../../../../test/tools.ts'
 import { type StartNetwork, startReplica, type StartSettings, type StateMachine, type Table } from '../../src/index.ts'
 
 const sums: Table<number> = { name: 'sums', encode: (sum) => Uint8Array.of(sum), decode: ([sum = 0]) => sum }
@@ -56,7 +57,7 @@ describe('startReplica()', () => {
     const second = await start(directory)
     expect([second.peerId, second.replica.status().clusterId]).toEqual([first.peerId, clusterId])
     expect((await second.replica.propose(3)).outcome).toBe(5)
-    expect((await stat(join(directory, 'replica.json'))).mode & 0o777).toBe(0o600)
+    expect((await stat(join(directory, 'replica.json'))).mode & 0o777).toBe(reportedMode(0o600))
   })
 
   it('applies the command that has halted a node when the corrected program starts', async () => {
