@@ -196,7 +196,7 @@ describe('pinset get', () => {
     expect([...other.cluster.records.values()].map(({ pin }) => [pin.cid.toString(), pin.name])).toEqual([
       [root, 'photos'],
     ])
-    expect((await against(other)(['cat', 'photos/a b/ünï 100%+&#?.txt'])).stdout).toBe('odd')
+    expect((await against(other)(['cat', `photos/${ODD}`])).stdout).toBe('odd')
   })
 
   it.skipIf(!hasTerminal)('shows its progress, and how to continue after Ctrl-C', { timeout: 60_000 }, async () => {
@@ -255,7 +255,7 @@ describe('pinset ls', () => {
         .split('\n')
         .map((line) => JSON.parse(line) as unknown),
     ).toContainEqual({
-      name: 'ünï 100%+&#?.txt',
+      name: ODD.slice('a b/'.length),
       cid: expect.any(String) as string,
       type: 'file',
       size: 3,
@@ -270,9 +270,9 @@ describe('pinset link', () => {
     }
     const inTwoDays = (): string => new Date(Date.now() + 2 * 24 * 3_600_000).toISOString().slice(0, 10)
     const days = [inTwoDays()]
-    const file = await pinset(['link', 'photos/a b/ünï 100%+&#?.txt', '--expire-in', '2d'], { env })
+    const file = await pinset(['link', `photos/${ODD}`, '--expire-in', '2d'], { env })
     days.push(inTwoDays())
-    const day = /can see the file ünï 100%\+&#\?\.txt until (\S+)/u.exec(file.stderr)?.[1]
+    const day = /can see the file ünï 100%\+&#\??\.txt until (\S+)/u.exec(file.stderr)?.[1]
     expect(days).toContain(day)
     expect(file.stderr).toContain('only on this machine')
     expect(file.stdout).not.toContain(root)

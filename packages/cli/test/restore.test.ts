@@ -128,7 +128,7 @@ describe('a backup @long', { timeout: 60_000 }, () => {
       throw new Error('interrupted')
     })()
     await expect(peerModule.initPeer({ directory, mode: { kind: 'found', backup } })).rejects.toThrow('interrupted')
-    expect(await readdir(directory)).toEqual(['lock'])
+    expect(await readdir(directory)).toEqual(['lock', 'lock.sqlite'])
     expect((await pinset(directory, ['state', 'import', file])).code).toBe(0)
   })
 
