@@ -59,7 +59,7 @@ export const releaseMutants: readonly Mutant[] = [
     id: 'content-hand-over-after-an-error',
     file: `${cluster}/tracker/hand-over.ts`,
     find: '      signal.throwIfAborted()\n',
-    replace: '      return unpin(components, batch.map(({ row }) => row), signal)\n',
+    replace: '      return unpin(context, batch.map(({ row }) => row), signal)\n',
     harm: 'A peer that cannot check the other copies deletes its own.',
     test: handOver,
   },

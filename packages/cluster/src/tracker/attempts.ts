@@ -4,7 +4,6 @@
  */
 import {
   type CompleteCopy,
-  type IpfsConnector,
   NoSpaceError,
   NotArrivedError,
   type PinProgress,
@@ -12,26 +11,16 @@ import {
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { FETCH_QUEUES, type FetchQueue, type Row, type RowChange } from './copy-row.ts'
-import type { CopyTable } from './copy-table.ts'
-import { beganIn, type Job, type Jobs } from './jobs.ts'
+import { beganIn, type Job, type JobContext } from './jobs.ts'
 import { measureNeededSpace } from './needed-space.ts'
 import { type Attempt, nothingCame } from './pin-info.ts'
-import type { Fetch, QuotaGuard } from './quota-guard.ts'
+import type { Fetch } from './quota-guard.ts'
 import type { Sources } from './sources.ts'
-import type { TrackerSettings } from './tracker-settings.ts'
 
-export interface AttemptsComponents {
-  readonly ipfs: Pick<IpfsConnector, 'fetch' | 'stat'>
-  readonly watch: Pick<IpfsWatch, 'check' | 'error' | 'storage'>
-  readonly table: CopyTable
-  readonly jobs: Jobs
-  readonly sources: Pick<Sources, 'nextAskMs'>
-  readonly quotas: Pick<QuotaGuard, 'fetch'>
+interface AttemptsContext extends JobContext {
+  readonly sources: Sources
   readonly onProgress: (cid: CID) => void
-  /** Called when a slot has become free. */
-  readonly onFree: () => void
 }
 
 interface Running extends Attempt {
@@ -53,13 +42,11 @@ const GIVE_WAY = new Error('others wait for this slot')
 const CHANGED = new Error('the pinset has changed')
 
 export class Attempts {
-  readonly #components: AttemptsComponents
-  readonly #settings: TrackerSettings
+  readonly #context: AttemptsContext
   readonly #running = new Map<string, Running>()
 
-  constructor(components: AttemptsComponents, settings: TrackerSettings) {
-    this.#components = components
-    this.#settings = settings
+  constructor(context: AttemptsContext) {
+    this.#context = context
   }
 
   /** The running attempts, by the keys of their rows. */
@@ -69,9 +56,9 @@ export class Attempts {
 
   /** Starts attempts in all free slots, and makes room for waiting rows. @returns the time until this is due again. */
   async fillSlots(signal: AbortSignal): Promise<number> {
-    const { table } = this.#components
+    const { table } = this.#context
     for (const queue of FETCH_QUEUES) {
-      const free = this.#settings.concurrency - this.#inSlots(queue).length
+      const free = this.#context.settings.concurrency - this.#inSlots(queue).length
       if (free > 0) for (const row of await table.take(queue, free)) this.#start(row, queue, signal)
       await this.#makeRoom(queue)
     }
@@ -97,27 +84,27 @@ export class Attempts {
     return [...this.#running.values()].filter((attempt) => attempt.queue === queue)
   }
 
-  /** The time until a slot of this queue can be free. Infinity: wait for `onFree`. */
+  /** The time until a slot of this queue can be free. Infinity: wait for the end of an attempt. */
   #untilFreeMs(queue: FetchQueue): number {
     const attempts = this.#inSlots(queue)
-    if (attempts.length < this.#settings.concurrency) return 0
+    if (attempts.length < this.#context.settings.concurrency) return 0
     if (attempts.some(({ abort }) => abort.signal.aborted)) return Infinity
     return Math.min(...attempts.map(({ untilMs }) => untilMs)) - performance.now()
   }
 
   async #makeRoom(queue: FetchQueue): Promise<void> {
-    const { table } = this.#components
+    const { table } = this.#context
     if (
       table.waitMs(queue) > 0 ||
-      this.#inSlots(queue).length < this.#settings.concurrency ||
+      this.#inSlots(queue).length < this.#context.settings.concurrency ||
       this.#untilFreeMs(queue) > 0
     )
       return
-    const waiting = await table.countDue(queue, this.#settings.concurrency)
+    const waiting = await table.countDue(queue, this.#context.settings.concurrency)
     const overdue = this.#inSlots(queue).filter(({ untilMs }) => untilMs <= performance.now())
     for (const attempt of overdue.sort((a, b) => a.untilMs - b.untilMs).slice(0, waiting)) {
       const next = attempt.progress === undefined ? 'silent' : 'arriving'
-      const hasSlot = this.#inSlots(next).length < this.#settings.concurrency
+      const hasSlot = this.#inSlots(next).length < this.#context.settings.concurrency
       if (next !== queue && hasSlot) this.#takeSlot(attempt, next)
       else attempt.abort.abort(GIVE_WAY)
     }
@@ -125,7 +112,7 @@ export class Attempts {
 
   #takeSlot(attempt: Running, queue: FetchQueue): void {
     const sliceMs =
-      { arriving: ARRIVING_SLICE_MS, silent: SILENT_SLICE_MS }[queue as string] ?? this.#settings.firstSliceMs
+      { arriving: ARRIVING_SLICE_MS, silent: SILENT_SLICE_MS }[queue as string] ?? this.#context.settings.firstSliceMs
     attempt.queue = queue
     attempt.untilMs = performance.now() + (queue === 'arriving' ? sliceMs * 2 ** attempt.row.turns : sliceMs)
   }
@@ -136,17 +123,17 @@ export class Attempts {
     if (stopping.aborted) abort.abort(stopping.reason)
     this.#takeSlot(attempt, queue)
     this.#running.set(row.key, attempt)
-    attempt.done = this.#components.jobs
+    attempt.done = this.#context.jobs
       .run([row], abort.signal, async ([job]) => [await this.#attempt(job as Job, attempt)])
       .catch(() => {}) // the pinset was not readable, and the row is due again
       .finally(() => {
         if (this.#running.get(row.key) === attempt) this.#running.delete(row.key)
-        this.#components.onFree()
+        this.#context.wake()
       })
   }
 
   async #attempt(job: Job, attempt: Running): Promise<RowChange> {
-    const { jobs, quotas, watch } = this.#components
+    const { jobs, quotas, watch } = this.#context
     const { row, record } = job
     const { signal } = attempt.abort
     const freeBytes = watch.storage?.freeBytes ?? 0
@@ -158,7 +145,7 @@ export class Attempts {
     } catch (error) {
       if (!signal.aborted) await watch.check()
       if (error instanceof NoSpaceError) {
-        const { message, neededBytes } = await measureNeededSpace(this.#components, { row, freeBytes, error })
+        const { message, neededBytes } = await measureNeededSpace(this.#context, { row, freeBytes, error })
         return { ...jobs.fail(row, message, error.code), queue: 'found', neededBytes }
       }
       if (error instanceof QuotaExceededError) return { ...jobs.fail(row, error, error.code), queue: 'found' }
@@ -171,7 +158,7 @@ export class Attempts {
     attempt: Running,
     { onBytes, signal }: { readonly onBytes: (bytes: number) => void; readonly signal: AbortSignal },
   ): Promise<CompleteCopy> {
-    const { ipfs, jobs, table } = this.#components
+    const { ipfs, jobs, table } = this.#context
     const { row, pin } = job
     let { search } = row
     const onProgress = (progress: PinProgress): void => {
@@ -181,7 +168,7 @@ export class Attempts {
         search = 'unknown'
         void table.change([[row, { search }]])
       }
-      this.#components.onProgress(row.cid)
+      this.#context.onProgress(row.cid)
       onBytes(progress.bytes)
     }
     const { origins, visibility, pinUpdate: oldVersion } = pin
@@ -197,7 +184,7 @@ export class Attempts {
 
   /** The change for an attempt that was ended, or has failed. */
   #afterEnd({ row, pin }: Job, { abort: { signal }, queue, progress, searched }: Running, error: unknown): RowChange {
-    const { jobs, sources, table, watch } = this.#components
+    const { jobs, sources, table, watch } = this.#context
     // While the IPFS node does not respond, its rows wait. This is not a failure of the pins.
     if (watch.error !== null || (signal.aborted && signal.reason !== GIVE_WAY)) return {}
     const next =

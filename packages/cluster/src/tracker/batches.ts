@@ -1,42 +1,31 @@
 /** The steps that pin and unpin many CIDs with one call to the IPFS node. */
-import { type Consensus, type IpfsConnector, type Logger, type PinStatus } from '@pinset/interface'
+import type { PinStatus } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import type { Row, RowChange } from './copy-row.ts'
-import type { CopyTable } from './copy-table.ts'
-import { BATCH_ROWS, type Job, type Jobs, type Step } from './jobs.ts'
-import type { QuotaGuard } from './quota-guard.ts'
-
-export interface BatchComponents {
-  readonly consensus: Pick<Consensus, 'find'>
-  readonly ipfs: Pick<IpfsConnector, 'fetch' | 'pinStored' | 'unpin'>
-  readonly table: CopyTable
-  readonly jobs: Jobs
-  readonly quotas: Pick<QuotaGuard, 'admitStored' | 'areLimited'>
-  readonly logger: Logger
-}
+import { BATCH_ROWS, type Job, type JobContext, type Step } from './jobs.ts'
 
 /** Includes `unpin_queued`, because a pin can move to other peers before this peer has pinned its stored content. */
 const UNFINISHED: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error', 'unpin_queued']
 
 /** Runs one batch of the queues `new` and `unpin`. The pins come first, because they may need blocks of the removed pins. */
-export async function pinAndUnpin(components: BatchComponents, signal: AbortSignal): Promise<void> {
-  const { jobs, table } = components
+export async function pinAndUnpin(context: JobContext, signal: AbortSignal): Promise<void> {
+  const { jobs, table } = context
   const [pins, unpins] = await Promise.all([
     table.take('new', BATCH_ROWS),
     jobs.hasCaughtUp ? table.take('unpin', BATCH_ROWS) : [],
   ])
-  const pin: Step = (batch) => pinStored(components, batch, signal)
+  const pin: Step = (batch) => pinStored(context, batch, signal)
   // Each run reads the pinset, so an unpin never rests on a pinset from before the pins.
   try {
     await jobs.run(pins, signal, pin)
   } finally {
-    await jobs.run(unpins, signal, pin, (rows) => unpin(components, rows, signal))
+    await jobs.run(unpins, signal, pin, (rows) => unpin(context, rows, signal))
   }
 }
 
 async function pinStored(
-  { ipfs, jobs, logger, quotas, table }: BatchComponents,
+  { ipfs, jobs, logger, quotas, table }: JobContext,
   batch: readonly Job[],
   signal: AbortSignal,
 ): Promise<readonly RowChange[]> {
@@ -62,7 +51,7 @@ async function pinStored(
 
 /** Removes the pins of these rows from the node. @returns the change for each row. */
 export async function unpin(
-  { ipfs, jobs, logger }: Pick<BatchComponents, 'ipfs' | 'jobs' | 'logger'>,
+  { ipfs, jobs, logger }: JobContext,
   rows: readonly Row[],
   signal: AbortSignal,
 ): Promise<readonly RowChange[]> {
@@ -84,14 +73,11 @@ export function keptByKubo(cid: CID): string {
 }
 
 /** Runs one batch of the queue `small`. A pin that fails, or is not done in time, gets an attempt of its own. */
-export async function fetchSmall(
-  { ipfs, jobs }: BatchComponents,
-  { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal },
-): Promise<void> {
+export async function fetchSmall({ ipfs, jobs, settings }: JobContext, signal: AbortSignal): Promise<void> {
   await jobs.runDue('small', signal, async (batch) => {
     const pins = batch.map((job) => jobs.toMake(job))
     const sources = [...new Set(batch.map(({ row }) => row.source))].filter((source) => source !== '')
-    const options = { sources, signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]) }
+    const options = { sources, signal: AbortSignal.any([signal, AbortSignal.timeout(2 * settings.firstSliceMs)]) }
     const results = await ipfs.fetch(pins, options).catch(() => [])
     signal.throwIfAborted()
     return batch.map((job, at) => {
@@ -105,10 +91,7 @@ export async function fetchSmall(
  * Pins the stored content of all waiting rows, unless it exceeds a quota or the storage limit. Call this before a garbage
  * collection: an import may have just pinned this content again.
  */
-export async function pinWaiting(
-  { consensus, ipfs, quotas, table }: BatchComponents,
-  signal: AbortSignal,
-): Promise<void> {
+export async function pinWaiting({ consensus, ipfs, quotas, table }: JobContext, signal: AbortSignal): Promise<void> {
   for (let after: CID | null = null; ;) {
     const rows: readonly Row[] = await table.list(UNFINISHED, after, BATCH_ROWS)
     after = rows.at(-1)?.cid ?? null

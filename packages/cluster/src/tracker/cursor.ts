@@ -5,31 +5,22 @@
  */
 import { pinsetPages } from '@pinset/consensus'
 import { Worker } from '@pinset/dag'
-import type { Consensus, ConsensusEvents, Logger, PinRecord, PinsetChange } from '@pinset/interface'
+import type { ConsensusEvents, PinRecord, PinsetChange } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import type { WritePace } from '../monitor/write-pace.ts'
-import { type CopyTable, type NewWork, rowKey } from './copy-table.ts'
-import { BATCH_ROWS, beganIn, type Jobs } from './jobs.ts'
-import type { TrackerSettings } from './tracker-settings.ts'
+import { type NewWork, rowKey } from './copy-table.ts'
+import { BATCH_ROWS, beganIn, type JobContext } from './jobs.ts'
 
-export interface CursorComponents {
-  readonly consensus: Pick<Consensus, 'events' | 'find' | 'state' | 'status' | 'unapplied'>
-  readonly table: CopyTable
-  readonly jobs: Jobs
-  /** The cursor counts the changes for it. */
-  readonly pace: WritePace
+interface CursorContext extends JobContext {
   /** Whether this CID is the root of an upload to this peer. */
   readonly isUploaded: (cid: CID) => boolean
-  readonly logger: Logger
 }
 
 /** A burst ends the wait for the table at this number of changed pins. At twice the number, the cursor drops them, and searches the pinset later. */
 const MAX_PUT_OFF_PINS = 50_000
 
 export class Cursor {
-  readonly #components: CursorComponents
-  readonly #settings: TrackerSettings
+  readonly #context: CursorContext
   readonly #writer: Worker
   readonly #searcher: Worker
   readonly #unsubscribe: (() => void)[] = []
@@ -46,10 +37,9 @@ export class Cursor {
   /** The keys of `UnappliedEntries.pins`. Before a crash, this peer may have stored their content for other peers. */
   #unapplied = new Set<string>()
 
-  constructor(components: CursorComponents, settings: TrackerSettings) {
-    this.#components = components
-    this.#settings = settings
-    const { logger, pace } = components
+  constructor(context: CursorContext) {
+    this.#context = context
+    const { logger, pace } = context
     const init = { task: 'follow the pinset', logger, share: pace.share, minRestMs: pace.gatherMs }
     this.#writer = new Worker({ ...init, subscribe: () => [pace.onHurry(() => this.#writer.wake())] }, async () => {
       const putOffMs = this.#works.size < MAX_PUT_OFF_PINS ? pace.putOffMs() : 0
@@ -59,7 +49,7 @@ export class Cursor {
   }
 
   async start(): Promise<void> {
-    const { consensus, table } = this.#components
+    const { consensus, table } = this.#context
     this.#unapplied = new Set((await consensus.unapplied()).pins()?.map(({ cid }) => rowKey(cid)))
     this.#unsubscribe.push(
       consensus.events.on('pin:apply', (event) => this.#receive(event)),
@@ -75,7 +65,7 @@ export class Cursor {
     if (this.#unsubscribe.length === 0) return
     for (const unsubscribe of this.#unsubscribe.splice(0)) unsubscribe()
     // The newest entries may have changed no pin.
-    const written = this.flush(this.#components.consensus.status().appliedIndex)
+    const written = this.flush(this.#context.consensus.status().appliedIndex)
     await Promise.all([written, this.#writer.stop(), this.#searcher.stop()])
   }
 
@@ -93,7 +83,7 @@ export class Cursor {
 
   /** Writes the changes of all events. Every later request to the table sees them, also without waiting for this call. */
   async flush(revision = this.#receivedRevision): Promise<void> {
-    const { jobs, table } = this.#components
+    const { jobs, table } = this.#context
     const works = this.#takeWorks()
     this.#revision = Math.max(this.#revision, revision)
     // After a power cut, the table may be ahead of the pinset. The reconciler needs to know that.
@@ -110,8 +100,8 @@ export class Cursor {
   #receive({ changes, revision }: ConsensusEvents['pin:apply']): void {
     const isList = changes.every((change) => change.kind === 'pin' && change.isNew && change.isListed === true)
     // A repair must not wait for the end of an import.
-    const hasDamage = this.#components.table.lastCounts.some(({ damage }) => damage !== 'none')
-    this.#components.pace.count(changes.length, isList && !hasDamage)
+    const hasDamage = this.#context.table.lastCounts.some(({ damage }) => damage !== 'none')
+    this.#context.pace.count(changes.length, isList && !hasDamage)
     for (const change of changes) this.#collect(change)
     this.#receivedRevision = revision
     if (this.#works.size > 2 * MAX_PUT_OFF_PINS) this.#miss(revision)
@@ -119,12 +109,12 @@ export class Cursor {
   }
 
   #collect(change: PinsetChange): void {
-    const { isUploaded, jobs, pace } = this.#components
+    const { isUploaded, jobs, pace } = this.#context
     const key = rowKey(change.kind === 'pin' ? change.pin.cid : change.cid)
     if (change.kind !== 'pin') return this.#add({ cid: key, queue: 'unpin' })
     const { pin, before, isNew, isUpload = false } = change
     if (isUpload) pace.hurry()
-    if (!this.#settings.isAllocatedHere(pin)) {
+    if (!this.#context.settings.isAllocatedHere(pin)) {
       const wasMoved = before !== undefined && before.pin.allocations.join() !== pin.allocations.join()
       const mayBeStored = wasMoved || isUploaded(pin.cid) || (!jobs.hasCaughtUp && this.#unapplied.has(key))
       if (mayBeStored) this.#add({ cid: key, queue: 'hand-over' })
@@ -159,7 +149,7 @@ export class Cursor {
   }
 
   async #findMissed(signal: AbortSignal): Promise<number> {
-    const { consensus } = this.#components
+    const { consensus } = this.#context
     const asked = this.#missed
     if (asked === null) return Infinity
     const { revision } = await consensus.find([], { signal })
@@ -178,7 +168,7 @@ export class Cursor {
   }
 
   async #findChangedPins(signal: AbortSignal): Promise<void> {
-    const { consensus, jobs, table } = this.#components
+    const { consensus, jobs, table } = this.#context
     const { after = 0, upTo = 0 } = this.#missed ?? {}
     for await (const { records } of pinsetPages(consensus, { pagePins: BATCH_ROWS, pagesPerView: 4, signal })) {
       const works = records.flatMap((record): NewWork | [] => {
@@ -195,7 +185,7 @@ export class Cursor {
 
   /** Finds the rows of pins that were removed, or moved to other peers. */
   async #findMisplacedRows(signal: AbortSignal): Promise<void> {
-    const { consensus, jobs, table } = this.#components
+    const { consensus, jobs, table } = this.#context
     for await (const rows of table.pages()) {
       const { records } = await consensus.find(
         rows.map(({ cid }) => cid),

@@ -2,21 +2,12 @@
  * The hand-over rule: when a pin is no longer allocated to a peer, the peer keeps what it has until the allocated peers
  * have verified copies. It also keeps a damaged or partial copy, which may have the only sound copy of some blocks.
  */
-import { type Consensus, type IpfsConnector, IpfsError, type Logger, messageOf } from '@pinset/interface'
+import { IpfsError, messageOf } from '@pinset/interface'
 
-import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
-import { verifyCopies, type VerifyCopiesComponents } from '../release/verify-copies.ts'
+import { verifyCopies } from '../release/verify-copies.ts'
 import { unpin } from './batches.ts'
 import type { RowChange, RowFields } from './copy-row.ts'
-import type { Job, Jobs } from './jobs.ts'
-
-export interface HandOverComponents extends VerifyCopiesComponents {
-  readonly consensus: VerifyCopiesComponents['consensus'] & Pick<Consensus, 'find'>
-  readonly jobs: Jobs
-  readonly ipfs: Pick<IpfsConnector, 'copies' | 'fetch' | 'pinStored' | 'unpin'>
-  readonly watch: Pick<IpfsWatch, 'health'>
-  readonly logger: Logger
-}
+import type { Job, JobContext } from './jobs.ts'
 
 /** The columns that describe a complete copy. Null: the copy is incomplete. */
 type Held = Partial<RowFields> | null
@@ -24,10 +15,10 @@ type Held = Partial<RowFields> | null
 const INCOMPLETE = 'the copy is incomplete; this peer keeps it until the allocated peers have verified theirs'
 
 /** Runs one batch of the queue `hand-over`. */
-export async function handOver(components: HandOverComponents, signal: AbortSignal): Promise<void> {
-  const { jobs, logger } = components
+export async function handOver(context: JobContext, signal: AbortSignal): Promise<void> {
+  const { jobs, logger } = context
   await jobs.runDue('hand-over', signal, (batch) =>
-    decide(components, batch, signal).catch((err: unknown) => {
+    decide(context, batch, signal).catch((err: unknown) => {
       signal.throwIfAborted()
       logger.debug('Cannot check the pins that other peers hold now; trying again', { err })
       // Without an error, a waiting row tells other peers that this peer has a complete copy.
@@ -36,15 +27,11 @@ export async function handOver(components: HandOverComponents, signal: AbortSign
   )
 }
 
-async function decide(
-  components: HandOverComponents,
-  batch: readonly Job[],
-  signal: AbortSignal,
-): Promise<RowChange[]> {
-  const { consensus, jobs, watch } = components
-  const held = await keepStored(components, batch, signal)
+async function decide(context: JobContext, batch: readonly Job[], signal: AbortSignal): Promise<RowChange[]> {
+  const { consensus, jobs, watch } = context
+  const held = await keepStored(context, batch, signal)
   const begun = new Map([...held.keys()].map(({ pin, row }) => [pin, row.changedMs]))
-  const verdicts = await verifyCopies(components, [...begun.keys()], { sinceMs: (pin) => begun.get(pin) ?? 0, signal })
+  const verdicts = await verifyCopies(context, [...begun.keys()], { sinceMs: (pin) => begun.get(pin) ?? 0, signal })
   const { identity, error } = await watch.health()
   if (identity === null) throw new IpfsError(error)
   const { records } = await consensus.find(
@@ -63,14 +50,14 @@ async function decide(
       changes.set(job, { ...jobs.retry(job.row), ...(copy ?? { error: INCOMPLETE, errorCode: 'ERR_INCOMPLETE_DAG' }) })
   }
   const rows = released.map(({ row }) => row)
-  const results = rows.length === 0 ? [] : await unpin(components, rows, signal)
+  const results = rows.length === 0 ? [] : await unpin(context, rows, signal)
   for (const [at, job] of released.entries()) changes.set(job, results[at] ?? null)
   return batch.map((job) => changes.get(job) ?? null)
 }
 
 /** Pins what the node stores of these pins. @returns the jobs for which the node has a pin of this cluster. */
 async function keepStored(
-  { ipfs }: HandOverComponents,
+  { ipfs }: JobContext,
   batch: readonly Job[],
   signal: AbortSignal,
 ): Promise<ReadonlyMap<Job, Held>> {

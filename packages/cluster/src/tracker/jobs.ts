@@ -5,8 +5,6 @@
  */
 import {
   type CompleteCopy,
-  type Consensus,
-  type Logger,
   messageOf,
   type PeerId,
   type Pin,
@@ -16,9 +14,9 @@ import {
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
+import type { TrackerContext } from './context.ts'
 import type { Damage, FirstQueue, Queue, Row, RowChange, RowFields } from './copy-row.ts'
-import type { CopyTable } from './copy-table.ts'
-import type { TrackerSettings } from './tracker-settings.ts'
+import type { QuotaGuard } from './quota-guard.ts'
 
 export interface Job {
   readonly row: Row
@@ -29,10 +27,10 @@ export interface Job {
 /** @returns the change for each job, in order. @param revision - of the pinset that has these pins. */
 export type Step = (jobs: readonly Job[], revision: number) => Promise<readonly RowChange[]>
 
-export interface JobsComponents {
-  readonly consensus: Pick<Consensus, 'find' | 'leader' | 'peers' | 'status'>
-  readonly table: CopyTable
-  readonly logger: Logger
+/** What every step needs. */
+export interface JobContext extends TrackerContext {
+  readonly jobs: Jobs
+  readonly quotas: QuotaGuard
 }
 
 /** The limit for the rows of one step. */
@@ -47,34 +45,32 @@ const HOUR_MS = 3_600_000
 export class Jobs {
   /** An old pinset lacks pins. So nothing is removed from the IPFS node before this peer has caught up with the cluster. */
   hasCaughtUp = false
-  readonly #components: JobsComponents
-  readonly #settings: TrackerSettings
+  readonly #context: TrackerContext
   readonly #onResult: (cid: CID) => void
   #peerId: PeerId | undefined
   /** How many pins have failed in this hour, and how many a Kubo has kept. */
   #named = { hour: 0, failed: 0, kept: 0 }
 
   /** @param onResult - called when the content of a pin has arrived or was removed, or a pin has a new error. */
-  constructor(components: JobsComponents, settings: TrackerSettings, onResult: (cid: CID) => void) {
-    this.#components = components
-    this.#settings = settings
+  constructor(context: TrackerContext, onResult: (cid: CID) => void) {
+    this.#context = context
     this.#onResult = onResult
   }
 
   /** The id of this peer. A status takes long, so it is read once. */
   get peerId(): PeerId {
-    return (this.#peerId ??= this.#components.consensus.status().peerId)
+    return (this.#peerId ??= this.#context.consensus.status().peerId)
   }
 
   /** Where the work for a CID begins. */
   firstQueue(record: PinRecord | undefined): FirstQueue {
     if (record === undefined) return 'unpin'
-    return this.#settings.isAllocatedHere(record.pin) ? 'new' : 'hand-over'
+    return this.#context.settings.isAllocatedHere(record.pin) ? 'new' : 'hand-over'
   }
 
   /** Takes the due rows of a queue, and runs a step on them. */
   async runDue(queue: Queue, signal: AbortSignal, step: Step): Promise<void> {
-    await this.run(await this.#components.table.take(queue, queue === 'large-size' ? 1 : BATCH_ROWS), signal, step)
+    await this.run(await this.#context.table.take(queue, queue === 'large-size' ? 1 : BATCH_ROWS), signal, step)
   }
 
   /**
@@ -90,7 +86,7 @@ export class Jobs {
     unpin?: (rows: readonly Row[]) => Promise<readonly RowChange[]>,
   ): Promise<void> {
     if (rows.length === 0) return
-    const { consensus, table } = this.#components
+    const { consensus, table } = this.#context
     const changes = new Map<Row, RowChange>()
     try {
       const { records, revision } = await consensus.find(
@@ -111,7 +107,7 @@ export class Jobs {
       const removals = removed.length === 0 ? [] : await unpin?.(removed)
       for (const [at, change] of removals?.entries() ?? []) changes.set(removed[at] as Row, change)
     } finally {
-      const later = signal.aborted ? {} : { dueMs: table.nowMs + Math.min(this.#settings.retryDelayMs, 1_000) }
+      const later = signal.aborted ? {} : { dueMs: table.nowMs + Math.min(this.#context.settings.retryDelayMs, 1_000) }
       await table.finish(rows.map((row) => [row, changes.has(row) ? (changes.get(row) ?? null) : later]))
       for (const [row, change] of changes) if (changesStatus(row, change)) this.#onResult(row.cid)
     }
@@ -134,14 +130,14 @@ export class Jobs {
 
   /** The row waits for its next attempt. The pauses grow. */
   retry({ attempts }: Row): Partial<RowFields> {
-    const { retryDelayMs, maxRetryDelayMs } = this.#settings
+    const { retryDelayMs, maxRetryDelayMs } = this.#context.settings
     const delayMs = Math.min(retryDelayMs * 2 ** Math.min(attempts, 30), maxRetryDelayMs) * (0.5 + Math.random() / 2)
-    return { ...NO_FAILURE, attempts: attempts + 1, dueMs: this.#components.table.nowMs + Math.ceil(delayMs) }
+    return { ...NO_FAILURE, attempts: attempts + 1, dueMs: this.#context.table.nowMs + Math.ceil(delayMs) }
   }
 
   /** Like `retry`, but the status shows the error. */
   fail(row: Row, error: unknown, errorCode: PinErrorCode = 'ERR_IPFS'): Partial<RowFields> {
-    const { logger } = this.#components
+    const { logger } = this.#context
     const text = messageOf(error)
     const failed = `Cannot ${beganIn(row) === 'new' ? 'pin' : 'unpin'} ${row.cid.toString()}`
     if (row.attempts === 0 && this.mayName('failed'))
@@ -160,7 +156,7 @@ export class Jobs {
   /** The node has no complete copy of these pins. A copy that was complete shows its damage until it is repaired. @returns the number of losses that were not known. */
   async lost(losses: readonly { readonly cid: CID; readonly state: 'damaged' | 'missing' }[]): Promise<number> {
     if (losses.length === 0) return 0
-    const { table } = this.#components
+    const { table } = this.#context
     const rows = await table.find(losses.map(({ cid }) => cid))
     const works = losses.flatMap(({ cid, state }, at) => {
       const row = rows[at]
@@ -177,8 +173,8 @@ export class Jobs {
 
   /** The turn of this peer to write a size. The leader is the first of all peers, because its writes need no forwarding. */
   #sizeDueMs({ allocations }: Pin): number {
-    const { consensus, table } = this.#components
-    const { sizeTurnMs } = this.#settings
+    const { consensus, table } = this.#context
+    const { sizeTurnMs } = this.#context.settings
     const self = this.peerId
     const amongAll = (): number =>
       consensus.leader() === self

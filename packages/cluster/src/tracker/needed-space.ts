@@ -1,7 +1,7 @@
 /** A pin that does not fit is fetched again only when the free space has grown, or when a person asks for it. */
-import { DOES_NOT_FIT, type IpfsConnector, type NoSpaceError } from '@pinset/interface'
+import { DOES_NOT_FIT, type NoSpaceError } from '@pinset/interface'
 
-import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
+import type { TrackerContext } from './context.ts'
 import type { Row } from './copy-row.ts'
 
 /** The free space must grow by this factor and by these bytes, because it changes a little all the time. */
@@ -15,7 +15,7 @@ const MEASURE_MS = 2_000
  * @param failure.freeBytes - the free space before the attempt.
  */
 export async function measureNeededSpace(
-  { ipfs, watch }: { readonly ipfs: Pick<IpfsConnector, 'stat'>; readonly watch: Pick<IpfsWatch, 'storage'> },
+  { ipfs, watch }: TrackerContext,
   { row, freeBytes, error }: { readonly row: Row; readonly freeBytes: number; readonly error: NoSpaceError },
 ): Promise<{ readonly neededBytes: number; readonly message: string }> {
   const left = watch.storage?.freeBytes ?? 0

@@ -1,26 +1,14 @@
 /** Makes the IPFS node follow the pinset, and knows the status of each pin on this peer. */
 import { Worker } from '@pinset/dag'
-import type {
-  Consensus,
-  IpfsConnector,
-  IpfsCopy,
-  Logger,
-  Pin,
-  PinCounts,
-  PinRecord,
-  PinStatus,
-  Rpc,
-  Startable,
-} from '@pinset/interface'
+import type { IpfsCopy, Pin, PinCounts, PinRecord, PinStatus, Startable } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import type { IpfsConnections } from '../monitor/ipfs-connections.ts'
-import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { WritePace } from '../monitor/write-pace.ts'
 import type { Changes, PinInfoResponse } from '../rpc/methods.ts'
 import { Attempts } from './attempts.ts'
 import { pinWaiting } from './batches.ts'
 import { ChangedPins } from './changed-pins.ts'
+import type { PinTrackerComponents } from './context.ts'
 import { CopyTable } from './copy-table.ts'
 import { countDamage, countQueuedBytes, countStatuses } from './counts.ts'
 import { Cursor } from './cursor.ts'
@@ -30,19 +18,10 @@ import { QuotaGuard } from './quota-guard.ts'
 import { Reconciler } from './reconciler.ts'
 import { Scrubber } from './scrubber.ts'
 import { Sources } from './sources.ts'
-import { createSteps, type StepComponents, type Steps } from './steps.ts'
-import { type PinTrackerInit, TRACKER_DEFAULTS, type TrackerSettings } from './tracker-settings.ts'
+import { createSteps, type TrackerParts, type Steps } from './steps.ts'
+import { type PinTrackerInit, TRACKER_DEFAULTS } from './tracker-settings.ts'
 import { Uploads } from './uploads.ts'
 import { type PeerContentCheck, Verifier } from './verifier.ts'
-
-export interface PinTrackerComponents {
-  readonly consensus: Consensus
-  readonly ipfs: IpfsConnector
-  readonly watch: IpfsWatch
-  readonly ipfsConnections?: Pick<IpfsConnections, 'own'>
-  readonly rpc: Pick<Rpc, 'call' | 'handle'>
-  readonly logger: Logger
-}
 
 /** How long a status waits for the IPFS node. Other peers wait five seconds for the status. */
 const NODE_WAIT_MS = 3_000
@@ -64,9 +43,7 @@ interface Subject {
 export class PinTracker implements Startable {
   readonly uploads: Uploads
   readonly pace = new WritePace()
-  readonly #components: PinTrackerComponents
-  readonly #settings: TrackerSettings
-  readonly #parts: StepComponents & { readonly verifier: Verifier }
+  readonly #parts: TrackerParts & { readonly verifier: Verifier }
   readonly #steps: Steps
   readonly #collectionGuard: Worker
   /** Pins whose content arrives, has arrived, or was removed, and pins that have failed. */
@@ -77,7 +54,6 @@ export class PinTracker implements Startable {
 
   constructor(components: PinTrackerComponents, init: PinTrackerInit) {
     const settings = { ...TRACKER_DEFAULTS, ...init }
-    const { signal } = this.#stopped
     const wake = (): void => this.#steps.wake()
     const onChanged = (cid: CID): void => this.#changed.add(cid)
     const table = new CopyTable({
@@ -92,22 +68,18 @@ export class PinTracker implements Startable {
         this.#changed.addAll()
       },
     })
-    const jobs = new Jobs({ ...components, table }, settings, onChanged)
     const { pace } = this
-    const isUploaded = (cid: CID): boolean => this.uploads.has(cid)
-    const cursor = new Cursor({ ...components, table, jobs, pace, isUploaded }, settings)
-    const quotas = new QuotaGuard(components, signal)
-    const base = { ...components, table, jobs, cursor, pace, quotas }
-    const sources = new Sources(base, settings)
-    const attempts = new Attempts({ ...base, sources, onProgress: onChanged, onFree: wake }, settings)
-    const reconciler = new Reconciler(base, { intervalMs: settings.reconcileIntervalMs, onReconciled: wake, signal })
-    const verifier = new Verifier(base, { freshMs: settings.freshMs, signal })
+    const context = { ...components, settings, table, pace, wake, stopping: this.#stopped.signal }
+    const base = { ...context, jobs: new Jobs(context, onChanged), quotas: new QuotaGuard(context) }
+    const cursor = new Cursor({ ...base, isUploaded: (cid) => this.uploads.has(cid) })
+    const sources = new Sources(base)
+    const attempts = new Attempts({ ...base, sources, onProgress: onChanged })
+    const reconciler = new Reconciler({ ...base, cursor })
+    const verifier = new Verifier(base)
     const scrubber = new Scrubber({ ...base, verifier })
-    this.#components = components
-    this.#settings = settings
-    this.#parts = { ...base, sources, attempts, reconciler, verifier, scrubber }
-    this.#steps = createSteps(this.#parts, settings)
-    this.uploads = new Uploads(base, signal)
+    this.#parts = { ...base, cursor, sources, attempts, reconciler, verifier, scrubber }
+    this.#steps = createSteps(this.#parts)
+    this.uploads = new Uploads(this.#parts)
     const { ipfs, logger } = components
     const { ownCollections } = ipfs
     // A Kubo may collect garbage at any time.
@@ -122,8 +94,7 @@ export class PinTracker implements Startable {
 
   async start(): Promise<void> {
     if (this.#catchingUp !== null) return
-    const { consensus, watch } = this.#components
-    const { attempts, cursor, reconciler, sources, table } = this.#parts
+    const { consensus, watch, attempts, cursor, reconciler, sources, table } = this.#parts
     await table.open()
     this.#unsubscribe.push(
       sources.handleRequests(),
@@ -159,10 +130,8 @@ export class PinTracker implements Startable {
       responses[at]?.copy?.state === 'complete' ? (record?.pin ?? []) : [],
     )
     const copies = new Map<Pin | undefined, IpfsCopy | undefined>()
-    if (pins.length > 0 && (await this.#components.watch.health()).error === '') {
-      const found = await this.#components.ipfs
-        .copies(pins, { signal: AbortSignal.timeout(NODE_WAIT_MS) })
-        .catch(() => [])
+    if (pins.length > 0 && (await this.#parts.watch.health()).error === '') {
+      const found = await this.#parts.ipfs.copies(pins, { signal: AbortSignal.timeout(NODE_WAIT_MS) }).catch(() => [])
       for (const [at, pin] of pins.entries()) copies.set(pin, found[at])
     }
     return responses.map((response, at) => {
@@ -176,7 +145,7 @@ export class PinTracker implements Startable {
    * copies, it starts such a check and waits two seconds. Their status is `pinning` until the check has passed.
    */
   async check(subjects: readonly Subject[], signal: AbortSignal): Promise<readonly PinInfoResponse[]> {
-    await this.#components.watch.health()
+    await this.#parts.watch.health()
     const before = await this.#recorded(subjects)
     const pins = subjects.flatMap(({ record, checkedSinceMs = 0 }, at) =>
       before[at]?.status === 'pinned' && record ? [[record.pin, checkedSinceMs] as const] : [],
@@ -345,8 +314,7 @@ export class PinTracker implements Startable {
 
   /** The statuses as the tracker has recorded them. */
   async #recorded(subjects: readonly Subject[]): Promise<readonly PinInfoResponse[]> {
-    const { watch, ipfsConnections } = this.#components
-    const { attempts, cursor, jobs } = this.#parts
+    const { watch, ipfsConnections, attempts, cursor, jobs } = this.#parts
     if (subjects.length === 0) return []
     this.pace.hurry()
     const table = this.#table
@@ -357,7 +325,7 @@ export class PinTracker implements Startable {
       `the list of what has to be pinned cannot be read or written: ${table.failure.message}; ${this.#advice}`
     const context = {
       problem: failure ?? watch.error,
-      silentMs: this.#settings.silentMs,
+      silentMs: this.#parts.settings.silentMs,
       disconnection: ipfsConnections?.own[0]?.message,
     }
     return subjects.map(({ record }, at) => {
@@ -370,7 +338,7 @@ export class PinTracker implements Startable {
 
   async #catchUp(): Promise<void> {
     try {
-      await this.#components.consensus.ready({ signal: this.#stopped.signal })
+      await this.#parts.consensus.ready({ signal: this.#stopped.signal })
     } catch {
       return // this peer has stopped or halted
     }

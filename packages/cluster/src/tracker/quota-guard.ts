@@ -6,9 +6,7 @@
  */
 import {
   type CompleteCopy,
-  type Consensus,
   type IpfsConnector,
-  type Logger,
   OVER_QUOTA,
   type Pin,
   type PinRecord,
@@ -19,13 +17,7 @@ import { cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
-import { measurePins } from './size-reporter.ts'
-
-export interface QuotaGuardComponents {
-  readonly consensus: Pick<Consensus, 'state'>
-  readonly ipfs: Pick<IpfsConnector, 'copies' | 'pinStored' | 'sizes' | 'unpin'>
-  readonly logger: Logger
-}
+import type { TrackerContext } from './context.ts'
 
 /** Fetches a pin, and calls `onBytes` with the bytes that have arrived so far. */
 export type Fetch = (signal: AbortSignal, onBytes: (bytes: number) => void) => Promise<CompleteCopy>
@@ -46,8 +38,7 @@ const MAX_WATCHED = 1_000
 const MIN_PRUNED = 256
 
 export class QuotaGuard {
-  readonly #components: QuotaGuardComponents
-  readonly #signal: AbortSignal
+  readonly #context: TrackerContext
   readonly #charges = new Map<string, Charge>()
   readonly #stopped = new Map<string, CID>()
   /** One decision runs at a time, so two pins cannot take the same free bytes. */
@@ -55,16 +46,15 @@ export class QuotaGuard {
   #seenRevision = 0
   #pruneAt = MIN_PRUNED
 
-  constructor(components: QuotaGuardComponents, signal: AbortSignal) {
-    this.#components = components
-    this.#signal = signal
+  constructor(context: TrackerContext) {
+    this.#context = context
   }
 
   /** For each pin: whether its size is unknown, and all its owners have a byte quota. Such a pin needs `fetch`. */
   async areLimited(records: readonly PinRecord[]): Promise<readonly boolean[]> {
     const owners = records.map(payersOf)
     if (owners.every((payers) => payers.length === 0)) return records.map(() => false)
-    await using view = await this.#components.consensus.state({ signal: this.#signal })
+    await using view = await this.#context.consensus.state({ signal: this.#context.stopping })
     const free = await freeBytesOf(view, owners.flat())
     return owners.map((payers) => payers.length > 0 && payers.every((owner) => free.get(owner) !== Infinity))
   }
@@ -75,14 +65,14 @@ export class QuotaGuard {
     const pins = records.map(({ pin }) => pin)
     const limited = pins.filter((_, at) => areLimited[at] === true)
     const admitted = pins.filter((_, at) => areLimited[at] === false)
-    for (const [pin, bytes] of await measurePins(this.#components.ipfs, limited, signal))
+    for (const [pin, bytes] of await measurePins(this.#context.ipfs, limited, signal))
       if (bytes !== undefined && (await this.#decide(pin.cid, { bytes, state: 'measured' }))) admitted.push(pin)
     return admitted
   }
 
   /** Runs `fetch` while an owner of the pin has room. @throws {QuotaExceededError} Then the node has no new pin. */
   async fetch(record: PinRecord, signal: AbortSignal, fetch: Fetch): Promise<CompleteCopy> {
-    const { ipfs } = this.#components
+    const { ipfs } = this.#context
     const { pin } = record
     const { cid, name } = pin
     if (pin.bytes !== undefined) return await fetch(signal, () => {})
@@ -93,7 +83,7 @@ export class QuotaGuard {
     const [whole, root] = await ipfs.copies([pin, direct], { signal })
     if (whole?.state !== 'missing') return await fetch(signal, () => {})
     await this.#require(cid, null)
-    const options = { signal: this.#signal }
+    const options = { signal: this.#context.stopping }
     try {
       const copy = await this.#watch(cid, signal, fetch)
       // Stored blocks and quick fetches report no progress.
@@ -118,7 +108,7 @@ export class QuotaGuard {
   async takeFitting(): Promise<readonly CID[]> {
     if (!this.hasStopped) return []
     return await this.#inTurn(async () => {
-      await using view = await this.#components.consensus.state({ signal: this.#signal })
+      await using view = await this.#context.consensus.state({ signal: this.#context.stopping })
       if (view.revision === this.#seenRevision) return []
       await this.#prune(view)
       const cids = [...this.#stopped.values()]
@@ -137,7 +127,7 @@ export class QuotaGuard {
     const onBytes = (bytes: number): void => {
       deciding ??= this.#decide(cid, { bytes, state: 'partial' })
         .then((fits) => fits || stop.abort(new QuotaExceededError(OVER_QUOTA)))
-        .catch((err: unknown) => this.#components.logger.debug('Cannot read the quotas', { err }))
+        .catch((err: unknown) => this.#context.logger.debug('Cannot read the quotas', { err }))
         .finally(() => (deciding = null))
     }
     try {
@@ -157,7 +147,7 @@ export class QuotaGuard {
   async #decide(cid: CID, arrived: Arrived | null): Promise<boolean> {
     return await this.#inTurn(async () => {
       const key = cidKey(cid)
-      await using view = await this.#components.consensus.state({ signal: this.#signal })
+      await using view = await this.#context.consensus.state({ signal: this.#context.stopping })
       const owners = payersOf((await view.find([cid]))[0])
       const free = await freeBytesOf(view, owners)
       const known = this.#charges.get(key)
@@ -200,6 +190,22 @@ export class QuotaGuard {
     }
     this.#pruneAt = Math.max(MIN_PRUNED, 2 * this.#charges.size)
   }
+}
+
+/** The sizes of the pins that the node stores completely. */
+export async function measurePins(
+  ipfs: IpfsConnector,
+  pins: readonly Pin[],
+  signal: AbortSignal,
+): Promise<ReadonlyMap<Pin, number | undefined>> {
+  if (pins.length === 0) return new Map()
+  const sizes = await ipfs.sizes(pins, { signal }).catch(async () => {
+    // One pin that the node cannot measure must not keep the others unknown.
+    const singles: (number | undefined)[] = []
+    for (const pin of pins) singles.push((await ipfs.sizes([pin], { signal }).catch(() => []))[0])
+    return singles
+  })
+  return new Map(pins.map((pin, at) => [pin, sizes[at]]))
 }
 
 /** The owners that want all of a pin of unknown size. Empty: no quota applies. The administrators have none. */

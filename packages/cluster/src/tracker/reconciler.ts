@@ -6,40 +6,17 @@
  */
 import { pinsetPages } from '@pinset/consensus'
 import { Worker } from '@pinset/dag'
-import {
-  type Consensus,
-  type IpfsConnector,
-  IpfsError,
-  type Logger,
-  MAX_DAMAGED_LISTED,
-  type PinRecord,
-} from '@pinset/interface'
+import { IpfsError, MAX_DAMAGED_LISTED, type PinRecord } from '@pinset/interface'
 import { countText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 
-import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
-import type { CopyTable, NewWork } from './copy-table.ts'
+import { splitList } from '../rpc/methods.ts'
+import type { NewWork } from './copy-table.ts'
 import type { Cursor } from './cursor.ts'
-import { beganIn, type Jobs } from './jobs.ts'
+import { beganIn, type JobContext } from './jobs.ts'
 
-export interface ReconcilerComponents {
-  readonly consensus: Pick<Consensus, 'find' | 'state' | 'unapplied'>
-  readonly ipfs: Pick<IpfsConnector, 'copies' | 'ownPins' | 'pinStored' | 'reconciled'>
-  readonly watch: IpfsWatch
-  readonly table: CopyTable
-  readonly jobs: Jobs
-  readonly cursor: Pick<Cursor, 'isBehind' | 'isNew'>
-  readonly logger: Logger
-}
-
-export interface ReconcilerInit {
-  /** The pause between two comparisons. */
-  readonly intervalMs: number
-  /** Called when `isReconciled` has become true. */
-  readonly onReconciled: () => void
-  readonly signal: AbortSignal
-}
+type ReconcilerContext = JobContext & { readonly cursor: Cursor }
 
 /** How far the comparison with one instance of the node has come. */
 interface NodeState {
@@ -55,8 +32,7 @@ const RETRY_MS = 5_000
 const WAIT_MS = 60_000
 
 export class Reconciler {
-  readonly #components: ReconcilerComponents
-  readonly #init: ReconcilerInit
+  readonly #context: ReconcilerContext
   readonly #worker: Worker
   readonly #events = new EventTarget()
   /** Null while the node does not work. */
@@ -70,20 +46,19 @@ export class Reconciler {
   #reporting: Promise<unknown> | null = null
   #unsubscribe = (): void => {}
 
-  constructor(components: ReconcilerComponents, init: ReconcilerInit) {
-    this.#components = components
-    this.#init = init
+  constructor(context: ReconcilerContext) {
+    this.#context = context
     const share = (): number => (this.isReconciled && !this.#isDue ? SHARE : 1)
     const task = 'compare the pinset with the IPFS node'
-    this.#worker = new Worker({ task, logger: components.logger, retryMs: RETRY_MS, share }, (signal) =>
+    this.#worker = new Worker({ task, logger: context.logger, retryMs: RETRY_MS, share }, (signal) =>
       this.#round(signal),
     )
   }
 
   /** Call this before the table changes. */
   async start(): Promise<void> {
-    this.#startRevision = this.#components.table.revision
-    this.#unsubscribe = this.#components.watch.onCheck(() => this.#checked())
+    this.#startRevision = this.#context.table.revision
+    this.#unsubscribe = this.#context.watch.onCheck(() => this.#checked())
     this.#checked()
     await this.#worker.start()
   }
@@ -112,7 +87,7 @@ export class Reconciler {
 
   /** Resolves when garbage collection is safe. @throws {IpfsError} when the node does not work, or after a minute. */
   async reconciled(signal: AbortSignal): Promise<void> {
-    const { consensus, cursor, table, watch } = this.#components
+    const { consensus, cursor, stopping, table, watch } = this.#context
     const { error } = await watch.check()
     if (error !== '') throw new IpfsError(error)
     if ((await consensus.unapplied()).pins() === null)
@@ -126,7 +101,7 @@ export class Reconciler {
     }
     if (this.isReconciled) return
     const timeout = AbortSignal.timeout(WAIT_MS)
-    await once(this.#events, 'reconciled', { signal: AbortSignal.any([signal, timeout, this.#init.signal]) }).catch(
+    await once(this.#events, 'reconciled', { signal: AbortSignal.any([signal, timeout, stopping]) }).catch(
       (err: unknown) => {
         if (!timeout.aborted) throw err
         throw new IpfsError(
@@ -138,7 +113,7 @@ export class Reconciler {
 
   /** Reads the result of a health check. */
   #checked(): void {
-    const { logger, watch } = this.#components
+    const { logger, watch } = this.#context
     if (watch.store === null) return void (this.#node = null)
     const { instance, damagedPins, damagedBlocks } = watch.store
     // Only a comparison finds the damaged pins that do not fit into the list.
@@ -154,8 +129,8 @@ export class Reconciler {
   }
 
   async #reportDamage(cids: readonly CID[]): Promise<void> {
-    const { consensus, jobs } = this.#components
-    const { records } = await consensus.find(cids, { signal: this.#init.signal })
+    const { consensus, jobs } = this.#context
+    const { records } = await consensus.find(cids, { signal: this.#context.stopping })
     await jobs.lost(cids.flatMap((cid, at) => (records[at] === undefined ? [] : { cid, state: 'damaged' })))
   }
 
@@ -164,11 +139,11 @@ export class Reconciler {
     const comparison = this.#comparison ?? this.#compare(signal)
     this.#comparison = null
     if ((await comparison.next()).done !== true) this.#comparison = comparison
-    return this.#comparison !== null || this.#isDue ? 0 : this.#init.intervalMs
+    return this.#comparison !== null || this.#isDue ? 0 : this.#context.settings.reconcileIntervalMs
   }
 
   async *#compare(signal: AbortSignal): AsyncGenerator<void, void> {
-    const { consensus, ipfs, jobs, logger } = this.#components
+    const { consensus, ipfs, jobs, logger } = this.#context
     const node = this.#node
     if (node === null) return
     const isUrgent = node.state !== 'reconciled'
@@ -190,7 +165,7 @@ export class Reconciler {
       await ipfs.reconciled(node.instance, { signal })
       node.state = 'reconciled'
       if (node === this.#node) this.#events.dispatchEvent(new Event('reconciled'))
-      this.#init.onReconciled()
+      this.#context.wake()
     }
     for await (const cids of jobs.hasCaughtUp && this.isReconciled ? ipfs.ownPins({ signal }) : []) {
       found += await this.#findSurplus(cids, signal)
@@ -202,11 +177,10 @@ export class Reconciler {
 
   /** Pins the stored content that unapplied entries want. @returns false if an entry cannot be read. */
   async #restoreUnapplied(signal: AbortSignal): Promise<boolean> {
-    const { consensus, ipfs } = this.#components
+    const { consensus, ipfs } = this.#context
     const all = (await consensus.unapplied()).pins()
     if (all === null) return false
-    for (let from = 0; from < all.length; from += PAGES.pagePins) {
-      const page = all.slice(from, from + PAGES.pagePins)
+    for (const page of splitList(all, PAGES.pagePins)) {
       const { records } = await consensus.find(
         page.map(({ cid }) => cid),
         { signal },
@@ -226,7 +200,7 @@ export class Reconciler {
     records: readonly PinRecord[],
     { isUrgent, signal }: { readonly isUrgent: boolean; readonly signal: AbortSignal },
   ): Promise<number> {
-    const { cursor, ipfs, jobs, table } = this.#components
+    const { cursor, ipfs, jobs, table } = this.#context
     const areNew = records.map((record) => cursor.isNew(record))
     const rows = await table.find(records.map(({ pin }) => pin.cid))
     const pins = records.flatMap((record, at) => {
@@ -260,7 +234,7 @@ export class Reconciler {
 
   /** Finds the pins of this cluster on the IPFS node that do not belong to this peer. @returns their number. */
   async #findSurplus(cids: readonly CID[], signal: AbortSignal): Promise<number> {
-    const { consensus, jobs, table } = this.#components
+    const { consensus, jobs, table } = this.#context
     const { records } = await consensus.find(cids, { signal })
     const surplus = cids.flatMap((cid, at) => {
       const queue = jobs.firstQueue(records[at])

@@ -3,23 +3,15 @@
  *
  * It needs no position of its own. The table has the time of the last check of each copy, so it resumes after a restart.
  */
-import type { Consensus, Logger } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
-import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import type { Row } from './copy-row.ts'
-import type { CopyTable } from './copy-table.ts'
+import type { JobContext } from './jobs.ts'
 import type { ScrubSettings } from './tracker-settings.ts'
 import type { Verifier } from './verifier.ts'
 
-export interface ScrubberComponents {
-  readonly consensus: Pick<Consensus, 'find'>
-  readonly watch: Pick<IpfsWatch, 'health'>
-  readonly table: CopyTable
-  readonly verifier: Verifier
-  readonly logger: Logger
-}
+type ScrubberContext = JobContext & { readonly verifier: Verifier }
 
 const PAGE_PAUSE_MS = 20
 const MAX_ROUND_PAUSE_MS = 3_600_000
@@ -31,15 +23,15 @@ const PIN_BYTES = 64 << 10
 export class Scrubber {
   /** The oldest check of a complete copy when the last round began, in Unix milliseconds. Null: no copy, or no round yet. */
   oldestCheckMs: number | null = null
-  readonly #components: ScrubberComponents
+  readonly #context: ScrubberContext
 
-  constructor(components: ScrubberComponents) {
-    this.#components = components
+  constructor(context: ScrubberContext) {
+    this.#context = context
   }
 
   /** Checks all copies that are due. @returns the pause before the next round. */
   async round(settings: ScrubSettings, signal: AbortSignal): Promise<number> {
-    const { logger, table } = this.#components
+    const { logger, table } = this.#context
     let oldestMs = Infinity
     for await (const { checkedMs } of this.#copies(signal)) oldestMs = Math.min(oldestMs, checkedMs)
     this.oldestCheckMs = oldestMs === Infinity ? null : oldestMs
@@ -57,7 +49,7 @@ export class Scrubber {
 
   /** @returns false if the copy was not checked. */
   async #scrub(cid: CID, { intervalMs, bytesPerSecond }: ScrubSettings, signal: AbortSignal): Promise<boolean> {
-    const { consensus, logger, verifier, watch } = this.#components
+    const { consensus, logger, verifier, watch } = this.#context
     const { error } = await watch.health()
     if (error !== '') throw new Error(error)
     const [record] = (await consensus.find([cid], { signal })).records
@@ -81,7 +73,7 @@ export class Scrubber {
   }
 
   async *#copies(signal: AbortSignal): AsyncGenerator<Row> {
-    for await (const rows of this.#components.table.pages()) {
+    for await (const rows of this.#context.table.pages()) {
       yield* rows.filter(({ mode }) => mode !== null)
       await delay(PAGE_PAUSE_MS, undefined, { signal, ref: false })
     }

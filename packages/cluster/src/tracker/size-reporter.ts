@@ -4,25 +4,20 @@
  * Every peer with a copy queues its pin. The peers wait for different times, and skip pins that have a size by then. So
  * usually one peer writes, and any other can take its place.
  */
-import { type Consensus, type IpfsConnector, type Pin, PIN_MANY_LIMITS } from '@pinset/interface'
+import { PIN_MANY_LIMITS } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
 import { code as RAW } from 'multiformats/codecs/raw'
 
 import type { RowChange } from './copy-row.ts'
-import type { Job, Jobs } from './jobs.ts'
-
-export interface SizeReporterComponents {
-  readonly consensus: Pick<Consensus, 'logUpdates'>
-  readonly ipfs: Pick<IpfsConnector, 'sizes'>
-  readonly jobs: Pick<Jobs, 'retry'>
-}
+import type { Job, JobContext } from './jobs.ts'
+import { measurePins } from './quota-guard.ts'
 
 /** Bytes of a size in the log, besides those of the CID. */
 const UPDATE_BYTES = 16
 
 /** The step for the queues `size` and `large-size`. A row leaves its queue only when it needs nothing more. */
 export async function reportSizes(
-  { consensus, ipfs, jobs }: SizeReporterComponents,
+  { consensus, ipfs, jobs }: JobContext,
   batch: readonly Job[],
   { revision, signal }: { readonly revision: number; readonly signal: AbortSignal },
 ): Promise<readonly RowChange[]> {
@@ -48,20 +43,4 @@ export async function reportSizes(
     for (const { cid } of refused) waiting.add(cidKey(cid))
   }
   return batch.map(({ row }) => (waiting.has(cidKey(row.cid)) ? jobs.retry(row) : { queue: null }))
-}
-
-/** The sizes of the pins that the node stores completely. */
-export async function measurePins(
-  ipfs: SizeReporterComponents['ipfs'],
-  pins: readonly Pin[],
-  signal: AbortSignal,
-): Promise<ReadonlyMap<Pin, number | undefined>> {
-  if (pins.length === 0) return new Map()
-  const sizes = await ipfs.sizes(pins, { signal }).catch(async () => {
-    // One pin that the node cannot measure must not keep the others unknown.
-    const singles: (number | undefined)[] = []
-    for (const pin of pins) singles.push((await ipfs.sizes([pin], { signal }).catch(() => []))[0])
-    return singles
-  })
-  return new Map(pins.map((pin, at) => [pin, sizes[at]]))
 }

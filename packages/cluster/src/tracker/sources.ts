@@ -2,27 +2,13 @@
  * Finds out who has the content of waiting pins. One request asks about many pins, and a pin with a source gets into a
  * queue of its own. So pins that nobody has delay no other pin.
  */
-import type { Consensus, IpfsConnector, PeerId, Pin, Rpc } from '@pinset/interface'
+import type { PeerId, Pin } from '@pinset/interface'
 import { declareCall, field } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
-import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import type { Row, RowFields } from './copy-row.ts'
-import type { CopyTable } from './copy-table.ts'
-import { BATCH_ROWS, type Job, type Jobs } from './jobs.ts'
-import type { QuotaGuard } from './quota-guard.ts'
-import type { TrackerSettings } from './tracker-settings.ts'
-
-export interface SourcesComponents {
-  readonly consensus: Pick<Consensus, 'find' | 'peers'>
-  readonly ipfs: Pick<IpfsConnector, 'askOrigins' | 'stat'>
-  readonly watch: Pick<IpfsWatch, 'health'>
-  readonly rpc: Pick<Rpc, 'call' | 'handle'>
-  readonly table: CopyTable
-  readonly jobs: Jobs
-  readonly quotas: Pick<QuotaGuard, 'areLimited'>
-}
+import { BATCH_ROWS, type Job, type JobContext } from './jobs.ts'
 
 const positions = field.list(field.int(), BATCH_ROWS)
 
@@ -48,20 +34,18 @@ const MAX_ORIGIN_PAUSE_MS = 30_000
 const SKIP_PAUSE_SHARE = 0.1
 
 export class Sources {
-  readonly #components: SourcesComponents
-  readonly #settings: TrackerSettings
+  readonly #context: JobContext
   /** The members that have not responded to the last request. */
   readonly #silent = new Set<PeerId>()
   #nextSkipMs = 0
 
-  constructor(components: SourcesComponents, settings: TrackerSettings) {
-    this.#components = components
-    this.#settings = settings
+  constructor(context: JobContext) {
+    this.#context = context
   }
 
   /** Responds to other members. @returns a function that ends this. */
   handleRequests(): () => void {
-    const { ipfs, rpc, watch } = this.#components
+    const { ipfs, rpc, watch } = this.#context
     return rpc.handle(HAS_ROOTS, async (cids, { signal }) => {
       const { identity, error } = await watch.health()
       if (identity === null) throw new Error(error)
@@ -74,7 +58,7 @@ export class Sources {
 
   /** Runs one batch of the queue `ask`. It leaves out the origins, because a dial may take long. The first search dials them. */
   async askFirst(signal: AbortSignal): Promise<void> {
-    const { ipfs, jobs } = this.#components
+    const { ipfs, jobs } = this.#context
     await jobs.runDue('ask', signal, async (batch) => {
       const cids = batch.map(({ pin }) => pin.cid)
       const [{ sources, isCertain }, own] = await Promise.all([
@@ -89,7 +73,7 @@ export class Sources {
 
   /** Asks about one batch of the pins that wait for a search. @returns the keys of the rows that have a source now. */
   async askAgain(signal: AbortSignal): Promise<readonly string[]> {
-    const { consensus, ipfs, table } = this.#components
+    const { consensus, ipfs, table } = this.#context
     const rows = await table.dueAsks(BATCH_ROWS)
     const { records } = await consensus.find(
       rows.map(({ cid }) => cid),
@@ -115,7 +99,7 @@ export class Sources {
 
   /** Looks whether a silent member is back. It may have what the waiting pins need, so all pauses end then. */
   async probeSilent(signal: AbortSignal): Promise<void> {
-    const { rpc, table } = this.#components
+    const { rpc, table } = this.#context
     const members = this.#others()
     for (const peerId of this.#silent) if (!members.includes(peerId)) this.#silent.delete(peerId)
     if (table.waitMs('ask-again') === Infinity) return
@@ -126,13 +110,13 @@ export class Sources {
 
   /** When to ask about a pin again, as `RowFields.askMs`. The pause grows with the time that the pin has waited. */
   nextAskMs({ changedMs }: Row, { origins }: Pin): number {
-    const { retryDelayMs, maxRetryDelayMs } = this.#settings
+    const { retryDelayMs, maxRetryDelayMs } = this.#context.settings
     const ageMs = Date.now() - changedMs
     const pauseMs =
       origins.length > 0
         ? Math.min(ageMs / 4, MAX_ORIGIN_PAUSE_MS)
         : MEMBER_PAUSE_FACTOR * Math.max(ageMs, MEMBER_PAUSE_FACTOR * retryDelayMs)
-    return this.#components.table.nowMs + Math.ceil(Math.min(Math.max(pauseMs, retryDelayMs), maxRetryDelayMs))
+    return this.#context.table.nowMs + Math.ceil(Math.min(Math.max(pauseMs, retryDelayMs), maxRetryDelayMs))
   }
 
   async #changes(
@@ -141,14 +125,14 @@ export class Sources {
     isCertain: boolean,
   ): Promise<readonly Partial<RowFields>[]> {
     const small = batch.filter(({ row }, at) => sources[at]?.isSmall === true && row.turns === 0)
-    const areLimited = await this.#components.quotas.areLimited(small.map(({ record }) => record))
+    const areLimited = await this.#context.quotas.areLimited(small.map(({ record }) => record))
     const batched = new Set(small.filter((_, at) => areLimited[at] === false))
     return batch.map((job, at) => {
       const { row, pin } = job
       const source = sources[at]
       if (source === undefined)
         return { askMs: this.nextAskMs(row, pin), ...(isCertain && row.search === 'new' && { search: 'not-found' }) }
-      const dueMs = Math.min(row.dueMs, this.#components.table.nowMs)
+      const dueMs = Math.min(row.dueMs, this.#context.table.nowMs)
       return { queue: batched.has(job) ? 'small' : 'found', dueMs, source: source.node, search: 'unknown' }
     })
   }
@@ -161,7 +145,7 @@ export class Sources {
     const sources: (Source | undefined)[] = cids.map(() => undefined)
     const allFound = Promise.withResolvers<null>()
     const ask = async (peerId: PeerId): Promise<void> => {
-      const { ipfsId: node, small, large } = await this.#components.rpc.call(peerId, HAS_ROOTS, cids, { signal })
+      const { ipfsId: node, small, large } = await this.#context.rpc.call(peerId, HAS_ROOTS, cids, { signal })
       this.#heard(peerId)
       for (const at of small) if (at < cids.length) sources[at] ??= { node, isSmall: true }
       for (const at of large) if (at < cids.length) sources[at] ??= { node, isSmall: false }
@@ -174,16 +158,16 @@ export class Sources {
   }
 
   #heard(peerId: PeerId): void {
-    const { maxRetryDelayMs } = this.#settings
+    const { maxRetryDelayMs } = this.#context.settings
     // A member may fail large requests and respond to probes. It must not end the pauses all the time.
     if (!this.#silent.has(peerId) || performance.now() < this.#nextSkipMs) return
     this.#silent.delete(peerId)
     this.#nextSkipMs = performance.now() + maxRetryDelayMs * SKIP_PAUSE_SHARE
-    this.#components.table.skip(maxRetryDelayMs)
+    this.#context.table.skip(maxRetryDelayMs)
   }
 
   #others(): readonly PeerId[] {
-    const { consensus, jobs } = this.#components
+    const { consensus, jobs } = this.#context
     return consensus.peers().membership.members.flatMap(({ peerId }) => (peerId === jobs.peerId ? [] : peerId))
   }
 }

@@ -1,41 +1,28 @@
 /** The workers of the tracker, and when each of them may run. The queues are explained in `copy-row.ts`. */
 import { Worker } from '@pinset/dag'
-import type { Consensus, IpfsConnector, Logger, Rpc, Startable } from '@pinset/interface'
+import type { Startable } from '@pinset/interface'
 
-import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
-import type { WritePace } from '../monitor/write-pace.ts'
 import type { Attempts } from './attempts.ts'
 import { fetchSmall, pinAndUnpin } from './batches.ts'
 import type { CopyTable } from './copy-table.ts'
 import type { Cursor } from './cursor.ts'
 import { handOver } from './hand-over.ts'
-import type { Jobs } from './jobs.ts'
-import type { QuotaGuard } from './quota-guard.ts'
+import type { JobContext } from './jobs.ts'
 import type { Reconciler } from './reconciler.ts'
 import type { Scrubber } from './scrubber.ts'
 import { reportSizes } from './size-reporter.ts'
 import type { Sources } from './sources.ts'
-import type { TrackerSettings } from './tracker-settings.ts'
 
-export interface StepComponents {
-  readonly consensus: Consensus
-  readonly ipfs: IpfsConnector
-  readonly watch: IpfsWatch
-  readonly rpc: Pick<Rpc, 'call'>
-  readonly table: CopyTable
+export interface TrackerParts extends JobContext {
   readonly cursor: Cursor
-  readonly pace: WritePace
-  readonly jobs: Jobs
   readonly sources: Sources
   readonly attempts: Attempts
-  readonly quotas: QuotaGuard
   readonly reconciler: Reconciler
   readonly scrubber: Scrubber
-  readonly logger: Logger
 }
 
 export interface Steps extends Startable {
-  /** Call this when a row may have become due, or a step may have become possible. */
+  /** See `TrackerContext.wake`. */
   wake(): void
 }
 
@@ -43,8 +30,8 @@ export interface Steps extends Startable {
 const ASK_AGAIN_SHARE = 0.1
 const SCRUB_RETRY_MS = 5_000
 
-export function createSteps(parts: StepComponents, settings: TrackerSettings): Steps {
-  const { attempts, jobs, logger, pace, quotas, reconciler, scrubber, sources, table, watch } = parts
+export function createSteps(parts: TrackerParts): Steps {
+  const { attempts, jobs, logger, pace, quotas, reconciler, scrubber, settings, sources, table, watch } = parts
   /** A worker that runs `round` while the IPFS node works, and no burst of writes puts it off. */
   const whenFree = (task: string, round: (signal: AbortSignal) => Promise<number>, share = (): number => 1): Worker =>
     new Worker({ task, logger, share }, async (signal) =>
@@ -81,7 +68,7 @@ export function createSteps(parts: StepComponents, settings: TrackerSettings): S
     whenDue(
       'fetch small pins',
       () => table.waitMs('small'),
-      (signal) => fetchSmall(parts, { timeoutMs: 2 * settings.firstSliceMs, signal }),
+      (signal) => fetchSmall(parts, signal),
     ),
     // Before the reconciliation, the node may lack the pin of a copy that it still stores.
     whenDue(

@@ -5,24 +5,16 @@
  * that the IPFS node has already is not enough, because its removal may be under way.
  */
 import { Worker } from '@pinset/dag'
-import { CommitOutcomeUnknownError, type Consensus, type Lease, type Logger, type PinRecord } from '@pinset/interface'
+import { CommitOutcomeUnknownError, type Lease, type PinRecord } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import type { WritePace } from '../monitor/write-pace.ts'
 import type { Queue, Row } from './copy-row.ts'
-import type { CopyTable, NewWork } from './copy-table.ts'
+import type { NewWork } from './copy-table.ts'
 import type { Cursor } from './cursor.ts'
-import type { Jobs } from './jobs.ts'
+import type { JobContext } from './jobs.ts'
 
-export interface UploadsComponents {
-  readonly consensus: Pick<Consensus, 'find' | 'ready'>
-  readonly table: CopyTable
-  readonly jobs: Pick<Jobs, 'firstQueue'>
-  readonly cursor: Pick<Cursor, 'flush' | 'isNew'>
-  readonly pace: Pick<WritePace, 'gatherMs'>
-  readonly logger: Logger
-}
+type UploadsContext = JobContext & { readonly cursor: Cursor }
 
 /** A lease whose request has ended. */
 interface Ended {
@@ -40,8 +32,7 @@ const ON_ITS_WAY = new Set<Queue | null>(['new', 'ask', 'small', 'found', 'arriv
 const SHARE = 0.25
 
 export class Uploads {
-  readonly #components: UploadsComponents
-  readonly #signal: AbortSignal
+  readonly #context: UploadsContext
   readonly #worker: Worker
   /** The number of leases that have a root, by its key. */
   readonly #roots = new Map<string, number>()
@@ -51,10 +42,9 @@ export class Uploads {
   /** In a stream of changes, the worker rests until this time. As in `performance.now()`. */
   #restsUntilMs = 0
 
-  constructor(components: UploadsComponents, signal: AbortSignal) {
-    this.#components = components
-    this.#signal = signal
-    const { logger, pace } = components
+  constructor(context: UploadsContext) {
+    this.#context = context
+    const { logger, pace } = context
     const minRestMs = (): number => {
       const restMs = pace.gatherMs()
       this.#restsUntilMs = performance.now() + restMs
@@ -100,11 +90,11 @@ export class Uploads {
   begin(lease: Lease): () => Promise<void> {
     for (const root of lease.roots) count(this.#roots, root, 1)
     return async () => {
-      if (this.#signal.aborted) return lease.abandon()
+      if (this.#context.stopping.aborted) return lease.abandon()
       const ended = { lease, roots: lease.roots, isFresh: true, looked: Promise.withResolvers<void>() }
       this.#ended.add(ended)
       this.#worker.wake()
-      const isGathering = this.#components.pace.gatherMs() > 0 || performance.now() < this.#restsUntilMs
+      const isGathering = this.#context.pace.gatherMs() > 0 || performance.now() < this.#restsUntilMs
       if (!isGathering) await ended.looked.promise
     }
   }
@@ -115,7 +105,7 @@ export class Uploads {
     void write
       .catch((err: unknown) =>
         err instanceof CommitOutcomeUnknownError
-          ? this.#components.consensus.ready({ signal: this.#signal })
+          ? this.#context.consensus.ready({ signal: this.#context.stopping })
           : undefined,
       )
       .catch(() => {}) // this peer has stopped or halted
@@ -139,7 +129,7 @@ export class Uploads {
   }
 
   async #release(leases: readonly Ended[], signal: AbortSignal): Promise<void> {
-    const { consensus, cursor, jobs, table } = this.#components
+    const { consensus, cursor, jobs, table } = this.#context
     const cids = leases.flatMap(({ roots }) => roots)
     const { records } = await consensus.find(cids, { signal })
     void cursor.flush()

@@ -3,11 +3,9 @@
  */
 import { waitBriefly } from '@pinset/dag'
 import {
-  type Consensus,
   type IpfsConnector,
   type IpfsCopy,
   type IpfsVerification,
-  type Logger,
   MAX_DAMAGED_LISTED,
   type Pin,
   type VerifyOptions,
@@ -16,22 +14,7 @@ import { cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
-import type { CopyTable } from './copy-table.ts'
-import { beganIn, type Jobs } from './jobs.ts'
-
-export interface VerifierComponents {
-  readonly consensus: Pick<Consensus, 'find'>
-  readonly ipfs: Pick<IpfsConnector, 'copies' | 'verify'>
-  readonly table: CopyTable
-  readonly jobs: Jobs
-  readonly logger: Logger
-}
-
-export interface VerifierInit {
-  /** How long a check counts for `check`. */
-  readonly freshMs: number
-  readonly signal: AbortSignal
-}
+import { beganIn, type JobContext, type Jobs } from './jobs.ts'
 
 /** The sum of the checks on one peer. `missing` counts the pins that the node has lost. */
 export type PeerContentCheck = IpfsVerification & { readonly missing: number }
@@ -46,16 +29,14 @@ const CONCURRENT_CHECKS = 4
 const MAX_CHECKS = 10_000
 
 export class Verifier {
-  readonly #components: VerifierComponents
-  readonly #init: VerifierInit
+  readonly #context: JobContext
   readonly #limit = pLimit(CONCURRENT_CHECKS)
   readonly #background = new Map<string, Promise<unknown>>()
   /** The last check of a copy, and until when it counts, as in `performance.now()`. */
   readonly #passed = new Map<string, { readonly checkedMs: number; readonly untilMs: number }>()
 
-  constructor(components: VerifierComponents, init: VerifierInit) {
-    this.#components = components
-    this.#init = init
+  constructor(context: JobContext) {
+    this.#context = context
   }
 
   /** Resolves when no check runs in the background. */
@@ -71,8 +52,8 @@ export class Verifier {
    */
   async check(asked: ReadonlyMap<Pin, number>, signal: AbortSignal): Promise<ReadonlySet<Pin>> {
     const pins = [...asked.keys()]
-    const { ipfs, jobs, table } = this.#components
-    const { freshMs } = this.#init
+    const { ipfs, jobs, table } = this.#context
+    const { freshMs } = this.#context.settings
     const [copies, rows] = await Promise.all([ipfs.copies(pins, { signal }), table.find(pins.map(({ cid }) => cid))])
     const nowMs = Date.now()
     const fresh: Pin[] = []
@@ -106,7 +87,7 @@ export class Verifier {
   async verifyAll(cids: readonly CID[], signal: AbortSignal): Promise<PeerContentCheck> {
     const sum = { blocks: 0, repaired: 0, missing: 0 }
     const lost = new Map<string, CID>()
-    const options = { sinceMs: Date.now(), signal: AbortSignal.any([signal, this.#init.signal]) }
+    const options = { sinceMs: Date.now(), signal: AbortSignal.any([signal, this.#context.stopping]) }
     for await (const pin of this.#held(cids, options.signal)) {
       const result = await this.verify(pin, {
         ...options,
@@ -122,7 +103,7 @@ export class Verifier {
 
   /** Checks one copy, and records the result. */
   async verify(pin: Pin, options: VerifyOptions): ReturnType<IpfsConnector['verify']> {
-    const { ipfs, logger } = this.#components
+    const { ipfs, logger, settings } = this.#context
     const startMs = performance.now()
     const result = await ipfs.verify(pin, options)
     const { copy, repaired, lost } = result
@@ -131,8 +112,8 @@ export class Verifier {
     if (copy.state === 'complete') {
       // The check of a huge copy takes longer than `freshMs`. It counts for as long as it took, unless it was slow on purpose.
       const isFull = options.maxBytesPerSecond === undefined
-      const leftMs = Math.max(copy.checkedMs + this.#init.freshMs - Date.now(), isFull ? nowMs - startMs : 0)
-      const untilMs = nowMs + Math.min(leftMs, this.#init.freshMs + nowMs - startMs)
+      const leftMs = Math.max(copy.checkedMs + settings.freshMs - Date.now(), isFull ? nowMs - startMs : 0)
+      const untilMs = nowMs + Math.min(leftMs, settings.freshMs + nowMs - startMs)
       this.#passed.set(keyOf(pin), { checkedMs: copy.checkedMs, untilMs })
       if (this.#passed.size > MAX_CHECKS) this.#passed.delete(this.#passed.keys().next().value as string)
     }
@@ -144,7 +125,7 @@ export class Verifier {
   }
 
   async #record({ cid, mode }: Pin, copy: IpfsCopy): Promise<void> {
-    const { jobs, table } = this.#components
+    const { jobs, table } = this.#context
     if (copy.state !== 'complete') return void (await jobs.lost([{ cid, state: copy.state }]))
     const [row] = await table.find([cid])
     // The mode may have changed during the check.
@@ -161,10 +142,10 @@ export class Verifier {
   /** Never rejects. */
   async #start(pin: Pin, sinceMs: () => number): Promise<void> {
     const key = keyOf(pin)
-    const { signal } = this.#init
+    const { stopping: signal } = this.#context
     if (!this.#background.has(key) && this.#background.size < MAX_CHECKS && !signal.aborted) {
       const check = this.#limit(() => this.verify(pin, { sinceMs: sinceMs(), repairTimeoutMs: REPAIR_MS, signal }))
-        .catch((err: unknown) => this.#components.logger.debug(`Cannot check ${pin.cid.toString()}`, { err }))
+        .catch((err: unknown) => this.#context.logger.debug(`Cannot check ${pin.cid.toString()}`, { err }))
         .finally(() => this.#background.delete(key))
       this.#background.set(key, check)
     }
@@ -173,7 +154,7 @@ export class Verifier {
 
   /** The pins of which this peer has a copy, or had one until it was damaged. */
   async *#held(only: readonly CID[], signal: AbortSignal): AsyncGenerator<Pin> {
-    const { consensus, table } = this.#components
+    const { consensus, table } = this.#context
     for await (const rows of only.length > 0 ? [await table.find(only)] : table.pages()) {
       const cids = rows.flatMap((row) => (row && (row.mode !== null || row.damage !== 'none') ? row.cid : []))
       for (const record of (await consensus.find(cids, { signal })).records) if (record !== undefined) yield record.pin

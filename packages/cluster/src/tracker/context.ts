@@ -1,0 +1,27 @@
+/** What all parts of the pin tracker share. */
+import type { Consensus, IpfsConnector, Logger, Rpc } from '@pinset/interface'
+
+import type { IpfsConnections } from '../monitor/ipfs-connections.ts'
+import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
+import type { WritePace } from '../monitor/write-pace.ts'
+import type { CopyTable } from './copy-table.ts'
+import type { TrackerSettings } from './tracker-settings.ts'
+
+export interface PinTrackerComponents {
+  readonly consensus: Consensus
+  readonly ipfs: IpfsConnector
+  readonly watch: IpfsWatch
+  readonly ipfsConnections?: Pick<IpfsConnections, 'own'>
+  readonly rpc: Pick<Rpc, 'call' | 'handle'>
+  readonly logger: Logger
+}
+
+export interface TrackerContext extends PinTrackerComponents {
+  readonly settings: TrackerSettings
+  readonly table: CopyTable
+  readonly pace: WritePace
+  /** Aborted when the tracker stops. */
+  readonly stopping: AbortSignal
+  /** Call this when a row may have become due, or a step may have become possible. */
+  readonly wake: () => void
+}
