@@ -36,49 +36,35 @@ export interface ReplicaInit {
 }
 
 /** Time limits and memory limits. Above a limit for waiting calls, new calls throw `OverloadedError`. */
-export interface ReplicaLimits {
-  /** How long a call looks for a leader and waits for its response, in milliseconds. @default 15000 */
-  readonly leaderWaitMs: number
-  /** How long a read waits for its revision, in milliseconds. @default 30000 */
-  readonly revisionWaitMs: number
-  /** How long stop() waits until another peer leads, in milliseconds. @default 2000 */
-  readonly handoverWaitMs: number
-  /** Writes that may wait on this peer. @default 4096 */
-  readonly maxPendingCalls: number
-  /** Commands that may wait on the leader until it proposes them. @default 32768 */
-  readonly maxQueuedOperations: number
-  /** Calls that may wait for a revision. @default 65536 */
-  readonly maxWaiters: number
-  /** Views of the state open at the same time. @default 1024 */
-  readonly maxViews: number
-  /** How long applied changes stay only in memory and in the log, in milliseconds. @default 50 */
-  readonly writeBehindMs: number
-  /** Compact the log when it has more entries than this. @default 50000 */
-  readonly compactAfterEntries: number
-  /** Compact the log when it has more bytes of applied entries than this. @default 67108864 */
-  readonly compactAfterBytes: number
-  /** Entries kept for slow followers when the log is compacted. @default 10000 */
-  readonly trailingEntries: number
-  /** How long a broken snapshot transfer can be resumed, in milliseconds. @default 600000 */
-  readonly snapshotHoldMs: number
-  /** How long the leader waits before it moves a vote from a silent voter, or to another site, in milliseconds. @default 60000 */
-  readonly moveVoteAfterMs: number
-}
+export type ReplicaLimits = { readonly [Name in keyof typeof DEFAULT_LIMITS]: number }
 
 /** The limits that count where `ReplicaInit.limits` has none. */
-export const DEFAULT_LIMITS: ReplicaLimits = Object.freeze({
+export const DEFAULT_LIMITS = Object.freeze({
+  /** How long a call looks for a leader and waits for its response. */
   leaderWaitMs: 15_000,
+  /** How long a read waits for its revision. */
   revisionWaitMs: 30_000,
+  /** How long stop() waits until another peer leads. */
   handoverWaitMs: 2_000,
+  /** Writes that may wait on this peer. */
   maxPendingCalls: 4096,
+  /** Commands that may wait on the leader until it proposes them. */
   maxQueuedOperations: 32_768,
+  /** Calls that may wait for a revision. */
   maxWaiters: 65_536,
+  /** Views of the state open at the same time. */
   maxViews: 1024,
+  /** How long applied changes stay only in memory and in the log. */
   writeBehindMs: 50,
+  /** Compact the log when it has more entries than this. */
   compactAfterEntries: 50_000,
+  /** Compact the log when it has more bytes of applied entries than this. */
   compactAfterBytes: 64 * 1024 * 1024,
+  /** Entries kept for slow followers when the log is compacted. */
   trailingEntries: 10_000,
+  /** How long a broken snapshot transfer can be resumed. */
   snapshotHoldMs: 600_000,
+  /** How long the leader waits before it moves a vote from a silent voter, or to another site. */
   moveVoteAfterMs: 60_000,
 })
 

@@ -18,15 +18,11 @@ import {
 import type { RaftBoot } from '@pinset/raft'
 
 import { type AdmissionRecord, decodeAdmissionRecord, membershipOf } from '../codec/membership-codec.ts'
+import type { CommittedMembership } from '../codec/rpc-codec.ts'
 import { isLastVoter } from './next-membership.ts'
 
 /** The newest committed members, as told by a member that has applied the log up to an entry. */
-export interface ToldMembers {
-  readonly index: number
-  readonly members: readonly Member[]
-  readonly appliedIndex: number
-  readonly appliedTerm: number
-}
+export type ToldMembers = Omit<CommittedMembership, 'clusterId' | 'epoch'>
 
 interface PeersetInit {
   readonly peerId: PeerId
