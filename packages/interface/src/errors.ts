@@ -103,8 +103,12 @@ export function isErrno(thrown: unknown, ...codes: readonly string[]): boolean {
   return error instanceof Error && 'code' in error && typeof error.code === 'string' && codes.includes(error.code)
 }
 
+/** Any thrown value as an error. */
+export function toError(thrown: unknown): Error {
+  return thrown instanceof Error ? thrown : new Error(String(thrown))
+}
+
 /** The message of any thrown value. */
 export function messageOf(thrown: unknown): string {
-  const error = firstError(thrown)
-  return error instanceof Error ? error.message : String(error)
+  return toError(firstError(thrown)).message
 }

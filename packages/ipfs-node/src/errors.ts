@@ -2,7 +2,3 @@
 export class NodeError extends Error {
   override readonly name = 'NodeError'
 }
-
-export function toError(value: unknown): Error {
-  return value instanceof Error ? value : new Error(String(value))
-}

@@ -5,11 +5,10 @@
  * standard input closes, which happens when its parent ends.
  */
 import { shrinkWhenIdle } from '@pinset/dag'
-import type { LogFields, Logger } from '@pinset/interface'
+import { type LogFields, type Logger, toError } from '@pinset/interface'
 import { stderr, stdin, stdout } from 'node:process'
 import { setFlagsFromString } from 'node:v8'
 
-import { toError } from './errors.ts'
 import { serve } from './serve.ts'
 import { parseSettings } from './settings.ts'
 

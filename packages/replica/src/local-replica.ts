@@ -15,6 +15,7 @@ import {
   RefusedError,
   type StateSnapshot,
   StoppedError,
+  toError,
 } from '@pinset/interface'
 import { haltedText } from '@pinset/model'
 import {
@@ -41,7 +42,7 @@ import type { StateMachine } from './state-machine.ts'
 import type { Position } from './state/applied-state.ts'
 import { type AppliedEntry, checkStateVersion, checkTables, StateMachineError } from './state/apply-entry.ts'
 import { clusterStatus, describeQuorum } from './status.ts'
-import { Conditions, toError } from './waiting.ts'
+import { Conditions } from './waiting.ts'
 
 interface ReplicaHandler<Outcome> {
   ticked(): void

@@ -12,12 +12,12 @@ import {
   type Rpc,
   type StateSnapshot,
   StoppedError,
+  toError,
 } from '@pinset/interface'
 
 import { CONSENSUS_METHODS } from './codec/rpc-codec.ts'
 import type { LocalReplica } from './local-replica.ts'
 import type { Key, Table } from './state-machine.ts'
-import { toError } from './waiting.ts'
 
 /** What the reader uses of the replica. */
 type Own = Pick<

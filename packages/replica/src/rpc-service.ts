@@ -11,6 +11,7 @@ import {
   RefusedError,
   type Rpc,
   type RpcContext,
+  toError,
 } from '@pinset/interface'
 
 import type { CommandGroup } from './codec/entry-codec.ts'
@@ -21,7 +22,6 @@ import { type ChangeMembershipRequest, errorToResponse, type LeaderResponse } fr
 import type { LocalReplica } from './local-replica.ts'
 import type { MembershipChanges } from './peers/changes.ts'
 import { confirmCommitIndex, type Reader } from './reads.ts'
-import { toError } from './waiting.ts'
 import type { Proposer } from './writes/proposer.ts'
 
 interface Served {

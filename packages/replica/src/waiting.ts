@@ -1,5 +1,5 @@
 /** Waits for conditions and for time. Every wait also ends at its deadline, or when its signal is aborted. */
-import { OverloadedError, StoppedError } from '@pinset/interface'
+import { OverloadedError, StoppedError, toError } from '@pinset/interface'
 
 import type { Clock } from './ports.ts'
 
@@ -87,10 +87,6 @@ export async function delay(clock: Clock, delayMs: number, signal?: AbortSignal)
     const cancel = clock.setTimer(delayMs, end)
     signal?.addEventListener('abort', end)
   })
-}
-
-export function toError(err: unknown): Error {
-  return err instanceof Error ? err : new Error(String(err))
 }
 
 /** Runs `round` after each pause. The round must not throw, unless its signal is aborted. @returns a function that resolves when the last round has ended. */

@@ -5,13 +5,13 @@
  */
 import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
 import { checkHash, multihashKey, multihashOf } from '@pinset/dag'
-import type { Logger } from '@pinset/interface'
+import { type Logger, toError } from '@pinset/interface'
 import * as lengthPrefixed from 'it-length-prefixed'
 import type { CID } from 'multiformats/cid'
 
 import type { Access } from '../access.ts'
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
-import { NodeError, toError } from '../errors.ts'
+import { NodeError } from '../errors.ts'
 import { Gateways } from './gateways.ts'
 import { readHashFunction } from './keys.ts'
 import { type BitswapMessage, bitswapMessage } from './messages.ts'

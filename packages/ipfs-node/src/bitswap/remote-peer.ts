@@ -8,7 +8,7 @@
  * - For an outsider, a private block looks like a missing block.
  */
 import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
-import type { Logger } from '@pinset/interface'
+import { type Logger, toError } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
 import * as lengthPrefixed from 'it-length-prefixed'
 import type { CID } from 'multiformats/cid'
@@ -16,7 +16,6 @@ import { Uint8ArrayList } from 'uint8arraylist'
 
 import type { Access } from '../access.ts'
 import type { BlockStore } from '../blockstore/block-store.ts'
-import { toError } from '../errors.ts'
 import { blockKey, cidPrefix, varints } from './keys.ts'
 import { type BitswapMessage, bitswapMessage, type Block, type Presence, type WantEntry } from './messages.ts'
 

@@ -1,5 +1,5 @@
 /** Serves the calls of the peer on a socket. `@pinset/ipfs-connector` declares the calls and their frames. */
-import { IpfsError, type Logger } from '@pinset/interface'
+import { IpfsError, type Logger, toError } from '@pinset/interface'
 import {
   type CallMessage,
   type CallName,
@@ -14,8 +14,6 @@ import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 import { chmod, rm } from 'node:fs/promises'
 import { createServer } from 'node:net'
-
-import { toError } from '../errors.ts'
 
 export interface Call {
   /** Aborted when the caller cancels the call, or its connection ends. */

@@ -12,13 +12,12 @@
 import type { Stream } from '@libp2p/interface'
 import { byteStream } from '@libp2p/utils'
 import { allocate, MAX_BLOCK_BYTES, release } from '@pinset/dag'
-import { CorruptError, NotAdmittedError } from '@pinset/interface'
+import { CorruptError, NotAdmittedError, toError } from '@pinset/interface'
 import type { Endpoint, SharedProtocol } from '@pinset/libp2p'
 import { randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
 import * as tls from 'node:tls'
 
-import { toError } from '../errors.ts'
 import { MAX_LIST_BYTES } from './messages.ts'
 
 /** The first byte of a TLS handshake. */

@@ -1,9 +1,8 @@
 /** Sends the requests of all pins to one member, on one channel. Once closed, it stays closed. */
 import type { Connection } from '@libp2p/interface'
-import { CorruptError } from '@pinset/interface'
+import { CorruptError, toError } from '@pinset/interface'
 import type { Endpoint } from '@pinset/libp2p'
 
-import { toError } from '../errors.ts'
 import { BlockChannel, type Frame } from './block-channel.ts'
 import { PROTOCOL, REQUEST, type Request } from './messages.ts'
 import { RequestWindow } from './request-window.ts'

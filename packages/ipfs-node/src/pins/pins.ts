@@ -5,7 +5,7 @@
  * blocks. Pinning it again fetches the lost blocks.
  */
 import { CidSet, RAW, storedLinks } from '@pinset/dag'
-import { type CompleteCopy, IpfsError, NoSpaceError, NotArrivedError } from '@pinset/interface'
+import { type CompleteCopy, IpfsError, NoSpaceError, NotArrivedError, toError } from '@pinset/interface'
 import { parseGateway } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
@@ -16,7 +16,6 @@ import type { Gateways } from '../bitswap/gateways.ts'
 import { Session } from '../bitswap/wants.ts'
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
 import type { DagTransfer } from '../dag-transfer/dag-transfer.ts'
-import { toError } from '../errors.ts'
 import type { Origins } from '../routing/origins.ts'
 import { type Pin, PinTable } from './pin-table.ts'
 import { walkDag } from './walk-dag.ts'

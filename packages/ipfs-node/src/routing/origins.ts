@@ -1,10 +1,11 @@
 /** Connects to the nodes and gateways that a user has named. A dial is shared by all its callers, and goes on when they stop waiting. */
 import type { Libp2p } from '@libp2p/interface'
+import { toError } from '@pinset/interface'
 import { parseGateway } from '@pinset/sources'
 import pLimit from 'p-limit'
 
 import type { Bitswap } from '../bitswap/bitswap.ts'
-import { NodeError, toError } from '../errors.ts'
+import { NodeError } from '../errors.ts'
 import { parsePeerAddress } from './peering.ts'
 
 /** libp2p runs 100 dials at a time. The rest is for members. */

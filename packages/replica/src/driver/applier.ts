@@ -4,7 +4,7 @@
  * Listeners learn about an index as soon as the state at that index can be read. The state reaches the disk a moment later; after a crash, the peer
  * applies the log again.
  */
-import { type Logger, type StateMeta, type StateSnapshot, StoppedError } from '@pinset/interface'
+import { type Logger, type StateMeta, type StateSnapshot, StoppedError, toError } from '@pinset/interface'
 import { type Entry, type Index, type Input, invariant, type SnapshotMeta } from '@pinset/raft'
 
 import type { DecodedEntry, EntryCodec } from '../codec/entry-codec.ts'
@@ -14,7 +14,6 @@ import type { RowName, StateMachine } from '../state-machine.ts'
 import { AppliedState } from '../state/applied-state.ts'
 import { type AppliedEntry, applyEntry, StateMachineError } from '../state/apply-entry.ts'
 import { ORIGINS } from '../state/origins.ts'
-import { toError } from '../waiting.ts'
 import { type Checkpoint, CHECKPOINT_ENTRIES, Checkpoints, entriesToCheckpoint } from './checkpoints.ts'
 
 interface ApplierHandler<Outcome> {

@@ -2,7 +2,7 @@
  * The loop around the Raft core. In each turn, the driver passes all waiting inputs to the core and then carries out the core's effects: write the
  * log, send messages, apply entries. The loop is synchronous: nothing that it calls may call the core.
  */
-import { DataLossError, type Logger } from '@pinset/interface'
+import { DataLossError, type Logger, toError } from '@pinset/interface'
 import {
   type Entry,
   type EntryId,
@@ -21,7 +21,6 @@ import {
 } from '@pinset/raft'
 
 import type { Clock, Scheduler } from '../ports.ts'
-import { toError } from '../waiting.ts'
 import { CommitNotices } from './commit-notices.ts'
 import { type Asker, Contexts, Inbox } from './inbox.ts'
 import { Persister } from './persister.ts'

@@ -5,9 +5,8 @@
  * - Messages to a peer stay in order.
  * - After the first failed write, nothing is written or sent any more.
  */
+import { toError } from '@pinset/interface'
 import { invariant, type Message, type PersistOp, type RaftLogStore } from '@pinset/raft'
-
-import { toError } from '../waiting.ts'
 
 interface PersisterHandler {
   persisted(seq: number): void

@@ -19,6 +19,7 @@ import {
 } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
 import { type Entry, invariant } from '@pinset/raft'
+import { isDeepStrictEqual } from 'node:util'
 
 import { LOG_LIMITS } from '../codec/limits.ts'
 import type { AddPeer, ChangeMember, MembershipChange, Newcomer } from '../codec/membership-change.ts'
@@ -219,7 +220,7 @@ function updatePeer(current: Membership, newcomer: Newcomer): MembershipDecision
 function changed(op: MembershipOperation, current: Membership, member: Member): MembershipDecision {
   const { peerId, suffrage } = member
   const known = memberOf(current, peerId)
-  if (known !== undefined && sameMember(known, member)) return { kind: 'unchanged' }
+  if (known !== undefined && isDeepStrictEqual(known, member)) return { kind: 'unchanged' }
   const others = current.members.filter((other) => other.peerId !== peerId)
   const members = [...others, member].sort((a, b) => (a.peerId < b.peerId ? -1 : 1))
   const loses = known?.suffrage === 'voter' && suffrage === 'learner' ? peerId : null
@@ -290,21 +291,6 @@ function without(membership: Membership, member: Member): Membership {
 export function isLastVoter(membership: Membership, member: Member): boolean {
   return (
     member.suffrage === 'voter' && membership.members.every((other) => other === member || other.suffrage !== 'voter')
-  )
-}
-
-/** Compares everything except the peer id. */
-export function sameMember(a: Member, b: Member): boolean {
-  return (
-    a.storageId === b.storageId &&
-    a.name === b.name &&
-    a.suffrage === b.suffrage &&
-    a.site === b.site &&
-    a.vote === b.vote &&
-    a.mayBeAway === b.mayBeAway &&
-    a.supportedVersion === b.supportedVersion &&
-    a.addresses.length === b.addresses.length &&
-    a.addresses.every((address, at) => address === b.addresses[at])
   )
 }
 

@@ -11,6 +11,7 @@ import {
   RefusedError,
   type Rpc,
   type StreamIdentity,
+  toError,
 } from '@pinset/interface'
 
 import type { RequestId } from '../codec/fields.ts'
@@ -22,7 +23,7 @@ import type { LocalReplica } from '../local-replica.ts'
 import { encodeChange, type MembershipDecision, nextMembership } from '../membership/next-membership.ts'
 import { agreedVersion, whyNeeded } from '../membership/quorum.ts'
 import { votersOf } from '../membership/voters.ts'
-import { delay, toError, type WaitOptions } from '../waiting.ts'
+import { delay, type WaitOptions } from '../waiting.ts'
 import type { MemberClocks } from './member-clocks.ts'
 
 /** A member must be silent for so many election timeouts before a new peer takes its place. */

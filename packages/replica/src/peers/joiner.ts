@@ -8,14 +8,21 @@
  * - It records the cluster on disk before it reports success.
  * - It asks again until it has joined, halted or stopped.
  */
-import { InvalidRequestError, type MultiaddrText, NotAdmittedError, type PeerId, type Rpc } from '@pinset/interface'
+import {
+  InvalidRequestError,
+  type MultiaddrText,
+  NotAdmittedError,
+  type PeerId,
+  type Rpc,
+  toError,
+} from '@pinset/interface'
 
 import type { Newcomer } from '../codec/membership-change.ts'
 import { type AdmissionRecord, encodeAdmissionRecord } from '../codec/membership-codec.ts'
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import type { LocalReplica } from '../local-replica.ts'
 import type { JoinInit } from '../settings.ts'
-import { delay, toError } from '../waiting.ts'
+import { delay } from '../waiting.ts'
 
 /** What the joiner uses of the replica. */
 type Own = Pick<LocalReplica, 'storage' | 'clock' | 'logger' | 'random' | 'timing' | 'orHalt'>

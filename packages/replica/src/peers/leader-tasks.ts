@@ -1,15 +1,22 @@
 /** Membership changes that peers make by themselves: the leader promotes and demotes peers, and each peer updates its own record. */
-import type { LeaderTask, LinkReport, Member, MembershipAt, PeerId } from '@pinset/interface'
+import {
+  type LeaderTask,
+  type LinkReport,
+  type Member,
+  type MembershipAt,
+  type PeerId,
+  toError,
+} from '@pinset/interface'
+import { isDeepStrictEqual } from 'node:util'
 
 import { LOG_LIMITS } from '../codec/limits.ts'
 import { type MembershipChange, type Newcomer } from '../codec/membership-change.ts'
 import type { LocalReplica } from '../local-replica.ts'
-import { sameMember } from '../membership/next-membership.ts'
 import { type Health, nextVoterChange, type VoterView } from '../membership/voters.ts'
 import type { ReplicaComponents } from '../ports.ts'
 import type { ReplicaInit } from '../settings.ts'
 import { matchIndexesOf } from '../status.ts'
-import { delay, toError } from '../waiting.ts'
+import { delay } from '../waiting.ts'
 import type { MembershipChanges } from './changes.ts'
 
 /** Sends a change to the leader, and waits until it is applied. */
@@ -156,7 +163,7 @@ export class SelfRecord {
     const self = this.#self()
     // Keep the known addresses if this peer does not know its own.
     const now = self.addresses.length > 0 ? self : { ...self, addresses: said.addresses }
-    if (!sameMember(said, { ...said, ...now })) this.#updating = this.#update(now, stopping)
+    if (!isDeepStrictEqual(said, { ...said, ...now })) this.#updating = this.#update(now, stopping)
   }
 
   /** Resolves once the last update has ended. */

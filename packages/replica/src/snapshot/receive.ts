@@ -4,13 +4,12 @@
  * Only one snapshot is received at a time. The core gets `snapshotReceived` when the new state is complete, verified and on disk, and
  * `snapshotReceiveFailed` when the stream has failed.
  */
-import { type IndexKey, type Logger, type Row, type StateReceiver, StoppedError } from '@pinset/interface'
+import { type IndexKey, type Logger, type Row, type StateReceiver, StoppedError, toError } from '@pinset/interface'
 import type { Input, InstallSnapshot, SnapshotResponse, SnapshotMeta, SnapshotSink } from '@pinset/raft'
 
 import type { Clock, ReplicaStorage } from '../ports.ts'
 import type { StateMachine } from '../state-machine.ts'
 import { checkStateVersion } from '../state/apply-entry.ts'
-import { toError } from '../waiting.ts'
 import { SnapshotVerifier } from './chunks.ts'
 
 interface SnapshotReceptionComponents {

@@ -1,5 +1,5 @@
 /** Passes requests to the leader. If another peer leads, one call contains all requests that wait, and only a few calls run at a time. */
-import type { PeerId, Rpc } from '@pinset/interface'
+import { type PeerId, type Rpc, toError } from '@pinset/interface'
 
 import type { EntryCodec } from '../codec/entry-codec.ts'
 import type { RequestId } from '../codec/fields.ts'
@@ -8,7 +8,6 @@ import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import { errorToResponse, type LeaderResponse } from '../codec/rpc-messages.ts'
 import type { MembershipChanges } from '../peers/changes.ts'
 import type { Scheduler } from '../ports.ts'
-import { toError } from '../waiting.ts'
 import { type Proposer, toGroup } from './proposer.ts'
 import type { Sent } from './requests.ts'
 

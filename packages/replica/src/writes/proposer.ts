@@ -4,7 +4,7 @@
  * It proposes an entry when no write is under way, or when the entry is full. The index of the entry is the revision of its changes, and a
  * conditional write must find only one value of a row at each revision. So no two commands of an entry have a common key.
  */
-import { InvalidRequestError, MAX_KEY_BYTES, messageOf, NoLeaderError, RefusedError } from '@pinset/interface'
+import { InvalidRequestError, MAX_KEY_BYTES, messageOf, NoLeaderError, RefusedError, toError } from '@pinset/interface'
 
 import type { CommandGroup } from '../codec/entry-codec.ts'
 import type { RequestId } from '../codec/fields.ts'
@@ -15,7 +15,6 @@ import { agreedVersion } from '../membership/quorum.ts'
 import type { MemberClocks } from '../peers/member-clocks.ts'
 import type { Key, PrepareContext, Table } from '../state-machine.ts'
 import { toId } from '../state/applied-state.ts'
-import { toError } from '../waiting.ts'
 
 type Respond = (response: LeaderResponse) => void
 

@@ -14,6 +14,7 @@ import {
   OverloadedError,
   type PeerId,
   RefusedError,
+  toError,
 } from '@pinset/interface'
 
 import type { RequestId } from '../codec/fields.ts'
@@ -21,7 +22,6 @@ import { LOG_LIMITS } from '../codec/limits.ts'
 import type { ChangeMembershipRequest, LeaderResponse, ProposedCommand } from '../codec/rpc-messages.ts'
 import type { LocalReplica } from '../local-replica.ts'
 import type { AppliedEntry, CommandResult } from '../state/apply-entry.ts'
-import { toError } from '../waiting.ts'
 import type { Serials } from './serials.ts'
 
 /** A request without its id. */
