@@ -6,6 +6,8 @@
  * - A frame that is longer than allowed is refused before its bytes are stored.
  */
 import { CorruptError } from '@pinset/interface'
+import { addAbortListener } from 'node:events'
+import { Uint8ArrayList } from 'uint8arraylist'
 
 import type { ByteStream } from './network.ts'
 import type { ProtocolTraffic } from './traffic.ts'
@@ -45,9 +47,8 @@ export class FrameStream {
   #lastSentMs = performance.now()
   // receiving
   #maxFrameBytes: number
-  #chunks: Uint8Array[] = []
-  #chunkBytes = 0
-  #headOffset = 0
+  /** The received bytes that no frame has taken yet. */
+  #unread = new Uint8ArrayList()
   #reading = false
   #delivering = false
   #onFrame: FrameListener | null = null
@@ -55,7 +56,8 @@ export class FrameStream {
   #remoteEnded = false
   #endDelivered = false
   #closed: { readonly reason: Error | null } | null = null
-  readonly #closeListeners = new Set<(reason: Error | null) => void>()
+  /** Ends the wait of `next`. */
+  #onClose: (() => void) | null = null
   readonly #onStop = (): void => this.abort(this.#init.stopping.reason as Error)
 
   constructor(stream: ByteStream, init: FrameStreamInit) {
@@ -114,38 +116,21 @@ export class FrameStream {
     this.#maxFrameBytes = maxFrameBytes
   }
 
-  /** Read one frame, then pause. Rejects if the signal is aborted or the stream ends. */
+  /** Read one frame, then pause. Make one call at a time. Rejects if the signal is aborted or the stream ends. */
   async next(signal: AbortSignal): Promise<Uint8Array> {
     signal.throwIfAborted()
-    return await new Promise<Uint8Array>((resolve, reject) => {
-      const done = (): void => {
-        this.pauseReading()
-        this.#onEnd = null
-        this.#closeListeners.delete(onClose)
-        signal.removeEventListener('abort', onAbort)
-      }
-      const onClose = (reason: Error | null): void => {
-        done()
-        reject(reason ?? new Error('the stream was closed'))
-      }
-      const onAbort = (): void => {
-        done()
-        reject(signal.reason as Error)
-      }
-      signal.addEventListener('abort', onAbort)
-      if (this.#closed !== null) {
-        onClose(this.#closed.reason)
-        return
-      }
-      this.#closeListeners.add(onClose)
-      this.receive(
-        (frame) => {
-          done()
-          resolve(frame)
-        },
-        () => onClose(null),
-      )
-    })
+    const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>()
+    const end = (frame?: Uint8Array): void => {
+      this.#pauseReading()
+      this.#onEnd = this.#onClose = null
+      if (frame !== undefined) resolve(frame)
+      else reject(signal.reason ?? this.#closed?.reason ?? new Error('the stream was closed'))
+    }
+    using _ = addAbortListener(signal, () => end())
+    this.#onClose = end
+    if (this.#closed === null) this.receive(end, end)
+    else end()
+    return await promise
   }
 
   /** Pass all further frames to `onFrame`. If `onFrame` throws, the stream is aborted. */
@@ -157,7 +142,7 @@ export class FrameStream {
     if (this.#reading && this.#closed === null) this.#stream.resume()
   }
 
-  pauseReading(): void {
+  #pauseReading(): void {
     if (!this.#reading) return
     this.#reading = false
     if (this.#closed === null && !this.#remoteEnded) this.#stream.pause()
@@ -211,8 +196,7 @@ export class FrameStream {
 
   #received(bytes: Uint8Array): void {
     if (this.#closed !== null || bytes.byteLength === 0) return
-    this.#chunks.push(bytes)
-    this.#chunkBytes += bytes.byteLength
+    this.#unread.append(bytes)
     this.#init.traffic.received.add(bytes.byteLength)
     this.#init.onProgress?.()
     this.#deliver()
@@ -235,7 +219,7 @@ export class FrameStream {
     }
     if (this.#remoteEnded && this.#reading && this.#closed === null && !this.#endDelivered) {
       this.#endDelivered = true
-      if (this.#chunkBytes > 0) this.abort(new CorruptError('the stream ended inside a frame'))
+      if (this.#unread.length > 0) this.abort(new CorruptError('the stream ended inside a frame'))
       else this.#onEnd?.()
     }
   }
@@ -243,48 +227,24 @@ export class FrameStream {
   #takeFrame(): Uint8Array | null {
     let length = 0
     for (let position = 0; ; position++) {
-      if (position >= this.#chunkBytes) return null
+      if (position >= this.#unread.length) return null
       if (position === 5) throw new CorruptError('a frame opens with a length of more than 5 bytes')
-      const byte = this.#byteAt(position)
+      const byte = this.#unread.get(position)
       length += (byte & 127) * 2 ** (7 * position)
       if (byte >= 128) continue
       if (length > this.#maxFrameBytes) {
         throw new CorruptError(`a frame of ${length} bytes is over the limit of ${this.#maxFrameBytes}`)
       }
-      if (this.#chunkBytes < position + 1 + length) return null
-      this.#copy(position + 1, null)
+      if (this.#unread.length < position + 1 + length) return null
       const frame = new Uint8Array(length)
-      this.#copy(length, frame)
+      let copied = 0
+      for (const part of this.#unread.sublist(position + 1, position + 1 + length)) {
+        frame.set(part, copied)
+        copied += part.byteLength
+      }
+      this.#unread.consume(position + 1 + length)
       return frame
     }
-  }
-
-  #byteAt(position: number): number {
-    let offset = this.#headOffset + position
-    for (const chunk of this.#chunks) {
-      if (offset < chunk.byteLength) return chunk[offset] as number
-      offset -= chunk.byteLength
-    }
-    return 0
-  }
-
-  /** Remove bytes from the received chunks, and copy them to `target` if it is given. */
-  #copy(bytes: number, target: Uint8Array | null): void {
-    let copied = 0
-    let whole = 0
-    while (copied < bytes) {
-      const chunk = this.#chunks[whole] as Uint8Array
-      const take = Math.min(chunk.byteLength - this.#headOffset, bytes - copied)
-      target?.set(chunk.subarray(this.#headOffset, this.#headOffset + take), copied)
-      copied += take
-      this.#headOffset += take
-      if (this.#headOffset === chunk.byteLength) {
-        whole++
-        this.#headOffset = 0
-      }
-    }
-    if (whole > 0) this.#chunks.splice(0, whole)
-    this.#chunkBytes -= bytes
   }
 
   #close(reason: Error | null): void {
@@ -295,9 +255,8 @@ export class FrameStream {
     if (this.#flushing !== null) clearImmediate(this.#flushing)
     this.#waiting = []
     this.#queuedBytes = 0
-    this.#chunks = []
-    this.#chunkBytes = 0
-    for (const listener of this.#closeListeners) listener(reason)
+    this.#unread = new Uint8ArrayList()
+    this.#onClose?.()
     this.#init.onClose(reason)
   }
 }
