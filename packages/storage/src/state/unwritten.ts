@@ -6,6 +6,7 @@ import {
   type KeyValue,
   type KeyValueSnapshot,
 } from '../key-value.ts'
+import { toText } from '../record/bytes.ts'
 
 export type SnapshotReader = Pick<KeyValueSnapshot, 'getMany' | 'range' | 'close'>
 
@@ -83,9 +84,4 @@ function copy({ key, value }: KeyValue): KeyValue {
 
 function compareKeys(a: Pick<KeyValue, 'key'>, b: Pick<KeyValue, 'key'>): number {
   return Buffer.compare(a.key, b.key)
-}
-
-/** Latin-1 text has the same order as its bytes. */
-function toText({ buffer, byteOffset, length }: Uint8Array): string {
-  return Buffer.from(buffer, byteOffset, length).toString('latin1')
 }

@@ -167,8 +167,7 @@ export class MemoryDisk {
 
   /** All records of a database, in order. */
   records(name: string): readonly KeyValue[] {
-    const { table } = this.#must(name)
-    return Array.from({ length: table.size }, (_, at) => table.at(at) as KeyValue)
+    return this.#must(name).table.range()
   }
 
   /** Damage one byte of a value. */

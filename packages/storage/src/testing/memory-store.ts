@@ -1,65 +1,29 @@
 /** An open database of a `MemoryDisk`. A slow read returns the data from the time when it began. */
 import { type CorruptError, StoppedError } from '@pinset/interface'
 
-import type {
-  BatchOperation,
-  KeyRange,
-  KeyValue,
-  KeyValueReader,
-  KeyValueSnapshot,
-  KeyValueStore,
-} from '../key-value.ts'
+import type { BatchOperation, KeyRange, KeyValue, KeyValueSnapshot, KeyValueStore } from '../key-value.ts'
 import { DEFAULT_CHUNK_BYTES, DEFAULT_CHUNK_ENTRIES } from '../key-value.ts'
 import type { SortedTable } from './sorted-table.ts'
 
-/** Reads that have not ended yet. `close` waits for them. */
-class ReadsInFlight {
-  readonly #reads = new Set<Promise<void>>()
-  /** For a snapshot: the reads of its database. */
-  readonly #whole: ReadsInFlight | null
-
-  constructor(whole: ReadsInFlight | null) {
-    this.#whole = whole
-  }
-
-  add(read: Promise<void>): void {
-    const ended = read.catch(() => {})
-    this.#reads.add(ended)
-    void ended.then(() => this.#reads.delete(ended))
-    this.#whole?.add(read)
-  }
-
-  get count(): number {
-    return this.#reads.size
-  }
-
-  async ended(): Promise<void> {
-    await Promise.all(this.#reads)
-  }
-}
-
-class MemoryReader implements KeyValueReader {
+/** Reads a database, or a snapshot of it. */
+class MemoryReader implements KeyValueSnapshot {
   protected isClosed = false
-  protected readonly inFlight: ReadsInFlight
-  readonly #backing: StoreBacking
+  protected readonly backing: StoreBacking
+  readonly #store: MemoryReader
   readonly #table: () => SortedTable
-  readonly #isSnapshot: boolean
+  /** Reads that have not ended yet, also those of the snapshots. `close` waits for them. */
+  readonly #reads = new Set<Promise<void>>()
 
-  /** @param store - for a snapshot: the reads of its database. */
-  constructor(backing: StoreBacking, store: ReadsInFlight | null) {
-    const frozen = store === null ? null : backing.table().freeze()
-    this.inFlight = new ReadsInFlight(store)
-    this.#backing = backing
+  /** @param store - for a snapshot: its database. */
+  constructor(backing: StoreBacking, store?: MemoryReader) {
+    const frozen = store && backing.table().freeze()
+    this.backing = backing
+    this.#store = store ?? this
     this.#table = () => frozen ?? backing.table()
-    this.#isSnapshot = frozen !== null
   }
 
   async get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    this.assertOpen()
-    const found = this.#table().get(key)?.slice()
-    const read = this.#read()
-    if (read !== undefined) await read
-    return found
+    return (await this.getMany([key]))[0]
   }
 
   async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
@@ -75,18 +39,16 @@ class MemoryReader implements KeyValueReader {
     range.signal?.throwIfAborted()
     this.assertOpen()
     const { chunkBytes = DEFAULT_CHUNK_BYTES, chunkEntries = DEFAULT_CHUNK_ENTRIES } = range
-    const most = Math.min(chunkEntries, this.#backing.mostPerChunk())
-    const table = this.#table().freeze()
-    const low = lowest(table, range)
-    const high = range.lt === undefined ? table.size : table.lowerBound(range.lt, false)
-    const count = Math.min(Math.max(0, high - low), range.limit ?? Infinity)
+    const most = Math.min(chunkEntries, this.backing.mostPerChunk())
+    const entries = this.#table().range(range)
+    const count = entries.length
     for (let done = 0; done === 0 || done < count;) {
       const read = this.#read()
       if (read !== undefined) await read
       if (count === 0) return
       const chunk: KeyValue[] = []
       for (let bytes = 0; done < count && chunk.length < most && bytes < chunkBytes; done++) {
-        const found = table.at(low + done) as KeyValue
+        const found = entries[done] as KeyValue
         chunk.push({ key: found.key.slice(), value: found.value.slice() })
         bytes += found.key.length + found.value.length
       }
@@ -96,41 +58,26 @@ class MemoryReader implements KeyValueReader {
     }
   }
 
+  async close(): Promise<void> {
+    this.isClosed = true
+    await Promise.allSettled(this.#reads)
+  }
+
   protected assertOpen(): void {
-    if (this.isClosed) throw new StoppedError('the database, or this snapshot of it, is closed')
+    if (this.isClosed || this.#store.isClosed) throw new StoppedError('the database, or this snapshot of it, is closed')
+    this.backing.assertAlive()
   }
 
   /** @returns undefined if the read takes no time. */
   #read(): Promise<void> | undefined {
-    const read = this.#backing.read(this.#isSnapshot)
+    const read = this.backing.read(this.#store !== this)
     if (read === undefined) return undefined
-    const ended = read.then(() => this.#backing.assertAlive())
-    this.inFlight.add(ended)
+    const ended = read.then(() => this.backing.assertAlive())
+    for (const reads of [this.#reads, this.#store.#reads]) {
+      reads.add(ended)
+      ended.finally(() => reads.delete(ended)).catch(() => {})
+    }
     return ended
-  }
-}
-
-function lowest(table: SortedTable, range: KeyRange): number {
-  if (range.gt !== undefined) return table.lowerBound(range.gt, true)
-  return range.gte === undefined ? 0 : table.lowerBound(range.gte, false)
-}
-
-class MemorySnapshot extends MemoryReader implements KeyValueSnapshot {
-  readonly #assertStoreOpen: () => void
-
-  constructor(backing: StoreBacking, store: ReadsInFlight, assertStoreOpen: () => void) {
-    super(backing, store)
-    this.#assertStoreOpen = assertStoreOpen
-  }
-
-  async close(): Promise<void> {
-    this.isClosed = true
-    if (this.inFlight.count > 0) await this.inFlight.ended()
-  }
-
-  protected override assertOpen(): void {
-    super.assertOpen()
-    this.#assertStoreOpen()
   }
 }
 
@@ -149,57 +96,41 @@ interface StoreBacking {
 
 export class MemoryStore extends MemoryReader implements KeyValueStore {
   readonly path: string
-  readonly #backing: StoreBacking
   #tail: Promise<void> = Promise.resolve()
   #closing: Promise<void> | null = null
-  #isClosing = false
 
   constructor(path: string, backing: StoreBacking) {
-    super(backing, null)
+    super(backing)
     this.path = path
-    this.#backing = backing
   }
 
   batch(operations: readonly BatchOperation[], options: { readonly sync: boolean }): Promise<void> {
-    if (this.#isClosing) return Promise.reject(new StoppedError(`the database ${this.path} is closed`))
-    const done = this.#tail.then(() => this.#backing.write(operations, options.sync))
+    if (this.isClosed) return Promise.reject(new StoppedError(`the database ${this.path} is closed`))
+    const done = this.#tail.then(() => this.backing.write(operations, options.sync))
     this.#tail = done.catch(() => {})
     return done
   }
 
   getSync(key: Uint8Array): Uint8Array | undefined {
     this.assertOpen()
-    void this.#backing.read(false, true)?.catch(() => {})
-    return this.#backing.table().get(key)?.slice()
+    void this.backing.read(false, true)?.catch(() => {})
+    return this.backing.table().get(key)?.slice()
   }
 
   snapshot(): KeyValueSnapshot {
     this.assertOpen()
-    return new MemorySnapshot(this.#backing, this.inFlight, () => this.assertOpen())
+    return new MemoryReader(this.backing, this)
   }
 
   async check(): Promise<void> {
     this.assertOpen()
-    const damage = this.#backing.damage()
+    const damage = this.backing.damage()
     if (damage !== null) throw damage
   }
 
-  close(): Promise<void> {
-    this.#isClosing = true
-    this.#closing ??= this.#close()
-    return this.#closing
-  }
-
-  async #close(): Promise<void> {
-    await this.#tail
-    if (this.inFlight.count > 0) await this.inFlight.ended()
+  override close(): Promise<void> {
     this.isClosed = true
-    this.#backing.onClose()
-  }
-
-  protected override assertOpen(): void {
-    if (this.#isClosing) throw new StoppedError(`the database ${this.path} is closed`)
-    super.assertOpen()
-    this.#backing.assertAlive()
+    this.#closing ??= this.#tail.then(() => super.close()).then(() => this.backing.onClose())
+    return this.#closing
   }
 }

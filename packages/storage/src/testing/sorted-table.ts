@@ -1,6 +1,6 @@
 /** Sorted keys with their values. */
-import type { BatchOperation, KeyValue } from '../key-value.ts'
-import { plain } from '../record/bytes.ts'
+import type { BatchOperation, KeyRange, KeyValue } from '../key-value.ts'
+import { EMPTY, plain, toText } from '../record/bytes.ts'
 
 interface Cell {
   /** The key as Latin-1 text: it has the same order as the bytes. */
@@ -15,10 +15,6 @@ export class SortedTable {
   constructor(cells: readonly Cell[] = []) {
     this.#cells = cells
     this.#isShared = true
-  }
-
-  get size(): number {
-    return this.#cells.length
   }
 
   get bytes(): number {
@@ -48,15 +44,11 @@ export class SortedTable {
     }
   }
 
-  /** Position of the first key ≥ `key`. With `isExclusive`, of the first key > `key`. */
-  lowerBound(key: Uint8Array, isExclusive: boolean): number {
-    const text = toText(key)
-    const at = this.#position(text)
-    return isExclusive && this.#cells[at]?.text === text ? at + 1 : at
-  }
-
-  at(position: number): KeyValue | undefined {
-    return this.#cells[position]?.entry
+  /** The entries in this range, in order. */
+  range({ gt, gte, lt, limit = Infinity }: KeyRange = {}): readonly KeyValue[] {
+    const low = this.#position(gt === undefined ? toText(gte ?? EMPTY) : `${toText(gt)}\0`)
+    const high = lt === undefined ? Infinity : this.#position(toText(lt))
+    return this.#cells.slice(low, Math.min(high, low + limit)).map(({ entry }) => entry)
   }
 
   #own(): Cell[] {
@@ -77,8 +69,4 @@ export class SortedTable {
     }
     return low
   }
-}
-
-function toText(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1')
 }
