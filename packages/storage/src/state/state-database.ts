@@ -1,21 +1,11 @@
 /** A state on disk: the rows, and the index up to which entries are applied. */
-import type {
-  IndexRange,
-  Row,
-  RowKey,
-  RowRange,
-  StateMeta,
-  StateSnapshot,
-  StateStore,
-  StateWrite,
-} from '@pinset/interface'
+import type { RowKey, StateMeta, StateSnapshot, StateStore, StateWrite } from '@pinset/interface'
 import { invariant } from '@pinset/raft'
 
 import type { FailStop } from '../fail-stop.ts'
 import type {
   BatchOperation,
   CheckOptions,
-  KeyRange,
   KeyValue,
   KeyValueReader,
   KeyValueSnapshot,
@@ -35,7 +25,7 @@ import {
   rowToPut,
   withoutName,
 } from './state-records.ts'
-import { type SnapshotReader, UnwrittenBatch, withUnwritten } from './unwritten.ts'
+import { UnwrittenBatch, withUnwritten } from './unwritten.ts'
 
 /** @throws {CorruptError} the state is damaged or not complete. */
 export async function readStateMeta(store: KeyValueStore): Promise<StateMeta> {
@@ -127,7 +117,25 @@ export class StateDatabase implements StateStore {
     const handle = this.#store.snapshot()
     this.#handles.add(handle)
     const reader = withUnwritten(handle, [...this.#unwritten])
-    return new OpenSnapshot(this.#meta, reader, this.#store.path, this.#failStop, () => this.#release(handle))
+    const { path } = this.#store
+    let closing: Promise<void> | undefined
+    const close = (): Promise<void> => (closing ??= handle.close().finally(() => this.#release(handle)))
+    return {
+      meta: this.#meta,
+      rows: (range = {}) =>
+        this.#decode(
+          () => reader.range({ ...range, ...rowRangeToKeys(range) }),
+          (row) => decodeRow(row, path, range.table),
+        ),
+      indexKeys: (range) =>
+        this.#decode(
+          () => reader.range({ ...range, ...indexRangeToKeys(range) }),
+          ({ key }) => withoutName(key),
+        ),
+      getMany: (keys) => this.#failStop.guard(readMany(reader, keys, path)),
+      close,
+      [Symbol.asyncDispose]: close,
+    }
   }
 
   check(options: CheckOptions): Promise<void> {
@@ -153,6 +161,17 @@ export class StateDatabase implements StateStore {
     await this.#store.close()
   }
 
+  async *#decode<Item>(
+    read: () => AsyncIterable<readonly KeyValue[]>,
+    decode: (entry: KeyValue) => Item,
+  ): AsyncGenerator<readonly Item[]> {
+    try {
+      for await (const chunk of read()) yield chunk.map(decode)
+    } catch (err) {
+      throw this.#failStop.readFailed(err)
+    }
+  }
+
   #release(handle: KeyValueSnapshot): void {
     if (this.#handles.delete(handle) && this.#handles.size === 0) this.#onUnused?.()
   }
@@ -164,61 +183,6 @@ async function readMany(
   path: string,
 ): Promise<readonly (Uint8Array | undefined)[]> {
   const stored = keys.map(rowKeyToKey)
-  return decodeValues(stored, await reader.getMany(stored), path)
-}
-
-function decodeValues(
-  keys: readonly Uint8Array[],
-  values: readonly (Uint8Array | undefined)[],
-  path: string,
-): readonly (Uint8Array | undefined)[] {
-  return values.map((value, at) =>
-    value === undefined ? undefined : decodeRowValue(keys[at] as Uint8Array, value, path),
-  )
-}
-
-class OpenSnapshot implements StateSnapshot {
-  readonly meta: StateMeta
-  readonly #handle: SnapshotReader
-  readonly #path: string
-  readonly #failStop: FailStop
-  readonly #onClose: () => void
-  #closing: Promise<void> | null = null
-
-  constructor(meta: StateMeta, handle: SnapshotReader, path: string, failStop: FailStop, onClose: () => void) {
-    this.meta = meta
-    this.#handle = handle
-    this.#path = path
-    this.#failStop = failStop
-    this.#onClose = onClose
-  }
-
-  async *rows(range: RowRange = {}): AsyncGenerator<readonly Row[], void, void> {
-    yield* this.#read({ ...range, ...rowRangeToKeys(range) }, (row) => decodeRow(row, this.#path, range.table))
-  }
-
-  async *indexKeys(range: IndexRange): AsyncGenerator<readonly Uint8Array[], void, void> {
-    yield* this.#read({ ...range, ...indexRangeToKeys(range) }, ({ key }) => withoutName(key))
-  }
-
-  getMany(keys: readonly RowKey[]): Promise<readonly (Uint8Array | undefined)[]> {
-    return this.#failStop.guard(readMany(this.#handle, keys, this.#path))
-  }
-
-  async *#read<Item>(range: KeyRange, decode: (entry: KeyValue) => Item): AsyncGenerator<readonly Item[], void, void> {
-    try {
-      for await (const chunk of this.#handle.range(range)) yield chunk.map(decode)
-    } catch (err) {
-      throw this.#failStop.readFailed(err)
-    }
-  }
-
-  close(): Promise<void> {
-    this.#closing ??= this.#handle.close().finally(this.#onClose)
-    return this.#closing
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close()
-  }
+  const values = await reader.getMany(stored)
+  return values.map((value, at) => value && decodeRowValue(stored[at] as Uint8Array, value, path))
 }

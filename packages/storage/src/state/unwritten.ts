@@ -8,7 +8,7 @@ import {
 } from '../key-value.ts'
 import { toText } from '../record/bytes.ts'
 
-export type SnapshotReader = Pick<KeyValueSnapshot, 'getMany' | 'range' | 'close'>
+type SnapshotReader = Pick<KeyValueSnapshot, 'getMany' | 'range'>
 
 /** Most writes finish before anybody reads them, so their index is made on demand. */
 export class UnwrittenBatch {
@@ -36,7 +36,6 @@ export function withUnwritten(snapshot: KeyValueSnapshot, batches: readonly Unwr
       })
     },
     range: (range = {}) => readRange(snapshot, range, selectOperations(batches, range)),
-    close: () => snapshot.close(),
   }
 }
 
