@@ -4,7 +4,8 @@
  * Members get everything. Outsiders get only the blocks of public pins. The peer names the members and the public
  * pins after each start of the node. Until then, there are none. Nothing is public through a denied block.
  */
-import { DenyRows } from '@pinset/dag'
+import { DenyRows, waitBriefly } from '@pinset/dag'
+import type { IpfsRoot } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 import * as Digest from 'multiformats/hashes/digest'
@@ -13,15 +14,8 @@ import { raceSignal } from 'race-signal'
 
 import type { BlockStore } from './blockstore/block-store.ts'
 
-/** What the peer says about a CID. `foreign`: not pinned, and no member has it as private content. */
-export interface RootChange {
-  readonly cid: CID
-  readonly state: 'public' | 'private' | 'unpinned' | 'foreign'
-  readonly isRecursive: boolean
-}
-
 /** A row of the table `roots`. `unpinned`: a private pin was removed. A removed public pin becomes `foreign`. */
-type Kind = Exclude<RootChange['state'], 'private'>
+type Kind = Exclude<IpfsRoot['state'], 'private'>
 
 /** The node remembers this many CIDs that are not pinned. */
 const MAX_REMEMBERED = 10_000
@@ -115,7 +109,7 @@ export class Access {
   }
 
   /** @param isFirst - forget all public pins. The caller names them again. */
-  changeRoots(changes: readonly RootChange[], isFirst: boolean): void {
+  changeRoots(changes: readonly IpfsRoot[], isFirst: boolean): void {
     const { db } = this.#store
     // If the disk refuses the change, nothing is public.
     const isCurrent = this.#isCurrent || isFirst
@@ -152,22 +146,21 @@ export class Access {
     if (this.#undecided.size === 0) {
       const { promise, resolve } = Promise.withResolvers<void>()
       this.#onUndecided = resolve
-      const timer = setTimeout(resolve, waitMs)
-      await raceSignal(promise, signal).finally(() => clearTimeout(timer))
+      await waitBriefly(raceSignal(promise, signal), waitMs)
     }
     const cids = [...this.#undecided]
     this.#undecided.clear()
     return cids
   }
 
-  #change({ cid, state, isRecursive }: RootChange): void {
+  #change({ cid, state, mode }: IpfsRoot): void {
     const { db } = this.#store
     const wasPublic =
       state === 'unpinned' && db.get(`SELECT 1 FROM roots WHERE cid = ? AND kind = 'public'`, cid.bytes) !== undefined
     db.run(`DELETE FROM roots WHERE cid = ? OR (multihash = ? AND kind <> 'public')`, cid.bytes, cid.multihash.bytes)
     if (state === 'private') return
     const kind = wasPublic ? 'foreign' : state
-    db.run(INSERT_ROOT, db.nextId(), cid.bytes, cid.multihash.bytes, cid.code, kind, Number(isRecursive))
+    db.run(INSERT_ROOT, db.nextId(), cid.bytes, cid.multihash.bytes, cid.code, kind, Number(mode === 'recursive'))
   }
 
   /** SQLite empties a whole table at once. Deleting millions of single rows would block the node for minutes. */

@@ -12,7 +12,7 @@ import { isPrivate as isPrivateAddress } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@pinset/interface'
 import { createNode, type Endpoint } from '@pinset/libp2p'
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 
@@ -77,8 +77,6 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
     await mkdir(directory, { mode: 0o700 }).catch((err: NodeJS.ErrnoException) => {
       if (err.code !== 'EEXIST') throw err
     })
-    if (existsSync(join(directory, 'data')))
-      throw new NodeError(`${directory} is from an older version, which this one cannot read; move it away`)
     const store = await BlockStore.open({
       directory: join(directory, 'blocks'),
       logger,

@@ -90,7 +90,7 @@ describe('Pins.askOrigins', () => {
     const [node, origin] = await Promise.all([openTestNode(), openTestNode({ isPrivate: false })])
     const [large, secret] = [rawBlock(bytesOf(5_000, 1)), rawBlock('secret')]
     await putBlocks(origin, [one, large, secret])
-    const open = [one, large, two].map(({ cid }) => ({ cid, state: 'public' as const, isRecursive: true }))
+    const open = [one, large, two].map(({ cid }) => ({ cid, state: 'public' as const, mode: 'recursive' as const }))
     node.access.changeRoots(open, true)
     const pins = [one, large, two, secret].map(({ cid }) => ({ cid, origins: ['nonsense', nodeAddress(origin)] }))
     // On a busy computer, a call may end before the origin has responded.

@@ -98,8 +98,7 @@ export function createSwarmHandlers(
 export function createAccessHandlers({ access, blockLists, reprovider }: IpfsNode): Handlers<AccessCalls> {
   return {
     setRoots({ roots, part }) {
-      const changes = roots.map(({ cid, state, mode }) => ({ cid, state, isRecursive: mode === 'recursive' }))
-      access.changeRoots(changes, part === 'first')
+      access.changeRoots(roots, part === 'first')
       // The pins of a listing are not new, and are announced with all others.
       if (part === 'changes') for (const { cid, state } of roots) if (state === 'public') reprovider?.announce(cid)
     },

@@ -5,7 +5,7 @@
  * blocks. Pinning it again fetches the lost blocks.
  */
 import { CidSet, RAW, storedLinks } from '@pinset/dag'
-import { type CompleteCopy, IpfsError, NoSpaceError, NotArrivedError, toError } from '@pinset/interface'
+import { type CompleteCopy, type Fetched, IpfsError, NoSpaceError, NotArrivedError, toError } from '@pinset/interface'
 import { parseGateway } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
@@ -49,8 +49,6 @@ export interface FetchOptions {
   /** Updated while blocks are fetched. */
   readonly progress?: PinProgress | undefined
 }
-
-export type Added = CompleteCopy | NoSpaceError | NotArrivedError | IpfsError
 
 export interface PinsComponents {
   readonly store: BlockStore
@@ -99,7 +97,7 @@ export class Pins {
    * @param options.stallMs - the open pins fail when no block has come for this time. @default two minutes
    * @returns a result for each pin. @throws only the reason of the signal.
    */
-  async addMany(pins: readonly PinToAdd[], options: FetchOptions & { readonly stallMs?: number }): Promise<Added[]> {
+  async addMany(pins: readonly PinToAdd[], options: FetchOptions & { readonly stallMs?: number }): Promise<Fetched[]> {
     const { sources = [], progress = { blocks: 0, bytes: 0 }, stallMs = STALL_MS } = options
     const stalled = new AbortController()
     const timer = setTimeout(() => stalled.abort(new NotArrivedError(`came for ${stallMs / 1000} s`)), stallMs)
@@ -190,7 +188,7 @@ export class Pins {
     return await this.addPresent(pins, call)
   }
 
-  async #addAlone(pin: PinToAdd, call: Call): Promise<Added> {
+  async #addAlone(pin: PinToAdd, call: Call): Promise<Fetched> {
     const session = new Session(pin.cid)
     const unreachable: string[] = []
     for (const address of pin.origins ?? []) {
