@@ -1,21 +1,33 @@
-/** The Raft protocol: a sender for each peer, the receiver, and the timer for both. */
+/**
+ * The Raft protocol: a sender for each peer, the streams that other peers open, and the timer for both.
+ *
+ * Each peer has one inbound stream at a time. A new stream replaces the old one, so that messages keep their order. An invalid frame ends its stream.
+ */
 import type { PeerId } from '@pinset/interface'
 import { InvariantViolation, type RaftTransportHandler } from '@pinset/raft'
 
-import { encodeRaftMessage } from '../codec/raft-codec.ts'
+import type { Hello } from '../codec/hello-codec.ts'
+import { decodeRaftFrame, encodeRaftMessage } from '../codec/raft-codec.ts'
 import type { StreamedMessage } from '../codec/raft-codec.ts'
+import { admit } from '../handshake.ts'
+import type { FrameStream } from '../network/frame-stream.ts'
 import type { ByteStream, Link } from '../network/network.ts'
-import type { ProtocolContext } from '../protocol-context.ts'
-import { RaftReceiver } from './raft-receiver.ts'
+import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 import { RaftSender } from './raft-sender.ts'
 
 const SILENT_ELECTION_TIMEOUTS = 10
+
+interface Inbound {
+  readonly frames: FrameStream
+  readonly link: Link
+  readonly hello: Hello
+}
 
 export class RaftStreams {
   readonly #context: ProtocolContext
   readonly #handler: RaftTransportHandler
   readonly #senders = new Map<PeerId, RaftSender>()
-  readonly #receiver: RaftReceiver
+  readonly #inbound = new Map<PeerId, Inbound>()
   readonly #unreachable = new Set<PeerId>()
   #reporting: NodeJS.Immediate | null = null
   #ticker: NodeJS.Timeout | null = null
@@ -24,7 +36,6 @@ export class RaftStreams {
   constructor(context: ProtocolContext, handler: RaftTransportHandler) {
     this.#context = context
     this.#handler = handler
-    this.#receiver = new RaftReceiver(context, (message) => handler.onMessage(message))
   }
 
   start(): void {
@@ -50,12 +61,21 @@ export class RaftStreams {
   }
 
   accept(stream: ByteStream, link: Link): void {
-    this.#receiver.accept(stream, link)
+    const { limits, logger } = this.#context
+    const peer = link.remotePeer
+    const frames = createFrameStream(this.#context, 'raft', stream, {
+      maxQueuedBytes: limits.maxHelloBytes,
+      onClose: (reason) => {
+        if (this.#inbound.get(peer)?.frames === frames) this.#inbound.delete(peer)
+        if (reason !== null) logger.debug('A Raft stream ended', { peer, reason: reason.message })
+      },
+    })
+    this.#admit(frames, link).catch((err: unknown) => frames.abort(err as Error))
   }
 
   /** Whether the peer has an open stream to this peer. Then it sends several frames per election timeout. */
   isReceiving(peer: PeerId): boolean {
-    return this.#receiver.hasStream(peer)
+    return this.#inbound.has(peer)
   }
 
   linkChanged(peer: PeerId, link: Link | null): void {
@@ -67,6 +87,51 @@ export class RaftStreams {
   /** The members have changed. */
   peersChanged(peers: readonly PeerId[]): void {
     for (const peer of peers) this.#sender(peer).wake()
+  }
+
+  /** Close connections on which nothing has arrived for a long time. The other side sends keep-alive frames. */
+  #closeSilentLinks(silentMs: number): void {
+    for (const [peer, inbound] of this.#inbound) {
+      if ((this.#context.links.sinceHeardMs(peer) ?? 0) < silentMs) continue
+      this.#context.logger.info('A peer was silent for too long; its connection is closed', { peer })
+      inbound.link.close()
+      inbound.frames.abort(new Error('nothing was heard for too long'))
+    }
+  }
+
+  async #admit(frames: FrameStream, link: Link): Promise<void> {
+    const other = await admit(this.#context, { protocol: 'raft', frames, peer: link.remotePeer })
+    if (other === null) return
+    frames.allowFrames(this.#context.limits.maxFrameBytes)
+    this.#inbound.get(other.peer)?.frames.abort(new Error('a newer stream has taken its place'))
+    const inbound: Inbound = { frames, link, hello: other.hello }
+    this.#inbound.set(other.peer, inbound)
+    this.#context.links.raftStreamOn(link)
+    this.#context.links.heard(other.peer)
+    frames.receive(
+      (frame) => this.#received(frame, inbound),
+      () => frames.finish(),
+    )
+  }
+
+  /** An error that is thrown here aborts the stream. */
+  #received(frame: Uint8Array, inbound: Inbound): void {
+    const { admission, links, localPeer, logger, memberLinks, processes } = this.#context
+    const peer = inbound.link.remotePeer
+    const refusal =
+      processes.refusal(peer, inbound.hello) ??
+      // Messages of a removed peer may still arrive, but not after it was added again with another database.
+      (admission.isMember(peer) ? admission.refusal(peer, inbound.hello.storageId) : null)
+    if (refusal !== null) throw new Error(refusal)
+    let message
+    try {
+      message = decodeRaftFrame(frame, peer, localPeer, (report) => memberLinks.received(peer, report))
+    } catch (err) {
+      logger.warn('A peer sent an invalid Raft message; its stream is closed', { peer, err })
+      throw err
+    }
+    links.heard(peer)
+    if (message !== null) this.#handler.onMessage(message)
   }
 
   #sender(peer: PeerId): RaftSender {
@@ -101,7 +166,6 @@ export class RaftStreams {
     // If this process was paused, the other peers were not silent: their messages are still to be read.
     const paused = nowMs - this.#lastTickMs > 2 * electionTimeoutMs
     this.#lastTickMs = nowMs
-    if (!paused)
-      this.#receiver.closeSilentLinks(Math.max(limits.silentLinkMs, SILENT_ELECTION_TIMEOUTS * electionTimeoutMs))
+    if (!paused) this.#closeSilentLinks(Math.max(limits.silentLinkMs, SILENT_ELECTION_TIMEOUTS * electionTimeoutMs))
   }
 }
