@@ -6,15 +6,13 @@ import { endpointsOf, type ApiDefinition } from './endpoint.ts'
 import { rewriteSiteUrl } from './gateway/addresses.ts'
 import { CLUSTER_HANDLERS } from './rest/cluster.ts'
 import { CONTENT_HANDLERS } from './rest/content.ts'
-import { DENYLIST_HANDLERS } from './rest/denylist.ts'
 import { DOMAIN_HANDLERS } from './rest/domains.ts'
-import { FOLLOW_HANDLERS } from './rest/follows.ts'
 import { HEALTH_HANDLERS } from './rest/health.ts'
 import { PAGE_HANDLERS } from './rest/page.ts'
 import { PEER_HANDLERS } from './rest/peers.ts'
 import { PIN_HANDLERS } from './rest/pins.ts'
-import { PUBLICATION_HANDLERS } from './rest/publications.ts'
 import { REQUEST_HANDLERS } from './rest/requests.ts'
+import { SHARING_HANDLERS } from './rest/sharing.ts'
 import { STATUS_HANDLERS } from './rest/status.ts'
 import { USAGE_HANDLERS } from './rest/usage.ts'
 import { USER_HANDLERS } from './rest/users.ts'
@@ -26,9 +24,7 @@ const REST_API: ApiDefinition = {
     ...PIN_HANDLERS,
     ...REQUEST_HANDLERS,
     ...DOMAIN_HANDLERS,
-    ...PUBLICATION_HANDLERS,
-    ...FOLLOW_HANDLERS,
-    ...DENYLIST_HANDLERS,
+    ...SHARING_HANDLERS,
     ...STATUS_HANDLERS,
     ...USAGE_HANDLERS,
     ...CONTENT_HANDLERS,

@@ -52,8 +52,6 @@ export type ApiResponse<Item = unknown> =
     }
   /** A body that is in memory already. */
   | { readonly kind: 'buffer'; readonly status: number; readonly headers: ResponseHeaders; readonly bytes: Uint8Array }
-  /** A file on disk. `path` is relative to the directory `root`. */
-  | { readonly kind: 'file'; readonly headers?: ResponseHeaders; readonly root: string; readonly path: string }
   /** JSON, unless the headers name another type. */
   | { readonly kind: 'text'; readonly status?: number; readonly headers?: ResponseHeaders; readonly text: string }
 

@@ -21,7 +21,10 @@ declare module 'fastify' {
   }
 }
 
-/** Adds `request.route` and `reply.onClose()`. */
+/** No cache may keep a response, because a caching proxy does not check tokens. Browsers must not guess types. */
+export const DEFAULT_HEADERS = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' }
+
+/** Adds `request.route` and `reply.onClose()`. Sets `DEFAULT_HEADERS`, which an endpoint may replace. */
 export const requestContext = fastifyPlugin(async (app) => {
   app.decorateRequest('route')
   app.decorateRequest('caller')
@@ -33,6 +36,7 @@ export const requestContext = fastifyPlugin(async (app) => {
   })
   app.addHook('onRequest', (request, reply, done) => {
     request.route = request.routeOptions.config.route
+    reply.headers(DEFAULT_HEADERS)
     reply.closeListeners = []
     reply.raw.on('close', () => {
       while (reply.closeListeners.length > 0) reply.closeListeners.pop()?.()

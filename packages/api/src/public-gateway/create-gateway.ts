@@ -31,10 +31,9 @@ import { type Policy, SANDBOX, serve } from '../gateway/serve.ts'
 import { visitorCaller } from '../limits/callers.ts'
 import { concurrencyLimits } from '../plugins/concurrency-limits.ts'
 import { connections, discardRest, MAX_HEADER_BYTES } from '../plugins/connections.ts'
-import { DEFAULT_HEADERS } from '../plugins/default-headers.ts'
 import { lifetime } from '../plugins/lifetime.ts'
 import { metrics } from '../plugins/metrics.ts'
-import { requestContext } from '../plugins/request-context.ts'
+import { DEFAULT_HEADERS, requestContext } from '../plugins/request-context.ts'
 import { slowReaders } from '../plugins/slow-readers.ts'
 import type { Api, ApiComponents } from '../server/api.ts'
 import { appToApi, createNodeServer, FASTIFY_OPTIONS } from '../server/create-server.ts'
@@ -114,7 +113,7 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
     url: ROUTE.path,
     config: { route: ROUTE },
     async handler({ method, raw, caller, abortController: { signal } }, reply) {
-      reply.headers(HEADERS)
+      reply.headers(CORS_HEADERS)
       if (method === 'OPTIONS') return reply.code(204).send()
       const response = (await respond({ raw, signal }, components, subdomainHosts, policy)) as ApiResponse
       if (method === 'GET' && isDownload(response)) reply.onClose(await downloads.acquire(caller, signal))

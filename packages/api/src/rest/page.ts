@@ -5,12 +5,16 @@
  */
 import { type PAGE, REST } from '@pinset/endpoints'
 import { NotFoundError } from '@pinset/interface'
-import { stat } from 'node:fs/promises'
+import { hash } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-import type { ApiResponse, ResponseHeaders, Handlers } from '../endpoint.ts'
+import type { ApiResponse, Call, ResponseHeaders, Handlers } from '../endpoint.ts'
 import { typeOfName } from '../gateway/content-type.ts'
+import { notModified } from '../gateway/responses.ts'
+
+type PageCall = Pick<Call, 'headers' | 'settings'>
 
 const POLICY = [
   "default-src 'none'",
@@ -26,11 +30,11 @@ const POLICY = [
 ].join('; ')
 
 export const PAGE_HANDLERS: Handlers<typeof PAGE> = {
-  async page({ headers, settings: { page } }) {
+  async page(call) {
     const vary = { vary: 'accept' }
-    if (headers.accept?.includes('text/html') !== true)
+    if (call.headers.accept?.includes('text/html') !== true)
       return { kind: 'text', headers: { ...vary, 'content-type': 'text/plain; charset=utf-8' }, text: OVERVIEW }
-    return await fileResponse(page, 'index.html', {
+    return await fileResponse(call, 'index.html', {
       ...vary,
       'cache-control': 'no-cache',
       'content-security-policy': POLICY,
@@ -39,29 +43,23 @@ export const PAGE_HANDLERS: Handlers<typeof PAGE> = {
     })
   },
 
-  async pageFile({ params, settings: { page } }) {
+  async pageFile(call) {
     // The name of such a file changes with its content.
     const forever = { 'cache-control': 'public, max-age=31536000, immutable' }
-    return await fileResponse(page, `assets/${params.name}`, forever)
+    return await fileResponse(call, `assets/${call.params.name}`, forever)
   },
 }
 
 /** @throws {NotFoundError} when the file or the whole page is missing. */
-async function fileResponse(page: URL | null, path: string, headers: ResponseHeaders): Promise<ApiResponse<never>> {
+async function fileResponse(call: PageCall, path: string, given: ResponseHeaders): Promise<ApiResponse<never>> {
+  const { page } = call.settings
   if (page === null) throw new NotFoundError('this peer has no web page')
-  const root = fileURLToPath(page)
-  const isFile = async (name: string): Promise<boolean> =>
-    (await stat(join(root, name)).catch(() => null))?.isFile() === true
-  if (/^(?:assets\/)?[\w-][\w.-]*$/u.test(path) && (await isFile(path)))
-    return {
-      kind: 'file',
-      root,
-      path,
-      headers: { ...headers, 'content-type': typeOfName(path) ?? 'application/octet-stream' },
-    }
-  if (await isFile('index.html'))
-    throw new NotFoundError(`the web page has no file ${path.slice(0, 80)}; load the page again`)
-  throw new NotFoundError('the web page is missing; run `npm run build` in the clone of Pinset')
+  const isSafe = /^(?:assets\/)?[\w-][\w.-]*$/u.test(path)
+  const bytes = isSafe ? await readFile(join(fileURLToPath(page), path)).catch(() => null) : null
+  const advice = path === 'index.html' ? 'run `npm run build` in the clone of Pinset' : 'load the page again'
+  if (bytes === null) throw new NotFoundError(`the web page has no file ${path.slice(0, 80)}; ${advice}`)
+  const headers = { ...given, 'content-type': typeOfName(path) ?? 'text/plain', etag: `"${hash('sha256', bytes)}"` }
+  return notModified(call.headers, headers) ?? { kind: 'buffer', status: 200, headers, bytes }
 }
 
 /** For people who ask with a program such as curl. */

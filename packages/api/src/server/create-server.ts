@@ -3,7 +3,6 @@
  *
  * All checks and limits run before the handler, so a refused request changes nothing.
  */
-import fastifyStatic from '@fastify/static'
 import { StoppedError } from '@pinset/interface'
 import { fastify, type FastifyInstance } from 'fastify'
 import { createServer as createHttpServer, type RequestListener, type Server } from 'node:http'
@@ -18,7 +17,6 @@ import { certificateReload, readCertificate } from '../plugins/certificate.ts'
 import { concurrencyLimits } from '../plugins/concurrency-limits.ts'
 import { connections, MAX_HEADER_BYTES } from '../plugins/connections.ts'
 import { cors } from '../plugins/cors.ts'
-import { defaultHeaders } from '../plugins/default-headers.ts'
 import { fetchMetadata } from '../plugins/fetch-metadata.ts'
 import { lifetime } from '../plugins/lifetime.ts'
 import { metrics } from '../plugins/metrics.ts'
@@ -93,7 +91,6 @@ function createApp(definition: ApiDefinition, components: ApiComponents, setting
   // Hooks of the same kind run in this order.
   app.register(requestContext)
   app.register(metrics, options)
-  app.register(defaultHeaders)
   app.register(connections, options)
   app.register(lifetime, options)
   app.register(certificateReload, options)
@@ -104,7 +101,6 @@ function createApp(definition: ApiDefinition, components: ApiComponents, setting
   app.register(auditLog, options)
   app.register(concurrencyLimits, options)
   app.register(slowReaders, options)
-  app.register(fastifyStatic, { serve: false, cacheControl: false, contentType: false, acceptRanges: false })
   app.register(routes, { ...options, definition })
   return app
 }

@@ -7,7 +7,7 @@ import type { ApiDefinition } from '../endpoint.ts'
 import { effectOf, hideDetails, MethodNotAllowedError, toFailure, TooLargeError } from '../failure.ts'
 import { errorPage } from '../gateway/pages.ts'
 import { discardRest } from '../plugins/connections.ts'
-import { DEFAULT_HEADERS } from '../plugins/default-headers.ts'
+import { DEFAULT_HEADERS } from '../plugins/request-context.ts'
 import { methodsOf } from './routes.ts'
 
 /** Creates the error handler. Fastify also calls it for a malformed URL, without any hook or decorator of the plugins. */

@@ -54,8 +54,6 @@ export function sendResponse(reply: FastifyReply, response: ApiResponse, init: S
     case 'buffer':
       setHead(reply, response)
       return response.bytes
-    case 'file':
-      return setHead(reply, response).sendFile(response.path, response.root)
     case 'lines':
       return sendLines(reply, response, linesFraming(reply), init)
     case 'events':
