@@ -12,6 +12,7 @@ import { KuboConnector } from '../../ipfs-connector/src/index.ts'
 import { bytesOf, collect, file, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { createGateway } from '../src/index.ts'
+import { FakeCluster } from './fake-cluster.ts'
 
 const FILES: Readonly<Record<string, string | Uint8Array>> = {
   'index.html': '<!doctype html><title>Start</title>',
@@ -148,7 +149,7 @@ describe.skipIf(!hasKubo)('the gateway beside the gateway of Kubo', () => {
       if (kind !== 'Kubo') await collect(content.add(streamOf([file('all.car', car)]), { format: 'car' }))
       const domains = { find: () => undefined, resolve: async () => undefined }
       const gateway = createGateway(
-        { content, domains, links: fixture.cluster, logger: silentLogger },
+        { content, domains, links: new FakeCluster(), logger: silentLogger },
         { port: 0, stopGraceMs: 50 },
       )
       resources.defer(() => gateway.stop())

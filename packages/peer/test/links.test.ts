@@ -47,7 +47,10 @@ describe.each(['gateway', 'api'] as const)('a link at the %s', (listener) => {
   it('tells no CID and no name above the folder, and is kept from caches and other servers', async () => {
     const { url, cids } = await share('alice')
     const above = [cids[''], cids['hushed']].map((text) => CID.parse(text ?? ''))
-    const secrets = ['hush', ...above.flatMap((cid) => [`${cid}`, `${cid.toV0()}`, Buffer.from(cid.multihash.digest)])]
+    const secrets = [
+      'hush',
+      ...above.flatMap((cid) => [cid.toString(), cid.toV0().toString(), Buffer.from(cid.multihash.digest)]),
+    ]
     const seen = [Buffer.from(url), Buffer.from(url.split('/')[4] ?? '', 'base64url')]
     for (const path of ['', 'deep', 'deep/', 'a.txt', 'none', 'a.txt/none', '..%2F'])
       for (const format of ['', 'car', 'car&dag-scope=block', 'tar', 'raw', 'dag-json']) {
@@ -57,9 +60,9 @@ describe.each(['gateway', 'api'] as const)('a link at the %s', (listener) => {
         expect(headers.get('cache-control')).toMatch(/^(?:private, no-cache|no-store)$/u)
         expect(status >= 400 || headers.get('referrer-policy') === 'no-referrer').toBe(true)
       }
-    const all = Buffer.concat(seen)
-    expect(all.includes(Buffer.from(CID.parse(cids['hushed/Sea 1'] ?? '').multihash.digest))).toBe(true)
-    expect(secrets.filter((secret) => all.includes(secret))).toEqual([])
+    const isShown = (part: string | Buffer): boolean => seen.some((bytes) => bytes.includes(part))
+    expect(isShown(Buffer.from(CID.parse(cids['hushed/Sea 1'] ?? '').multihash.digest))).toBe(true)
+    expect(secrets.filter(isShown)).toEqual([])
     expect(await statusOf(`${peer.urls.gateway}/ipfs/${cids['hushed/Sea 1']}/a.txt`)).toBe(404)
   })
 

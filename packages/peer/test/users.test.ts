@@ -9,7 +9,6 @@ import { createToken } from '../src/auth/tokens.ts'
 import { ClusterUsers } from '../src/auth/users.ts'
 
 const A = CID.parse('bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4')
-const B = CID.parse('bafkreibzexyfioywq4mdicrl3rjnj24c6nlciamuonzr4dlcwjpsg7wkqm')
 const forever = { scope: 'pin', expireAtMs: null } as const
 const local = createToken()
 

@@ -8,6 +8,7 @@ import { type CONTENT, signedPath } from '@pinset/endpoints'
 import { type Cluster, type IpfsContent, NotFoundError, type SignedLink, type User } from '@pinset/interface'
 import { cidOfRequestId, type FoundRequest, ownedBy, requestWithId, seesAllOwners } from '@pinset/model'
 import { readNode, resolvePath } from '@pinset/unixfs'
+import type { CID } from 'multiformats/cid'
 import type { IncomingMessage } from 'node:http'
 
 import { type ApiResponse, type Call, type Handlers, json } from '../endpoint.ts'
@@ -74,7 +75,7 @@ export async function serveLink(
   cluster: LinkCluster,
   { maxHeapBytes }: Pick<Policy, 'maxHeapBytes'> = {},
 ): Promise<ApiResponse<never>> {
-  const check = async () => {
+  const check = async (): Promise<{ root: CID; above: string[] }> => {
     const { requestId, path, signer } = checkSignature(cluster, signature, raw)
     const found = await findShared(cluster, requestId, seesAllOwners(signer.scope) ? undefined : signer.owner, signal)
     if (found === undefined) throw ended('has ended, because its content was removed')

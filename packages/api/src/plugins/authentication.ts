@@ -72,7 +72,7 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
       request.isAnonymous = isShutOut(user, options) || (user === null && mustLogIn(request, options))
       request.caller = request.isAnonymous ? strangerCaller(request.raw) : userCaller(user)
       done()
-    } else if (scope === 'link') admitLink(request, options).then(() => done(), done)
+    } else if (scope === 'link') admitLink(request, options).then(done, done)
     else {
       const given = credentialsOf(request.headers)
       if (given === null) admitted(admitWithoutToken(request, options))
@@ -139,7 +139,7 @@ async function withToken(
 }
 
 /** Only applies the limits. `serveLink` decides what the link opens, and for how long. */
-async function admitLink(request: FastifyRequest, { cluster }: Options): Promise<void> {
+async function admitLink(request: FastifyRequest, { cluster }: Options): Promise<undefined> {
   const signature = takeSignature(request.raw)
   // The link counts as wrong until the check is done.
   await request.server.limitWrongTokens(request)

@@ -53,24 +53,26 @@ export async function listChanges(context: Context, found: FoundPin, blockTimeou
 
 /** If the error says that the path is missing, adds the newest version that has it. */
 export async function rethrowWithHint(
-  error: unknown,
+  failure: unknown,
   context: Context,
   found: FoundPin,
-  given?: ContentSource,
+  source?: ContentSource,
 ): Promise<never> {
-  if (!(error instanceof NotFoundError) || found.path === '') throw error
-  using running = given === undefined ? runningSource(context.client, HINT_MS) : undefined
-  const source = given ?? (running as ContentSource)
+  if (!(failure instanceof NotFoundError) || found.path === '') throw failure
+  using own = source === undefined ? runningSource(context.client, HINT_MS) : undefined
+  failure.message += await findHint(context, found, (source ?? own) as ContentSource)
+  throw failure
+}
+
+async function findHint(context: Context, { versions, path }: FoundPin, source: ContentSource): Promise<string> {
   const endMs = performance.now() + HINT_MS
-  for (const version of found.versions) {
-    const list = commandText('versions', context.options.owner, `${version.name}/${found.path}`)
-    if (performance.now() > endMs) error.message += `; ${list} searches all versions`
-    else if (await findEntry(source, version, found.path).catch(() => undefined))
-      error.message += `. ${versionText(version)} has it; ${list} lists its changes`
-    else continue
-    break
+  for (const version of versions) {
+    const list = commandText('versions', context.options.owner, `${version.name}/${path}`)
+    if (performance.now() > endMs) return `; ${list} searches all versions`
+    const entry = await findEntry(source, version, path).catch(() => undefined)
+    if (entry !== undefined) return `. ${versionText(version)} has it; ${list} lists its changes`
   }
-  throw error
+  return ''
 }
 
 async function* readChanges(source: ContentSource, { versions, path }: FoundPin): AsyncGenerator<Change> {
