@@ -55,8 +55,7 @@ it('old tokens work, the site is served again, and its copies spread to a new ma
   await old.must('publish', 'site', '--domain', 'site.test')
   await old.must('publish', 'site', '--ipns')
   const token = (await old.must('users', 'add', 'reader', '--scope', 'read')).trim()
-  const link = new URL(await connect(old, token).link(diary, { expireAtMs: Date.now() + 600_000, path: 'index.html' }))
-    .pathname
+  const link = new URL(await connect(old).link(diary, { path: 'index.html' })).pathname
   const listVersions = async (peer: TestPeer): Promise<unknown> =>
     await Array.fromAsync(connect(peer, token).requests(), ({ id, version, createdMs }) => [id, version, createdMs])
   const versions = await listVersions(old)
@@ -89,7 +88,7 @@ it('old tokens work, the site is served again, and its copies spread to a new ma
   expect(await old.must('state', 'import', '--dry-run', backup)).toContain('4 pins')
   expect(listing()).toBe(before)
   await until('the site is served', async () => (await visit(peer)) === 'two')
-  expect(await (await fetch(`${peer.runFile.api}${link}`)).text()).toBe('private')
+  expect(await (await fetch(`${peer.runFile.gateway}${link}`)).text()).toBe('private')
   expect((await fetch(`${peer.runFile.gateway}/ipfs/${diary}/`)).status).toBe(404)
 
   const second = await cluster.add()

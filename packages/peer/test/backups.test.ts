@@ -64,7 +64,7 @@ describe('backups', () => {
     expect([notes, kept]).toEqual(['notes.txt', names[2]])
     const file = join(directory, newest)
     expect(await Array.fromAsync(readBackupPins(createReadStream(file)))).toMatchObject([[{ name: 'a' }]])
-    if (process.platform !== 'win32') expect((await stat(file)).mode & 0o777).toBe(0o600)
+    expect((await stat(file)).mode & 0o777).toBe(process.platform === 'win32' ? 0o666 : 0o600)
     expect(Date.now() - (backups.status?.lastMs ?? 0)).toBeLessThan(60_000)
   })
 

@@ -129,7 +129,7 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
     // Check this before taking the lock. A running peer has the lock, and nobody should stop that peer because of a wrong `pinset init`.
     if (options.force !== true && exists) throw occupied(directory, ['config.json'])
     const lock = await lockDirectory(directory.path)
-    await using _ = atEnd(() => lock.release())
+    await using _ = atEnd(() => undoInterrupted(directory).finally(() => lock.release()))
     await undoInterrupted(directory)
     const replacedPeerId = await tryReadPeerId(directory)
     const { invitation } = made
@@ -137,7 +137,6 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
     const old = await listOldFiles(directory)
     if (old.length > 0 && options.force !== true) throw occupied(directory, old)
     restrictToOwner(directory.path)
-    await using _building = atEnd(() => undoInterrupted(directory))
     const peerId = await build(dataDirectory(directory.building), made, mode)
     const movedAside = old.length === 0 ? null : await clear(directory, old, keepsContent)
     await install(directory, { ...made, isInPlace: made.isInPlace && !exists }, peerId)
