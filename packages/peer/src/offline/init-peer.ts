@@ -129,7 +129,10 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
     // Check this before taking the lock. A running peer has the lock, and nobody should stop that peer because of a wrong `pinset init`.
     if (options.force !== true && exists) throw occupied(directory, ['config.json'])
     const lock = await lockDirectory(directory.path)
-    await using _ = atEnd(() => undoInterrupted(directory).finally(() => lock.release()))
+    await using _ = atEnd(async () => {
+      await using _ = atEnd(() => lock.release())
+      await undoInterrupted(directory)
+    })
     await undoInterrupted(directory)
     const replacedPeerId = await tryReadPeerId(directory)
     const { invitation } = made
