@@ -14,6 +14,7 @@ import process from 'node:process'
 export const isRoot = process.getuid?.() === 0
 export const isLinux = process.platform === 'linux'
 export const isWindows = process.platform === 'win32'
+export const isWine = isWindows && process.env['WINEPREFIX'] !== undefined
 
 /** @returns `isInstalled`. @throws {Error} with `CI=true`, if the tool is not installed. */
 export function checkTool(name: string, isInstalled: boolean, advice = 'install it'): boolean {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { isWindows } from '../../../test/tools.ts'
+import { isWindows, isWine } from '../../../test/tools.ts'
 import { renamePath, restrictToOwner, writeFileAtomic } from '../src/index.ts'
 
 async function temporaryDirectory(parent = tmpdir()): Promise<string> {
@@ -33,7 +33,7 @@ describe('@pinset/disk', () => {
   })
 
   // The icacls of Wine does nothing.
-  it.runIf(isWindows && !process.env['WINEPREFIX'])('lets only three accounts of Windows read a new file', async () => {
+  it.runIf(isWindows && !isWine)('lets only three accounts of Windows read a new file', async () => {
     const directory = await temporaryDirectory(process.env['PUBLIC'])
     restrictToOwner(directory)
     await writeFile(join(directory, 'secret'), '')

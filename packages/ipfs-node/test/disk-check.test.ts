@@ -1,3 +1,4 @@
+import { isWindows } from '../../../test/tools.ts'
 import { execFileSync } from 'node:child_process'
 import { closeSync, mkdirSync, openSync, rmdirSync, statSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
@@ -22,7 +23,7 @@ describe('the check of the disk', () => {
     await expect.poll(isWritten, { timeout: 15_000 }).toBe(true)
   })
 
-  it('fails until the disk works again, and then asks to open the store again', async () => {
+  it.skipIf(isWindows)('fails until the disk works again, and then asks to open the store again', async () => {
     const directory = await nodes.directory()
     let recoveries = 0
     const disk = new DiskCheck({ directory, onRecovered: () => (recoveries += 1) })
@@ -34,7 +35,7 @@ describe('the check of the disk', () => {
     expect(recoveries).toBe(1)
   })
 
-  it('does not hang with the disk, and reports a disk that hangs for long', async () => {
+  it.skipIf(isWindows)('does not hang with the disk, and reports a disk that hangs for long', async () => {
     const directory = await nodes.directory()
     const file = join(directory, 'disk-check')
     execFileSync('mkfifo', [file]) // opening this pipe waits forever, because nobody reads

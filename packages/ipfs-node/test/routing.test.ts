@@ -67,7 +67,7 @@ describe('content that only an unknown node has', () => {
       startServer((_, res) => res.end('<html>')),
       startServer((_, res) => {
         const write = (): boolean => res.write('x'.repeat(65_536))
-        res.on('drain', write)
+        res.on('drain', () => setImmediate(write))
         write()
       }),
       startServer((_, res) => {

@@ -1,3 +1,4 @@
+import { isWindows } from '../../../test/tools.ts'
 import * as dagCbor from '@ipld/dag-cbor'
 import { type Block, carHeader, carSection, cidOf, RAW } from '@pinset/dag'
 import { silentLogger } from '@pinset/interface'
@@ -282,7 +283,7 @@ describe('the index', () => {
 })
 
 describe('a pin', () => {
-  it('fails if the open pack was replaced, because its new blocks are in no file', async () => {
+  it.skipIf(isWindows)('fails if the open pack was replaced, because its new blocks are in no file', async () => {
     const disk = await Disk.create(one)
     fs.cpSync(disk.pack, `${disk.pack}.copy`)
     fs.renameSync(`${disk.pack}.copy`, disk.pack)

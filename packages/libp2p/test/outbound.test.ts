@@ -1,4 +1,5 @@
 /** The node dials with each transport. The other node is plain libp2p, and uses the connection to open streams. */
+import { isWine } from '../../../test/tools.ts'
 import { quic } from '@chainsafe/libp2p-quic'
 import type { Connection } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
@@ -30,7 +31,8 @@ async function startWebSocketProxy(address: string): Promise<string> {
   return address.replace(/\/tcp\/\d+/, `/tcp/${(server.address() as AddressInfo).port}/ws`)
 }
 
-describe.each(['QUIC', 'WebSockets', 'TLS'])('a connection with %s', (kind) => {
+// Under Wine, the QUIC library cannot open its socket.
+describe.each([...(isWine ? [] : ['QUIC']), 'WebSockets', 'TLS'])('a connection with %s', (kind) => {
   async function start(): Promise<{ node: Node; local: Connection; remote: Connection; heard: () => number }> {
     const other = await createLibp2p({
       addresses: { listen: [kind === 'QUIC' ? '/ip4/127.0.0.1/udp/0/quic-v1' : '/ip4/127.0.0.1/tcp/0'] },

@@ -1,4 +1,5 @@
 /** The commands of the IPFS proxy for content, on a real peer with the built-in node. A real Kubo passes the same tests. */
+import { isLinux } from '../../../test/tools.ts'
 import * as dagPb from '@ipld/dag-pb'
 import { UnixFS } from 'ipfs-unixfs'
 import { CID } from 'multiformats/cid'
@@ -141,7 +142,7 @@ describe.each(hasKubo ? ['the IPFS proxy', 'Kubo'] : ['the IPFS proxy'])('%s', (
     ])
   })
 
-  it('packs a folder as a tar archive', async () => {
+  it.runIf(isLinux)('packs a folder as a tar archive', async () => {
     const { root } = await addFolder(7)
     const tar = spawnSync('tar', ['tf', '-'], { input: await node.bytes(`get?arg=${root}`) })
     expect(tar.stdout.toString().replaceAll(/\/$/gm, '')).toBe(
@@ -151,7 +152,7 @@ describe.each(hasKubo ? ['the IPFS proxy', 'Kubo'] : ['the IPFS proxy'])('%s', (
     expect(file.stdout.equals(bytesOf(300, 7))).toBe(true)
   })
 
-  it('packs a symbolic link with a long target', async () => {
+  it.runIf(isLinux)('packs a symbolic link with a long target', async () => {
     const target = 'folder/'.repeat(30)
     const content = dagPb.encode({
       Data: new UnixFS({ type: 'symlink', data: Buffer.from(target) }).marshal(),

@@ -45,7 +45,11 @@ describe('createIpfsProxy()', () => {
     return ((await once(request, 'response')) as [IncomingMessage])[0]
   }
   /** Sends bytes that an HTTP client would refuse to send. */
-  const sendRaw = async (request: string): Promise<string> => await text(connect(port, '127.0.0.1').end(request))
+  const sendRaw = async (request: string): Promise<string> => {
+const socket = connect(port, '127.0.0.1')
+socket.write(request.replace('\r\n', '\r\nconnection: close\r\n'))
+return await text(socket)
+}
 
   it('passes on the request, the response and its trailer, but no credentials', async () => {
     let headers: IncomingMessage['headers'] = {}

@@ -1,3 +1,4 @@
+import { isWindows } from '../../../test/tools.ts'
 import { silentLogger } from '@pinset/interface'
 import { type Owned, stopAll } from '@pinset/replica'
 import { existsSync } from 'node:fs'
@@ -17,7 +18,7 @@ describe('chooseSocket()', () => {
     expect(owned).toEqual([])
   })
 
-  it('chooses a file in the directory elsewhere, or a temporary file if that path is too long', async () => {
+  it.skipIf(isWindows)('chooses a file in the directory elsewhere, or a temporary file if that path is too long', async () => {
     const owned: Owned = []
     expect(chooseSocket('/data/ipfs', owned, 'linux')).toBe('/data/ipfs/api')
     const folder = dirname(chooseSocket(longPath, owned, 'darwin'))

@@ -10,7 +10,7 @@ import { KuboConnector } from '../../src/index.ts'
 import type { ConnectorInit, NodeKind, NodeUnderTest } from './node.ts'
 
 interface Daemon {
-  readonly socket: string
+  readonly directory: string
   /** The files with the pins, relative to the directory of the socket. */
   readonly pinFiles: readonly string[]
   readonly connect: (init: ConnectorInit) => IpfsConnector
@@ -32,7 +32,7 @@ export const builtInNode: NodeKind = {
     const api = socketIn(directory)
     let node = await nodes.start({ directory, api })
     return await connectTo({
-      socket: api,
+      directory,
       connect: (init) => connectToBuiltIn(api, init),
       pinAsUser: () => Promise.reject(new Error('the node has no other users')),
       pinFiles: ['blocks/index.sqlite', 'blocks/index.sqlite-wal'],
@@ -52,7 +52,7 @@ export const kubo: NodeKind = {
   async start() {
     const daemon = await TestKubo.start()
     return await connectTo({
-      socket: daemon.socket,
+      directory: dirname(daemon.socket),
       connect: (init) =>
         new KuboConnector({ api: daemon.socket, clusterId: () => '0123456789abcdef', logger: silentLogger, ...init }),
       pinAsUser: async (cid, mode) =>
@@ -66,7 +66,7 @@ export const kubo: NodeKind = {
 }
 
 async function connectTo(daemon: Daemon): Promise<NodeUnderTest> {
-  const directory = dirname(daemon.socket)
+  const { directory } = daemon
   const connectors: IpfsConnector[] = []
   const connect = async (init: ConnectorInit): Promise<IpfsConnector> => {
     const connector = daemon.connect(init)
