@@ -46,11 +46,12 @@ describe.runIf(hasWine)('a peer on Windows', { timeout: 300_000 }, () => {
     const files = { 'Größe 1.txt': 'one\r\ntwo\n', 'sub/large': LARGE }
     writeFolder(join(wine.drive, 'photos'), files)
     await peer.must('pin', 'add', inlineCidOf('pin'))
+    await allPinned(peer, 1)
     await peer.must('add', 'C:\\photos\\')
 
     await peer.kill()
     await peer.start()
-    expect((await peer.pins()).size).toBe(2)
+    await until('both pins are back', async () => (await peer.pins()).size === 2)
     await until('the content is readable', () => peer.must('get', 'photos', '-o', 'copy\\'))
     expect(readFolder(join(wine.drive, 'copy', 'photos'))).toEqual(files)
 
@@ -77,6 +78,7 @@ describe.runIf(hasWine)('a peer on Windows', { timeout: 300_000 }, () => {
     const saved = { README: 'upper', large: LARGE }
     const refused = { readme: 'lower', 'a:b': '', 'a\\b': '', 'why?': '', 'nul.txt': '', 'dot.': '' }
     await first.must('add', writeFolder(cluster.directoryOf('linux'), { ...saved, ...refused }))
+    await allPinned(first, 3)
     writeFolder(join(wine.drive, 'notes'), { note: `windows ${LARGE}` })
     await peer.must('add', 'notes')
     await cluster.agree([first, second, peer])

@@ -1,9 +1,9 @@
-import { isWindows } from '../../../test/tools.ts'
 import { execFileSync } from 'node:child_process'
 import { closeSync, mkdirSync, openSync, rmdirSync, statSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 
+import { isWindows } from '../../../test/tools.ts'
 import { DiskCheck } from '../src/blockstore/disk-check.ts'
 import { TestNodes } from './test-nodes.ts'
 

@@ -1,4 +1,3 @@
-import { isWindows } from '../../../test/tools.ts'
 import * as dagCbor from '@ipld/dag-cbor'
 import { type Block, carHeader, carSection, cidOf, RAW } from '@pinset/dag'
 import { silentLogger } from '@pinset/interface'
@@ -9,6 +8,7 @@ import { join } from 'node:path'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 
 import { packedBlocks, packFiles, rot } from '../../../test/pack-files.ts'
+import { isWindows } from '../../../test/tools.ts'
 import { must } from '../../ipfs-connector/test/samples.ts'
 import type { Bitswap } from '../src/bitswap/bitswap.ts'
 import { BlockStore } from '../src/blockstore/block-store.ts'

@@ -1,5 +1,4 @@
 /** The node dials with each transport. The other node is plain libp2p, and uses the connection to open streams. */
-import { isWine } from '../../../test/tools.ts'
 import { quic } from '@chainsafe/libp2p-quic'
 import type { Connection } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
@@ -14,6 +13,7 @@ import { pipeline } from 'node:stream'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createWebSocketStream, WebSocketServer } from 'ws'
 
+import { isWine } from '../../../test/tools.ts'
 import { createNode, type Node } from '../src/index.ts'
 
 const PROTOCOL = '/test/1.0.0'

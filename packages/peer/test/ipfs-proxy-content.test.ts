@@ -1,5 +1,4 @@
 /** The commands of the IPFS proxy for content, on a real peer with the built-in node. A real Kubo passes the same tests. */
-import { isLinux } from '../../../test/tools.ts'
 import * as dagPb from '@ipld/dag-pb'
 import { UnixFS } from 'ipfs-unixfs'
 import { CID } from 'multiformats/cid'
@@ -7,6 +6,7 @@ import { spawnSync } from 'node:child_process'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { isLinux } from '../../../test/tools.ts'
 import { bytesOf } from '../../ipfs-connector/test/samples.ts'
 import { type FormFile, KuboClient } from './kubo-client.ts'
 import { startOwnersPeer } from './owners-fixture.ts'

@@ -46,10 +46,10 @@ describe('createIpfsProxy()', () => {
   }
   /** Sends bytes that an HTTP client would refuse to send. */
   const sendRaw = async (request: string): Promise<string> => {
-const socket = connect(port, '127.0.0.1')
-socket.write(request.replace('\r\n', '\r\nconnection: close\r\n'))
-return await text(socket)
-}
+    const socket = connect(port, '127.0.0.1')
+    socket.write(request)
+    return await text(socket)
+  }
 
   it('passes on the request, the response and its trailer, but no credentials', async () => {
     let headers: IncomingMessage['headers'] = {}
@@ -143,7 +143,7 @@ return await text(socket)
     ['two lengths', 'Content-Length: 3\r\nContent-Length: 4\r\n'],
     ['a length and chunks', 'Content-Length: 3\r\nTransfer-Encoding: chunked\r\n'],
   ])('never passes on a request with %s', async (_name, headers) => {
-    const res = await sendRaw(`POST /api/v0/version HTTP/1.1\r\nHost: 127.0.0.1\r\n${headers}\r\n`)
+    const res = await sendRaw(`POST /api/v0/version HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n${headers}\r\n`)
     expect(res).toMatch(/^HTTP\/1\.1 400 /)
     expect(asked).toEqual([])
   })

@@ -1,10 +1,10 @@
-import { isWindows } from '../../../test/tools.ts'
 import { silentLogger } from '@pinset/interface'
 import { type Owned, stopAll } from '@pinset/replica'
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
+import { isWindows } from '../../../test/tools.ts'
 import { chooseSocket } from '../src/start-ipfs.ts'
 
 describe('chooseSocket()', () => {
@@ -18,12 +18,15 @@ describe('chooseSocket()', () => {
     expect(owned).toEqual([])
   })
 
-  it.skipIf(isWindows)('chooses a file in the directory elsewhere, or a temporary file if that path is too long', async () => {
-    const owned: Owned = []
-    expect(chooseSocket('/data/ipfs', owned, 'linux')).toBe('/data/ipfs/api')
-    const folder = dirname(chooseSocket(longPath, owned, 'darwin'))
-    expect(existsSync(folder)).toBe(true)
-    await stopAll(owned, silentLogger)
-    expect(existsSync(folder)).toBe(false)
-  })
+  it.skipIf(isWindows)(
+    'chooses a file in the directory elsewhere, or a temporary file if that path is too long',
+    async () => {
+      const owned: Owned = []
+      expect(chooseSocket('/data/ipfs', owned, 'linux')).toBe('/data/ipfs/api')
+      const folder = dirname(chooseSocket(longPath, owned, 'darwin'))
+      expect(existsSync(folder)).toBe(true)
+      await stopAll(owned, silentLogger)
+      expect(existsSync(folder)).toBe(false)
+    },
+  )
 })

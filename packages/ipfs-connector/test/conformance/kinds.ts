@@ -11,7 +11,7 @@ import type { ConnectorInit, NodeKind, NodeUnderTest } from './node.ts'
 
 interface Daemon {
   readonly directory: string
-  /** The files with the pins, relative to the directory of the socket. */
+  /** The files with the pins, relative to the directory. */
   readonly pinFiles: readonly string[]
   readonly connect: (init: ConnectorInit) => IpfsConnector
   readonly pinAsUser: NodeUnderTest['pinAsUser']
