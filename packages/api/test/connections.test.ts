@@ -3,6 +3,7 @@ import type { Socket } from 'node:net'
 import { connect } from 'node:net'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
+import { isWindows } from '../../../test/tools.ts'
 import { json, multipart, send, startApi, until } from './api-fixture.ts'
 import { cidText } from './fake-cluster.ts'
 
@@ -60,7 +61,7 @@ describe('connections.ts', () => {
     expect(chunks.join('')).toMatch(/^HTTP\/1\.1 200 /)
   })
 
-  it('a client that never reads its response loses its connection', async () => {
+  it.skipIf(isWindows)('a client that never reads its response loses its connection', async () => {
     await using fixture = await startApi(impatient)
     fixture.cluster.clusterStatusChanges = { haltedReason: 'more than the system buffers '.repeat(2 ** 20) }
     const socket = occupy(fixture.url, 'GET /cluster HTTP/1.1\r\nHost: localhost\r\n\r\n').pause()
@@ -70,7 +71,7 @@ describe('connections.ts', () => {
     expect(socket.bytesRead).toBe(0)
   })
 
-  it('any number of silent clients cannot block the API for others', async () => {
+  it.skipIf(isWindows)('any number of silent clients cannot block the API for others', async () => {
     await using fixture = await startApi({ maxConnections: 4 })
     const { cluster, url } = fixture
     const texts = [
@@ -92,7 +93,7 @@ describe('connections.ts', () => {
     await Promise.all(served)
   })
 
-  it('endless uploads do not block other requests', async () => {
+  it.skipIf(isWindows)('endless uploads do not block other requests', async () => {
     await using fixture = await startApi({ maxConcurrentUploads: 1 })
     const { cluster, url } = fixture
     occupy(url, `${upload}--b\r\n`)

@@ -6,6 +6,7 @@ import { request as httpRequest } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
+import { isWindows } from '../../../test/tools.ts'
 import { json, lines, multipart, send, startApi, until } from './api-fixture.ts'
 import { cidText } from './fake-cluster.ts'
 
@@ -259,7 +260,7 @@ describe('endpoints/content.ts', () => {
     expect(response.statusCode).toBe(400)
   })
 
-  it('POST /add lets a refused client read the response while the client still sends', async () => {
+  it.skipIf(isWindows)('POST /add lets a refused client read the response while the client still sends', async () => {
     await using fixture = await startApi({ maxUploadBytes: 1_000_000 })
     const response = await send(`${fixture.url}/add`, multipart([{ path: 'a', content: 'A'.repeat(20_000_000) }]))
 

@@ -44,7 +44,7 @@ describe('fetch-metadata.ts', () => {
     await using fixture = await startApi()
     const { hostname, port, host } = new URL(fixture.url)
     const socket = connect(Number(port), hostname)
-    socket.end(`GET /id HTTP/${version}\r\nHost: ${host}\r\nConnection: close\r\n\r\n`)
+    socket.write(`GET /id HTTP/${version}\r\nHost: ${host}\r\nConnection: close\r\n\r\n`)
 
     expect(await text(socket)).toMatch(/^HTTP\/1.1 401 /u)
   })

@@ -6,6 +6,7 @@ import { connect } from 'node:net'
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, it, onTestFinished } from 'vitest'
 
+import { isWindows } from '../../../test/tools.ts'
 import type { ApiResponse } from '../src/endpoint.ts'
 import { createServer } from '../src/server/create-server.ts'
 import { send, until } from './api-fixture.ts'

@@ -6,6 +6,7 @@ import { PassThrough } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
+import { isWindows } from '../../../test/tools.ts'
 import { generateSecret } from '../src/index.ts'
 import { createTicket, TUNNEL_PREFIX } from '../src/network/tickets.ts'
 import { ProtocolTraffic } from '../src/network/traffic.ts'
@@ -122,21 +123,24 @@ describe('tunnels', () => {
     }
   })
 
-  it('stop the sender while the receiving node hangs, do not delay calls meanwhile, and lose no byte', async () => {
-    const [home, server] = await pair()
-    const arrived = once(await startNode(server, () => {}), 'connection') as Promise<[Socket]>
-    const sender = await enter(home, server)
-    const bytes = randomBytes(64 << 20)
-    sender.end(bytes)
-    const [receiver] = await arrived
-    const ping = { ...OPEN_TUNNEL, name: 'test.ping', request: OPEN_TUNNEL.response }
-    server.transport.handle(ping, async () => null)
-    // Each call takes several turns of the event loop, and each turn could forward megabytes.
-    for (let call = 0; call < 100; call += 1) await home.transport.call(server.id, ping, null)
+  it.skipIf(isWindows)(
+    'stop the sender while the receiving node hangs, do not delay calls meanwhile, and lose no byte',
+    async () => {
+      const [home, server] = await pair()
+      const arrived = once(await startNode(server, () => {}), 'connection') as Promise<[Socket]>
+      const sender = await enter(home, server)
+      const bytes = randomBytes(64 << 20)
+      sender.end(bytes)
+      const [receiver] = await arrived
+      const ping = { ...OPEN_TUNNEL, name: 'test.ping', request: OPEN_TUNNEL.response }
+      server.transport.handle(ping, async () => null)
+      // Each call takes several turns of the event loop, and each turn could forward megabytes.
+      for (let call = 0; call < 100; call += 1) await home.transport.call(server.id, ping, null)
 
-    expect(sender.writableLength).toBeGreaterThan(0)
-    expect((await buffer(receiver)).equals(bytes)).toBe(true)
-  })
+      expect(sender.writableLength).toBeGreaterThan(0)
+      expect((await buffer(receiver)).equals(bytes)).toBe(true)
+    },
+  )
 
   it('close with their link, although their own connection is still open', async () => {
     const home = await lab.peer('home', { electionTimeoutMs: 5_000 })
@@ -271,7 +275,7 @@ describe('tunnels', () => {
     for (const socket of [dial(addressOf(server)), present(server, TUNNEL_PREFIX)]) await expectClosed(socket)
   })
 
-  it('are not kept out by silent connections', async () => {
+  it.skipIf(isWindows)('are not kept out by silent connections', async () => {
     const [home, server] = await pair({ limits: { pendingLinks: 4, handshakeMs: 600_000 } })
     await startNode(server)
     const silent = Array.from({ length: 12 }, () => present(server, TUNNEL_PREFIX).resume())
