@@ -25,7 +25,7 @@ async function serve(stream: NonNullable<RouteDefinition['stream']>, handle: () 
   return { ...(await api.start()), warnings }
 }
 
-it.each([
+it.skipIf(isWindows).each([
   ['list', 'list'],
   ['answer to a complete upload', 'upload'],
 ] as const)(

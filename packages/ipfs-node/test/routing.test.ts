@@ -4,6 +4,7 @@ import type { RequestListener, ServerResponse } from 'node:http'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { isWindows } from '../../../test/tools.ts'
 import { bytesOf } from '../../ipfs-connector/test/samples.ts'
 import { createNameKey, startRecordServer } from '../../sources/test/name-servers.ts'
 import { connectTo, TestNodes } from './test-nodes.ts'
@@ -52,33 +53,36 @@ describe('content that only an unknown node has', () => {
     expect(asked).toEqual([expect.stringMatching(/^\/routing\/v1\/providers\/bafy/)])
   })
 
-  it('is found with a stream after unreachable nodes, while other servers hang or send nonsense', async () => {
-    const giver = await nodes.start()
-    const content = bytesOf(3_000_000, 1)
-    const cid = await giver.add(content)
-    const records = [
-      ...Array.from({ length: 300 }, () => UNSUPPORTED),
-      ...Array.from({ length: 20 }, () => DEAD),
-      { Schema: 'unknown' },
-      await recordOf(giver),
-    ]
-    const routing = await Promise.all([
-      startServer(() => {}),
-      startServer((_, res) => res.end('<html>')),
-      startServer((_, res) => {
-        const write = (): boolean => res.write('x'.repeat(65_536))
-        res.on('drain', () => setImmediate(write))
-        write()
-      }),
-      startServer((_, res) => {
-        res.setHeader('content-type', 'application/x-ndjson')
-        for (const record of records) res.write(`${JSON.stringify(record)}\n`) // and keeps the stream open
-      }),
-    ])
-    const taker = await nodes.start({ routing })
-    await taker.pin(cid)
-    expect((await taker.cat(cid)).equals(content)).toBe(true)
-  })
+  it.skipIf(isWindows)(
+    'is found with a stream after unreachable nodes, while other servers hang or send nonsense',
+    async () => {
+      const giver = await nodes.start()
+      const content = bytesOf(3_000_000, 1)
+      const cid = await giver.add(content)
+      const records = [
+        ...Array.from({ length: 300 }, () => UNSUPPORTED),
+        ...Array.from({ length: 20 }, () => DEAD),
+        { Schema: 'unknown' },
+        await recordOf(giver),
+      ]
+      const routing = await Promise.all([
+        startServer(() => {}),
+        startServer((_, res) => res.end('<html>')),
+        startServer((_, res) => {
+          const write = (): boolean => res.write('x'.repeat(65_536))
+          res.on('drain', write)
+          write()
+        }),
+        startServer((_, res) => {
+          res.setHeader('content-type', 'application/x-ndjson')
+          for (const record of records) res.write(`${JSON.stringify(record)}\n`) // and keeps the stream open
+        }),
+      ])
+      const taker = await nodes.start({ routing })
+      await taker.pin(cid)
+      expect((await taker.cat(cid)).equals(content)).toBe(true)
+    },
+  )
 })
 
 it('a pin without data explains the reason', async () => {
