@@ -60,8 +60,8 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
   app.decorateRequest('isAnonymous', false)
   app.addHook('onRequest', (request, reply, done) => {
     const { scope = 'read', deadline = 'default' } = request.route ?? {}
-    const admitted = (recheck: Recheck): void => {
-      if (deadline !== 'default') {
+    const admitted = (recheck?: Recheck): void => {
+      if (recheck !== undefined && deadline !== 'default') {
         const timer = setInterval(() => abortIfRefused(request, recheck), options.heartbeatMs)
         reply.onClose(() => clearInterval(timer))
       }
@@ -72,7 +72,7 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
       request.isAnonymous = isShutOut(user, options) || (user === null && mustLogIn(request, options))
       request.caller = request.isAnonymous ? strangerCaller(request.raw) : userCaller(user)
       done()
-    } else if (scope === 'link') admitLink(request, options).then(done, done)
+    } else if (scope === 'link') admitLink(request, options).then(admitted, done)
     else {
       const given = credentialsOf(request.headers)
       if (given === null) admitted(admitWithoutToken(request, options))
