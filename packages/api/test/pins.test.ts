@@ -202,7 +202,7 @@ describe('endpoints/pins.ts', () => {
       'there is no option "local"; GET /version takes none',
     )
     expect(json(await remove(`/pins/${cid}?meta-a=b`))['message']).toMatch(
-      /DELETE \/pins\/:cid takes if-modified-index, owner, successor$/,
+      /DELETE \/pins\/:cid takes if-modified-index, owner, request-id, successor$/,
     )
     expect(cluster.records.size).toBe(1)
   })
