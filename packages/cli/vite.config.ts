@@ -4,7 +4,9 @@
  */
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { defineConfig } from 'vite'
+import { defineConfig, mergeConfig, type Plugin } from 'vite'
+
+import { findStartupGroups, plainBuiltins } from './vite.startup.ts'
 
 const bundle = join(import.meta.dirname, 'bundle')
 const INTRODUCTION = `# Licenses of the libraries
@@ -50,9 +52,6 @@ function writeLicenses(): void {
   for (const directory of [bundle, join(bundle, 'site')]) rmSync(join(directory, 'licenses.json'))
 }
 
-/** An import of `node:http` also loads a web client, which takes 40 ms at each start. So the bundle gets only what Pinset uses. */
-const HTTP = "export const { Agent, createServer, request, STATUS_CODES } = process.getBuiltinModule('node:http')"
-
 /** Fastify loads these packages only for features that Pinset does not use: JSON Schema and `inject()`. */
 const UNUSED_BY_FASTIFY = new Set([
   '@fastify/ajv-compiler',
@@ -60,7 +59,7 @@ const UNUSED_BY_FASTIFY = new Set([
   'light-my-request',
 ])
 
-export default defineConfig({
+const common = defineConfig({
   root: import.meta.dirname,
   ssr: {
     noExternal: true,
@@ -90,19 +89,16 @@ export default defineConfig({
   },
   plugins: [
     {
-      name: 'pinset:http',
-      enforce: 'pre',
-      // `require`, which Fastify uses, does not load the web client.
-      resolveId: (id, _importer, { kind }) => (id === 'node:http' && kind !== 'require-call' ? '\0http' : null),
-      load: (id) => (id === '\0http' ? HTTP : null),
-    },
-    {
       name: 'pinset:unused',
       enforce: 'pre',
       resolveId: (id) => (UNUSED_BY_FASTIFY.has(id) ? '\0unused' : null),
       load: (id) => (id === '\0unused' ? 'export {}' : null),
     },
-    {
+  ],
+  logLevel: 'warn',
+})
+
+const pageAndLicenses: Plugin = {
       name: 'pinset:page-and-licenses',
       generateBundle(_options, files) {
         for (const file of Object.values(files))
@@ -113,7 +109,9 @@ export default defineConfig({
         cpSync(page, join(bundle, 'site'), { recursive: true })
         writeLicenses()
       },
-    },
-  ],
-  logLevel: 'warn',
+    }
+
+export default mergeConfig(common, {
+  build: { rolldownOptions: { output: { codeSplitting: { includeDependenciesRecursively: false, groups: await findStartupGroups(common) } } } },
+  plugins: [plainBuiltins, pageAndLicenses],
 })

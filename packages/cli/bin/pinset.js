@@ -1,11 +1,12 @@
 #!/usr/bin/env node
 // Plain JavaScript that also Node 12 can read: finds a Node that is new enough, then runs the program.
-import { spawn } from 'node:child_process'
-import { existsSync, readdirSync, statSync } from 'node:fs'
 import module from 'node:module'
 import { dirname, join } from 'node:path'
-import process from 'node:process'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+
+// An `import` would also load the optional parts of these modules.
+const require = module.createRequire(import.meta.url)
+const { existsSync, readdirSync, statSync } = require('fs')
 
 const NEEDED = [22, 19]
 const here = dirname(fileURLToPath(import.meta.url))
@@ -27,6 +28,7 @@ function fail(message) {
 }
 
 function runUnderOwnNode() {
+  const { spawn } = require('child_process')
   const child = spawn(ownNode, [fileURLToPath(import.meta.url), ...process.argv.slice(2)], {
     stdio: 'inherit',
     env: { ...process.env, PINSET_NODE: process.versions.node },
@@ -56,8 +58,11 @@ function isBundleCurrent() {
 
 /** Saves a tenth of the start of a command. The usual directory is in /tmp, where other users could place code. A peer would only need more memory. */
 function cacheCompiledCode() {
-  const isOwner = process.getuid !== undefined && process.getuid() === statSync(here).uid
-  if (isOwner && !process.argv.includes('start')) module.enableCompileCache(join(here, '..', 'node_modules', '.cache'))
+  if (process.getuid === undefined || process.argv.some((word) => word === 'start' || word === 'up')) return
+  const isOwn = (path) => existsSync(path) && statSync(path).uid === process.getuid()
+  const { HOME = '', XDG_CACHE_HOME } = process.env
+  if (isOwn(here)) module.enableCompileCache(join(here, '..', 'node_modules', '.cache'))
+  else if (isOwn(XDG_CACHE_HOME || HOME)) module.enableCompileCache(join(XDG_CACHE_HOME || join(HOME, '.cache'), 'pinset-code'))
 }
 
 async function run() {

@@ -32,7 +32,10 @@ export async function main(): Promise<void> {
   process.stderr.on('error', () => {})
   const code = await run(process.argv.slice(2), {
     env: process.env,
-    stdin: process.stdin,
+    // Node.js creates this stream at its first use.
+    get stdin() {
+      return process.stdin
+    },
     stdout,
     stderr: process.stderr,
     interrupt: interrupt.signal,

@@ -54,8 +54,11 @@ const RARE = {
   'shell:': { completion: COMPLETION },
 }
 
-/** `onUsageError` gets the messages of commander about a wrong command line. */
-export function createProgram(context: Context, onUsageError: (text: string) => void): Parser {
+/**
+ * @param onUsageError - gets the messages of commander about a wrong command line.
+ * @param firstWord - of the command line. If it names a command, the program gets only this command, which saves time.
+ */
+export function createProgram(context: Context, onUsageError: (text: string) => void, firstWord = ''): Parser {
   const { stdout } = context.io
   const print = (text: string): void => void stdout.write(text)
   const program = new Parser('pinset')
@@ -75,7 +78,9 @@ export function createProgram(context: Context, onUsageError: (text: string) => 
     .addHelpText('afterAll', ({ command }) =>
       command.parent === null ? '' : '\n`pinset --help` shows the options of all commands, such as --data and --json.',
     )
-  for (const commands of Object.values({ ...COMMON, ...RARE })) addCommands(program, commands, context)
+  const all = Object.values({ ...COMMON, ...RARE }).flatMap((commands) => Object.entries<Command>(commands))
+  const named = all.filter(([name]) => name === firstWord)
+  addCommands(program, Object.fromEntries(named.length > 0 ? named : all), context)
   // `ipfs-cluster-ctl` has these two names. They are hidden, because they look like `cluster recover` and `versions`.
   addCommands(program, { recover: { ...RETRY, isHidden: true }, version: { ...VERSION, isHidden: true } }, context)
   addCommands(program, { complete: createCompleteCommand(program) }, context)

@@ -26,7 +26,7 @@ export async function run(argv: readonly string[], io: Io): Promise<number> {
     saidMore = true
     tell(io, json, usageMessage(text, program, line), 0)
   }
-  const program = createProgram(context, onUsageError)
+  const program = createProgram(context, onUsageError, line[0])
   try {
     await program.parseAsync([...line], { from: 'user' })
     await context.flush()

@@ -4,7 +4,6 @@ import { EVENT } from '@pinset/endpoints'
 
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
-import { EventTexts } from '../output/event-text.ts'
 import { visible } from '../output/format.ts'
 
 export const WATCH: Command = {
@@ -17,6 +16,7 @@ export const WATCH: Command = {
 /** `--timeout` ends it without an error. */
 async function watch(context: Context): Promise<void> {
   const { signal } = context
+  const { EventTexts } = await import('../output/event-text.ts')
   const texts = new EventTexts()
   let state: 'new' | 'connected' | 'lost' = 'new'
   for await (const event of follow(() => context.connect(), { signal })) {

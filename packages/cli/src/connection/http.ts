@@ -4,7 +4,6 @@ import { release } from '@pinset/dag'
 import { on, once } from 'node:events'
 import { type ClientRequest, type IncomingMessage, request as httpRequest } from 'node:http'
 import type { Socket } from 'node:net'
-import { buffer } from 'node:stream/consumers'
 
 const CONNECT_TIMEOUT_MS = 10_000
 /** The HTTP parser copies what it needs at once, so all sockets can read into one buffer. New buffers would double the CPU time of a download. */
@@ -50,7 +49,7 @@ export const fetchOverHttp: Fetch = async (url, { method, headers, body, signal 
     status,
     statusText,
     headers: { get: (name) => response.headers[name]?.toString() ?? null },
-    text: async () => (await withReason(buffer(response))).toString(),
+    text: async () => Buffer.concat(await withReason(Array.fromAsync<Buffer>(response))).toString(),
     body: {
       getReader() {
         // The iterator of a stream would join the chunks in new buffers.
