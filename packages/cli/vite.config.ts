@@ -112,6 +112,8 @@ const pageAndLicenses: Plugin = {
     }
 
 export default mergeConfig(common, {
-  build: { rolldownOptions: { output: { codeSplitting: { includeDependenciesRecursively: false, groups: await findStartupGroups(common) } } } },
+  build: { rolldownOptions: {
+// The groups need this value. `pageAndLicenses` checks that no chunk imports `main.js`.
+preserveEntrySignatures: 'allow-extension', output: { codeSplitting: { includeDependenciesRecursively: false, groups: await findStartupGroups(common) } } } },
   plugins: [plainBuiltins, pageAndLicenses],
 })
