@@ -2,7 +2,7 @@
 import { build, type Plugin, type Rolldown, type UserConfig } from 'vite'
 
 /** Most commands call no function of these modules. */
-const RARE_BUILTIN = /^node:(?:crypto|readline\/promises|v8|zlib)$/u
+const RARE_BUILTIN = /^node:(?:child_process|crypto|readline\/promises|v8|zlib)$/u
 const BUILTIN_IMPORT = /^import ([\w$]+)?(?:, )?(?:\{ (.*) \})? from "(node:[\w/]+)";$/gmu
 
 /** An `import` of a module of Node.js loads all its optional parts, such as a web client for `node:http`. `getBuiltinModule` does not. */
@@ -11,12 +11,15 @@ export const plainBuiltins: Plugin = {
   renderChunk: (code, chunk) =>
     code.replaceAll(BUILTIN_IMPORT, (_line, whole: string | undefined, names: string | undefined, id: string) => {
       const module = `globalThis.process.getBuiltinModule("${id}")`
+      const isRare = ['pinset', 'client', 'base'].includes(chunk.name) && RARE_BUILTIN.test(id)
       const variables = (names?.split(', ') ?? []).map((text) => {
         const [name = '', local = name] = text.split(' as ')
-        const isLazy = ['pinset', 'client', 'base'].includes(chunk.name) && RARE_BUILTIN.test(id) && /^(?:create|get|random|set)/u.test(name)
+        const isLazy = isRare && /^(?:create|get|random|set)/u.test(name)
         return isLazy ? `${local} = (...args) => ${module}.${name}(...args)` : `${local} = ${module}.${name}`
       })
-      return `var ${[...(whole === undefined ? [] : [`${whole} = ${module}`]), ...variables].join(', ')};`
+      const value = isRare ? `new Proxy({}, { get: (_, name) => ${module}[name] })` : module
+      if (whole !== undefined) variables.push(`${whole} = ${value}`)
+      return `var ${variables.join(', ')};`
     }),
 }
 

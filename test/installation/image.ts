@@ -74,17 +74,18 @@ export class Image {
   }
 }
 
-/** What the installer of Debian does, too. Only alice may use `sudo`. */
+/** What the installer of Debian does, too. The user with `sudo` has the name of the machine: the machines share their control groups, so their services need different names. */
 const SET_UP = `
-useradd --create-home --shell /bin/bash alice
+useradd --create-home --shell /bin/bash $(uname -n)
 useradd --create-home --shell /bin/bash bob
-echo "alice ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/alice
+echo "$(uname -n) ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/user
 echo "127.0.1.1 $(uname -n)" >>/etc/hosts`
 
 /** A machine that was started with systemd. It leaves the image as it is. */
 export class RunningMachine implements AsyncDisposable {
   readonly #container: ChildProcess
   readonly #ended: Promise<unknown>
+  readonly #hostname: string
   #init = ''
 
   private constructor(image: Image, hostname: string, namespace: string) {
@@ -95,6 +96,7 @@ export class RunningMachine implements AsyncDisposable {
       [...options, name, `--network-namespace-path=/run/netns/${namespace}`, `--directory=${image.root}`],
       { stdio: 'ignore' },
     )
+    this.#hostname = hostname
     this.#ended = once(this.#container, 'exit')
   }
 
@@ -128,7 +130,7 @@ export class RunningMachine implements AsyncDisposable {
   }
 
   /** Types commands as a user. @throws with their standard error. */
-  type(commands: string, user = 'alice'): string {
+  type(commands: string, user = this.#hostname): string {
     return this.#enter('su', '--login', user, '--command', `set -eu\n${commands}`)
   }
 

@@ -46,7 +46,7 @@ describe.skipIf(!canMakeImage() || !canMakeMachines())('on a fresh machine', () 
     const machines = new Map<string, RunningMachine>()
     const on = (name: string): RunningMachine => machines.get(name) as RunningMachine
     const state = (name: string, property: string): string =>
-      on(name).run(`systemctl show --value --property ${property} pinset-alice`).trim()
+      on(name).run(`systemctl show --value --property ${property} pinset-${name}`).trim()
     const unitFiles = (name: string): string => on(name).run('find /etc/systemd /home -name "pinset*.service"')
     const allReady = (): Promise<boolean> =>
       until('all vote', async () => on('nas').type('pinset cluster status --json').includes('"tolerates":1'))
@@ -88,28 +88,28 @@ describe.skipIf(!canMakeImage() || !canMakeMachines())('on a fresh machine', () 
     })
 
     it('systemd starts the peer again after a crash', async () => {
-      on('attic').run('systemctl kill --signal KILL pinset-alice')
+      on('attic').run('systemctl kill --signal KILL pinset-attic')
       await until('the peer runs again', async () => state('attic', 'ActiveState,NRestarts') === '1\nactive')
     })
 
     it('`down` stops cleanly and leaves only the data, and `up` brings the peer back', async () => {
       expect(on('attic').type('pinset down; pinset down')).toMatch(/has stopped.*\nNo peer runs/u)
       expect([unitFiles('attic'), state('attic', 'LoadState')]).toEqual(['', 'not-found'])
-      expect(on('attic').run('journalctl --sync; journalctl -t pinset-alice')).toContain('INFO: Stopping ')
+      expect(on('attic').run('journalctl --sync; journalctl -t pinset-attic')).toContain('INFO: Stopping ')
       expect(on('attic').type('pinset up >/dev/null; pinset cat photo')).toBe('sun\n')
       await allReady()
     })
 
     it('a peer that cannot start leaves no service, and its log says why', () => {
       expect(() => on('nas').type('pinset up --data second')).toThrow(/no service is installed.*port/su)
-      expect(unitFiles('nas')).not.toMatch(/pinset-(?!alice)/u)
+      expect(unitFiles('nas') + on('nas').run('systemctl list-units --all')).not.toMatch(/pinset-(?!nas)/u)
     })
 
     it('a user without rights gets advice, and with lingering a service that `leave` removes', () => {
       const type = (commands: string): string => on('nas').type(commands, 'bob')
       const up = `pinset up --name bob ${ANY_PORTS}`
       expect(() => type(`${up} ${invitation}`)).toThrow('`loginctl enable-linger bob`')
-      expect(type('ls -A')).not.toMatch(/pinset|config/u)
+      expect(type('ls -A')).not.toMatch(/\.pinset|\.config/u)
 
       on('nas').run('loginctl enable-linger bob; systemctl start user@$(id -u bob)')
       const revoked = findInvitation(on('nas').type('pinset invite bob; pinset invitations rm bob'))

@@ -1,62 +1,21 @@
 /** The lines of a list of pins: a CID or an address, a pin of Pinset or IPFS Cluster, or a line that `foreign-pins.ts` translates. */
 import {
   DEFAULT_PIN_OPTIONS,
-  type ExportedRequest,
   InvalidRequestError,
   type ListedPin,
   messageOf,
   type PinOptions,
-  type PinRecord,
   type PinRequest,
 } from '@pinset/interface'
 import { attempt, isFollowOwner, parseContentAddress } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import * as z from 'zod/mini'
 
-import { cid as cidField, integer, peerIds, text, unixTime } from './fields.ts'
+import { cid as cidField } from './fields.ts'
 import { type PinFields, translateJson, translateText } from './foreign-pins.ts'
-import { format, type Json, omitEmpty, optional, renamed } from './format.ts'
-import { OPTION_FIELDS, PIN, PIN_REQUEST, REQUEST_FIELDS } from './formats.ts'
+import { format, type Json } from './format.ts'
+import { PIN, PIN_REQUEST, REQUEST_FIELDS } from './formats.ts'
 import { cidFromText, timeFromText } from './values.ts'
-
-/** A line of an export: a pin of IPFS Cluster, which ignores the additional fields. They are missing if they are 0, false or empty, except `owner`. */
-export const EXPORTED_REQUEST: Json<ExportedRequest> = {
-  ...format(
-    renamed(
-      {
-        ...OPTION_FIELDS,
-        timestamp: ['createdMs', unixTime],
-        allocations: peerIds,
-        owner: text,
-        version: omitEmpty(integer, 0),
-        keep: omitEmpty(integer, 0),
-        source: omitEmpty(text, ''),
-        partial: ['isPartial', omitEmpty(z.boolean(), false)],
-        successor: optional(text),
-        max_depth: optional(integer),
-      },
-      { shard_size: 0, type: 'pin', reference: null },
-    ),
-    'ExportedRequest',
-  ),
-  write(request) {
-    const json = PIN.write({ ...request, timestampMs: request.createdMs }) as Record<string, unknown>
-    json['owner'] = request.owner
-    if (request.version !== 0) json['version'] = request.version
-    if (request.keep !== 0) json['keep'] = request.keep
-    if (request.source !== '') json['source'] = request.source
-    if (request.isPartial) json['partial'] = true
-    if (request.successor !== undefined) json['successor'] = request.successor
-    return json
-  },
-}
-
-/** The lines of an export for one pin. Their order decides which name the pin has. */
-export function exportedRequests({ requests, pin: { allocations } }: PinRecord): readonly ExportedRequest[] {
-  // Beside a private request, a line without a visibility would become private.
-  const usual = requests.some(({ visibility }) => visibility === 'private') ? 'public' : undefined
-  return requests.map((request) => ({ ...request, visibility: request.visibility ?? usual, allocations }))
-}
 
 /** Says whose requests the lines are. */
 export interface ListOwners {

@@ -2,7 +2,6 @@
  * `pinset completion SHELL` prints a script for the shell. At each press of the Tab key, this script calls the hidden command `complete` with the
  * words before the cursor. The suggestions come from the definitions of the commands, and the names of pins and peers from the running peer.
  */
-import { ALL_SETTINGS } from '@pinset/config'
 import { nameOf, nameToOwner, ownerToName } from '@pinset/model'
 import type { Command as Parser, Option } from 'commander'
 
@@ -151,7 +150,7 @@ async function valuesOf(
 ): Promise<readonly Suggestion[]> {
   if (choices !== undefined) return choices.map((value) => ({ value, description: '' }))
   if (placeholder.endsWith('<setting>'))
-    return ALL_SETTINGS.map(({ name, about }) => ({ value: name, description: about }))
+    return (await import('@pinset/config')).ALL_SETTINGS.map(({ name, about }) => ({ value: name, description: about }))
   const isPeer = /<peers?>$/u.test(placeholder)
   if (!isPeer && !/<(?:pins?|old|owner|domain)\b[^>]*>$/u.test(placeholder)) return []
   const found = new Map<string, string>()

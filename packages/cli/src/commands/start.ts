@@ -1,6 +1,6 @@
 /** `pinset start`. */
 import type { Logger } from '@pinset/interface'
-import { execFile } from 'node:child_process'
+import childProcess from 'node:child_process'
 import process from 'node:process'
 import { aborted, promisify } from 'node:util'
 
@@ -89,7 +89,7 @@ export async function bootstrapFrom(flags: StartFlags, io: Io): Promise<Bootstra
 async function notifyReady(env: Readonly<Record<string, string | undefined>>, logger: Logger): Promise<void> {
   if (!env['NOTIFY_SOCKET']) return
   // Node.js has no datagram sockets with a path, so a program of systemd sends the message.
-  await promisify(execFile)('systemd-notify', ['--ready']).catch((err: unknown) =>
+  await promisify(childProcess.execFile)('systemd-notify', ['--ready']).catch((err: unknown) =>
     logger.warn('Cannot tell systemd that the peer is ready. Set Type=simple in its unit file', { err }),
   )
 }

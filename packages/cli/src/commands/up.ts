@@ -1,5 +1,4 @@
 /** `pinset up` and `pinset down`. docs/decisions/services.md has the reasons. */
-import { settingVariables } from '@pinset/config'
 import { messageOf } from '@pinset/interface'
 import { existsSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -74,7 +73,7 @@ async function up(context: Context, given: string | undefined, flags: UpFlags): 
     return await runPeer(context, bootstrap)
   }
   let service = services.find(isInstalled)
-  checkServiceOptions(context, flags, service)
+  await checkServiceOptions(context, flags, service)
   if (service !== undefined && (await runsAsWanted(context, service))) await prepare()
   else {
     service = await chooseService(services, signal)
@@ -87,12 +86,13 @@ async function up(context: Context, given: string | undefined, flags: UpFlags): 
 }
 
 /** Refuses what the service would silently do in another way than the user expects. */
-function checkServiceOptions({ directory, options, io }: Context, flags: UpFlags, installed?: Service): void {
+async function checkServiceOptions({ directory, options, io }: Context, flags: UpFlags, installed?: Service): Promise<void> {
   const { SUDO_USER, PINSET_PATH } = io.env
   if (SUDO_USER && process.getuid?.() === 0 && !(options.data ?? PINSET_PATH) && !existsSync(directory))
     throw new CommandError(
       'run this command without sudo; it asks for the right itself. For a peer of root, add --data',
     )
+  const { settingVariables } = await import('@pinset/config')
   const unattended = ['PINSET_PEERS', 'PINSET_SECRET', 'PINSET_SECRET_FILE'].filter((name) => io.env[name])
   const [variable] = [...Object.keys(settingVariables(io.env)), ...unattended]
   if (variable !== undefined)

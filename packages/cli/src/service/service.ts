@@ -1,5 +1,5 @@
 /** A service is data: one file, and the command lines that tell a service manager about it. This module writes the file and runs the lines. */
-import { execFile } from 'node:child_process'
+import childProcess from 'node:child_process'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir, userInfo } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -28,6 +28,8 @@ export interface Service {
   readonly checkRights: readonly CommandLine[]
   readonly enable: readonly CommandLine[]
   readonly disable: CommandLine
+  /** Removes what the service manager remembers of a crash. Fails if there was none. */
+  readonly forget?: CommandLine
   /** Succeeds while the service manager would start the peer. */
   readonly isEnabled: CommandLine
   /** Prints the end of the log. */
@@ -61,6 +63,7 @@ export async function removeService(service: Service, signal: AbortSignal): Prom
   }
   if (service.needsRoot) await execute(withRights(service, ['rm', '-f', service.file]), signal)
   else await rm(service.file, { force: true })
+  if (service.forget !== undefined) await succeeds([withRights(service, service.forget)], signal)
 }
 
 export function withRights({ needsRoot }: Pick<Service, 'needsRoot'>, line: CommandLine): CommandLine {
@@ -82,7 +85,7 @@ export async function execute([file = '', ...args]: CommandLine, signal: AbortSi
   // `systemctl --user` needs this variable, which `su` may not set.
   const env = { XDG_RUNTIME_DIR: `/run/user/${userInfo().uid}`, ...process.env }
   try {
-    return (await promisify(execFile)(file, args, { env, signal })).stdout
+    return (await promisify(childProcess.execFile)(file, args, { env, signal })).stdout
   } catch (cause) {
     const { stderr = '', code } = cause as { stderr?: string; code?: unknown }
     const reason = stderr.trim().split(/\.?\r?\n/u)[0] || `code ${String(code)}`

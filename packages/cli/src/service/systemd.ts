@@ -47,6 +47,7 @@ function createService(init: ServiceInit, needsRoot: boolean): Service {
     checkRights: [withRights({ needsRoot }, ['true'])],
     enable: [systemctl('enable'), systemctl('start')],
     disable: systemctl('disable', '--now'),
+    forget: systemctl('reset-failed'),
     isEnabled: systemctl('is-enabled'),
     showLog: ['journalctl', '-q', '-n', '10', '-t', name],
   }
