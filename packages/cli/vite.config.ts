@@ -4,7 +4,7 @@
  */
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { defineConfig, mergeConfig, type Plugin } from 'vite'
+import { defineConfig, mergeConfig, type Plugin, type UserConfig } from 'vite'
 
 import { findStartupGroups, plainBuiltins } from './vite.startup.ts'
 
@@ -99,21 +99,27 @@ const common = defineConfig({
 })
 
 const pageAndLicenses: Plugin = {
-      name: 'pinset:page-and-licenses',
-      generateBundle(_options, files) {
-        for (const file of Object.values(files))
-          if (file.type === 'chunk' && [...file.imports, ...file.dynamicImports].includes('main.js'))
-            this.error(`${file.fileName} imports main.js, which starts an IPFS node`)
-      },
-      closeBundle() {
-        cpSync(page, join(bundle, 'site'), { recursive: true })
-        writeLicenses()
-      },
-    }
+  name: 'pinset:page-and-licenses',
+  generateBundle(_options, files) {
+    for (const file of Object.values(files))
+      if (file.type === 'chunk' && [...file.imports, ...file.dynamicImports].includes('main.js'))
+        this.error(`${file.fileName} imports main.js, which starts an IPFS node`)
+  },
+  closeBundle() {
+    cpSync(page, join(bundle, 'site'), { recursive: true })
+    writeLicenses()
+  },
+}
 
-export default mergeConfig(common, {
-  build: { rolldownOptions: {
-// The groups need this value. `pageAndLicenses` checks that no chunk imports `main.js`.
-preserveEntrySignatures: 'allow-extension', output: { codeSplitting: { includeDependenciesRecursively: false, groups: await findStartupGroups(common) } } } },
+const config: UserConfig = mergeConfig(common, {
+  build: {
+    rolldownOptions: {
+      // The groups need this value. `pageAndLicenses` checks that no chunk imports `main.js`.
+      preserveEntrySignatures: 'allow-extension',
+      output: { codeSplitting: { includeDependenciesRecursively: false, groups: await findStartupGroups(common) } },
+    },
+  },
   plugins: [plainBuiltins, pageAndLicenses],
 })
+
+export default config

@@ -1,5 +1,5 @@
 /** Who may join a cluster, and how peers leave it. The attacks are those that worked before invitations had tickets. */
-import { existsSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 

@@ -62,7 +62,8 @@ function cacheCompiledCode() {
   const isOwn = (path) => existsSync(path) && statSync(path).uid === process.getuid()
   const { HOME = '', XDG_CACHE_HOME } = process.env
   if (isOwn(here)) module.enableCompileCache(join(here, '..', 'node_modules', '.cache'))
-  else if (isOwn(XDG_CACHE_HOME || HOME)) module.enableCompileCache(join(XDG_CACHE_HOME || join(HOME, '.cache'), 'pinset-code'))
+  else if (isOwn(XDG_CACHE_HOME || HOME))
+    module.enableCompileCache(join(XDG_CACHE_HOME || join(HOME, '.cache'), 'pinset-code'))
 }
 
 async function run() {

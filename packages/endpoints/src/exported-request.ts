@@ -43,4 +43,3 @@ export function exportedRequests({ requests, pin: { allocations } }: PinRecord):
   const usual = requests.some(({ visibility }) => visibility === 'private') ? 'public' : undefined
   return requests.map((request) => ({ ...request, visibility: request.visibility ?? usual, allocations }))
 }
-

@@ -26,9 +26,22 @@ export function parsedText<Value>(
   return format(schema)
 }
 
+/** Builds the schema at its first use. A command uses only a few of all options. */
+function lazyParameter<Value>(createSchema: () => z.ZodMiniType<Value>): Parameter<Value> {
+  let made: Parameter<Value> | undefined
+  const get = (): Parameter<Value> => (made ??= format(createSchema()))
+  return {
+    get schema() {
+      return get().schema
+    },
+    read: (text) => get().read(text),
+    write: (value) => get().write(value),
+  }
+}
+
 /** The same option, with a description for the documentation. */
-export function about<Value>(description: string, { schema }: Parameter<Value>): Parameter<Value> {
-  return format(schema.check(z.describe(description)))
+export function about<Value>(description: string, option: Parameter<Value>): Parameter<Value> {
+  return lazyParameter(() => option.schema.check(z.describe(description)))
 }
 
 /** The same option, with its name in the program. */
@@ -36,7 +49,7 @@ export function named<Name extends string, Value>(
   property: Name,
   option: Parameter<Value>,
 ): Parameter<Value> & { readonly property: Name } {
-  return { ...option, property }
+  return Object.assign(lazyParameter(() => option.schema), { property })
 }
 
 function isNot(input: unknown, expected: string): string {
@@ -67,10 +80,12 @@ export const FLAG: Parameter<boolean> = format(
 
 /** A whole number in decimal digits. Both limits are allowed. */
 export function number(minimum: number, maximum: number): Parameter<number> {
+  return lazyParameter(() => {
   const wrong = expecting(`a whole number from ${minimum} to ${maximum}`)
   const digits = z.string().check(z.regex(/^[+-]?\d{1,16}$/u, wrong))
   const value = z.int(wrong).check(z.gte(minimum, wrong), z.lte(maximum, wrong))
-  return format(z.codec(digits, value, { decode: Number, encode: String }))
+  return z.codec(digits, value, { decode: Number, encode: String })
+})
 }
 
 /** A replication factor. -1: all peers. */
@@ -81,7 +96,7 @@ export const REVISION = number(0, Number.MAX_SAFE_INTEGER)
 
 /** One of these words. */
 export function word<const Word extends string>(words: readonly Word[]): Parameter<Word> {
-  return format(z.enum(words, expecting(words.length > 2 ? `one of ${words.join(', ')}` : words.join(' or '))))
+  return lazyParameter(() => z.enum(words, expecting(words.length > 2 ? `one of ${words.join(', ')}` : words.join(' or '))))
 }
 
 /** How files are cut into blocks, as in `ipfs add --chunker`. */
@@ -93,7 +108,7 @@ export const CHUNKER = parsedText({ examples: ['size-1048576', 'rabin-262144-524
 /** Values with commas between them. Ignores empty values. */
 export function values<Value>(item: Parameter<Value>, maxItems?: number): Parameter<readonly Value[]> {
   const limit = maxItems === undefined ? [] : [z.maxLength(maxItems, `it takes at most ${maxItems} values`)]
-  return format(
+  return lazyParameter(() =>
     z.codec(TEXT.schema, z.array(item.schema).check(...limit), {
       decode(text) {
         const texts = text.split(',').filter((each) => each !== '')

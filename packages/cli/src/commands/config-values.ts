@@ -31,7 +31,11 @@ const COLUMNS: readonly Column<SettingValue>[] = [
 ]
 
 /** @param text - the new value. Null: remove the setting. Undefined: change nothing. */
-export async function config(context: Context, name: string | undefined, text: string | null | undefined): Promise<void> {
+export async function config(
+  context: Context,
+  name: string | undefined,
+  text: string | null | undefined,
+): Promise<void> {
   const { directory, io, options } = context
   if (options.api !== undefined)
     throw new CommandError(

@@ -16,4 +16,3 @@ export const CONFIG: Command = {
   run: async (context, name: string | undefined, value: string | undefined, { unset = false }) =>
     await (await import('./config-values.ts')).config(context, name, unset ? null : value),
 }
-

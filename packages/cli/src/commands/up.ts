@@ -86,7 +86,11 @@ async function up(context: Context, given: string | undefined, flags: UpFlags): 
 }
 
 /** Refuses what the service would silently do in another way than the user expects. */
-async function checkServiceOptions({ directory, options, io }: Context, flags: UpFlags, installed?: Service): Promise<void> {
+async function checkServiceOptions(
+  { directory, options, io }: Context,
+  flags: UpFlags,
+  installed?: Service,
+): Promise<void> {
   const { SUDO_USER, PINSET_PATH } = io.env
   if (SUDO_USER && process.getuid?.() === 0 && !(options.data ?? PINSET_PATH) && !existsSync(directory))
     throw new CommandError(
