@@ -170,7 +170,8 @@ export class Http {
         // The API redirects when a directory is read as a file. The client treats this as an error.
         redirect: 'manual',
         ...(body !== undefined && { body }),
-        ...(body instanceof ReadableStream && { duplex: 'half' as const }),
+        // Node.js loads its web streams at the first use of this class.
+        ...(typeof body === 'object' && body instanceof ReadableStream && { duplex: 'half' as const }),
         ...(signal && { signal }),
       })
     } catch (error) {

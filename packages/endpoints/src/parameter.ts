@@ -49,7 +49,10 @@ export function named<Name extends string, Value>(
   property: Name,
   option: Parameter<Value>,
 ): Parameter<Value> & { readonly property: Name } {
-  return Object.assign(lazyParameter(() => option.schema), { property })
+  return Object.assign(
+    lazyParameter(() => option.schema),
+    { property },
+  )
 }
 
 function isNot(input: unknown, expected: string): string {
@@ -81,11 +84,11 @@ export const FLAG: Parameter<boolean> = format(
 /** A whole number in decimal digits. Both limits are allowed. */
 export function number(minimum: number, maximum: number): Parameter<number> {
   return lazyParameter(() => {
-  const wrong = expecting(`a whole number from ${minimum} to ${maximum}`)
-  const digits = z.string().check(z.regex(/^[+-]?\d{1,16}$/u, wrong))
-  const value = z.int(wrong).check(z.gte(minimum, wrong), z.lte(maximum, wrong))
-  return z.codec(digits, value, { decode: Number, encode: String })
-})
+    const wrong = expecting(`a whole number from ${minimum} to ${maximum}`)
+    const digits = z.string().check(z.regex(/^[+-]?\d{1,16}$/u, wrong))
+    const value = z.int(wrong).check(z.gte(minimum, wrong), z.lte(maximum, wrong))
+    return z.codec(digits, value, { decode: Number, encode: String })
+  })
 }
 
 /** A replication factor. -1: all peers. */
@@ -96,7 +99,9 @@ export const REVISION = number(0, Number.MAX_SAFE_INTEGER)
 
 /** One of these words. */
 export function word<const Word extends string>(words: readonly Word[]): Parameter<Word> {
-  return lazyParameter(() => z.enum(words, expecting(words.length > 2 ? `one of ${words.join(', ')}` : words.join(' or '))))
+  return lazyParameter(() =>
+    z.enum(words, expecting(words.length > 2 ? `one of ${words.join(', ')}` : words.join(' or '))),
+  )
 }
 
 /** How files are cut into blocks, as in `ipfs add --chunker`. */
