@@ -90,6 +90,7 @@ describe.skipIf(!canMakeImage() || !canMakeMachines())('on a fresh machine', () 
     it('systemd starts the peer again after a crash', async () => {
       on('attic').run('systemctl kill --signal KILL pinset-attic')
       await until('the peer runs again', async () => state('attic', 'ActiveState,NRestarts') === '1\nactive')
+      expect(on('attic').type('pinset ls')).toContain('photo')
     })
 
     it('`down` stops cleanly and leaves only the data, and `up` brings the peer back', async () => {
