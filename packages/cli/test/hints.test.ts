@@ -44,7 +44,7 @@ describe('hints', () => {
     expect(removals.filter((hint) => !/(?:rm|unpublish|unfollow|recover)$/u.test(hint))).toEqual([])
   })
 
-  it.each(['rn a', 'pin rn a', 'cluster rm bob', 'dow', 'leaf', 'unpublic a', 'rm a --al', 'leave --forc', 'gc'])(
+  it.each(['rn a', 'pin rn a', 'cluster rm bob', 'dow', 'leavee', 'unpublic a', 'rm a --al', 'leave --forc', 'gc'])(
     'do not guess that `%s` should remove something',
     async (line) => {
       const { stderr } = await runCommand(line.split(' '))
