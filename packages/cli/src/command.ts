@@ -16,8 +16,6 @@ export interface Parameter {
   readonly conflicts?: string
   /** The values that other flags get. */
   readonly implies?: Readonly<Record<string, unknown>>
-  /** Its heading in the help. @default as `help.ts` says */
-  readonly group?: string
   readonly isHidden?: true
 }
 

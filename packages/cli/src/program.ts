@@ -121,10 +121,9 @@ function listParameters(table: ParameterTable = {}): [syntax: string, Parameter]
 }
 
 function toOption(syntax: string, parameter: Parameter): Option {
-  const { about, conflicts = [], implies, group, isHidden = false } = parameter
+  const { about, conflicts = [], implies, isHidden = false } = parameter
   const option = new Option(syntax, about).conflicts(conflicts).hideHelp(isHidden)
   if (implies !== undefined) option.implies(implies)
-  if (group !== undefined) option.helpGroup(group)
   return withValues(option, parameter)
 }
 

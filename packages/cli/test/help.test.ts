@@ -61,7 +61,7 @@ describe('help.ts', () => {
 
   it.each([
     ['add', '--exclude', ['--chunker', '--cid-version', '--if-newest', '--replication-min']],
-    ['init', '--join', ['--wait', '--secret']],
+    ['init', '--join', ['--secret']],
   ])('%s shows rare options after the common ones', async (command, common, rare) => {
     const help = await helpOf(command)
     const first = section(help, 'Options:')

@@ -175,10 +175,10 @@ describe('commands/init.ts and commands/start.ts', () => {
     expect(seen).toMatchObject([{ mode: { kind: 'list' } }, { mode: { kind: 'join', token: 'pinset1token' } }])
   })
 
-  it('init --wait reads the secret from a file or from standard input', async () => {
+  it('init --secret reads the secret from a file or from standard input', async () => {
     const { seen, peer } = recordingInit()
     await writeFile(join(directory, 'cluster.key'), 'the secret\n')
-    await runCommand(['init', '--wait', '--secret', join(directory, 'cluster.key')], { peer })
+    await runCommand(['init', '--secret', join(directory, 'cluster.key')], { peer })
     await runCommand(['init', '--wait', '--secret', '-'], { peer, stdin: 'from stdin\n' })
 
     expect(seen.map((options) => options.mode)).toEqual([
@@ -189,10 +189,9 @@ describe('commands/init.ts and commands/start.ts', () => {
 
   it.each([
     [['--wait'], /needs --secret/],
-    [['--secret', 'x'], /needs --wait/],
     [['--join', '/nonexistent/file'], /cannot read the invitation from \/nonexistent\/file/],
     [['--join', ''], /the invitation is empty/],
-    [['--join', 't', '--wait', '--secret', 'x'], /not both/],
+    [['--join', 't', '--secret', 'x'], /not both/],
     [['--wait', '--secret', '/nonexistent/file'], /cannot read the secret from \/nonexistent\/file/],
   ])('init %j is refused before it creates anything', async (flags, message) => {
     const { seen, peer } = recordingInit()

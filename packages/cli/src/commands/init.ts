@@ -12,8 +12,6 @@ import { collected, keysAndValues, listenAddresses } from '../options/arguments.
 import { invitationFrom, textFrom } from '../options/secrets.ts'
 import { withDataOption } from '../output/format.ts'
 
-const WITHOUT_INVITATION = 'Options to join without an invitation:'
-
 export const NEW_PEER_OPTIONS = {
   '--name <name>': 'name of the peer (default: the name of this machine)',
   '--listen <multiaddr>': {
@@ -30,15 +28,9 @@ const OPTIONS = {
   '--join <invitation>':
     'join an existing cluster with the output of `pinset invite`, a file with it, or - for standard input (env PINSET_JOIN)',
   ...NEW_PEER_OPTIONS,
-  '--wait': {
-    about:
-      'wait to be added: start this peer, then run `pinset peers add` with its address on a member; needs --secret',
-    group: WITHOUT_INVITATION,
-  },
-  '--secret <file>': {
-    about: 'a copy of the file cluster.key of a member, or - for standard input',
-    group: WITHOUT_INVITATION,
-  },
+  '--secret <file>':
+    'join when a member runs `pinset peers add`. The file is a copy of its cluster.key, or - for standard input',
+  '--wait': { about: 'older scripts give this with --secret', isHidden: true },
 } as const
 
 type InitFlags = Flags<typeof OPTIONS>
@@ -47,7 +39,7 @@ export const INIT: Command = {
   isLocal: true,
   summary: 'Only create a peer',
   description:
-    'Create a peer, but do not start it; `pinset up` does both. The peer gets a new cluster, unless you use --join.',
+    'Create a peer, but do not start it; `pinset up` does both. The peer gets a new cluster, unless you use --join or --secret.',
   options: OPTIONS,
   examples: ['pinset init', 'pinset init --join invitation', 'pinset init --name nas --ipfs http://127.0.0.1:5001'],
   run: (context, flags: InitFlags) => untilInterrupted(init(context, flags), context.io.interrupt),
@@ -92,10 +84,9 @@ export async function createPeer(
 async function initMode({ join, wait = false, secret }: InitFlags, io: Io): Promise<InitMode> {
   if (!wait && secret === undefined) return await joinOrFound(join ?? (io.env['PINSET_JOIN'] || undefined), io)
   if (join !== undefined)
-    throw new CommandError('use --join or --wait, not both; an invitation already contains the secret')
+    throw new CommandError('use --join or --secret, not both; an invitation already contains the secret')
   if (secret === undefined)
     throw new CommandError('--wait needs --secret FILE: copy the file cluster.key from the data directory of a member')
-  if (!wait) throw new CommandError('--secret needs --wait; a new cluster makes its own secret')
   return { kind: 'wait', secret: await textFrom(secret, io, 'secret') }
 }
 

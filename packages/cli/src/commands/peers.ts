@@ -73,8 +73,8 @@ export const PEERS: Command = {
   commands: {
     ls: { description: 'List the peers of the cluster', examples: ['pinset peers ls'], run: listPeers },
     add: {
-      summary: 'Add a peer that was made with `pinset init --wait`',
-      description: 'Add a peer that was made with `pinset init --wait`, or tell this peer the new address of a member',
+      summary: 'Add a peer that was made with `pinset init --secret`',
+      description: 'Add a peer that was made with `pinset init --secret`, or tell this peer the new address of a member',
       arguments: {
         '<multiaddr>': { about: 'address of the new peer, as `pinset id` prints it there', parse: peerAddress },
       },

@@ -1,5 +1,5 @@
 /**
- * The secret of the cluster is in the membership. `cluster.key` is a copy for `pinset init --wait`, and for this peer if it loses its database.
+ * The secret of the cluster is in the membership. `cluster.key` is a copy for `pinset init --secret`, and for this peer if it loses its database.
  *
  * A new peer has no membership yet, so its copy comes from `pinset init` or from the prepared secret. Later, only this module writes the file.
  */
