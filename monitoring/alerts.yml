@@ -183,7 +183,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ $labels.instance }} cannot write backups of the pinset. `pinset cluster status` on this machine gives the reason.
+            {{ $labels.instance }} cannot write its backups. `pinset cluster status` on this machine gives the reason.
 
       - alert: PinsetFollowFailed
         expr: max by (job, follow) (pinset_follow_failed) == 1

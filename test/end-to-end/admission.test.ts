@@ -83,7 +83,9 @@ describe('the leader moves, and peers leave', () => {
     await until('the command has moved', async () => runsOn(second))
 
     const { pid } = second.runFile
-    expect(await second.must('leave')).toContain(`Its files are still in ${second.directory}`)
+    const printed = await second.must('leave')
+    expect(printed).toContain(`Its files are still in ${second.directory}`)
+    expect(printed, 'the hint replaces no other peer').toContain(`pinset up --data ${second.directory} --force`)
     expect(existsSync(`/proc/${pid}`)).toBe(false)
     const rest = cluster.peers.filter((peer) => peer !== second)
     await cluster.allVoters(2, rest)

@@ -23,7 +23,7 @@ export const API_DEFAULTS = {
   corsOrigins: [] as readonly string[],
   /** For each user, as the average of ten seconds. More requests get the status 429. Requests without credentials are not limited if they need none. */
   maxRequestsPerSecond: 1000,
-  /** Gives the URL with which links begin. Empty: that of the API. */
+  /** Gives the URL with which links begin. Empty: links use the URL of the API. */
   linkUrl: (): string => '',
   /** The directory of the built web page. Null: there is no page. */
   page: null as URL | null,

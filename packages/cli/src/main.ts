@@ -53,8 +53,8 @@ async function loadPeer(): ReturnType<Io['loadPeer']> {
     const message = `a peer cannot run here, because its database does not load on ${process.platform} ${process.arch}; nothing was changed`
     const details = [
       ...String(cause).split('\n', 1),
-      'Peers run on Linux and macOS (x64, arm64), and on Windows with Node.js for x64. There, install Pinset again.',
-      'Elsewhere, install Python, make and a C++ compiler, and then Pinset without --ignore-scripts.',
+      'Peers run on Linux and macOS (x64, arm64), and on Windows with Node.js for x64. On these systems, install Pinset again.',
+      'On other systems, install Python, make and a C++ compiler. Then install Pinset without --ignore-scripts.',
       'Commands for a peer on another machine work here, with --api URL.',
     ]
     throw new CommandError(message, { cause, details })

@@ -70,7 +70,7 @@ describe('state export', () => {
       fixture.cluster.backup = async function* () {
         yield whole.subarray(0, length)
       }
-      expect((await pinset(['state', 'export', file])).stderr, `${length}`).toContain('the backup broke off')
+      expect((await pinset(['state', 'export', file])).stderr, `${length}`).toContain('the backup is incomplete')
     }
     expect(await readFile(file, 'utf8')).toBe('old')
   })

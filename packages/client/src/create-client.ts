@@ -322,7 +322,7 @@ async function contentInput(http: Http, what: PinInput, options: ContentOptions 
   return { '*': `${cid.toString()}/${path}/${options.path ?? ''}`, signal: options.signal }
 }
 
-/** The peer resolves these paths, and a CID needs nothing. */
+/** True for a CID, and for a path that the peer resolves. Other texts may be names. */
 const isAddress = (what: PinInput): boolean => typeof what !== 'string' || /^\/ip[fn]s\//u.test(what)
 const isLocal = (url: string): boolean => isLoopback(new URL(url).hostname)
 

@@ -127,7 +127,7 @@ function stringifyList(list: readonly string[], ifEmpty = 'null'): string {
   return list.length === 0 ? ifEmpty : JSON.stringify(list)
 }
 
-/** Exports and backups write millions of pins, and `z.encode` needs four times as long. A test compares the results of both. */
+/** Exports write millions of pins, and `z.encode` needs four times as long. A test compares the results of both. */
 function requestToJson(pin: PinRequest, timeMs: number | undefined): Record<string, unknown> {
   return {
     replication_factor_min: pin.replicationFactorMin,

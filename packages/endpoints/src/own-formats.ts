@@ -67,7 +67,7 @@ export const NEW_INVITATION: Json<Omit<Invitation, 'createdMs'>> = message('NewI
   may_be_away: z.prefault(z.boolean(), false),
   expire_at: ['expireAtMs', unixTime],
 })
-/** A new invitation, with the line for `pinset init --join`. */
+/** A new invitation, with the line for `pinset up INVITATION`. */
 export const CREATED_INVITATION = format<CreatedInvitation>(
   convert(
     renamed({ ...INVITATION_FIELDS, token: text, revision: integer }),

@@ -30,7 +30,7 @@ export interface OpenInvitation extends Invitation {
 export interface CreatedInvitation extends Written {
   readonly invitation: OpenInvitation
   /**
-   * The line for `pinset init --join`. It contains the secret of the cluster and a ticket, so keep it secret. The cluster does not store the ticket, so
+   * The line for `pinset up INVITATION`. It contains the secret of the cluster and a ticket, so keep it secret. The cluster does not store the ticket, so
    * nobody can read the line again.
    */
   readonly token: string

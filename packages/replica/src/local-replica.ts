@@ -268,7 +268,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     this.driver.halt(
       new RefusedError(
         `another process runs with a copy of the data directory of this peer (${by} is connected to both). Stop both processes. ` +
-          'Start only the one on the right machine again; on the other machine, run "pinset init --join" in a new directory',
+          'Start only the one on the right machine again; on the other machine, run "pinset up --force INVITATION"',
       ),
     )
   }

@@ -54,7 +54,7 @@ export class Processes {
     if (known?.areTwo !== true || known.storageId !== storageId || !known.processIds.includes(processId)) return null
     return (
       `two processes run as ${peer}, with copies of one data directory. Stop both. Start only the one on the right machine again; ` +
-      'on the other machine, run "pinset init --join" in a new directory'
+      'on the other machine, run "pinset up --force INVITATION"'
     )
   }
 }

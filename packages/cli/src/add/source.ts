@@ -224,7 +224,7 @@ export function racyMs({ mtimeMs, ctimeMs }: Stats): number {
 
 /** Without the usual permissions, because they need no space, and all IPFS nodes then make the same CID. */
 export function attributesOf(stats: Stats): FileAttributes {
-  if (process.platform === 'win32') return { mtimeMs: stats.mtimeMs } // its modes would let everybody write
+  if (process.platform === 'win32') return { mtimeMs: stats.mtimeMs } // Windows reports that everybody may write
   const mode = (stats.mode & 0o777) | 0o400
   return { mtimeMs: stats.mtimeMs, mode: mode === (stats.isDirectory() ? 0o755 : 0o644) ? undefined : mode }
 }

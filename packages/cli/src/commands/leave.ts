@@ -2,6 +2,7 @@
 import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
+import { withDataOption } from '../output/format.ts'
 import { takeDown } from '../service/this-machine.ts'
 import { removeWithReport } from './peers.ts'
 
@@ -38,6 +39,6 @@ async function leave(context: Context, { force = false }): Promise<void> {
   await context.print(
     { left: peerId, data: directory },
     `this peer has left the cluster and has stopped. Its files are still in ${directory}.\n` +
-      'To join a cluster again, run `pinset up --force INVITATION` with a new invitation.',
+      withDataOption('To join a cluster again, run `pinset up --force INVITATION` with a new invitation.', options.data),
   )
 }

@@ -95,5 +95,5 @@ async function* checkComplete(backup: AsyncIterable<Uint8Array>, report: Report)
     yield chunk
   }
   gunzip.end()
-  if (await failure) throw new CommandError('the backup broke off; see the log of the peer, and run the command again')
+  if (await failure) throw new CommandError('the backup is incomplete; see the log of the peer, and run the command again')
 }

@@ -41,7 +41,7 @@ export class ListFile implements AsyncDisposable {
     })
   }
 
-  /** Call this after `open`. A crash may leave a backup that is empty or has only zeros; then its name tells. */
+  /** Call this after `open`. A crash may leave a backup that is empty or has only zeros; then the name of the file decides. */
   async isBackup(): Promise<boolean> {
     const chunks = this.chunks()
     const first = await chunks.next()

@@ -24,7 +24,7 @@ SystemCallArchitectures=native
 SystemCallErrorNumber=EPERM
 SystemCallFilter=@system-service`
 
-/** A password comes last, because sudo also asks users who may not use it. */
+/** The best service first. The last one asks for a password, which sudo does even if the user may not use sudo. */
 export function systemdServices(init: ServiceInit): readonly Service[] {
   const system = createService(init, true)
   const linger = existsSync(`/var/lib/systemd/linger/${init.user}`)

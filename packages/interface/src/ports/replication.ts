@@ -109,7 +109,7 @@ export interface IpfsDisconnection {
 /** A backup file begins with these bytes, in Latin-1. No text begins with the first one. A gzip stream follows. */
 export const BACKUP_SIGNATURE = '\u0089pinset backup\n'
 
-/** The backups that this peer writes of the pinset. */
+/** The backups that this peer writes at regular times. */
 export interface BackupStatus {
   /** When the newest backup was written, in Unix milliseconds. Null: there is none. */
   readonly lastMs: number | null

@@ -26,7 +26,7 @@ import { type DataDirectory, tryReadFile, writeFileAtomic } from '../repo/data-d
 import { hashNewPassword, PasswordChecker } from './passwords.ts'
 import { createToken, hashOf, TOKEN } from './tokens.ts'
 
-/** Nobody has the token of this user. The secret of the cluster would be no key for links, because invitations contain it. */
+/** Nobody has the token of this user. The secret of the cluster cannot be the key for links, because invitations contain it. */
 const LINK_USER = { name: 'local-links', scope: 'read', expireAtMs: null } as const
 
 export class ClusterUsers implements Users {

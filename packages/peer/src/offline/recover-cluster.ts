@@ -157,10 +157,10 @@ function checkNeeded(
   if (alive.length <= voters.length / 2) return
   const names = alive.filter(({ peerId }) => peerId !== self).map(nameOf)
   if (names.length === 0)
-    throw new RefusedError('nothing has changed, because this peer needs no other one. Start it with `pinset start`')
+    throw new RefusedError('nothing has changed, because this peer needs no other one. Start it with `pinset up`')
   const [verb, those] = names.length === 1 ? ['answers', 'that peer'] : ['answer', 'those peers']
   throw new RefusedError(
     `nothing has changed, because the cluster is not lost: ${names.join(' and ')} still ${verb}. ` +
-      `Start this peer with \`pinset start\`. To give up ${names.join(' and ')} anyway, stop ${those} first`,
+      `Start this peer with \`pinset up\`. To give up ${names.join(' and ')} anyway, stop ${those} first`,
   )
 }
