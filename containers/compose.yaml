@@ -23,6 +23,7 @@ x-peer: &peer
     PINSET_SECRET: ${PINSET_SECRET:?is missing; the first lines of compose.yaml say how to make it}
     PINSET_API_LISTEN: 0.0.0.0:9094
     PINSET_API_GATEWAY: 0.0.0.0:9098
+    PINSET_API_LINK_URL: http://localhost:9098
   healthcheck:
     test: [CMD, node, --eval, "fetch('http://127.0.0.1:9094/ready').then(({ ok }) => process.exit(ok ? 0 : 1))"]
     interval: 10s

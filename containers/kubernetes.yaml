@@ -29,7 +29,7 @@ spec:
   ports:
     - name: api
       port: 9094
-    # Published sites and public pins, for an Ingress.
+    # Published sites, public pins and links, for an Ingress.
     - name: gateway
       port: 9098
 ---
@@ -102,6 +102,9 @@ spec:
               value: 0.0.0.0:9094
             - name: PINSET_API_GATEWAY
               value: 0.0.0.0:9098
+            # Links begin with this URL. If you have an Ingress, write its address here.
+            - name: PINSET_API_LINK_URL
+              value: http://pinset-api:9098
           ports:
             - name: api
               containerPort: 9094
