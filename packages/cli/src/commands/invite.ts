@@ -2,10 +2,10 @@
 import { INVITATION } from '@pinset/endpoints'
 import type { OpenInvitation } from '@pinset/interface'
 import { isPrivateAddress } from '@pinset/model'
-import { fchmodSync, fstatSync } from 'node:fs'
 
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
+import { restrictOutput } from '../options/secrets.ts'
 import { lifetime } from '../options/arguments.ts'
 import { dateText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
@@ -38,9 +38,7 @@ export const INVITE: Command = {
 
 async function invite(context: Context, name = '', { expireIn, mayBeAway = false }: InviteFlags): Promise<void> {
   const { client, io } = context
-  // In `pinset invite > invitation`, make the file readable only by this user.
-  const { fd } = io.stdout
-  if (fd !== undefined && fstatSync(fd).isFile()) fchmodSync(fd, 0o600)
+  restrictOutput(io)
   const asked = { name, expireAtMs: Date.now() + expireIn, mayBeAway }
   const status = await client.cluster()
   const { token } = await client.invite(asked)

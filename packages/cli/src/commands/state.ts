@@ -1,7 +1,6 @@
 /** `pinset state`. */
 import { BACKUP_SIGNATURE } from '@pinset/interface'
 import { bytesText, countText } from '@pinset/model'
-import { fchmodSync, fstatSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { finished } from 'node:stream/promises'
 import { createGunzip } from 'node:zlib'
@@ -10,6 +9,7 @@ import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
 import { stoppedPeer } from '../connection/target.ts'
 import type { Context } from '../context.ts'
+import { restrictOutput } from '../options/secrets.ts'
 import { writeFileOnce } from '../files/write-file.ts'
 import { visibleJsonLines } from '../output/format.ts'
 import { IMPORT } from './import.ts'
@@ -57,8 +57,7 @@ async function exportState(context: Context, path: string | undefined, { pinsOnl
     ? joinLines(salvaged ? backupToLines(context, salvaged) : context.client.jsonLines.exportRequests(), report)
     : checkComplete(salvaged ?? context.client.backup(), report)
   if (path === undefined) {
-    const { fd } = io.stdout
-    if (!pinsOnly && fd !== undefined && fstatSync(fd).isFile()) fchmodSync(fd, 0o600)
+    if (!pinsOnly) restrictOutput(io)
     try {
       for await (const chunk of chunks) await context.write(chunk)
       await context.flush()

@@ -1,5 +1,5 @@
-/** Reads invitations and secrets. */
-import { existsSync } from 'node:fs'
+/** Reads invitations and secrets, and hides the files that get them. */
+import { existsSync, fchmodSync, fstatSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 
 import { CommandError } from '../command-error.ts'
@@ -15,6 +15,11 @@ export const TOKEN_FILE_OPTION = {
 /** Other users of this machine can read a command line. So the invitation may also come from a file or standard input. */
 export async function invitationFrom(text: string, io: Io): Promise<string> {
   return text.startsWith('pinset1') ? text : await textFrom(text, io, 'invitation')
+}
+
+/** If standard output is a file, as in `pinset invite > invitation`, only this user can read the file afterwards. */
+export function restrictOutput({ stdout: { fd } }: Io): void {
+  if (fd !== undefined && fstatSync(fd).isFile()) fchmodSync(fd, 0o600)
 }
 
 /** People delete the file after they have joined. */

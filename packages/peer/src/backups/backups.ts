@@ -6,11 +6,11 @@
 import type { PinsetConsensus } from '@pinset/consensus'
 import { Worker } from '@pinset/dag'
 import { type BackupStatus, type Cluster, type Logger, messageOf, NoSpaceError } from '@pinset/interface'
-import { mkdir, readdir, rename, rm, statfs, writeFile } from 'node:fs/promises'
+import { renamePath, syncDirectory } from '@pinset/disk'
+import { mkdir, readdir, rm, statfs, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 
 import { atEnd } from '../at-end.ts'
-import { syncDirectory } from '../repo/data-directory.ts'
 import { writeBackupFile } from './backup-file.ts'
 
 /** The pause after the start, after a failure, and while there are no pins. People often import a long list right after the first start. */
@@ -99,7 +99,7 @@ async function write(directory: string, file: AsyncIterable<Uint8Array>, pins: n
   await using _ = atEnd(() => rm(temporary, { force: true }))
   await writeFile(temporary, file, { mode: 0o600, flush: true })
   const time = new Date(timeMs).toISOString().replace(/\.\d+Z$/u, 'Z')
-  await rename(temporary, join(directory, `pinset-${time.replaceAll(':', '-')}.backup`))
+  await renamePath(temporary, join(directory, `pinset-${time.replaceAll(':', '-')}.backup`))
   await syncDirectory(directory)
 }
 

@@ -19,7 +19,6 @@ const FILES = {
   ipfs: 'ipfs',
   /** Marker file: `ipfs` has had a store, and whether it was a mount point. */
   ipfsMarker: 'ipfs-folder.json',
-  /** Backups of the pinset. */
   backups: 'backups',
   run: 'run.json',
   /** The token of the administrator of this machine. */
