@@ -88,10 +88,11 @@ interface ParsedPath {
   readonly names: readonly string[]
 }
 
+export const toAbsolutePath = (path: string): string => path.replace(/^(?:ipfs:\/\/|(?!\/))/u, '/ipfs/')
+
 /** Reads `CID/path`, which may begin with `/ipfs/`, `/ipld/` or `ipfs://`. @throws {InvalidRequestError} for all other paths. */
 export function parsePath(path: string): ParsedPath {
-  const absolute = path.replace(/^(?:ipfs:\/\/|(?!\/))/u, '/ipfs/')
-  const [, namespace = '', root = '', ...names] = absolute.split('/')
+  const [, namespace = '', root = '', ...names] = toAbsolutePath(path).split('/')
   if ((namespace !== 'ipfs' && namespace !== 'ipld') || names.includes('..'))
     throw new InvalidRequestError('you may read only paths below a CID; give a path such as /ipfs/CID/photos')
   try {

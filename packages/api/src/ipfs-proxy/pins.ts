@@ -8,6 +8,7 @@ import { notPinned, pinnedOrThrow, unpinnedOrThrow } from '../outcomes.ts'
 import { cidAtPath } from '../rest/pins.ts'
 import type { FormatCid } from './cid-base.ts'
 import { type CommandCall, type CommandHandlers, readArguments, valuesResponse } from './options.ts'
+import { toAbsolutePath } from './path-reader.ts'
 
 const PIECE_CHARACTERS = 65_536
 
@@ -82,7 +83,7 @@ function required(cids: readonly CID[]): readonly CID[] {
 
 /** The CIDs of all arguments. */
 async function cidsOf(call: CommandCall): Promise<readonly CID[]> {
-  const paths = (await readArguments(call)).map((path) => path.replace(/^(?:ipfs:\/\/|(?!\/))/u, '/ipfs/'))
+  const paths = (await readArguments(call)).map(toAbsolutePath)
   if (call.query.offline === true && paths.some((path) => !/^\/ip(?:fs|ld)\/[^/]+\/*$/u.test(path)))
     throw new InvalidRequestError('option offline is not supported with a path below a CID; give the CID of the pin')
   return await Promise.all(paths.map((path) => cidAtPath(path, call)))

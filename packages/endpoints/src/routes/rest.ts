@@ -31,10 +31,8 @@ import {
 import { STATUS_FILTER } from '../status-filter.ts'
 import { cidFromText, toCid } from '../values.ts'
 import { PEERS, CLUSTER, HEALTH, PAGE } from './rest-cluster.ts'
-import { DENYLIST } from './rest-denylist.ts'
-import { FOLLOWS } from './rest-follows.ts'
-import { PUBLICATIONS } from './rest-publications.ts'
 import { DOMAINS, REQUESTS, USAGE } from './rest-requests.ts'
+import { DENYLIST, FOLLOWS, PUBLICATIONS } from './rest-sharing.ts'
 import { USERS } from './rest-users.ts'
 
 const WRITE_OPTIONS = {
