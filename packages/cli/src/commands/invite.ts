@@ -5,8 +5,8 @@ import { isPrivateAddress } from '@pinset/model'
 
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
-import { restrictOutput } from '../options/secrets.ts'
 import { lifetime } from '../options/arguments.ts'
+import { restrictOutput } from '../options/secrets.ts'
 import { dateText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 

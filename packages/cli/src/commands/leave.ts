@@ -39,6 +39,9 @@ async function leave(context: Context, { force = false }): Promise<void> {
   await context.print(
     { left: peerId, data: directory },
     `this peer has left the cluster and has stopped. Its files are still in ${directory}.\n` +
-      withDataOption('To join a cluster again, run `pinset up --force INVITATION` with a new invitation.', options.data),
+      withDataOption(
+        'To join a cluster again, run `pinset up --force INVITATION` with a new invitation.',
+        options.data,
+      ),
   )
 }

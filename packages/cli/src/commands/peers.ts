@@ -74,7 +74,8 @@ export const PEERS: Command = {
     ls: { description: 'List the peers of the cluster', examples: ['pinset peers ls'], run: listPeers },
     add: {
       summary: 'Add a peer that was made with `pinset init --secret`',
-      description: 'Add a peer that was made with `pinset init --secret`, or tell this peer the new address of a member',
+      description:
+        'Add a peer that was made with `pinset init --secret`, or tell this peer the new address of a member',
       arguments: {
         '<multiaddr>': { about: 'address of the new peer, as `pinset id` prints it there', parse: peerAddress },
       },

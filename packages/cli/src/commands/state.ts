@@ -9,8 +9,8 @@ import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
 import { stoppedPeer } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { restrictOutput } from '../options/secrets.ts'
 import { writeFileOnce } from '../files/write-file.ts'
+import { restrictOutput } from '../options/secrets.ts'
 import { visibleJsonLines } from '../output/format.ts'
 import { IMPORT } from './import.ts'
 import { backupToLines } from './restore.ts'
@@ -94,5 +94,6 @@ async function* checkComplete(backup: AsyncIterable<Uint8Array>, report: Report)
     yield chunk
   }
   gunzip.end()
-  if (await failure) throw new CommandError('the backup is incomplete; see the log of the peer, and run the command again')
+  if (await failure)
+    throw new CommandError('the backup is incomplete; see the log of the peer, and run the command again')
 }

@@ -5,8 +5,8 @@
  */
 import type { PinsetConsensus } from '@pinset/consensus'
 import { Worker } from '@pinset/dag'
-import { type BackupStatus, type Cluster, type Logger, messageOf, NoSpaceError } from '@pinset/interface'
 import { renamePath, syncDirectory } from '@pinset/disk'
+import { type BackupStatus, type Cluster, type Logger, messageOf, NoSpaceError } from '@pinset/interface'
 import { mkdir, readdir, rm, statfs, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 
