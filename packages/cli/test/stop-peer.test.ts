@@ -1,9 +1,11 @@
 import { spawn } from 'node:child_process'
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
+import { isWindows } from '../../../test/tools.ts'
+import { lockDirectory } from '../../storage/src/lock.ts'
 import { stopPeer } from '../src/connection/stop-peer.ts'
 
 const MODULE = new URL('../src/connection/stop-peer.ts', import.meta.url)
@@ -31,9 +33,22 @@ describe('stopPeer', () => {
     await expect.poll(() => child.exitCode).toBe(7)
   })
 
-  it('does not end another program that has the process id of a crashed peer', async () => {
+  it('sees from the lock that another program has the process id of a crashed peer', async () => {
     const { directory, child } = start('')
+    const lock = await lockDirectory(directory)
     await expect(stopPeer(directory, { signal: AbortSignal.timeout(200) })).rejects.toThrow('aborted')
-    expect([child.exitCode, child.signalCode, readdirSync(directory)]).toEqual([null, null, ['run.json']])
+    await lock.release()
+    expect(await stopPeer(directory, { signal: AbortSignal.timeout(200) })).toBe(false)
+    expect([child.exitCode, child.signalCode]).toEqual([null, null])
+    expect(readdirSync(directory)).toEqual(['lock', 'lock.sqlite', 'run.json'])
+  })
+
+  it.skipIf(isWindows)('does not write through a link', async () => {
+    const { directory, child } = start('')
+    const other = join(directory, 'other')
+    writeFileSync(other, 'text')
+    symlinkSync(other, join(directory, `stop-${child.pid}`))
+    await expect(stopPeer(directory, { signal: AbortSignal.abort() })).rejects.toThrow('aborted')
+    expect(readFileSync(other, 'utf8')).toBe('text')
   })
 })

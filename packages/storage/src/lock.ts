@@ -1,4 +1,5 @@
 /** Lets only one process use a data directory. Node.js has no file locks, but its SQLite has them on every system. */
+import { openLockFile } from '@pinset/disk'
 import { LockedError } from '@pinset/interface'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -26,10 +27,10 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   const path = join(directory, 'lock')
   // Unlike SQLite, this call says why a directory refuses writes.
   const owner = (await readFile(path, { encoding: 'utf8', flag: 'a+' })).trim()
-  const database = openQuietly(`${path}.sqlite`)
+  const database = openLockFile(directory)
   try {
-    // This write is never committed.
-    database.exec('PRAGMA journal_mode = MEMORY; BEGIN IMMEDIATE; PRAGMA user_version = 1')
+    // This write is never committed. It waits briefly, because `isUnlocked` may read the file.
+    database.exec('PRAGMA busy_timeout = 200; PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE; PRAGMA user_version = 1')
     await writeFile(path, `${process.pid}\n`)
   } catch (err) {
     database.close()
@@ -39,13 +40,4 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   }
   locks.add(database)
   return { path, release: async () => void (locks.delete(database) && database.close()) }
-}
-
-/** Node.js 22 would print that its SQLite is experimental. */
-function openQuietly(path: string): DatabaseSync {
-  const emitWarning: unknown = Reflect.get(process, 'emitWarning')
-  process.emitWarning = () => {}
-  const sqlite = process.getBuiltinModule('node:sqlite')
-  Reflect.set(process, 'emitWarning', emitWarning)
-  return new sqlite.DatabaseSync(path)
 }

@@ -28,7 +28,10 @@ export async function stopPeer(directory: string, { signal }: { readonly signal:
   const request = join(directory, `stop-${pid}`)
   const failure = (reason: string): CommandError =>
     new CommandError(`process ${pid} was not stopped: ${reason}. If it is the peer of ${directory}, end it yourself`)
-  await writeFile(request, '').catch((error: unknown) => Promise.reject(failure(describeErrno(error))))
+  // Root may run this command, and must not follow a link that the owner of the directory has placed.
+  await rm(request, { force: true })
+    .then(() => writeFile(request, '', { flag: 'wx' }))
+    .catch((error: unknown) => Promise.reject(failure(describeErrno(error))))
   try {
     for (const endMs = performance.now() + ACCEPT_MS; isAlive(pid); await sleep(COMMAND_POLL_MS, null, { signal }))
       if (performance.now() > endMs && existsSync(request)) throw failure('it does not respond')

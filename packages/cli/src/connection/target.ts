@@ -7,6 +7,7 @@
  */
 import type { ClientInit, PinsetClient } from '@pinset/client'
 import { type Environment, tryReadFileSync } from '@pinset/config'
+import { isUnlocked } from '@pinset/disk'
 import type { ClusterStatus } from '@pinset/interface'
 import { absenceText, attempt } from '@pinset/model'
 import type { RunFile } from '@pinset/peer'
@@ -51,7 +52,7 @@ export function targetOf(options: TargetOptions, env: Environment): ClientInit {
   const isNamed = options.data !== undefined || Boolean(env['PINSET_PATH'])
   const hasPeer = existsSync(join(directory, 'config.json'))
   if (!isNamed && !hasPeer) return withToken(USUAL_API)
-  const run = findRunningPeer(directory)
+  const run = readRunFile(directory)
   if (run !== null) return withToken(run.api, localToken(directory))
   // Commands in the message need the option only for another directory than the usual one.
   const data = directory === dataDirectoryOf({}, env) ? '' : ` --data ${quoted(directory)}`
@@ -113,6 +114,13 @@ function apiUrl(text: string): string {
 
 /** The file `run.json` in this directory, if its peer runs. @throws {CommandError} when the file cannot be read. */
 export function findRunningPeer(directory: string): RunFile | null {
+  const run = readRunFile(directory)
+  // After a power cut, or on the disk of another machine, the process id may belong to another program.
+  return run === null || isUnlocked(directory) ? null : run
+}
+
+/** Checks only the process id, which is faster. */
+function readRunFile(directory: string): RunFile | null {
   const path = join(directory, 'run.json')
   const text = tryReadFileSync(path)
   if (text === undefined) return null
