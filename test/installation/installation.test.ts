@@ -106,6 +106,15 @@ describe.skipIf(!canMakeImage() || !canMakeMachines())('on a fresh machine', () 
       expect(unitFiles('nas') + on('nas').run('systemctl list-units --all')).not.toMatch(/pinset-(?!nas)/u)
     })
 
+    it('a repeated `up` that fails keeps the service, which starts when the problem is solved', async () => {
+      on('attic').run('systemctl stop pinset-attic')
+      on('attic').type('pinset config api.listen 192.0.2.1:9094')
+      expect(() => on('attic').type('pinset up')).toThrow('its earlier service stays')
+      on('attic').type('pinset config api.listen 127.0.0.1:9094')
+      await until('the peer runs again', async () => state('attic', 'ActiveState,UnitFileState') === 'active\nenabled')
+      await allReady()
+    })
+
     it('a user without rights gets advice, and with lingering a service that `leave` removes', () => {
       const type = (commands: string): string => on('nas').type(commands, 'bob')
       const up = `pinset up --name bob ${ANY_PORTS}`

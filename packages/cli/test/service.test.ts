@@ -1,6 +1,6 @@
 /** Independent programs read the files of the services. `test/installation` runs the services of systemd. */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
@@ -8,6 +8,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { hasTools } from '../../../test/tools.ts'
 import { launchdService } from '../src/service/launchd.ts'
 import { systemdServices } from '../src/service/systemd.ts'
+import { toStablePath } from '../src/service/this-machine.ts'
 import { windowsService } from '../src/service/windows.ts'
 
 const hasSystemd = process.platform === 'linux' && hasTools('systemd-analyze')
@@ -48,4 +49,16 @@ it.skipIf(!hasPython)('an XML parser reads the task of Windows', () => {
     UserId: 'alice',
     Arguments: String.raw`/d /s /c ""C:\a b\node.exe" "D:\\" 2>>"C:\Zoë & Al\AppData\Local\pinset\pinset-alice.log""`,
   })
+})
+
+it.each([
+  ['Cellar/node@24/24.1.0_1', 'opt/node@24'],
+  ['snap/node/10653', 'snap/node/current'],
+])('a service runs the Node.js of %s from %s, which survives an upgrade', async (version, link) => {
+  const root = await mkdtemp(join(tmpdir(), 'pinset-node-'))
+  onTestFinished(() => rm(root, { recursive: true }))
+  const node = `${root}/${version}/bin/node`
+  expect(toStablePath(node)).toBe(node)
+  await mkdir(join(root, link, 'bin', 'node'), { recursive: true })
+  expect(toStablePath(node)).toBe(`${root}/${link}/bin/node`)
 })

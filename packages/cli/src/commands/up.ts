@@ -7,11 +7,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { CommandError, EXIT } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
+import { stopPeer } from '../connection/stop-peer.ts'
 import { findRunningPeer } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { isInvitationThere } from '../options/secrets.ts'
 import { withDataOption } from '../output/format.ts'
-import { execute, installService, type Service, succeeds, withRights } from '../service/service.ts'
+import { execute, installService, removeService, type Service, succeeds, withRights } from '../service/service.ts'
 import { chooseService, isInstalled, listServices, takeDown } from '../service/this-machine.ts'
 import { createPeer, joinOrFound, NEW_PEER_OPTIONS } from './init.ts'
 import { bootstrapFrom, runPeer, UNATTENDED_OPTIONS } from './start.ts'
@@ -132,18 +133,24 @@ async function preparePeer(
   if (isNew) context.note(`Created ${mode.kind === 'found' ? 'a new cluster' : 'a peer'} in ${directory}.`)
 }
 
-/** Replaces a running peer and its service. If the peer does not start, no service is left. */
+/** Replaces a running peer and its service. If the peer does not start, the service is as it was before. */
 async function startService(context: Context, service: Service): Promise<void> {
   const { directory, signal } = context
-  await takeDown(directory, signal)
+  const before = isInstalled(service) ? { ...service, definition: readFileSync(service.file) } : undefined
   context.progress.show('starting the service')
   try {
+    await takeDown(directory, signal)
     await installService(service, signal)
     await retry(context, () => context.connect({ data: directory }).health())
   } catch (cause) {
     const details = await readLog(service)
-    await takeDown(directory, AbortSignal.timeout(CLEAN_UP_MS))
-    const message = 'the peer did not start, so no service is installed. Solve the problem, and run the command again'
+    const cleanUp = AbortSignal.timeout(CLEAN_UP_MS)
+    if (isInstalled(service)) await removeService(service, cleanUp)
+    // This start may fail too. The service manager then keeps trying.
+    if (before !== undefined) await installService(before, cleanUp).catch(() => {})
+    else await stopPeer(directory, { signal: cleanUp })
+    const result = isInstalled(service) ? 'its earlier service stays' : 'no service is installed'
+    const message = `the peer did not start, so ${result}. Solve the problem, and run the command again`
     throw new CommandError(message, { cause, details: [messageOf(cause), ...details] })
   }
 }

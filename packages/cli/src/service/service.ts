@@ -84,8 +84,10 @@ export async function succeeds(lines: readonly CommandLine[], signal: AbortSigna
 export async function execute([file = '', ...args]: CommandLine, signal: AbortSignal): Promise<string> {
   // `systemctl --user` needs this variable, which `su` may not set.
   const env = { XDG_RUNTIME_DIR: `/run/user/${userInfo().uid}`, ...process.env }
+  // Windows looks for a program in the working directory first, and this runs with the rights of an administrator.
+  const cwd = process.env['SystemRoot']
   try {
-    return (await promisify(childProcess.execFile)(file, args, { env, signal })).stdout
+    return (await promisify(childProcess.execFile)(file, args, { cwd, env, signal })).stdout
   } catch (cause) {
     const { stderr = '', code } = cause as { stderr?: string; code?: unknown }
     const reason = stderr.trim().split(/\.?\r?\n/u)[0] || `code ${String(code)}`

@@ -19,12 +19,18 @@ export function listServices(directory: string, startOptions: readonly string[] 
   const { username: user, homedir: home } = userInfo()
   const isUsual = directory === join(home, '.pinset') && /^[\w.-]+$/u.test(user)
   const name = `pinset-${isUsual ? user : createHash('sha256').update(directory).digest('hex').slice(0, 8)}`
-  const program = [execPath, realpathSync(argv[1] ?? ''), 'start', '--data', directory, ...startOptions]
+  const program = [toStablePath(execPath), realpathSync(argv[1] ?? ''), 'start', '--data', directory, ...startOptions]
   const init = { name, user, home, program }
   if (platform === 'darwin') return [launchdService(init)]
   if (platform === 'win32') return [windowsService(init)]
   const all = systemdServices(init)
   return all.some(isInstalled) ? all.filter(isInstalled) : all
+}
+
+/** Homebrew and Snap delete the folder of a Node.js after an upgrade, but keep a link to the newest folder. */
+export function toStablePath(node: string): string {
+  const link = node.replace(/\/Cellar\/([^/]+)\/[^/]+/u, '/opt/$1').replace(/\/snap\/node\/\d+/u, '/snap/node/current')
+  return existsSync(link) ? link : node
 }
 
 export function isInstalled({ file }: Service): boolean {
