@@ -1,5 +1,5 @@
 /** The built program with Node.js for Windows, under Wine. */
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
@@ -77,7 +77,9 @@ describe.runIf(hasWine)('a peer on Windows', { timeout: 300_000 }, () => {
 
     const saved = { README: 'upper', large: LARGE }
     const refused = { readme: 'lower', 'a:b': '', 'a\\b': '', 'why?': '', 'nul.txt': '', 'dot.': '' }
-    await first.must('add', writeFolder(cluster.directoryOf('linux'), { ...saved, ...refused }))
+    const folder = writeFolder(cluster.directoryOf('linux'), { ...saved, ...refused })
+    symlinkSync('//127.0.0.1/share', join(folder, 'share'))
+    await first.must('add', folder)
     await allPinned(first, 3)
     writeFolder(join(wine.drive, 'notes'), { note: `windows ${LARGE}` })
     await peer.must('add', 'notes')
@@ -87,8 +89,9 @@ describe.runIf(hasWine)('a peer on Windows', { timeout: 300_000 }, () => {
       const { code, stderr } = await peer.cli('get', 'linux', ...flags)
       expect([code, stderr.match(/(?<=^not saved: linux\/).*?(?=: )/gmu)?.sort()]).toEqual([
         1,
-        Object.keys(refused).sort(),
+        [...Object.keys(refused), 'share'].sort(),
       ])
+      expect(stderr).toContain('share: it is a link to another machine')
       expect(readFolder(join(wine.drive, 'linux'))).toEqual(saved)
     }
 

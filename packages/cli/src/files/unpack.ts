@@ -202,7 +202,9 @@ class Unpacker {
     const run = (block: Uint8Array): void => {
       const node = decodeNode(cid, block)
       this.#totalBytes ??= node.dagBytes
-      const found = place.isNew ? undefined : lstatSync(place.path, { throwIfNoEntry: false })
+      // On Windows, even an exclusive open follows a link, which an entry with the same name may have made.
+      const isFree = place.isNew && process.platform !== 'win32'
+      const found = isFree ? undefined : lstatSync(place.path, { throwIfNoEntry: false })
       if (found !== undefined) claimName(place)
       if (node.kind === 'directory') this.#makeDirectory(place.path, cid, node, found)
       else if (found?.isDirectory() === true) throw new EntryError('a folder is in its place; move the folder away')
@@ -243,6 +245,9 @@ class Unpacker {
   #makeLink(path: Buffer, node: UnixfsNode & { readonly kind: 'symlink' }, found: Stats | undefined): void {
     const { target } = node
     if (target.length === 0 || target.includes(0)) throw new EntryError('it is a link without a valid target')
+    // Node.js looks at the target, and Windows would log in to that machine as this user.
+    if (process.platform === 'win32' && /^[\\/][\\/?]/u.test(target.toString()))
+      throw new EntryError('it is a link to another machine or to a device')
     if (found?.isSymbolicLink() === true && readlinkSync(path, 'buffer').equals(target)) return this.#count(0, true)
     if (found !== undefined) this.#remove(path)
     symlinkSync(target, path)
