@@ -227,6 +227,14 @@ export const privacyMutants: readonly Mutant[] = [
     test: gateway,
   },
   {
+    id: 'content-privacy-foreign-pipe',
+    file: 'packages/ipfs-connector/src/built-in/call-client.ts',
+    find: 'this.#init.node?.isListening === false',
+    replace: 'false',
+    harm: 'On Windows, another account takes the place of a crashed IPFS node, and gets private content.',
+    test: { file: 'packages/ipfs-node/test/process.test.ts', name: 'takes the name of the socket' },
+  },
+  {
     id: 'content-link-opens-any-owner',
     file: 'packages/api/src/gateway/links.ts',
     find: 'ownedBy(record, onlyOwner)',

@@ -30,6 +30,8 @@ export class IpfsNodeProcess implements Startable {
   readonly #settings: NodeSettings
   #child: ChildProcess | undefined
   #startError: string | undefined
+  /** The process that has opened the socket. */
+  #listenerPid: number | undefined
   /** Resolves when the process has ended and will not restart. */
   #running: Promise<void> = Promise.resolve()
 
@@ -46,6 +48,15 @@ export class IpfsNodeProcess implements Startable {
   /** Why the last start has failed. Undefined if it has not. */
   get startError(): string | undefined {
     return this.#startError
+  }
+
+  /** Whether the socket belongs to the node now. This asks the system, because the event of an exit comes later. */
+  get isListening(): boolean {
+    try {
+      return this.#listenerPid !== undefined && process.kill(this.#listenerPid, 0)
+    } catch {
+      return false
+    }
   }
 
   /** Resolves when the node answers. Also resolves if the node cannot start: the log then has the reason, and the node starts again later. */
@@ -105,9 +116,11 @@ export class IpfsNodeProcess implements Startable {
     forward(child.stderr, this.#logger)
     createInterface({ input: child.stdout }).once('line', (line) => {
       this.#startError = line.startsWith('{"error"') ? (JSON.parse(line) as { error: string }).error : undefined
+      if (this.#startError === undefined) this.#listenerPid = child.pid
       onStart()
     })
     await once(child, 'close')
+    this.#listenerPid = undefined
   }
 }
 

@@ -1,12 +1,15 @@
 /** The IPFS node as a separate process, as a peer starts it. */
 import { type LogFields, type Logger, silentLogger } from '@pinset/interface'
+import { BuiltInConnector } from '@pinset/ipfs-connector'
 import { execFileSync, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { rm, stat } from 'node:fs/promises'
+import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
-import { afterEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { packFiles } from '../../../test/pack-files.ts'
 import { socketIn } from '../../../test/tools.ts'
@@ -53,6 +56,22 @@ describe('the IPFS node process', () => {
     const node = new TestNode(directory, undefined, api)
     const content = Buffer.from(bytesOf(3_000_000, 1))
     expect((await node.cat(await node.add(content))).equals(content)).toBe(true)
+  })
+
+  it.runIf(process.platform === 'linux')('sends nothing to a program that takes the name of the socket', async () => {
+    const [directory, api] = [await nodes.directory(), `\0pinset-${randomUUID()}`]
+    const node = new IpfsNodeProcess({ logger: silentLogger }, { directory, listen: [], api })
+    processes.push(node)
+    await node.start()
+    const connector = new BuiltInConnector({ api, node, clusterId: () => null })
+    process.kill(must(node.pid), 'SIGKILL')
+    await until(() => !node.isListening)
+    const stranger = createServer().listen(api)
+    onTestFinished(() => void stranger.close())
+    const received = once(stranger, 'connection').then(([socket]) => text(socket as Socket))
+    await expect(connector.id({ signal: AbortSignal.timeout(5000) })).rejects.toThrow('The IPFS node')
+    await connector.stop()
+    expect(await received).toBe('')
   })
 
   it('logs why it cannot start, and retries with growing pauses', async () => {

@@ -185,7 +185,7 @@ async function startAboveConsensus(
   const ipfs: BuiltInConnector | KuboConnector =
     node === undefined
       ? new KuboConnector({ ...init, ...kubo, authSecret: await readIpfsSecret(directory, config) })
-      : new BuiltInConnector({ ...init, routing, hasDht: dht.length > 0, startError: () => node.startError })
+      : new BuiltInConnector({ ...init, routing, hasDht: dht.length > 0, node })
   const access = ipfs instanceof BuiltInConnector ? ipfs.access : undefined
   owned.push(() => ipfs.stop())
   forgetBlocksAtRemovals(consensus, ipfs)

@@ -16,8 +16,8 @@ import { FrameSocket, malformedFrame } from './frame-socket.ts'
 export interface CallClientInit {
   /** The path of the node's socket. */
   readonly api: string
-  /** Why the process of the node cannot start, if this is known. */
-  readonly startError?: (() => string | undefined) | undefined
+  /** The process of the node, if this process has started it. */
+  readonly node?: { readonly startError: string | undefined; readonly isListening: boolean } | undefined
 }
 
 export interface CallOptions extends AbortOptions {
@@ -160,8 +160,13 @@ export class CallClient {
 
   #connect(): FrameSocket {
     if (this.#isClosed) throw stopped()
+    // On Windows, another user can take the name of the pipe while the node is down. This check runs before the first write.
+    const checkOwner = (): void => {
+      if (this.#init.node?.isListening === false)
+        socket.close(Object.assign(new Error('the IPFS node does not listen'), { code: 'ECONNREFUSED' }))
+    }
     // The time limit of a call keeps the process alive. An idle connection does not.
-    const socket = new FrameSocket((onread) => connect({ path: this.#init.api, onread }).unref())
+    const socket = new FrameSocket((onread) => connect({ path: this.#init.api, onread }, checkOwner).unref())
     this.#sockets.add(socket)
     socket.closed.addEventListener('abort', () => [this.#sockets, this.#idle].forEach((set) => set.delete(socket)))
     return socket
@@ -188,7 +193,7 @@ export class CallClient {
   /** The reason of a signal passes unchanged, although it may have a code like the error of a socket. */
   #explain(err: unknown, { signal }: AbortOptions = {}): unknown {
     if (err === signal?.reason || !isConnectionError(err)) return err
-    const startError = this.#init.startError?.()
+    const startError = this.#init.node?.startError
     if (startError === undefined) return unreachable(this.#init.api, err)
     return new IpfsError(`The IPFS node of this peer cannot start: ${startError}`, { cause: err })
   }
