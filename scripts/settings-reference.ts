@@ -7,6 +7,7 @@ const TITLES: Readonly<Record<string, string>> = {
   cluster: 'Between the peers',
   api: 'HTTP APIs and web page',
   ipfs: 'IPFS node',
+  scrub: 'Scrub',
   log: 'Raft log',
   backups: 'Backups',
 }

@@ -87,6 +87,14 @@ describe.skipIf(!canMakeImage() || !canMakeMachines())('on a fresh machine', () 
       expect(state('office', 'MainPID')).toBe(pid)
     })
 
+    it('`up` restarts the peer with changed settings, unless they are wrong', () => {
+      const pid = state('office', 'MainPID')
+      expect(() => on('office').type('pinset config api.tls.cert cert.pem; pinset up')).toThrow('api.tls.key')
+      expect(state('office', 'MainPID')).toBe(pid)
+      on('office').type('pinset config api.tls.cert --unset; pinset config api.linkUrl https://files.test; pinset up')
+      expect(on('office').type('pinset link photo')).toContain('https://files.test/')
+    })
+
     it('systemd starts the peer again after a crash', async () => {
       on('attic').run('systemctl kill --signal KILL pinset-attic')
       await until('the peer runs again', async () => state('attic', 'ActiveState,NRestarts') === '1\nactive')

@@ -85,7 +85,7 @@ describe('commands/config.ts', () => {
     expect((await config(['api.tls.cert', 'cert.pem'])).stderr).toContain('api.tls.cert needs api.tls.key')
     await config(['api.tls.key', 'key.pem'])
     await writeFile(join(directory, 'run.json'), JSON.stringify({ pid: process.pid, api: 'http://127.0.0.1:1' }))
-    expect((await config(['name', 'bob'])).stderr).toBe('Restart the peer to use the new value.\n')
+    expect((await config(['name', 'bob'])).stderr).toMatch(/^Restart the peer .* `pinset up --data /u)
   })
 
   it('shows the environment variables of a running peer, not those of this terminal', async () => {

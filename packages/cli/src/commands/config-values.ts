@@ -21,7 +21,7 @@ import { join } from 'node:path'
 import { CommandError } from '../command-error.ts'
 import { findRunningPeer } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { quoted, visible } from '../output/format.ts'
+import { quoted, visible, withDataOption } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 
 const COLUMNS: readonly Column<SettingValue>[] = [
@@ -102,5 +102,8 @@ async function change(
   } catch (error) {
     return context.note(`The peer cannot start with these settings yet: ${messageOf(error)}`)
   }
-  if (isRunning) context.note('Restart the peer to use the new value.')
+  if (isRunning)
+    context.note(
+      withDataOption('Restart the peer to use the new value; for a service, run `pinset up`.', context.options.data),
+    )
 }

@@ -1,6 +1,6 @@
 /** `pinset up` and `pinset down`. docs/decisions/services.md has the reasons. */
 import { messageOf } from '@pinset/interface'
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import process from 'node:process'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -34,7 +34,7 @@ export const UP: Command = {
   isLocal: true,
   summary: 'Create a cluster or join one, and keep the peer running',
   description:
-    'Create the peer if it is missing, and run it as a service that starts with the machine. Without an invitation, a new peer creates a new cluster. You can repeat the command. Without a service manager, the peer runs until you press Ctrl-C.',
+    'Create the peer if it is missing, and run it as a service that starts with the machine. Without an invitation, a new peer creates a new cluster. Repeat the command to restart the peer with changed settings. Without a service manager, the peer runs until you press Ctrl-C.',
   arguments: {
     '[invitation]': 'the output of `pinset invite`, a file with it, or - for standard input (env PINSET_JOIN)',
   },
@@ -97,11 +97,14 @@ async function checkServiceOptions(
     throw new CommandError(
       'run this command without sudo; it asks for the right itself. For a peer of root, add --data',
     )
-  const { settingVariables } = await import('@pinset/config')
+  const { effectiveConfig, readConfigFile, settingVariables } = await import('@pinset/config')
   const unattended = ['PINSET_PEERS', 'PINSET_SECRET', 'PINSET_SECRET_FILE'].filter((name) => io.env[name])
   const [variable] = [...Object.keys(settingVariables(io.env)), ...unattended]
   if (variable !== undefined)
     throw new CommandError(`a service does not get ${variable}; use an option or config.json, or add --foreground`)
+  // Wrong settings must not stop a peer that runs.
+  const settings = flags.force === true ? undefined : await readConfigFile(join(directory, 'config.json'))
+  if (settings !== undefined) effectiveConfig(settings, {})
   if (flags.preparedSecret === '-') throw new CommandError('a service reads the secret at each start; name a file')
   // The file on Windows has UTF-16.
   const definition = installed && readFileSync(installed.file, 'latin1').replaceAll('\0', '')
@@ -112,6 +115,8 @@ async function checkServiceOptions(
 async function runsAsWanted({ directory, signal }: Context, service: Service): Promise<boolean> {
   // A peer deletes this file when it has joined. Until then it may get a new invitation, which it reads only at its start.
   if (findRunningPeer(directory) === null || existsSync(join(directory, 'invitation'))) return false
+  const modifiedMs = (name: string): number => statSync(join(directory, name), { throwIfNoEntry: false })?.mtimeMs ?? 0
+  if (modifiedMs('config.json') > modifiedMs('run.json')) return false
   return readFileSync(service.file).equals(service.definition) && (await succeeds([service.isEnabled], signal))
 }
 
