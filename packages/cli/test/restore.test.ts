@@ -65,7 +65,10 @@ describe('a backup @long', { timeout: 60_000 }, () => {
 
   it('restores every kind of agreed state', async () => {
     const directory = join(parent, 'whole')
-    expect(await pinset(directory, ['state', 'import', file])).toMatchObject({ code: 0 })
+    expect(await pinset(directory, ['state', 'import', file])).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining('api.gateway'),
+    })
     await using restored = await openStoppedPeer(directory)
     await using snapshot = await restored.storage.state.snapshot()
     const tables = new Set((await Array.fromAsync(snapshot.rows())).flat().map(({ table }) => table))

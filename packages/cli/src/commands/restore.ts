@@ -11,9 +11,11 @@ import { withDataOption } from '../output/format.ts'
 
 const PINS_ONLY = 'To bring back only the pins, into a running cluster, add --pins-only'
 const NEXT_STEPS = `Tokens that you revoked after the backup work again. Next:
-1. Start the peer: \`pinset up\`
-2. Copy the content from an old disk: \`pinset state import-blocks DIR\`
-3. Add other machines: run \`pinset invite\` here`
+1. The backup has no settings of machines. Check the name, addresses and Kubo: \`pinset config\`
+   If other machines must reach your sites and links: \`pinset config api.gateway 0.0.0.0:9098\`
+2. Start the peer: \`pinset up\`
+3. Copy the content from an old disk: \`pinset state import-blocks DIR\`
+4. Add other machines: run \`pinset invite\` here`
 
 export async function restoreCluster(
   context: Context,
@@ -22,7 +24,10 @@ export async function restoreCluster(
 ): Promise<void> {
   const { directory, io, options } = context
   const refuse = (reason: string): Error => new CommandError(`nothing has changed: ${reason}. ${PINS_ONLY}`)
-  if (Object.keys(others).length > 0) throw refuse('a whole backup takes only the options --force and --dry-run')
+  if (Object.keys(others).length > 0)
+    throw refuse(
+      'a whole backup takes only the options --force and --dry-run; name the peer later with `pinset config`',
+    )
   if (dryRun) {
     let pins = 0
     for await (const { length } of backupToLines(context, file.chunks())) pins += length
