@@ -55,6 +55,8 @@ describe('hints', () => {
   it.each([
     ['stauts', 'status?'],
     ['restore photos', '`pinset get` for files'],
+    ['restart', '`pinset up`'],
+    ['share photos', '`pinset link`'],
     ['join', '`pinset up INVITATION`'],
     [`add ${CID}`, `\`pinset pin add ${CID}\``],
     [`pin ${CID}`, `\`pinset pin add ${CID}\``],

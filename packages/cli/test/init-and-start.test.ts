@@ -189,7 +189,7 @@ describe('commands/init.ts and commands/start.ts', () => {
 
   it.each([
     [['--wait'], /needs --secret/],
-    [['--join', '/nonexistent/file'], /cannot read the invitation from \/nonexistent\/file/],
+    [['--join', '/nonexistent/file'], /there is no such file/],
     [['--join', ''], /the invitation is empty/],
     [['--join', 't', '--secret', 'x'], /not both/],
     [['--wait', '--secret', '/nonexistent/file'], /cannot read the secret from \/nonexistent\/file/],

@@ -97,7 +97,10 @@ describe('usage errors', () => {
       'no pin has the name or CID "/home/a"; `pinset ls` lists the names, and `pinset add` adds files and folders',
     ],
     [['tree'], "unknown command 'tree'; see `pinset --help`"],
-    [['init', '--join', '/nonexistent'], 'cannot read the invitation from /nonexistent: there is no such file'],
+    [
+      ['init', '--join', '/nonexistent'],
+      'this is no invitation, and there is no such file; copy the whole line that `pinset invite` prints on a machine of the cluster',
+    ],
     [
       ['init', '--listen', '0.0.0.0:9096'],
       '--listen 0.0.0.0:9096 is invalid: it takes an address such as /ip4/0.0.0.0/tcp/9096',

@@ -119,7 +119,7 @@ async function addUser(context: Context, name: string, flags: AddFlags): Promise
   if (context.json) return
   const how =
     password === undefined
-      ? 'Keep the token now, because it is not shown again. On another machine: `export PINSET_API=URL PINSET_TOKEN=TOKEN`'
+      ? 'Keep the token now, because it is not shown again. On another machine, if the setting api.listen lets it in: `export PINSET_API=URL PINSET_TOKEN=TOKEN`'
       : 'Clients log in with this name and the password.'
   const until = expireAtMs === null ? '' : ` until ${dateText(expireAtMs)}`
   context.note(`${name} may ${rightsText(added.user)}${until}. ${how}`)

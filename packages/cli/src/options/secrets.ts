@@ -14,6 +14,10 @@ export const TOKEN_FILE_OPTION = {
 
 /** Other users of this machine can read a command line. So the invitation may also come from a file or standard input. */
 export async function invitationFrom(text: string, io: Io): Promise<string> {
+  if (!isInvitationThere(text))
+    throw new CommandError(
+      'this is no invitation, and there is no such file; copy the whole line that `pinset invite` prints on a machine of the cluster',
+    )
   return text.startsWith('pinset1') ? text : await textFrom(text, io, 'invitation')
 }
 

@@ -12,8 +12,10 @@ const ADVICE = new Map([
   ['import', '`pinset state import`'],
   ['join', '`pinset up INVITATION`'],
   ['list', '`pinset ls`'],
+  ['restart', '`pinset down`, and then `pinset up`'],
   ['restore', '`pinset get` for files, or `pinset state import` for a backup of the cluster'],
   ['service', '`pinset up`'],
+  ['share', '`pinset link`'],
   ['stop', '`pinset down`'],
   ['upload', '`pinset add`'],
 ])
