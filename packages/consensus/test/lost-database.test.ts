@@ -114,26 +114,22 @@ describe('a peer of three that has lost data', () => {
     const { peer, formerId } = await start()
     await peer.stop()
     flipLastEntry(peer)
-    for (let point = 1; ; point += 1) {
+    const hasRejoined = (): boolean =>
+      peer.running !== null && peer.running.storage.identity.storageId !== formerId && peer.status.relation === 'member'
+    let point = 1
+    for (; ; point += 1) {
       let events = 0
-      const reached = Promise.withResolvers<true>()
       const died = Promise.withResolvers<void>()
-      peer.disk.intercept = () => {
-        events += 1
-        if (events < point) return undefined
-        reached.resolve(true)
-        return died.promise
-      }
-      const isMember = until(() => peer.running?.consensus.status().relation === 'member')
-      peer.start().catch(() => {}) // It is killed.
-      if ((await Promise.race([reached.promise, isMember.then(() => false)])) === false) break
+      peer.disk.intercept = () => ((events += 1) < point ? undefined : died.promise)
+      const started = peer.start().catch(() => {}) // It is killed.
+      await until(() => events >= point || hasRejoined())
       peer.disk.intercept = null
+      if (events < point) break
       const crashed = peer.crash()
       died.reject(new Error('the process is gone'))
-      await crashed
-      isMember.catch(() => {})
+      await Promise.all([crashed, started])
     }
-    peer.disk.intercept = null
+    expect(point, 'the peer has crashed several times').toBeGreaterThan(3)
     await expectBack(peer, formerId, ['a'])
   })
 })

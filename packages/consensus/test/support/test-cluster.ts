@@ -58,6 +58,7 @@ export class TestPeer {
   readonly peerId: PeerId
   readonly disk = new MemoryDisk()
   readonly #cluster: TestCluster
+  #crashes = 0
   running: Running | null = null
   options: TestPeerOptions
 
@@ -130,7 +131,7 @@ export class TestPeer {
       },
     )
     this.running = { consensus, transport, storage }
-    consensus.events.on('database:abandon', () => void this.stop().then(() => this.start()))
+    consensus.events.on('database:abandon', () => void this.#restart())
     await transport.start(consensus.admission)
     await consensus.start()
   }
@@ -143,10 +144,22 @@ export class TestPeer {
     await running?.storage.close()
   }
 
+  /** A crash may end the restart at any point. */
+  async #restart(): Promise<void> {
+    const crashes = this.#crashes
+    try {
+      await this.stop()
+      if (this.#crashes === crashes) await this.start()
+    } catch (err) {
+      if (this.#crashes === crashes) throw err
+    }
+  }
+
   /** Power goes: nothing is handed over, what was not synced is lost. */
   async crash(): Promise<void> {
     const { running } = this
     this.running = null
+    this.#crashes += 1
     this.#cluster.network.isolate(this.peerId)
     this.disk.crash()
     await running?.transport.stop()
