@@ -53,6 +53,7 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
   await ask('verifyContent', `?cids=${cid}`)
   await ask('pin', `${cidOf('d')}?name=a&new-version=true`)
   const { id } = JSON.parse(await ask('rollback', '?name=a')) as { id: string }
+  await ask('link', id)
   await ask('publish', 'www.example.org?name=a')
   await ask('domains')
   await ask('unpublish', 'www.example.org')

@@ -68,10 +68,11 @@ describe.skipIf(!canMakeImage() || !canMakeMachines())('on a fresh machine', () 
       expect(blocks.flatMap(({ text }) => text.split(/[\n;|]|&&/u)).length).toBeLessThanOrEqual(5)
       let printed = ''
       for (const { note, text } of blocks) {
-        printed = on(note || 'nas').type(text.replace('INVITATION', invitation))
+        printed += on(note || 'nas').type(text.replace('INVITATION', invitation))
         invitation = findInvitation(printed) ?? invitation
       }
       expect(printed).toContain('The cluster has 3 machines')
+      expect(printed.match(/If you stay with two/gu)).toHaveLength(1)
       for (const name of machines.keys()) expect(state(name, 'ActiveState,UnitFileState')).toBe('active\nenabled')
       await allReady()
       expect(on('nas').type('echo sun > photo; pinset add photo --wait 2>&1')).toContain('pinned on 3 of 3')

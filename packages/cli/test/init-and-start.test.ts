@@ -34,7 +34,6 @@ function recordingInit(): { readonly seen: InitOptions[]; readonly peer: Partial
           isNew: true,
           movedAside: null,
           keepsContent: false,
-          isSecond: false,
           replacedPeerId: null,
           ipfsHint: null,
         }
@@ -55,14 +54,13 @@ describe('commands/init.ts and commands/start.ts', () => {
     )
   })
 
-  it('init names the replaced peer, says that its content stays, and what a second vote means', async () => {
+  it('init names the replaced peer, and says that its content stays', async () => {
     const initPeer = async (): Promise<Awaited<ReturnType<PeerModule['initPeer']>>> => ({
       peerId: PEERS[0],
       directory,
       movedAside: join(directory, 'replaced-1'),
       isNew: true,
       keepsContent: true,
-      isSecond: true,
       replacedPeerId: PEERS[1],
       ipfsHint: 'Choose a port with `pinset config ipfs.listen ADDRESS`.',
     })
@@ -70,7 +68,6 @@ describe('commands/init.ts and commands/start.ts', () => {
 
     expect(ran.stderr).toContain(`${PEERS[1]} may still be a member`)
     expect(ran.stderr).toContain('The content has stayed in place')
-    expect(ran.stderr).toContain('`pinset peers vote NAME off`')
     expect(ran.stderr).toContain(`Choose a port with \`pinset config --data ${directory} ipfs.listen ADDRESS\`.\n`)
   })
 

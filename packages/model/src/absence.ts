@@ -25,7 +25,7 @@ export function absenceText({
 export function haltedText(reason: string): string {
   return (
     'this peer has halted and only answers local reads. Solve the problem. If the peer does not go on by itself then, restart it. If it halts ' +
-    `again, run \`pinset invite\` on another peer, and then \`pinset up --force INVITATION\` here with the invitation. The problem: ${reason}`
+    `again, run \`pinset invite\` on another peer, and then \`pinset up --force INVITATION\` here. The problem: ${reason}`
   )
 }
 

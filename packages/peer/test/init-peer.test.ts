@@ -94,7 +94,7 @@ describe('init-peer.ts', () => {
     const { token } = await peer.cluster.invitations.create(invitation)
     await peer.stop()
     const rejoin = (directory: string) => initPeer({ directory, force: true, mode: { kind: 'join', token } })
-    expect(await rejoin(a)).toMatchObject({ keepsContent: true, isSecond: true })
+    expect(await rejoin(a)).toMatchObject({ keepsContent: true })
     expect((await stat(join(a, 'ipfs'))).isDirectory()).toBe(true)
     await found(b)
     expect(await rejoin(b)).toMatchObject({ keepsContent: false })

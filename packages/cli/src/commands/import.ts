@@ -71,6 +71,7 @@ async function importPins(context: Context, path: string | undefined, flags: Imp
   if (source === undefined) await file.open({ again: replace && !dryRun })
   const isBackup = source === undefined && (await file.isBackup())
   if (isBackup && flags.pinsOnly !== true) return await restoreCluster(context, file, flags)
+  if (flags.force === true) throw new CommandError('--force is only for restoring a whole backup; leave it out')
   // The whole backup is checked before the first pin changes.
   await using backupPins = new ListFile('the pins of the backup', context)
   if (isBackup) await backupPins.download(listBackupPins(context, file))

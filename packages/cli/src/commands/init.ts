@@ -73,10 +73,6 @@ export async function createPeer(
     if (replacedPeerId !== null)
       context.note(`The old peer ${replacedPeerId} may still be a member; see \`pinset peers --help\`.`)
   }
-  if (made.isSecond)
-    context.note(
-      'If you will have only two machines, run `pinset peers vote NAME off` for the one that is off more often. Otherwise, changes need both.',
-    )
   if (made.ipfsHint !== null) context.note(withDataOption(made.ipfsHint, options.data))
   return made
 }

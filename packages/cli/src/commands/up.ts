@@ -165,6 +165,7 @@ async function waitUntilReady(context: Context, service: Service): Promise<void>
   try {
     await retry(context, () => context.connect({ data: context.directory }).ready())
   } catch (cause) {
+    if (context.io.interrupt.aborted) context.note('The service keeps running, and tries to reach the cluster.')
     const details = await readLog(service)
     const message = `the service runs and keeps trying, but ${messageOf(cause)}`
     throw new CommandError(message, { cause, details, exitCode: EXIT.timedOut })
@@ -198,6 +199,9 @@ async function printNextStep(context: Context, service: Service): Promise<void> 
   if (members.length === 0) next = 'Next, run the same command on the other listed machines.'
   else if (members.length < 3)
     next = 'Next, add a machine: run `pinset invite` here, and `pinset up INVITATION` there. With three, one may fail.'
+  if (members.length === 2)
+    next +=
+      '\nIf you stay with two, run `pinset peers vote NAME off` for the one that is off more often. Otherwise, changes need both.'
   const text = [
     `Pinset runs as the service ${service.name}, and starts with this machine.`,
     `Web page: ${client.url}`,

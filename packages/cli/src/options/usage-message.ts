@@ -12,6 +12,7 @@ const ADVICE = new Map([
   ['import', '`pinset state import`'],
   ['join', '`pinset up INVITATION`'],
   ['list', '`pinset ls`'],
+  ['logs', 'the command that `pinset up` prints after "Log:"'],
   ['restart', '`pinset down`, and then `pinset up`'],
   ['restore', '`pinset get` for files, or `pinset state import` for a backup of the cluster'],
   ['service', '`pinset up`'],

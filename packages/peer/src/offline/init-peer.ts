@@ -78,8 +78,6 @@ export interface InitializedPeer {
   readonly movedAside: string | null
   /** The content of the old peer is still in place, because the new peer joins the same cluster. */
   readonly keepsContent: boolean
-  /** This peer joins a cluster of one peer. With two votes, nothing can be written while one of them is off. */
-  readonly isSecond: boolean
   /** The id of the old peer, if its files tell. That peer may still be a member of its cluster. */
   readonly replacedPeerId: PeerId | null
   /** Advice about the IPFS nodes on this machine, if there is any. */
@@ -113,7 +111,7 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
   if (options.ifMissing === true && exists) {
     const { peerId } = await readIdentity(directory)
     if (options.mode?.kind === 'join') await inviteAgain(directory, tokenToInvitation(options.mode.token))
-    const nothing = { movedAside: null, keepsContent: false, isSecond: false, replacedPeerId: null, ipfsHint: null }
+    const nothing = { movedAside: null, keepsContent: false, replacedPeerId: null, ipfsHint: null }
     return { peerId, directory: directory.path, isNew: false, ...nothing }
   }
   // Check all options before writing anything.
@@ -143,8 +141,7 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
     const peerId = await build(dataDirectory(directory.building), made, mode)
     const movedAside = old.length === 0 ? null : await clear(directory, old, keepsContent)
     await install(directory, { ...made, isInPlace: made.isInPlace && !exists }, peerId)
-    const isSecond = new Set(invitation?.addresses.map((address) => parseMultiaddr(address).peerId)).size === 1
-    const advice = { isSecond, ipfsHint: await ipfsHint(directory, made.config) }
+    const advice = { ipfsHint: await ipfsHint(directory, made.config) }
     return { peerId, directory: directory.path, isNew: true, movedAside, keepsContent, replacedPeerId, ...advice }
   } catch (error) {
     throw explainUnwritable(directory.path, error)

@@ -151,7 +151,7 @@ function addPeer(current: Membership, change: AddPeer, nowMs: number, isRunning:
     if (former === undefined && current.members.length >= LOG_LIMITS.maxMembers) {
       return refused(
         'full',
-        `a cluster can have at most ${LOG_LIMITS.maxMembers} members, and this one is full; remove a member with \`pinset peers rm\` before you add ${nameOf(newcomer)}`,
+        `a cluster can have at most ${LOG_LIMITS.maxMembers} members, and this one is full; see \`pinset peers rm --help\` to make room for ${nameOf(newcomer)}`,
       )
     }
     const admission = admit(current, change, nowMs)

@@ -53,6 +53,6 @@ function newSecret(current: Membership, secret: Uint8Array): SettingsDecision {
     return { kind: 'changed', next }
   }
   const reason =
-    'the secret was changed before, and not all members have the new one yet. Start the members that are away, or remove them with `pinset peers rm`'
+    'the secret was changed before, and not all members have the new one yet. Start the members that are away. If they are gone for good, see `pinset peers rm --help`'
   return { kind: 'refused', why: 'unfinished', reason }
 }
