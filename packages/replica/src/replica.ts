@@ -134,7 +134,10 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     return this.#members
   }
 
-  /** Take part in the cluster. Resolves once this peer has applied all entries that it knows to be committed. Does not wait for a leader. */
+  /**
+   * Take part in the cluster. Resolves once this peer has applied all entries that it knows to be committed. Does not wait for a leader.
+   * If you call `stop` meanwhile, it resolves early, and the tables of `all` may still be empty.
+   */
   async start(options: AbortOptions = {}): Promise<void> {
     options.signal?.throwIfAborted()
     if (this.#isStarted || this.#stopping.signal.aborted) throw new StoppedError('consensus starts only once')

@@ -61,7 +61,11 @@ export class CounterWorld extends World {
     }
     replica.events.on('entries:apply', check)
     replica.events.on('snapshot:install', check)
-    return { consensus: replica, started: check }
+    const started = (): void => {
+      // A stop may end the start before the tables are loaded.
+      if (!peer.isStopping) check()
+    }
+    return { consensus: replica, started }
   }
 
   written(node: NodeId, from: Index, { puts, deletes, meta: { appliedIndex } }: StateWrite): void {
