@@ -80,6 +80,13 @@ export const storageFailureMutants: readonly Mutant[] = [
     harm: 'When a majority has damaged databases, their peers show no pins any more.',
   },
   {
+    id: 's-unused-snapshot-hides-a-newer-state',
+    file: `${src}/open-storage.ts`,
+    find: 'a.meta.appliedIndex - b.meta.appliedIndex',
+    replace: 'a.number - b.number',
+    harm: 'After damage to its log, a peer shows, exports and recovers an old pinset.',
+  },
+  {
     id: 's-only-copy-of-the-data-is-replaced',
     file: `${src}/open-storage.ts`,
     find: 'if (file?.canRejoin === true && init.mayReplace !== false) {',

@@ -327,6 +327,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   }
 
   #applied(entries: readonly AppliedEntry<Outcome>[]): void {
+    this.#reception.discardUpTo(this.appliedIndex)
     this.#membershipApplied()
     this.conditions.check()
     this.#handler.applied(entries)

@@ -402,8 +402,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   }
 
   #membersTold(index: number): void {
-    const { peerset } = this.#replica
-    if (peerset.relation === 'removed') this.#requests.removed(index)
+    if (this.#replica.peerset.relation === 'removed') this.#requests.removed(index)
     this.#members.follow()
     this.#statusWatch.check()
   }

@@ -40,6 +40,12 @@ interface OpenContext {
   readonly clusterFile: ClusterFile
 }
 
+interface OpenState {
+  readonly number: number
+  readonly store: KeyValueStore
+  readonly meta: StateMeta
+}
+
 const MAY_HAVE_LOST = 'it may have lost data that this peer had confirmed'
 const WAITS_FOR_LEADER =
   'It gets a new database as soon as the other peers have a leader. If most voters have lost data, stop all peers, and run "pinset cluster recover" on the healthiest one'
@@ -172,26 +178,46 @@ async function openReadOnly(
 ): Promise<Storage | null> {
   const file = clusterFile.record
   if (file === null) return null
+  const newest = await openNewestState(environment)
+  if (newest === null) return null
+  const { number, store, meta } = newest
+  const failStop = new FailStop(environment.location)
+  failStop.fail(failure)
+  // Whoever goes on with this state has lost confirmed entries, so this must be another database.
+  const log = logOfState(mayReplace ? file : { ...file, storageId: newStorageId() }, number, meta)
+  // The log is never read, so any open database can take its place.
+  const stores = { logStore: store, stateStore: store }
+  return new PeerStorage({ environment, clusterFile, setAside: null, failStop, log, meta, ...stores })
+}
+
+/** Compares applied indexes. The state with the highest number may be an old snapshot that this peer has never used. */
+async function openNewestState(environment: KeyValueEnvironment): Promise<OpenState | null> {
   const names = (await environment.list(DIRECTORY)) ?? []
-  for (const number of names.flatMap((name) => stateNumberOf(name) ?? []).sort((a, b) => b - a)) {
-    let store: KeyValueStore | undefined
-    try {
-      store = await environment.open(databasePath(stateName(number)), { create: false })
-      const meta = await readStateMeta(store)
-      const failStop = new FailStop(environment.location)
-      failStop.fail(failure)
-      // Whoever goes on with this state has lost confirmed entries, so this must be another database.
-      const log = logOfState(mayReplace ? file : { ...file, storageId: newStorageId() }, number, meta)
-      // The log is never read, so any open database can take its place.
-      const stores = { logStore: store, stateStore: store }
-      return new PeerStorage({ environment, clusterFile, setAside: null, failStop, log, meta, ...stores })
-    } catch (err) {
-      await store?.close()
-      // An I/O error says nothing about the data.
-      if (!isDamage(err) && !(err instanceof StorageFormatError)) throw err
+  const states: OpenState[] = []
+  try {
+    for (const number of names.flatMap((name) => stateNumberOf(name) ?? [])) {
+      const state = await openState(environment, number)
+      if (state !== null) states.push(state)
     }
+    states.sort((a, b) => a.meta.appliedIndex - b.meta.appliedIndex)
+    return states.pop() ?? null
+  } finally {
+    for (const unused of states) await unused.store.close()
   }
-  return null
+}
+
+/** Null: the state is damaged or incomplete. */
+async function openState(environment: KeyValueEnvironment, number: number): Promise<OpenState | null> {
+  let store: KeyValueStore | undefined
+  try {
+    store = await environment.open(databasePath(stateName(number)), { create: false })
+    return { number, store, meta: await readStateMeta(store) }
+  } catch (err) {
+    await store?.close()
+    // An I/O error says nothing about the data.
+    if (!isDamage(err) && !(err instanceof StorageFormatError)) throw err
+    return null
+  }
 }
 
 /** An empty log that begins after the state. */

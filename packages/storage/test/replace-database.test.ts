@@ -133,6 +133,26 @@ describe('openStorage() of a peer that can rejoin its cluster', () => {
   })
 })
 
+describe('openStorage() with a damaged log, and a received state beside the state in use', () => {
+  it.each([
+    { received: 'older', receivedIndex: 2, opened: 3 },
+    { received: 'newer', receivedIndex: 9, opened: 9 },
+    { received: 'incomplete', receivedIndex: null, opened: 3 },
+  ])('opens the state at index $opened if the received state is $received', async ({ receivedIndex, opened }) => {
+    const disk = await closedPeer(CLUSTER)
+    const before = await open(disk)
+    const receiver = await before.receiveState()
+    if (receivedIndex !== null) await receiver.finish(meta(receivedIndex))
+    await before.close()
+    disk.flipByte(LOG, HEAD_KEY, 5)
+    for (const mayReplace of [true, false]) {
+      const storage = await openStorage(disk.mount(), { mayReplace })
+      expect(storage.state.meta.appliedIndex).toBe(opened)
+      await storage.close()
+    }
+  })
+})
+
 describe('openStorage() of a peer that cannot rejoin its cluster', () => {
   const needed = { ...CLUSTER, canRejoin: false }
 

@@ -61,6 +61,12 @@ export class SnapshotReception {
     this.#reception = null
   }
 
+  /** Deletes a complete snapshot that is not newer than the state in use. The core never installs such a snapshot. */
+  discardUpTo(appliedIndex: number): void {
+    const reception = this.#reception
+    if (reception?.progress === 'complete' && reception.snapshot.index <= appliedIndex) this.#discard(reception)
+  }
+
   /** Resolves once no snapshot is written any more. Stop the driver first, because it responds to the last offer. */
   async stop(): Promise<void> {
     this.#stopped = true
@@ -169,13 +175,17 @@ export class SnapshotReception {
     reception.stream = null
     logger.warn('the reception of a snapshot broke off', { index: reception.snapshot.index, err: reason })
     input({ kind: 'snapshotReceiveFailed', snapshot: reception.snapshot })
-    reception.cancelExpiry = clock.setTimer(reception.progress === 'damaged' ? 0 : holdMs, () => {
-      this.#reception = null
-      void reception.writing
-        .catch(() => {})
-        .then(() => reception.receiver.abort())
-        .catch((err: unknown) => logger.warn('a received state could not be deleted', { err }))
-    })
+    reception.cancelExpiry = clock.setTimer(reception.progress === 'damaged' ? 0 : holdMs, () =>
+      this.#discard(reception),
+    )
+  }
+
+  #discard(reception: Reception): void {
+    this.#reception = null
+    void reception.writing
+      .catch(() => {})
+      .then(() => reception.receiver.abort())
+      .catch((err: unknown) => this.#components.logger.warn('a received state could not be deleted', { err }))
   }
 }
 

@@ -226,6 +226,20 @@ describe('SnapshotReception', () => {
     expect((await response).kind).toBe('refused')
   })
 
+  it('a complete snapshot is deleted once the log has brought the state to its index', async () => {
+    const { accepted, receivers, reception } = setUpReceiver()
+    const snapshot = await filledBench().store.snapshot()
+    const { sink } = await accepted(offer(toSnapshotMeta(snapshot.meta, 'x')))
+    for await (const chunk of encodeSnapshot(snapshot, 'x', new Uint8Array(0))) await sink.write(chunk)
+    await sink.end()
+    reception.discardUpTo(snapshot.meta.appliedIndex - 1)
+    await microtasks()
+    expect(receivers[0]?.state).toBe('finished')
+    reception.discardUpTo(snapshot.meta.appliedIndex)
+    await microtasks()
+    expect(receivers[0]?.state).toBe('aborted')
+  })
+
   it('what is not resumed in time is deleted', async () => {
     const { accepted, receivers, clock } = setUpReceiver()
     const snapshot = await filledBench().store.snapshot()
