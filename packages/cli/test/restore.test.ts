@@ -103,6 +103,13 @@ describe('a backup @long', { timeout: 60_000 }, () => {
     for (const { mode } of [await output.stat(), await stat(file)]) expect(mode & 0o777).toBe(0o600)
   })
 
+  it.runIf(process.platform === 'linux')('is written with a warning if the output refuses a new mode', async () => {
+    // Even root cannot change the mode of this file. Users meet the same error after `sudo -u`, or on a FAT disk.
+    await using output = await open('/proc/self/status')
+    const ran = await pinset(old.directory, ['state', 'export'], { stdoutFd: output.fd })
+    expect(ran).toMatchObject({ code: 0, stderr: expect.stringContaining('chmod 600') })
+  })
+
   it('changes nothing if it is damaged', async () => {
     const directory = join(parent, 'occupied')
     await peerModule.initPeer({ directory })

@@ -38,7 +38,7 @@ export const INVITE: Command = {
 
 async function invite(context: Context, name = '', { expireIn, mayBeAway = false }: InviteFlags): Promise<void> {
   const { client, io } = context
-  restrictOutput(io)
+  restrictOutput(context)
   const asked = { name, expireAtMs: Date.now() + expireIn, mayBeAway }
   const status = await client.cluster()
   const { token } = await client.invite(asked)

@@ -57,7 +57,7 @@ async function exportState(context: Context, path: string | undefined, { pinsOnl
     ? joinLines(salvaged ? backupToLines(context, salvaged) : context.client.jsonLines.exportRequests(), report)
     : checkComplete(salvaged ?? context.client.backup(), report)
   if (path === undefined) {
-    if (!pinsOnly) restrictOutput(io)
+    if (!pinsOnly) restrictOutput(context)
     try {
       for await (const chunk of chunks) await context.write(chunk)
       await context.flush()

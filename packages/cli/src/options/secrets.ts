@@ -3,6 +3,7 @@ import { existsSync, fchmodSync, fstatSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 
 import { CommandError } from '../command-error.ts'
+import type { Context } from '../context.ts'
 import type { Io } from '../io.ts'
 
 /** A swarm key file has about 100 bytes, an invitation at most a few thousand. */
@@ -22,8 +23,13 @@ export async function invitationFrom(text: string, io: Io): Promise<string> {
 }
 
 /** If standard output is a file, as in `pinset invite > invitation`, only this user can read the file afterwards. */
-export function restrictOutput({ stdout: { fd } }: Io): void {
-  if (fd !== undefined && fstatSync(fd).isFile()) fchmodSync(fd, 0o600)
+export function restrictOutput(context: Context): void {
+  const { fd } = context.io.stdout
+  try {
+    if (fd !== undefined && fstatSync(fd).isFile()) fchmodSync(fd, 0o600)
+  } catch {
+    context.note('The output is secret, but this command cannot change the mode of its file; run `chmod 600 FILE`.')
+  }
 }
 
 /** People delete the file after they have joined. */
