@@ -1,6 +1,6 @@
 /** People paste hints without thinking. So no hint is a command that removes something. `scripts/check-docs.ts` checks that all hinted commands exist. */
 import type { Command } from 'commander'
-import { readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
@@ -12,7 +12,7 @@ import { runCommand } from './cli-fixture.ts'
 const PACKAGES = join(import.meta.dirname, '..', '..')
 const CID = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'
 const REMOVES =
-  /^(?:\w+ )?(?:rm|unpublish|unfollow|recover)\b|--(?:expire-in|keep|replace|delete-key|remove-pins)\b|\.keep \d/u
+  /^(?:\w+ )?(?:rm|gc|unpublish|unfollow|recover)\b|--(?:expire-in|keep|replace|delete-key|remove-pins)\b|\.keep \d/u
 
 /** The commands in the messages of a package, without the word `pinset`. */
 function listHints(name: string): readonly string[] {
@@ -39,7 +39,7 @@ describe('hints', () => {
   })
 
   it('of a peer may name a command that removes, for example at a limit, but never say what to remove', () => {
-    const packages = ['api', 'client', 'cluster', 'consensus', 'dashboard', 'model', 'peer', 'replica', 'transport']
+    const packages = readdirSync(PACKAGES).filter((name) => existsSync(join(PACKAGES, name, 'src')))
     const removals = packages.flatMap(listHints).filter(isRemoval)
     expect(removals.filter((hint) => !/(?:rm|unpublish|unfollow|recover)$/u.test(hint))).toEqual([])
   })

@@ -261,7 +261,7 @@ describe('the sentence at the top', () => {
     expect(said({ nas: { freeBytes: 4e9 }, attic: {}, office: {} })).toEqual([
       'warning',
       'The disk of nas is almost full',
-      'Remove what you no longer need, and then run `pinset ipfs gc`. Or use a larger disk.',
+      'Remove what you no longer need, and then see `pinset ipfs gc --help`. Or use a larger disk.',
     ])
   })
 

@@ -67,7 +67,7 @@ export class LogReserve {
     if (2 * fullVoters.length < voters.length && !full.some(({ peerId }) => peerId === this.#peerId)) return
     throw new NoSpaceError(
       `nothing was pinned: less than ${bytesText(MIN_FREE_BYTES)} are free on the disk of ${full.map(nameOf).join(', ')}, and the cluster needs the rest to record the removal of pins. ` +
-        'Free some disk space, or remove pins and run `pinset ipfs gc`',
+        'Free some disk space, or remove pins and see `pinset ipfs gc --help`',
     )
   }
 

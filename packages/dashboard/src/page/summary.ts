@@ -155,7 +155,7 @@ function almostFull({ members }: ClusterStatus, peers: Known['peers']): Summary 
   return {
     tone: 'warning',
     title: `${full.length === 1 ? 'The disk' : 'The disks'} of ${machinesText(full.map(nameOf).sort())} ${full.length === 1 ? 'is' : 'are'} almost full`,
-    detail: 'Remove what you no longer need, and then run `pinset ipfs gc`. Or use a larger disk.',
+    detail: 'Remove what you no longer need, and then see `pinset ipfs gc --help`. Or use a larger disk.',
   }
 }
 

@@ -111,6 +111,6 @@ function validMs({ freeBytes }: IpfsStorage): number {
 
 function noSpace({ limit = 'its storage limit' }: IpfsStorage): NoSpaceError {
   return new NoSpaceError(
-    `The IPFS node would exceed ${limit}. Raise the limit, or remove pins and run \`pinset ipfs gc\`.`,
+    `The IPFS node would exceed ${limit}. Raise the limit, or remove pins and see \`pinset ipfs gc --help\`.`,
   )
 }
