@@ -3,7 +3,6 @@ import { existsSync, fchmodSync, fstatSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 
 import { CommandError } from '../command-error.ts'
-import type { Context } from '../context.ts'
 import type { Io } from '../io.ts'
 
 /** A swarm key file has about 100 bytes, an invitation at most a few thousand. */
@@ -23,7 +22,7 @@ export async function invitationFrom(text: string, io: Io): Promise<string> {
 }
 
 /** If standard output is a file, as in `pinset invite > invitation`, only this user can read the file afterwards. */
-export function restrictOutput(context: Context): void {
+export function restrictOutput(context: { readonly io: Io; note(text: string): void }): void {
   const { fd } = context.io.stdout
   try {
     if (fd !== undefined && fstatSync(fd).isFile()) fchmodSync(fd, 0o600)
