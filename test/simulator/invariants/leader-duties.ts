@@ -22,6 +22,7 @@ export interface Asked {
 
 export class LeaderTasks {
   readonly #asked = new Map<string, Asked>()
+  readonly #askedByUsers = new Set<string>()
 
   asked(operation: LeaderTaskOperation, term: Term, passedMs: number): void {
     if (operation.ifModifiedIndex === null) {
@@ -38,8 +39,14 @@ export class LeaderTasks {
     }
   }
 
-  /** @returns null when no leader task has made this write. */
+  /** A user may ask the same peer to change the same pin, with the same condition. That write may go to the next leader. */
+  askedByUser(operation: LeaderTaskOperation): void {
+    this.#askedByUsers.add(keyOf(operation))
+  }
+
+  /** @returns null unless this write is certainly from a leader task. */
   committed(operation: LeaderTaskOperation, term: Term): Asked | null {
+    if (this.#askedByUsers.has(keyOf(operation))) return null
     const known = this.#asked.get(keyOf(operation)) ?? null
     if (known !== null && !known.terms.has(term)) {
       const { node, kind, cid } = operation

@@ -92,6 +92,15 @@ describe('leader duties', () => {
     expect(() => leaderTasks.committed(expiry, 4)).toThrow('in term 4; the duty of a that made it ran in 3, 5')
   })
 
+  it('committed() does not blame a duty for an equal write of a user', () => {
+    const leaderTasks = new LeaderTasks()
+    leaderTasks.asked(expiry, 3, 100)
+    leaderTasks.askedByUser({ ...expiry, node: 'b' })
+    expect(() => leaderTasks.committed(expiry, 4)).toThrow('in term 4')
+    leaderTasks.askedByUser(expiry)
+    expect(leaderTasks.committed(expiry, 4)).toBeNull()
+  })
+
   it('asked() finds a write that would undo the changes of users', () => {
     expect(() => new LeaderTasks().asked({ ...expiry, ifModifiedIndex: null }, 3, 100)).toThrow('has no condition')
   })

@@ -8,7 +8,7 @@ import { strongest } from '../invariants/wanted-pins.ts'
 import { membershipOf } from './memberships.ts'
 import type { SimulatedPeer } from './peer.ts'
 import type { PinsetChange } from './pinset-model.ts'
-import type { LeaderTaskWrite } from './watched-consensus.ts'
+import type { WatchedWrite } from './watched-consensus.ts'
 import type { World } from './world.ts'
 
 export class PinRules {
@@ -19,11 +19,13 @@ export class PinRules {
     this.#world = world
   }
 
-  /** A leader task of the leader asks for this write. */
-  asked({ id, log }: SimulatedPeer, { term, ...write }: LeaderTaskWrite): void {
+  /** A leader task or a user asks this peer for this write. */
+  asked({ id, log }: SimulatedPeer, { term, ...write }: WatchedWrite): void {
+    const operation = { ...write, node: id, cid: write.cid.toString() }
+    if (term === undefined) return this.#leaderTasks.askedByUser(operation)
     const { voters } = membershipOf(log.membershipAt(log.lastIndex).data)
     const passedMs = passedByMajority(voters.map((voter) => this.#world.peer(voter).wallClock.latestMs))
-    this.#leaderTasks.asked({ ...write, node: id, cid: write.cid.toString() }, term, passedMs)
+    this.#leaderTasks.asked(operation, term, passedMs)
   }
 
   /** The committed log has changed a pin. */

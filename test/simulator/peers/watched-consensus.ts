@@ -1,28 +1,28 @@
-/** Reports the writes of the leader's leader tasks, such as expiry and repinning. These writes use the signal of the leadership, and no others do. */
+/** Reports updates and unpins. Those of leader tasks, such as expiry and repinning, use the signal of the leadership, and no others do. */
 import { PinsetConsensus } from '@pinset/consensus'
 import type { Consensus, PinManyOptions, PinUpdate, UnpinWriteOptions, WriteOptions } from '@pinset/interface'
 import type { Term } from '@pinset/raft'
 import type { CID } from 'multiformats/cid'
 
-export interface LeaderTaskWrite {
+export interface WatchedWrite {
   readonly kind: 'update-many' | 'unpin'
   readonly cid: CID
   readonly ifModifiedIndex: number | null
-  /** The term in which the leader task runs. */
-  readonly term: Term
+  /** The term in which the leader task runs. Undefined: a user has asked. */
+  readonly term: Term | undefined
 }
 
 export class WatchedConsensus extends PinsetConsensus {
-  readonly #onLeaderTaskWrite: (write: LeaderTaskWrite) => void
+  readonly #onWrite: (write: WatchedWrite) => void
   readonly #leaderships = new WeakMap<AbortSignal, Term>()
 
   constructor(
     components: ConstructorParameters<typeof PinsetConsensus>[0],
     init: ConstructorParameters<typeof PinsetConsensus>[1],
-    onLeaderTaskWrite: (write: LeaderTaskWrite) => void,
+    onWrite: (write: WatchedWrite) => void,
   ) {
     super(components, init)
-    this.#onLeaderTaskWrite = onLeaderTaskWrite
+    this.#onWrite = onWrite
     this.whileLeading(async ({ term, signal }) => {
       this.#leaderships.set(signal, term)
     })
@@ -42,8 +42,8 @@ export class WatchedConsensus extends PinsetConsensus {
     return super.logUnpin(cid, options)
   }
 
-  #note(kind: LeaderTaskWrite['kind'], cid: CID, { signal, ifModifiedIndex }: WriteOptions): void {
+  #note(kind: WatchedWrite['kind'], cid: CID, { signal, ifModifiedIndex }: WriteOptions): void {
     const term = signal && this.#leaderships.get(signal)
-    if (term !== undefined) this.#onLeaderTaskWrite({ kind, cid, ifModifiedIndex: ifModifiedIndex ?? null, term })
+    this.#onWrite({ kind, cid, ifModifiedIndex: ifModifiedIndex ?? null, term })
   }
 }
