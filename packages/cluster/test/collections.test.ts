@@ -1,10 +1,10 @@
 /** The pin tracker and the garbage collections of a real built-in node, while a burst of writes puts the tracker's work off. */
 import type { Block } from '@pinset/dag'
-import { type Pin, silentLogger } from '@pinset/interface'
+import { type Lease, type Pin, silentLogger } from '@pinset/interface'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { leaf, readable, store } from '../../ipfs-connector/test/conformance/blocks.ts'
-import { must } from '../../ipfs-connector/test/samples.ts'
+import { carOf, collect as readAll, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { type TestNode, TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
 import { PinTracker } from '../src/tracker/pin-tracker.ts'
@@ -52,6 +52,14 @@ function pinInBurst({ cid }: Block, options: Partial<Pin> = {}, owner = ''): voi
   consensus.put({ ...pinOf('file', options), cid }, { owner })
 }
 
+async function upload(): Promise<{ readonly block: Block; readonly endRequest: () => Promise<void> }> {
+  const block = leaf()
+  const lease = Promise.withResolvers<Lease>()
+  const entries = streamOf([file('a.car', carOf([block], [block]))])
+  await readAll(node.ipfs.add(entries, { format: 'car', onLease: lease.resolve }))
+  return { block, endRequest: tracker.uploads.begin(await lease.promise) }
+}
+
 describe.each<[string, () => Promise<unknown>]>([
   ['on request', () => tracker.guardCollection(() => node.ipfs.collectGarbage(), signal)],
   ['that the node wants', () => must(node.running).garbage.freeUpSpace(Infinity)],
@@ -75,6 +83,17 @@ describe.each<[string, () => Promise<unknown>]>([
     for (const block of [small, large]) pinInBurst(block, {}, 'alice')
     await collect()
     expect(await readable(node.ipfs, small, large)).toEqual([true, false])
+  })
+
+  it('deletes an upload without a pin whose request has ended in a stream of changes', async () => {
+    vi.spyOn(tracker.pace, 'gatherMs').mockReturnValue(400)
+    const [first, second, open] = [await upload(), await upload(), await upload()]
+    await first.endRequest()
+    // After the first lease has ended, the tracker rests.
+    await expect.poll(() => tracker.uploads.roots, WAIT).toBe(2)
+    await second.endRequest()
+    await collect()
+    expect(await readable(node.ipfs, first.block, second.block, open.block)).toEqual([false, false, true])
   })
 
   it('lets no burst put off a pin until its end', async () => {

@@ -279,6 +279,7 @@ export class PinTracker implements Startable {
   /** Runs a garbage collection once it is safe. Until its end, no burst puts off the pins that protect stored content. */
   async guardCollection<Result>(collect: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
     using _ = this.pace.keepHurrying()
+    await this.uploads.flush(signal)
     await this.reconciled(signal)
     return await collect()
   }

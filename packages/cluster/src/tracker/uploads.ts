@@ -8,6 +8,7 @@ import { Worker } from '@pinset/dag'
 import { CommitOutcomeUnknownError, type Lease, type PinRecord } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
+import { raceSignal } from 'race-signal'
 
 import type { Queue, Row } from './copy-row.ts'
 import type { NewWork } from './copy-table.ts'
@@ -41,6 +42,7 @@ export class Uploads {
   readonly #ended = new Set<Ended>()
   /** In a stream of changes, the worker rests until this time. As in `performance.now()`. */
   #restsUntilMs = 0
+  #lastLooked = Promise.resolve()
 
   constructor(context: UploadsContext) {
     this.#context = context
@@ -93,10 +95,16 @@ export class Uploads {
       if (this.#context.stopping.aborted) return lease.abandon()
       const ended = { lease, roots: lease.roots, isFresh: true, looked: Promise.withResolvers<void>() }
       this.#ended.add(ended)
+      this.#lastLooked = ended.looked.promise
       this.#worker.wake()
       const isGathering = this.#context.pace.gatherMs() > 0 || performance.now() < this.#restsUntilMs
       if (!isGathering) await ended.looked.promise
     }
+  }
+
+  /** Waits until the leases of all ended requests were checked once. The check ends each lease that no pin needs. */
+  async flush(signal: AbortSignal): Promise<void> {
+    await raceSignal(this.#lastLooked, signal)
   }
 
   /** A root of an upload is being pinned. Its lease stays until the outcome is known. */
