@@ -21,10 +21,11 @@ describe('PinTracker: the lease of an upload', () => {
   const key = pin.cid.toString()
 
   /** @returns a list that tells, at the end of the lease, whether the content has another pin. */
-  async function endUpload(): Promise<readonly boolean[]> {
+  async function endUpload(roots = [pin.cid]): Promise<readonly boolean[]> {
     const ends: boolean[] = []
     const release: Lease['release'] = async () => void ends.push(ipfs.pinned.has(key))
-    await tracker.uploads.begin({ roots: [pin.cid], release, abandon() {} })()
+    await tracker.uploads.begin({ roots, release, abandon() {} })()
+    await tracker.uploads.flush(new AbortController().signal)
     return ends
   }
 
@@ -68,7 +69,7 @@ describe('PinTracker: the lease of an upload', () => {
     consensus.put(pin, { isUpload: true })
     const ends = await endUpload()
     // Each of these requests makes the tracker look at all leases.
-    for (const _ of [1, 2]) await tracker.uploads.begin({ roots: [], release: async () => {}, abandon() {} })()
+    for (const _ of [1, 2]) await endUpload([])
     expect(ends).toEqual([])
   })
 

@@ -200,7 +200,7 @@ async function openNewestState(environment: KeyValueEnvironment): Promise<OpenSt
       if (state !== null) states.push(state)
     }
     states.sort((a, b) => a.meta.appliedIndex - b.meta.appliedIndex)
-    return states.pop() ?? null
+    return states.pop() ?? null // Only this state stays open.
   } finally {
     for (const unused of states) await unused.store.close()
   }

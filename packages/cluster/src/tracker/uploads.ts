@@ -42,6 +42,7 @@ export class Uploads {
   readonly #ended = new Set<Ended>()
   /** In a stream of changes, the worker rests until this time. As in `performance.now()`. */
   #restsUntilMs = 0
+  /** Belongs to the request that ended last. Its round also covers all earlier requests. */
   #lastLooked = Promise.resolve()
 
   constructor(context: UploadsContext) {
@@ -102,7 +103,7 @@ export class Uploads {
     }
   }
 
-  /** Waits until the leases of all ended requests were checked once. The check ends each lease that no pin needs. */
+  /** Waits for one attempt to end the leases of all finished requests. A lease stays if a pin may still need it. */
   async flush(signal: AbortSignal): Promise<void> {
     await raceSignal(this.#lastLooked, signal)
   }

@@ -139,7 +139,7 @@ export interface AddOptions extends UnixfsOptions, AbortOptions {
 
 /** The options of `Cluster.createImportStream`. */
 export interface ImportOptions extends AddOptions {
-  /** Gets the protection of the content from garbage collection. Dispose of it after the last pin. By default, it ends with the stream. */
+  /** Gets the protection of the content from garbage collection. Dispose of it after the last pin. By default, the stream does so at its end. */
   readonly onProtected?: (protection: AsyncDisposable) => void
 }
 
