@@ -19,6 +19,7 @@ function quiet(swarm: Swarm): Swarm {
       revisionWaitMs: 6_000,
       maxPendingCalls: 1024,
       maxQueuedOperations: 1024,
+      compactAfterEntries: 100,
       trailingEntries: 100,
     },
     raft: {},

@@ -21,7 +21,8 @@ const apart = 100
 function isRoomy({ swarm }: World): boolean {
   const { maxPendingCalls = 0, maxQueuedOperations = 0, trailingEntries = 0, compactAfterEntries = 0 } = swarm.limits
   const { maxUncommittedBytes = Infinity } = swarm.raft
-  const keepsLog = trailingEntries > writes || compactAfterEntries >= 50_000
+  // A compaction keeps at most half of the log.
+  const keepsLog = Math.min(trailingEntries, compactAfterEntries / 2) > writes || compactAfterEntries >= 50_000
   return keepsLog && maxPendingCalls > writes && maxQueuedOperations > writes && maxUncommittedBytes > 1000 * writes
 }
 
