@@ -133,7 +133,6 @@ export class SnapshotSender {
       open.sending = null
       logger.warn('a snapshot was not sent completely; the rest is sent when the follower is back', { to, err })
     }
-    this.#closeLater(to, open)
     this.#reportFailure(to)
   }
 
@@ -150,7 +149,7 @@ export class SnapshotSender {
     this.#components.input({ kind: 'snapshotSent', to, received: false })
   }
 
-  /** Close the snapshot when it is not used again for `holdMs`. */
+  /** Close the snapshot if no chunk is sent for `holdMs`. */
   #closeLater(to: NodeId, open: OpenSnapshot): void {
     if (this.#open.get(to) !== open) return
     const { clock, holdMs } = this.#components

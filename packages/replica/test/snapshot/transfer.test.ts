@@ -307,6 +307,19 @@ describe('SnapshotSender', () => {
     expect(sender.floorIndex).toBe(Infinity)
   })
 
+  it('attempts that send no chunk do not keep the log any longer', async () => {
+    const { clock, sender, transfers, opened } = setUpSender()
+    for (const attempt of [0, 1]) {
+      sender.needed('b')
+      await microtasks()
+      sender.send(offer(must(opened().at(-1))))
+      must(transfers[attempt]).settle('broken')
+      await microtasks()
+      clock.advance(500)
+    }
+    expect(sender.floorIndex).toBe(Infinity)
+  })
+
   it('what the core did not send when it was offered is closed, and a fresh one is opened', async () => {
     const { sender, handles, opened } = setUpSender()
     sender.needed('b')
