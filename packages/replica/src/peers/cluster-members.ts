@@ -87,8 +87,11 @@ export class ClusterMembers implements Admission {
     let left = 1
     return repeat(clock, timing.electionTimeoutMs, async (signal) => {
       left -= 1
-      if (this.#replica.leader !== null) this.#setLeftBehind(false)
-      if (this.#replica.leader !== null || this.identity().clusterId === null) left = PATIENCE
+      const { leader } = this.#replica
+      // A leader that was removed and added again may still use its old stream. This peer refuses its snapshots until a member names it.
+      const hasLeader = leader !== null && this.isMember(leader)
+      if (hasLeader) this.#setLeftBehind(false)
+      if (hasLeader || this.identity().clusterId === null) left = PATIENCE
       else if (left === 0) {
         await this.#ask(signal)
         left = peerset.relation === 'removed' ? PAUSE_WHEN_REMOVED : PAUSE

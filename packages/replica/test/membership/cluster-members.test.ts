@@ -92,6 +92,17 @@ describe('ClusterMembers', () => {
     await stop()
   })
 
+  it('a peer whose leader is not a known member asks, so that it can accept a snapshot from this leader', async () => {
+    const { cluster, rpc, clock, state, tell } = setUp()
+    state.leader = peer('d')
+    tell('b', 9, [member('a'), member('b'), member('d')])
+    const stop = cluster.watch()
+    await clock.advance(60_000)
+    expect(cluster.refusal(peer('d'), 's1')).toBeNull()
+    expect(rpc.asked).toEqual(['b', 'c'])
+    await stop()
+  })
+
   it('answers of another cluster or an earlier epoch are not believed', async () => {
     const { cluster, rpc, clock, tell } = setUp()
     tell('b', 9, [member('d')], 1)
