@@ -99,7 +99,9 @@ export class Checker {
           `${node.id} truncates from ${op.truncateFrom}, it has committed ${node.commitIndex}`,
         )
       }
-      this.history.truncated(node.id, node.log, op.truncateFrom)
+      // After several inputs in one turn, the term may have risen after the truncation.
+      const term = single ? (op.hardState?.term ?? node.term) : node.term
+      this.history.truncated(node.id, term, node.log, op.truncateFrom)
     }
     const first = op.entries?.[0]
     if (op.entries === undefined || first === undefined) {

@@ -90,10 +90,14 @@ export class CommittedImmutable {
     }
   }
 
-  /** Call this before a log removes its entries from this index on. */
-  truncated(node: NodeId, log: LogView, from: Index): void {
+  /**
+   * Call this before a log removes its entries from this index on.
+   *
+   * A node that has not yet reached the term of a commit was not counted for that commit. So an earlier leader may still replace its copy.
+   */
+  truncated(node: NodeId, term: Term, log: LogView, from: Index): void {
     for (let index = from; index <= Math.min(log.lastIndex, this.frontier); index++) {
-      if (log.termAt(index) === this.termAt(index)) {
+      if (log.termAt(index) === this.termAt(index) && term >= this.committedBy(index)) {
         throw new Violation(rule, `${node} truncates ${log.termAt(index)}/${index}, which is committed`)
       }
     }

@@ -137,8 +137,15 @@ describe('committed immutable', () => {
 
   it('truncated() finds the loss of a committed entry, and allows that of another', () => {
     const committed = history(1, 1)
-    committed.truncated('b', log(1, 3), 2)
-    expect(() => committed.truncated('b', log(1, 1, 1), 2)).toThrow('b truncates 1/2, which is committed')
+    committed.truncated('b', 3, log(1, 3), 2)
+    expect(() => committed.truncated('b', 1, log(1, 1, 1), 2)).toThrow('b truncates 1/2, which is committed')
+  })
+
+  it('truncated() allows the loss of a copy only before the node reaches the term of the commit', () => {
+    const committed = history(1)
+    committed.advanced({ ...advance, log: log(1, 2, 4), to: 3, term: 4 })
+    committed.truncated('c', 3, log(1, 2), 2)
+    expect(() => committed.truncated('c', 4, log(1, 2), 2)).toThrow('c truncates 2/2, which is committed')
   })
 
   it('sweep() finds a log base that was never committed', () => {
