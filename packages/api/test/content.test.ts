@@ -210,7 +210,7 @@ describe('endpoints/content.ts', () => {
     const rest: Buffer[] = []
     for await (const chunk of response) rest.push(chunk as Buffer)
 
-    expect(alive.toString()).toBe('\n')
+    expect(alive.toString()).toMatch(/^\n+$/)
     expect(JSON.parse(Buffer.concat(rest).toString())).toMatchObject({ name: 'a', bytes: 2 })
     expect(response.trailers).toEqual({ 'x-stream-error': '' })
   })

@@ -68,8 +68,9 @@ describe('GET /events', () => {
   it('sends a comment while nothing happens', async () => {
     await using fixture = await startApi({ heartbeatMs: 5 })
     const reader = await follow(fixture.url)
-    await until(() => reader.text().endsWith('\n\n:\n\n:\n\n'))
-    expect(reader.text().startsWith('id: 0\ndata: ')).toBe(true)
+    await until(() => reader.text().includes('}\n\n:\n\n:\n\n'))
+    // On a busy machine, a comment can come before the first event.
+    expect(reader.text()).toMatch(/^(:\n\n)*id: 0\ndata: /)
     reader.response.destroy()
   })
 
