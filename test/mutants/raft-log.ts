@@ -137,6 +137,14 @@ export const raftLogMutants: readonly Mutant[] = [
     harm: 'A node applies entries, and answers clients, before the entries are on its disk.',
   },
   {
+    id: 'p09-apply-before-the-term-is-durable',
+    breaks: 'P9',
+    file: `${src}/applying.ts`,
+    find: '    core.persistence.isHardStateDurable &&\n',
+    replace: '',
+    harm: 'After a crash, a node follows an earlier leader that lacks its applied entries, and stops.',
+  },
+  {
     id: 'p09-leader-counts-its-unwritten-entries',
     breaks: 'P9',
     file: `${src}/commit.ts`,

@@ -10,11 +10,16 @@ function applicableTo(core: Core): Index {
   return Math.min(core.commitIndex, core.persistence.durableIndex)
 }
 
-/** Nothing is applied while a snapshot replaces the state (P38). The last entry may exceed `maxApplyingBytes`. */
+/**
+ * Nothing is applied while a snapshot replaces the state (P38). The last entry may exceed `maxApplyingBytes`.
+ *
+ * The term must be on disk too (P9). Otherwise, after a crash, this node could follow an earlier leader that lacks the applied entries.
+ */
 function mayHandOut(core: Core): boolean {
   return (
     core.role.role !== 'halted' &&
     !isInstalling(core) &&
+    core.persistence.isHardStateDurable &&
     core.apply.handedOutIndex < applicableTo(core) &&
     core.apply.outstandingBytes < core.settings.maxApplyingBytes
   )

@@ -26,6 +26,7 @@ export class Persistence {
   #durableSeq = 0
   #lastSeq = 0
   #handedOutSeq = 0
+  #hardStateSeq = 0
   #promised: Promised[] = []
   #open: OpenOp | null = null
   /** Operations that are complete, and that the host has not taken yet. */
@@ -57,8 +58,15 @@ export class Persistence {
     return this.#open !== null || this.#complete.length > 0
   }
 
+  /** Whether the current term and vote are on disk. */
+  get isHardStateDurable(): boolean {
+    return this.#hardStateSeq <= this.#durableSeq
+  }
+
   hardState(hardState: HardState): void {
-    this.#opened().hardState = hardState
+    const open = this.#opened()
+    open.hardState = hardState
+    this.#hardStateSeq = open.seq
   }
 
   append(entry: Entry): void {

@@ -28,6 +28,24 @@ describe('persistence', () => {
     expect(bench.status).toMatchObject({ commitIndex: 3, appliedIndex: 3, leader: null })
   })
 
+  it('entries are applied only after the term of their commit is on disk (P9)', () => {
+    const bench = new Bench('a', diskWith(ABC, [], [2]), { manualSync: true })
+    bench.receive(append(4, { term: 2, index: 2 }, [], 3))
+    expect(bench.status).toMatchObject({ commitIndex: 2, durableIndex: 2, appliedIndex: 0 })
+    bench.node.sync(1)
+    expect(bench.status.appliedIndex).toBe(2)
+  })
+
+  it('a node that forgets the term of a commit in a crash can follow an earlier leader (P9)', () => {
+    // The leader of term 4 has committed 2/2. The leader of term 3 never had this entry, and does not know of term 4.
+    const bench = new Bench('a', diskWith(ABC, [], [2]), { manualSync: true })
+    bench.receive(append(4, { term: 2, index: 2 }, [op(4, 3)], 3))
+    bench.node.crash(0)
+    bench.node.restart()
+    bench.receive(append(3, { term: 1, index: 1 }, [op(3, 2)], 1, 'c'))
+    expect(bench.status).toMatchObject({ role: 'follower', leader: 'c', commitIndex: 1 })
+  })
+
   it('a commit index after the end of the log counts as the end of the log', () => {
     const disk = diskWith(ABC, [], [1, 1])
     disk.commitIndex = 9
@@ -45,7 +63,7 @@ describe('persistence', () => {
     bench.receive(append(4, prev, [op(2, 2), op(2, 3), op(4, 4)], 4))
     expect(bench.node.writing.map(({ seq }) => seq)).toEqual([1, 2, 3])
     bench.node.sync(1)
-    expect(bench.status).toMatchObject({ durableIndex: 1, commitIndex: 4, appliedIndex: 1 })
+    expect(bench.status).toMatchObject({ durableIndex: 1, commitIndex: 4, appliedIndex: 0 })
     bench.node.sync(1)
     expect(bench.status.durableIndex).toBe(1)
     // The first confirmation was sent with its own term. The third one waits for its own write.

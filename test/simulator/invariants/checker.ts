@@ -10,7 +10,7 @@ import type { SimulatedLog } from '../simulated-log.ts'
 import { CommittedImmutable } from './committed-immutable.ts'
 import { checkCommittedOnQuorum, checkStillOnQuorum } from './committed-on-quorum.ts'
 import { ConfirmedReads } from './confirmed-reads.ts'
-import { checkApplied, checkPromise, checkToldCommit, type DurableView } from './durable-promises.ts'
+import { checkApplied, checkAppliedTerm, checkPromise, checkToldCommit, type DurableView } from './durable-promises.ts'
 import { ElectionSafety } from './election-safety.ts'
 import { ExactlyOnce } from './exactly-once.ts'
 import { FreshReads } from './fresh-reads.ts'
@@ -213,6 +213,7 @@ export class Checker {
       }
       const began = this.costs.begin()
       checkApplied(node.id, ready.apply, node.disk)
+      checkAppliedTerm(node.id, this.history.committedBy(last.index), node.disk)
       this.costs.end('durable promises, applied', began)
     }
   }

@@ -12,8 +12,8 @@ const rule = 'committed immutable'
 
 interface Committed {
   readonly entry: Entry
-  /** The term of the leader that committed the entry. */
-  readonly by: Term
+  /** The lowest term in which the entry was committed. A slow leader can commit it after its successor. */
+  by: Term
 }
 
 export interface Advance {
@@ -78,6 +78,8 @@ export class CommittedImmutable {
           rule,
           `${node} commits ${entry.term}/${index}, committed before was ${known.entry.term}/${index}`,
         )
+      } else {
+        known.by = Math.min(known.by, term)
       }
     }
     if (this.frontier > before && leads !== null) {

@@ -2,7 +2,7 @@
  * Votes, requests for votes, acknowledgements and applied entries must be on disk first. Each is compared with the disk after the write that it has
  * to wait for.
  */
-import type { AppendEntries, Entry, HardState, Heartbeat, Index, Message, NodeId, Ready } from '@pinset/raft'
+import type { AppendEntries, Entry, HardState, Heartbeat, Index, Message, NodeId, Ready, Term } from '@pinset/raft'
 
 import { sameEntry, type LogView } from '../simulated-log.ts'
 import { Violation } from './violation.ts'
@@ -102,6 +102,16 @@ export function checkApplied(node: NodeId, entries: readonly Entry[], { log }: D
     if (found === undefined ? entry.index > log.base.index : !sameEntry(found, entry)) {
       throw new Violation(rule, `${node} is told to apply ${entry.term}/${entry.index}; its disk has ${found?.term}`)
     }
+  }
+}
+
+/** @param committedBy - the term of the leader that committed the entries to apply. */
+export function checkAppliedTerm(node: NodeId, committedBy: Term, { hardState }: DurableView): void {
+  if (hardState.term < committedBy) {
+    throw new Violation(
+      rule,
+      `${node} is told to apply a commit of term ${committedBy}; its disk has term ${hardState.term}`,
+    )
   }
 }
 

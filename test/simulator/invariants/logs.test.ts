@@ -135,6 +135,13 @@ describe('committed immutable', () => {
     )
   })
 
+  it('committedBy() gives the earlier term if two leaders commit an entry', () => {
+    const committed = history(1)
+    committed.advanced({ ...advance, log: log(1, 2, 4), to: 3, term: 4 })
+    committed.advanced({ ...advance, node: 'c', log: log(1, 2), to: 2, term: 2 })
+    expect([committed.committedBy(2), committed.committedBy(3)]).toEqual([2, 4])
+  })
+
   it('truncated() finds the loss of a committed entry, and allows that of another', () => {
     const committed = history(1, 1)
     committed.truncated('b', 3, log(1, 3), 2)

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 
 import { encodeMembership, membershipOf } from '../raft/membership-data.ts'
 import { emptyBase, SimulatedLog } from '../simulated-log.ts'
-import { checkApplied, checkPromise, checkToldCommit } from './durable-promises.ts'
+import { checkApplied, checkAppliedTerm, checkPromise, checkToldCommit } from './durable-promises.ts'
 import { ExactlyOnce } from './exactly-once.ts'
 import { FreshReads } from './fresh-reads.ts'
 import { checkHalted } from './halted-silence.ts'
@@ -131,6 +131,11 @@ describe('durable promises', () => {
   it('checkApplied() finds an entry that is applied before it is durable', () => {
     checkApplied('a', [entry(3, 2)], durable)
     expect(() => checkApplied('a', [entry(3, 3)], durable)).toThrow('a is told to apply 3/3')
+  })
+
+  it('checkAppliedTerm() finds an entry that is applied before the term of its commit is durable', () => {
+    checkAppliedTerm('a', 3, durable)
+    expect(() => checkAppliedTerm('a', 4, durable)).toThrow('a commit of term 4; its disk has term 3')
   })
 })
 
