@@ -80,7 +80,7 @@ export class ClusterMembers implements Admission {
     this.#dialer.setPeers([...known.values()].map((each) => ({ peerId: each.peerId, addresses: each.addresses })))
   }
 
-  /** Watch whether a leader is known. @returns a function that stops this. */
+  /** Watch whether a known member leads. @returns a function that stops this. */
   watch(): () => Promise<void> {
     const { clock, peerset, timing } = this.#replica
     // Election timeouts until the next request. The first one comes soon, because this peer may have been removed while it was down.
@@ -88,7 +88,7 @@ export class ClusterMembers implements Admission {
     return repeat(clock, timing.electionTimeoutMs, async (signal) => {
       left -= 1
       const { leader } = this.#replica
-      // A leader that was removed and added again may still use its old stream. This peer refuses its snapshots until a member names it.
+      // A removed leader can be added again and keep its old stream. This peer refuses snapshots from that leader until a member confirms the change.
       const hasLeader = leader !== null && this.isMember(leader)
       if (hasLeader) this.#setLeftBehind(false)
       if (hasLeader || this.identity().clusterId === null) left = PATIENCE

@@ -32,6 +32,8 @@ interface OpenSnapshot {
   sending: AbortController | null
   /** The core was told about the snapshot, and has not sent it since. */
   offered: boolean
+  /** How many transfers have begun with the first chunk. */
+  starts: number
   cancelExpiry: () => void
 }
 
@@ -104,7 +106,7 @@ export class SnapshotSender {
       const { appliedTerm, appliedIndex } = snapshot.meta
       const nonce = Math.floor(random() * 2 ** 48).toString(36)
       const meta = toSnapshotMeta(snapshot.meta, `${id}-${appliedTerm}-${appliedIndex}-${nonce}`)
-      const open: OpenSnapshot = { snapshot, meta, sending: null, offered: true, cancelExpiry: () => {} }
+      const open: OpenSnapshot = { snapshot, meta, sending: null, offered: true, starts: 0, cancelExpiry: () => {} }
       this.#open.set(to, open)
       this.#closeLater(to, open)
       input({ kind: 'snapshotOpened', to, snapshot: meta })
@@ -132,11 +134,14 @@ export class SnapshotSender {
     } catch (err) {
       open.sending = null
       logger.warn('a snapshot was not sent completely; the rest is sent when the follower is back', { to, err })
+      // A follower that always starts over must not keep the log from being compacted. Its next transfer gets a new snapshot.
+      if (open.starts > 1) this.#release(to, open)
     }
     this.#reportFailure(to)
   }
 
   async *#chunks(to: NodeId, open: OpenSnapshot, resumeAfter: Uint8Array): AsyncGenerator<Uint8Array> {
+    if (resumeAfter.length === 0) open.starts += 1
     for await (const chunk of encodeSnapshot(open.snapshot, open.meta.id, resumeAfter)) {
       this.#closeLater(to, open)
       yield chunk

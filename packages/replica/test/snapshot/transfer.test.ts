@@ -254,7 +254,11 @@ describe('SnapshotReception', () => {
 function setUpSender() {
   const clock = new VirtualClock()
   const inputs: Input[] = []
-  const transfers: { message: InstallSnapshot; settle: (result: 'received' | 'broken') => void }[] = []
+  const transfers: {
+    message: InstallSnapshot
+    readFirstChunk: () => Promise<unknown>
+    settle: (result: 'received' | 'broken') => void
+  }[] = []
   const handles = { opened: 0, closed: 0 }
   const bench = filledBench()
   const sender = new SnapshotSender({
@@ -264,13 +268,14 @@ function setUpSender() {
       handles.opened += 1
       const snapshot = await bench.store.snapshot()
       const close = async (): Promise<void> => void (handles.closed += 1)
-      return Object.assign(Object.create(snapshot) as typeof snapshot, { meta: snapshot.meta, close })
+      return Object.assign(snapshot, { close })
     },
     raftTransport: {
-      sendSnapshot: (message) =>
+      sendSnapshot: (message, open) =>
         new Promise((resolve, reject) => {
           transfers.push({
             message,
+            readFirstChunk: () => open(new Uint8Array(0))[Symbol.asyncIterator]().next(),
             settle: (result) =>
               result === 'received' ? resolve({ kind: 'received' }) : reject(new PeerUnreachableError('broken')),
           })
@@ -318,6 +323,34 @@ describe('SnapshotSender', () => {
       clock.advance(500)
     }
     expect(sender.floorIndex).toBe(Infinity)
+  })
+
+  it('a chunk keeps the log for another hold time', async () => {
+    const { clock, sender, transfers, opened } = setUpSender()
+    sender.needed('b')
+    await microtasks()
+    const snapshot = must(opened()[0])
+    sender.send(offer(snapshot))
+    clock.advance(900)
+    await must(transfers[0]).readFirstChunk()
+    clock.advance(900)
+    expect(sender.floorIndex).toBe(snapshot.index)
+  })
+
+  it('a snapshot is closed when its transfer starts over and fails again', async () => {
+    const { sender, transfers, opened, sent } = setUpSender()
+    const floors: number[] = []
+    for (const attempt of [0, 1]) {
+      sender.needed('b')
+      await microtasks()
+      sender.send(offer(must(opened().at(-1))))
+      await must(transfers[attempt]).readFirstChunk()
+      must(transfers[attempt]).settle('broken')
+      await microtasks()
+      floors.push(sender.floorIndex)
+    }
+    expect(floors).toEqual([must(opened()[0]).index, Infinity])
+    expect(sent()).toEqual([false, false])
   })
 
   it('what the core did not send when it was offered is closed, and a fresh one is opened', async () => {
