@@ -125,8 +125,8 @@ export const raftLogMutants: readonly Mutant[] = [
     id: 'p09-apply-before-durable',
     breaks: 'P9',
     file: `${src}/applying.ts`,
-    find: 'return Math.min(core.commitIndex, core.persistence.durableIndex)',
-    replace: 'return core.commitIndex',
+    find: 'Math.min(core.commitIndex, core.persistence.durableIndex,',
+    replace: 'Math.min(core.commitIndex,',
     and: [
       {
         file: `${src}/invariants.ts`,
@@ -140,7 +140,7 @@ export const raftLogMutants: readonly Mutant[] = [
     id: 'p09-apply-before-the-term-is-durable',
     breaks: 'P9',
     file: `${src}/applying.ts`,
-    find: '    core.persistence.isHardStateDurable &&\n',
+    find: ', core.persistence.durableTermLimit',
     replace: '',
     harm: 'After a crash, a node follows an earlier leader that lacks its applied entries, and stops.',
   },

@@ -5,21 +5,20 @@ import { entryBytes, firstEntries } from './settings.ts'
 import { isInstalling, type Core } from './state.ts'
 import type { Entry, Index } from './types.ts'
 
-/** An entry must be committed, and must be on the disk of this node (P9). */
+/**
+ * An entry must be committed, and must be on the disk of this node (P9).
+ *
+ * The term of the commit must be on disk too. Otherwise, after a crash, this node could follow an earlier leader that lacks the applied entry.
+ */
 function applicableTo(core: Core): Index {
-  return Math.min(core.commitIndex, core.persistence.durableIndex)
+  return Math.min(core.commitIndex, core.persistence.durableIndex, core.persistence.durableTermLimit)
 }
 
-/**
- * Nothing is applied while a snapshot replaces the state (P38). The last entry may exceed `maxApplyingBytes`.
- *
- * The term must be on disk too (P9). Otherwise, after a crash, this node could follow an earlier leader that lacks the applied entries.
- */
+/** Nothing is applied while a snapshot replaces the state (P38). The last entry may exceed `maxApplyingBytes`. */
 function mayHandOut(core: Core): boolean {
   return (
     core.role.role !== 'halted' &&
     !isInstalling(core) &&
-    core.persistence.isHardStateDurable &&
     core.apply.handedOutIndex < applicableTo(core) &&
     core.apply.outstandingBytes < core.settings.maxApplyingBytes
   )

@@ -26,8 +26,9 @@ export class Persistence {
   #durableSeq = 0
   #lastSeq = 0
   #handedOutSeq = 0
-  #hardStateSeq = 0
   #promised: Promised[] = []
+  /** The terms that are not on disk yet, oldest first. Each has the commit index from before the term. */
+  #pendingTerms: { readonly seq: number; readonly commitIndex: Index }[] = []
   #open: OpenOp | null = null
   /** Operations that are complete, and that the host has not taken yet. */
   #complete: PersistOp[] = []
@@ -39,6 +40,11 @@ export class Persistence {
   /** The log is on disk up to here. */
   get durableIndex(): Index {
     return this.#durableIndex
+  }
+
+  /** Commits up to here were learned in a term that is on disk. Infinity if the current term is on disk. */
+  get durableTermLimit(): Index {
+    return this.#pendingTerms[0]?.commitIndex ?? Infinity
   }
 
   get durableSeq(): number {
@@ -58,15 +64,13 @@ export class Persistence {
     return this.#open !== null || this.#complete.length > 0
   }
 
-  /** Whether the current term and vote are on disk. */
-  get isHardStateDurable(): boolean {
-    return this.#hardStateSeq <= this.#durableSeq
+  hardState(hardState: HardState): void {
+    this.#opened().hardState = hardState
   }
 
-  hardState(hardState: HardState): void {
-    const open = this.#opened()
-    open.hardState = hardState
-    this.#hardStateSeq = open.seq
+  /** Call this together with `hardState` when the term rises. */
+  beginTerm(commitIndex: Index): void {
+    this.#pendingTerms.push({ seq: this.#opened().seq, commitIndex })
   }
 
   append(entry: Entry): void {
@@ -110,6 +114,7 @@ export class Persistence {
     invariant(seq <= this.#handedOutSeq, () => `only operations up to ${this.#handedOutSeq} can be on disk, not ${seq}`)
     invariant(seq >= this.#durableSeq, () => `writes must end in order: ${seq} after ${this.#durableSeq}`)
     this.#durableSeq = seq
+    this.#pendingTerms = this.#pendingTerms.filter((term) => term.seq > seq)
     while (this.#promised.length > 0 && (this.#promised[0] as Promised).seq <= seq) {
       this.#durableIndex = (this.#promised.shift() as Promised).lastIndex
     }

@@ -16,8 +16,11 @@ export function setHardState(core: Core, term: Term, vote: NodeId | null): void 
     () => `a node has one vote in a term: ${core.vote}, not ${vote}`,
   )
   if (term === core.term && vote === core.vote) return
-  // The new leader may replace entries before they are written. So do not confirm them to the old leader.
-  if (term > core.term) core.outbox.discardAcknowledgements()
+  if (term > core.term) {
+    // The new leader may replace entries before they are written. So do not confirm them to the old leader.
+    core.outbox.discardAcknowledgements()
+    core.persistence.beginTerm(core.commitIndex)
+  }
   core.term = term
   core.vote = vote
   core.persistence.hardState({ term, vote })

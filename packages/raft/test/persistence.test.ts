@@ -36,6 +36,18 @@ describe('persistence', () => {
     expect(bench.status.appliedIndex).toBe(2)
   })
 
+  it('commits of an earlier term are applied while a new term is not on disk yet', () => {
+    const bench = new Bench('a', diskWith(ABC), { manualSync: true })
+    bench.receive(append(2, { term: 1, index: 1 }, [op(2, 2), op(2, 3)], 2))
+    bench.receive(append(4, { term: 2, index: 3 }, [], 4))
+    bench.receive(append(5, { term: 2, index: 3 }, [], 4))
+    expect(bench.status.appliedIndex).toBe(0)
+    bench.node.sync(1)
+    expect(bench.status).toMatchObject({ commitIndex: 3, durableIndex: 3, appliedIndex: 2 })
+    bench.node.sync(1)
+    expect(bench.status.appliedIndex).toBe(3)
+  })
+
   it('a node that forgets the term of a commit in a crash can follow an earlier leader (P9)', () => {
     // The leader of term 4 has committed 2/2. The leader of term 3 never had this entry, and does not know of term 4.
     const bench = new Bench('a', diskWith(ABC, [], [2]), { manualSync: true })

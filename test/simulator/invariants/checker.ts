@@ -99,7 +99,7 @@ export class Checker {
           `${node.id} truncates from ${op.truncateFrom}, it has committed ${node.commitIndex}`,
         )
       }
-      // After several inputs in one turn, the term may have risen after the truncation.
+      // After several inputs in one turn, the term may have risen after the truncation. Then use the term from before the turn.
       const term = single ? (op.hardState?.term ?? node.term) : node.term
       this.history.truncated(node.id, term, node.log, op.truncateFrom)
     }

@@ -12,7 +12,7 @@ const rule = 'committed immutable'
 
 interface Committed {
   readonly entry: Entry
-  /** The lowest term in which the entry was committed. A slow leader can commit it after its successor. */
+  /** The lowest term in which the entry was committed. A slow leader can commit the entry later than the next leader does. */
   by: Term
 }
 
@@ -78,7 +78,7 @@ export class CommittedImmutable {
           rule,
           `${node} commits ${entry.term}/${index}, committed before was ${known.entry.term}/${index}`,
         )
-      } else {
+      } else if (leads !== false) {
         known.by = Math.min(known.by, term)
       }
     }
@@ -95,7 +95,7 @@ export class CommittedImmutable {
   /**
    * Call this before a log removes its entries from this index on.
    *
-   * A node that has not yet reached the term of a commit was not counted for that commit. So an earlier leader may still replace its copy.
+   * A node that has not yet reached the term of a commit was not counted for that commit. So an earlier leader may still replace the copy on this node.
    */
   truncated(node: NodeId, term: Term, log: LogView, from: Index): void {
     for (let index = from; index <= Math.min(log.lastIndex, this.frontier); index++) {
