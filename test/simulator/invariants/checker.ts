@@ -213,7 +213,7 @@ export class Checker {
       }
       const began = this.costs.begin()
       checkApplied(node.id, ready.apply, node.disk)
-      checkAppliedTerm(node.id, this.history.committedBy(last.index), node.disk)
+      checkAppliedTerm(node.id, this.history.lowestCommitTerm(last.index), node.disk)
       this.costs.end('durable promises, applied', began)
     }
   }
@@ -297,7 +297,7 @@ export class Checker {
       from: before.commitIndex,
       to: commitIndex,
       leads: single ? leads : null,
-      term,
+      term: single ? term : before.term,
     })
     if (isNew) {
       const newest = log.membershipAt(log.lastIndex)

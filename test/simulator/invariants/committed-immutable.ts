@@ -12,8 +12,10 @@ const rule = 'committed immutable'
 
 interface Committed {
   readonly entry: Entry
-  /** The lowest term in which the entry was committed. A slow leader can commit the entry later than the next leader does. */
-  by: Term
+  /** The term of the first leader that committed the entry. */
+  readonly by: Term
+  /** The lowest term in which the entry may have been committed. A slow leader can commit the entry later than the next leader does. */
+  lowestTerm: Term
 }
 
 export interface Advance {
@@ -23,6 +25,7 @@ export interface Advance {
   readonly to: Index
   /** Null if several inputs were processed together, so that the role and term at the commit are unknown. */
   readonly leads: boolean | null
+  /** If several inputs were processed together, the term before them. */
   readonly term: Term
 }
 
@@ -42,6 +45,10 @@ export class CommittedImmutable {
     return (this.#committed[index - 1] as Committed).by
   }
 
+  lowestCommitTerm(index: Index): Term {
+    return (this.#committed[index - 1] as Committed).lowestTerm
+  }
+
   entryAt(index: Index): Entry | undefined {
     return this.#committed[index - 1]?.entry
   }
@@ -54,7 +61,7 @@ export class CommittedImmutable {
   /** Adds entries that are committed from the start. */
   seed(entries: readonly Entry[]): void {
     for (const entry of entries) {
-      this.#committed.push({ entry, by: entry.term })
+      this.#committed.push({ entry, by: entry.term, lowestTerm: entry.term })
     }
   }
 
@@ -72,14 +79,14 @@ export class CommittedImmutable {
         if (index !== this.frontier + 1) {
           throw new Violation(rule, `${node} commits ${index}, nobody has committed ${this.frontier + 1}`)
         }
-        this.#committed.push({ entry, by: toTerm })
+        this.#committed.push({ entry, by: toTerm, lowestTerm: toTerm })
       } else if (!sameEntry(known.entry, entry)) {
         throw new Violation(
           rule,
           `${node} commits ${entry.term}/${index}, committed before was ${known.entry.term}/${index}`,
         )
       } else if (leads !== false) {
-        known.by = Math.min(known.by, term)
+        known.lowestTerm = Math.min(known.lowestTerm, term)
       }
     }
     if (this.frontier > before && leads !== null) {

@@ -135,11 +135,11 @@ describe('committed immutable', () => {
     )
   })
 
-  it('committedBy() gives the earlier term if two leaders commit an entry', () => {
+  it('lowestCommitTerm() gives the earlier term if two leaders commit an entry', () => {
     const committed = history(1)
     committed.advanced({ ...advance, log: log(1, 2, 4), to: 3, term: 4 })
     committed.advanced({ ...advance, node: 'c', log: log(1, 2), to: 2, term: 2 })
-    expect([committed.committedBy(2), committed.committedBy(3)]).toEqual([2, 4])
+    expect([committed.lowestCommitTerm(2), committed.lowestCommitTerm(3)]).toEqual([2, 4])
   })
 
   it('truncated() finds the loss of a committed entry, and allows that of another', () => {
