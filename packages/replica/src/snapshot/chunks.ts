@@ -100,6 +100,11 @@ const cursorMessage = createCodec(
   }),
 )
 
+/** The number of the chunk that follows the receiver's cursor. @throws {CorruptError} the cursor is damaged. */
+export function sequenceAfter(cursor: Uint8Array): number {
+  return cursor.length === 0 ? 0 : cursorMessage.decode(cursor).sequence + 1
+}
+
 /** Compares rows by table, then by the bytes of the key. Negative when `a` comes first. */
 export function compareRowKeys(a: RowKey, b: RowKey): number {
   return a.table === b.table ? Buffer.compare(a.key, b.key) : a.table < b.table ? -1 : 1
@@ -122,7 +127,7 @@ export async function* encodeSnapshot(
       `snapshot cursor.snapshotId: ${cursor.snapshotId}, but ${snapshotId} is being sent; start from the beginning`,
     )
   }
-  let sequence = cursor === null ? 0 : cursor.sequence + 1
+  let sequence = sequenceAfter(resumeAfter)
   let rows: Row[] = []
   let bytes = 0
   for await (const read of snapshot.rows(cursor === null ? {} : { after: cursor })) {

@@ -9,7 +9,7 @@ import type { Logger, StateMeta, StateSnapshot } from '@pinset/interface'
 import type { Input, InstallSnapshot, NodeId, RaftTransport, SnapshotMeta } from '@pinset/raft'
 
 import type { Clock } from '../ports.ts'
-import { encodeSnapshot } from './chunks.ts'
+import { encodeSnapshot, sequenceAfter } from './chunks.ts'
 
 interface SnapshotSenderComponents {
   /** This peer. */
@@ -32,8 +32,8 @@ interface OpenSnapshot {
   sending: AbortController | null
   /** The core was told about the snapshot, and has not sent it since. */
   offered: boolean
-  /** How many transfers have begun with the first chunk. */
-  starts: number
+  /** The highest number of a chunk that any transfer has sent. -1 before the first chunk. */
+  highestSent: number
   cancelExpiry: () => void
 }
 
@@ -106,7 +106,14 @@ export class SnapshotSender {
       const { appliedTerm, appliedIndex } = snapshot.meta
       const nonce = Math.floor(random() * 2 ** 48).toString(36)
       const meta = toSnapshotMeta(snapshot.meta, `${id}-${appliedTerm}-${appliedIndex}-${nonce}`)
-      const open: OpenSnapshot = { snapshot, meta, sending: null, offered: true, starts: 0, cancelExpiry: () => {} }
+      const open: OpenSnapshot = {
+        snapshot,
+        meta,
+        sending: null,
+        offered: true,
+        highestSent: -1,
+        cancelExpiry: () => {},
+      }
       this.#open.set(to, open)
       this.#closeLater(to, open)
       input({ kind: 'snapshotOpened', to, snapshot: meta })
@@ -134,16 +141,19 @@ export class SnapshotSender {
     } catch (err) {
       open.sending = null
       logger.warn('a snapshot was not sent completely; the rest is sent when the follower is back', { to, err })
-      // A follower that always starts over must not keep the log from being compacted. Its next transfer gets a new snapshot.
-      if (open.starts > 1) this.#release(to, open)
     }
     this.#reportFailure(to)
   }
 
   async *#chunks(to: NodeId, open: OpenSnapshot, resumeAfter: Uint8Array): AsyncGenerator<Uint8Array> {
-    if (resumeAfter.length === 0) open.starts += 1
+    let sequence = sequenceAfter(resumeAfter)
     for await (const chunk of encodeSnapshot(open.snapshot, open.meta.id, resumeAfter)) {
-      this.#closeLater(to, open)
+      // A repeated chunk is no progress. Otherwise, a follower that always fails would block the compaction of the log.
+      if (sequence > open.highestSent) {
+        open.highestSent = sequence
+        this.#closeLater(to, open)
+      }
+      sequence += 1
       yield chunk
     }
   }
@@ -154,7 +164,7 @@ export class SnapshotSender {
     this.#components.input({ kind: 'snapshotSent', to, received: false })
   }
 
-  /** Close the snapshot if no chunk is sent for `holdMs`. */
+  /** Close the snapshot if no new chunk is sent for `holdMs`. */
   #closeLater(to: NodeId, open: OpenSnapshot): void {
     if (this.#open.get(to) !== open) return
     const { clock, holdMs } = this.#components

@@ -2,7 +2,7 @@ import { CorruptError, PeerUnreachableError, type Row, silentLogger, type StateR
 import type { Input, InstallSnapshot, SnapshotMeta, SnapshotSink } from '@pinset/raft'
 import { describe, expect, it } from 'vitest'
 
-import { encodeSnapshot } from '../../src/snapshot/chunks.ts'
+import { encodeSnapshot, SnapshotVerifier } from '../../src/snapshot/chunks.ts'
 import { SnapshotReception } from '../../src/snapshot/receive.ts'
 import { SnapshotSender, toSnapshotMeta } from '../../src/snapshot/send.ts'
 import { microtasks } from '../support/manual-scheduler.ts'
@@ -256,7 +256,7 @@ function setUpSender() {
   const inputs: Input[] = []
   const transfers: {
     message: InstallSnapshot
-    readFirstChunk: () => Promise<unknown>
+    readFirstChunk: (resumeAfter?: Uint8Array) => Promise<Uint8Array>
     settle: (result: 'received' | 'broken') => void
   }[] = []
   const handles = { opened: 0, closed: 0 }
@@ -275,7 +275,8 @@ function setUpSender() {
         new Promise((resolve, reject) => {
           transfers.push({
             message,
-            readFirstChunk: () => open(new Uint8Array(0))[Symbol.asyncIterator]().next(),
+            readFirstChunk: async (resumeAfter = new Uint8Array(0)) =>
+              (await open(resumeAfter)[Symbol.asyncIterator]().next()).value as Uint8Array,
             settle: (result) =>
               result === 'received' ? resolve({ kind: 'received' }) : reject(new PeerUnreachableError('broken')),
           })
@@ -337,8 +338,8 @@ describe('SnapshotSender', () => {
     expect(sender.floorIndex).toBe(snapshot.index)
   })
 
-  it('a snapshot is closed when its transfer starts over and fails again', async () => {
-    const { sender, transfers, opened, sent } = setUpSender()
+  it('a transfer that starts over does not keep the log any longer', async () => {
+    const { clock, sender, transfers, opened, sent } = setUpSender()
     const floors: number[] = []
     for (const attempt of [0, 1]) {
       sender.needed('b')
@@ -347,10 +348,32 @@ describe('SnapshotSender', () => {
       await must(transfers[attempt]).readFirstChunk()
       must(transfers[attempt]).settle('broken')
       await microtasks()
+      clock.advance(500)
       floors.push(sender.floorIndex)
     }
     expect(floors).toEqual([must(opened()[0]).index, Infinity])
     expect(sent()).toEqual([false, false])
+  })
+
+  it('a resumed transfer keeps the log longer only if it gets further than before', async () => {
+    const { clock, sender, transfers, opened } = setUpSender()
+    sender.needed('b')
+    await microtasks()
+    const snapshot = must(opened()[0])
+    const verifier = new SnapshotVerifier(snapshot)
+    const isKept: boolean[] = []
+    for (const attempt of [0, 1, 2]) {
+      if (attempt > 0) sender.needed('b')
+      sender.send(offer(snapshot))
+      const chunk = await must(transfers[attempt]).readFirstChunk(verifier.cursor())
+      // The follower stores the first chunk, but never the second.
+      if (attempt === 0) verifier.accept(chunk)
+      must(transfers[attempt]).settle('broken')
+      await microtasks()
+      clock.advance(600)
+      isKept.push(sender.floorIndex === snapshot.index)
+    }
+    expect(isKept).toEqual([true, true, false])
   })
 
   it('what the core did not send when it was offered is closed, and a fresh one is opened', async () => {
