@@ -6,6 +6,8 @@ const connector = 'packages/ipfs-connector/src'
 const builtIn = 'packages/ipfs-connector/test/conformance/built-in.test.ts'
 const kubo = 'packages/ipfs-connector/test/conformance/kubo.test.ts'
 const leases = { file: 'packages/ipfs-node/test/leases.test.ts' }
+const wantedRoots = 'packages/cluster/src/tracker/wanted-roots.ts'
+const collections = 'packages/cluster/test/collections.test.ts'
 const faults = { file: 'packages/ipfs-node/test/store-faults.test.ts' }
 
 export const garbageMutants: readonly Mutant[] = [
@@ -32,6 +34,46 @@ export const garbageMutants: readonly Mutant[] = [
     replace: '',
     harm: 'The first blocks of an upload are deleted before its root arrives.',
     test: { file: builtIn, name: 'during their upload' },
+  },
+  {
+    id: 'content-gc-deletes-an-incomplete-pin',
+    file: `${node}/blockstore/collect-garbage.ts`,
+    find: "verdict !== 'recursive'",
+    replace: 'true',
+    harm: 'The sound files of an incomplete pin are deleted.',
+    test: { file: builtIn, name: 'stored blocks of wanted roots' },
+  },
+  {
+    id: 'content-gc-of-kubo-deletes-an-incomplete-pin',
+    file: `${connector}/kubo/kubo-wanted.ts`,
+    find: 'if (found.length > 0) yield found',
+    replace: '',
+    harm: 'Kubo deletes the sound files of an incomplete pin.',
+    test: { file: kubo, name: 'stored blocks of wanted roots' },
+  },
+  {
+    id: 'content-gc-misses-the-newest-pin',
+    file: wantedRoots,
+    find: "if (change.kind === 'pin') keep(change.pin)",
+    replace: '',
+    harm: 'Content is deleted just after its pin was acknowledged.',
+    test: { file: collections, name: 'while the peer looks it up' },
+  },
+  {
+    id: 'content-gc-trusts-an-allocation',
+    file: wantedRoots,
+    find: "responses[at]?.status === 'pinned'",
+    replace: 'true',
+    harm: 'The only copy is deleted before the allocated peer has fetched it.',
+    test: { file: 'test/end-to-end/incomplete-pins.test.ts', name: 'for another peer' },
+  },
+  {
+    id: 'content-gc-gives-up-a-waiting-fetch',
+    file: `${node}/blockstore/block-store.ts`,
+    find: '.filter(({ hasRoot }) => !hasRoot)',
+    replace: '',
+    harm: 'An upload that does not fit deletes the sound files of an incomplete pin.',
+    test: { file: 'packages/ipfs-node/test/garbage.test.ts', name: 'only waits for a lost block' },
   },
   {
     id: 'content-gc-before-the-pins-are-back',
@@ -68,7 +110,7 @@ export const garbageMutants: readonly Mutant[] = [
   {
     id: 'content-gc-counts-from-the-upload',
     file: `${node}/pins/pin-table.ts`,
-    find: 'if (row !== undefined) index.renewLease(row.block)',
+    find: 'if (id !== undefined) index.renewLease(id)',
     replace: '',
     harm: 'An old file that was removed by mistake is deleted at once.',
     test: leases,

@@ -58,7 +58,7 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     rpc.handle(RECOVER, (cid) => tracker.recover(cid).then(() => null)),
     rpc.handle(RETRY, ({ cids, dryRun }, { signal }) => tracker.retry(cids, dryRun, signal)),
     rpc.handle(COLLECT_GARBAGE, (_, { signal }) =>
-      tracker.guardCollection(() => ipfs.collectGarbage({ signal }), signal),
+      tracker.guardCollection((options) => ipfs.collectGarbage(options), signal),
     ),
     rpc.handle(VERIFY, (cids, { signal }) => tracker.verify(cids, signal)),
     rpc.handle(LEAVE, ({ peerId }) => allocator.leave(peerId)),

@@ -3,7 +3,7 @@ import type { Block } from '@pinset/dag'
 import { type Lease, type Pin, silentLogger } from '@pinset/interface'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
-import { leaf, readable, store } from '../../ipfs-connector/test/conformance/blocks.ts'
+import { leaf, parent, readable, store } from '../../ipfs-connector/test/conformance/blocks.ts'
 import { carOf, collect as readAll, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { type TestNode, TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
@@ -61,7 +61,7 @@ async function upload(): Promise<{ readonly block: Block; readonly endRequest: (
 }
 
 describe.each<[string, () => Promise<unknown>]>([
-  ['on request', () => tracker.guardCollection(() => node.ipfs.collectGarbage(), signal)],
+  ['on request', () => tracker.guardCollection((options) => node.ipfs.collectGarbage(options), signal)],
   ['that the node wants', () => must(node.running).garbage.freeUpSpace(Infinity)],
 ])('a garbage collection %s', (_, collect) => {
   it('keeps the stored content of pins that wait, also if they have moved meanwhile', async () => {
@@ -83,6 +83,32 @@ describe.each<[string, () => Promise<unknown>]>([
     for (const block of [small, large]) pinInBurst(block, {}, 'alice')
     await collect()
     expect(await readable(node.ipfs, small, large)).toEqual([true, false])
+  })
+
+  it('keeps the stored part of an incomplete pin that fits into its quota, and only that', async () => {
+    const [small, large] = [leaf(100), leaf(2000)]
+    const [fitting, tooLarge] = [parent(small, leaf()), parent(large, leaf())]
+    await store(node.ipfs, fitting, tooLarge, small, large)
+    for (const owner of ['alice', 'bob']) consensus.setQuota(owner, { maxBytes: 1000 })
+    vi.spyOn(tracker.pace, 'putOffMs').mockReturnValue(60_000)
+    pinInBurst(fitting, {}, 'alice')
+    pinInBurst(tooLarge, {}, 'bob')
+    await collect()
+    expect(await readable(node.ipfs, small, large)).toEqual([true, false])
+  })
+
+  it('keeps content that is pinned while the peer looks it up', async () => {
+    const block = leaf()
+    await store(node.ipfs, block)
+    vi.spyOn(tracker.pace, 'putOffMs').mockReturnValue(60_000)
+    const find = consensus.find.bind(consensus)
+    vi.spyOn(consensus, 'find').mockImplementation(async (cids, options) => {
+      const found = await find(cids, options)
+      if (cids.length > 0) pinInBurst(block)
+      return found
+    })
+    await collect()
+    expect(await readable(node.ipfs, block)).toEqual([true])
   })
 
   it('deletes an upload without a pin whose request has ended in a stream of changes', async () => {

@@ -130,19 +130,19 @@ describe('the garbage collector', () => {
 
     it('deletes nothing without a permit, although a write gives up after half a minute', async () => {
       garbage = [GARBAGE]
-      await collector.permit(signal)
+      await collector.permit({ signal })
       const writing = collector.freeUpSpace(Infinity)
       await vi.advanceTimersByTimeAsync(30_000)
       expect([await writing, await collector.freeUpSpace(Infinity)]).toEqual([false, false])
       await vi.advanceTimersByTimeAsync(100 * LOOK_MS)
       expect(collections).toBe(0)
       await collector.next(signal)
-      await collector.permit(signal)
+      await collector.permit({ signal })
       expect(garbage).toEqual([])
 
       garbage = [GARBAGE]
       const next = collector.freeUpSpace(Infinity)
-      await collector.permit(signal)
+      await collector.permit({ signal })
       expect(await next, 'later writes wait again').toBe(true)
     })
 
@@ -151,7 +151,7 @@ describe('the garbage collector', () => {
         collector.blockAdded()
         const writing = collector.freeUpSpace(1)
         await vi.advanceTimersByTimeAsync(10_000)
-        await collector.permit(signal)
+        await collector.permit({ signal })
         await writing
       }
       for (let count = 0; count < 20; count += 1) await collect()

@@ -212,6 +212,19 @@ describe('a full disk', () => {
     expect(await node.pinned()).toEqual([cid])
   })
 
+  it('does not end a larger fetch that only waits for a lost block', async () => {
+    const store = await openStore({ maxBytes: 10_000 })
+    const [fetched, uploaded] = [blockOf('f'.repeat(8000)), blockOf('u'.repeat(4000))]
+    using fetch = store.begin(fetched.cid)
+    await fetch.put(fetched.cid, fetched.bytes)
+    await fetch.flush()
+
+    using upload = store.begin()
+    await upload.put(uploaded.cid, uploaded.bytes)
+    await expect(upload.flush()).rejects.toThrow(NoSpaceError)
+    await expect(fetch.flush()).resolves.toBeUndefined()
+  })
+
   it('deletes garbage when a quota refuses a write, although the disk has free bytes', async () => {
     vi.spyOn(PackFiles.prototype, 'append').mockRejectedValueOnce(Object.assign(new Error('quota'), { code: 'EDQUOT' }))
     const freeUpSpace = vi.fn<() => Promise<boolean>>(async () => true)

@@ -74,7 +74,7 @@ async function pass(ms: number): Promise<void> {
   const done = new AbortController()
   // As the peer does.
   garbage.next(done.signal).then(
-    () => garbage.permit(signal),
+    () => garbage.permit({ signal }),
     () => {},
   )
   await garbage.collectIfDue()

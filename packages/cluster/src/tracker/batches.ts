@@ -89,7 +89,8 @@ export async function fetchSmall({ ipfs, jobs, settings }: JobContext, signal: A
 
 /**
  * Pins the stored content of all waiting rows, unless it exceeds a quota or the storage limit. Call this before a garbage
- * collection: an import may have just pinned this content again.
+ * collection. `WantedRoots` alone is not enough: the node learns the links inside an identity CID only from this call,
+ * and a pin costs a Kubo less than leases for all its blocks.
  */
 export async function pinWaiting({ consensus, ipfs, quotas, table }: JobContext, signal: AbortSignal): Promise<void> {
   for (let after: CID | null = null; ;) {

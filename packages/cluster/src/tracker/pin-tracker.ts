@@ -1,6 +1,15 @@
 /** Makes the IPFS node follow the pinset, and knows the status of each pin on this peer. */
 import { Worker } from '@pinset/dag'
-import type { IpfsCopy, Pin, PinCounts, PinRecord, PinStatus, Startable } from '@pinset/interface'
+import type {
+  CollectGarbageOptions,
+  IpfsCopy,
+  Pin,
+  PinCounts,
+  PinRecord,
+  PinStatus,
+  Startable,
+  WantedRoots,
+} from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import { WritePace } from '../monitor/write-pace.ts'
@@ -22,11 +31,10 @@ import { createSteps, type TrackerParts, type Steps } from './steps.ts'
 import { type PinTrackerInit, TRACKER_DEFAULTS } from './tracker-settings.ts'
 import { Uploads } from './uploads.ts'
 import { type PeerContentCheck, Verifier } from './verifier.ts'
+import { PinsetRoots } from './wanted-roots.ts'
 
 /** How long a status waits for the IPFS node. Other peers wait five seconds for the status. */
 const NODE_WAIT_MS = 3_000
-/** A peer that cannot catch up must still be able to free its disk. */
-const CATCH_UP_MS = 5_000
 
 /** A CID, and its record if it is in the pinset. */
 interface Subject {
@@ -87,7 +95,7 @@ export class PinTracker implements Startable {
     this.#collectionGuard = new Worker({ task: 'prepare a garbage collection', logger }, async (round) => {
       if (ownCollections === undefined) return Infinity
       await ownCollections.next({ signal: round })
-      await this.guardCollection(() => ownCollections.run({ signal: round }), round)
+      await this.guardCollection((options) => ownCollections.run(options), round)
       return 0
     })
   }
@@ -276,25 +284,31 @@ export class PinTracker implements Startable {
     return await this.#parts.verifier.verifyAll(cids, signal)
   }
 
-  /** Runs a garbage collection once it is safe. Until its end, no burst puts off the pins that protect stored content. */
-  async guardCollection<Result>(collect: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+  /** Runs a garbage collection once it is safe, and gives it the wanted roots. Until its end, no burst puts off the pins that protect stored content. */
+  async guardCollection<Result>(
+    collect: (options: CollectGarbageOptions) => Promise<Result>,
+    signal: AbortSignal,
+  ): Promise<Result> {
     using _ = this.pace.keepHurrying()
     await this.uploads.flush(signal)
-    await this.reconciled(signal)
-    return await collect()
+    const wanted = await this.reconciled(signal)
+    return await collect({ wanted, signal })
   }
 
-  /** Resolves when the node has pinned all stored content that this peer has to keep. See `Reconciler.reconciled`. */
-  async reconciled(signal: AbortSignal): Promise<void> {
-    const { consensus, cursor, reconciler } = this.#parts
+  /**
+   * Resolves when the node has pinned all complete content that this peer has to keep. See `Reconciler.reconciled`.
+   *
+   * @returns the roots of the other content that a garbage collection has to keep.
+   */
+  async reconciled(signal: AbortSignal): Promise<WantedRoots> {
+    const { cursor, reconciler } = this.#parts
+    const wanted = new PinsetRoots(this.#parts, signal)
     await reconciler.reconciled(signal)
-    if (consensus.leader() !== null) {
-      const briefly = AbortSignal.any([signal, AbortSignal.timeout(CATCH_UP_MS)])
-      await consensus.find([], { consistency: 'linearizable', signal: briefly }).catch(() => {})
-    }
+    await wanted.catchUp()
     // The peer may have caught up with a snapshot, whose pins have no rows yet.
     if (cursor.isBehind) await reconciler.reconciled(signal)
     await pinWaiting({ ...this.#parts, table: this.#table }, signal)
+    return wanted
   }
 
   /** See `Scrubber.oldestCheckMs`. */

@@ -59,14 +59,25 @@ export class QuotaGuard {
     return owners.map((payers) => payers.length > 0 && payers.every((owner) => free.get(owner) !== Infinity))
   }
 
-  /** The pins that the node may make from stored content: those without a limit, and those whose complete content fits. */
+  /** The pins whose stored blocks may stay: those without a limit, and those whose stored blocks fit. */
   async admitStored(records: readonly PinRecord[], signal: AbortSignal): Promise<readonly Pin[]> {
+    const { ipfs } = this.#context
     const areLimited = await this.areLimited(records)
     const pins = records.map(({ pin }) => pin)
     const limited = pins.filter((_, at) => areLimited[at] === true)
     const admitted = pins.filter((_, at) => areLimited[at] === false)
-    for (const [pin, bytes] of await measurePins(this.#context.ipfs, limited, signal))
+
+    const sizes = await measurePins(ipfs, limited, signal)
+    const incomplete = limited.filter((pin) => sizes.get(pin) === undefined)
+    const partSizes = incomplete.length === 0 ? [] : await ipfs.storedBytes(incomplete, { signal })
+
+    for (const [pin, bytes] of sizes) {
       if (bytes !== undefined && (await this.#decide(pin.cid, { bytes, state: 'measured' }))) admitted.push(pin)
+    }
+    for (const [at, pin] of incomplete.entries()) {
+      const bytes = partSizes[at] ?? 0
+      if (bytes > 0 && (await this.#decide(pin.cid, { bytes, state: 'partial' }))) admitted.push(pin)
+    }
     return admitted
   }
 

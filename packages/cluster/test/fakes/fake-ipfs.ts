@@ -151,6 +151,10 @@ export class FakeIpfs implements IpfsConnector {
     return ['neighbour']
   }
 
+  async storedBytes(pins: readonly unknown[]): Promise<readonly number[]> {
+    return pins.map(() => 0)
+  }
+
   async collectGarbage(): Promise<IpfsGarbage> {
     return { blocks: 0, cids: [], freedBytes: 0 }
   }

@@ -4,7 +4,7 @@ import type { CID } from 'multiformats/cid'
 import type { AbortOptions } from '../options.ts'
 import type { MultiaddrText } from '../peer.ts'
 import type { PinMode } from '../pins/pin.ts'
-import type { IpfsCopies, IpfsStoreHealth } from './ipfs-copies.ts'
+import type { CollectGarbageOptions, IpfsCopies, IpfsStoreHealth } from './ipfs-copies.ts'
 
 /** The libp2p peer id and the addresses of an IPFS node. They differ from those of its Pinset peer. */
 export interface IpfsIdentity {
@@ -359,8 +359,8 @@ export interface IpfsConnector extends IpfsContent, IpfsCopies {
    * @throws {IncompleteDagError} when a root of a CAR file lacks blocks.
    */
   add(entries: AsyncIterable<AddEntry>, options?: IpfsAddOptions): AsyncIterable<AddedEntry>
-  /** Deletes the blocks that have neither a pin nor the lease of an upload. May take hours. */
-  collectGarbage(options?: AbortOptions): Promise<IpfsGarbage>
+  /** Deletes the blocks that no pin, no wanted root and no lease of an upload needs. May take hours. */
+  collectGarbage(options?: CollectGarbageOptions): Promise<IpfsGarbage>
 
   /**
    * Follows the IPNS keys and DNSLink domains of a path such as `/ipns/NAME/album`. Reads no block, and has no cache.

@@ -4,7 +4,7 @@ import type { CID } from 'multiformats/cid'
 import type { IpfsError, NoSpaceError, NotArrivedError } from '../errors.ts'
 import type { AbortOptions } from '../options.ts'
 import type { MultiaddrText } from '../peer.ts'
-import type { Pin } from '../pins/pin.ts'
+import type { Pin, PinMode } from '../pins/pin.ts'
 import type { CompleteCopy, PinProgress } from '../status.ts'
 
 /** The fields of a pin that an IPFS node needs. */
@@ -143,6 +143,8 @@ export interface IpfsCopies {
    * @returns undefined for content that is not complete on the node.
    */
   sizes(pins: readonly Omit<WantedPin, 'name'>[], options?: AbortOptions): Promise<readonly (number | undefined)[]>
+  /** Like `sizes`, but also for incomplete content: the bytes of the blocks that the node has. */
+  storedBytes(pins: readonly Omit<WantedPin, 'name'>[], options?: AbortOptions): Promise<readonly number[]>
   /** Reads and hashes the blocks of a pin, follows their links, and fetches damaged and missing blocks from other nodes. May take hours. */
   verify(pin: WantedPin, options: VerifyOptions): Promise<IpfsVerification & { readonly copy: IpfsCopy }>
   /**
@@ -155,10 +157,28 @@ export interface IpfsCopies {
   readonly ownCollections?: OwnCollections | undefined
 }
 
+/** The roots that a garbage collection must keep although the node has no pin for them, with all stored blocks below. */
+export interface WantedRoots {
+  /**
+   * The built-in node asks this about the blocks of each step, just before it deletes them.
+   *
+   * @returns for each CID the mode in which it is wanted, or undefined. Both versions of a CID count.
+   */
+  find(cids: readonly CID[]): Promise<readonly (PinMode | undefined)[]>
+  /** All these roots, in pages. A Kubo needs them before it begins, because it cannot pause. */
+  list(): AsyncIterable<readonly WantedPin[]>
+}
+
+/** The options of a garbage collection. If `wanted` throws, the collection ends with this error. */
+export interface CollectGarbageOptions extends AbortOptions {
+  /** @default only pins and leases keep blocks */
+  readonly wanted?: WantedRoots | undefined
+}
+
 /** The garbage collections that the built-in node wants by itself. Each one waits until the peer has pinned the stored content that has to stay. */
 export interface OwnCollections {
   /** Resolves when a collection waits. */
   next(options: { readonly signal: AbortSignal }): Promise<void>
   /** Lets the waiting collection run, and resolves at its end. The signal ends the collection too. */
-  run(options: { readonly signal: AbortSignal }): Promise<void>
+  run(options: CollectGarbageOptions): Promise<void>
 }

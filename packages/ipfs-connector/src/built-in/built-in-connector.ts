@@ -2,6 +2,7 @@
 import { carHeader } from '@pinset/dag'
 import {
   type AbortOptions,
+  type CollectGarbageOptions,
   type IpfsAccess,
   type IpfsConnector,
   type NameRecord,
@@ -134,6 +135,9 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly sizes: IpfsConnector['sizes'] = (pins, options) =>
     this.#call('sizes', { pins: pins.map(toNodePin) }, options)
 
+  readonly storedBytes: IpfsConnector['storedBytes'] = (pins, options) =>
+    this.#call('storedBytes', { pins: pins.map(toNodePin) }, options)
+
   readonly verify: IpfsConnector['verify'] = ({ cid, mode }, { sinceMs, maxBytesPerSecond, repairTimeoutMs, signal }) =>
     this.#call('verify', { owner: this.#owner, cid, mode, sinceMs, maxBytesPerSecond, repairTimeoutMs }, { signal })
 
@@ -197,10 +201,15 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   #call<Name extends CallName>(
     name: Name,
     request: CallRequest<Name>,
-    { signal }: AbortOptions = {},
+    { wanted, signal }: CollectGarbageOptions = {},
     onProgress?: CallOptions['onProgress'],
   ): Promise<CallResult<Name>> {
-    return this.#client.call(name, request, { idleTimeoutMs: this.limits.responseTimeoutMs, signal, onProgress })
+    return this.#client.call(name, request, {
+      idleTimeoutMs: this.limits.responseTimeoutMs,
+      wanted,
+      signal,
+      onProgress,
+    })
   }
 }
 

@@ -3,7 +3,7 @@
  *
  * A call with blocks has a socket for itself, so a slow reader delays nobody. Closing this socket cancels the call. Otherwise it is used again.
  */
-import { type AbortOptions, IpfsError } from '@pinset/interface'
+import { type AbortOptions, type CollectGarbageOptions, IpfsError } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { addAbortListener } from 'node:events'
 import { connect } from 'node:net'
@@ -20,7 +20,7 @@ export interface CallClientInit {
   readonly node?: { readonly startError: string | undefined; readonly isListening: boolean } | undefined
 }
 
-export interface CallOptions extends AbortOptions {
+export interface CallOptions extends CollectGarbageOptions {
   /** The call fails after this time if the node neither sends nor receives anything. */
   readonly idleTimeoutMs: number
   readonly onProgress?: ((progress: CallProgress) => void) | undefined
@@ -58,7 +58,7 @@ export class CallClient {
   async call<Name extends CallName>(
     name: Name,
     request: CallRequest<Name>,
-    { idleTimeoutMs, onProgress, signal }: CallOptions,
+    { idleTimeoutMs, onProgress, wanted, signal }: CallOptions,
   ): Promise<CallResult<Name>> {
     signal?.throwIfAborted()
     const socket = (this.#shared ??= this.#connectShared())
@@ -71,9 +71,13 @@ export class CallClient {
     }
     const abort = (): void => cancel(signal?.reason)
     const timer = setTimeout(() => cancel(silence(this.#describe(name), idleTimeoutMs)), idleTimeoutMs)
+    const sendWanted = async (cids: readonly CID[]): Promise<void> => {
+      socket.send({ kind: 'wanted', id, modes: (await wanted?.find(cids)) ?? [] })
+    }
     const receive = (message: CallMessage): void => {
       timer.refresh()
       if (message.kind === 'progress') onProgress?.(message.progress)
+      else if (message.kind === 'find-wanted') sendWanted(message.cids).catch(cancel)
       else if (message.kind === 'result') resolve(message.result)
       else reject(messageToError(message))
     }

@@ -59,6 +59,7 @@ export interface NodeCalls {
   stat(request: Cids): readonly (number | undefined)[]
   askOrigins(request: { readonly pins: readonly Pick<Pin, 'cid' | 'origins'>[] }): readonly boolean[]
   sizes(request: Pins): readonly (number | undefined)[]
+  storedBytes(request: Pins): readonly number[]
   verify(request: Owned<NodePin & Omit<VerifyOptions, 'signal'>>): IpfsVerification & { readonly copy: IpfsCopy }
   reconciled(request: { readonly instance: string }): void
   nextCollection(request: object): void
@@ -97,6 +98,9 @@ export type CallMessage =
   | { readonly kind: 'call'; readonly id: number; readonly name: CallName; readonly request: object }
   | { readonly kind: 'cancel'; readonly id: number }
   | { readonly kind: 'roots'; readonly id: number; readonly roots: readonly CID[] }
+  // A garbage collection sends the blocks of its next step, and waits for the response. See `WantedRoots.find`.
+  | { readonly kind: 'find-wanted'; readonly id: number; readonly cids: readonly CID[] }
+  | { readonly kind: 'wanted'; readonly id: number; readonly modes: readonly (PinMode | undefined)[] }
   | { readonly kind: 'progress'; readonly id: number; readonly progress: CallProgress }
   | { readonly kind: 'result'; readonly id: number; readonly result: unknown }
   | { readonly kind: 'error'; readonly id: number; readonly error: Error }

@@ -3,7 +3,7 @@
  *
  * Kubo neither deletes nor overwrites a pinned block, except in `repo/verify`. That call reads the whole repository.
  */
-import { checkHash, isBlockOf, storedLinks, writeBlockStream } from '@pinset/dag'
+import { type Block, checkHash, CidSet, isBlockOf, storedLinks, writeBlockStream } from '@pinset/dag'
 import { type HasOptions, messageOf, type PinMode, type WantedPin } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { buffer } from 'node:stream/consumers'
@@ -149,6 +149,26 @@ export class KuboBlocks {
     }
     // Only the last line has `UniqueBlocks`. A proxy may have dropped an error.
     return last.UniqueBlocks === undefined ? undefined : (last.TotalSize ?? 0)
+  }
+
+  /** The sound blocks that Kubo has of a pin, each once. Asks no other node. */
+  async *stored({ cid: root, mode }: Omit<WantedPin, 'name'>, signal: AbortSignal | undefined): AsyncGenerator<Block> {
+    const visited = new CidSet()
+    const waiting = [root]
+    for (let cid = waiting.pop(); cid !== undefined; cid = waiting.pop()) {
+      const bytes = await this.read(cid, signal)
+      if (typeof bytes === 'string') continue
+      yield { cid, bytes }
+      if (mode === 'direct') return
+
+      const links = await this.links(cid, bytes, signal).catch((err: unknown) => {
+        if (findFault(err) === undefined) throw err
+        return [] // nobody can decode this block
+      })
+      for (const link of links) {
+        if (visited.add(link)) waiting.push(link)
+      }
+    }
   }
 
   /** Deletes all corrupt blocks, and tries briefly to fetch them. It has no signal, because it cannot resume. */

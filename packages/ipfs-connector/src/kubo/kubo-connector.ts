@@ -1,6 +1,7 @@
 /** The adapter for a Kubo, which may also have other users. Kubo has no batches, so most methods make one call of its RPC API for each item. */
 import {
   type AbortOptions,
+  type CollectGarbageOptions,
   type CompleteCopy,
   type Fetched,
   type FetchedPin,
@@ -45,6 +46,7 @@ import { KuboLeases } from './kubo-leases.ts'
 import { covers, hidesPinNames, KuboPins, type NamedPin, tooOldText } from './kubo-pins.ts'
 import { KuboSwarm } from './kubo-swarm.ts'
 import { importToKubo } from './kubo-uploads.ts'
+import { protectWanted } from './kubo-wanted.ts'
 import { KuboError, READ_DAG_MS, RpcClient } from './rpc-client.ts'
 import { StorageLimit } from './storage-limit.ts'
 
@@ -139,7 +141,11 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   readonly neighbours: IpfsConnector['neighbours'] = (options) => this.#swarm.neighbours(options)
   readonly setSiblings: IpfsConnector['setSiblings'] = (nodes, options) => this.#swarm.setSiblings(nodes, options)
 
-  async collectGarbage(options: AbortOptions = {}): Promise<IpfsGarbage> {
+  async collectGarbage(options: CollectGarbageOptions = {}): Promise<IpfsGarbage> {
+    return await protectWanted(this.#parts, () => this.#deleteUnpinned(options), options)
+  }
+
+  async #deleteUnpinned(options: AbortOptions): Promise<IpfsGarbage> {
     const usedBytes = async (): Promise<number> => (await this.#storage(options)).usedBytes
     const before = await usedBytes()
     const cids: CID[] = []
@@ -200,6 +206,13 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
 
   readonly sizes: IpfsConnector['sizes'] = (pins, options) =>
     pLimit(PARALLEL_CALLS).map(pins, ({ cid, mode }) => this.#parts.blocks.size(cid, mode, options?.signal))
+
+  readonly storedBytes: IpfsConnector['storedBytes'] = (pins, options) =>
+    pLimit(PARALLEL_CALLS).map(pins, async (pin) => {
+      let total = 0
+      for await (const { bytes } of this.#parts.blocks.stored(pin, options?.signal)) total += bytes.byteLength
+      return total
+    })
 
   /** Kubo asks all its neighbours, so `sources` only spares the gateways. */
   async fetch(pins: readonly FetchedPin[], options: FetchOptions = {}): Promise<readonly Fetched[]> {

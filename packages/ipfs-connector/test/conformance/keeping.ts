@@ -1,5 +1,5 @@
 /** Which blocks a node keeps, and which pins. */
-import type { IpfsConnector, WantedPin } from '@pinset/interface'
+import type { IpfsConnector, WantedPin, WantedRoots } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
 import { randomBytes } from 'node:crypto'
@@ -35,6 +35,37 @@ export function describeKeeping(kind: NodeKind): void {
       await ipfs.unpin([next.cid])
       await ipfs.collectGarbage()
       expect(await readable(ipfs, next, folder, shared, onlyNew)).toEqual([false, false, false, false])
+    })
+
+    it('garbage collection keeps the stored blocks of wanted roots, and leaves no pin', async () => {
+      const [sound, dropped] = [leaf(), leaf()]
+      const folder = parent(leaf(), sound)
+      const [incomplete, direct] = [parent(folder), parent(dropped)]
+      const garbage = parent(incomplete, direct)
+      await store(ipfs, garbage, incomplete, folder, sound, direct, dropped)
+      const pins = [pinOf(incomplete), pinOf(direct, 'direct'), pinOf(leaf())]
+      const wanted: WantedRoots = {
+        find: async (cids) => cids.map((cid) => pins.find((pin) => pin.cid.equals(cid))?.mode),
+        list: () => streamOf([pins]),
+      }
+      const partBytes = incomplete.bytes.length + folder.bytes.length + sound.bytes.length
+      expect(await ipfs.storedBytes(pins)).toEqual([partBytes, direct.bytes.length, 0])
+
+      await ipfs.collectGarbage({ wanted })
+      expect(await readable(ipfs, incomplete, folder, sound, direct)).toEqual([true, true, true, true])
+      expect(await readable(ipfs, garbage, dropped)).toEqual([false, false])
+      await ipfs.collectGarbage()
+      expect(await readable(ipfs, incomplete, folder, sound, direct)).toEqual([false, false, false, false])
+    })
+
+    it('garbage collection deletes nothing if the wanted roots are unknown', async () => {
+      const block = leaf()
+      await store(ipfs, block)
+      const fail = (): never => {
+        throw new Error('the pinset cannot be read')
+      }
+      await expect(ipfs.collectGarbage({ wanted: { find: fail, list: fail } })).rejects.toThrow(/cannot be read/u)
+      expect(await readable(ipfs, block)).toEqual([true])
     })
 
     it('garbage collection keeps pins below a removed pin, and only the first block of a direct pin', async () => {

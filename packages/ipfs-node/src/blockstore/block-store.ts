@@ -210,10 +210,13 @@ export class BlockStore {
   }
 
   /** Whether a running transfer needs this row. */
-  isHeld({ id, multihash }: BlockRow): boolean {
-    const key = multihashKey({ bytes: multihash })
-    for (const { held } of this.#transfers) if (held.has(id) || held.has(key)) return true
-    return false
+  isHeld(row: BlockRow): boolean {
+    return this.#findTransfers(row).some((transfer) => !lacksSpace(transfer))
+  }
+
+  /** Whether this row is the root of a fetch that has just failed for lack of space. */
+  hasNotFitted(row: BlockRow): boolean {
+    return this.#findTransfers(row).some((transfer) => transfer.hasRoot && lacksSpace(transfer))
   }
 
   /** Resolves when all blocks in the index survive a power cut. */
@@ -243,6 +246,12 @@ export class BlockStore {
   /** See `Database.createBallast`. Does nothing while the disk is full. */
   async createBallast(): Promise<void> {
     if ((await this.#diskBytes()) > RESERVED_BYTES) this.db.createBallast()
+  }
+
+  #findTransfers({ id, multihash }: BlockRow): TransferState[] {
+    if (this.#transfers.size === 0) return []
+    const key = multihashKey({ bytes: multihash })
+    return [...this.#transfers].filter(({ held }) => held.has(id) || held.has(key))
   }
 
   #renewLeases({ held }: TransferState, roots: readonly CID[]): void {
@@ -307,7 +316,7 @@ export class BlockStore {
     return batch
   }
 
-  /** If the batch does not fit, the largest transfer fails. Its blocks become garbage, which makes space for the rest. */
+  /** If the batch does not fit, the largest growing transfer fails. Its blocks become garbage, which makes space for the rest. */
   async #write(batch: Batch): Promise<void> {
     const { freeUpSpace = async () => false } = this.#init
     for (;;) {
@@ -318,14 +327,26 @@ export class BlockStore {
       const spareBytes = Math.max(SPARE_SHARE * bytes, SPARE_PACK_SHARE * Math.min(bytes, MAX_PACK_BYTES))
       if (await freeUpSpace(lackingBytes + spareBytes)) continue
       const cause = await this.#noSpace()
-      const largest = [...this.#transfers, ...batch.blocks.map(({ transfer }) => transfer)]
-        .filter(({ failure }) => failure === undefined)
-        .reduce((a, b) => (b.bytes > a.bytes ? b : a))
+      const largest = this.#findGrowing(batch).reduce((a, b) => (b.bytes > a.bytes ? b : a))
       largest.failure = { cause }
-      largest.held.clear()
       // Otherwise the node would look full, and get no small pins.
       while (await freeUpSpace(Infinity));
     }
+  }
+
+  /**
+   * The uploads, and the fetches that have new blocks to write. Never empty.
+   * A fetch that only waits for a lost block needs no space, and may have the last copy of its other blocks.
+   */
+  #findGrowing(batch: Batch): TransferState[] {
+    const uploads = [...this.#transfers].filter(({ hasRoot }) => !hasRoot)
+    const newBlocks = [...batch.blocks, ...(this.#batch?.blocks ?? [])].filter(
+      ({ cid }) => this.size(cid) === undefined,
+    )
+    const growing = [...uploads, ...newBlocks.map(({ transfer }) => transfer)].filter(
+      ({ failure }) => failure === undefined,
+    )
+    return growing.length > 0 ? growing : batch.blocks.map(({ transfer }) => transfer)
   }
 
   /** @returns the bytes that are lacking. 0: the batch is written. */
@@ -366,6 +387,10 @@ export class BlockStore {
     const { bavail, bsize } = await statfs(this.#init.directory)
     return bavail * bsize
   }
+}
+
+function lacksSpace({ failure }: TransferState): boolean {
+  return failure?.cause instanceof NoSpaceError
 }
 
 function throwIfFailed({ failure }: TransferState): void {

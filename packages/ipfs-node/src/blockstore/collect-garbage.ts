@@ -4,16 +4,21 @@
  * A block without a parent, a pin and a transfer has only its **lease**, which begins at its `leasedMs` and keeps the blocks below it too.
  * So a shared block stays until its youngest lease ends. Each step decides and deletes in one transaction, so pins and uploads can
  * run between the steps, and a crash loses nothing.
+ *
+ * The node has no pin for content that is incomplete or was just pinned. So it asks the peer about each block before it deletes it.
  */
+import { PIN_LIMITS, type PinMode, type WantedRoots } from '@pinset/interface'
 import * as Digest from 'multiformats/hashes/digest'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
 import { setImmediate } from 'node:timers/promises'
 
-import { type BlockRow, type PackRow, SECTION_HEAD_BYTES } from './block-index.ts'
+import { type BlockRow, cidOfRow, type PackRow, SECTION_HEAD_BYTES } from './block-index.ts'
 import type { BlockStore } from './block-store.ts'
 
 export interface CollectOptions {
   readonly signal: AbortSignal
+  /** @default only pins and transfers keep blocks */
+  readonly findWanted?: WantedRoots['find'] | undefined
   /** Leases that began at this time or earlier end. @default all leases end */
   readonly expiredMs?: number
   /** More leases end, oldest first, until the packs are this much smaller. @default 0 */
@@ -30,16 +35,25 @@ export interface Collected {
   readonly oldestMs: number
   /** How much of `neededBytes` could not be freed. */
   readonly lackingBytes: number
+  /** Some blocks have stayed only because the peer wants them. */
+  readonly hasKeptWanted?: boolean
 }
 
 /** A row of the table `garbage`, which is the queue of a collection. */
 type Lease = Pick<BlockRow, 'id' | 'leasedMs'>
 
+/** Whether a lease ends, after the step has deleted so many bytes. */
+type Ends = (lease: Lease, stepBytes: number) => boolean
+
+/** How the peer wants a block. Undefined: it was not asked. */
+type Verdict = PinMode | 'unwanted' | undefined
+
 interface Step {
   readonly deleted: MultihashDigest[]
   bytes: number
-  /** A lease did not end, because it was renewed or a transfer needs its block. */
+  /** A lease did not end, because it was renewed or its block is needed. */
   hasSkipped: boolean
+  hasKeptWanted: boolean
   isLast: boolean
 }
 
@@ -58,6 +72,7 @@ const IS_UNREFERENCED = `NOT EXISTS (SELECT 1 FROM links WHERE child = blocks.id
 /** A direct pin keeps its block, so only the links of this block can be garbage. */
 const ENQUEUE = `INSERT OR IGNORE INTO garbage SELECT leasedMs, id FROM blocks WHERE id BETWEEN ? AND ? AND ${IS_UNREFERENCED}
   AND (NOT EXISTS (SELECT 1 FROM pins WHERE block = blocks.id) OR EXISTS (SELECT 1 FROM links WHERE parent = blocks.id))`
+const DEQUEUE = 'DELETE FROM garbage WHERE leasedMs = ? AND id = ?'
 const OLDEST = 'SELECT * FROM garbage ORDER BY leasedMs, id LIMIT 1'
 /** A step blocks the event loop for some milliseconds. */
 const SEARCH_ROWS = 8192
@@ -72,11 +87,12 @@ export async function* collectGarbage(
   options: CollectOptions,
 ): AsyncGenerator<MultihashDigest, Collected> {
   const { db, disk, index } = store
-  const { signal, expiredMs = Infinity, neededBytes = 0, protectedMs = Infinity, onFreed } = options
+  const { signal, findWanted, expiredMs = Infinity, neededBytes = 0, protectedMs = Infinity, onFreed } = options
   await checkReferences(store, signal)
   await findLeases(store, signal)
   let lackingBytes = neededBytes
   let skippedMs = Infinity
+  let hasKeptWanted = false
   const failures: unknown[] = []
   /** Packs that cannot be compacted. Their dead bytes give no space, so the next round ends more leases. */
   const stuck = new Set<number>()
@@ -85,15 +101,16 @@ export async function* collectGarbage(
   do {
     hasChanged = false
     let bytes = listPacks().reduce((rest, { deadBytes }) => rest - deadBytes, lackingBytes)
-    const ends = ({ leasedMs }: Lease, stepBytes: number): boolean =>
+    const ends: Ends = ({ leasedMs }, stepBytes) =>
       leasedMs <= expiredMs || (leasedMs <= protectedMs && stepBytes < bytes)
     for (let isLast = false; !isLast;) {
       await setImmediate(undefined, { signal })
-      const step = db.batch(() => endLeases(store, ends))
+      const step = await runStep(store, ends, findWanted)
+      hasKeptWanted ||= step.hasKeptWanted
       if (step.hasSkipped) skippedMs = Math.min(skippedMs, db.nowMs())
       hasChanged ||= step.bytes > 0
       bytes -= step.bytes
-      ;({ isLast } = step)
+      isLast = step.isLast
       yield* step.deleted
     }
     for (const pack of listPacks().sort((a, b) => countLiveBytes(a) - countLiveBytes(b))) {
@@ -118,7 +135,7 @@ export async function* collectGarbage(
     throw failures[0]
   }
   await db.shrink(signal)
-  return { oldestMs, lackingBytes: Math.max(0, lackingBytes) }
+  return { oldestMs, lackingBytes: Math.max(0, lackingBytes), hasKeptWanted }
 }
 
 function countLiveBytes({ bytes, deadBytes }: PackRow): number {
@@ -154,22 +171,62 @@ async function checkReferences({ db }: BlockStore, signal: AbortSignal): Promise
   }
 }
 
-/** Deletes the oldest blocks of the queue. Their children join the queue, each with the time of its own lease. */
-function endLeases(store: BlockStore, ends: (lease: Lease, stepBytes: number) => boolean): Step {
+/** Finds the blocks of the next step with a dry run, asks the peer about them, and deletes those that it does not want. */
+async function runStep(store: BlockStore, ends: Ends, findWanted: CollectOptions['findWanted']): Promise<Step> {
+  const planned: BlockRow[] = []
+  store.db.dryRun(() =>
+    endLeases(store, ends, (row) => {
+      planned.push(row)
+      return 'unwanted'
+    }),
+  )
+
+  // The peer learns only later that a pin has not fitted.
+  const asked = planned.filter((row) => canBePinned(row) && !store.hasNotFitted(row))
+  const modes = asked.length === 0 ? [] : await findWanted?.(asked.map(cidOfRow))
+  const verdicts = new Map<number, Verdict>(planned.map(({ id }) => [id, 'unwanted']))
+  for (const [at, { id }] of asked.entries()) verdicts.set(id, modes?.[at] ?? 'unwanted')
+
+  // Nothing may wait between the response and the deletion, because the peer may acknowledge a new pin at any time.
+  return store.db.batch(() => endLeases(store, ends, ({ id }) => verdicts.get(id)))
+}
+
+/** A link inside a block may have a CID that the pinset would refuse. */
+function canBePinned(row: BlockRow): boolean {
+  return Number.isSafeInteger(row.codec) && cidOfRow(row).bytes.length <= PIN_LIMITS.maxCidBytes
+}
+
+/**
+ * Deletes the oldest blocks of the queue. Their children join the queue, each with the time of its own lease.
+ * A block without a verdict ends the step, and stays in the queue.
+ */
+function endLeases(store: BlockStore, ends: Ends, verdictOf: (row: BlockRow) => Verdict): Step {
   const { db, index } = store
-  const step: Step = { deleted: [], bytes: 0, hasSkipped: false, isLast: false }
+  const step: Step = { deleted: [], bytes: 0, hasSkipped: false, hasKeptWanted: false, isLast: false }
   for (let count = 0; count < STEP_ROWS; count += 1) {
     const lease = db.get<Lease>(OLDEST)
     if (lease === undefined || !ends(lease, step.bytes)) return { ...step, isLast: true }
+
     const { id, leasedMs } = lease
-    db.run('DELETE FROM garbage WHERE leasedMs = ? AND id = ?', leasedMs, id)
     const row = db.get<BlockRow>(`SELECT * FROM blocks WHERE id = ? AND ${IS_UNREFERENCED}`, id)
-    if (row === undefined) continue
-    if (row.leasedMs > leasedMs || store.isHeld(row)) {
-      step.hasSkipped = true
+    if (row === undefined || row.leasedMs > leasedMs || store.isHeld(row)) {
+      db.run(DEQUEUE, leasedMs, id)
+      step.hasSkipped ||= row !== undefined
       continue
     }
-    for (const child of index.unlink(row)) db.run(ENQUEUE, child, child)
+
+    const verdict = verdictOf(row)
+    if (verdict === undefined) break
+    db.run(DEQUEUE, leasedMs, id)
+    if (verdict !== 'recursive') {
+      for (const child of index.unlink(row)) db.run(ENQUEUE, child, child)
+    }
+    if (verdict !== 'unwanted') {
+      step.hasSkipped = true
+      step.hasKeptWanted = true
+      continue
+    }
+
     const isPinned = db.get('SELECT 1 FROM pins WHERE block = ?', id) !== undefined
     if (isPinned || !index.delete(row)) continue
     step.deleted.push(Digest.decode(row.multihash))

@@ -188,6 +188,17 @@ export class Database {
     return this.#change(work, !this.#hasFailed && (this.#db.isTransaction || this.#hasRoom()))
   }
 
+  /** Returns the result of `work`, and undoes its changes. */
+  dryRun<Result>(work: () => Result): Result {
+    return this.batch(() => {
+      this.run('SAVEPOINT dryRun')
+      const result = work()
+      this.run('ROLLBACK TO dryRun')
+      this.run('RELEASE dryRun')
+      return result
+    })
+  }
+
   /** Resolves when all changes survive a power cut. SQLite itself syncs what it moves out of this file. */
   async sync(): Promise<void> {
     if (this.#db.isTransaction) this.transaction(() => {})

@@ -1,5 +1,5 @@
 /** Serves the calls of the peer on a socket. `@pinset/ipfs-connector` declares the calls and their frames. */
-import { IpfsError, type Logger, toError } from '@pinset/interface'
+import { IpfsError, type Logger, type PinMode, toError, type WantedRoots } from '@pinset/interface'
 import {
   type CallMessage,
   type CallName,
@@ -14,6 +14,7 @@ import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 import { chmod, rm } from 'node:fs/promises'
 import { createServer } from 'node:net'
+import { raceSignal } from 'race-signal'
 
 export interface Call {
   /** Aborted when the caller cancels the call, or its connection ends. */
@@ -24,6 +25,8 @@ export interface Call {
   write(bytes: Uint8Array): Promise<void>
   /** The data of `importBlocks`. A chunk is valid until the next one is asked for. @param onRoots - called at its end. */
   read(onRoots: (roots: readonly CID[]) => void): AsyncIterable<Uint8Array>
+  /** Asks the caller of a garbage collection. Send one request at a time. */
+  readonly findWanted: WantedRoots['find']
 }
 
 export type Handlers<Names extends CallName = CallName> = {
@@ -76,6 +79,8 @@ class Connection {
   readonly #socket: FrameSocket
   readonly #handlers: Handlers
   readonly #running = new Map<number, AbortController>()
+  /** The calls that wait in `findWanted`. */
+  readonly #onWanted = new Map<number, (modes: readonly (PinMode | undefined)[]) => void>()
 
   constructor(socket: FrameSocket, handlers: Handlers) {
     this.#socket = socket
@@ -91,6 +96,7 @@ class Connection {
         const frame = await socket.next()
         if (Buffer.isBuffer(frame)) throw malformedFrame('it is data without an upload')
         if (frame.kind === 'cancel') this.#running.get(frame.id)?.abort(CANCELLED)
+        else if (frame.kind === 'wanted') this.#onWanted.get(frame.id)?.(frame.modes)
         else if (frame.kind !== 'call') throw malformedFrame('it is no call')
         else if (frame.name !== 'importBlocks') void this.#run(frame)
         // An upload reads the socket by itself. After its failure, the socket may still have the rest of its data.
@@ -119,6 +125,10 @@ class Connection {
       },
       write: (bytes) => socket.write(bytes),
       read: (onRoots) => this.#read(onRoots),
+      findWanted: async (cids) => {
+        socket.send({ kind: 'find-wanted', id, cids })
+        return await raceSignal(new Promise((resolve) => this.#onWanted.set(id, resolve)), controller.signal)
+      },
     }
     this.#running.set(id, controller)
     try {
@@ -134,6 +144,7 @@ class Connection {
     } finally {
       clearInterval(timer)
       this.#running.delete(id)
+      this.#onWanted.delete(id)
     }
   }
 

@@ -43,7 +43,7 @@ export function createStoreHandlers(
     nextCollection: (_, { signal }) => garbage.next(signal),
     async runCollection(_, call) {
       call.report()
-      await garbage.permit(call.signal)
+      await garbage.permit(call)
     },
     async collectGarbage(_, call) {
       call.report()
@@ -51,7 +51,7 @@ export function createStoreHandlers(
       const before = store.index.usage().bytes
       const cids: CID[] = []
       let blocks = 0
-      for await (const multihash of garbage.collect({ signal: call.signal })) {
+      for await (const multihash of garbage.collect({ findWanted: call.findWanted, signal: call.signal })) {
         blocks += 1
         if (cids.length < MAX_GARBAGE_LISTED) cids.push(CID.createV1(RAW, multihash))
       }

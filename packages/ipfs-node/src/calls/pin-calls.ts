@@ -5,13 +5,13 @@ import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
 import type { IpfsNode } from '../node.ts'
-import { dagSize } from '../pins/dag-size.ts'
+import { dagSize, storedBytes } from '../pins/dag-size.ts'
 import type { Pin } from '../pins/pin-table.ts'
 import type { PinProgress, PinToAdd } from '../pins/pins.ts'
 import { verifyPin } from '../pins/verify.ts'
 import type { Call, Handlers } from './call-server.ts'
 
-type Questions = 'findPins' | 'copies' | 'ownPins' | 'stat' | 'askOrigins' | 'sizes' | 'verify'
+type Questions = 'findPins' | 'copies' | 'ownPins' | 'stat' | 'askOrigins' | 'sizes' | 'storedBytes' | 'verify'
 
 const PAGE_PINS = 256
 /** `stat` has this many first blocks in memory at a time. */
@@ -34,7 +34,11 @@ export function createChangeHandlers(node: IpfsNode): Handlers<'pinStored' | 'fe
       inOrder(() => {
         signal.throwIfAborted()
         store.db.transaction(() => {
-          for (const cid of cids) if (findOwn(node, cid, owner) !== undefined) pins.remove(cid)
+          for (const cid of cids) {
+            // An incomplete copy has no pin, but its lease begins now too.
+            const pin = pins.table.get(cid)
+            if (pin === undefined ? store.size(cid) !== undefined : pin.owner === owner) pins.remove(cid)
+          }
         })
       }),
     async fetch({ owner, pins: wanted, sources, stallMs }, call) {
@@ -86,6 +90,10 @@ export function createQuestionHandlers(node: IpfsNode): Handlers<Questions> {
       const sizes: (number | undefined)[] = []
       for (const pin of wanted) sizes.push(await dagSize(store, toPin(pin, ''), call.signal))
       return sizes
+    },
+    async storedBytes({ pins: wanted }, call) {
+      call.report()
+      return await pLimit(1).map(wanted, (pin) => storedBytes(store, toPin(pin, ''), call.signal))
     },
     verify: (request, call) => verify(node, request, call),
   }

@@ -5,38 +5,54 @@ import type { BlockRow } from '../blockstore/block-index.ts'
 import type { BlockStore } from '../blockstore/block-store.ts'
 import type { Pin } from './pin-table.ts'
 
-const CHILDREN = 'SELECT id, length, dagBytes FROM links JOIN blocks ON id = child WHERE parent = ?'
+type Store = Pick<BlockStore, 'db' | 'index'>
+type Child = Pick<BlockRow, 'id' | 'pack' | 'length' | 'pending' | 'dagBytes'>
+
+const CHILDREN = 'SELECT id, pack, length, pending, dagBytes FROM links JOIN blocks ON id = child WHERE parent = ?'
 /** Other calls can run after this many rows. */
 const ROWS_PER_TURN = 5_000
 
 /** The bytes of the distinct blocks of a pin. Undefined if blocks are missing. */
-export async function dagSize(
-  { db, index }: Pick<BlockStore, 'db' | 'index'>,
+export async function dagSize(store: Store, pin: Omit<Pin, 'owner'>, signal: AbortSignal): Promise<number | undefined> {
+  const { index } = store
+  if (!pin.isRecursive) return index.size(pin.cid.multihash.bytes)
+  if (index.pending(pin.cid) !== 0) return undefined
+
+  const bytes = await storedBytes(store, pin, signal)
+  // Garbage collection may have deleted blocks in the meantime.
+  return index.pending(pin.cid) === 0 ? bytes : undefined
+}
+
+/** The bytes of the distinct blocks that the store has of a pin. */
+export async function storedBytes(
+  { db, index }: Store,
   { cid, isRecursive }: Omit<Pin, 'owner'>,
   signal: AbortSignal,
-): Promise<number | undefined> {
-  if (!isRecursive) return index.size(cid.multihash.bytes)
+): Promise<number> {
   const root = index.find(cid)
-  if (root?.pending !== 0) return undefined
+  if (root === undefined) return 0
+
   /** One bit for each visited row, because a `Set` holds only 16 million items. */
   const visited = new Map<number, number>()
-  const parents = [root.id]
-  let bytes = root.length
+  const parents = isRecursive ? [root.id] : []
+  let bytes = root.pack === null ? 0 : root.length
   let rows = 0
   for (let parent = parents.pop(); parent !== undefined; parent = parents.pop()) {
-    for (const { id, length, dagBytes } of db.all<Pick<BlockRow, 'id' | 'length' | 'dagBytes'>>(CHILDREN, parent)) {
+    for (const { id, pack, length, pending, dagBytes } of db.all<Child>(CHILDREN, parent)) {
       rows += 1
       const [word, bit] = [Math.floor(id / 32), 1 << (id % 32)]
       const bits = visited.get(word) ?? 0
       if ((bits & bit) !== 0) continue
       visited.set(word, bits | bit)
-      bytes += length
-      if (dagBytes > length) parents.push(id)
+
+      if (pack !== null) bytes += length
+      if (pending > 0 || dagBytes > length) parents.push(id)
     }
-    if (rows < ROWS_PER_TURN) continue
-    rows = 0
-    await turn(undefined, { signal })
+
+    if (rows >= ROWS_PER_TURN) {
+      rows = 0
+      await turn(undefined, { signal })
+    }
   }
-  // Garbage collection may have deleted blocks in the meantime.
-  return index.find(cid)?.pending === 0 ? bytes : undefined
+  return bytes
 }

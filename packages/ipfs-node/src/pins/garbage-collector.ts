@@ -32,7 +32,8 @@ const LATE_SHARE = 0.01
 /** How long a write waits for the peer's permit. The collection waits without a limit, because it could delete wanted content. */
 const PERMIT_MS = 30_000
 
-type Goal = Omit<CollectOptions, 'signal' | 'onFreed'>
+type Goal = Pick<CollectOptions, 'expiredMs' | 'neededBytes' | 'protectedMs'>
+type Permit = Pick<CollectOptions, 'findWanted' | 'signal'>
 
 export interface GarbageCollectorComponents {
   readonly collect: (options: CollectOptions) => AsyncGenerator<MultihashDigest, Collected>
@@ -60,7 +61,7 @@ export class GarbageCollector {
   #idleUntilMs = 0
   /** Resolved while a collection waits for its permit. */
   #wanted = Promise.withResolvers<void>()
-  #permit: PromiseWithResolvers<AbortSignal> | undefined
+  #permit: PromiseWithResolvers<Permit> | undefined
 
   constructor(components: GarbageCollectorComponents, settings: Pick<NodeSettings, 'awaitReconciliation' | 'leaseMs'>) {
     this.#components = components
@@ -93,8 +94,8 @@ export class GarbageCollector {
   }
 
   /** See `OwnCollections.run`. */
-  async permit(signal: AbortSignal): Promise<void> {
-    this.#permit?.resolve(signal)
+  async permit(permit: Permit): Promise<void> {
+    this.#permit?.resolve(permit)
     await this.#running
   }
 
@@ -122,6 +123,8 @@ export class GarbageCollector {
       // Only a collection that wanted more than it got has left neither leases nor dead bytes.
       const isExhausted = left !== undefined && left.lackingBytes > 0 && options.protectedMs === undefined
       this.#mayHave(left === undefined ? 'maybe' : isExhausted ? 'no' : 'yes', left?.oldestMs ?? 0)
+      // The node does not hear when a root is no longer wanted.
+      if (left?.hasKeptWanted === true) this.#mayHave('maybe', left.oldestMs)
       this.#collection = undefined
       resolve()
     }
@@ -182,7 +185,7 @@ export class GarbageCollector {
   async #run(goal: Goal): Promise<boolean> {
     if (!this.#isAllowed) return false
     const askedMs = performance.now()
-    const signal = await this.#waitForPermit()
+    const { findWanted, signal } = await this.#waitForPermit()
     if (signal.aborted) return false
     const { logger } = this.#components
     // The rest lasts nine times as long as the work. The wait for the peer counts as work, but for at most 30 s.
@@ -195,7 +198,7 @@ export class GarbageCollector {
       this.#freed = Promise.withResolvers()
     }
     try {
-      for await (const _ of this.collect({ ...goal, signal, onFreed })) blocks += 1
+      for await (const _ of this.collect({ ...goal, findWanted, signal, onFreed })) blocks += 1
     } catch (err) {
       if (!signal.aborted) logger.error('Garbage cannot be collected; the disk may fill up', { err })
     }
@@ -209,10 +212,9 @@ export class GarbageCollector {
     return hasFreed
   }
 
-  /** @returns the signal of the collection. */
-  async #waitForPermit(): Promise<AbortSignal> {
+  async #waitForPermit(): Promise<Permit> {
     const { signal } = this.#stopped
-    if (!this.#hasPeer) return signal
+    if (!this.#hasPeer) return { signal }
     let isLate = false
     const timer = setTimeout(() => {
       isLate = true
@@ -223,10 +225,10 @@ export class GarbageCollector {
     }, PERMIT_MS)
     this.#permit = Promise.withResolvers()
     this.#wanted.resolve()
-    const permitted = await raceSignal(this.#permit.promise, signal).catch(() => signal)
+    const permit = await raceSignal(this.#permit.promise, signal).catch((): Permit => ({ signal }))
     clearTimeout(timer)
     this.#wanted = Promise.withResolvers()
     if (isLate) this.#freed = Promise.withResolvers()
-    return AbortSignal.any([signal, permitted])
+    return { findWanted: permit.findWanted, signal: AbortSignal.any([signal, permit.signal]) }
   }
 }

@@ -42,12 +42,13 @@ export class PinTable {
     })
   }
 
-  /** Begins the lease of the content. */
+  /** Begins the lease of the content, also if it had no pin. */
   delete(cid: CID): void {
     const { db, index } = this.#store
     db.transaction(() => {
       const row = db.get<{ block: number }>('DELETE FROM pins WHERE cid = ? RETURNING block', cidText(cid))
-      if (row !== undefined) index.renewLease(row.block)
+      const id = row?.block ?? index.find(cid)?.id
+      if (id !== undefined) index.renewLease(id)
     })
   }
 

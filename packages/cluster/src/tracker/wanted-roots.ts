@@ -1,0 +1,112 @@
+/**
+ * Tells one garbage collection what the pinset wants. Each pin protects its stored blocks, complete or not, unless:
+ *
+ * - it is over its quota,
+ * - it does not fit into this peer, or
+ * - it is allocated to other peers, and one of them has a complete copy.
+ */
+import { pinsetPages } from '@pinset/consensus'
+import type { PeerId, Pin, PinMode, PinRecord, WantedPin, WantedRoots } from '@pinset/interface'
+import { bothVersionsOf, cidKey } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+
+import { splitList, STATUS } from '../rpc/methods.ts'
+import { BATCH_ROWS, type JobContext } from './jobs.ts'
+
+/** A peer that cannot catch up must still be able to free its disk. */
+const CATCH_UP_MS = 5_000
+
+export class PinsetRoots implements WantedRoots {
+  readonly #context: JobContext
+  readonly #signal: AbortSignal
+  /** A collection has many steps, and waits only once for a peer that does not respond. */
+  readonly #silent = new Set<PeerId>()
+
+  constructor(context: JobContext, signal: AbortSignal) {
+    this.#context = context
+    this.#signal = signal
+  }
+
+  async find(cids: readonly CID[]): Promise<readonly (PinMode | undefined)[]> {
+    const { consensus } = this.#context
+    const modes = new Map<string, PinMode>()
+    const keep = ({ cid, mode }: Omit<WantedPin, 'name'>): void => {
+      const key = cidKey(cid.toV1())
+      if (modes.get(key) !== 'recursive') modes.set(key, mode)
+    }
+
+    // The pinset may change while this function waits.
+    const unsubscribe = consensus.events.on('pin:apply', ({ changes }) => {
+      for (const change of changes) {
+        if (change.kind === 'pin') keep(change.pin)
+      }
+    })
+    try {
+      await this.catchUp()
+      for (const pin of await this.#listUnapplied()) keep(pin)
+      const { records } = await consensus.find(cids.flatMap(bothVersionsOf), { signal: this.#signal })
+      for (const pin of await this.#select(records.filter((record) => record !== undefined))) keep(pin)
+    } finally {
+      unsubscribe()
+    }
+    return cids.map((cid) => modes.get(cidKey(cid.toV1())))
+  }
+
+  async *list(): AsyncGenerator<readonly WantedPin[]> {
+    const { consensus, table } = this.#context
+    yield* splitList(await this.#listUnapplied(), BATCH_ROWS)
+
+    for await (const { records } of pinsetPages(consensus, {
+      pagePins: BATCH_ROWS,
+      pagesPerView: 1,
+      signal: this.#signal,
+    })) {
+      const rows = await table.find(records.map(({ pin }) => pin.cid))
+      yield await this.#select(records.filter(({ pin }, at) => rows[at]?.mode !== pin.mode))
+    }
+  }
+
+  /** Waits until this peer has applied all pins that any peer has acknowledged, if the leader responds in time. */
+  async catchUp(): Promise<void> {
+    const { consensus } = this.#context
+    const leader = consensus.leader()
+    if (leader === null || this.#silent.has(leader)) return
+
+    const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(CATCH_UP_MS)])
+    await consensus.find([], { consistency: 'linearizable', signal }).catch(() => this.#silent.add(leader))
+  }
+
+  /** After a power cut, acknowledged pins may be only in the log. */
+  async #listUnapplied(): Promise<readonly WantedPin[]> {
+    const pins = (await this.#context.consensus.unapplied()).pins() ?? []
+    return pins.map(({ cid, mode = 'recursive' }) => ({ cid, mode, name: '' }))
+  }
+
+  /** Leaves out the three exceptions. */
+  async #select(records: readonly PinRecord[]): Promise<readonly Pin[]> {
+    if (records.length === 0) return []
+    const { quotas, settings, table } = this.#context
+    const pins = records.map(({ pin }) => pin)
+
+    const rows = await table.find(pins.map(({ cid }) => cid))
+    const safeElsewhere = await this.#findPinnedByHolders(pins.filter((pin) => !settings.isAllocatedHere(pin)))
+    const needed = records.filter(({ pin }, at) => rows[at]?.errorCode !== 'ERR_NO_SPACE' && !safeElsewhere.has(pin))
+    return await quotas.admitStored(needed, this.#signal)
+  }
+
+  /** The pins for which an allocated peer reports `pinned`. */
+  async #findPinnedByHolders(pins: readonly Pin[]): Promise<ReadonlySet<Pin>> {
+    const pinned = new Set<Pin>()
+    const ask = async (holder: PeerId): Promise<void> => {
+      for (const page of splitList(pins.filter(({ allocations }) => allocations.includes(holder)))) {
+        const cids = page.map(({ cid }) => cid)
+        const responses = await this.#context.rpc.call(holder, STATUS, cids, { signal: this.#signal })
+        for (const pin of page.filter((_, at) => responses[at]?.status === 'pinned')) pinned.add(pin)
+      }
+    }
+
+    const holders = new Set(pins.flatMap(({ allocations }) => allocations).filter((id) => !this.#silent.has(id)))
+    await Promise.all([...holders].map((holder) => ask(holder).catch(() => this.#silent.add(holder))))
+    return pinned
+  }
+}
