@@ -1,11 +1,10 @@
 /** Who may join a cluster, and how peers leave it. The attacks are those that worked before invitations had tickets. */
-import { once } from 'node:events'
-import { existsSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
 import { invitationToToken, tokenToInvitation } from '../../packages/peer/src/auth/invitation-text.ts'
-import { PINSET, PinsetCluster, type TestPeer, until } from './harness.ts'
+import { PinsetCluster, type TestPeer, until } from './harness.ts'
 
 /** Resolves when the peer has logged why the cluster refuses it. */
 async function refused(peer: TestPeer, reason: RegExp): Promise<void> {
@@ -57,30 +56,12 @@ describe('only invited peers join a cluster', () => {
 })
 
 describe('the leader moves, and peers leave', () => {
-  it('runs a command only where the leader is, also when the leader leaves the cluster', async () => {
+  it('moves the leadership on request, and when the leader leaves the cluster', async () => {
     await using cluster = await PinsetCluster.of(3)
-    const journal = join(cluster.directory, 'journal')
-    const lines = (): readonly string[] => (existsSync(journal) ? readFileSync(journal, 'utf8').trim().split('\n') : [])
-    const leads = cluster.peers.map(({ name, directory, host }) => {
-      const script = `trap 'echo "${name} ends" >> ${journal}; exit' TERM; echo "${name} begins $PINSET_TERM" >> ${journal}; while :; do sleep 0.05; done`
-      const child = host.spawn(process.execPath, [PINSET, 'lead', '--data', directory, '--', 'sh', '-c', script], {
-        stdio: 'ignore',
-      })
-      return { child, code: once(child, 'exit').then(([code]) => code as number | null) }
-    })
-    // Each name has a line for the begin, and another one for the end.
-    const running = (): readonly TestPeer[] =>
-      cluster.peers.filter(({ name }) => lines().filter((line) => line.startsWith(`${name} `)).length % 2 === 1)
-    const runsOn = (peer: TestPeer): boolean => running().length === 1 && running()[0] === peer
-    const first = await until('the command runs where the leader is', async () => {
-      const leader = await cluster.leader()
-      return runsOn(leader) && leader
-    })
-    expect(lines()[0]).toMatch(/ begins \d+$/u)
-
+    const first = await cluster.leader()
     const second = await cluster.follower()
     expect(await first.must('cluster', 'transfer', second.name)).toBe(`${second.name} leads now\n`)
-    await until('the command has moved', async () => runsOn(second))
+    expect(await cluster.leader()).toBe(second)
 
     const { pid } = second.runFile
     const printed = await second.must('leave')
@@ -89,11 +70,7 @@ describe('the leader moves, and peers leave', () => {
     expect(existsSync(`/proc/${pid}`)).toBe(false)
     const rest = cluster.peers.filter((peer) => peer !== second)
     await cluster.allVoters(2, rest)
-    await until('the command runs on another machine', async () => runsOn(await cluster.leader(rest)))
-
-    for (const { child } of leads) child.kill('SIGTERM')
-    expect(await Promise.all(leads.map(({ code }) => code))).toEqual([0, 0, 0])
-    expect(running()).toEqual([])
+    await cluster.leader(rest)
   })
 
   it('says who answers at an address', async () => {

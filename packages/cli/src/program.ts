@@ -14,7 +14,6 @@ import { FOLLOW_SOURCE, UNFOLLOW } from './commands/follow.ts'
 import { INIT } from './commands/init.ts'
 import { INVITATIONS, INVITE } from './commands/invite.ts'
 import { IPFS } from './commands/ipfs.ts'
-import { LEAD } from './commands/lead.ts'
 import { LEAVE } from './commands/leave.ts'
 import { LINK } from './commands/link.ts'
 import { ID, PEERS, VERSION } from './commands/peers.ts'
@@ -52,7 +51,7 @@ const RARE = {
   'sharing:': { link: LINK, publish: PUBLISH, unpublish: UNPUBLISH, users: USERS, deny: DENY },
   'machines:': { init: INIT, start: START, id: ID, config: CONFIG, invitations: INVITATIONS, leave: LEAVE },
   'operation:': { watch: WATCH, verify: VERIFY, retry: RETRY, rebalance: REBALANCE, state: STATE, ipfs: IPFS },
-  'shell:': { completion: COMPLETION, lead: LEAD },
+  'shell:': { completion: COMPLETION },
 }
 
 /**
@@ -139,8 +138,8 @@ function withValues<Target extends Argument | Option>(
 
 /** For example, `pinset init --data "$DIR"` must not use the current directory. */
 function checkNotEmpty(command: Parser, { data, api }: GlobalOptions): void {
-  // These two commands take the words of another command line, which may be empty.
-  const isPassing = ['complete', 'lead'].includes(command.name())
+  // This command takes the words of another command line, which may be empty.
+  const isPassing = command.name() === 'complete'
   if (data === '' || api === '' || (command.args.includes('') && !isPassing))
     throw new CommandError('an argument is empty; perhaps a variable of your shell is not set')
 }

@@ -18,8 +18,8 @@ export const OTHER_VARIABLES: Readonly<Record<string, string>> = {
   PINSET_SECRET: 'The prepared secret for `pinset start --peers`.',
   PINSET_SECRET_FILE: 'A file with this secret, like `--prepared-secret`.',
 }
-/** Set by `bin/pinset.js` and `pinset lead`. */
-const INTERNAL_VARIABLES = new Set(['PINSET_NODE', 'PINSET_TERM'])
+/** Set by `bin/pinset.js`. */
+const INTERNAL_VARIABLES = new Set(['PINSET_NODE'])
 
 /** Kubernetes sets such variables for a service with the name `pinset`. */
 const OF_KUBERNETES = /_(?:SERVICE_(?:HOST|PORT(?:_\w+)?)|PORT(?:_\d+_(?:TCP|UDP)(?:_\w+)?)?)$/u

@@ -59,7 +59,6 @@ describe('environment.ts', () => {
       PINSET_PORT: 'tcp://10.0.0.1:9094',
       PINSET_SERVICE_HOST: '10.0.0.1',
       PINSET_PATH: '/data',
-      PINSET_TERM: '7',
     }
     expect(unknownVariables(env)).toEqual([])
     expect(unknownVariables({ PINSET_API_LISTN: 'x' })).toEqual([
