@@ -24,7 +24,6 @@ import { rateLimit } from '../plugins/rate-limit.ts'
 import { requestContext } from '../plugins/request-context.ts'
 import { slowReaders } from '../plugins/slow-readers.ts'
 import type { Api, ApiComponents } from './api.ts'
-import { handleInCohorts } from './cohorts.ts'
 import { errorHandler, notFoundHandler } from './error-handler.ts'
 import { listenError } from './listen-error.ts'
 import { routes } from './routes.ts'
@@ -73,7 +72,7 @@ function createApp(definition: ApiDefinition, components: ApiComponents, setting
   const handleError = errorHandler(definition, options)
   const app = fastify({
     // Without a factory, Fastify opens a second server for `localhost`, and the plugins could not limit its connections.
-    serverFactory: (handler) => createNodeServer(handleInCohorts(handler), settings),
+    serverFactory: (handler) => createNodeServer(handler, settings),
     routerOptions: {
       ignoreTrailingSlash: true,
       maxParamLength: MAX_HEADER_BYTES,
