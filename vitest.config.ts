@@ -1,3 +1,10 @@
+/**
+ * Each test belongs to exactly one mode of `vitest --mode`. Without a mode, all tests run.
+ *
+ * - `quick` is `npm test`.
+ * - `long` is what `.ci/run` adds before a change lands.
+ * - `rest` is what `npm run verify:full` adds to that.
+ */
 import { globSync, readdirSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join, resolve as resolvePath, sep } from 'node:path'
@@ -6,7 +13,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
 const root = import.meta.dirname
 
-/** The files that `npm test` leaves to `npm run test:all`. */
+/** The files that `npm test` leaves to the modes `long` and `rest`. */
 const LONG = [
   // Simulations and random cases.
   'test/simulator/{campaign,shrink}.test.ts',
@@ -32,7 +39,14 @@ const LONG = [
   'packages/unixfs/test/streams.test.ts',
 ]
 
-/** In other files, `npm test` skips the tests and suites that have this word in their name. */
+/** The long files that only the mode `rest` runs. `!(…)` names the files that stay in the mode `long`. */
+const REST = [
+  'test/simulator/**/*.test.ts',
+  'test/end-to-end/**/!(faults|incomplete-pins|dashboard).test.ts',
+  'test/machines/!(three-machines).test.ts',
+]
+
+/** In a quick file, the tests and suites with this word in their name belong to the mode `long`. */
 const LONG_TEST = '@long'
 
 /** The longest files of their projects. After all others, they would leave a core without work. */
@@ -67,18 +81,18 @@ const IN_PROCESS = [
 /** Each worker and each process of a peer loads many modules. They start faster when they find compiled code. */
 const env = { NODE_COMPILE_CACHE: join(root, 'node_modules', '.cache', 'pinset-tests') }
 
-/**
- * The test files in a folder.
- *
- * @param mode - of `vitest --mode`. `quick`: without the long files. `long`: each file with a test that `quick` leaves out. Otherwise all.
- */
+const longFiles = new Set(findFiles(LONG))
+const restFiles = new Set(findFiles(REST))
+
+function modeOf(file: string): string {
+  if (!longFiles.has(file)) return 'quick'
+  return restFiles.has(file) ? 'rest' : 'long'
+}
+
+/** The test files of a mode in a folder. */
 function filesIn(folder: string, mode: string): string[] {
-  const long = new Set(findFiles(LONG))
   const files = findFiles([`${folder}/**/*.test.ts`])
-  if (mode === 'quick') return files.filter((file) => !long.has(file))
-  return files.filter(
-    (file) => mode !== 'long' || long.has(file) || readFileSync(join(root, file), 'utf8').includes(LONG_TEST),
-  )
+  return ['quick', 'long', 'rest'].includes(mode) ? files.filter((file) => modeOf(file) === mode) : files
 }
 
 /** Node.js runs the TypeScript sources itself, which is faster than Vite. The files of a project share their workers, and so the loaded modules. */
@@ -139,11 +153,25 @@ function allProjects(mode: string): TestProjectInlineConfiguration[] {
   ]
 }
 
+/** The long tests of quick files. */
+function longTestProjects(): TestProjectInlineConfiguration[] {
+  return quickProjects().map(({ test, ...project }, at) => {
+    const include = test?.include?.filter((file) => readFileSync(join(root, file), 'utf8').includes(LONG_TEST)) ?? []
+    const only = { name: `long-tests-${at}`, include, testNamePattern: new RegExp(LONG_TEST, 'u') }
+    return { ...project, test: { ...test, ...only, maxWorkers: availableParallelism(), testTimeout: 300_000 } }
+  })
+}
+
+function projectsOf(mode: string): TestProjectInlineConfiguration[] {
+  if (mode === 'quick') return quickProjects()
+  return mode === 'long' ? [...allProjects(mode), ...longTestProjects()] : allProjects(mode)
+}
+
 export default defineConfig(({ mode }) => ({
   test: {
     sequence: { sequencer: LongestFirst },
     ...(mode === 'quick' && { testNamePattern: new RegExp(`^(?!.*${LONG_TEST})`, 'su') }),
     coverage: { provider: 'v8', include: ['packages/*/src/**'] },
-    projects: mode === 'quick' ? quickProjects() : allProjects(mode),
+    projects: projectsOf(mode),
   },
 }))

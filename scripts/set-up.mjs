@@ -2,19 +2,24 @@
  * Install and build when needed, then run a command with the project's own Node: `node scripts/set-up.mjs [command [argument …]]`.
  *
  * Plain JavaScript, because it is the first thing that runs on a machine that has nothing but npm and some Node ≥ 20.
- * It is quick when nothing has changed: one hash of the lock file and one incremental build.
+ * It is quick when nothing has changed: it hashes the lock file, and compares the dates of the sources and the built files.
  */
 import { spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { delimiter, dirname, join, normalize } from 'node:path'
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { basename, delimiter, dirname, join, normalize } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const MINIMUM_NODE_MAJOR = 24
+/** The build reads these files, and the packages. */
+const BUILD_SETTINGS = ['tsconfig.json', 'tsconfig.base.json', 'scripts/generate-protobuf.ts', 'package-lock.json']
+/** The build writes these folders of a package. */
+const BUILT_FOLDERS = ['dist', 'bundle', 'generated']
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const bin = join(root, 'node_modules', '.bin')
 const stamp = join(root, 'node_modules', '.pinset-installed')
+const buildStamp = join(root, 'node_modules', '.pinset-built')
 const isWindows = process.platform === 'win32'
 const ownNode = join(root, 'node_modules', 'node', 'bin', isWindows ? 'node.exe' : 'node')
 const path = [dirname(ownNode), bin, process.env['PATH'] ?? ''].join(delimiter)
@@ -75,12 +80,46 @@ function checkNode() {
   )
 }
 
+/**
+ * A hash of the names, sizes and dates of these files, and of all files in these folders.
+ *
+ * @param {string[]} paths
+ */
+function fingerprint(paths) {
+  const hash = createHash('sha256')
+  for (const each of paths) {
+    const stats = statSync(each, { throwIfNoEntry: false })
+    if (stats?.isDirectory()) hash.update(fingerprint(listFolder(each)))
+    else hash.update(`${each} ${stats?.size} ${stats?.ctimeMs}\n`)
+  }
+  return hash.digest('hex')
+}
+
+/** @param {string} folder */
+function listFolder(folder) {
+  return readdirSync(folder).map((name) => join(folder, name))
+}
+
+function buildWhenNeeded() {
+  const packages = listFolder(join(root, 'packages')).filter((each) => existsSync(join(each, 'package.json')))
+  const outputs = packages.flatMap((each) => BUILT_FOLDERS.map((name) => join(each, name)))
+  const noInputs = [...BUILT_FOLDERS, 'node_modules', 'test']
+  const sources = packages.flatMap(listFolder).filter((each) => !noInputs.includes(basename(each)))
+
+  // The inputs are read before the build, so a change during the build causes another build.
+  const inputs = fingerprint([...BUILD_SETTINGS.map((name) => join(root, name)), ...sources])
+  if (existsSync(buildStamp) && readFileSync(buildStamp, 'utf8') === inputs + fingerprint(outputs)) return
+
+  run('node', ['scripts/generate-protobuf.ts'])
+  run('tsc', ['-b'])
+  run('vite', ['build', 'packages/dashboard'])
+  run('vite', ['build', 'packages/cli'])
+  writeFileSync(buildStamp, inputs + fingerprint(outputs))
+}
+
 installWhenNeeded()
 checkNode()
-run('node', ['scripts/generate-protobuf.ts'])
-run('tsc', ['-b'])
-run('vite', ['build', 'packages/dashboard'])
-run('vite', ['build', 'packages/cli'])
+buildWhenNeeded()
 
 const [command, ...args] = process.argv.slice(2)
 if (command !== undefined) {

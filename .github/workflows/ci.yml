@@ -4,17 +4,20 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   node-24:
-    name: All checks, Node 24
+    name: Checks, Node 24
     runs-on: ubuntu-latest
     timeout-minutes: 90
     # .ci/run installs its tools as root on Debian, and builds Kubo with Go. The tests create network namespaces.
@@ -34,10 +37,14 @@ jobs:
           key: kubo-${{ hashFiles('test/kubo/go.sum') }}
       - name: Let root use the clone
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - if: github.event_name == 'push' || github.event_name == 'pull_request'
+        run: .ci/run
+      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        run: npm run verify:full
 
   node-22:
     name: The built program, Node 22
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:

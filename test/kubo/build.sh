@@ -5,5 +5,6 @@ cd "$(dirname "$0")"
 binary="${XDG_CACHE_HOME:-$HOME/.cache}/pinset/kubo-0.43.0"
 [ -x "$binary" ] && exit
 mkdir -p "$(dirname "$binary")"
-go build -o "$binary.new" github.com/ipfs/kubo/cmd/ipfs
+# Without the tables for debuggers, the same code compiles faster.
+go build -gcflags=all=-dwarf=false -ldflags=-w -o "$binary.new" github.com/ipfs/kubo/cmd/ipfs
 mv "$binary.new" "$binary"

@@ -1,4 +1,4 @@
-/** The seeds that every test run checks. `.ci/run` checks more. */
+/** These seeds must also reach every required event. `.ci/run` names further seeds. */
 import { describe, expect, it } from 'vitest'
 
 import { required } from './required.ts'
