@@ -38,7 +38,7 @@ export const garbageMutants: readonly Mutant[] = [
   {
     id: 'content-gc-deletes-an-incomplete-pin',
     file: `${node}/blockstore/collect-garbage.ts`,
-    find: "verdict !== 'recursive'",
+    find: "mode !== 'recursive'",
     replace: 'true',
     harm: 'The sound files of an incomplete pin are deleted.',
     test: { file: builtIn, name: 'stored blocks of wanted roots' },

@@ -163,7 +163,8 @@ export class BlockIndex {
 
   /** Deletes the links of a block. @returns the ids of its former children. */
   unlink(row: BlockRow): number[] {
-    const children = this.#children(row.id)
+    const sql = 'SELECT id, pending FROM links JOIN blocks ON id = child WHERE parent = ?'
+    const children = row.codec === RAW ? [] : this.#db.all<Pick<BlockRow, 'id' | 'pending'>>(sql, row.id)
     if (children.length === 0) return []
     this.#db.run('DELETE FROM links WHERE parent = ?', row.id)
     this.#change(row, { isLinked: 0 }, -children.filter(({ pending }) => pending > 0).length)

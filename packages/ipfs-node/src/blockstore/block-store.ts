@@ -86,6 +86,8 @@ interface TransferState {
   failure?: { readonly cause: unknown }
 }
 
+type RowKeys = Pick<BlockRow, 'id' | 'multihash'>
+
 interface Batch extends PromiseWithResolvers<void> {
   blocks: (Block & { readonly transfer: TransferState })[]
   bytes: number
@@ -210,12 +212,12 @@ export class BlockStore {
   }
 
   /** Whether a running transfer needs this row. */
-  isHeld(row: BlockRow): boolean {
+  isHeld(row: RowKeys): boolean {
     return this.#findTransfers(row).some((transfer) => !lacksSpace(transfer))
   }
 
   /** Whether this row is the root of a fetch that has just failed for lack of space. */
-  hasNotFitted(row: BlockRow): boolean {
+  hasNotFitted(row: RowKeys): boolean {
     return this.#findTransfers(row).some((transfer) => transfer.hasRoot && lacksSpace(transfer))
   }
 
@@ -248,7 +250,7 @@ export class BlockStore {
     if ((await this.#diskBytes()) > RESERVED_BYTES) this.db.createBallast()
   }
 
-  #findTransfers({ id, multihash }: BlockRow): TransferState[] {
+  #findTransfers({ id, multihash }: RowKeys): TransferState[] {
     if (this.#transfers.size === 0) return []
     const key = multihashKey({ bytes: multihash })
     return [...this.#transfers].filter(({ held }) => held.has(id) || held.has(key))

@@ -1,3 +1,4 @@
+import { RAW } from '@pinset/dag'
 /**
  * Deletes the blocks that no pin and no transfer needs, oldest first. It works on the index, and reads only the blocks that it moves.
  *
@@ -8,6 +9,7 @@
  * The node has no pin for content that is incomplete or was just pinned. So it asks the peer about each block before it deletes it.
  */
 import { PIN_LIMITS, type PinMode, type WantedRoots } from '@pinset/interface'
+import { varint } from 'multiformats'
 import * as Digest from 'multiformats/hashes/digest'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
 import { setImmediate } from 'node:timers/promises'
@@ -45,8 +47,8 @@ type Lease = Pick<BlockRow, 'id' | 'leasedMs'>
 /** Whether a lease ends, after the step has deleted so many bytes. */
 type Ends = (lease: Lease, stepBytes: number) => boolean
 
-/** How the peer wants a block. Undefined: it was not asked. */
-type Verdict = PinMode | 'unwanted' | undefined
+/** A block that a step may delete. `leasedMs` is its time in the queue. */
+type Planned = Lease & Pick<BlockRow, 'multihash' | 'codec' | 'length'>
 
 interface Step {
   readonly deleted: MultihashDigest[]
@@ -73,10 +75,12 @@ const IS_UNREFERENCED = `NOT EXISTS (SELECT 1 FROM links WHERE child = blocks.id
 const ENQUEUE = `INSERT OR IGNORE INTO garbage SELECT leasedMs, id FROM blocks WHERE id BETWEEN ? AND ? AND ${IS_UNREFERENCED}
   AND (NOT EXISTS (SELECT 1 FROM pins WHERE block = blocks.id) OR EXISTS (SELECT 1 FROM links WHERE parent = blocks.id))`
 const DEQUEUE = 'DELETE FROM garbage WHERE leasedMs = ? AND id = ?'
-const OLDEST = 'SELECT * FROM garbage ORDER BY leasedMs, id LIMIT 1'
+const OLDEST = `SELECT garbage.*, multihash, codec, length FROM garbage CROSS JOIN blocks USING (id)
+  ORDER BY garbage.leasedMs, garbage.id LIMIT 1`
+const UNLINK = 'DELETE FROM links WHERE parent = ? RETURNING child'
 /** A step blocks the event loop for some milliseconds. */
 const SEARCH_ROWS = 8192
-const STEP_ROWS = 256
+const STEP_ROWS = 512
 /** A pack is compacted if this share of it is dead, or if it has only a few live bytes. */
 const MIN_DEAD_SHARE = 0.1
 const FEW_BYTES = 1 << 20
@@ -171,57 +175,67 @@ async function checkReferences({ db }: BlockStore, signal: AbortSignal): Promise
   }
 }
 
-/** Finds the blocks of the next step with a dry run, asks the peer about them, and deletes those that it does not want. */
+/** Plans a step, asks the peer about its blocks, and deletes those that the peer does not want. */
 async function runStep(store: BlockStore, ends: Ends, findWanted: CollectOptions['findWanted']): Promise<Step> {
-  const planned: BlockRow[] = []
-  store.db.dryRun(() =>
-    endLeases(store, ends, (row) => {
-      planned.push(row)
-      return 'unwanted'
-    }),
-  )
+  const plan = store.db.dryRun(() => planStep(store, ends))
 
   // The peer learns only later that a pin has not fitted.
-  const asked = planned.filter((row) => canBePinned(row) && !store.hasNotFitted(row))
+  const asked = plan.filter((block) => canBePinned(block) && !store.hasNotFitted(block))
   const modes = asked.length === 0 ? [] : await findWanted?.(asked.map(cidOfRow))
-  const verdicts = new Map<number, Verdict>(planned.map(({ id }) => [id, 'unwanted']))
-  for (const [at, { id }] of asked.entries()) verdicts.set(id, modes?.[at] ?? 'unwanted')
+  const wanted = new Map(asked.map(({ id }, at) => [id, modes?.[at]]))
 
   // Nothing may wait between the response and the deletion, because the peer may acknowledge a new pin at any time.
-  return store.db.batch(() => endLeases(store, ends, ({ id }) => verdicts.get(id)))
-}
-
-/** A link inside a block may have a CID that the pinset would refuse. */
-function canBePinned(row: BlockRow): boolean {
-  return Number.isSafeInteger(row.codec) && cidOfRow(row).bytes.length <= PIN_LIMITS.maxCidBytes
+  return store.db.batch(() => endLeases(store, plan, wanted))
 }
 
 /**
- * Deletes the oldest blocks of the queue. Their children join the queue, each with the time of its own lease.
- * A block without a verdict ends the step, and stays in the queue.
+ * The oldest blocks of the queue. Their children join the queue, each with the time of its own lease.
+ * This removes links, so call it only in a dry run.
  */
-function endLeases(store: BlockStore, ends: Ends, verdictOf: (row: BlockRow) => Verdict): Step {
-  const { db, index } = store
-  const step: Step = { deleted: [], bytes: 0, hasSkipped: false, hasKeptWanted: false, isLast: false }
-  for (let count = 0; count < STEP_ROWS; count += 1) {
-    const lease = db.get<Lease>(OLDEST)
-    if (lease === undefined || !ends(lease, step.bytes)) return { ...step, isLast: true }
+function planStep(store: BlockStore, ends: Ends): Planned[] {
+  const { db } = store
+  const plan: Planned[] = []
+  for (let bytes = 0; plan.length < STEP_ROWS;) {
+    const block = db.get<Planned>(OLDEST)
+    if (block === undefined || !ends(block, bytes)) break
+    db.run(DEQUEUE, block.leasedMs, block.id)
+    plan.push(block)
+    if (store.isHeld(block)) continue
 
-    const { id, leasedMs } = lease
+    bytes += block.length + SECTION_HEAD_BYTES
+    const children = block.codec === RAW ? [] : db.all<{ child: number }>(UNLINK, block.id)
+    for (const { child } of children) db.run(ENQUEUE, child, child)
+  }
+  return plan
+}
+
+/** A link inside a block may have a CID that the pinset would refuse. */
+function canBePinned({ codec, multihash }: Planned): boolean {
+  return Number.isSafeInteger(codec) && 1 + varint.encodingLength(codec) + multihash.length <= PIN_LIMITS.maxCidBytes
+}
+
+/** Deletes the planned blocks that are still garbage. A block that stays also keeps the planned blocks below it. */
+function endLeases(
+  store: BlockStore,
+  plan: readonly Planned[],
+  wanted: ReadonlyMap<number, PinMode | undefined>,
+): Step {
+  const { db, index } = store
+  const step: Step = { deleted: [], bytes: 0, hasSkipped: false, hasKeptWanted: false, isLast: plan.length === 0 }
+  for (const { id, leasedMs } of plan) {
+    db.run(DEQUEUE, leasedMs, id)
     const row = db.get<BlockRow>(`SELECT * FROM blocks WHERE id = ? AND ${IS_UNREFERENCED}`, id)
-    if (row === undefined || row.leasedMs > leasedMs || store.isHeld(row)) {
-      db.run(DEQUEUE, leasedMs, id)
-      step.hasSkipped ||= row !== undefined
+    if (row === undefined) continue
+    if (row.leasedMs > leasedMs || store.isHeld(row)) {
+      step.hasSkipped = true
       continue
     }
 
-    const verdict = verdictOf(row)
-    if (verdict === undefined) break
-    db.run(DEQUEUE, leasedMs, id)
-    if (verdict !== 'recursive') {
+    const mode = wanted.get(id)
+    if (mode !== 'recursive') {
       for (const child of index.unlink(row)) db.run(ENQUEUE, child, child)
     }
-    if (verdict !== 'unwanted') {
+    if (mode !== undefined) {
       step.hasSkipped = true
       step.hasKeptWanted = true
       continue
