@@ -5,6 +5,7 @@
  * - No files import each other in a cycle, not even their types.
  * - No folders import each other in a cycle. A file beside these folders counts as a folder.
  * - A package has few files outside of folders.
+ * - Only the parsers, which have the limits, use the libraries that read CIDs, peer ids, multiaddrs and blocks.
  */
 import { globSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -12,6 +13,22 @@ import { dirname, join } from 'node:path'
 const MAX_LOOSE_FILES = 15
 /** These packages must not import `node:` modules, because they run in any JavaScript engine or must be deterministic. */
 const WITHOUT_NODE = new Set(['interface', 'model', 'raft', 'endpoints', 'client', 'dashboard'])
+/** Code that only one file may have. */
+const PARSERS = [
+  {
+    file: 'packages/model/src/parsers/cid.ts',
+    code: /\bCID\s*(?:\.|\[')(?:parse|decode)|\}\s*=\s*CID\b|'multiformats\/link'|(?:(?:\bCID|\*) as |\bfromJSON\b)[^']*'multiformats(?:\/cid)?'/u,
+  },
+  {
+    file: 'packages/model/src/parsers/multibase.ts',
+    code: /'multiformats\/(?:basics|bases\/base(?:10|36|58))'|'uint8arrays(?:\/(?:from|to)-string)?'/u,
+  },
+  {
+    file: 'packages/libp2p/src/parsers.ts',
+    code: /\bpeerIdFromString\b|(?:\bmultiaddr\b|\* as )[^']*'@multiformats\/multiaddr'/u,
+  },
+  { file: 'packages/dag/src/codecs/ipld-codecs.ts', code: /'@ipld\/dag-\w+'/u },
+]
 
 const rows = readFileSync('ARCHITECTURE.md', 'utf8').matchAll(/^\| (\d+) \| \[`([\w-]+)`\]/gmu)
 const levels = new Map(Array.from(rows, ([, level, name]) => [name, Number(level)]))
@@ -59,6 +76,10 @@ function checkFile(name: string, file: string): void {
     if (path !== undefined) problems.push(`${file}: imports ${target}; import other packages only by their name`)
     if (target.startsWith('node:') && WITHOUT_NODE.has(name))
       problems.push(`${file}: imports ${target}, but this package must also run outside Node`)
+  }
+  for (const parser of PARSERS) {
+    const found = file === parser.file ? undefined : parser.code.exec(code)?.[0]
+    if (found !== undefined) problems.push(`${file}: ${found} has no limit; use ${parser.file}`)
   }
   const isImpure = /\b(Date|Math\.random|setTimeout|setInterval|Promise|queueMicrotask)\b\s*[.(<]/u.test(code)
   if (name === 'raft' && !file.endsWith('/ports.ts') && isImpure)

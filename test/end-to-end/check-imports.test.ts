@@ -7,7 +7,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 const SCRIPT = join(import.meta.dirname, '..', '..', 'scripts', 'check-imports.ts')
 
 /** Checks one package. @param imports - the file that each file imports. @returns the problems. */
-function check(imports: Readonly<Record<string, string>>): string {
+function check(imports: Readonly<Record<string, string>>, code = ''): string {
   const cwd = mkdtempSync(join(tmpdir(), 'pinset-imports-'))
   onTestFinished(() => rmSync(cwd, { recursive: true }))
   const write = (path: string, text: string): void => {
@@ -16,10 +16,11 @@ function check(imports: Readonly<Record<string, string>>): string {
   }
   write('ARCHITECTURE.md', '| 0 | [`one`](packages/one) |\n')
   write('packages/one/package.json', '{}')
+  write('packages/one/src/code.ts', code)
   for (const [file, other] of Object.entries(imports))
     write(`packages/one/src/${file}.ts`, `import type { A } from './${relative(dirname(file), other)}.ts'\n`)
   const { status, stderr } = spawnSync(process.execPath, [SCRIPT], { cwd, encoding: 'utf8' })
-  expect(status).toBe(stderr.includes('import cycle') ? 1 : 0)
+  expect(status).toBe(/import cycle|has no limit/u.test(stderr) ? 1 : 0)
   return stderr.replaceAll('packages/one/src/', '')
 }
 
@@ -32,6 +33,19 @@ describe('check:imports', () => {
     const problems = check({ 'a/1': 'b/1', 'b/2': 'a/2' })
     expect(problems).toMatch(/cycle between folders: (a → b → a|b → a → b)/u)
     expect(problems).toContain('b/2.ts imports a/2.ts')
+  })
+
+  it.each([
+    'texts.map(CID.parse)',
+    'CID.decodeFirst(bytes)',
+    'const { parse } = CID',
+    "import { CID as Link } from 'multiformats/cid'",
+    "import { base58btc } from 'multiformats/bases/base58'",
+    "import { peerIdFromString } from '@libp2p/peer-id'",
+    "import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'",
+    "await import('@ipld/dag-json')",
+  ])('refuses a way around the parsers: %s', (code) => {
+    expect(check({}, code)).toContain('has no limit; use packages/')
   })
 
   it.each([

@@ -1,8 +1,9 @@
 /** Reads and writes CAR files: https://ipld.io/specs/transport/car/. */
-import * as dagCbor from '@ipld/dag-cbor'
+import { splitCid } from '@pinset/model'
 import { varint } from 'multiformats'
 import { CID } from 'multiformats/cid'
 
+import { dagCbor } from './codecs/ipld-codecs.ts'
 import { FrameReader } from './frame-reader.ts'
 import { joinSmall, LARGE_BYTES } from './memory/buffers.ts'
 
@@ -60,7 +61,7 @@ export async function readCar(
   const reader = new FrameReader(chunks, (problem) => new Error(problem))
   async function* blocks(): AsyncGenerator<Block> {
     for await (const section of readSections(reader)) {
-      const [cid, bytes] = CID.decodeFirst(section.subarray(varint.decode(section)[1]))
+      const [cid, bytes] = splitCid(section.subarray(varint.decode(section)[1]))
       if (bytes.length > MAX_BLOCK_BYTES) throw reader.toError(TOO_LARGE)
       yield { cid, bytes }
     }
@@ -107,7 +108,7 @@ async function readHeader(reader: FrameReader): Promise<{ readonly version?: unk
   if (length > MAX_BLOCK_BYTES) throw reader.toError('its header is not valid')
   const bytes = await reader.bytes(length)
   try {
-    return { ...dagCbor.decode<object>(bytes) }
+    return { ...(dagCbor.decode(bytes) as object) }
   } catch {
     throw reader.toError('its header is not valid')
   }

@@ -1,5 +1,3 @@
-/** Computes and checks the hashes of blocks. */
-import * as dagPb from '@ipld/dag-pb'
 import { blake2b } from '@noble/hashes/blake2.js'
 import { blake3 } from '@noble/hashes/blake3.js'
 import { keccak_256, keccak_512 } from '@noble/hashes/sha3.js'
@@ -9,8 +7,10 @@ import * as Digest from 'multiformats/hashes/digest'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
 import { createHash, hash } from 'node:crypto'
 
+/** Computes and checks the hashes of blocks. */
+import { dagPb } from './codecs/ipld-codecs.ts'
+import { OTHER_CODECS } from './codecs/other-codecs.ts'
 import { type Codec, CODECS, MAX_INLINE_BYTES } from './links.ts'
-import { OTHER_CODECS } from './other-codecs.ts'
 
 export const RAW = raw.code
 export const DAG_PB = dagPb.code

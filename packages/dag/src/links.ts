@@ -1,7 +1,3 @@
-/** Finds the links in blocks. */
-import * as dagCbor from '@ipld/dag-cbor'
-import * as dagJson from '@ipld/dag-json'
-import * as dagPb from '@ipld/dag-pb'
 import { varint } from 'multiformats'
 import type { CID } from 'multiformats/cid'
 import type { BlockCodec } from 'multiformats/codecs/interface'
@@ -9,7 +5,9 @@ import * as json from 'multiformats/codecs/json'
 import * as raw from 'multiformats/codecs/raw'
 import { identity } from 'multiformats/hashes/identity'
 
-import { OTHER_CODECS } from './other-codecs.ts'
+/** Finds the links in blocks. */
+import { dagCbor, dagJson, dagPb } from './codecs/ipld-codecs.ts'
+import { OTHER_CODECS } from './codecs/other-codecs.ts'
 
 const SMALL_BLOCK_BYTES = 64 << 10
 /** The first byte of the field `Data` of dag-pb. */
@@ -45,7 +43,10 @@ export function blockLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): C
       return Hash
     })
   } catch (cause) {
-    throw new Error(`block ${cid.toString()} is not valid ${codec.name}; the content is damaged`, { cause })
+    throw new Error(
+      `block ${cid.toString()} is not valid ${codec.name}, or has a form that this node cannot read; recursive=false pins only this block`,
+      { cause },
+    )
   }
 }
 

@@ -1,6 +1,7 @@
 /** Finds the blocks of CAR files that their roots do not link to. A pin does not keep such blocks. */
+import { splitCid } from '@pinset/model'
 import { varint } from 'multiformats'
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
 
 import { dagKey } from './cid-set.ts'
 import { IDENTITY, RAW } from './hashes.ts'
@@ -74,7 +75,7 @@ export class UnlinkedBlocks implements Disposable {
 /** Undefined: the section is damaged. The IPFS node refuses it. */
 function tryCid(section: Uint8Array): CID | undefined {
   try {
-    return CID.decodeFirst(section)[0]
+    return splitCid(section)[0]
   } catch {
     return undefined
   }

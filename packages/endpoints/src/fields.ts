@@ -7,9 +7,9 @@ import * as z from 'zod/mini'
 import { convert, fallback } from './format.ts'
 import { cidFromText, peerIdFromText, timeFromText, timeToText } from './values.ts'
 
-/** The forms that a peer reads and writes: version 0, and version 1 in base32, base36 or base58. */
+/** Version 0, and version 1 in base32, base36, base58 or another multibase. */
 const BASE58 = '[1-9A-HJ-NP-Za-km-z]'
-const CID_FORMS = `Qm${BASE58}{44}|b[a-z2-7]{7,}|k[0-9a-z]{5,}|z${BASE58}{5,}`
+const CID_FORMS = `Qm${BASE58}{44}|b[a-z2-7]{7,}|k[0-9a-z]{5,}|z${BASE58}{5,}|[079BCFKMTUVZcfhmtuv][0-9A-Za-z_+/=-]{6,}|🚀.{4,}`
 
 export const CID_DOCS = {
   type: 'string',

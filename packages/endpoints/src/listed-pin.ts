@@ -7,8 +7,7 @@ import {
   type PinOptions,
   type PinRequest,
 } from '@pinset/interface'
-import { attempt, isFollowOwner, parseContentAddress } from '@pinset/model'
-import { CID } from 'multiformats/cid'
+import { attempt, isFollowOwner, parseCid, parseContentAddress } from '@pinset/model'
 import * as z from 'zod/mini'
 
 import { cid as cidField } from './fields.ts'
@@ -81,7 +80,7 @@ function overridden(given: PinRequest, options: Partial<PinOptions>, owner = giv
 }
 
 /** A placeholder: each line has a CID of its own. */
-const NO_CID = CID.parse('bafkqaaa')
+const NO_CID = parseCid('bafkqaaa')
 
 /** IPFS Cluster before 1.0 writes the type of a pin as a number. */
 const OLD_TYPES: PinFields = { 2: 'pin', 4: 'meta-pin', 8: 'clusterdag-pin', 16: 'shard-pin' }

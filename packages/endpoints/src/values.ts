@@ -1,9 +1,7 @@
 /** Reads and writes the text forms of ids and times. */
 import { CorruptError, InvalidRequestError, type PeerId } from '@pinset/interface'
-import { attempt, parseCid } from '@pinset/model'
-import { base58btc } from 'multiformats/bases/base58'
-import { CID } from 'multiformats/cid'
-import * as Digest from 'multiformats/hashes/digest'
+import { attempt, multihashText, parseCid, parseKeyCid } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 
 /** The zero time of Go. It means "never" or "unknown". */
 export const ZERO_TIME = '0001-01-01T00:00:00Z'
@@ -45,24 +43,14 @@ export function peerIdFromText(text: string): PeerId {
 }
 
 function decodedPeerId(text: string): PeerId {
-  if (text.length > 0 && text.length <= 128) {
-    try {
-      if (text.startsWith('1') || text.startsWith('Qm')) {
-        Digest.decode(base58btc.decode(`z${text}`))
-        return text as PeerId
-      }
-      const cid = CID.parse(text)
-      if (cid.code === 0x72) return base58btc.encode(cid.multihash.bytes).slice(1) as PeerId
-    } catch {
-      // All invalid texts get the same message below.
-    }
-  }
+  const cid = parseKeyCid(text)
+  if (cid !== undefined) return multihashText(cid.multihash) as PeerId
   throw new InvalidRequestError(`not a peer id: ${JSON.stringify(text.slice(0, 80))}; a peer id looks like 12D3KooW…`)
 }
 
 /** @throws {InvalidRequestError} when the text is not a CID. */
 export function cidFromText(text: string): CID {
-  const cid = text.length <= 512 ? attempt(() => parseCid(text)) : undefined
+  const cid = attempt(() => parseCid(text))
   if (cid !== undefined) return cid
   throw new InvalidRequestError(`not a CID: ${JSON.stringify(text.slice(0, 80))}; a CID looks like bafy… or Qm…`)
 }

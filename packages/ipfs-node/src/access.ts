@@ -1,11 +1,12 @@
+import { DenyRows, waitBriefly } from '@pinset/dag'
+import type { IpfsRoot } from '@pinset/interface'
 /**
  * Decides which nodes get a block, and which nodes may learn that this node wants it.
  *
  * Members get everything. Outsiders get only the blocks of public pins. The peer names the members and the public
  * pins after each start of the node. Until then, there are none. Nothing is public through a denied block.
  */
-import { DenyRows, waitBriefly } from '@pinset/dag'
-import type { IpfsRoot } from '@pinset/interface'
+import { cidFromBytes } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 import * as Digest from 'multiformats/hashes/digest'
@@ -80,7 +81,7 @@ export class Access {
         UNION SELECT parent FROM links JOIN above ON child = id WHERE ${this.#allowed})
       SELECT cid FROM above CROSS JOIN blocks USING (id) CROSS JOIN roots USING (multihash, codec)
       WHERE kind = 'public' AND isRecursive AND ${this.#allowed} LIMIT ${MAX_PUBLIC_PINS}`
-    return this.#store.db.all<{ cid: Uint8Array }>(sql, multihash.bytes, code).map(({ cid }) => CID.decode(cid))
+    return this.#store.db.all<{ cid: Uint8Array }>(sql, multihash.bytes, code).map(({ cid }) => cidFromBytes(cid))
   }
 
   /**

@@ -9,9 +9,8 @@ import type { Libp2p, PrivateKey } from '@libp2p/interface'
 import type { kadDHT } from '@libp2p/kad-dht'
 import { ping } from '@libp2p/ping'
 import { isPrivate as isPrivateAddress } from '@libp2p/utils'
-import { multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@pinset/interface'
-import { createNode, type Endpoint } from '@pinset/libp2p'
+import { createNode, type Endpoint, textToMultiaddr } from '@pinset/libp2p'
 import { readFileSync } from 'node:fs'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -168,7 +167,7 @@ function explainListenError(cause: Error): never {
 /** A private network has its own DHT, whose nodes all have private addresses. */
 function dhtScope(bootstrap: readonly string[]): 'private' | 'public' | undefined {
   if (bootstrap.length === 0) return undefined
-  return bootstrap.some((address) => isPrivateAddress(multiaddr(address))) ? 'private' : 'public'
+  return bootstrap.some((address) => isPrivateAddress(textToMultiaddr(address))) ? 'private' : 'public'
 }
 
 /** Uses the DHT only as a client: this node sends questions and does not answer any. The code is loaded only if it is needed. */

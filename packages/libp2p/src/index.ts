@@ -2,5 +2,6 @@
 export { createNode, type Node, type NodeInit } from './create-node.ts'
 export { type Endpoint, endpointToRequestOptions, multiaddrToEndpoint } from './outbound/endpoint.ts'
 export { QuicUnavailableError } from './outbound/outbound.ts'
+export { textToMultiaddr, textToPeerId } from './parsers.ts'
 export { withReadBuffer } from './patches/read-buffer.ts'
 export type { SharedProtocol } from './patches/shared-listener.ts'

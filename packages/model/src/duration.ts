@@ -13,8 +13,8 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   d: 24 * 3_600_000,
 }
 
-const DURATION = /^[+-]?(?:0|(?:(?:\d+\.?\d*|\.\d+)(?:ns|us|µs|μs|ms|s|m|h|d))+)$/u
-const PART = /(\d+\.?\d*|\.\d+)(ns|us|µs|μs|ms|s|m|h|d)/gu
+const DURATION = /^[+-]?(?:0|(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h|d))+)$/u
+const PART = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h|d)/gu
 
 /**
  * Reads a duration in the syntax of Go's `time.ParseDuration`, and days. @returns milliseconds.

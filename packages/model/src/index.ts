@@ -7,13 +7,22 @@ export * from './absence.ts'
 export * from './add-source.ts'
 export * from './amounts.ts'
 export * from './attempt.ts'
-export * from './cid.ts'
 export * from './copies.ts'
 export * from './duration.ts'
 export * from './lines.ts'
 export * from './links.ts'
 export * from './members.ts'
-export * from './versions/content-address.ts'
+export * from './parsers/cid.ts'
+export * from './parsers/content-address.ts'
+export * from './parsers/key.ts'
+export * from './parsers/limits.ts'
+export {
+  encodeMultibase,
+  findMultibase,
+  MAX_ENCODED_BYTES,
+  multihashText,
+  parseMultihash,
+} from './parsers/multibase.ts'
 export * from './versions/follows.ts'
 export * from './versions/names.ts'
 export * from './versions/publications.ts'

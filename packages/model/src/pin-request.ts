@@ -13,7 +13,7 @@ import {
 import type { CID } from 'multiformats/cid'
 
 import { attempt } from './attempt.ts'
-import { cidText, parseCid } from './cid.ts'
+import { cidText, parseCid } from './parsers/cid.ts'
 
 const REQUEST_ID = /^(\w{1,256})-[0-9a-f]{16}$/u
 /** Undefined in a browser. It is several times as fast as SHA-256 in JavaScript. */

@@ -1,12 +1,22 @@
 import * as fc from 'fast-check'
+import { bases } from 'multiformats/basics'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { describe, expect, it } from 'vitest'
 
-import { attempt, bytesKey, cidFromBytes, cidText, parseCid } from '../src/index.ts'
+import {
+  attempt,
+  bytesKey,
+  cidFromBytes,
+  cidText,
+  encodeMultibase,
+  parseCid,
+  parseKey,
+  parseMultihash,
+} from '../src/index.ts'
 
 describe('cid.ts', () => {
-  it.each([0, 1, 2, 3, 4, 32, 127, 128, 5000])('reads and writes a digest of %i bytes like multiformats', (length) => {
+  it.each([0, 1, 2, 3, 4, 32, 127, 128, 300])('reads and writes a digest of %i bytes like multiformats', (length) => {
     const digest = Uint8Array.from({ length }, (_, at) => 255 - at * 7)
     for (const codec of [0x55, 0x80, 0x0129]) {
       for (const hash of [0x00, 0x12, 0x80, 0xb220]) {
@@ -27,6 +37,27 @@ describe('cid.ts', () => {
       }),
       { numRuns: 1000 },
     )
+  })
+})
+
+describe('the parsers', () => {
+  const inline = (length: number, codec = 0x55): CID => CID.createV1(codec, createDigest(0, new Uint8Array(length)))
+
+  it.each(Object.values(bases).filter(({ name }) => name !== 'identity'))('read a CID in $name', (base) => {
+    expect(parseCid(base.encode(inline(32).bytes)).toString()).toBe(inline(32).toString())
+  })
+
+  it('read and write the bytes of a long link of version 1', () => {
+    expect(cidText(cidFromBytes(inline(5000).bytes))).toBe(inline(5000).toString())
+  })
+
+  it('refuse a value just above its limit', () => {
+    expect(parseCid(inline(314).toString()).toString()).toHaveLength(512)
+    expect(() => parseCid(inline(315).toString())).toThrow('at most 512 characters')
+    expect(() => parseMultihash('1'.repeat(513))).toThrow('at most 512 characters')
+    expect(() => encodeMultibase(new Uint8Array(513), 'base36')).toThrow('more than 512 bytes')
+    expect(parseKey(inline(75, 0x72).toString())).toMatch(/^k/u)
+    expect(parseKey(inline(76, 0x72).toString())).toBeUndefined()
   })
 })
 

@@ -1,8 +1,9 @@
-/** The private key of a peer, its peer id, and the secret of the cluster. */
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { PrivateKey } from '@libp2p/interface'
-import { peerIdFromPrivateKey, peerIdFromString } from '@libp2p/peer-id'
+import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { InvalidRequestError, messageOf, type PeerId } from '@pinset/interface'
+/** The private key of a peer, its peer id, and the secret of the cluster. */
+import { textToPeerId } from '@pinset/libp2p'
 import { randomBytes } from 'node:crypto'
 
 export type { PrivateKey } from '@libp2p/interface'
@@ -42,7 +43,7 @@ export function peerIdOf(key: PrivateKey): PeerId {
 /** @returns the peer id in its canonical form. @throws {InvalidRequestError} */
 export function parsePeerId(text: string): PeerId {
   try {
-    return peerIdFromString(text.trim()).toString() as PeerId
+    return textToPeerId(text.trim()).toString() as PeerId
   } catch (err) {
     throw new InvalidRequestError(
       `"${shown(text)}" is not a peer id; one looks like 12D3KooW… and is shown by "pinset id"`,

@@ -1,7 +1,8 @@
-/** Checks multiaddrs that people have typed. */
 import { isLoopback, isPrivate } from '@libp2p/utils'
-import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import type { Multiaddr } from '@multiformats/multiaddr'
 import { InvalidRequestError, type MultiaddrText, type PeerId } from '@pinset/interface'
+/** Checks multiaddrs that people have typed. */
+import { textToMultiaddr } from '@pinset/libp2p'
 
 import { parsePeerId, shown } from './keys.ts'
 
@@ -65,7 +66,7 @@ export function withoutPeerId(address: MultiaddrText): MultiaddrText {
 
 function canonical(address: string, text: string): string {
   try {
-    return multiaddr(address).toString()
+    return textToMultiaddr(address).toString()
   } catch (err) {
     throw invalid(text, err instanceof Error ? err.message : 'it cannot be read', err)
   }

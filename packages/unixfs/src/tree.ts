@@ -1,4 +1,3 @@
-/** Builds the entries of an upload, which come with paths and in any order. */
 import { pause } from '@pinset/dag'
 import {
   type AddedEntry,
@@ -8,7 +7,8 @@ import {
   InvalidRequestError,
   pathToBytes,
 } from '@pinset/interface'
-import { CID } from 'multiformats/cid'
+/** Builds the entries of an upload, which come with paths and in any order. */
+import { cidFromBytes } from '@pinset/model'
 
 import type { Built, PutBlock } from './blocks.ts'
 import { type Builder, createBuilder } from './builder.ts'
@@ -121,7 +121,7 @@ async function* finish(
 }
 
 function builtOf({ cidBase64, dagBytes }: Leaf): Built {
-  return { cid: CID.decode(new Uint8Array(Buffer.from(cidBase64, 'base64'))), dagBytes }
+  return { cid: cidFromBytes(Buffer.from(cidBase64, 'base64')), dagBytes }
 }
 
 function namesOf(path: string): string[] {

@@ -1,3 +1,5 @@
+import { cidFromText } from '@pinset/endpoints'
+import { InvalidRequestError, messageOf, NotFoundError } from '@pinset/interface'
 /**
  * Finds the content that the address of a request names: `HOST/ipfs/CID/path`, `CID.ipfs.HOST/path`, or a path of a published domain.
  *
@@ -5,9 +7,7 @@
  *
  * @see https://specs.ipfs.tech/http-gateways/subdomain-gateway/
  */
-import { cidFromText } from '@pinset/endpoints'
-import { InvalidRequestError, messageOf, NotFoundError } from '@pinset/interface'
-import { base36 } from 'multiformats/bases/base36'
+import { encodeMultibase } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 
@@ -79,7 +79,7 @@ export function locate(
   // Blocks and archives never run in a browser, and their clients may be unable to resolve the subdomain.
   const isDownload = ['raw', 'car', 'tar'].includes(formatOf(query, headers.accept) ?? '')
   if (isDownload || !hasSubdomains(host)) return { ...path, origin: 'path' }
-  const labels = [path.cid.toV1().toString(), path.cid.toV1().toString(base36)]
+  const labels = [path.cid.toV1().toString(), encodeMultibase(path.cid.toV1().bytes, 'base36')]
   const short = labels.find(({ length }) => length <= MAX_LABEL_CHARACTERS)
   if (short === undefined) return refusal(400, TOO_LONG)
   return redirect(301, `${scheme}://${short}.ipfs.${host}/${belowRoot(path)}${searchOf(url)}`)

@@ -23,7 +23,7 @@ export function contentPathFrom(requestUrl: string): ContentPath {
   const names = namesFrom(segments)
   if (names.some((name) => name === '.' || name === '..' || /[/\0]/u.test(name)))
     throw new InvalidRequestError(`${JSON.stringify(url.slice(0, 80))} is not the path of a file or directory`)
-  return { url, cid: rootFrom(root), path: names.join('/'), names }
+  return { url, cid: rootFrom(decodeSegment(root)), path: names.join('/'), names }
 }
 
 /** Like `cidFromText`. Most requests name one of a few roots, and base58 is slow to read. */

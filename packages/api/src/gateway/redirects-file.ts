@@ -106,7 +106,7 @@ function expand(to: string, values: ReadonlyMap<string, string>): string {
 function withQuery(address: string, search: string): string {
   if (search.length <= 1) return address
   const [, path = '', own = '', fragment = ''] = /^([^#?]*)\??([^#]*)(.*)$/u.exec(address) ?? []
-  const kept = new URLSearchParams(own)
-  for (const name of new URLSearchParams(search).keys()) kept.delete(name)
+  const replaced = new Set(new URLSearchParams(search).keys())
+  const kept = new URLSearchParams([...new URLSearchParams(own)].filter(([name]) => !replaced.has(name)))
   return `${path}${search}${kept.size > 0 ? `&${kept.toString()}` : ''}${fragment}`
 }

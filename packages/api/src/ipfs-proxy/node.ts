@@ -1,7 +1,6 @@
-/** The commands `repo/stat` and `repo/gc` for all IPFS nodes of the cluster, and `id` and `version` if there is no Kubo to answer them. */
 import { type Cluster, InvalidRequestError, IpfsError } from '@pinset/interface'
-import { base58btc } from 'multiformats/bases/base58'
-import * as Digest from 'multiformats/hashes/digest'
+/** The commands `repo/stat` and `repo/gc` for all IPFS nodes of the cluster, and `id` and `version` if there is no Kubo to answer them. */
+import { parseMultihash } from '@pinset/model'
 
 import { json } from '../endpoint.ts'
 import { type CommandHandlers, readSearch, valuesResponse } from './options.ts'
@@ -15,7 +14,7 @@ export const NODE_HANDLERS: CommandHandlers<'id' | 'version' | 'repo/stat' | 're
     const { ipfs, ipfsError, version } = await call.cluster.id({ signal: call.signal })
     if (ipfs === null) throw new IpfsError(ipfsError)
     // The id of a node with an Ed25519 key contains this key.
-    const PublicKey = Buffer.from(Digest.decode(base58btc.baseDecode(ipfs.id)).digest).toString('base64')
+    const PublicKey = Buffer.from(parseMultihash(ipfs.id).digest).toString('base64')
     const AgentVersion = `pinset-ipfs-node/${version}`
     return json({ ID: ipfs.id, PublicKey, Addresses: ipfs.addresses, AgentVersion, Protocols: [] })
   },

@@ -1,4 +1,3 @@
-/** Reads the content at the paths of one command, with the rights of its caller and the limits of the gateway. */
 import type { GetBlock } from '@pinset/dag'
 import {
   type DagReader,
@@ -8,11 +7,12 @@ import {
   NotFoundError,
   NotStoredError,
 } from '@pinset/interface'
+/** Reads the content at the paths of one command, with the rights of its caller and the limits of the gateway. */
+import { parseCid } from '@pinset/model'
 import { walkPath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 
 import { withLoadLimit } from '../gateway/load-limit.ts'
-import { parseAnyCid } from './cid-base.ts'
 
 /** A command reads its paths one after the other. So only the DAG of the last path is open. */
 export class PathReader implements Disposable {
@@ -96,7 +96,7 @@ export function parsePath(path: string): ParsedPath {
   if ((namespace !== 'ipfs' && namespace !== 'ipld') || names.includes('..'))
     throw new InvalidRequestError('you may read only paths below a CID; give a path such as /ipfs/CID/photos')
   try {
-    return { namespace, root: parseAnyCid(root), rootText: root, names: names.filter((name) => name !== '') }
+    return { namespace, root: parseCid(root), rootText: root, names: names.filter((name) => name !== '') }
   } catch (cause) {
     const message = `invalid path ${JSON.stringify(path)}: ${JSON.stringify(root)} is not a CID`
     throw new InvalidRequestError(message, { cause })

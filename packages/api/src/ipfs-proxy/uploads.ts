@@ -60,7 +60,7 @@ async function* withoutRoots(parts: Parts): AsyncGenerator<AddEntry> {
   async function* car(): AsyncGenerator<Uint8Array> {
     yield carHeader([])
     const toError = (problem: string): Error =>
-      new InvalidRequestError(`the upload is not a CAR file, or is damaged: ${problem}`)
+      new InvalidRequestError(`the upload is not a CAR file that Pinset can read: ${problem}`)
     for await (const { body } of parts) yield* (await splitCar(body, toError)).sections
   }
   yield { path: '', content: car() }

@@ -1,6 +1,7 @@
-/** The addresses `HOST/ipns/NAME/path`, `NAME.ipns.HOST/path` and `HOST/routing/v1/…`. */
 import { InvalidRequestError } from '@pinset/interface'
-import { parseKey, RECORD_TYPE } from '@pinset/sources'
+/** The addresses `HOST/ipns/NAME/path`, `NAME.ipns.HOST/path` and `HOST/routing/v1/…`. */
+import { parseKey } from '@pinset/model'
+import { RECORD_TYPE } from '@pinset/sources'
 import type { IncomingMessage } from 'node:http'
 
 import { MAX_LABEL_CHARACTERS, searchOf, type Target, visitedOrigin } from '../gateway/addresses.ts'

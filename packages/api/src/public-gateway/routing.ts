@@ -1,11 +1,11 @@
+import { InvalidRequestError, type IpfsContent, NotFoundError, type PublicRouting } from '@pinset/interface'
 /**
  * Tells other nodes where the public content of this cluster is, and passes IPNS records on. No request starts a search outside.
  *
  * @see https://specs.ipfs.tech/routing/http-routing-v1/
  */
-import { InvalidRequestError, type IpfsContent, NotFoundError, type PublicRouting } from '@pinset/interface'
-import { isPrivateHost, originToMultiaddr, parseKey, RECORD_TYPE } from '@pinset/sources'
-import { base58btc } from 'multiformats/bases/base58'
+import { multihashText, parseKey } from '@pinset/model'
+import { isPrivateHost, originToMultiaddr, RECORD_TYPE } from '@pinset/sources'
 import { sha256 } from 'multiformats/hashes/sha2'
 import { hash } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
@@ -79,7 +79,7 @@ async function listPeers({ headers, socket }: IncomingMessage, routing: PublicRo
     return Addrs.length === 0 ? [] : [{ Schema: 'peer', ID: id, Addrs, Protocols: ['transport-bitswap'] }]
   })
   // HTTP needs no key. With this id, all peers behind one proxy are the same provider.
-  const ID = base58btc.baseEncode((await sha256.digest(Buffer.from(url.origin))).bytes)
+  const ID = multihashText(await sha256.digest(Buffer.from(url.origin)))
   const Addrs = [originToMultiaddr(url.origin)]
   return [{ Schema: 'peer', ID, Addrs, Protocols: ['transport-ipfs-gateway-http'] }, ...nodes]
 }

@@ -43,15 +43,14 @@ export async function* entriesFromParts(
 }
 
 function directoriesOf(path: string, itself: boolean): string[] {
-  const segments = path.split('/')
-  const count = itself ? segments.length : segments.length - 1
-  return Array.from({ length: count }, (_, index) => segments.slice(0, index + 1).join('/'))
+  const parents = Array.from(path.matchAll(/\//gu), ({ index }) => path.slice(0, index))
+  return itself ? [...parents, path] : parents
 }
 
 function pathOf(written: string | undefined): string {
   if (written === undefined)
     throw new InvalidRequestError('a part of the upload has no filename; send each file with its name')
-  const path = written.replace(/^\/+/u, '').replace(/\/+$/u, '')
+  const path = written.replace(/^\/+/u, '').replace(/(?<!\/)\/+$/u, '')
   const hasWrongName = path.split('/').some((name) => name === '' || name === '.' || name === '..')
   if (!hasWrongName && !path.includes('\0') && Buffer.byteLength(path) <= MAX_PATH_BYTES) return path
   throw new InvalidRequestError(

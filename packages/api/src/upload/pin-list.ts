@@ -5,6 +5,7 @@
  * not a list of pins. If the list replaces the pinset, it ends at the first wrong line, because the pin of that line must not be removed. Its last line
  * must have a line break, because otherwise the list may be cut off.
  */
+import { isSliceOver, pause } from '@pinset/dag'
 import { type ListedPath, listedPinReader, type PINS } from '@pinset/endpoints'
 import {
   DEFAULT_PIN_OPTIONS,
@@ -88,6 +89,7 @@ export async function* pinList(
     try {
       for await (const lines of readList(chunks)) {
         for (const each of lines) {
+          if (isSliceOver()) await pause()
           const result = readLine(each)
           const request = result instanceof Promise ? await result : result
           if (request !== null) yield Object.assign(request, { line: each.line })

@@ -1,12 +1,13 @@
+import type { AddedRoot, ClientAddOptions, PinsetClient } from '@pinset/client'
+import { type Block, carHeader, carSection, joinSmall, multihashKey, release } from '@pinset/dag'
+import { MAX_CIDS_ASKED } from '@pinset/interface'
 /**
  * Sends the blocks that a peer lacks, and pins their root.
  *
  * If no proxy refuses it, all blocks go into one request, because a full disk or `pinset ipfs gc` spares them only while this request runs.
  */
-import type { AddedRoot, ClientAddOptions, PinsetClient } from '@pinset/client'
-import { type Block, carHeader, carSection, joinSmall, multihashKey, release } from '@pinset/dag'
-import { MAX_CIDS_ASKED } from '@pinset/interface'
-import { CID } from 'multiformats/cid'
+import { parseCid } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 import { PassThrough } from 'node:stream'
 
@@ -124,7 +125,7 @@ export class BlockSender {
       if (!body.writableEnded) throw endedEarly()
     }
     this.#request = { body, ended: send().catch((error: unknown) => this.#abort.abort(error)) }
-    const empty = Buffer.concat(carSection({ cid: CID.parse(EMPTY_BLOCK), bytes: new Uint8Array() }))
+    const empty = Buffer.concat(carSection({ cid: parseCid(EMPTY_BLOCK), bytes: new Uint8Array() }))
     this.#keepAlive = setInterval(() => body.write(empty), KEEP_ALIVE_MS)
     return body
   }

@@ -5,8 +5,9 @@
  * for everything that was in it, so an unchanged folder needs one request.
  */
 import type { AddedEntry } from '@pinset/interface'
+import { cidFromBytes } from '@pinset/model'
 import type { Builder, Built } from '@pinset/unixfs'
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import {
@@ -162,7 +163,7 @@ function entryOf({ cid: { bytes }, dagBytes }: Built, stamp: string): CachedEntr
 }
 
 function cidOf({ cid }: CachedEntry): CID {
-  return CID.decode(Buffer.from(cid, 'base64'))
+  return cidFromBytes(Buffer.from(cid, 'base64'))
 }
 
 function linksOf({ entries }: CachedDirectory): (Built & { readonly name: Uint8Array })[] {

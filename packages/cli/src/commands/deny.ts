@@ -98,7 +98,7 @@ async function readList(context: Context, path: string): Promise<readonly Pick<L
       if (!line.text.startsWith('#')) lines.push(line)
     }
   // The second of two joined lists must not turn the first one into a header.
-  const end = lines.findIndex(({ text }) => /^(?:---$|!?\/(?:ip[fn]s)?\/)/u.test(text))
+  const end = lines.findIndex(({ text }) => /^(?:---$|[!+]?\/(?:ip[fn]s)?\/)/u.test(text))
   const header = lines[end]?.text === '---' ? lines.splice(0, end + 1) : []
   const version = header.find(({ text }) => /^version:(?!\s*["']?1\b)/u.test(text))
   if (version !== undefined) throw toError(`line ${version.line}: Pinset reads only version 1`)
@@ -107,5 +107,5 @@ async function readList(context: Context, path: string): Promise<readonly Pick<L
 
 /** An IPNS key is a valid CID too, but below `/ipfs/` it would block nothing. */
 function withNamespace(text: string): string {
-  return text.replace(/^!?(?=k51|k2k4|kzwf|12D3Koo)/u, '$&/ipns/').replace(/^!?(?=\w)(?!https?:)/u, '$&/ipfs/')
+  return text.replace(/^[!+]?(?=k51|k2k4|kzwf|12D3Koo)/u, '$&/ipns/').replace(/^[!+]?(?=\w)(?!https?:)/u, '$&/ipfs/')
 }

@@ -1,5 +1,6 @@
-/** Host names as people type them, and as requests send them. */
 import { DOMAIN_LIMITS, InvalidRequestError } from '@pinset/interface'
+/** Host names as people type them, and as requests send them. */
+import { TEXT_LIMITS } from '@pinset/model'
 import { isIP } from 'node:net'
 import { domainToASCII } from 'node:url'
 
@@ -18,6 +19,8 @@ export function parseDomain(text: string): string {
     new InvalidRequestError(`${JSON.stringify(text.slice(0, 300))} is not a domain: ${reason}`)
   // A URL may have a password, so the error does not repeat it.
   if (text.includes('@')) throw new InvalidRequestError(`a domain has no "@"; ${EXAMPLE}`)
+  if (text.length > TEXT_LIMITS.maxAddressCharacters) throw refusal(`it is too long; ${EXAMPLE}`)
+
   const host = text.replace(/^[a-z]+:\/\//iu, '').replace(/[/?#].*$/su, '')
   const withoutPort = host.replace(/:\d*$/u, '')
   const domain = domainToASCII(withoutPort).replace(/\.$/u, '')

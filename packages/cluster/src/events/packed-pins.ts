@@ -3,8 +3,7 @@
  * for the garbage collector. New pins mostly have the same options, so they share an earlier event as their model.
  */
 import type { ClusterEvent, Pin, PinsetChange, StoredRequest } from '@pinset/interface'
-import { cidKey, haveSameOptions, mergeRequests } from '@pinset/model'
-import { CID } from 'multiformats/cid'
+import { cidFromBytes, cidKey, haveSameOptions, mergeRequests } from '@pinset/model'
 
 interface Model {
   readonly event: Extract<PinsetChange, { kind: 'pin' }>
@@ -43,7 +42,7 @@ export function unpack(packed: ClusterEvent | PackedPin): ClusterEvent {
   if (packed.kind !== 'packed') return packed
   const { model, key, revision, more, name, createdMs, allocations, bytes } = packed
   const { more: _, ...event } = model.event
-  const cid = CID.decode(new Uint8Array(Buffer.from(key, 'latin1')))
+  const cid = cidFromBytes(Buffer.from(key, 'latin1'))
   const requests = [{ ...model.request, cid, name, createdMs }]
   const pin = mergeRequests(requests, { allocations, ...(bytes !== undefined && { bytes }) })
   return { ...event, revision, pin, requests, ...(more && { more }) }

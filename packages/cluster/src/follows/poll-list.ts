@@ -3,6 +3,7 @@
  *
  * A source chooses no option that could cost content: no expiry, retention, successor or number of copies.
  */
+import { isSliceOver, pause } from '@pinset/dag'
 import { type ListedPath, listedPinReader } from '@pinset/endpoints'
 import {
   type AbortOptions,
@@ -115,6 +116,7 @@ export class ListPoll {
     try {
       for await (const lines of readList(source.list())) {
         for (const { text, line } of lines) {
+          if (isSliceOver()) await pause()
           try {
             const listed = read(text)
             // Otherwise, two clusters that follow each other would keep each removed pin for ever.

@@ -14,9 +14,9 @@ import {
   SourceError,
   type StoredFollow,
 } from '@pinset/interface'
-import { cidText, followOwner, inBatches, parseContentAddress, parseListPath } from '@pinset/model'
+import { cidText, followOwner, inBatches, parseCid, parseContentAddress, parseListPath } from '@pinset/model'
 import { GatewayClient, originToMultiaddr, parseGateway } from '@pinset/sources'
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import { diffLists, LIST_LIMITS, type ListChanges } from '../public-list/list-dag.ts'
@@ -188,7 +188,7 @@ export class PublicListFollower {
     const evicted = this.#follow.maxBytes === 0 ? [] : [...wanted.keys()].filter((name) => wanted.get(name) === null)
     for await (const names of inBatches(evicted, MAX_REMOVALS))
       await consensus.logUnpins(
-        names.map((name) => CID.parse(name)),
+        names.map((name) => parseCid(name)),
         { owner: followOwner(this.#follow), signal },
       )
     let refusal: string | undefined
@@ -203,7 +203,7 @@ export class PublicListFollower {
     const owner = followOwner(this.#follow)
     const origins = listGateways(this.#follow).map(originToMultiaddr)
     for await (const batch of inBatches(wanted, MAX_CIDS_ASKED)) {
-      const cids = batch.map(([name]) => CID.parse(name))
+      const cids = batch.map(([name]) => parseCid(name))
       const { records } = await consensus.find(cids, { signal: this.#signal })
       const expireAtMs = findExpiry(consensus, this.#follow)
       for (const [at, cid] of cids.entries()) {

@@ -8,7 +8,7 @@ import {
   REQUEST_LIMITS,
   USER_LIMITS,
 } from '@pinset/interface'
-import { attempt } from '@pinset/model'
+import { attempt, TEXT_LIMITS } from '@pinset/model'
 import { originToMultiaddr, parseGateway } from '@pinset/sources'
 import { parseAnyMultiaddr, parsePeerId } from '@pinset/transport'
 import type { CID } from 'multiformats/cid'
@@ -57,6 +57,9 @@ export function isOrigin(origin: string): boolean {
 }
 
 function checkOrigin(origin: string): string {
+  const { maxAddressCharacters } = TEXT_LIMITS
+  if (origin.length > maxAddressCharacters) refuse(`an origin has more than ${maxAddressCharacters} characters`)
+
   if (parseGateway(origin) !== undefined && !origin.includes('/p2p/')) return origin
   // The other parts of a URL may have a secret.
   const host = URL.parse(origin)?.host

@@ -20,7 +20,7 @@ import {
   type ReadOptions,
   type Startable,
 } from '@pinset/interface'
-import { bothVersionsOf, cidKey, visibilityOf } from '@pinset/model'
+import { bothVersionsOf, cidKey, parseCid, visibilityOf } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 import { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
@@ -56,7 +56,7 @@ const BEHIND_MS = 1_000
  * The empty block. Clients read it to test a gateway (https://specs.ipfs.tech/http-gateways/trustless-gateway/#dedicated-probe-paths).
  * Without a pin, other identity CIDs are only served as one block, because a stranger can put any page into them, and links to any block.
  */
-const PROBE = CID.parse('bafkqaaa')
+const PROBE = parseCid('bafkqaaa')
 
 export class PublicContent implements Startable {
   readonly #components: PublicContentComponents

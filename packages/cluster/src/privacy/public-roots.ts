@@ -9,8 +9,8 @@
 import { type PinsetPage, pinsetPages } from '@pinset/consensus'
 import { waitBriefly, Worker } from '@pinset/dag'
 import type { Consensus, IpfsAccess, IpfsRoot, Logger, Pin, PinMode, PinsetChange, Startable } from '@pinset/interface'
-import { cidKey, visibilityOf } from '@pinset/model'
-import { CID } from 'multiformats/cid'
+import { cidFromBytes, cidKey, visibilityOf } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
@@ -214,7 +214,7 @@ export class PublicRoots implements Startable {
     if (this.#pages === 'all') this.#pages = pinsetPages(consensus, { signal })
     const pages = this.#pages
     const published = takeBatch(this.#published).map(([key, mode]): IpfsRoot => {
-      return { cid: CID.decode(Buffer.from(key, 'latin1')), state: 'public', mode }
+      return { cid: cidFromBytes(Buffer.from(key, 'latin1')), state: 'public', mode }
     })
     if (published.length > 0) await access.setRoots(published, 'changes', { signal })
     if (pages === 'none') return

@@ -16,8 +16,8 @@ import {
   type PinsetChange,
   type Startable,
 } from '@pinset/interface'
-import { cidText, inBatches, isFollowOwner, visibilityOf } from '@pinset/model'
-import { CID } from 'multiformats/cid'
+import { cidText, inBatches, isFollowOwner, parseCid, visibilityOf } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 
 import type { WritePace } from '../monitor/write-pace.ts'
 import { checkSize, type ListChanges } from './list-dag.ts'
@@ -120,7 +120,7 @@ export class ListBuilder implements Startable {
   async #readChanged(changed: ReadonlySet<string>, signal: AbortSignal): Promise<ListChanges> {
     const changes: ListChanges = new Map()
     for await (const names of inBatches(changed, MAX_CIDS_ASKED)) {
-      const cids = names.map((name) => CID.parse(name))
+      const cids = names.map((name) => parseCid(name))
       const { records } = await this.#components.consensus.find(cids, { signal })
       for (const [at, name] of names.entries()) changes.set(name, this.#listedBytes(records[at]))
       await pause()

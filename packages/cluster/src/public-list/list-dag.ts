@@ -6,7 +6,7 @@
  */
 import { CidSet, DAG_PB, type GetBlock, hasherOf, isSliceOver, pause, RAW } from '@pinset/dag'
 import { LIST_FOLDER, PIN_LIMITS, SourceError } from '@pinset/interface'
-import { bytesText, cidText, countText } from '@pinset/model'
+import { bytesText, cidText, countText, parseCid } from '@pinset/model'
 import { type Built, createShard, decodeNode, type DirectoryNode, encodeNode, hashName } from '@pinset/unixfs'
 import type { NewNode, PutBlock } from '@pinset/unixfs'
 import { CID } from 'multiformats/cid'
@@ -85,7 +85,7 @@ async function updateShard(
   const links = [...slots].map(([position, slot]) =>
     'index' in slot
       ? { position, ...slot.block }
-      : { position, name: Buffer.from(slot.name), cid: CID.parse(slot.name), dagBytes: slot.bytes ?? 0 },
+      : { position, name: Buffer.from(slot.name), cid: parseCid(slot.name), dagBytes: slot.bytes ?? 0 },
   )
   const children = [...slots].flatMap(([position, slot]): Named[] =>
     'index' in slot ? [[`${position}`, slot.index]] : [],

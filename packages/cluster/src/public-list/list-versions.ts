@@ -13,9 +13,9 @@ import {
   RefusedError,
   type StoredRequest,
 } from '@pinset/interface'
-import { requestIdOf, versionsIn } from '@pinset/model'
+import { parseCid, requestIdOf, versionsIn } from '@pinset/model'
 import type { PutBlock } from '@pinset/unixfs'
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
 
 import { checkSize, LIST_LIMITS, type ListChanges, malformedList, updateList } from './list-dag.ts'
 
@@ -67,7 +67,7 @@ export class ListVersions {
   async newest(): Promise<ListVersion | undefined> {
     const [request] = await this.list()
     const root = request?.metadata[LIST_ROOT_KEY]
-    return request === undefined || root === undefined ? undefined : { root: CID.parse(root), index: request.cid }
+    return request === undefined || root === undefined ? undefined : { root: parseCid(root), index: request.cid }
   }
 
   async isStored({ index }: ListVersion): Promise<boolean> {

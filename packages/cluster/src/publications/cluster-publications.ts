@@ -11,8 +11,8 @@ import {
   RefusedError,
   type StoredPublication,
 } from '@pinset/interface'
-import { listRequests } from '@pinset/model'
-import { createKey, keyToName, parseKey } from '@pinset/sources'
+import { listRequests, parseKey } from '@pinset/model'
+import { createKey, keyToName } from '@pinset/sources'
 
 import { type DomainsComponents, makePublic, versionsToPublish } from '../domains/cluster-domains.ts'
 import type { Publisher } from './publisher.ts'

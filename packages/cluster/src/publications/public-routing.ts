@@ -1,7 +1,6 @@
 /** The names that the public gateway knows: publications, domains and follows. */
 import type { Consensus, Follow, OwnedName, PublicRouting } from '@pinset/interface'
-import { parseContentAddress, versionToRoot } from '@pinset/model'
-import { parseKey } from '@pinset/sources'
+import { parseContentAddress, parseKey, versionToRoot } from '@pinset/model'
 import { raceSignal } from 'race-signal'
 
 import { hostToDomain } from '../domains/host-name.ts'

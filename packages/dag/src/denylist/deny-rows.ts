@@ -1,7 +1,6 @@
 /** Matches content against deny rules. A row is one text with a line break before each rule, so half a million rules need no object each. */
-import { base32 } from 'multiformats/bases/base32'
-import { base58btc } from 'multiformats/bases/base58'
-import { CID } from 'multiformats/cid'
+import { cidText, MAX_ENCODED_BYTES, multihashText, parseCid } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 
 import { multihashOf } from '../hashes.ts'
@@ -17,7 +16,7 @@ const EMPTY = new Set(
     'bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku',
     'QmbFMke1KXqnYyBBWxB74N4c5SBnJMVAiMNRcGu6x1AwQH',
     'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn',
-  ].map((text) => toSubject('ipfs', CID.parse(text))),
+  ].map((text) => toSubject('ipfs', parseCid(text))),
 )
 
 /** Implements `Denylist`. As in Kubo, the last plain rule that matches decides. Double hashes count only if there is none. */
@@ -67,8 +66,11 @@ export class DenyRows {
   #matchesHash(root: CID | string, path: string): boolean | undefined {
     this.#hashKinds ??= listHashKinds(this.rows.keys())
     if (this.#hashKinds.length === 0) return undefined
-    const legacy = typeof root === 'string' ? root : base32.encode(root.toV1().bytes)
-    const modern = typeof root === 'string' ? `/ipns/${root}` : base58btc.baseEncode(root.multihash.bytes)
+    // No node stores or serves the block of such a link.
+    if (typeof root !== 'string' && root.multihash.bytes.length > MAX_ENCODED_BYTES) return undefined
+
+    const legacy = typeof root === 'string' ? root : cidText(root.toV1())
+    const modern = typeof root === 'string' ? `/ipns/${root}` : multihashText(root.multihash)
     let verdict: boolean | undefined
     for (const text of [`${legacy}/${path}`, path === '' ? modern : `${modern}/${path}`])
       for (const kind of this.#hashKinds) verdict ??= this.#lookUp(kind, `//${hashText(kind, text)}`, (rest) => !rest)
@@ -94,5 +96,6 @@ export function listHashKinds(rowKeys: Iterable<string>): readonly string[] {
 function hashText(kind: string, text: string): string {
   if (kind === 'hex') return hash('sha256', text)
   const [code = 0, length = 0] = kind.split('-').map(Number)
-  return base58btc.baseEncode(multihashOf(code, Buffer.from(text), length)?.bytes ?? new Uint8Array())
+  const multihash = multihashOf(code, Buffer.from(text), length)
+  return multihash === undefined ? '' : multihashText(multihash)
 }

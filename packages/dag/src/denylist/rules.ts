@@ -3,9 +3,8 @@
  *
  * @see https://specs.ipfs.tech/compact-denylist-format/
  */
-import { base58btc } from 'multiformats/bases/base58'
+import { attempt, parseCid, parseKeyCid, parseMultihash } from '@pinset/model'
 import { CID } from 'multiformats/cid'
-import * as Digest from 'multiformats/hashes/digest'
 import { crc32 } from 'node:zlib'
 
 import { checkHash, IDENTITY, RAW } from '../hashes.ts'
@@ -21,14 +20,14 @@ const ROWS_PER_KIND = 4096
 const MAX_RULE_BYTES = 2048
 /** A batch fits into a command of the log, and into the body of a request. */
 const MAX_BATCH_BYTES = 24_000
-const LIBP2P_KEY = 0x72
+const DOMAIN = /^[\w-]*\.[\w.-]*$/u
 
 /** @param text - without hints. @throws {Error} when it is no rule. */
 export function parseDenyRule(text: string): DenyRule {
   try {
     if (Buffer.byteLength(text) > MAX_RULE_BYTES) throw new Error(`it has more than ${MAX_RULE_BYTES} bytes`)
     if (/[\s\p{Cc}]/u.test(text)) throw new Error('write its path as in a URL, such as %20 for a space')
-    const [, hash] = /^!?\/\/(\w+)$/u.exec(text) ?? []
+    const [, hash] = /^[!+]?\/\/(\w+)$/u.exec(text) ?? []
     const { row, id } = hash === undefined ? parsePath(text) : parseHash(hash)
     return { row, line: id === text ? id : `${id} ${text}` }
   } catch (cause) {
@@ -38,7 +37,7 @@ export function parseDenyRule(text: string): DenyRule {
 
 export function splitDenyLine(line: string): { id: string; text: string; isException: boolean } {
   const [id = '', text = id] = line.split(' ')
-  return { id, text, isException: text.startsWith('!') }
+  return { id, text, isException: /^[!+]/u.test(text) }
 }
 
 /** Sorts the rules by row, so that a long list writes each row about once. The rules about one subject keep their order. */
@@ -64,18 +63,14 @@ export function toSubject(namespace: string, root: CID | string): string {
 
 /** A domain in lower case, or the CID of a key. */
 export function parseName(name: string): CID | string {
-  try {
-    return /^[1Q]/u.test(name) ? CID.createV1(LIBP2P_KEY, Digest.decode(base58btc.baseDecode(name))) : CID.parse(name)
-  } catch {
-    return name.toLowerCase().replace(/\.$/u, '')
-  }
+  return parseKeyCid(name) ?? attempt(() => parseCid(name)) ?? name.toLowerCase().replace(/\.$/u, '')
 }
 
 function parsePath(text: string): { row: string; id: string } {
-  const [, namespace, root = '', rest = '', star] = /^!?\/(ip[fn]s)\/([\w.-]+)(?:\/(.*?)(\*)?)?$/u.exec(text) ?? []
+  const [, namespace, root = '', rest = '', star] = /^[!+]?\/(ip[fn]s)\/([^/*]+)(?:\/(.*?)(\*)?)?$/u.exec(text) ?? []
   if (namespace === undefined) throw new Error('write /ipfs/CID, /ipfs/CID/PATH, /ipns/NAME or //HASH')
   const name = namespace === 'ipfs' ? parseRoot(root) : parseName(root)
-  if (typeof name === 'string' && !name.includes('.')) throw new Error('the name is neither a key nor a domain')
+  if (typeof name === 'string' && !DOMAIN.test(name)) throw new Error('the name is neither a key nor a domain')
   const subject = toSubject(namespace, name)
   const path = decodeURIComponent(rest).split('/').filter(Boolean).join('/')
   return { row: rowKey('plain', subject), id: `${subject}${star ?? '='}${encodeURIComponent(path)}` }
@@ -83,7 +78,7 @@ function parsePath(text: string): { row: string; id: string } {
 
 function parseRoot(root: string): CID {
   try {
-    return CID.parse(root)
+    return parseCid(root)
   } catch (cause) {
     throw new Error('it has no valid CID; give the CID of the content, or /ipns/DOMAIN', { cause })
   }
@@ -92,7 +87,7 @@ function parseRoot(root: string): CID {
 function parseHash(hash: string): { row: string; id: string } {
   const hex = `//${hash.toLowerCase()}`
   if (/^[\da-f]{64}$/iu.test(hash)) return { row: rowKey('hex', hex), id: hex }
-  const multihash = Digest.decode(base58btc.baseDecode(hash))
+  const multihash = parseMultihash(hash)
   if (multihash.code === IDENTITY) throw new Error('it has no hash function; use sha2-256')
   checkHash(CID.createV1(RAW, multihash))
   return { row: rowKey(`${multihash.code}-${multihash.size}`, `//${hash}`), id: `//${hash}` }

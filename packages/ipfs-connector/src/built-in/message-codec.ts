@@ -1,9 +1,10 @@
+import { IpfsError, isErrorCode, tryErrorOfCode } from '@pinset/interface'
 /**
  * Turns messages into JSON, and back. CIDs, errors and `Infinity` become objects with a key that begins with `$`. `undefined` becomes null.
  *
  * A CID travels as its bytes, because the text of a CID of version 0 takes longer to write than the rest of a pin.
  */
-import { IpfsError, isErrorCode, tryErrorOfCode } from '@pinset/interface'
+import { cidFromBytes } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 
 import { diskFull } from '../errors.ts'
@@ -41,7 +42,7 @@ function unpack(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(unpack)
   const fields = value as Fields
   // A CID may live for long, and must not keep the shared memory of small buffers alive.
-  if ('$cid' in fields) return CID.decode(new Uint8Array(Buffer.from(fields['$cid'] as string, 'base64')))
+  if ('$cid' in fields) return cidFromBytes(Buffer.from(fields['$cid'] as string, 'base64'))
   if ('$error' in fields) return tryErrorOfCode(fields['$error'] as string, fields['message'] as string)
   if ('$infinity' in fields) return Infinity
   for (const key in fields) fields[key] = unpack(fields[key])

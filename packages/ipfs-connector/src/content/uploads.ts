@@ -109,7 +109,8 @@ async function* addCars(
       if (content === undefined) throw new InvalidRequestError(`${path} is not a file; give the CAR files in it`)
       const car = await splitCar(
         content,
-        (problem) => new InvalidRequestError(`${path || 'the upload'} is not a CAR file, or is damaged: ${problem}`),
+        (problem) =>
+          new InvalidRequestError(`${path || 'the upload'} is not a CAR file that Pinset can read: ${problem}`),
       )
       for (const cid of car.roots) roots.set(cid.toString(), roots.get(cid.toString()) ?? { path, cid })
       if (roots.size > MAX_CAR_ROOTS)

@@ -1,3 +1,4 @@
+import { type AbortOptions, CorruptError } from '@pinset/interface'
 /**
  * The pins without a name that this cluster has taken over on the Kubo of this peer. Kubo cannot rename a pin without removing it first, so this peer
  * keeps a list on its disk.
@@ -5,8 +6,8 @@
  * - An entry counts only for one cluster and one Kubo, and only while the pin has no name.
  * - If the list is lost, the pins stay on the Kubo.
  */
-import { type AbortOptions, CorruptError } from '@pinset/interface'
-import { CID } from 'multiformats/cid'
+import { cidFromBytes } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 import { createHash } from 'node:crypto'
 
 import { stopped } from '../errors.ts'
@@ -82,7 +83,7 @@ export class AdoptedPins {
     if (store === undefined) return
     const gt = await this.#prefix({ signal })
     for await (const chunk of store.range({ gt, lt: Buffer.concat([gt, Uint8Array.of(0xff)]), signal }))
-      yield chunk.map(({ key }) => CID.decode(key.subarray(PREFIX_BYTES)))
+      yield chunk.map(({ key }) => cidFromBytes(key.subarray(PREFIX_BYTES)))
   }
 
   /** One attempt runs at a time. After a failure, the next call tries again. */

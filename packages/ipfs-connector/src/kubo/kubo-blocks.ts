@@ -1,11 +1,12 @@
+import { checkHash, isBlockOf, storedLinks, writeBlockStream } from '@pinset/dag'
+import { type HasOptions, messageOf, type PinMode, type WantedPin } from '@pinset/interface'
 /**
  * Reads single blocks of a Kubo and checks their hashes, because Kubo sends what is on its disk.
  *
  * Kubo neither deletes nor overwrites a pinned block, except in `repo/verify`. That call reads the whole repository.
  */
-import { type Block, checkHash, CidSet, isBlockOf, storedLinks, writeBlockStream } from '@pinset/dag'
-import { type HasOptions, messageOf, type PinMode, type WantedPin } from '@pinset/interface'
-import { CID } from 'multiformats/cid'
+import { parseCid } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 import { buffer } from 'node:stream/consumers'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
@@ -22,7 +23,9 @@ const IS_CORRUPT = /different hash|input\/output error|is a directory|bad messag
 /** Kubo will never use this CID, because of its hash or a denylist. */
 export const IS_REFUSED = /digest too (?:small|large)|insecure hash function|is blocked and cannot/u
 /** An error that may pass: it names a file, or Kubo stops. The errors of its decoders have no common words. */
-const MAY_PASS = /\b(?:open|p?read|l?stat) .*[/\\].*: |context (?:canceled|deadline)|closed$/u
+const MAY_PASS = /\b(?:open|p?read|l?stat) [^/\\\n]*[/\\].*: |context (?:canceled|deadline)|closed$/u
+/** An error may quote a block. Its cause is at its end. */
+const MAX_MATCHED_CHARACTERS = 8192
 /** If `repo/verify` has left a corrupt block, wait this many times its duration before the next call. */
 const PURGE_PAUSE = 10
 /** Kubo needs one call for each CID. */
@@ -125,7 +128,7 @@ export class KuboBlocks {
       const links: CID[] = []
       for await (const { Ref, Err } of this.#rpc.values<{ readonly Ref: string; readonly Err: string }>('refs', call)) {
         if (Err !== '') throw new KuboError(`The IPFS node says: ${Err}`)
-        links.push(CID.parse(Ref))
+        links.push(parseCid(Ref))
       }
       return links
     }
@@ -190,7 +193,7 @@ export class KuboBlocks {
 function findFault(err: unknown): 'incomplete' | 'unusable' | undefined {
   if (!(err instanceof KuboError)) return undefined
   if (IS_MISSING.test(err.message) || IS_CORRUPT.test(err.message)) return 'incomplete'
-  return MAY_PASS.test(err.message) ? undefined : 'unusable'
+  return MAY_PASS.test(err.message.slice(-MAX_MATCHED_CHARACTERS)) ? undefined : 'unusable'
 }
 
 function canHash(cid: CID): boolean {

@@ -27,9 +27,9 @@ import {
   type ResolveOptions,
   StoppedError,
 } from '@pinset/interface'
-import { encodeUpload } from '@pinset/model'
+import { encodeUpload, parseCid } from '@pinset/model'
 import { NameResolver } from '@pinset/sources'
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
 import { Readable } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
 import pLimit from 'p-limit'
@@ -158,7 +158,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
         failure ??= error
         if (Key === undefined) continue
         blocks += 1
-        if (cids.length < MAX_GARBAGE_LISTED) cids.push(CID.parse(Key['/']))
+        if (cids.length < MAX_GARBAGE_LISTED) cids.push(parseCid(Key['/']))
       }
     } catch (err) {
       // Kubo's last error only says that there were errors.
@@ -247,7 +247,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const { Path } = await this.#rpc.value<{ readonly Path: string }>('resolve', call)
     const [, , cid = '', ...rest] = Path.split('/')
     if (rest.length > 0) throw new NotFoundError(`${path} is a value inside of a block, which has no CID of its own`)
-    return CID.parse(cid)
+    return parseCid(cid)
   }
 
   protected readonly readChecked: BlockSource = (cids, options) => {

@@ -1,10 +1,3 @@
-/**
- * The pins of the IPFS node. Other people and programs may have pins there, too.
- *
- * - The name of each pin of this cluster begins with `pinset-` and the id of the cluster. Only these pins and adopted pins are ever removed.
- * - A CID that is pinned recursively is never pinned again, because Kubo removes the old pin before it checks that it has all blocks.
- * - The node always finishes a removal, even if its caller stops waiting. So pinning waits for this, and then checks whether the CID is pinned.
- */
 import {
   type AbortOptions,
   type FetchedPin,
@@ -17,7 +10,15 @@ import {
   type PinMode,
   type WantedPin,
 } from '@pinset/interface'
-import { CID } from 'multiformats/cid'
+/**
+ * The pins of the IPFS node. Other people and programs may have pins there, too.
+ *
+ * - The name of each pin of this cluster begins with `pinset-` and the id of the cluster. Only these pins and adopted pins are ever removed.
+ * - A CID that is pinned recursively is never pinned again, because Kubo removes the old pin before it checks that it has all blocks.
+ * - The node always finishes a removal, even if its caller stops waiting. So pinning waits for this, and then checks whether the CID is pinned.
+ */
+import { parseCid } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
@@ -153,8 +154,8 @@ export class KuboPins {
     let page: CID[] = []
     for (const mode of MODES) {
       for await (const { Cid, Name = '' } of this.#pinList(mode, options)) {
-        if (Name === leaseName) onLease(CID.parse(Cid))
-        if (!this.#isOwnName(Name) || page.push(CID.parse(Cid)) < PAGE_PINS) continue
+        if (Name === leaseName) onLease(parseCid(Cid))
+        if (!this.#isOwnName(Name) || page.push(parseCid(Cid)) < PAGE_PINS) continue
         yield page
         page = []
       }

@@ -1,11 +1,11 @@
+import { type Block, carHeader, carSection, IDENTITY, isBlockOf, MAX_BLOCK_BYTES } from '@pinset/dag'
+import { syncDirectory, syncFile } from '@pinset/disk'
 /**
  * The files with the bytes of the blocks. Each pack is a CAR file, so other IPFS tools can read it without Pinset.
  *
  * Only the newest pack of this process grows. Call the methods that write one at a time.
  */
-import { type Block, carHeader, carSection, IDENTITY, isBlockOf, MAX_BLOCK_BYTES } from '@pinset/dag'
-import { syncDirectory, syncFile } from '@pinset/disk'
-import { CID } from 'multiformats/cid'
+import { parseCid, splitCid } from '@pinset/model'
 import { type FileHandle, open, readdir, readFile, rm, stat, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import pLimit from 'p-limit'
@@ -36,7 +36,7 @@ interface OpenPack {
 
 export const PACK_NAME = /^(\d{1,15})\.car$/
 /** Some readers need a root. The CAR specification suggests this empty one. */
-const HEADER = carHeader([CID.parse('bafkqaaa')])
+const HEADER = carHeader([parseCid('bafkqaaa')])
 /** A read from a dying disk may never return. Node's thread pool has more threads than this. */
 const MAX_READS = 40
 const MAX_RANGE_BYTES = 2 << 20
@@ -232,7 +232,7 @@ function blockAt(pack: number, file: Uint8Array, at: number): ScannedBlock | und
   const isCid = file[next] === 1 || (file[next] === 0x12 && file[next + 1] === 0x20)
   if (!isCid || length < 20 || next + length > file.length) return undefined
   try {
-    const [cid, bytes] = CID.decodeFirst(file.subarray(next, next + length))
+    const [cid, bytes] = splitCid(file.subarray(next, next + length))
     if (cid.multihash.code === IDENTITY || bytes.length > MAX_BLOCK_BYTES) return undefined
     return { cid, bytes, location: { pack, start: next + length - bytes.length, length: bytes.length } }
   } catch {

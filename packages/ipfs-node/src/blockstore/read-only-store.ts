@@ -1,11 +1,12 @@
+import { type Block, isBlockOf, MAX_BLOCK_BYTES, storedLinks } from '@pinset/dag'
 /**
  * Reads the blocks of a node that does not run. Writes nothing to its directory, and takes no lock.
  *
  * The index is only a hint, because it may be missing, damaged, or behind its write-ahead log. When the hint fails, all
  * packs are scanned into a temporary database.
  */
-import { type Block, isBlockOf, MAX_BLOCK_BYTES, storedLinks } from '@pinset/dag'
-import { CID } from 'multiformats/cid'
+import { cidFromBytes } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 import { closeSync, fstatSync, openSync, readdirSync, readSync } from 'node:fs'
 import { join } from 'node:path'
 import { DatabaseSync, type StatementSync } from 'node:sqlite'
@@ -59,14 +60,14 @@ export class ReadOnlyStore implements Disposable {
       if (location.pack !== lastPack) await nextTurn(undefined, { signal: this.#signal })
       lastPack = location.pack
       try {
-        for (const { multihash } of storedLinks(CID.decode(bytes), this.#read(location))) link.run(multihash.bytes)
+        for (const { multihash } of storedLinks(cidFromBytes(bytes), this.#read(location))) link.run(multihash.bytes)
       } catch {
         // The children of a damaged block become roots, so they can be saved.
       }
     }
     const sql = 'SELECT cid FROM blocks WHERE multihash NOT IN linked GROUP BY multihash ORDER BY min(rowid)'
     for (const row of db.prepare(sql).iterate()) {
-      const cid = CID.decode(row['cid'] as Uint8Array)
+      const cid = cidFromBytes(row['cid'] as Uint8Array)
       const bytes = await this.get(cid)
       if (bytes !== undefined) yield { cid, bytes }
     }

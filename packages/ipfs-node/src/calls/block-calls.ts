@@ -1,4 +1,3 @@
-/** The calls that read and store blocks. */
 import {
   allocate,
   checkHash,
@@ -11,7 +10,9 @@ import {
 } from '@pinset/dag'
 import { type ImportStats, InvalidRequestError } from '@pinset/interface'
 import { type CallRequest, incompleteDag } from '@pinset/ipfs-connector'
-import { CID } from 'multiformats/cid'
+/** The calls that read and store blocks. */
+import { cidFromBytes } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 
 import { Session } from '../bitswap/wants.ts'
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
@@ -118,7 +119,7 @@ async function storeCar(transfer: Transfer, car: AsyncIterable<Uint8Array>): Pro
       continue
     }
     // The CID is a view of the same buffer, which the next blocks use again.
-    await transfer.put(CID.decode(Uint8Array.from(cid.bytes)), bytes)
+    await transfer.put(cidFromBytes(cid.bytes), bytes)
     transfer.flush().then(
       () => release(bytes),
       () => {}, // the next call throws the same error

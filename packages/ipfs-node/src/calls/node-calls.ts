@@ -1,4 +1,3 @@
-/** The calls about the node as a whole: its health, its neighbours, who may get which content, and garbage collection. */
 import { RAW } from '@pinset/dag'
 import {
   IpfsError,
@@ -7,6 +6,8 @@ import {
   MAX_GARBAGE_LISTED,
   MAX_NEIGHBOURS_LISTED,
 } from '@pinset/interface'
+/** The calls about the node as a whole: its health, its neighbours, who may get which content, and garbage collection. */
+import { attempt, parseCid } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
@@ -31,7 +32,7 @@ export function createStoreHandlers(
       await store.diskCheck.check()
       await store.check()
       const { bytes: usedBytes, freeBytes } = await store.usage()
-      const damagedPins = pins.table.damaged(MAX_DAMAGED_LISTED).map((text) => CID.parse(text))
+      const damagedPins = pins.table.damaged(MAX_DAMAGED_LISTED).map((text) => parseCid(text))
       const damagedBlocks = store.damagedBlocks + store.disk.lostBlocks
       const health = { instance, damagedPins, damagedBlocks }
       return { identity: id(), store: health, storage: { usedBytes, freeBytes }, routingError: node.routing.error }
@@ -107,6 +108,6 @@ export function createAccessHandlers({ access, blockLists, reprovider }: IpfsNod
     listBlocks: ({ after }) => blockLists.list(after),
     publicPins: ({ cid }) => access.publicPins(cid),
     undecided: async (_, { signal }) =>
-      (await access.takeUndecided(UNDECIDED_WAIT_MS, signal)).map((text) => CID.parse(text)),
+      (await access.takeUndecided(UNDECIDED_WAIT_MS, signal)).flatMap((text) => attempt(() => parseCid(text)) ?? []),
   }
 }

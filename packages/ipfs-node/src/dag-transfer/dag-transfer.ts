@@ -8,9 +8,8 @@
  * If a receiver fails or is slow, the source sends these blocks again.
  */
 import type { Connection, Libp2p } from '@libp2p/interface'
-import { peerIdFromString } from '@libp2p/peer-id'
 import { isBlockOf, multihashKey, release as releaseBuffer } from '@pinset/dag'
-import type { Endpoint } from '@pinset/libp2p'
+import { type Endpoint, textToPeerId } from '@pinset/libp2p'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -297,7 +296,7 @@ export class DagTransfer {
   }
 
   #newestConnection(member: string): Connection | undefined {
-    return this.#components.libp2p.getConnections(peerIdFromString(member)).findLast(({ status }) => status === 'open')
+    return this.#components.libp2p.getConnections(textToPeerId(member)).findLast(({ status }) => status === 'open')
   }
 
   #drop(member: string): void {

@@ -1,6 +1,6 @@
 /** The pins of this node. They are in the database of the block store, so garbage collection sees each pin at once. */
-import { cidText } from '@pinset/model'
-import { CID } from 'multiformats/cid'
+import { cidText, parseCid } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 
 import type { BlockStore } from '../blockstore/block-store.ts'
 
@@ -60,7 +60,7 @@ export class PinTable {
   /** The CIDs of the next pins of this owner. Null: of all owners. */
   page(owner: string | null, after: CID | undefined, limit: number): CID[] {
     const sql = 'SELECT cid FROM pins WHERE cid > ? AND owner = coalesce(?, owner) ORDER BY cid LIMIT ?'
-    return this.#store.db.all<Row>(sql, after?.toString() ?? '', owner, limit).map(({ cid }) => CID.parse(cid))
+    return this.#store.db.all<Row>(sql, after?.toString() ?? '', owner, limit).map(({ cid }) => parseCid(cid))
   }
 
   /** The CIDs of pins with missing or damaged blocks. */

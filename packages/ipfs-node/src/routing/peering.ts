@@ -6,11 +6,10 @@
  * A node that has only a loopback address is behind a tunnel of the peer. Connections to its other addresses would bypass the peer, so they are closed.
  */
 import type { Connection, Libp2p, PeerId } from '@libp2p/interface'
-import { peerIdFromString } from '@libp2p/peer-id'
 import { isLoopback } from '@libp2p/utils'
-import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@pinset/interface'
-import { type Endpoint, multiaddrToEndpoint } from '@pinset/libp2p'
+import { type Endpoint, multiaddrToEndpoint, textToMultiaddr, textToPeerId } from '@pinset/libp2p'
 
 import { NodeError } from '../errors.ts'
 
@@ -140,11 +139,11 @@ export class Peering {
 export function parsePeerAddress(text: string): { readonly id: PeerId; readonly address: Multiaddr } {
   let address: Multiaddr
   try {
-    address = multiaddr(text)
+    address = textToMultiaddr(text)
   } catch (cause) {
     throw new NodeError(`failed to parse multiaddr "${text}": ${(cause as Error).message}`, { cause })
   }
   const last = address.getComponents().at(-1)
   if (last?.name !== 'p2p' || last.value === undefined) throw new NodeError('invalid p2p multiaddr')
-  return { id: peerIdFromString(last.value), address }
+  return { id: textToPeerId(last.value), address }
 }

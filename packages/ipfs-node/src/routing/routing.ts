@@ -8,10 +8,8 @@
  */
 import type { Libp2p, PeerId } from '@libp2p/interface'
 import type { KadDHT } from '@libp2p/kad-dht'
-import { peerIdFromString } from '@libp2p/peer-id'
-import { multiaddr } from '@multiformats/multiaddr'
 import { type Logger, toError } from '@pinset/interface'
-import { type Endpoint, QuicUnavailableError } from '@pinset/libp2p'
+import { type Endpoint, QuicUnavailableError, textToMultiaddr, textToPeerId } from '@pinset/libp2p'
 import { Backoff, isPrivateHost } from '@pinset/sources'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
@@ -189,8 +187,8 @@ export class Routing {
       )
       return 'gateway'
     }
-    const peer = peerIdFromString(id).toString()
-    const targets = endpoints.map((endpoint) => multiaddr(`${endpointToText(endpoint)}/p2p/${peer}`))
+    const peer = textToPeerId(id).toString()
+    const targets = endpoints.map((endpoint) => textToMultiaddr(`${endpointToText(endpoint)}/p2p/${peer}`))
     const before = new Set(this.#libp2p.getConnections())
     const connection = await this.#libp2p.dial(targets, { signal })
     if (!before.has(connection)) this.#connected.set(peer, connection.remotePeer)

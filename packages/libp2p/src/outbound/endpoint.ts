@@ -1,4 +1,5 @@
 import type { Multiaddr } from '@multiformats/multiaddr'
+import { TEXT_LIMITS } from '@pinset/model'
 import { isIP } from 'node:net'
 
 const HOST = String.raw`^/(?<family>ip4|ip6|dns|dns4|dns6)/(?<host>[^/]+)`
@@ -28,8 +29,11 @@ export interface Endpoint {
 
 /** Undefined for all other kinds of address, such as relays, WebRTC and plain HTTP. */
 export function multiaddrToEndpoint(address: Multiaddr | string): Endpoint | undefined {
+  const text = address.toString()
+  if (text.length > TEXT_LIMITS.maxAddressCharacters) return undefined
+
   for (const [kind, pattern] of PATTERNS) {
-    const { family = '', host, port = HTTPS_PORT, name } = pattern.exec(address.toString())?.groups ?? {}
+    const { family = '', host, port = HTTPS_PORT, name } = pattern.exec(text)?.groups ?? {}
     if (host === undefined) continue
     const version = family.endsWith('4') ? 4 : family.endsWith('6') ? 6 : 0
     return { kind, host, family: version, port: Number(port), name: name ?? host }

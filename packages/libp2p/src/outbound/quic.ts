@@ -1,12 +1,12 @@
-/** Dials QUIC. It has its own encryption and streams, so the read limits are added here. Loading this module fails without the native code. */
 import { quic } from '@chainsafe/libp2p-quic'
 import { type Startable, type StreamMuxerFactory, StreamMessageEvent, type Upgrader } from '@libp2p/interface'
 import type { AbstractStream } from '@libp2p/utils'
-import { multiaddr } from '@multiformats/multiaddr'
 import { lookup } from 'node:dns/promises'
 import { raceSignal } from 'race-signal'
 
 import type { MuxerInit } from '../encrypter-and-muxer.ts'
+/** Dials QUIC. It has its own encryption and streams, so the read limits are added here. Loading this module fails without the native code. */
+import { textToMultiaddr } from '../parsers.ts'
 import { limitNegotiation } from '../patches/read-limits.ts'
 import type { Components, Dialer } from './dialer.ts'
 import { multiaddrToEndpoint } from './endpoint.ts'
@@ -21,7 +21,7 @@ export function createQuicDialer(components: Components, init: MuxerInit): Diale
       const { host = '', family = 0 } = multiaddrToEndpoint(address) ?? {}
       // The library takes no DNS names, and uses the signal only after its handshake.
       const ip = await raceSignal(lookup(host, { family }), options.signal)
-      const resolved = multiaddr(address.toString().replace(/^\/[^/]+\/[^/]+/, `/ip${ip.family}/${ip.address}`))
+      const resolved = textToMultiaddr(address.toString().replace(/^\/[^/]+\/[^/]+/, `/ip${ip.family}/${ip.address}`))
       const upgradeOutbound: Upgrader['upgradeOutbound'] = (connection, { muxerFactory, ...rest }) =>
         options.upgrader.upgradeOutbound(connection, {
           ...rest,

@@ -1,6 +1,6 @@
 import type { Follow, FollowStatus } from '@pinset/interface'
 
-import { parseContentAddress } from './content-address.ts'
+import { parseContentAddress } from '../parsers/content-address.ts'
 
 /** Whether the source is an IPNS key or a DNSLink domain. Any other source is a list. */
 export function followsName({ source }: Pick<Follow, 'source'>): boolean {

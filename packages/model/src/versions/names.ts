@@ -2,7 +2,7 @@
 import type { AbortOptions, IndexedRequest, ListedName, PinRecord, PinsetView } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import { cidText } from '../cid.ts'
+import { cidText } from '../parsers/cid.ts'
 import { requestIdOf } from '../pin-request.ts'
 import { visibilityOf } from '../pin.ts'
 import { type FoundRequest, newestRequest } from './versions.ts'

@@ -5,14 +5,15 @@ import {
   type Publication,
   type PublicationStatus,
 } from '@pinset/interface'
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
 
 import { attempt } from '../attempt.ts'
+import { parseCid } from '../parsers/cid.ts'
 
 /** The content that an IPNS name shows for this version. Only the administrators have versions of lists. */
 export function versionToRoot({ cid, owner = '', metadata }: Pick<PinRequest, 'cid' | 'owner' | 'metadata'>): CID {
   const root = owner === '' ? metadata[LIST_ROOT_KEY] : undefined
-  return root === undefined ? cid : (attempt(() => CID.parse(root)) ?? cid)
+  return root === undefined ? cid : (attempt(() => parseCid(root)) ?? cid)
 }
 
 /** The value of the IPNS record for this version. */
@@ -24,7 +25,7 @@ export function versionToPath(version: Pick<PinRequest, 'cid' | 'owner' | 'metad
 /** The root of a public list. Undefined for any other path. */
 export function parseListPath(path: string): CID | undefined {
   const [, , root = '', ...names] = path.split('/')
-  return names.join('/') === LIST_FOLDER ? CID.parse(root) : undefined
+  return names.join('/') === LIST_FOLDER ? parseCid(root) : undefined
 }
 
 /** A sentence with the IPNS name of a publication, and its problem. */

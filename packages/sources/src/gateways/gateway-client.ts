@@ -1,12 +1,13 @@
+import { type Block, isBlockOf, MAX_BLOCK_BYTES, readCar } from '@pinset/dag'
+import { messageOf, SourceError } from '@pinset/interface'
 /**
  * Reads blocks from trustless gateways: https://specs.ipfs.tech/http-gateways/trustless-gateway/.
  *
  * Every block is hashed. A gateway gets no requests for a while after a wrong block or the status 429. Each error names the gateway.
  */
-import { type Block, isBlockOf, MAX_BLOCK_BYTES, readCar } from '@pinset/dag'
-import { messageOf, SourceError } from '@pinset/interface'
+import { parseCid } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
 
 import { request, retryAfterMs, type SourceResponse } from '../network/http.ts'
 import { linkedBlocks, WrongBlockError } from '../network/linked-blocks.ts'
@@ -44,7 +45,7 @@ export class GatewayClient {
 
   /** @throws {SourceError} unless a server responds. */
   async probe(gateway: GatewayAddress, signal: AbortSignal): Promise<void> {
-    using _ = await this.#send(gateway, CID.parse(PROBE), { ...RAW, method: 'HEAD', signal })
+    using _ = await this.#send(gateway, parseCid(PROBE), { ...RAW, method: 'HEAD', signal })
   }
 
   /** @throws {SourceError} unless the gateway may have the block. */

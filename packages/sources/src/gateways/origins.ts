@@ -3,6 +3,7 @@
  *
  * The spelling carries the right of its author through merges and exports: a public name may lead to a private address with `/tls/http`, but not with `/https`.
  */
+import { TEXT_LIMITS } from '@pinset/model'
 import { isIP } from 'node:net'
 
 import { isPrivateHost } from '../network/private-hosts.ts'
@@ -20,6 +21,8 @@ export interface GatewayAddress {
 
 /** Converts a URL without a path or a password, with the rights of an administrator. Returns any other text unchanged. */
 export function originToMultiaddr(origin: string): string {
+  if (origin.length > TEXT_LIMITS.maxAddressCharacters) return origin
+
   const url = /^https?:\/\//iu.test(origin) ? URL.parse(origin) : null
   if (url === null || url.href !== `${url.origin}/`) return origin
   const host = url.hostname.replaceAll(/[[\]]/gu, '')
@@ -29,6 +32,8 @@ export function originToMultiaddr(origin: string): string {
 
 /** Reads a URL or a multiaddr. Undefined if the origin is no gateway. */
 export function parseGateway(origin: string): GatewayAddress | undefined {
+  if (origin.length > TEXT_LIMITS.maxAddressCharacters) return undefined
+
   const [, family, host = '', port = '', protocol, name = host] = GATEWAY.exec(originToMultiaddr(origin)) ?? []
   if (protocol === undefined || isIP(host) !== Number(family ?? 0)) return undefined
   const url = URL.parse(`${protocol === 'http' ? 'http' : 'https'}://${isIP(name) === 6 ? `[${name}]` : name}:${port}`)

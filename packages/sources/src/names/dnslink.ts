@@ -1,10 +1,12 @@
 /** Reads DNSLink records with the rules of Kubo. @see https://dnslink.dev */
 import { InvalidRequestError, NotFoundError, SourceError } from '@pinset/interface'
-import type { ContentAddress } from '@pinset/model'
+import { type ContentAddress, TEXT_LIMITS } from '@pinset/model'
 import { Resolver } from 'node:dns/promises'
 import { addAbortListener } from 'node:events'
 
 import { parseLink } from './link.ts'
+
+const DOMAIN = /^[\p{L}\p{M}\d_-]+(?:\.[\p{L}\p{M}\d_-]+)+\.?$/u
 
 /** @param servers - empty: those of the system. */
 export async function findDnsLink(
@@ -12,8 +14,11 @@ export async function findDnsLink(
   servers: readonly string[],
   signal: AbortSignal,
 ): Promise<ContentAddress> {
-  if (!/^[\p{L}\p{M}\d_-]+(?:\.[\p{L}\p{M}\d_-]+)+\.?$/u.test(domain))
-    throw new InvalidRequestError(`${JSON.stringify(domain)} is neither an IPNS key such as k51… nor a domain`)
+  if (domain.length > TEXT_LIMITS.maxAddressCharacters || !DOMAIN.test(domain)) {
+    const shown = JSON.stringify(domain.slice(0, 300))
+    throw new InvalidRequestError(`${shown} is neither an IPNS key such as k51… nor a domain`)
+  }
+
   // A new resolver has no cache, and `cancel` ends only this query.
   const resolver = new Resolver({ timeout: 2_000, tries: 2 })
   if (servers.length > 0) resolver.setServers(servers)

@@ -1,7 +1,6 @@
 /** The private keys of IPNS names. Each is the file of `ipfs key export`, in base64. */
 import { InvalidRequestError, PUBLICATION_LIMITS, type StoredPublication } from '@pinset/interface'
-import { attempt } from '@pinset/model'
-import { base36 } from 'multiformats/bases/base36'
+import { attempt, encodeMultibase } from '@pinset/model'
 
 /** Resolvers may cache a record for a minute. */
 const TTL_NS = 60e9
@@ -19,7 +18,7 @@ export async function keyToName(privateKey: string): Promise<string> {
   // Kubo gives an ECDSA key another name.
   if (key === undefined || key.type === 'ECDSA')
     throw new InvalidRequestError('give an Ed25519, RSA or secp256k1 key, as `ipfs key export` writes it by default')
-  return key.publicKey.toCID().toString(base36)
+  return encodeMultibase(key.publicKey.toCID().bytes, 'base36')
 }
 
 export async function signRecord(

@@ -8,13 +8,12 @@ import {
   type ResolveOptions,
   SourceError,
 } from '@pinset/interface'
-import { type ContentAddress, parseContentAddress } from '@pinset/model'
-import { CID } from 'multiformats/cid'
+import { type ContentAddress, parseCid, parseContentAddress, parseKey } from '@pinset/model'
 
 import { findDnsLink } from './dnslink.ts'
 import { parseLink } from './link.ts'
 import { createRoutingSource, createSource } from './record-servers.ts'
-import { findRecord, parseKey, type RecordStore } from './records.ts'
+import { findRecord, type RecordStore } from './records.ts'
 
 export interface NameResolverInit {
   /** URLs of routing servers. */
@@ -90,7 +89,7 @@ export class NameResolver {
         throw new SourceError(`${start.root} leads through more than ${MAX_NAMES} names`)
       const link = await follow(root)
       // Kubo writes an empty value as /ipfs/bafkqaaa.
-      if (link === undefined || (link.namespace === 'ipfs' && CID.parse(link.root).multihash.size === 0))
+      if (link === undefined || (link.namespace === 'ipfs' && parseCid(link.root).multihash.size === 0))
         throw new SourceError(`${root} has an empty or invalid value; its owner must publish a path to content`)
       address = { ...link, path: `${link.path}${address.path.slice(`/ipns/${root}`.length)}` }
     }

@@ -1,10 +1,7 @@
 /** Finds the best IPNS record of a key. No source is trusted. @see https://specs.ipfs.tech/ipns/ipns-record/ */
+import { pause } from '@pinset/dag'
 import { messageOf, type NameRecord, NotFoundError, PUBLICATION_LIMITS, SourceError } from '@pinset/interface'
-import { attempt } from '@pinset/model'
-import { base36 } from 'multiformats/bases/base36'
-import { base58btc } from 'multiformats/bases/base58'
-import { CID } from 'multiformats/cid'
-import { decode } from 'multiformats/hashes/digest'
+import { parseCid } from '@pinset/model'
 
 /** A routing server, a gateway or an IPFS node. */
 export interface RecordSource {
@@ -25,7 +22,6 @@ interface VerifiedRecord extends NameRecord {
 }
 
 export const MAX_RECORD_BYTES = PUBLICATION_LIMITS.maxRecordBytes
-const LIBP2P_KEY = 0x72
 /** The API waits for 30 seconds. */
 const TIMEOUT_MS = 25_000
 /** After the first valid record, the other sources have this time to send a better record. */
@@ -40,16 +36,8 @@ const FAULTS: Readonly<Record<string, string>> = {
 const OTHER_SOURCES =
   'use a gateway that has the record, as in https://HOST/ipns/NAME, or check the settings ipfs.routing and ipfs.dht'
 
-/** Turns a peer id, or the CID of a key, into the form `k51…`, which all servers take. Undefined for any other text. */
-export function parseKey(text: string): string | undefined {
-  const cid = attempt(() =>
-    /^[1Q]/u.test(text) ? CID.createV1(LIBP2P_KEY, decode(base58btc.baseDecode(text))) : CID.parse(text),
-  )
-  return cid?.code === LIBP2P_KEY ? cid.toString(base36) : undefined
-}
-
 export function nameToRoutingKey(name: string): Uint8Array {
-  return Buffer.concat([Buffer.from('/ipns/'), CID.parse(name).multihash.bytes])
+  return Buffer.concat([Buffer.from('/ipns/'), parseCid(name).multihash.bytes])
 }
 
 /** Asks all sources side by side. An error tells what each source has said. */
@@ -90,7 +78,9 @@ export async function findRecord(
 
 async function verify(name: string, bytes: Uint8Array): Promise<VerifiedRecord> {
   const [{ unmarshalIPNSRecord }, { ipnsValidator }] = await Promise.all([import('ipns'), import('ipns/validator')])
+  await pause()
   await ipnsValidator(nameToRoutingKey(name), bytes)
+  await pause()
   const { value, sequence, validity } = unmarshalIPNSRecord(bytes)
   const expiresMs = Date.parse(validity)
   if (Number.isNaN(expiresMs) || BigInt.asUintN(64, sequence) !== sequence) throw new RangeError('malformed record')

@@ -1,3 +1,14 @@
+import {
+  circuitRelayServer,
+  type CircuitRelayServerComponents,
+  circuitRelayTransport,
+  type CircuitRelayTransportComponents,
+  RELAY_V2_HOP_CODEC,
+  RELAY_V2_STOP_CODEC,
+  type RelayReservation,
+} from '@libp2p/circuit-relay-v2'
+import { type Connection, type PeerId as Libp2pPeerId, start, stop } from '@libp2p/interface'
+import type { PeerId } from '@pinset/interface'
 /**
  * Circuit relay v2 between members. Every member is a relay for the members that it has a direct connection to.
  *
@@ -9,18 +20,7 @@
  *
  * @see https://github.com/libp2p/specs/blob/master/relay/circuit-v2.md
  */
-import {
-  circuitRelayServer,
-  type CircuitRelayServerComponents,
-  circuitRelayTransport,
-  type CircuitRelayTransportComponents,
-  RELAY_V2_HOP_CODEC,
-  RELAY_V2_STOP_CODEC,
-  type RelayReservation,
-} from '@libp2p/circuit-relay-v2'
-import { type Connection, type PeerId as Libp2pPeerId, start, stop } from '@libp2p/interface'
-import { multiaddr } from '@multiformats/multiaddr'
-import type { PeerId } from '@pinset/interface'
+import { textToMultiaddr } from '@pinset/libp2p'
 import { setMaxListeners } from 'node:events'
 
 export type RelayComponents = CircuitRelayServerComponents & CircuitRelayTransportComponents
@@ -72,7 +72,7 @@ export class CircuitRelay {
   }
 
   async dial(peer: PeerId, relay: PeerId, signal: AbortSignal): Promise<Connection> {
-    const address = multiaddr(`/p2p/${relay}/p2p-circuit/p2p/${peer}`)
+    const address = textToMultiaddr(`/p2p/${relay}/p2p-circuit/p2p/${peer}`)
     return await this.#client.dial(address, { signal, upgrader: this.#components.upgrader })
   }
 }

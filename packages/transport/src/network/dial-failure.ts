@@ -1,6 +1,6 @@
-/** Explains libp2p's errors to people. */
-import { multiaddr } from '@multiformats/multiaddr'
 import { InvalidRequestError, messageOf, type MultiaddrText, type PeerId } from '@pinset/interface'
+/** Explains libp2p's errors to people. */
+import { textToMultiaddr } from '@pinset/libp2p'
 
 import { isLocal } from '../multiaddrs.ts'
 
@@ -38,7 +38,7 @@ function resultOf(peer: PeerId, { address, error, responded }: FailedAddress): s
   if (/ECONNREFUSED/.test(text)) return 'nobody listens at %: is Pinset running there?'
   if (/ENOTFOUND|EAI_AGAIN|ENODATA/.test(text)) return 'the name in % has no address: check its DNS record'
   const port = `TCP port ${/\/tcp\/(\d+)/.exec(address)?.[1] ?? 9096}`
-  const router = isLocal(multiaddr(address))
+  const router = isLocal(textToMultiaddr(address))
     ? ` This address works only in its own network. From another network, forward ${port} on the router there, and put the address of that router into \`cluster.announce\` of that peer`
     : ''
   if (isSilent) return `no answer from %: is that machine on, and does its firewall let ${port} through?${router}`

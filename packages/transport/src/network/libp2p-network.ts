@@ -5,9 +5,9 @@
  */
 import type { Connection, PrivateKey } from '@libp2p/interface'
 import { isLoopback } from '@libp2p/utils'
-import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Logger, MultiaddrText, PeerId } from '@pinset/interface'
-import { createNode, type Node } from '@pinset/libp2p'
+import { createNode, type Node, textToMultiaddr } from '@pinset/libp2p'
 
 import { peerIdOf } from '../keys.ts'
 import type { TransportLimits } from '../limits.ts'
@@ -129,7 +129,7 @@ class Libp2pNetwork implements Network {
   async dial(peer: PeerId, addresses: readonly MultiaddrText[], signal: AbortSignal): Promise<Link> {
     const dialOne = async (address: MultiaddrText, stop: AbortSignal, onResponse: () => void): Promise<Connection> => {
       if (this.#node.services.network.addresses().some((own) => String(own) === address)) throw ownAddressError()
-      const target = multiaddr(`${address}/p2p/${peer}`)
+      const target = textToMultiaddr(`${address}/p2p/${peer}`)
       this.onDialed.set(String(target), onResponse)
       try {
         // The dial queue of libp2p dials the addresses of a peer one after another. But only it can resolve `/dnsaddr`.

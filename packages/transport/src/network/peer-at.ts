@@ -1,7 +1,6 @@
 /** Finds out which peer listens at an address. */
-import { multiaddr } from '@multiformats/multiaddr'
 import type { AbortOptions, MultiaddrText, PeerId } from '@pinset/interface'
-import { createNode } from '@pinset/libp2p'
+import { createNode, textToMultiaddr } from '@pinset/libp2p'
 
 import { dialFailure } from './dial-failure.ts'
 
@@ -20,7 +19,7 @@ export async function peerAt(address: MultiaddrText, secret: Uint8Array, options
   try {
     await node.start()
     const signal = options.signal === undefined ? timeout : AbortSignal.any([options.signal, timeout])
-    return (await node.dial(multiaddr(address), { signal })).remotePeer.toString() as PeerId
+    return (await node.dial(textToMultiaddr(address), { signal })).remotePeer.toString() as PeerId
   } catch (error) {
     options.signal?.throwIfAborted()
     throw dialFailure('the other peer' as PeerId, [

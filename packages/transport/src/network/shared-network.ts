@@ -1,3 +1,6 @@
+import type { Connection, Libp2p, Stream } from '@libp2p/interface'
+import { isLoopback } from '@libp2p/utils'
+import { InvalidRequestError, type Logger, messageOf, type MultiaddrText, type PeerId } from '@pinset/interface'
 /**
  * The network over a libp2p node that belongs to a program. Everybody may be able to connect to such a node.
  *
@@ -6,10 +9,7 @@
  *
  * The connections belong to the program. Closing a link ends only the streams of the transport.
  */
-import type { Connection, Libp2p, Stream } from '@libp2p/interface'
-import { isLoopback } from '@libp2p/utils'
-import { multiaddr } from '@multiformats/multiaddr'
-import { InvalidRequestError, type Logger, messageOf, type MultiaddrText, type PeerId } from '@pinset/interface'
+import { textToMultiaddr } from '@pinset/libp2p'
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 
@@ -79,7 +79,7 @@ export class SharedNetwork implements Network {
 
   async dial(peer: PeerId, addresses: readonly MultiaddrText[], stop: AbortSignal): Promise<Link> {
     try {
-      const targets = addresses.map((address) => multiaddr(`${withoutPeerId(address)}/p2p/${peer}`))
+      const targets = addresses.map((address) => textToMultiaddr(`${withoutPeerId(address)}/p2p/${peer}`))
       return await limitDial(stop, this.#limits.dialTimeoutMs, async (signal) => {
         const connection = await this.#node.dial(targets, { signal })
         return this.#links.get(connection) ?? (await this.#open(connection, signal))

@@ -1,10 +1,11 @@
+import { DAG_PB, RAW } from '@pinset/dag'
 /**
  * Decodes UnixFS blocks: https://specs.ipfs.tech/unixfs/.
  *
  * `@ipld/dag-pb` turns names into text, which changes names that are not UTF-8. Here they stay bytes.
  */
-import { DAG_PB, RAW } from '@pinset/dag'
-import { CID } from 'multiformats/cid'
+import { cidFromBytes } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 
 /** The content is not a valid file or directory, or not the kind that the caller needs. */
 export class UnixfsError extends Error {
@@ -127,7 +128,7 @@ function decodeDagPb(block: Buffer): UnixfsNode {
   const [, message, encodedLinks = []] = fieldsOf(block)
   const links = encodedLinks.map((encoded): Link => {
     const [, hash, name, size] = fieldsOf(bytesOf([encoded]))
-    return { name: bytesOf(name), cid: CID.decode(bytesOf(hash)), dagBytes: numberOf(size) ?? 0 }
+    return { name: bytesOf(name), cid: cidFromBytes(bytesOf(hash)), dagBytes: numberOf(size) ?? 0 }
   })
   const [, type, content, , sizes = [], , width, permissions, time] = fieldsOf(bytesOf(message))
   const [, seconds, nanoseconds] = time === undefined ? [] : fieldsOf(bytesOf(time))

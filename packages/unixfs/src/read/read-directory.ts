@@ -20,7 +20,9 @@ export async function readNode(getBlock: GetBlock, cid: CID): Promise<UnixfsNode
 export function decodeShard(cid: CID, block: Uint8Array): DirectoryNode {
   const node = decodeNode(cid, block)
   if (node.kind === 'directory' && node.fanout > 0) return node
-  throw new UnixfsError(`block ${cid.toString()} does not fit into its directory; the content is damaged`)
+  throw new UnixfsError(
+    `block ${cid.toString()} does not fit into its directory; the content is malformed, so add its files again`,
+  )
 }
 
 /** The entries of a directory, in groups whose blocks may be read together. @throws {DagLimitError} */

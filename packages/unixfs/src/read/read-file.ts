@@ -20,7 +20,9 @@ export function asFile(node: UnixfsNode): FileNode {
 export function decodePart({ cid, bytes }: FilePart, block: Uint8Array): FileNode {
   const node = decodeNode(cid, block)
   if (node.kind === 'file' && node.bytes === bytes) return node
-  throw new UnixfsError(`block ${cid.toString()} does not fit into its file; the content is damaged`)
+  throw new UnixfsError(
+    `block ${cid.toString()} does not fit into its file; the content is malformed, so add its files again`,
+  )
 }
 
 /** The parts of a node whose content begins at `start`. Empty parts are left out. */

@@ -1,6 +1,7 @@
-/** Follows paths through directories, and through the fields of blocks such as dag-cbor. */
 import { murmur364 } from '@multiformats/murmur3'
 import { CODECS, DAG_PB, type GetBlock, pause, RAW } from '@pinset/dag'
+/** Follows paths through directories, and through the fields of blocks such as dag-cbor. */
+import { splitCid } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 
 import { decodeNode, UnixfsError, withLinksNamed } from './decode-node.ts'
@@ -90,8 +91,8 @@ async function cachedLookUp(block: Uint8Array, cid: CID, bits: number, name: str
   const found = lookUp(asBuffer(block), cid, bits, Buffer.from(name))
   if (found === undefined || key.length + found.cid.byteLength > MAX_LOOKUP_BYTES) return found
   if (recent.count >= MAX_RECENT_LOOKUPS) recent = { lookups: new WeakMap(), count: 0 }
-  // The CID is a view of the block, which the cache must not keep alive.
-  const lookup = { ...found, cid: CID.decode(new Uint8Array(found.cid.bytes)) }
+  // The CID shares its buffer, which the cache must not keep alive.
+  const lookup = { ...found, cid: splitCid(new Uint8Array(found.cid.bytes))[0] }
   recent.lookups.set(block, (recent.lookups.get(block) ?? new Map<string, Lookup>()).set(key, lookup))
   recent.count += 1
   return lookup

@@ -1,6 +1,7 @@
-/** Writes the part of a DAG that a client of a trustless gateway asks for: https://specs.ipfs.tech/http-gateways/trustless-gateway/. */
 import { blockLinks, carHeader, carSection, CidSet, DagLimitError, DagWalk, type GetBlock, IDENTITY } from '@pinset/dag'
-import { CID } from 'multiformats/cid'
+/** Writes the part of a DAG that a client of a trustless gateway asks for: https://specs.ipfs.tech/http-gateways/trustless-gateway/. */
+import { parseCid } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 
 import { decodeNode, UnixfsError, type UnixfsNode } from './decode-node.ts'
 import { ExpansionLimit } from './expansion-limit.ts'
@@ -34,7 +35,7 @@ interface ByteRange {
 }
 
 /** The root of an archive that has no target: the empty identity CID. */
-const NO_ROOT = CID.parse('bafkqaaa')
+const NO_ROOT = parseCid('bafkqaaa')
 
 /**
  * A CAR file of version 1, depth first, without the blocks of identity CIDs. Reads the first block before it yields anything.

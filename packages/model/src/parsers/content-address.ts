@@ -1,5 +1,6 @@
 /** The ways to write the address of content: https://docs.ipfs.tech/how-to/address-ipfs-on-web/. */
 import { attempt } from '../attempt.ts'
+import { TEXT_LIMITS } from './limits.ts'
 
 /** Content, and perhaps a gateway that has it. */
 export interface ContentAddress {
@@ -19,9 +20,11 @@ const SUBDOMAIN = /^([^.]+)\.(ipfs|ipns)\.(.+)$/u
 /**
  * Reads `/ipfs/CID/path`, `ipfs://CID/path`, `https://HOST/ipfs/CID/path` and `https://CID.ipfs.HOST/path`, and the same forms for IPNS.
  *
- * @returns undefined for any other text, also for a bare CID.
+ * @returns undefined for any other text, also for a bare CID, and for a text above `TEXT_LIMITS.maxPathCharacters`.
  */
 export function parseContentAddress(text: string): ContentAddress | undefined {
+  if (text.length > TEXT_LIMITS.maxPathCharacters) return undefined
+
   const url = /^https?:\/\//iu.test(text) ? attempt(() => new URL(text)) : undefined
   if (url === undefined) return toAddress(PATH.exec(text)?.slice(1) ?? URI.exec(text)?.slice(1).map(decode))
   const [, label = '', namespace = '', host] = SUBDOMAIN.exec(url.host) ?? []

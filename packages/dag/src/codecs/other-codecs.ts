@@ -1,7 +1,9 @@
 /** Finds the links of codecs that Pinset holds but does not convert. They are the links that Kubo follows. */
-import * as dagCbor from '@ipld/dag-cbor'
+import { cidFromBytes } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
+
+import { dagCbor } from './ipld-codecs.ts'
 
 export interface LinkReader {
   readonly code: number
@@ -22,9 +24,11 @@ export const OTHER_CODECS: readonly LinkReader[] = [
 
 /** A signature links to its payload. The links of an encrypted block cannot be read. @see https://ipld.io/specs/codecs/dag-jose/spec/ */
 function joseLinks(bytes: Uint8Array): CID[] {
-  const { payload, link } = dagCbor.decode<{ readonly payload?: Uint8Array; readonly link?: unknown }>(bytes)
+  const { payload, link } = dagCbor.decode(bytes) as { readonly payload?: Uint8Array; readonly link?: unknown }
   if (link instanceof CID) return [link as CID]
-  return payload === undefined ? [] : [CID.decode(payload)]
+  if (payload === undefined) return []
+  if (!(payload instanceof Uint8Array)) throw new Error('the payload is not bytes')
+  return [cidFromBytes(payload)]
 }
 
 /** A block is an object of Git with its header, not compressed. @see https://git-scm.com/book/en/v2/Git-Internals-Git-Objects */

@@ -2,8 +2,11 @@ import { base32 } from 'multiformats/bases/base32'
 import { CID } from 'multiformats/cid'
 import { Digest } from 'multiformats/hashes/digest'
 
+import { checkCidLength, decodeMultibase } from './multibase.ts'
+
 const DAG_PB = 0x70
 const SHA2_256 = 0x12
+const VERSION_0_BYTES = 34
 /** Small, because one CID that is kept also keeps the whole buffer in memory. */
 const SHARED_BYTES = 1024
 /** The arguments of a call must fit on the stack. */
@@ -18,14 +21,50 @@ const textCodes = [base32.prefix.charCodeAt(0)]
 
 /** A CID from a copy of its bytes. @throws {Error} when they are no CID. */
 export function cidFromBytes(bytes: Uint8Array): CID {
-  return usualCid(bytes) ?? CID.decode(new Uint8Array(bytes))
+  return usualCid(bytes) ?? checkDecodedCid(CID.decode(new Uint8Array(bytes)))
 }
 
-/** @throws {Error} when the text is no CID. */
+/**
+ * The CID at the beginning of some bytes, and the rest. Neither is a copy.
+ *
+ * @throws {Error} when the bytes begin with no CID.
+ */
+export function splitCid(bytes: Uint8Array): [cid: CID, rest: Uint8Array] {
+  const [cid, rest] = CID.decodeFirst(bytes)
+  return [checkDecodedCid(cid), rest]
+}
+
+/**
+ * Each CID that a library has decoded from bytes must pass this check before any other use.
+ *
+ * @throws {RangeError} when the CID is longer than its version allows.
+ */
+export function checkDecodedCid(cid: CID): CID {
+  if (cid.version === 0 && cid.bytes.length > VERSION_0_BYTES) {
+    throw new RangeError(`a CID of version 0 has more than ${VERSION_0_BYTES} bytes`)
+  }
+  return cid
+}
+
+/**
+ * Reads `Qm…`, or a CID of version 1 in any multibase except `identity`.
+ *
+ * @throws {Error} when the text is too long, or is no CID.
+ */
 export function parseCid(text: string): CID {
-  const cid = (text.startsWith(base32.prefix) ? usualCid(decodeBase32(text)) : null) ?? CID.parse(text)
+  checkCidLength(text)
+
+  // `CID.parse` keeps the text for `toString`.
+  const cid = text.startsWith('Q') ? checkDecodedCid(CID.parse(text)) : parseVersion1(text)
   // A rounded codec gives another CID, or bytes that cannot be decoded.
   if (!Number.isSafeInteger(cid.code)) throw new RangeError('the codec of the CID is too large')
+  return cid
+}
+
+function parseVersion1(text: string): CID {
+  const usual = text.startsWith(base32.prefix) ? usualCid(decodeBase32(text)) : null
+  const cid = usual ?? cidFromBytes(decodeMultibase(text))
+  if (cid.version === 0) throw new RangeError('a CID of version 0 must begin with Qm')
   return cid
 }
 
