@@ -32,6 +32,8 @@ const MAX_MS = 3650 * 86_400_000
 const RETRY_MS = 600_000
 const REST_FACTOR = 10
 const CHECK_SOURCE_MS = 60_000
+const MIN_TAKE_OVER_MS = 5_000
+const MAX_TAKE_OVER_MS = 30_000
 
 export type FollowsComponents = PublicListComponents & LeaderJobsComponents
 
@@ -43,7 +45,12 @@ export class ClusterFollows implements Follows, Startable {
 
   constructor(components: FollowsComponents, self: PeerId) {
     this.#components = components
-    this.#jobs = new LeaderJobs(components, { self, table: 'follows', run: this.#poll.bind(this) })
+    this.#jobs = new LeaderJobs(components, {
+      self,
+      table: 'follows',
+      run: this.#poll.bind(this),
+      takeOverMs: this.#takeOverMs.bind(this),
+    })
   }
 
   async start(): Promise<void> {
@@ -123,6 +130,12 @@ export class ClusterFollows implements Follows, Startable {
     throw new NotFoundError(`there is no follow ${JSON.stringify(name)}; \`pinset follow\` lists the follows`)
   }
 
+  /** A poll may have stopped the last leader, which could not report this. So a new leader leaves time for `unfollow`. */
+  #takeOverMs(name: string): number {
+    const { everyMs } = this.#components.consensus.follows().get(name) ?? DEFAULTS
+    return Math.min(Math.max(everyMs, MIN_TAKE_OVER_MS), MAX_TAKE_OVER_MS)
+  }
+
   /** @returns the pause before the next poll. */
   async #poll(name: string, signal: AbortSignal): Promise<number> {
     const { consensus, logger } = this.#components
@@ -177,7 +190,7 @@ function checkFollow(follow: NewFollow): void {
     refuse(`${JSON.stringify(source)} is not a source; write /ipns/NAME, or a URL`)
   if (followsName(follow) ? token !== '' : origins.length > 0)
     refuse('a name takes no token, and only a name takes --origin')
-  if (origins.length > FOLLOW_LIMITS.maxOrigins || origins.some((each) => !URL.canParse(each) || !parseGateway(each)))
+  if (origins.length > FOLLOW_LIMITS.maxOrigins || origins.some((each) => !parseGateway(each) || !URL.canParse(each)))
     refuse(`give at most ${FOLLOW_LIMITS.maxOrigins} origins, each as https://HOST`)
   if (name === LIST_NAME) refuse(`${LIST_NAME} is the name of this cluster's own list; choose another name`)
 }

@@ -35,6 +35,8 @@ interface LeaderJobsInit {
   readonly table: 'follows' | 'publications'
   /** One round of one job. @returns the pause before its next round. */
   readonly run: (name: string, signal: AbortSignal) => Promise<number>
+  /** The pause before the first round of a job that an earlier leader may have run. Without it, there is no pause. */
+  readonly takeOverMs?: (name: string) => number
 }
 
 export class LeaderJobs implements Startable {
@@ -42,6 +44,8 @@ export class LeaderJobs implements Startable {
   readonly #worker: Worker
   readonly #results = new Map<string, Result>()
   readonly #jobs = new Map<string, { readonly revision: number; readonly worker: Worker }>()
+  /** The rows that this peer found when it last became the leader. */
+  #inherited: { readonly term: number; readonly rows: Rows } | undefined
 
   constructor({ consensus, logger, rpc }: LeaderJobsComponents, init: LeaderJobsInit) {
     const { self, table } = init
@@ -54,6 +58,8 @@ export class LeaderJobs implements Startable {
       consensus.events.on('entries:apply', () => known === consensus[table]() || this.#worker.wake()),
     ]
     this.#worker = new Worker({ task: `keep the ${table}`, logger, subscribe }, async (signal) => {
+      if (consensus.leader() === self) await this.#takeOver(consensus, signal)
+
       known = consensus[table]()
       const leader = consensus.leader()
       await this.#setJobs(leader === self ? known : new Map())
@@ -86,14 +92,28 @@ export class LeaderJobs implements Startable {
     return found?.revision === revision ? found : { name, revision, lastSuccessMs: null, nextMs: 0, problem: '' }
   }
 
+  /** Once in each term, notes the rows that earlier leaders have committed. */
+  async #takeOver(consensus: Consensus, signal: AbortSignal): Promise<void> {
+    const { term } = consensus.status()
+    if (this.#init.takeOverMs === undefined || this.#inherited?.term === term) return
+
+    await this.#setJobs(new Map())
+    await consensus.find([], { consistency: 'linearizable', signal })
+    this.#inherited = { term, rows: consensus[this.#init.table]() }
+  }
+
   /** Afterwards, exactly these rows have a job. */
   async #setJobs(rows: Rows): Promise<void> {
-    const { logger, table, run } = this.#init
+    const { logger, table, run, takeOverMs = () => 0 } = this.#init
     const ended = [...this.#jobs].filter(([name, { revision }]) => rows.get(name)?.revision !== revision)
     await Promise.all(ended.map(([name, { worker }]) => worker.stop().then(() => this.#jobs.delete(name))))
     for (const [name, { revision }] of rows) {
       if (this.#jobs.has(name)) continue
-      const worker = new Worker({ task: `update ${name} of the ${table}`, logger }, (signal) => run(name, signal))
+
+      const isInherited = this.#inherited?.rows.get(name)?.revision === revision
+      const firstAfterMs = isInherited ? takeOverMs(name) : 0
+      const task = `update ${name} of the ${table}`
+      const worker = new Worker({ task, logger, firstAfterMs }, (signal) => run(name, signal))
       this.#jobs.set(name, { revision, worker })
       await worker.start()
     }
