@@ -1,3 +1,4 @@
+/** Computes and checks the hashes of blocks. */
 import { blake2b } from '@noble/hashes/blake2.js'
 import { blake3 } from '@noble/hashes/blake3.js'
 import { keccak_256, keccak_512 } from '@noble/hashes/sha3.js'
@@ -7,7 +8,6 @@ import * as Digest from 'multiformats/hashes/digest'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
 import { createHash, hash } from 'node:crypto'
 
-/** Computes and checks the hashes of blocks. */
 import { dagPb } from './codecs/ipld-codecs.ts'
 import { OTHER_CODECS } from './codecs/other-codecs.ts'
 import { type Codec, CODECS, MAX_INLINE_BYTES } from './links.ts'

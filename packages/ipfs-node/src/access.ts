@@ -1,11 +1,11 @@
-import { DenyRows, waitBriefly } from '@pinset/dag'
-import type { IpfsRoot } from '@pinset/interface'
 /**
  * Decides which nodes get a block, and which nodes may learn that this node wants it.
  *
  * Members get everything. Outsiders get only the blocks of public pins. The peer names the members and the public
  * pins after each start of the node. Until then, there are none. Nothing is public through a denied block.
  */
+import { DenyRows, waitBriefly } from '@pinset/dag'
+import type { IpfsRoot } from '@pinset/interface'
 import { cidFromBytes } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'

@@ -1,8 +1,8 @@
+/** The private key of a peer, its peer id, and the secret of the cluster. */
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { PrivateKey } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { InvalidRequestError, messageOf, type PeerId } from '@pinset/interface'
-/** The private key of a peer, its peer id, and the secret of the cluster. */
 import { textToPeerId } from '@pinset/libp2p'
 import { randomBytes } from 'node:crypto'
 

@@ -1,7 +1,7 @@
+/** Checks multiaddrs that people have typed. */
 import { isLoopback, isPrivate } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { InvalidRequestError, type MultiaddrText, type PeerId } from '@pinset/interface'
-/** Checks multiaddrs that people have typed. */
 import { textToMultiaddr } from '@pinset/libp2p'
 
 import { parsePeerId, shown } from './keys.ts'

@@ -1,3 +1,4 @@
+/** Builds the entries of an upload, which come with paths and in any order. */
 import { pause } from '@pinset/dag'
 import {
   type AddedEntry,
@@ -7,7 +8,6 @@ import {
   InvalidRequestError,
   pathToBytes,
 } from '@pinset/interface'
-/** Builds the entries of an upload, which come with paths and in any order. */
 import { cidFromBytes } from '@pinset/model'
 
 import type { Built, PutBlock } from './blocks.ts'

@@ -1,5 +1,3 @@
-import { cidFromText } from '@pinset/endpoints'
-import { InvalidRequestError, messageOf, NotFoundError } from '@pinset/interface'
 /**
  * Finds the content that the address of a request names: `HOST/ipfs/CID/path`, `CID.ipfs.HOST/path`, or a path of a published domain.
  *
@@ -7,6 +5,8 @@ import { InvalidRequestError, messageOf, NotFoundError } from '@pinset/interface
  *
  * @see https://specs.ipfs.tech/http-gateways/subdomain-gateway/
  */
+import { cidFromText } from '@pinset/endpoints'
+import { InvalidRequestError, messageOf, NotFoundError } from '@pinset/interface'
 import { encodeMultibase } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'

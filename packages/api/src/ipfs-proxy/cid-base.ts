@@ -1,5 +1,5 @@
-import { InvalidRequestError } from '@pinset/interface'
 /** CIDs in the responses of Kubo's commands, which may have any multibase. */
+import { InvalidRequestError } from '@pinset/interface'
 import { cidText, encodeMultibase, findMultibase } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 

@@ -1,5 +1,5 @@
-import { type Cluster, InvalidRequestError, IpfsError } from '@pinset/interface'
 /** The commands `repo/stat` and `repo/gc` for all IPFS nodes of the cluster, and `id` and `version` if there is no Kubo to answer them. */
+import { type Cluster, InvalidRequestError, IpfsError } from '@pinset/interface'
 import { parseMultihash } from '@pinset/model'
 
 import { json } from '../endpoint.ts'

@@ -1,3 +1,4 @@
+/** Reads the content at the paths of one command, with the rights of its caller and the limits of the gateway. */
 import type { GetBlock } from '@pinset/dag'
 import {
   type DagReader,
@@ -7,7 +8,6 @@ import {
   NotFoundError,
   NotStoredError,
 } from '@pinset/interface'
-/** Reads the content at the paths of one command, with the rights of its caller and the limits of the gateway. */
 import { parseCid } from '@pinset/model'
 import { walkPath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'

@@ -1,5 +1,5 @@
-import { InvalidRequestError } from '@pinset/interface'
 /** The addresses `HOST/ipns/NAME/path`, `NAME.ipns.HOST/path` and `HOST/routing/v1/…`. */
+import { InvalidRequestError } from '@pinset/interface'
 import { parseKey } from '@pinset/model'
 import { RECORD_TYPE } from '@pinset/sources'
 import type { IncomingMessage } from 'node:http'

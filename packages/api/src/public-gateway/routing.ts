@@ -1,9 +1,9 @@
-import { InvalidRequestError, type IpfsContent, NotFoundError, type PublicRouting } from '@pinset/interface'
 /**
  * Tells other nodes where the public content of this cluster is, and passes IPNS records on. No request starts a search outside.
  *
  * @see https://specs.ipfs.tech/routing/http-routing-v1/
  */
+import { InvalidRequestError, type IpfsContent, NotFoundError, type PublicRouting } from '@pinset/interface'
 import { multihashText, parseKey } from '@pinset/model'
 import { isPrivateHost, originToMultiaddr, RECORD_TYPE } from '@pinset/sources'
 import { sha256 } from 'multiformats/hashes/sha2'

@@ -1,11 +1,11 @@
-import type { AddedRoot, ClientAddOptions, PinsetClient } from '@pinset/client'
-import { type Block, carHeader, carSection, joinSmall, multihashKey, release } from '@pinset/dag'
-import { MAX_CIDS_ASKED } from '@pinset/interface'
 /**
  * Sends the blocks that a peer lacks, and pins their root.
  *
  * If no proxy refuses it, all blocks go into one request, because a full disk or `pinset ipfs gc` spares them only while this request runs.
  */
+import type { AddedRoot, ClientAddOptions, PinsetClient } from '@pinset/client'
+import { type Block, carHeader, carSection, joinSmall, multihashKey, release } from '@pinset/dag'
+import { MAX_CIDS_ASKED } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'

@@ -1,5 +1,5 @@
-import { DOMAIN_LIMITS, InvalidRequestError } from '@pinset/interface'
 /** Host names as people type them, and as requests send them. */
+import { DOMAIN_LIMITS, InvalidRequestError } from '@pinset/interface'
 import { TEXT_LIMITS } from '@pinset/model'
 import { isIP } from 'node:net'
 import { domainToASCII } from 'node:url'

@@ -1,9 +1,9 @@
-import { IpfsError, isErrorCode, tryErrorOfCode } from '@pinset/interface'
 /**
  * Turns messages into JSON, and back. CIDs, errors and `Infinity` become objects with a key that begins with `$`. `undefined` becomes null.
  *
  * A CID travels as its bytes, because the text of a CID of version 0 takes longer to write than the rest of a pin.
  */
+import { IpfsError, isErrorCode, tryErrorOfCode } from '@pinset/interface'
 import { cidFromBytes } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 

@@ -1,4 +1,3 @@
-import { type AbortOptions, CorruptError } from '@pinset/interface'
 /**
  * The pins without a name that this cluster has taken over on the Kubo of this peer. Kubo cannot rename a pin without removing it first, so this peer
  * keeps a list on its disk.
@@ -6,6 +5,7 @@ import { type AbortOptions, CorruptError } from '@pinset/interface'
  * - An entry counts only for one cluster and one Kubo, and only while the pin has no name.
  * - If the list is lost, the pins stay on the Kubo.
  */
+import { type AbortOptions, CorruptError } from '@pinset/interface'
 import { cidFromBytes } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { createHash } from 'node:crypto'

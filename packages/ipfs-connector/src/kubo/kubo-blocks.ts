@@ -1,10 +1,10 @@
-import { checkHash, isBlockOf, storedLinks, writeBlockStream } from '@pinset/dag'
-import { type HasOptions, messageOf, type PinMode, type WantedPin } from '@pinset/interface'
 /**
  * Reads single blocks of a Kubo and checks their hashes, because Kubo sends what is on its disk.
  *
  * Kubo neither deletes nor overwrites a pinned block, except in `repo/verify`. That call reads the whole repository.
  */
+import { type Block, checkHash, CidSet, isBlockOf, storedLinks, writeBlockStream } from '@pinset/dag'
+import { type HasOptions, messageOf, type PinMode, type WantedPin } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { buffer } from 'node:stream/consumers'

@@ -1,3 +1,10 @@
+/**
+ * The pins of the IPFS node. Other people and programs may have pins there, too.
+ *
+ * - The name of each pin of this cluster begins with `pinset-` and the id of the cluster. Only these pins and adopted pins are ever removed.
+ * - A CID that is pinned recursively is never pinned again, because Kubo removes the old pin before it checks that it has all blocks.
+ * - The node always finishes a removal, even if its caller stops waiting. So pinning waits for this, and then checks whether the CID is pinned.
+ */
 import {
   type AbortOptions,
   type FetchedPin,
@@ -10,13 +17,6 @@ import {
   type PinMode,
   type WantedPin,
 } from '@pinset/interface'
-/**
- * The pins of the IPFS node. Other people and programs may have pins there, too.
- *
- * - The name of each pin of this cluster begins with `pinset-` and the id of the cluster. Only these pins and adopted pins are ever removed.
- * - A CID that is pinned recursively is never pinned again, because Kubo removes the old pin before it checks that it has all blocks.
- * - The node always finishes a removal, even if its caller stops waiting. So pinning waits for this, and then checks whether the CID is pinned.
- */
 import { parseCid } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'

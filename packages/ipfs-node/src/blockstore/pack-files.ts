@@ -1,10 +1,10 @@
-import { type Block, carHeader, carSection, IDENTITY, isBlockOf, MAX_BLOCK_BYTES } from '@pinset/dag'
-import { syncDirectory, syncFile } from '@pinset/disk'
 /**
  * The files with the bytes of the blocks. Each pack is a CAR file, so other IPFS tools can read it without Pinset.
  *
  * Only the newest pack of this process grows. Call the methods that write one at a time.
  */
+import { type Block, carHeader, carSection, IDENTITY, isBlockOf, MAX_BLOCK_BYTES } from '@pinset/dag'
+import { syncDirectory, syncFile } from '@pinset/disk'
 import { parseCid, splitCid } from '@pinset/model'
 import { type FileHandle, open, readdir, readFile, rm, stat, truncate } from 'node:fs/promises'
 import { join } from 'node:path'

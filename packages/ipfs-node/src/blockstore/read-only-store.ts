@@ -1,10 +1,10 @@
-import { type Block, isBlockOf, MAX_BLOCK_BYTES, storedLinks } from '@pinset/dag'
 /**
  * Reads the blocks of a node that does not run. Writes nothing to its directory, and takes no lock.
  *
  * The index is only a hint, because it may be missing, damaged, or behind its write-ahead log. When the hint fails, all
  * packs are scanned into a temporary database.
  */
+import { type Block, isBlockOf, MAX_BLOCK_BYTES, storedLinks } from '@pinset/dag'
 import { cidFromBytes } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { closeSync, fstatSync, openSync, readdirSync, readSync } from 'node:fs'

@@ -1,3 +1,4 @@
+/** The calls that read and store blocks. */
 import {
   allocate,
   checkHash,
@@ -10,7 +11,6 @@ import {
 } from '@pinset/dag'
 import { type ImportStats, InvalidRequestError } from '@pinset/interface'
 import { type CallRequest, incompleteDag } from '@pinset/ipfs-connector'
-/** The calls that read and store blocks. */
 import { cidFromBytes } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 

@@ -1,3 +1,4 @@
+/** The calls about the node as a whole: its health, its neighbours, who may get which content, and garbage collection. */
 import { RAW } from '@pinset/dag'
 import {
   IpfsError,
@@ -6,7 +7,6 @@ import {
   MAX_GARBAGE_LISTED,
   MAX_NEIGHBOURS_LISTED,
 } from '@pinset/interface'
-/** The calls about the node as a whole: its health, its neighbours, who may get which content, and garbage collection. */
 import { attempt, parseCid } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'

@@ -1,3 +1,4 @@
+/** Dials QUIC. It has its own encryption and streams, so the read limits are added here. Loading this module fails without the native code. */
 import { quic } from '@chainsafe/libp2p-quic'
 import { type Startable, type StreamMuxerFactory, StreamMessageEvent, type Upgrader } from '@libp2p/interface'
 import type { AbstractStream } from '@libp2p/utils'
@@ -5,7 +6,6 @@ import { lookup } from 'node:dns/promises'
 import { raceSignal } from 'race-signal'
 
 import type { MuxerInit } from '../encrypter-and-muxer.ts'
-/** Dials QUIC. It has its own encryption and streams, so the read limits are added here. Loading this module fails without the native code. */
 import { textToMultiaddr } from '../parsers.ts'
 import { limitNegotiation } from '../patches/read-limits.ts'
 import type { Components, Dialer } from './dialer.ts'

@@ -1,10 +1,10 @@
-import { type Block, isBlockOf, MAX_BLOCK_BYTES, readCar } from '@pinset/dag'
-import { messageOf, SourceError } from '@pinset/interface'
 /**
  * Reads blocks from trustless gateways: https://specs.ipfs.tech/http-gateways/trustless-gateway/.
  *
  * Every block is hashed. A gateway gets no requests for a while after a wrong block or the status 429. Each error names the gateway.
  */
+import { type Block, isBlockOf, MAX_BLOCK_BYTES, readCar } from '@pinset/dag'
+import { messageOf, SourceError } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'

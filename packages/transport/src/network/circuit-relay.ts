@@ -1,14 +1,3 @@
-import {
-  circuitRelayServer,
-  type CircuitRelayServerComponents,
-  circuitRelayTransport,
-  type CircuitRelayTransportComponents,
-  RELAY_V2_HOP_CODEC,
-  RELAY_V2_STOP_CODEC,
-  type RelayReservation,
-} from '@libp2p/circuit-relay-v2'
-import { type Connection, type PeerId as Libp2pPeerId, start, stop } from '@libp2p/interface'
-import type { PeerId } from '@pinset/interface'
 /**
  * Circuit relay v2 between members. Every member is a relay for the members that it has a direct connection to.
  *
@@ -20,6 +9,17 @@ import type { PeerId } from '@pinset/interface'
  *
  * @see https://github.com/libp2p/specs/blob/master/relay/circuit-v2.md
  */
+import {
+  circuitRelayServer,
+  type CircuitRelayServerComponents,
+  circuitRelayTransport,
+  type CircuitRelayTransportComponents,
+  RELAY_V2_HOP_CODEC,
+  RELAY_V2_STOP_CODEC,
+  type RelayReservation,
+} from '@libp2p/circuit-relay-v2'
+import { type Connection, type PeerId as Libp2pPeerId, start, stop } from '@libp2p/interface'
+import type { PeerId } from '@pinset/interface'
 import { textToMultiaddr } from '@pinset/libp2p'
 import { setMaxListeners } from 'node:events'
 

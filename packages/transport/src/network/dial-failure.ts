@@ -1,5 +1,5 @@
-import { InvalidRequestError, messageOf, type MultiaddrText, type PeerId } from '@pinset/interface'
 /** Explains libp2p's errors to people. */
+import { InvalidRequestError, messageOf, type MultiaddrText, type PeerId } from '@pinset/interface'
 import { textToMultiaddr } from '@pinset/libp2p'
 
 import { isLocal } from '../multiaddrs.ts'

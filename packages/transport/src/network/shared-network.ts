@@ -1,6 +1,3 @@
-import type { Connection, Libp2p, Stream } from '@libp2p/interface'
-import { isLoopback } from '@libp2p/utils'
-import { InvalidRequestError, type Logger, messageOf, type MultiaddrText, type PeerId } from '@pinset/interface'
 /**
  * The network over a libp2p node that belongs to a program. Everybody may be able to connect to such a node.
  *
@@ -9,6 +6,9 @@ import { InvalidRequestError, type Logger, messageOf, type MultiaddrText, type P
  *
  * The connections belong to the program. Closing a link ends only the streams of the transport.
  */
+import type { Connection, Libp2p, Stream } from '@libp2p/interface'
+import { isLoopback } from '@libp2p/utils'
+import { InvalidRequestError, type Logger, messageOf, type MultiaddrText, type PeerId } from '@pinset/interface'
 import { textToMultiaddr } from '@pinset/libp2p'
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { setMaxListeners } from 'node:events'

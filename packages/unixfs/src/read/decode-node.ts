@@ -1,9 +1,9 @@
-import { DAG_PB, RAW } from '@pinset/dag'
 /**
  * Decodes UnixFS blocks: https://specs.ipfs.tech/unixfs/.
  *
  * `@ipld/dag-pb` turns names into text, which changes names that are not UTF-8. Here they stay bytes.
  */
+import { DAG_PB, RAW } from '@pinset/dag'
 import { cidFromBytes } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 

@@ -1,6 +1,6 @@
+/** Follows paths through directories, and through the fields of blocks such as dag-cbor. */
 import { murmur364 } from '@multiformats/murmur3'
 import { CODECS, DAG_PB, type GetBlock, pause, RAW } from '@pinset/dag'
-/** Follows paths through directories, and through the fields of blocks such as dag-cbor. */
 import { splitCid } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 

@@ -1,5 +1,5 @@
-import { blockLinks, carHeader, carSection, CidSet, DagLimitError, DagWalk, type GetBlock, IDENTITY } from '@pinset/dag'
 /** Writes the part of a DAG that a client of a trustless gateway asks for: https://specs.ipfs.tech/http-gateways/trustless-gateway/. */
+import { blockLinks, carHeader, carSection, CidSet, DagLimitError, DagWalk, type GetBlock, IDENTITY } from '@pinset/dag'
 import { parseCid } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
