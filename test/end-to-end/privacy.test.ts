@@ -237,12 +237,16 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
     await cluster.leader([a, c])
     const reading = new AbortController()
     const reads = [cid, inner].map((each) => a.fetch(`/ipfs/${each}`, { signal: reading.signal }).catch(() => {}))
-    expect(await post(`/pins/${other}`)).toMatchObject({ visibility: 'private' })
+    expect(await post(`/pins/${other}`)).toMatchObject({ visibility: 'undecided' })
+    const { Hash: song } = JSON.parse(await kubo.call('add', formOf('song'))) as { Hash: string }
+    await post(`/pins/${song}`)
     for (const seed of ['third', 'fourth', 'fifth']) await expectToBeHeard(seed, [a, c])
     reading.abort()
     await Promise.all(reads)
     await b.start()
     await pinned(other)
+    await until('the inner block is private', async () => (await visibilityOf(other)) === 'private')
+    await pinned(song)
   })
 
   it('does not reach a removed member, whose node stays connected and asks for it', async () => {

@@ -1,4 +1,3 @@
-/** Checks requests for pins and content, and passes them on. */
 import {
   type AbortOptions,
   type ClusterPins,
@@ -15,7 +14,7 @@ import {
   RefusedError,
   type RpcMethod,
 } from '@pinset/interface'
-import { bytesText, entriesFromSource, ownedBy, parseCid, usageText } from '@pinset/model'
+import { bytesText, decidedVisibilityOf, entriesFromSource, ownedBy, parseCid, usageText } from '@pinset/model'
 import { raceSignal } from 'race-signal'
 
 import type { ClusterComponents, ClusterInit } from './components.ts'
@@ -27,6 +26,8 @@ import { LogReserve } from './pins/log-reserve.ts'
 import { explainNoLeader, logPinAgain } from './pins/pin-again.ts'
 import { pinMany } from './pins/pin-many.ts'
 import { checkCid, checkPinOptions, checkReplication, validatePinRequest } from './pins/validate-pin.ts'
+/** Checks requests for pins and content, and passes them on. */
+import { isHidden, type Verdict } from './privacy/private-content.ts'
 import { askMembers, type MemberResponse } from './rpc/ask-members.ts'
 import { COLLECT_GARBAGE, RECOVER, RETRY, splitList, VERIFY } from './rpc/methods.ts'
 import { summarizeCopies } from './status/count-copies.ts'
@@ -91,8 +92,8 @@ function guardContent({ ipfs, privateContent }: ClusterComponents): ClusterPins[
       if (!options?.origins?.length) return await ipfs.resolve(given, options)
       const path = /^\/?ipns\b/u.test(given) ? (await ipfs.resolveName(given, options)).path : given
       const [root = ''] = path.replace(/^\/?(?:ipfs|ipld):?\/+/u, '').split('/')
-      const [verdict] = await privateContent.check([parseCid(root)], options).catch(explainNoLeader)
-      return await ipfs.resolve(path, verdict === 'private' ? { ...options, origins: [] } : options)
+      const [verdict = 'undecided'] = await privateContent.check([parseCid(root)], options).catch(explainNoLeader)
+      return await ipfs.resolve(path, isHidden(verdict) ? { ...options, origins: [] } : options)
     },
   }
 }
@@ -217,21 +218,20 @@ async function throwIfOverQuota(
   throw new QuotaExceededError(message)
 }
 
-/** A request without a visibility becomes private if it is for private content. */
+/** A request without a visibility becomes private if it is for private content, and undecided if nobody can tell. */
 async function logPin(
   { consensus, privateContent }: ClusterComponents,
   given: PinRequest,
   options: PinWriteOptions = {},
 ): Promise<Committed<PinOutcome>> {
   if (given.visibility !== undefined) return await logPinAgain(consensus, given, options, false)
-  if (!privateContent.mayBePrivate(given.cid)) return await logPinAgain(consensus, given, options, true)
+
+  // A repeated call may get another verdict.
+  const writing = options.idempotencyKey === undefined ? options : { original: given, ...options }
+  if (!privateContent.mayBePrivate(given.cid)) return await logPinAgain(consensus, given, writing, true)
+
   const [verdict] = await privateContent.check([given.cid], options).catch(explainNoLeader)
-  return await logPinAgain(
-    consensus,
-    verdict === 'private' ? makePrivate(given) : given,
-    options,
-    verdict === 'foreign',
-  )
+  return await logPinAgain(consensus, withVerdict(given, verdict), writing, verdict === 'foreign')
 }
 
 /** A new upload without a visibility has that of the cluster. */
@@ -240,10 +240,14 @@ async function logUpload(
   given: PinRequest,
   { signal, ...rest }: PinWriteOptions = {},
 ): Promise<Committed<PinOutcome>> {
+  const hasOwnVisibility = async (): Promise<boolean> => {
+    const own = ownedBy((await consensus.find([given.cid], { signal })).records[0], given.owner ?? '')
+    return own !== undefined && own.pin.visibility !== 'undecided'
+  }
   const isPrivate =
-    given.visibility === undefined &&
+    decidedVisibilityOf(given) === undefined &&
     consensus.status().visibility !== 'public' &&
-    ownedBy((await consensus.find([given.cid], { signal })).records[0], given.owner ?? '') === undefined
+    !(await hasOwnVisibility())
   signal?.throwIfAborted()
   // The upload needs the outcome, also if its client has left.
   const writing = consensus.logPin(isPrivate ? makePrivate(given) : given, rest)
@@ -260,8 +264,12 @@ async function withVisibility(
   const open = requests.filter(({ cid, visibility }) => visibility === undefined && privateContent.mayBePrivate(cid))
   const cids = open.map(({ cid }) => cid)
   const verdicts = await privateContent.check(cids, options).catch(explainNoLeader)
-  const chosen = new Set(open.filter((_, at) => verdicts[at] === 'private'))
-  return requests.map((each) => (chosen.has(each) ? makePrivate(each) : each))
+  const checked = new Map(open.map((request, at) => [request, withVerdict(request, verdicts[at])]))
+  return requests.map((each) => checked.get(each) ?? each)
+}
+
+function withVerdict(request: PinRequest, verdict: Verdict = 'undecided'): PinRequest {
+  return isHidden(verdict) ? { ...request, visibility: verdict } : request
 }
 
 function makePrivate(request: PinRequest): PinRequest {

@@ -1,12 +1,13 @@
 import { DEFAULT_PIN_OPTIONS, type PeerId, type Provenance, type ReadOptions, silentLogger } from '@pinset/interface'
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
 import { crc32 } from 'node:zlib'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { clusterPins } from '../src/cluster-pins.ts'
 import type { ClusterComponents } from '../src/components.ts'
 import { PrivateContent } from '../src/privacy/private-content.ts'
-import { INFO, LIST_BLOCKS, PROVENANCE, UNFINISHED } from '../src/rpc/methods.ts'
+import { PrivateCopies } from '../src/privacy/private-copies.ts'
+import { INFO, LACKING_PRIVATE, LIST_BLOCKS, MAX_UNFINISHED, PROVENANCE } from '../src/rpc/methods.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
@@ -29,15 +30,26 @@ class LaggingConsensus extends FakeConsensus {
   }
 }
 
-async function start(): Promise<{ consensus: LaggingConsensus; rpc: FakeRpc; content: PrivateContent }> {
+async function start(
+  node = { provenance: 'unknown' as Provenance, hasListed: true },
+): Promise<{ consensus: LaggingConsensus; rpc: FakeRpc; content: PrivateContent }> {
   const [consensus, rpc] = [new LaggingConsensus(), new FakeRpc()]
   consensus.members.push(SELF, HOLDER)
   const access = {
-    provenance: async (cids: readonly CID[]) => cids.map((): Provenance => 'unknown'),
+    provenance: async (cids: readonly CID[]) => cids.map(() => node.provenance),
     listBlocks: () => Promise.reject(new Error('the tests respond for the nodes')),
   }
+  const tracker = { isBehind: false, unfinished: async () => [] }
   const content = new PrivateContent(
-    { consensus, rpc, access, watch: { error: null }, logger: silentLogger },
+    {
+      consensus,
+      rpc,
+      access,
+      tracker,
+      hasListedRoots: () => node.hasListed,
+      watch: { error: null },
+      logger: silentLogger,
+    },
     SELF.peerId,
   )
   await content.start()
@@ -61,20 +73,52 @@ describe('PrivateContent', () => {
     expect(consensus.linearizableReads, 'later pins need no round trip to the leader').toBe(reads)
   })
 
-  it('does not read the whole pinset for each new pin while a holder is down', async () => {
-    const { consensus, content } = await start()
+  it('is undecided while the only holder of a private pin is down, and never reads the whole pinset', async () => {
+    const { consensus, rpc, content } = await start()
+    rpc.respond(SELF.peerId, LACKING_PRIVATE, () => [])
     consensus.put(DIARY)
-    await content.check([INNER])
-    const scans = consensus.viewsOpened
-    for (const name of ['one', 'two']) {
-      consensus.put(pinOf(name))
-      expect(await content.check([INNER])).toEqual(['private'])
-    }
-    expect(consensus.viewsOpened).toBe(scans)
+    consensus.put(pinOf('waiting', { visibility: 'undecided', allocations: [HOLDER.peerId] }))
+    expect(await content.check([INNER])).toEqual(['undecided'])
 
     consensus.put({ ...DIARY, visibility: 'public' })
-    await content.check([INNER])
     expect(await content.check([INNER])).toEqual(['foreign'])
+    expect(consensus.viewsOpened).toBe(0)
+  })
+
+  it.each([
+    ['foreign', 'is complete', []],
+    ['undecided', 'is incomplete', [DIARY.cid]],
+    ['undecided', 'is not known', null],
+  ] as const)('is %s while a holder is down and the second copy %s', async (verdict, _, lacking) => {
+    const { consensus, rpc, content } = await start()
+    rpc.respond(SELF.peerId, LACKING_PRIVATE, () => lacking)
+    consensus.put({ ...DIARY, allocations: [SELF.peerId, HOLDER.peerId] })
+    expect(await content.check([INNER])).toEqual([verdict])
+  })
+
+  it('is undecided about a stored block until the node has all public pins', async () => {
+    const node = { provenance: 'private' as Provenance, hasListed: false }
+    const { content } = await start(node)
+    expect(await content.check([INNER])).toEqual(['undecided'])
+
+    node.hasListed = true
+    expect(await content.check([INNER])).toEqual(['private'])
+  })
+})
+
+describe('PrivateCopies', () => {
+  it('finds a private pin behind many unfinished pins, unless the tracker is behind', async () => {
+    const consensus = new FakeConsensus()
+    consensus.put(DIARY)
+    const firstPage = Array.from({ length: MAX_UNFINISHED }, (_, n) => cidOf(`absent ${n}`))
+    const unfinished = async (_: unknown, after: CID | null) => (after === null ? firstPage : [DIARY.cid])
+    const tracker = { isBehind: true, unfinished }
+    const { signal } = new AbortController()
+    const copies = new PrivateCopies({ consensus, rpc: new FakeRpc(), tracker }, signal)
+    expect(await copies.listLacking(0, signal)).toBeNull()
+
+    tracker.isBehind = false
+    expect(await copies.listLacking(0, signal)).toEqual([DIARY.cid])
   })
 })
 
@@ -111,16 +155,18 @@ describe('PrivateContent.mayBePrivate', () => {
     return started
   }
 
-  it('is true for private pins, and for the blocks of all members', async () => {
+  it('is true for the other version of a private pin, for a removed one, and for the blocks of all members', async () => {
     const { consensus, rpc, content } = await startWithLists()
     const [own, added] = [cidOf('added without a pin'), pinOf('added', { visibility: 'private' })]
     respondWith(rpc, SELF.peerId, [own])
-    consensus.putSilently(DIARY)
+    const twin = CID.createV1(0x70, DIARY.cid.multihash)
+    consensus.putSilently({ ...DIARY, cid: twin.toV0() })
     await vi.waitFor(() => expect(findSuspects(content)).toEqual([]), WAIT)
     consensus.put(added)
     consensus.remove(added.cid)
-    const cids = [DIARY.cid, INNER, own, added.cid]
+    const cids = [twin, INNER, own, added.cid]
     expect(await vi.waitUntil(() => findSuspects(content, ...cids), WAIT)).toEqual(cids)
+    expect(await content.check([twin])).toEqual(['private'])
   })
 
   it('is true as soon as the first private pin is applied, because only its holder knows its blocks', async () => {
@@ -152,7 +198,7 @@ describe('PrivateContent.mayBePrivate', () => {
   it('is true while the only holder of a private pin is down, and false if another member has a copy', async () => {
     const { consensus, rpc, content } = await startWithLists()
     consensus.isReachable = false
-    rpc.respond(SELF.peerId, UNFINISHED, () => [])
+    rpc.respond(SELF.peerId, LACKING_PRIVATE, () => [])
     consensus.put(DIARY)
     await expectDoubt(content, consensus)
     consensus.put({ ...DIARY, allocations: [SELF.peerId, HOLDER.peerId] })

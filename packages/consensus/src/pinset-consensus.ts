@@ -18,6 +18,7 @@ import type {
   PinsetView,
   PinUpdate,
   PinWriteOptions,
+  PrivatePinCount,
   PublicationChange,
   ReadOptions,
   StoredFollow,
@@ -123,7 +124,7 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
   }
 
   async logUpdates(given: readonly PinUpdate[], options: PinManyOptions = {}): ReturnType<Consensus['logPins']> {
-    const updates = given.map(({ cid, bytes, allocations = [] }) => ({ cid, bytes, allocations }))
+    const updates = given.map(({ cid, bytes, allocations = [], decision }) => ({ cid, bytes, allocations, decision }))
     return await this.#write({ kind: 'update-many', updates }, options)
   }
 
@@ -174,6 +175,10 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
 
   denylist(): Denylist {
     return readDenylist(this)
+  }
+
+  privatePins(): readonly PrivatePinCount[] {
+    return (this.all(TOTALS).get('') ?? NO_TOTALS).privatePins
   }
 
   async unapplied(): Promise<UnappliedEntries> {

@@ -12,11 +12,11 @@ import {
   type StateSnapshot,
   StoppedError,
 } from '@pinset/interface'
-import { bytesKey } from '@pinset/model'
+import { bytesKey, cidFromBytes } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { decodeUsage, OWNERS } from './machine/owner-table.ts'
-import { cidOfDueKey, dueRangeOf, requestOfKey, requestRangeOf } from './machine/pin-index.ts'
+import { cidOfDueKey, dueRangeOf, requestOfKey, requestRangeOf, undecidedRangeOf } from './machine/pin-index.ts'
 import { decodePinRecord, PINS } from './machine/pin-table.ts'
 import { findSum, NO_TOTALS, TOTALS, type Totals } from './machine/totals.ts'
 
@@ -80,12 +80,7 @@ export class SnapshotView implements PinsetView {
 
   async *pages({ select, after, limit = Infinity, signal }: PinsOptions = {}): AsyncGenerator<readonly PinRecord[]> {
     this.#checkOpen()
-    const chunks =
-      select?.by === 'due'
-        ? this.#dueRows(select.beforeMs, limit, signal)
-        : select?.by === 'name' || select?.by === 'owner'
-          ? this.#indexedRows(select, after, signal)
-          : this.#rows(after, select === undefined ? limit : Infinity, signal)
+    const chunks = this.#selectRows(select, after, limit, signal)
     const mayFit = rowFilter(select)
     let left = limit
     for await (const values of chunks) {
@@ -133,6 +128,24 @@ export class SnapshotView implements PinsetView {
       const usages = rows.map(({ key, value }) => decodeUsage(key, value))
       yield* usages.filter(({ pins, maxPins, maxBytes }) => pins > 0 || maxPins !== null || maxBytes !== null)
       this.#checkOpen()
+    }
+  }
+
+  #selectRows(
+    select: PinSelection | undefined,
+    after: CID | undefined,
+    limit: number,
+    signal: AbortSignal | undefined,
+  ): AsyncGenerator<readonly Uint8Array[]> {
+    if (select?.by === 'due') return this.#dueRows(select.beforeMs, limit, signal)
+    if (select?.by === 'undecided') return this.#undecidedRows(after, signal)
+    if (select?.by === 'name' || select?.by === 'owner') return this.#indexedRows(select, after, signal)
+    return this.#rows(after, select === undefined ? limit : Infinity, signal)
+  }
+
+  async *#undecidedRows(after: CID | undefined, signal?: AbortSignal): AsyncGenerator<readonly Uint8Array[]> {
+    for await (const keys of this.#snapshot.indexKeys({ ...undecidedRangeOf(after), signal })) {
+      yield await this.#values(keys.map((key) => cidFromBytes(key)))
     }
   }
 

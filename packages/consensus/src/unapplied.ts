@@ -1,6 +1,6 @@
 /** What the commands that are in the log, but not in the pinset, may change. See `Consensus.unapplied`. */
 import type { EntrySubject, PinMode, UnappliedEntries } from '@pinset/interface'
-import { bytesKey } from '@pinset/model'
+import { bytesKey, visibilityOf } from '@pinset/model'
 import type { UnappliedCommands } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
 
@@ -37,7 +37,7 @@ class Affected {
         for (const { cid, mode, owner, name, visibility } of request.kind === 'pin' ? [request.pin] : request.pins) {
           this.#keep(cid, mode)
           this.#change({ kind: 'pin', cid })
-          if (visibility === 'private') this.#change({ kind: 'name', owner, name })
+          if (visibilityOf({ visibility }) === 'private') this.#change({ kind: 'name', owner, name })
         }
         return
       case 'unpin':

@@ -1,4 +1,5 @@
 import type { ExportedRequest, PinRecord } from '@pinset/interface'
+import { visibilityOf } from '@pinset/model'
 import * as z from 'zod/mini'
 
 import { integer, peerIds, text, unixTime } from './fields.ts'
@@ -40,6 +41,6 @@ export const EXPORTED_REQUEST: Json<ExportedRequest> = {
 /** The lines of an export for one pin. Their order decides which name the pin has. */
 export function exportedRequests({ requests, pin: { allocations } }: PinRecord): readonly ExportedRequest[] {
   // Beside a private request, a line without a visibility would become private.
-  const usual = requests.some(({ visibility }) => visibility === 'private') ? 'public' : undefined
+  const usual = requests.some((request) => visibilityOf(request) === 'private') ? 'public' : undefined
   return requests.map((request) => ({ ...request, visibility: request.visibility ?? usual, allocations }))
 }

@@ -37,7 +37,7 @@ import { peerIdFromText, timeToText } from './values.ts'
 const metadata = nullIfEmpty(textRecord, {})
 
 /** IPFS Cluster lacks this field. A pin without it is public. */
-const visibility = z.optional(z.enum(['private', 'public']))
+const visibility = z.optional(z.enum(['private', 'public', 'undecided']))
 
 /** Addition: the size of all blocks of a pin. Missing: not known yet. */
 const pinBytes = z.optional(integer)

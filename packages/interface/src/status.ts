@@ -2,7 +2,7 @@
 import type { CID } from 'multiformats/cid'
 
 import type { MultiaddrText, PeerId } from './peer.ts'
-import type { Visibility } from './visibility.ts'
+import type { PinVisibility } from './visibility.ts'
 
 /** The statuses of IPFS Cluster, as its API prints them. */
 export const PIN_STATUSES = [
@@ -155,7 +155,7 @@ export interface GlobalPinInfo {
   readonly allocations: readonly PeerId[]
   readonly origins: readonly MultiaddrText[]
   /** As in the pin. */
-  readonly visibility?: Visibility | undefined
+  readonly visibility?: PinVisibility | undefined
   /** As in the pin. Missing: not known yet. */
   readonly bytes?: number | undefined
   readonly createdMs: number

@@ -5,7 +5,7 @@
  * pins after each start of the node. Until then, there are none. Nothing is public through a denied block.
  */
 import { DenyRows, waitBriefly } from '@pinset/dag'
-import type { IpfsRoot } from '@pinset/interface'
+import type { IpfsRoot, Provenance } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 import * as Digest from 'multiformats/hashes/digest'
@@ -23,6 +23,9 @@ const MAX_UNDECIDED = 128
 /** The peer needs only one pin that is still public. */
 const MAX_PUBLIC_PINS = 4
 const NOT_DENIED = 'NOT (SELECT isDenied(multihash, codec) FROM blocks AS block WHERE block.id = above.id)'
+/** A pin alone can cause a row, also an undecided pin. So a row counts only if it has had bytes, or has a link. */
+const KNOWS_CONTENT = `SELECT 1 FROM blocks WHERE multihash = ? AND (
+  length > 0 OR EXISTS (SELECT 1 FROM links WHERE child = blocks.id) OR EXISTS (SELECT 1 FROM links WHERE parent = blocks.id))`
 const INSERT_ROOT = 'INSERT INTO roots (id, cid, multihash, codec, kind, isRecursive) VALUES (?, ?, ?, ?, ?, ?)'
 
 export interface AccessInit {
@@ -96,8 +99,8 @@ export class Access {
     return (this.#isCurrent && this.#store.db.get(sql, pin.bytes) !== undefined) || this.#isIn(cid, 'public')
   }
 
-  /** `private`: the node knows the block, and nothing says that it is public. */
-  provenance(cid: CID): 'private' | 'foreign' | 'unknown' {
+  /** See `Provenance`. */
+  provenance(cid: CID): Provenance {
     const { db } = this.#store
     const { bytes } = cid.multihash
     // Most CIDs of an import are new to the node. One query shows this.
@@ -105,7 +108,8 @@ export class Access {
     if (db.get(any, bytes, bytes) === undefined || !this.#init.isPrivate || this.#isIn(cid, 'public')) return 'unknown'
     if (db.get(`SELECT 1 FROM roots WHERE multihash = ? AND kind = 'unpinned'`, bytes) !== undefined) return 'private'
     if (this.#isIn(cid, 'foreign')) return 'foreign'
-    return db.get('SELECT 1 FROM blocks WHERE multihash = ?', bytes) === undefined ? 'unknown' : 'private'
+    if (db.get(KNOWS_CONTENT, bytes) === undefined) return 'unknown'
+    return this.#isCurrent ? 'private' : 'undecided'
   }
 
   /** @param isFirst - forget all public pins. The caller names them again. */

@@ -111,8 +111,9 @@ describe('a private node', () => {
     expect(await before.ipfs.access.provenance([CID.parse(cid)])).toEqual(['unknown'])
     await before.running?.close()
     const node = await nodes.start({ directory: before.directory, isPrivate: true })
-    expect(await node.ipfs.access.provenance([CID.parse(cid)])).toEqual(['private'])
+    expect(await node.ipfs.access.provenance([CID.parse(cid)])).toEqual(['undecided'])
     await node.ipfs.access.setRoots([], 'first')
+    expect(await node.ipfs.access.provenance([CID.parse(cid)])).toEqual(['private'])
     expect(await served(node, [cid])).toEqual([false])
   })
 

@@ -72,8 +72,14 @@ function stronger(earlier: PinOptions, later: PinOptions): PinOptions {
     metadata: Object.keys(later.metadata).length > 0 ? later.metadata : earlier.metadata,
     pinUpdate: later.pinUpdate,
     origins: union(later.origins, earlier.origins, PIN_LIMITS.maxOrigins),
-    visibility: later.visibility === 'private' ? earlier.visibility : later.visibility,
+    visibility: strongerVisibility(earlier.visibility, later.visibility),
   }
+}
+
+/** Public is stronger than private, and private is stronger than undecided. */
+function strongerVisibility(earlier: Pin['visibility'], later: Pin['visibility']): Pin['visibility'] {
+  if (earlier === 'undecided') return later
+  return later === 'private' || later === 'undecided' ? earlier : later
 }
 
 function union<Item>(a: readonly Item[], b: readonly Item[], max: number): readonly Item[] {

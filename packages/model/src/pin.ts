@@ -6,9 +6,14 @@ export function isAllocatedTo({ allocations }: Pick<Pin, 'allocations'>, peerId:
   return allocations.length === 0 || allocations.includes(peerId)
 }
 
-/** A pin of the pinset is public unless it says otherwise. */
+/** A pin of the pinset is public unless it says otherwise. An undecided pin is treated as private. */
 export function visibilityOf({ visibility = 'public' }: Pick<Pin, 'visibility'>): Visibility {
-  return visibility
+  return visibility === 'public' ? 'public' : 'private'
+}
+
+/** The visibility that another request may take over. `undecided` is a doubt about one CID, so it is not passed on. */
+export function decidedVisibilityOf({ visibility }: Pick<Pin, 'visibility'>): Visibility | undefined {
+  return visibility === 'undecided' ? undefined : visibility
 }
 
 /**

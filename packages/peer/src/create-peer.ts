@@ -3,6 +3,7 @@ import {
   Allocator,
   AwayCopies,
   createCluster,
+  decideUndecidedPins,
   followLastSeen,
   followMembers,
   followSiblings,
@@ -207,7 +208,8 @@ async function startAboveConsensus(
   const everyMs = parseDuration(config.backups.every)
   const backups = startBackups(ground, { directory: directory.backups, everyMs, keep: config.backups.keep })
   owned.push(() => backups.stop())
-  const privateContent = new PrivateContent(shared, peerId)
+  const hasListedRoots = (): boolean => roots?.hasListed === true
+  const privateContent = new PrivateContent({ ...shared, tracker, hasListedRoots }, peerId)
   const roots = access && new PublicRoots({ ...shared, access, privateContent, pace: tracker.pace })
   const publicContent = new PublicContent({ ...shared, content: ipfs, roots, removal })
   const awayCopies = new AwayCopies(shared)
@@ -237,6 +239,7 @@ async function startAboveConsensus(
   // The leader asks all peers, also itself. So this peer must respond first.
   consensus.whileLeading(ground.allocator.leaderTask)
   consensus.whileLeading(releaseOldVersions(all))
+  consensus.whileLeading(decideUndecidedPins({ ...all, cluster }))
   const { gateway } = self
   return { cluster, ipfs: ipfs instanceof KuboConnector ? ipfs : undefined, publicContent, gateway, tracker }
 }

@@ -8,7 +8,7 @@ import type {
   PinWriteOptions,
   StoredRequest,
 } from '@pinset/interface'
-import { isWeaker, newestRequest, versionsIn, withOptions } from '@pinset/model'
+import { isWeaker, newestRequest, versionsIn, visibilityOf, withOptions } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { ForbiddenError } from '../failure.ts'
@@ -70,7 +70,7 @@ export async function checkStaysPrivate(
 ): Promise<void> {
   if (visibility !== 'public') return
   const [record] = (await findOwn(owned, [cid], { consistency: 'linearizable', signal })).records
-  if (record?.pin.visibility === 'private') throw onlyAdds('publish a private pin')
+  if (record !== undefined && visibilityOf(record.pin) === 'private') throw onlyAdds('publish a private pin')
 }
 
 /** @param action - for example `remove a pin`. */

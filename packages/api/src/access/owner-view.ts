@@ -86,7 +86,7 @@ async function* ownPins(
   owner: string,
   { select, limit = Infinity, ...range }: PinsOptions = {},
 ): AsyncGenerator<PinRecord> {
-  if (select?.by === 'due') throw needsAllPins()
+  if (select?.by === 'due' || select?.by === 'undecided') throw needsAllPins()
   let count = 0
   for await (const record of view.pins({ ...range, select: select?.by === 'name' ? select : { by: 'owner', owner } })) {
     const own = ownedBy(record, owner)

@@ -33,7 +33,7 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
     // Content is private only if all its requests are, so look again after the changes.
     for (;;) {
       const record = await findPin(cluster, cid, { consistency: 'linearizable', signal })
-      const others = record.requests.filter((request) => visibilityOf(request) !== visibility)
+      const others = record.requests.filter((request) => (request.visibility ?? 'public') !== visibility)
       if (others.length === 0) return json(record.pin)
       for (const request of others) await cluster.changeRequest(requestIdOf(request), { visibility }, { actor, signal })
     }
@@ -50,7 +50,7 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
     const options = chosenPinOptions(call.query, Date.now())
     call.cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...options })
     const items = pinList(call, options, ({ path, origins, visibility }) =>
-      cidAtPath(path, call, visibility === 'private' ? [] : origins),
+      cidAtPath(path, call, visibilityOf({ visibility }) === 'private' ? [] : origins),
     )
     return { kind: 'lines', items, heartbeat: true }
   },

@@ -238,7 +238,7 @@ class Remover {
       max !== -1 && `--replication ${min === max ? min : `${min}..${max}`}`,
       max === -1 && hasVersions && newest.replicationFactorMax !== -1 && '--replication all',
       mode !== (newest?.mode ?? 'recursive') && `--mode ${mode}`,
-      `--${visibilityOf(removed)}`,
+      ...(removed.visibility === 'undecided' ? [] : [`--${visibilityOf(removed)}`]),
     ]
     const undo = commandText(words.filter(Boolean).join(' '), owner === reader ? this.#context.options.owner : owner)
     return `${text}; to keep it again${hasVersions ? ', as the newest version' : ''}: ${undo}`

@@ -19,9 +19,13 @@ export function noteVainAllocations(context: Context, flags: PinFlags, pin: Pick
 
 /** Users expect that a pin by CID is public. */
 export function notePrivate(context: Context, flags: PinFlags, { cid, visibility }: Pin): void {
-  if (visibility !== 'private' || flags.private === true || !context.isTerminal) return
+  if (visibilityOf({ visibility }) === 'public' || flags.private === true || !context.isTerminal) return
   const publish = commandText(`pin set ${cid.toString()} --public`, context.options.owner)
-  context.note(`this content may be private, so the pin is private; to change that: ${publish}`)
+  context.note(
+    visibility === 'undecided'
+      ? `a peer that may know this content as private has not responded, so the pin waits for it; if everybody may read the content: ${publish}`
+      : `this content may be private, so the pin is private; to change that: ${publish}`,
+  )
 }
 
 /** @param before - includes the request as it was, unless it is new. */

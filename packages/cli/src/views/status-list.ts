@@ -87,6 +87,11 @@ export async function printStatus(context: Context, info: GlobalPinInfo): Promis
   const cid = info.cid.toString()
   const title = info.name === '' ? cid : `${visible(info.name)} (${cid})`
   await context.write(`${title}${isPublic(info) ? ', public' : ''}\n`)
+  if (info.visibility === 'undecided') {
+    context.note(
+      `this pin is not searched outside until the peers with private content have responded; start them, or run \`pinset pin set ${info.cid.toString()} --public\``,
+    )
+  }
   const rows = concerned.toSorted(byPeerName)
   if (rows.length > 0) await context.printTable(PEER_COLUMNS, rows)
   const others = info.peers.filter((peer) => !concerned.includes(peer)).map(nameOf)

@@ -19,7 +19,16 @@ import {
   type StoredFollow,
   type Written,
 } from '@pinset/interface'
-import { cidKey, countText, findRequests, followOwner, inBatches, isFollowOwner, listRequests } from '@pinset/model'
+import {
+  cidKey,
+  countText,
+  findRequests,
+  followOwner,
+  inBatches,
+  isFollowOwner,
+  listRequests,
+  visibilityOf,
+} from '@pinset/model'
 import {
   copyContent,
   type Destination,
@@ -146,7 +155,7 @@ export class ListPoll {
       cid: 'path' in listed ? await resolve(listed.path) : listed.cid,
       owner: followOwner(this.#follow),
       createdMs: createdMs > 0 && createdMs <= Date.now() ? createdMs : undefined,
-      visibility: listed.visibility === 'private' ? 'private' : undefined,
+      visibility: visibilityOf(listed) === 'private' ? 'private' : undefined,
       origins: allowsPrivate ? origins.map(originToMultiaddr) : publicOrigins(origins),
     }
   }

@@ -14,7 +14,7 @@ import {
 import { countText, parseContentAddress, parseListPath, versionsIn } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import type { PrivateContent } from '../privacy/private-content.ts'
+import { isHidden, type PrivateContent } from '../privacy/private-content.ts'
 
 /** No bytes, an empty folder of UnixFS, and an empty file. */
 const EMPTY_BLOCKS = ['', '0a020801', '0a0408021800'].map((hex) => Buffer.from(hex, 'hex'))
@@ -46,7 +46,7 @@ export async function pollName(components: NameComponents, follow: StoredFollow,
   const isSame = newest?.cid.equals(cid) === true && newest.keep === keep && newest.source === source
   const hasNewRecord = checkRecords(follow, records, cid.equals(newest?.cid))
   // Only a public pin is fetched from outside. But the owner of the name must not publish private content.
-  if (!isSame && (await privateContent.check([cid], { signal }))[0] === 'private')
+  if (!isSame && (await privateContent.check([cid], { signal })).some(isHidden))
     throw new RefusedError(
       `${cid.toString()} is private here, or a peer with private pins is off; if everybody may read it, run \`pinset pin add --public ${cid.toString()}\``,
     )

@@ -1,6 +1,6 @@
 /** Decides what one line of a list changes. A line that changes nothing is not written, so a repeated list writes nothing. */
 import type { ListedPin, PinRecord, PinRequest, ReplicationFactors, StoredRequest } from '@pinset/interface'
-import { pinOptionsKey } from '@pinset/model'
+import { pinOptionsKey, visibilityOf } from '@pinset/model'
 
 import { withPresentCopies } from './pin-again.ts'
 
@@ -39,12 +39,16 @@ export function compareListed(
   const createdMs = possibleDate(listed, named, context.startMs)
   const present = createdMs === undefined ? newest(named) : named.find((request) => request.createdMs === createdMs)
   let wanted: PinRequest = createdMs === listed.createdMs ? listed : { ...listed, createdMs }
-  if (record === undefined) return { matches: [], wanted }
+  if (record === undefined) {
+    // The members that could have recognized the CID of such a line may not exist any more.
+    return { matches: [], wanted: listed.visibility === 'undecided' ? { ...wanted, visibility: 'private' } : wanted }
+  }
+  if (listed.visibility === 'undecided') wanted = { ...wanted, visibility: present?.visibility }
   wanted = withPresentCopies(wanted, { record, same: present })
   if (listed.visibility === undefined || listed.staysPrivate === true) {
     const { visibility } = present ?? record.pin
     // A new request must not take over `public` from another owner, because its later versions would inherit it.
-    if (visibility === 'private' || (present && visibility)) wanted = { ...wanted, visibility }
+    if (visibilityOf({ visibility }) === 'private' || (present && visibility)) wanted = { ...wanted, visibility }
   }
   if (present === undefined) return { matches: [], wanted }
   // A line without a date was not written by an export, so it knows nothing of versions.

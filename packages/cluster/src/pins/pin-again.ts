@@ -107,7 +107,7 @@ async function write(
   options: PinWriteOptions,
 ): Promise<Committed<PinOutcome>> {
   const request = withPresentCopies(given, present)
-  const writing = options.idempotencyKey === undefined ? options : { ...options, original: given }
+  const writing = options.idempotencyKey === undefined ? options : { original: given, ...options }
   const { same, newest } = present
   // The log refuses to make a recursive request direct.
   const isRefused = given.mode === 'direct' && same?.mode === 'recursive'

@@ -1,5 +1,5 @@
 /**
- * A Bloom filter of everything that may be private: the private pins, and all blocks that the IPFS nodes know.
+ * A Bloom filter of everything that may be private: all blocks that the IPFS nodes know, and changed private pins.
  *
  * The filter only counts while the lists of these nodes are valid, and the nodes accept no upload meanwhile. So this peer asks for lists only
  * during a stream of pins.
@@ -46,11 +46,17 @@ export class BlockFilter {
     })
   }
 
-  /** True only if it is certain that no private pin and no IPFS node has the hash of this CID. */
-  lacks({ multihash }: CID): boolean {
+  /** Call this for each new pin. A stream of pins keeps the filter valid. */
+  countLookup(): void {
     const nowMs = performance.now()
     if (nowMs >= this.#window.untilMs) this.#window = { untilMs: nowMs + STREAM.windowMs, lookups: 0 }
-    if ((this.#window.lookups += 1) === STREAM.lookups) this.worker.wake()
+    this.#window.lookups += 1
+    if (this.#window.lookups === STREAM.lookups) this.worker.wake()
+  }
+
+  /** True only if it is certain that no IPFS node knows the hash of this CID. */
+  lacks({ multihash }: CID): boolean {
+    const nowMs = performance.now()
     // The monotonic clock stops while the machine sleeps.
     const ageMs = Math.max(nowMs - this.#asked.monotonicMs, Date.now() - this.#asked.unixMs)
     return ageMs < VALID_MS && !toIndexes(crc32(multihash.bytes)).every((index) => this.#hasBit(index))

@@ -1,45 +1,45 @@
-/**
- * Finds out whether a CID belongs to private content: an inner block of a private pin, a removed private pin, or
- * content that was added without a pin. Only the IPFS nodes know inner blocks, so the members are asked, unless the `BlockFilter` lacks the CID.
- *
- * In doubt, a CID is private. There is doubt if a silent member may have the only copy of a private pin.
- */
-import { pinsetPages } from '@pinset/consensus'
-import { waitBriefly } from '@pinset/dag'
 import {
   type AbortOptions,
   type Consensus,
   type IpfsAccess,
   type Logger,
   type PeerId,
-  type Pin,
   type PinsetChange,
+  type PinVisibility,
   type Provenance,
   type Rpc,
   type Startable,
 } from '@pinset/interface'
-import { absenceText, bothVersionsOf, cidKey, FETCHING_STATUSES, isAllocatedTo, visibilityOf } from '@pinset/model'
+import { absenceText, bothVersionsOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { addAbortListener } from 'node:events'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
-import { LIST_BLOCKS, MAX_PROVENANCES, MAX_UNFINISHED, PROVENANCE, splitList, UNFINISHED } from '../rpc/methods.ts'
+import { LACKING_PRIVATE, LIST_BLOCKS, MAX_PROVENANCES, PROVENANCE, splitList } from '../rpc/methods.ts'
 import { BlockFilter } from './block-filter.ts'
+import { PrivateCopies, type PrivateCopiesComponents } from './private-copies.ts'
+/**
+ * Finds out whether a CID belongs to private content: an inner block of a private pin, a removed private pin, or
+ * content that was added without a pin. Only the IPFS nodes know inner blocks, so the members are asked, unless the `BlockFilter` lacks the CID.
+ *
+ * A CID is undecided while a silent member may have the only copy of a private pin.
+ */
+import { QuickPoll } from './quick-poll.ts'
 
 /** `public`: the CID has a public pin. `foreign`: the cluster does not know it as private content. */
-export type Verdict = 'private' | 'public' | 'foreign'
+export type Verdict = PinVisibility | 'foreign'
 
-export interface PrivateContentComponents {
-  readonly consensus: Pick<Consensus, 'events' | 'find' | 'state' | 'status'>
+export interface PrivateContentComponents extends PrivateCopiesComponents {
+  readonly consensus: Pick<Consensus, 'events' | 'find' | 'privatePins' | 'status'>
   readonly rpc: Rpc
   /** Undefined: the node knows nothing about privacy. */
   readonly access: Pick<IpfsAccess, 'listBlocks' | 'provenance'> | undefined
+  /** See `PublicRoots.hasListed`. */
+  readonly hasListedRoots: () => boolean
   readonly watch: Pick<IpfsWatch, 'error'>
   readonly logger: Logger
 }
 
-/** A member that needs longer is skipped until its call has ended. So a frozen IPFS node delays few pins. */
-const RESPONSE_MS = 1_000
 const NO_BLOCKS = { checksums: [], position: '', isComplete: true }
 
 export class PrivateContent implements Startable {
@@ -50,19 +50,15 @@ export class PrivateContent implements Startable {
   readonly #ends: (() => void)[] = []
   readonly #queue: ({ readonly cids: readonly CID[] } & PromiseWithResolvers<readonly Verdict[]>)[] = []
   #isAsking = false
-  readonly #overdue = new Set<PeerId>()
-  /** The different allocations of private pins. Those of removed and moved pins stay until the next scan. */
-  #allocations = new Map<string, Pick<Pin, 'allocations'>>()
-  #mayBeStale = false
-  #scan: { readonly done: Promise<void>; readonly found: Map<string, Pick<Pin, 'allocations'>> } | null = null
-  /** False until a scan has read the present pinset. */
-  #isScanned = false
+  readonly #poll = new QuickPoll()
+  readonly #copies: PrivateCopies
   /** Replaced when the leader changes, because this peer may have missed private pins meanwhile. */
   #leadership = { hasCaughtUp: false }
 
   constructor(components: PrivateContentComponents, self: PeerId) {
     this.#components = components
     this.#self = self
+    this.#copies = new PrivateCopies(components, this.#stopped.signal)
     this.#filter = new BlockFilter(components, (signal) => this.#chooseWitnesses(signal))
   }
 
@@ -70,6 +66,7 @@ export class PrivateContent implements Startable {
     const { consensus, rpc } = this.#components
     this.#ends.push(
       rpc.handle(PROVENANCE, (cids, { signal }) => this.#askOwnNode(cids, signal)),
+      rpc.handle(LACKING_PRIVATE, ({ minRevision }, { signal }) => this.#copies.listLacking(minRevision, signal)),
       rpc.handle(
         LIST_BLOCKS,
         async (after, { signal }) => (await this.#node?.listBlocks(after, { signal })) ?? NO_BLOCKS,
@@ -79,8 +76,7 @@ export class PrivateContent implements Startable {
       consensus.events.on('status:change', () => this.#filter.invalidate()),
       consensus.events.on('leader:change', () => void (this.#leadership = { hasCaughtUp: false })),
       consensus.events.on('snapshot:install', () => {
-        this.#isScanned = false
-        this.#scan = null
+        this.#copies.invalidate()
         this.#filter.invalidate()
       }),
     )
@@ -90,12 +86,15 @@ export class PrivateContent implements Startable {
   async stop(): Promise<void> {
     for (const end of this.#ends.splice(0)) end()
     this.#stopped.abort(new Error('the peer is stopping'))
-    await Promise.all([this.#filter.worker.stop(), this.#scan?.done])
+    await this.#filter.worker.stop()
   }
 
-  /** False if `check` would certainly not say `private`. Reads only memory. */
+  /** False if a request for this CID needs no `check`. Reads only memory. */
   mayBePrivate(cid: CID): boolean {
-    return !this.#filter.lacks(cid)
+    this.#filter.countLookup()
+    // The state machine keeps the visibility of the same CID, but does not look at its other version.
+    const mayHavePrivateTwin = this.#hasPrivatePins && bothVersionsOf(cid).length > 1
+    return mayHavePrivateTwin || !this.#filter.lacks(cid)
   }
 
   /**
@@ -104,7 +103,7 @@ export class PrivateContent implements Startable {
    * @throws {NoLeaderError} {RevisionTimeoutError} this peer cannot catch up, so it may not know all private pins.
    */
   async check(cids: readonly CID[], { signal }: AbortOptions = {}): Promise<readonly Verdict[]> {
-    if (cids.length === 0 || !(await this.#catchUp(signal))) return cids.map(() => 'private')
+    if (cids.length === 0 || !(await this.#catchUp(signal))) return cids.map(() => 'undecided')
     const call = { cids, ...Promise.withResolvers<readonly Verdict[]>() }
     this.#queue.push(call)
     if (!this.#isAsking) void this.#drain()
@@ -112,17 +111,24 @@ export class PrivateContent implements Startable {
     return await call.promise
   }
 
+  /**
+   * Like `check`, but ignores the pins of these CIDs. The caller must have caught up.
+   * All reachable members are asked, because each of them may have had the doubt.
+   *
+   * @param cids - at most `MAX_PROVENANCES`.
+   */
+  async checkAgain(cids: readonly CID[]): Promise<readonly Verdict[]> {
+    return await this.#askMembers(this.#listReachable(), cids)
+  }
+
   #follow(change: PinsetChange): void {
-    if (change.before !== undefined && this.#allocations.size > 0) this.#mayBeStale = true
     for (const pin of [change.before?.pin, change.kind === 'pin' ? change.pin : undefined]) {
       if (pin?.visibility !== 'private') continue
       // The node learns of a removed pin later than this peer.
       this.#filter.addPin(pin.cid)
       this.#filter.invalidate()
+      this.#copies.invalidate()
     }
-    if (change.kind !== 'pin') return
-    addAllocations(this.#allocations, change.pin)
-    if (this.#scan !== null) addAllocations(this.#scan.found, change.pin)
   }
 
   /** @returns false if this peer is out of its cluster. */
@@ -135,21 +141,32 @@ export class PrivateContent implements Startable {
     return (leadership.hasCaughtUp = true)
   }
 
-  /** The members that would be asked about a CID, and those of them that are reachable. */
-  async #chooseMembers(): Promise<{ count: number; reachable: readonly PeerId[]; hasPrivatePins: boolean }> {
-    if (!this.#isScanned) await this.#scanBriefly()
-    if (this.#isScanned && this.#allocations.size === 0)
-      return { count: 1, reachable: [this.#self], hasPrivatePins: false }
+  get #hasPrivatePins(): boolean {
+    return this.#components.consensus.privatePins().length > 0
+  }
+
+  #listReachable(): readonly PeerId[] {
     const { members } = this.#components.consensus.status()
-    const reachable = members.flatMap((each) => (each.reachable || each.peerId === this.#self ? each.peerId : []))
-    return { count: members.length, reachable, hasPrivatePins: true }
+    return members.flatMap((each) => (each.reachable || each.peerId === this.#self ? each.peerId : []))
+  }
+
+  /** The members to ask about a new CID. */
+  #chooseMembers(): readonly PeerId[] {
+    return this.#hasPrivatePins ? this.#listReachable() : [this.#self]
+  }
+
+  /** Whether no other member can know more about the blocks of private pins. */
+  async #knowAllBlocks(peerIds: readonly PeerId[]): Promise<boolean> {
+    if (!this.#hasPrivatePins) return true
+    const { members } = this.#components.consensus.status()
+    return members.every(({ peerId }) => peerIds.includes(peerId)) || (await this.#copies.areAllOn(peerIds))
   }
 
   /** The members whose nodes together know all private blocks. Null: there is doubt. */
   async #chooseWitnesses(signal: AbortSignal): Promise<readonly PeerId[] | null> {
     if (!(await this.#catchUp(signal))) return null
-    const { count, reachable } = await this.#chooseMembers()
-    return this.#isScanned && (reachable.length === count || (await this.#haveAllPins(reachable))) ? reachable : null
+    const members = this.#chooseMembers()
+    return (await this.#knowAllBlocks(members)) ? members : null
   }
 
   async #drain(): Promise<void> {
@@ -169,35 +186,40 @@ export class PrivateContent implements Startable {
   }
 
   async #decide(cids: readonly CID[]): Promise<readonly Verdict[]> {
-    const { consensus } = this.#components
-    const versions = cids.map(bothVersionsOf)
-    const { records } = await consensus.find(versions.flat(), { signal: this.#stopped.signal })
-    let end = 0
-    const pins = versions.map(({ length }) => records.slice(end, (end += length)).find(Boolean)?.pin)
-    const unpinned = await this.#askMembers(cids.filter((_, at) => pins[at] === undefined))
-    let next = 0
-    return pins.map((pin) => (pin === undefined ? (unpinned[next++] ?? 'private') : visibilityOf(pin)))
+    const pinned = await findVisibilities(this.#components.consensus, cids, this.#stopped.signal)
+    const suspects = cids.filter((cid, at) => pinned[at] === undefined && !this.#filter.lacks(cid))
+    const verdicts = await this.#askMembers(this.#chooseMembers(), suspects)
+    const asked = new Map(suspects.map((cid, at) => [cid, verdicts[at]]))
+    return cids.map((cid, at) => pinned[at] ?? asked.get(cid) ?? 'foreign')
   }
 
-  async #askMembers(cids: readonly CID[]): Promise<readonly Verdict[]> {
+  async #askMembers(peerIds: readonly PeerId[], cids: readonly CID[]): Promise<readonly Verdict[]> {
     if (cids.length === 0) return []
     const { signal } = this.#stopped
-    const { count, reachable, hasPrivatePins } = await this.#chooseMembers()
-    const responses = await this.#ask(reachable, (peerId) =>
+    const responses = await this.#poll.ask(peerIds, (peerId) =>
       peerId === this.#self
         ? this.#askOwnNode(cids, signal)
         : this.#components.rpc.call(peerId, PROVENANCE, cids, { signal }),
     )
-    const isSure = !hasPrivatePins || responses.size === count || (await this.#haveAllPins([...responses.keys()]))
+    const isSure = await this.#knowAllBlocks([...responses.keys()])
+
     const lists = [...responses.values()]
     return cids.map((_, at) => {
       const isKnownAs = (provenance: Provenance): boolean => lists.some((list) => list[at] === provenance)
-      return isKnownAs('foreign') || (isSure && !isKnownAs('private')) ? 'foreign' : 'private'
+      if (isKnownAs('foreign')) return 'foreign'
+      if (isKnownAs('private')) return 'private'
+      return isSure && !isKnownAs('undecided') ? 'foreign' : 'undecided'
     })
   }
 
   async #askOwnNode(cids: readonly CID[], signal: AbortSignal): Promise<readonly Provenance[]> {
-    return (await this.#node?.provenance(cids, { signal })) ?? cids.map(() => 'unknown')
+    const { hasListedRoots } = this.#components
+    const hadListed = hasListedRoots()
+    const known = (await this.#node?.provenance(cids, { signal })) ?? cids.map((): Provenance => 'unknown')
+    if (hadListed && hasListedRoots()) return known
+
+    // A node takes a block for private until it has heard of the public pin above it.
+    return known.map((each) => (each === 'private' ? 'undecided' : each))
   }
 
   /** Undefined for a Kubo. @throws when the node does not work. */
@@ -206,68 +228,23 @@ export class PrivateContent implements Startable {
     if (watch.error !== null) throw new Error(watch.error)
     return access
   }
-
-  /** Whether one of these members has a complete copy of each private pin. */
-  async #haveAllPins(peerIds: readonly PeerId[]): Promise<boolean> {
-    const { consensus, rpc } = this.#components
-    const { signal } = this.#stopped
-    const areAllocated = (peers: readonly PeerId[]): boolean =>
-      [...this.#allocations.values()].every((pin) => peers.some((peerId) => isAllocatedTo(pin, peerId)))
-    if (this.#isScanned && this.#mayBeStale && !areAllocated(peerIds)) await this.#scanBriefly()
-    if (!this.#isScanned || !areAllocated(peerIds)) return false
-    const lists = await this.#ask(peerIds, (peerId) =>
-      rpc.call(peerId, UNFINISHED, { statuses: FETCHING_STATUSES, after: null }, { signal }),
-    )
-    const keys = [...lists].map(([peerId, list]) => ({ peerId, fetching: new Set(list.map(cidKey)) }))
-    // A member with a longer list may lack any pin. Then only its first page is judged.
-    const { records } = await consensus.find([...lists.values()].flat().slice(0, MAX_UNFINISHED), { signal })
-    const isHeld = (pin: Pin): boolean =>
-      keys.some(({ peerId, fetching }) => isAllocatedTo(pin, peerId) && !fetching.has(cidKey(pin.cid)))
-    return (
-      areAllocated([...lists.keys()]) &&
-      records.every((record) => record?.pin.visibility !== 'private' || isHeld(record.pin))
-    )
-  }
-
-  /** The responses that come in time. */
-  async #ask<Reply>(peerIds: readonly PeerId[], call: (peerId: PeerId) => Promise<Reply>): Promise<Map<PeerId, Reply>> {
-    const responses = new Map<PeerId, Reply>()
-    const pending = new Set(peerIds.filter((peerId) => !this.#overdue.has(peerId)))
-    const ask = async (peerId: PeerId): Promise<void> => {
-      const response = await call(peerId).catch(() => undefined)
-      if (response !== undefined) responses.set(peerId, response)
-      pending.delete(peerId)
-      this.#overdue.delete(peerId)
-    }
-    await waitBriefly(Promise.all([...pending].map(ask)), RESPONSE_MS)
-    for (const peerId of pending) this.#overdue.add(peerId)
-    return new Map(responses)
-  }
-
-  /** Reads the allocations again. Only the caller that starts the scan waits for it. */
-  async #scanBriefly(): Promise<void> {
-    if (this.#scan !== null) return
-    const found = new Map<string, Pick<Pin, 'allocations'>>()
-    const scan = async (): Promise<void> => {
-      for await (const { records } of pinsetPages(this.#components.consensus, { signal: this.#stopped.signal })) {
-        for (const { pin } of records) {
-          addAllocations(found, pin)
-          if (pin.visibility === 'private') this.#filter.addPin(pin.cid)
-        }
-      }
-      if (this.#scan?.found !== found) return
-      this.#allocations = found
-      this.#isScanned = true
-    }
-    this.#mayBeStale = false
-    const done = scan()
-      .catch(() => void (this.#mayBeStale = true))
-      .finally(() => this.#scan?.found === found && (this.#scan = null))
-    this.#scan = { done, found }
-    await waitBriefly(done, RESPONSE_MS)
-  }
 }
 
-function addAllocations(found: Map<string, Pick<Pin, 'allocations'>>, { visibility, allocations }: Pin): void {
-  if (visibility === 'private') found.set(allocations.join(), { allocations })
+/** Whether outsiders must not learn the CID. */
+export function isHidden(verdict: Verdict): verdict is 'private' | 'undecided' {
+  return verdict === 'private' || verdict === 'undecided'
+}
+
+/** For each CID, the visibility of its pin in either CID version. A decided pin comes first. Undefined: no pin. */
+export async function findVisibilities(
+  consensus: Pick<Consensus, 'find'>,
+  cids: readonly CID[],
+  signal: AbortSignal,
+): Promise<readonly (PinVisibility | undefined)[]> {
+  const versions = cids.map(bothVersionsOf)
+  const records = [...(await consensus.find(versions.flat(), { signal })).records]
+  return versions.map(({ length }) => {
+    const found = records.splice(0, length).flatMap((record) => (record ? (record.pin.visibility ?? 'public') : []))
+    return found.find((visibility) => visibility !== 'undecided') ?? found[0]
+  })
 }

@@ -93,6 +93,12 @@ export class PublicRoots implements Startable {
     await Promise.all([this.#sender.stop(), this.#decider.stop()])
   }
 
+  /** Whether the node has got the whole pinset since its start. */
+  get hasListed(): boolean {
+    const { store } = this.#components.watch
+    return this.#instance !== undefined && this.#instance === store?.instance && this.#pages === 'none'
+  }
+
   /** Sends the pins that wait, also to a node that has just restarted. @returns false if the node still lacks some after three seconds. */
   async flush(): Promise<boolean> {
     const { pace, watch } = this.#components
@@ -123,11 +129,16 @@ export class PublicRoots implements Startable {
 
   #onApply(changes: readonly PinsetChange[]): void {
     for (const change of changes) {
-      if (change.kind !== 'pin') this.#change({ cid: change.cid, state: 'unpinned', mode: 'recursive' })
-      else if (change.isNew && change.isUpload !== true && change.pin.visibility !== 'private')
+      if (change.kind !== 'pin' || !isDecided(change.pin)) {
+        const cid = change.kind === 'pin' ? change.pin.cid : change.cid
+        const wasSent = change.before === undefined ? change.kind !== 'pin' : isDecided(change.before.pin)
+        if (wasSent) this.#change({ cid, state: 'unpinned', mode: 'recursive' })
+      } else if (change.isNew && change.isUpload !== true && change.pin.visibility !== 'private') {
         this.#addPublic(change.pin)
-      // A change of an existing pin may take rights away, and somebody may wait for an upload.
-      else this.#change(rootOf(change.pin))
+      } else {
+        // A change of an existing pin may take rights away, and somebody may wait for an upload.
+        this.#change(rootOf(change.pin))
+      }
     }
     this.#sender.wake()
   }
@@ -218,7 +229,7 @@ export class PublicRoots implements Startable {
     })
     if (published.length > 0) await access.setRoots(published, 'changes', { signal })
     if (pages === 'none') return
-    const roots = (await pages.next()).value?.records.map(({ pin }) => rootOf(pin))
+    const roots = (await pages.next()).value?.records.flatMap(({ pin }) => (isDecided(pin) ? rootOf(pin) : []))
     if (roots !== undefined) await access.setRoots(roots, 'next', { signal })
     else if (this.#pages === pages) this.#pages = 'none'
   }
@@ -256,6 +267,11 @@ function decideReads(
     }
     return RETRY_MS
   })
+}
+
+/** The node never hears of an undecided pin. It would forget what it knows about the CID, and the decision needs that. */
+function isDecided({ visibility }: Pin): boolean {
+  return visibility !== 'undecided'
 }
 
 function rootOf(pin: Pin): IpfsRoot {

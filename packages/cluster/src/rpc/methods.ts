@@ -237,10 +237,17 @@ export const PUBLIC_PINS = declareCall(
 /** For each CID: whether the IPFS node of the member stores this block. */
 export const HAS_BLOCKS = declareCall('ipfs.has-blocks', cids, batch(z.boolean()))
 
-const provenance = word(['unknown', 'private', 'foreign'], 'private')
+const provenance = word(['unknown', 'private', 'foreign', 'undecided'], 'undecided')
 
 /** See `IpfsAccess.provenance`. */
 export const PROVENANCE = declareCall('ipfs.provenance', list(cid, MAX_PROVENANCES), list(provenance, MAX_PROVENANCES))
+
+/** The private pins that the member still has to fetch. Null: it cannot tell, or they are too many. */
+export const LACKING_PRIVATE = declareCall(
+  'tracker.lacking-private',
+  z.object({ minRevision: count }),
+  list(cid, MAX_UNFINISHED).nullable(),
+)
 
 const checksums = list(count, BLOCK_LIST_LIMITS.maxBlocks)
 

@@ -22,6 +22,7 @@ import {
   type WriteOptions,
 } from '@pinset/interface'
 import {
+  decidedVisibilityOf,
   isWeaker,
   listRequests,
   newestRequest,
@@ -89,7 +90,7 @@ export async function writeVersion(
     if (followsFuture && options.ifModifiedIndex === undefined && (await correctOneDate(components, read, options)))
       continue
     if (newest !== undefined) await cancelRemovals(components, newest, request.keep ?? 0, options)
-    const isPrivate = ownedBy(record, read.owner)?.pin.visibility === 'private'
+    const isPrivate = visibilityOf(ownedBy(record, read.owner)?.pin ?? {}) === 'private'
     const usual = (isPrivate ? undefined : options.defaultVisibility) ?? components.consensus.status().visibility
     // Without a visibility, the request would get that of other requests for this CID.
     const visibility = request.visibility ?? (isUpload && isNew ? usual : undefined)
@@ -213,7 +214,8 @@ function decide(
 function inherited(parent: StoredRequest | undefined): Partial<PinRequest> {
   // Nobody has chosen the options of a public list for other content.
   if (parent === undefined || LIST_ROOT_KEY in parent.metadata) return {}
-  const { replicationFactorMin, replicationFactorMax, mode, userAllocations, metadata, origins, visibility } = parent
+  const { replicationFactorMin, replicationFactorMax, mode, userAllocations, metadata, origins } = parent
+  const visibility = decidedVisibilityOf(parent)
   return { replicationFactorMin, replicationFactorMax, mode, userAllocations, metadata, origins, visibility }
 }
 

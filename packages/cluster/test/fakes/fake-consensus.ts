@@ -1,13 +1,14 @@
-/** An in-memory pinset with the methods of `Consensus` that other parts of a peer use. Changes are visible at once. */
 import { DenyRows } from '@pinset/dag'
 import {
   type ClusterStatus,
   type Committed,
   type Consensus,
   type ConsensusEvents,
+  type FoundPins,
   type LeaderTask,
   type Member,
   type MembershipAt,
+  NO_MEMBERS,
   type PeerId,
   type Pin,
   type PinManyOptions,
@@ -15,17 +16,16 @@ import {
   type PinOutcome,
   type PinRecord,
   type PinRequest,
-  type FoundPins,
   type PinsetView,
+  type PrivatePinCount,
   type ReadOptions,
   type RefusedOutcome,
   type SettingsChange,
-  type UserDirectory,
-  type UserOutcome,
   type StoredRequest,
   type UnpinOutcome,
   type UnpinWriteOptions,
-  NO_MEMBERS,
+  type UserDirectory,
+  type UserOutcome,
 } from '@pinset/interface'
 import { cidOfRequestId, mergeRequests, ownedBy, requestWithId } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -40,6 +40,8 @@ import {
   withUpdate,
 } from '../../../consensus/src/machine/pin-row.ts'
 import type { PinRow } from '../../../consensus/src/machine/pin-row.ts'
+/** An in-memory pinset with the methods of `Consensus` that other parts of a peer use. Changes are visible at once. */
+import { countPrivatePin } from '../../../consensus/src/machine/totals.ts'
 import { type Quota, viewOf } from './fake-view.ts'
 import { requestOf } from './samples.ts'
 
@@ -266,6 +268,12 @@ export class FakeConsensus implements Consensus {
 
   denylist(): DenyRows {
     return NO_RULES
+  }
+
+  privatePins(): readonly PrivatePinCount[] {
+    return [...this.#pins.values()]
+      .filter(({ pin }) => pin.visibility === 'private')
+      .reduce<readonly PrivatePinCount[]>((counts, { pin }) => countPrivatePin(counts, pin.allocations, 1), [])
   }
 
   follows(): ReadonlyMap<string, never> {

@@ -46,6 +46,12 @@ export function toLoggedRequest(request: PinRequest): LoggedRequest {
 const { cid, peerId } = field
 const { index, optionalVisibility, replicationFactor, timeMs } = logField
 
+const PIN_VISIBILITIES = [undefined, 'private', 'public', 'undecided'] as const
+const pinVisibility = field.mapped(field.int({ max: PIN_VISIBILITIES.length - 1 }), {
+  decode: (number) => PIN_VISIBILITIES[number],
+  encode: (value: (typeof PIN_VISIBILITIES)[number]) => PIN_VISIBILITIES.indexOf(value),
+})
+
 const name = field.text({ max: PIN_LIMITS.maxNameBytes })
 const options = z.object({
   replicationFactorMin: replicationFactor,
@@ -60,7 +66,7 @@ const options = z.object({
   }),
   pinUpdate: cid.nullable(),
   origins,
-  visibility: optionalVisibility,
+  visibility: pinVisibility.optional(),
 })
 const requestOptions = options.extend({
   owner,
@@ -191,7 +197,7 @@ export function toRemoval(removed: CID | PinRequestId, { owner }: Pick<Removal, 
   return { cid, owner, requestId: removed }
 }
 
-const update = z.object({ cid, bytes: size, allocations })
+const update = z.object({ cid, bytes: size, allocations, decision: optionalVisibility })
 export type LoggedUpdate = ValueOf<typeof update>
 const updates = field.list(update, maxPins)
 

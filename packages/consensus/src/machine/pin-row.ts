@@ -1,6 +1,6 @@
 /** Computes the next row of a pin. */
-import type { Membership, PeerId, PinRecord, StoredRequest } from '@pinset/interface'
-import { mergeRequests, requestIdOf } from '@pinset/model'
+import type { Membership, PeerId, PinRecord, StoredRequest, Visibility } from '@pinset/interface'
+import { decidedVisibilityOf, mergeRequests, requestIdOf } from '@pinset/model'
 
 import type { LoggedRequest, LoggedUpdate, Removal } from '../codec/pin-codec.ts'
 
@@ -34,7 +34,9 @@ export function requestToStore(
   row: PinRow | undefined,
   replaced: StoredRequest | undefined,
 ): StoredRequest {
-  const visibility = given.visibility ?? (replaced ? replaced.visibility : row && visibilityFor(given.owner, row))
+  // A doubt never changes a pin that exists.
+  const asked = row === undefined ? given.visibility : decidedVisibilityOf(given)
+  const visibility = asked ?? (replaced ? replaced.visibility : row && visibilityFor(given.owner, row))
   // A client of IPFS Cluster that changes the options of a pin knows nothing of its version.
   const kept = given.createdMs === 0 && replaced !== undefined ? replaced : given
   const { cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs } = given
@@ -110,6 +112,16 @@ export function withUpdate(
       : (replaced.findLast(({ peerId }) => peerId === peer)?.successor ?? peer)
   const requests = row.requests.map((each) => ({ ...each, userAllocations: each.userAllocations.map(successorOf) }))
   return { ...row, requests, bytes, allocations: allocations.slice(0, mostPeers(requests)).sort() }
+}
+
+/** A request that becomes public gets no visibility, like each pin from outside. So no later version inherits it. */
+export function withDecision(row: PinRow, decision: Visibility): PinRow {
+  const visibility = decision === 'private' ? decision : undefined
+  return { ...row, requests: row.requests.map((each) => (isUndecided(each) ? { ...each, visibility } : each)) }
+}
+
+export function isUndecided({ visibility }: StoredRequest): boolean {
+  return visibility === 'undecided'
 }
 
 /** The highest replication factor, ignoring "all peers". The row keeps this many allocations, for the time after a request for all peers is removed. */

@@ -7,6 +7,7 @@ import {
   REQUEST_LIMITS,
   type StoredRequest,
   type UnpinOutcome,
+  type Visibility,
 } from '@pinset/interface'
 import { cidOfRequestId, mergeRequests, ownedBy } from '@pinset/model'
 import { createCodec, field, pb } from '@pinset/protocol'
@@ -20,7 +21,7 @@ import type { LoggedRequest, LoggedUpdate, Removal } from '../codec/pin-codec.ts
 import { countUsage, findQuotaRefusal, nextCreatedMs } from './owner-table.ts'
 import { listIndexKeys } from './pin-index.ts'
 import { type PinRow, recordOfRow, replacedBy, requestToStore, selectedBy } from './pin-row.ts'
-import { withoutRequests, withRequest, withUpdate } from './pin-row.ts'
+import { isUndecided, withDecision, withoutRequests, withRequest, withUpdate } from './pin-row.ts'
 import { REFUSALS, refused } from './refusals.ts'
 import { countPin } from './totals.ts'
 
@@ -120,12 +121,23 @@ export class PinWriter {
   }
 
   update(update: LoggedUpdate): void {
+    if (update.decision !== undefined) this.#decide(update.cid, update.decision)
+
     const row = this.get(update.cid)
     if (row === undefined) return
     const updated = withUpdate(row, update, this.#context.membership)
     const isMoved = row.allocations.join() !== updated.allocations.join()
     const next = isMoved ? this.#withIndexes(row, updated) : { ...row, bytes: updated.bytes }
     this.#write(update.cid, next, recordOfRow(row), recordOfRow(next), isMoved ? [] : null)
+  }
+
+  #decide(cid: CID, decision: Visibility): void {
+    const row = this.get(cid)
+    const owners = new Set(row?.requests.filter(isUndecided).map(({ owner }) => owner))
+    if (row === undefined || owners.size === 0) return
+
+    const next = this.#withIndexes(row, withDecision(row, decision))
+    this.#write(cid, next, recordOfRow(row), recordOfRow(next), [...owners])
   }
 
   /** Owner, name and time identify a request, so a new one must differ from all others in the row. */

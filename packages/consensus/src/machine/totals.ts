@@ -1,11 +1,12 @@
 /** The number and the size of the pins, so that nobody has to count them. */
-import type { Pin } from '@pinset/interface'
+import { type Pin, PIN_LIMITS, type PrivatePinCount } from '@pinset/interface'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { Rows, Table } from '@pinset/replica'
 import * as z from 'zod'
 
 /** Stands for the pins that all peers hold. */
 const EVERYWHERE = ''
+const MAX_SUMS = 2048
 
 const sum = z.object({
   peerId: field.text({ max: 128 }),
@@ -13,13 +14,22 @@ const sum = z.object({
   bytes: field.int(),
   unknownSizes: field.int(),
 })
-const totalsRow = createCodec('totals row', pb.TotalsRow, z.object({ pins: field.int(), sums: field.list(sum, 2048) }))
+const privateCount = z.object({ peerId: sum.shape.peerId, holders: field.int(), pins: field.int({ min: 1 }) })
+const totalsRow = createCodec(
+  'totals row',
+  pb.TotalsRow,
+  z.object({
+    pins: field.int(),
+    sums: field.list(sum, MAX_SUMS),
+    privatePins: field.list(privateCount, MAX_SUMS * PIN_LIMITS.maxReplicationFactor),
+  }),
+)
 /** state.proto describes the fields. */
 export type Totals = ValueOf<typeof totalsRow>
 
 /** Has one row, with an empty key. */
 export const TOTALS: Table<Totals> = { name: 'totals', inMemory: true, encodeLater: true, ...totalsRow }
-export const NO_TOTALS: Totals = Object.freeze({ pins: 0, sums: [] })
+export const NO_TOTALS: Totals = Object.freeze({ pins: 0, sums: [], privatePins: [] })
 
 /** The pins that are allocated to this peer. Without a peer: the pins that all peers hold. */
 export function findSum({ sums }: Totals, peerId = EVERYWHERE): ValueOf<typeof sum> {
@@ -27,7 +37,7 @@ export function findSum({ sums }: Totals, peerId = EVERYWHERE): ValueOf<typeof s
 }
 
 /** Adds a pin to the totals, or takes it away. */
-export function countPin(rows: Rows, { allocations, bytes }: Pin, by: 1 | -1): void {
+export function countPin(rows: Rows, { allocations, bytes, visibility }: Pin, by: 1 | -1): void {
   const totals = rows.get(TOTALS, '') ?? NO_TOTALS
   const holders: readonly string[] = allocations.length === 0 ? [EVERYWHERE] : allocations
   const sums = totals.sums.filter(({ peerId }) => !holders.includes(peerId))
@@ -37,7 +47,35 @@ export function countPin(rows: Rows, { allocations, bytes }: Pin, by: 1 | -1): v
     const after = { peerId, pins: before.pins + by, bytes: addBytes(before.bytes, by * (bytes ?? 0)), unknownSizes }
     if (after.pins > 0) sums.push(after)
   }
-  rows.set(TOTALS, '', { pins: totals.pins + by, sums: sums.sort((a, b) => (a.peerId < b.peerId ? -1 : 1)) })
+  sums.sort(byPeerId)
+
+  const privatePins =
+    visibility === 'private' ? countPrivatePin(totals.privatePins, allocations, by) : totals.privatePins
+  rows.set(TOTALS, '', { pins: totals.pins + by, sums, privatePins })
+}
+
+/** The counts with one private pin more or less. */
+export function countPrivatePin(
+  counts: readonly PrivatePinCount[],
+  allocations: readonly string[],
+  by: 1 | -1,
+): readonly PrivatePinCount[] {
+  const peerIds = new Set(allocations)
+  const holders = peerIds.size
+  if (holders === 0) peerIds.add(EVERYWHERE)
+
+  const next = counts.filter((each) => each.holders !== holders || !peerIds.has(each.peerId))
+  for (const peerId of peerIds) {
+    const before = counts.find((each) => each.holders === holders && each.peerId === peerId)
+    const pins = (before?.pins ?? 0) + by
+    if (pins > 0) next.push({ peerId, holders, pins })
+  }
+
+  return next.sort((a, b) => a.holders - b.holders || byPeerId(a, b))
+}
+
+function byPeerId(a: { readonly peerId: string }, b: { readonly peerId: string }): number {
+  return a.peerId < b.peerId ? -1 : 1
 }
 
 /** A sum that cannot be encoded would halt every peer. */

@@ -41,7 +41,7 @@ describe('stored bytes', () => {
     ['an origin row', ORIGINS.encode({ lowWater: 4, offsets: [2] }), '0804120102'],
     [
       'the totals',
-      TOTALS.encode({ pins: 1, sums: [{ peerId: 'a', pins: 1, bytes: 2, unknownSizes: 3 }] }),
+      TOTALS.encode({ pins: 1, sums: [{ peerId: 'a', pins: 1, bytes: 2, unknownSizes: 3 }], privatePins: [] }),
       '080112090a0161100118022003',
     ],
     [

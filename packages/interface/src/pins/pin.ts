@@ -2,7 +2,7 @@
 import type { CID } from 'multiformats/cid'
 
 import type { MultiaddrText, PeerId } from '../peer.ts'
-import type { Visibility } from '../visibility.ts'
+import type { PinVisibility, Visibility } from '../visibility.ts'
 
 /** `recursive`: all blocks. `direct`: only the first block. */
 export type PinMode = 'recursive' | 'direct'
@@ -28,7 +28,7 @@ export interface PinOptions {
    * Missing in a request: an existing pin keeps its visibility. A new pin is private if its content was added to the
    * cluster, and public if it comes from outside. Missing in the pinset: public, as in IPFS Cluster.
    */
-  readonly visibility?: Visibility | undefined
+  readonly visibility?: PinVisibility | undefined
 }
 
 /**
@@ -52,6 +52,8 @@ export interface PinUpdate {
   readonly bytes?: number | undefined
   /** Missing or empty: the allocations stay. */
   readonly allocations?: readonly PeerId[] | undefined
+  /** The visibility for the undecided requests of the pin. Other requests do not change. */
+  readonly decision?: Visibility | undefined
 }
 
 /** The options of a pin if the user chooses nothing. The cluster then decides how many peers hold the pin. */

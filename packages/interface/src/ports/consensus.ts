@@ -89,6 +89,16 @@ export type PinSelection =
   | { readonly by: 'owner'; readonly owner: string }
   /** Pins that have a request which expires before this time, the earliest first. Uses an index too. `after` has no effect. */
   | { readonly by: 'due'; readonly beforeMs: number }
+  /** Pins that have a request with the visibility `undecided`. Uses an index. */
+  | { readonly by: 'undecided' }
+
+/** The number of private pins that are allocated to one peer, and have the same number of holders. */
+export interface PrivatePinCount {
+  /** Empty: the pins that all peers hold. Then `holders` is 0. */
+  readonly peerId: string
+  readonly holders: number
+  readonly pins: number
+}
 
 /** The options of `PinsetView.pins`. */
 export interface PinsOptions extends AbortOptions {
@@ -211,6 +221,8 @@ export interface Consensus extends Replication {
   logDenyChange(change: DenyChange, options?: AbortOptions): Promise<{ readonly revision: number }>
   /** The deny rules in the applied state. A change replaces the object. */
   denylist(): Denylist
+  /** Empty if the applied state has no private pin. Undecided pins do not count. Reads only memory. */
+  privatePins(): readonly PrivatePinCount[]
   /** The changes that this peer may have lost from its state in a crash. Needs no quorum. Only the first call reads the log. */
   unapplied(): Promise<UnappliedEntries>
   /** Reads the pins of these CIDs at one revision, as new as the options require. @throws the same errors as `state`. */

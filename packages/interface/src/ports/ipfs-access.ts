@@ -11,8 +11,13 @@ export interface IpfsRoot {
   readonly mode: PinMode
 }
 
-/** What a node knows about a block. `private`: it has or had the block, and nothing says that the block is public. */
-export type Provenance = 'private' | 'foreign' | 'unknown'
+/**
+ * What a node knows about a block.
+ *
+ * - `private`: it has or had the block, and nothing says that the block is public.
+ * - `undecided`: the same, but the node has not got all public pins yet.
+ */
+export type Provenance = 'private' | 'foreign' | 'unknown' | 'undecided'
 
 /** The limit for the blocks in one `BlockList`, and how long a complete list stays valid. */
 export const BLOCK_LIST_LIMITS = { maxBlocks: 4096, validMs: 500 } as const

@@ -1,6 +1,7 @@
-/** Brings verified blocks from the gateways of a pin into a Kubo, which cannot be told to use a gateway. */
 import { type Block, carSection, CidSet, RAW } from '@pinset/dag'
 import { type FetchedPin, SourceError } from '@pinset/interface'
+/** Brings verified blocks from the gateways of a pin into a Kubo, which cannot be told to use a gateway. */
+import { visibilityOf } from '@pinset/model'
 import { type GatewayAddress, type GatewayClient, parseGateway } from '@pinset/sources'
 
 import type { KuboCopiesComponents } from './kubo-copies.ts'
@@ -12,7 +13,7 @@ export function findGateways({
   origins = [],
   visibility,
 }: Pick<FetchedPin, 'origins' | 'visibility'>): GatewayAddress[] {
-  return visibility === 'private' ? [] : origins.flatMap((origin) => parseGateway(origin) ?? [])
+  return visibilityOf({ visibility }) === 'private' ? [] : origins.flatMap((origin) => parseGateway(origin) ?? [])
 }
 
 /** Asks one gateway after another. The caller pins the blocks. @returns why the gateways have failed; empty after a success. */

@@ -1,0 +1,103 @@
+/** Finds out whether some members together have all private pins. Then their nodes know all blocks of these pins. */
+import type { Consensus, PeerId, Pin, PrivatePinCount, Rpc } from '@pinset/interface'
+import { cidKey, FETCHING_STATUSES, isAllocatedTo } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+
+import { LACKING_PRIVATE, MAX_UNFINISHED } from '../rpc/methods.ts'
+import type { PinTracker } from '../tracker/pin-tracker.ts'
+import { QuickPoll } from './quick-poll.ts'
+
+export interface PrivateCopiesComponents {
+  readonly consensus: Pick<Consensus, 'find' | 'privatePins' | 'status'>
+  readonly rpc: Pick<Rpc, 'call'>
+  readonly tracker: Pick<PinTracker, 'isBehind' | 'unfinished'>
+}
+
+/** A search reads all unfinished pins of this peer. So its result is used for a multiple of its duration. */
+const REUSE = { factor: 10, maxMs: 30_000 }
+
+interface Search {
+  readonly lacking: Promise<readonly CID[] | null>
+  /** As in `performance.now()`. */
+  validUntilMs: number
+}
+
+export class PrivateCopies {
+  readonly #components: PrivateCopiesComponents
+  readonly #stopped: AbortSignal
+  readonly #poll = new QuickPoll()
+  #search: Search | undefined
+
+  constructor(components: PrivateCopiesComponents, stopped: AbortSignal) {
+    this.#components = components
+    this.#stopped = stopped
+  }
+
+  /** True only if it is certain that each private pin has a complete copy on one of these members. */
+  async areAllOn(peerIds: readonly PeerId[]): Promise<boolean> {
+    const { consensus, rpc } = this.#components
+    const signal = this.#stopped
+    if (!areAllocated(consensus.privatePins(), peerIds)) return false
+
+    const minRevision = consensus.status().appliedIndex
+    const lists = await this.#poll.ask(peerIds, (peerId) =>
+      rpc.call(peerId, LACKING_PRIVATE, { minRevision }, { signal }),
+    )
+    if (!areAllocated(consensus.privatePins(), [...lists.keys()])) return false
+
+    const members = [...lists].map(([peerId, list]) => ({ peerId, lacking: new Set(list.map(cidKey)) }))
+    const isHeld = (pin: Pin): boolean =>
+      members.some(({ peerId, lacking }) => isAllocatedTo(pin, peerId) && !lacking.has(cidKey(pin.cid)))
+    const { records } = await consensus.find([...lists.values()].flat(), { signal })
+    return records.every((record) => record?.pin.visibility !== 'private' || isHeld(record.pin))
+  }
+
+  /** Responds to `LACKING_PRIVATE`. */
+  async listLacking(minRevision: number, signal: AbortSignal): Promise<readonly CID[] | null> {
+    const { consensus, tracker } = this.#components
+    await consensus.find([], { minRevision, signal })
+    if (tracker.isBehind) return null
+
+    if (this.#search === undefined || performance.now() > this.#search.validUntilMs) {
+      this.#search = this.#beginSearch()
+    }
+    return await this.#search.lacking
+  }
+
+  /** Call this when a private pin may have changed. */
+  invalidate(): void {
+    this.#search = undefined
+  }
+
+  #beginSearch(): Search {
+    const startMs = performance.now()
+    const search: Search = {
+      validUntilMs: Infinity,
+      lacking: this.#findLacking().finally(() => {
+        const nowMs = performance.now()
+        search.validUntilMs = nowMs + Math.min(REUSE.factor * (nowMs - startMs), REUSE.maxMs)
+      }),
+    }
+    return search
+  }
+
+  async #findLacking(): Promise<readonly CID[] | null> {
+    const { consensus, tracker } = this.#components
+    const lacking: CID[] = []
+    let page: readonly CID[] = []
+    do {
+      page = await tracker.unfinished(new Set(FETCHING_STATUSES), page.at(-1) ?? null, MAX_UNFINISHED)
+      const { records } = await consensus.find(page, { signal: this.#stopped })
+      lacking.push(...page.filter((_, at) => records[at]?.pin.visibility === 'private'))
+      if (lacking.length > MAX_UNFINISHED) return null
+    } while (page.length === MAX_UNFINISHED)
+    return lacking
+  }
+}
+
+/** A pin with N holders is certainly allocated to one of these peers if fewer than N other peers hold such pins. */
+function areAllocated(counts: readonly PrivatePinCount[], peerIds: readonly string[]): boolean {
+  const elsewhere = counts.filter(({ peerId, holders }) => holders > 0 && !peerIds.includes(peerId))
+  const groups = Map.groupBy(elsewhere, ({ holders }) => holders)
+  return peerIds.length > 0 && [...groups].every(([holders, others]) => others.length < holders)
+}
