@@ -1,14 +1,15 @@
+import type { CID } from 'multiformats/cid'
+import { setMaxListeners } from 'node:events'
+
+import { MAX_BLOCK_BYTES } from './car.ts'
+import { multihashKey } from './cid-set.ts'
 /**
  * Reads many blocks with few requests.
  *
  * A **block stream** is the response to a list of CIDs. It has one frame for each CID, in order: a length of four bytes
  * (big-endian), and the block. The frame of a block that cannot be read is empty.
  */
-import type { CID } from 'multiformats/cid'
-import { setMaxListeners } from 'node:events'
-
-import { MAX_BLOCK_BYTES } from './car.ts'
-import { multihashKey } from './cid-set.ts'
+import { findEmptyBlock } from './empty-blocks.ts'
 import { FrameReader } from './frame-reader.ts'
 import { IDENTITY, isBlockOf } from './hashes.ts'
 import { isLeaf } from './links.ts'
@@ -114,7 +115,7 @@ export async function* writeBlockStream(
       const blocks = cids.slice(start, (start += count)).map(async (cid) => {
         pending += 1
         try {
-          return await read(cid, group.signal)
+          return findEmptyBlock(cid) ?? (await read(cid, group.signal))
         } catch (err) {
           if (!group.signal.aborted) throw err
           return undefined

@@ -121,3 +121,8 @@ export function hasherOf(name: string): (bytes: Uint8Array) => MultihashDigest {
   const [code, { digest }] = hasher
   return (bytes) => Digest.create(code, new Uint8Array(digest(bytes)))
 }
+
+/** The name in the table of multicodecs. Undefined if this node cannot compute the hash function. */
+export function hashNameOf(code: number): string | undefined {
+  return HASHES.get(code)?.name
+}

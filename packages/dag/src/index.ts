@@ -10,7 +10,19 @@ export { DenyRows, listHashKinds } from './denylist/deny-rows.ts'
 export { batchDenyRules, type DenyRule, parseDenyRule, splitDenyLine } from './denylist/rules.ts'
 export { exportDag } from './export-dag.ts'
 export { FrameReader } from './frame-reader.ts'
-export { checkHash, cidOf, codecOf, DAG_PB, hasherOf, IDENTITY, isBlockOf, multihashOf, RAW } from './hashes.ts'
+export { findEmptyBlock, isEmptyContent } from './empty-blocks.ts'
+export {
+  checkHash,
+  cidOf,
+  codecOf,
+  DAG_PB,
+  hasherOf,
+  hashNameOf,
+  IDENTITY,
+  isBlockOf,
+  multihashOf,
+  RAW,
+} from './hashes.ts'
 export { shrinkWhenIdle } from './memory/idle-memory.ts'
 export { LinkCache, readableLinks } from './link-cache.ts'
 export { blockLinks, type Codec, CODECS, isLeaf, MAX_INLINE_BYTES, storedLinks } from './links.ts'

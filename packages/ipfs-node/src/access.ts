@@ -4,7 +4,7 @@
  * Members get everything. Outsiders get only the blocks of public pins. The peer names the members and the public
  * pins after each start of the node. Until then, there are none. Nothing is public through a denied block.
  */
-import { DenyRows, waitBriefly } from '@pinset/dag'
+import { DenyRows, findEmptyBlock, waitBriefly } from '@pinset/dag'
 import type { IpfsRoot, Provenance } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
@@ -108,7 +108,8 @@ export class Access {
     if (db.get(any, bytes, bytes) === undefined || !this.#init.isPrivate || this.#isIn(cid, 'public')) return 'unknown'
     if (db.get(`SELECT 1 FROM roots WHERE multihash = ? AND kind = 'unpinned'`, bytes) !== undefined) return 'private'
     if (this.#isIn(cid, 'foreign')) return 'foreign'
-    if (db.get(KNOWS_CONTENT, bytes) === undefined) return 'unknown'
+    // The node may have made an empty block itself.
+    if (db.get(KNOWS_CONTENT, bytes) === undefined || findEmptyBlock(cid) !== undefined) return 'unknown'
     return this.#isCurrent ? 'private' : 'undecided'
   }
 

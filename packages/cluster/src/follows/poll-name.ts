@@ -1,5 +1,5 @@
 /** One poll of a followed name. A new value becomes the next version, and retention removes old versions once it is verified. */
-import { isBlockOf } from '@pinset/dag'
+import { isEmptyContent } from '@pinset/dag'
 import {
   type Cluster,
   type Consensus,
@@ -16,8 +16,6 @@ import type { CID } from 'multiformats/cid'
 
 import { isHidden, type PrivateContent } from '../privacy/private-content.ts'
 
-/** No bytes, an empty folder of UnixFS, and an empty file. */
-const EMPTY_BLOCKS = ['', '0a020801', '0a0408021800'].map((hex) => Buffer.from(hex, 'hex'))
 /** A log entry has room for the bytes of two records of the largest size. */
 const MAX_SIGNED_RECORDS = 2
 
@@ -106,7 +104,7 @@ export async function resolveSource(
   const resolved = await ipfs.resolveName(path, options)
   const list = parseListPath(resolved.path)
   const cid = list ?? (await cluster.content.resolve(resolved.path, options))
-  if (EMPTY_BLOCKS.some((bytes) => isBlockOf(cid, bytes)))
+  if (isEmptyContent(cid))
     throw new SourceError(`${path} points to an empty file or folder; ask its owner to publish the content again`)
   return { cid, records: resolved.records, origins: options.origins, isPublicList: list !== undefined }
 }

@@ -1,5 +1,5 @@
 /** A load balancer spreads the requests of one upload over several peers. The peer that gets the root collects the other blocks. */
-import { carSection, CidSet, readableLinks } from '@pinset/dag'
+import { carSection, CidSet, findEmptyBlock, readableLinks } from '@pinset/dag'
 import type { AbortOptions } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
@@ -25,7 +25,7 @@ export async function* gatherBlocks(
   for (const pending = [root]; pending.length > 0;) {
     const incomplete = await findLacking(pending.splice(-BATCH_BLOCKS), false)
     if (incomplete.length === 0) continue
-    const missing = await findLacking(incomplete, true)
+    const missing = (await findLacking(incomplete, true)).filter((cid) => findEmptyBlock(cid) === undefined)
     const responses = await askMembers(rpc, consensus.peers().membership.members, HAS_BLOCKS, missing, { signal })
     if (!missing.every((_, at) => responses.some(({ response }) => response?.[at]))) return
     const blocks = await Promise.all(incomplete.map(async (cid) => ({ cid, bytes: await reader.getBlock(cid) })))

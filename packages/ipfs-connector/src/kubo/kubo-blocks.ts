@@ -1,8 +1,3 @@
-/**
- * Reads single blocks of a Kubo and checks their hashes, because Kubo sends what is on its disk.
- *
- * Kubo neither deletes nor overwrites a pinned block, except in `repo/verify`. That call reads the whole repository.
- */
 import { checkHash, isBlockOf, storedLinks, writeBlockStream } from '@pinset/dag'
 import { type HasOptions, messageOf, type PinMode, type WantedPin } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
@@ -11,6 +6,12 @@ import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
 import type { SourceOptions } from '../content/node-content.ts'
+/**
+ * Reads single blocks of a Kubo and checks their hashes, because Kubo sends what is on its disk.
+ *
+ * Kubo neither deletes nor overwrites a pinned block, except in `repo/verify`. That call reads the whole repository.
+ */
+import { supplyEmptyBlock } from './kubo-empty-blocks.ts'
 import { KuboError, READ_DAG_MS, type RpcClient } from './rpc-client.ts'
 
 /** The bytes of a sound block, or why there are none. */
@@ -45,7 +46,8 @@ export class KuboBlocks {
       const bytes = await buffer(this.#rpc.bytes('block/get', call))
       return isBlockOf(cid, bytes) || !canHash(cid) ? bytes : 'corrupt'
     } catch (err) {
-      if (IS_MISSING.test(messageOf(err)) || IS_REFUSED.test(messageOf(err))) return 'missing'
+      if (IS_REFUSED.test(messageOf(err))) return 'missing'
+      if (IS_MISSING.test(messageOf(err))) return (await supplyEmptyBlock(this.#rpc, cid, signal)) ?? 'missing'
       if (IS_CORRUPT.test(messageOf(err))) return 'corrupt'
       throw err
     }

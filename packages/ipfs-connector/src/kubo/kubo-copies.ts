@@ -1,5 +1,5 @@
 /** The copies on a Kubo. Its pins say nothing about its blocks, so a copy is complete only after this peer has read and hashed it. */
-import { IDENTITY } from '@pinset/dag'
+import { findEmptyBlock, IDENTITY } from '@pinset/dag'
 import {
   type AbortOptions,
   type CompleteCopy,
@@ -35,7 +35,6 @@ type Checked = CompleteCopy | undefined
 type PinStoredOptions = NonNullable<Parameters<IpfsCopies['pinStored']>[1]>
 
 const REPAIR_MS = 10_000
-const EMPTY_DIRECTORY_BYTES = 4
 const MAX_CANARIES = 16
 /** What `pinStored` reads of one DAG, unless it is thorough. */
 const QUICK_CHECK = { bytes: 4 << 20, blocks: 64 }
@@ -219,9 +218,9 @@ export class KuboCopies {
       this.#components.logger.error('A block of Kubo is damaged or missing; check its disk', { cid, count })
   }
 
-  /** Each health check reads a canary, so a small one is best. But a new repository has the empty directory too. */
+  /** Each health check reads a canary, so a small one is best. But an empty block is never missing. */
   #offerCanary(cid: CID, bytes: number): void {
-    if (cid.multihash.code === IDENTITY || bytes <= EMPTY_DIRECTORY_BYTES) return
+    if (cid.multihash.code === IDENTITY || findEmptyBlock(cid) !== undefined) return
     if (this.#canaries.some((canary) => canary.cid.equals(cid))) return
     this.#canaries = [...this.#canaries, { cid, bytes }].sort((a, b) => a.bytes - b.bytes).slice(0, MAX_CANARIES)
   }

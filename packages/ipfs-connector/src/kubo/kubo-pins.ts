@@ -1,10 +1,3 @@
-/**
- * The pins of the IPFS node. Other people and programs may have pins there, too.
- *
- * - The name of each pin of this cluster begins with `pinset-` and the id of the cluster. Only these pins and adopted pins are ever removed.
- * - A CID that is pinned recursively is never pinned again, because Kubo removes the old pin before it checks that it has all blocks.
- * - The node always finishes a removal, even if its caller stops waiting. So pinning waits for this, and then checks whether the CID is pinned.
- */
 import {
   type AbortOptions,
   type FetchedPin,
@@ -24,6 +17,14 @@ import { raceSignal } from 'race-signal'
 import { noCluster } from '../errors.ts'
 import type { AdoptedPins } from './adopted-pins.ts'
 import { IS_REFUSED, PARALLEL_CALLS } from './kubo-blocks.ts'
+/**
+ * The pins of the IPFS node. Other people and programs may have pins there, too.
+ *
+ * - The name of each pin of this cluster begins with `pinset-` and the id of the cluster. Only these pins and adopted pins are ever removed.
+ * - A CID that is pinned recursively is never pinned again, because Kubo removes the old pin before it checks that it has all blocks.
+ * - The node always finishes a removal, even if its caller stops waiting. So pinning waits for this, and then checks whether the CID is pinned.
+ */
+import { supplyWantedBlocks, repeatWithEmptyBlocks } from './kubo-empty-blocks.ts'
 import type { RpcClient } from './rpc-client.ts'
 
 /** A pin with the name that it has on the Kubo. Empty: no name. */
@@ -65,6 +66,7 @@ const CIDS_PER_CALL = 32
 const PAGE_PINS = 256
 /** `pin/update` sends nothing before it has ended. */
 const UPDATE_MS = 10_000
+const SUPPLY_PAUSE_MS = 1_000
 const MAX_PIN_NAME_BYTES = 255
 const CLUSTER_ID_DIGITS = 8
 /** The oldest Kubo that returns the names of single pins. */
@@ -75,6 +77,8 @@ export class KuboPins {
   readonly #init: KuboPinsInit
   /** Removals that the node has not finished, by CID. */
   readonly #removals = new Map<string, Promise<unknown>>()
+  /** As in `performance.now()`. */
+  #nextSupplyMs = 0
 
   constructor(rpc: RpcClient, init: KuboPinsInit) {
     this.#rpc = rpc
@@ -99,8 +103,10 @@ export class KuboPins {
     const [present] = await this.lookUp([cid], options)
     if (covers(present, mode)) return true
     const isUpdate = mode === 'recursive' && present === undefined && oldVersion !== null
-    if (!isUpdate || !(await this.#update(oldVersion, cid, options)))
-      await this.#add({ cid, mode, name: present?.name ?? ownName }, options)
+    if (!isUpdate || !(await this.#update(oldVersion, cid, options))) {
+      const wanted = { cid, mode, name: present?.name ?? ownName }
+      await repeatWithEmptyBlocks(this.#rpc, () => this.#add(wanted, options), options.signal)
+    }
     return false
   }
 
@@ -188,9 +194,19 @@ export class KuboPins {
       } else if (performance.now() - sinceMs > this.#init.stallMs) {
         const stall = `No block of ${cid.toString()} came for ${this.#init.stallMs / 1000} s.`
         throw new NotArrivedError([stall, 'Maybe no IPFS node that can be reached has it.', ...originErrors].join(' '))
+      } else {
+        await this.#supplyWanted(signal)
       }
     }
     if (!isPinned) throw new IpfsError(`The IPFS node did not say whether it pinned ${cid.toString()}.`)
+  }
+
+  /** Only the wantlist shows which blocks a pin waits for. One look serves all pins. */
+  async #supplyWanted(signal: AbortSignal | undefined): Promise<void> {
+    if (performance.now() < this.#nextSupplyMs) return
+    this.#nextSupplyMs = performance.now() + SUPPLY_PAUSE_MS
+    // The pin may still succeed, and reports its own errors.
+    await supplyWantedBlocks(this.#rpc, signal).catch(() => {})
   }
 
   /**

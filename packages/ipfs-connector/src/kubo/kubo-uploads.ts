@@ -1,8 +1,3 @@
-/**
- * Sends blocks to a Kubo, and protects their roots with a lease.
- *
- * The lease is a pin on a new *wrapper* block that links to the roots. Nobody else has this block, so a pin of the same content keeps its name.
- */
 import { type Block, carHeader, carSection, cidOf, RAW } from '@pinset/dag'
 import {
   type AbortOptions,
@@ -19,6 +14,12 @@ import { Readable } from 'node:stream'
 
 import { importAndLease, type Imported, type Upload } from '../content/uploads.ts'
 import { incompleteDag } from '../errors.ts'
+/**
+ * Sends blocks to a Kubo, and protects their roots with a lease.
+ *
+ * The lease is a pin on a new *wrapper* block that links to the roots. Nobody else has this block, so a pin of the same content keeps its name.
+ */
+import { findMissingBlock, repeatWithEmptyBlocks } from './kubo-empty-blocks.ts'
 import type { KuboLeases } from './kubo-leases.ts'
 import type { KuboPins } from './kubo-pins.ts'
 import { KuboError, type RpcCall, type RpcClient } from './rpc-client.ts'
@@ -108,10 +109,11 @@ async function callOffline(
   query: RpcCall['query'],
   signal: AbortSignal,
 ): Promise<void> {
+  const call = { query: { ...query, offline: true }, idleTimeoutMs: READ_DAG_MS, signal }
   try {
-    await rpc.value(command, { query: { ...query, offline: true }, idleTimeoutMs: READ_DAG_MS, signal })
+    await repeatWithEmptyBlocks(rpc, () => rpc.value(command, call), signal)
   } catch (err) {
-    const [, missing] = (err instanceof KuboError && /could not find (\w+)/.exec(err.message)) || []
+    const missing = findMissingBlock(err)
     throw missing === undefined ? err : incompleteDag(missing)
   }
 }

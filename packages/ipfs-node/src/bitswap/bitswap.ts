@@ -4,7 +4,7 @@
  * Why not `@helia/bitswap`: it asks all peers for every block, never cancels a request, and does not limit its memory.
  */
 import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
-import { checkHash, multihashKey, multihashOf } from '@pinset/dag'
+import { checkHash, findEmptyBlock, multihashKey, multihashOf } from '@pinset/dag'
 import { type Logger, toError } from '@pinset/interface'
 import * as lengthPrefixed from 'it-length-prefixed'
 import type { CID } from 'multiformats/cid'
@@ -99,7 +99,7 @@ export class Bitswap {
     checkHash(cid)
     const here = await this.#components.store.get(cid)
     if (here !== undefined) return here
-    const bytes = await this.#wants.get(cid, options.session, options.signal)
+    const bytes = findEmptyBlock(cid) ?? (await this.#wants.get(cid, options.session, options.signal))
     await options.transfer.put(cid, bytes)
     return bytes
   }

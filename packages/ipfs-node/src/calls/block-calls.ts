@@ -2,6 +2,7 @@
 import {
   allocate,
   checkHash,
+  findEmptyBlock,
   isBlockOf,
   LARGE_BYTES,
   readCar,
@@ -138,7 +139,7 @@ async function checkComplete(store: BlockStore, transfer: Transfer, root: CID, s
     // The index may know the bytes only with another codec.
     for (const cid of unusable) {
       checkHash(cid)
-      const bytes = await store.get(cid)
+      const bytes = (await store.get(cid)) ?? findEmptyBlock(cid)
       if (bytes === undefined) throw incompleteDag(cid.toString())
       storedLinks(cid, bytes)
       await transfer.put(cid, bytes)

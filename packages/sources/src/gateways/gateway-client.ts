@@ -3,7 +3,7 @@
  *
  * Every block is hashed. A gateway gets no requests for a while after a wrong block or the status 429. Each error names the gateway.
  */
-import { type Block, isBlockOf, MAX_BLOCK_BYTES, readCar } from '@pinset/dag'
+import { type Block, findEmptyBlock, isBlockOf, MAX_BLOCK_BYTES, readCar } from '@pinset/dag'
 import { messageOf, SourceError } from '@pinset/interface'
 import { LRUCache } from 'lru-cache'
 import { CID } from 'multiformats/cid'
@@ -56,6 +56,9 @@ export class GatewayClient {
 
   /** @param onBytes - called for each part of the block. @throws {SourceError} */
   async block(gateway: GatewayAddress, cid: CID, signal: AbortSignal, onBytes?: (n: number) => void): Promise<Buffer> {
+    const empty = findEmptyBlock(cid)
+    if (empty !== undefined) return Buffer.from(empty)
+
     using response = await this.#send(gateway, cid, { ...RAW, signal })
     const chunks: Uint8Array[] = []
     for await (const chunk of checkStatus(gateway, response).body) {

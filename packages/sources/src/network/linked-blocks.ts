@@ -1,5 +1,5 @@
 /** Takes one DAG from a sender that is not trusted. */
-import { type Block, CidSet, IDENTITY, isBlockOf, multihashKey, storedLinks } from '@pinset/dag'
+import { type Block, CidSet, findEmptyBlock, IDENTITY, isBlockOf, multihashKey, storedLinks } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
 
 /** A sender may repeat blocks, but not without end. */
@@ -38,6 +38,10 @@ export async function* linkedBlocks(root: CID, blocks: AsyncIterable<Block>): As
     }
     if (expected.size === 0 || skippedBytes > MAX_SKIPPED_BYTES) break
   }
-  const [missing] = expected.values()
-  if (missing !== undefined) throw new Error(`the block ${String(missing[0])} is missing`)
+
+  for (const cid of [...expected.values()].flat()) {
+    const bytes = findEmptyBlock(cid)
+    if (bytes === undefined) throw new Error(`the block ${cid.toString()} is missing`)
+    yield { cid, bytes }
+  }
 }

@@ -3,7 +3,7 @@
  *
  * The copy skips each part of a DAG that the peer stores. So it resumes after any interruption, and a new version costs only its changes.
  */
-import { carHeader, carSection, CidSet, IDENTITY, isBlockOf, joinSmall, storedLinks } from '@pinset/dag'
+import { carHeader, carSection, CidSet, findEmptyBlock, IDENTITY, isBlockOf, joinSmall, storedLinks } from '@pinset/dag'
 import { MAX_CIDS_ASKED, messageOf, type Pin, SourceError } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -132,7 +132,8 @@ class Walk {
   async #read({ cid, pin }: Wanted): Promise<readonly Uint8Array[]> {
     const { title, getBlock } = this.#source
     const isInline = cid.multihash.code === IDENTITY
-    const bytes = isInline ? cid.multihash.digest : await getBlock(cid, pin.cid).catch(emptyIfMissing)
+    const known = isInline ? cid.multihash.digest : findEmptyBlock(cid)
+    const bytes = known ?? (await getBlock(cid, pin.cid).catch(emptyIfMissing))
     try {
       if (!isInline && !isBlockOf(cid, bytes))
         throw new Error(
