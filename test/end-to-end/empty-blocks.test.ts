@@ -14,7 +14,8 @@ const WAIT_MS = 20_000
 function createEmptyBlocks(hashName: string): Block[] {
   const create = (codec: string, hex: string): Block => {
     const bytes = Buffer.from(hex, 'hex')
-    return { cid: cidOf(bytes, codec, hashName, 1), bytes }
+    const version = codec === 'dag-pb' && hashName === 'sha2-256' ? 0 : 1
+    return { cid: cidOf(bytes, codec, hashName, version), bytes }
   }
   return [create('raw', ''), create('dag-pb', ''), create('dag-pb', '0a020801'), create('dag-pb', '0a0408021800')]
 }
@@ -55,13 +56,13 @@ describe.for(['the built-in node', ...(hasKubo ? ['Kubo'] : [])])('empty blocks 
   afterAll(() => stack.disposeAsync())
 
   it('are pinned as roots', async () => {
-    const blocks = ['sha2-256', 'blake3'].flatMap(createEmptyBlocks)
+    const blocks = ['sha2-512', 'blake3'].flatMap(createEmptyBlocks)
     await Promise.all(blocks.map(({ cid }) => post(`/pins/${cid.toString()}`)))
-    await Promise.all(blocks.map(expectPinned))
+    await Promise.all(blocks.map((block) => expectPinned(block)))
   })
 
   it.skipIf(!hasKubo)('are pinned inside a DAG from a node that lacks them', async () => {
-    const root = createParent(createEmptyBlocks('sha2-512'))
+    const root = createParent(createEmptyBlocks('sha2-256'))
     await using origin = await TestKubo.start()
     const form = new FormData()
     form.append('file', new Blob([root.bytes]))

@@ -163,7 +163,7 @@ describe.skipIf(!canMakeMachines())('three machines', () => {
     })
     cluster.isolate(off)
     await until('the machine is gone again', async () => gone.test(await read(`${api}/pins/${cid}`)))
-    expect(await read(`${api}/pins/${cidOf('unknown')}`, 'POST')).toContain('"visibility":"private"')
+    expect(await read(`${api}/pins/${cidOf('unknown')}`, 'POST')).toContain('"visibility":"undecided"')
   })
 
   type Stream = ReturnType<typeof streamOfPins>

@@ -106,7 +106,7 @@ export const requestMutants: readonly Mutant[] = [
   {
     id: 'q-last-visibility-wins',
     file: merge,
-    find: "later.visibility === 'private' ? earlier.visibility : later.visibility",
+    find: 'strongerVisibility(earlier.visibility, later.visibility)',
     replace: 'later.visibility',
     harm: 'One user takes the public site of another offline.',
   },

@@ -2,7 +2,7 @@
 import { chosenUnixfsOptions, type Options, REST, type RouteDefinition, toCid } from '@pinset/endpoints'
 import type { ClusterEvent, DomainResult, DomainStatus, ListedRequest, Pin, RequestResult } from '@pinset/interface'
 import { CorruptError, InvalidRequestError, MAX_CIDS_ASKED, NotFoundError } from '@pinset/interface'
-import { isLoopback, take } from '@pinset/model'
+import { decidedVisibilityOf, isLoopback, take } from '@pinset/model'
 
 import type { ClusterCalls, ContentCalls, PinCalls, PinsetClient } from './client.ts'
 import { ApiUnreachableError } from './errors.ts'
@@ -198,7 +198,9 @@ function requestCalls(http: Http): RequestCalls {
       yield* http.lines(REST.names, { ...filters, afterName })
     },
     changeRequest: (id, change, options) =>
-      http.call(REST.changeRequest, { ...change, ...options, id }).then(asRequest),
+      http
+        .call(REST.changeRequest, { ...change, visibility: decidedVisibilityOf(change), ...options, id })
+        .then(asRequest),
     rmRequest: (id, options) => http.call(REST.rmRequest, { ...options, id }).then(asRequest),
     prune: (name, options) => createOperation(http.lines(REST.prune, { ...options, name })),
     rollback: (name, options) => http.call(REST.rollback, { ...options, name }).then(asRequest),
@@ -277,7 +279,12 @@ function contentCalls(http: Http): ContentCalls {
 
 /** For a new request, null means that the option is not chosen. So these options are not sent. */
 function chosen(options: ClientPinOptions = {}): Input<string, typeof REST.pin.query> {
-  return { ...options, expireAtMs: options.expireAtMs ?? undefined, pinUpdate: options.pinUpdate ?? undefined }
+  return {
+    ...options,
+    expireAtMs: options.expireAtMs ?? undefined,
+    pinUpdate: options.pinUpdate ?? undefined,
+    visibility: decidedVisibilityOf(options),
+  }
 }
 
 function addInput(options: ClientAddOptions = {}): Input<string, typeof REST.add.query> {

@@ -9,9 +9,9 @@ import { multihashKey } from './cid-set.ts'
  * A **block stream** is the response to a list of CIDs. It has one frame for each CID, in order: a length of four bytes
  * (big-endian), and the block. The frame of a block that cannot be read is empty.
  */
-import { findEmptyBlock } from './empty-blocks.ts'
 import { FrameReader } from './frame-reader.ts'
 import { IDENTITY, isBlockOf } from './hashes.ts'
+import { findEmptyBlock } from './known-blocks/empty-blocks.ts'
 import { isLeaf } from './links.ts'
 import { joinSmall, LARGE_BYTES, share } from './memory/buffers.ts'
 

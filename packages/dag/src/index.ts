@@ -10,7 +10,7 @@ export { DenyRows, listHashKinds } from './denylist/deny-rows.ts'
 export { batchDenyRules, type DenyRule, parseDenyRule, splitDenyLine } from './denylist/rules.ts'
 export { exportDag } from './export-dag.ts'
 export { FrameReader } from './frame-reader.ts'
-export { findEmptyBlock, isEmptyContent } from './empty-blocks.ts'
+export { findEmptyBlock, isEmptyContent } from './known-blocks/empty-blocks.ts'
 export {
   checkHash,
   cidOf,

@@ -1,7 +1,7 @@
 /** The blocks that a peer makes itself. Many sources leave them out, because they assume that every node has them. */
 import type { CID } from 'multiformats/cid'
 
-import { isBlockOf, multihashOf } from './hashes.ts'
+import { isBlockOf, multihashOf } from '../hashes.ts'
 
 /** No bytes, the empty folder of UnixFS, and its empty file. */
 const EMPTY_BLOCKS = ['', '0a020801', '0a0408021800'].map((hex) => Buffer.from(hex, 'hex'))
