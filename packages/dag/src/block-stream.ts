@@ -11,6 +11,7 @@ import { MAX_BLOCK_BYTES } from './car.ts'
 import { multihashKey } from './cid-set.ts'
 import { FrameReader } from './frame-reader.ts'
 import { IDENTITY, isBlockOf } from './hashes.ts'
+import { findEmptyBlock } from './known-blocks/empty-blocks.ts'
 import { isLeaf } from './links.ts'
 import { joinSmall, LARGE_BYTES, share } from './memory/buffers.ts'
 
@@ -114,7 +115,7 @@ export async function* writeBlockStream(
       const blocks = cids.slice(start, (start += count)).map(async (cid) => {
         pending += 1
         try {
-          return await read(cid, group.signal)
+          return findEmptyBlock(cid) ?? (await read(cid, group.signal))
         } catch (err) {
           if (!group.signal.aborted) throw err
           return undefined

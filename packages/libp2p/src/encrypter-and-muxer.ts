@@ -1,5 +1,5 @@
-import type { ConnectionEncrypter, StreamMuxerFactory } from '@libp2p/interface'
 /** Noise and yamux, with their patches. */
+import type { ConnectionEncrypter, StreamMuxerFactory } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
 import { yamux } from '@libp2p/yamux'
 import { createHash } from 'node:crypto'

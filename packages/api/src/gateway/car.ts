@@ -1,5 +1,5 @@
-import type { GetBlock } from '@pinset/dag'
 /** CAR responses of the trustless gateway: https://specs.ipfs.tech/http-gateways/trustless-gateway/. */
+import type { GetBlock } from '@pinset/dag'
 import { CAR_TYPE, InvalidRequestError } from '@pinset/interface'
 import { type CarSelection, walkPath, writeCar } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'

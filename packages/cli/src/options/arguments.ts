@@ -1,6 +1,6 @@
+/** Parses arguments and options. */
 import { splitPath } from '@pinset/client'
 import type { PinsetClient } from '@pinset/client'
-/** Parses arguments and options. */
 import { InvalidRequestError, type PeerId, type PinOptions, type ReplicationFactors } from '@pinset/interface'
 import { nameToOwner, parseContentAddress, parseDuration } from '@pinset/model'
 import { InvalidArgumentError } from 'commander'

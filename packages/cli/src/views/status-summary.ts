@@ -1,5 +1,5 @@
-import type { PinsetClient } from '@pinset/client'
 /** The status of a large pinset: counters, and some pins with problems. The work does not grow with the pinset. */
+import type { PinsetClient } from '@pinset/client'
 import type { CopyCounts, GlobalPinInfo, MemberStatus, PinStatus } from '@pinset/interface'
 import { countText, FAILED_STATUSES, nameOf, numberText, seesAllOwners } from '@pinset/model'
 

@@ -12,6 +12,7 @@ import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
 import type { SourceOptions } from '../content/node-content.ts'
+import { supplyEmptyBlock } from './kubo-empty-blocks.ts'
 import { KuboError, READ_DAG_MS, type RpcClient } from './rpc-client.ts'
 
 /** The bytes of a sound block, or why there are none. */
@@ -48,7 +49,8 @@ export class KuboBlocks {
       const bytes = await buffer(this.#rpc.bytes('block/get', call))
       return isBlockOf(cid, bytes) || !canHash(cid) ? bytes : 'corrupt'
     } catch (err) {
-      if (IS_MISSING.test(messageOf(err)) || IS_REFUSED.test(messageOf(err))) return 'missing'
+      if (IS_REFUSED.test(messageOf(err))) return 'missing'
+      if (IS_MISSING.test(messageOf(err))) return (await supplyEmptyBlock(this.#rpc, cid, signal)) ?? 'missing'
       if (IS_CORRUPT.test(messageOf(err))) return 'corrupt'
       throw err
     }

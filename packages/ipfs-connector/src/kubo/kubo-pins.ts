@@ -25,6 +25,7 @@ import { raceSignal } from 'race-signal'
 import { noCluster } from '../errors.ts'
 import type { AdoptedPins } from './adopted-pins.ts'
 import { IS_REFUSED, PARALLEL_CALLS } from './kubo-blocks.ts'
+import { supplyWantedBlocks, repeatWithEmptyBlocks } from './kubo-empty-blocks.ts'
 import type { RpcClient } from './rpc-client.ts'
 
 /** A pin with the name that it has on the Kubo. Empty: no name. */
@@ -66,6 +67,7 @@ const CIDS_PER_CALL = 32
 const PAGE_PINS = 256
 /** `pin/update` sends nothing before it has ended. */
 const UPDATE_MS = 10_000
+const SUPPLY_PAUSE_MS = 1_000
 const MAX_PIN_NAME_BYTES = 255
 const CLUSTER_ID_DIGITS = 8
 /** The oldest Kubo that returns the names of single pins. */
@@ -76,6 +78,8 @@ export class KuboPins {
   readonly #init: KuboPinsInit
   /** Removals that the node has not finished, by CID. */
   readonly #removals = new Map<string, Promise<unknown>>()
+  /** As in `performance.now()`. */
+  #nextSupplyMs = 0
 
   constructor(rpc: RpcClient, init: KuboPinsInit) {
     this.#rpc = rpc
@@ -100,8 +104,10 @@ export class KuboPins {
     const [present] = await this.lookUp([cid], options)
     if (covers(present, mode)) return true
     const isUpdate = mode === 'recursive' && present === undefined && oldVersion !== null
-    if (!isUpdate || !(await this.#update(oldVersion, cid, options)))
-      await this.#add({ cid, mode, name: present?.name ?? ownName }, options)
+    if (!isUpdate || !(await this.#update(oldVersion, cid, options))) {
+      const wanted = { cid, mode, name: present?.name ?? ownName }
+      await repeatWithEmptyBlocks(this.#rpc, () => this.#add(wanted, options), options.signal)
+    }
     return false
   }
 
@@ -189,9 +195,19 @@ export class KuboPins {
       } else if (performance.now() - sinceMs > this.#init.stallMs) {
         const stall = `No block of ${cid.toString()} came for ${this.#init.stallMs / 1000} s.`
         throw new NotArrivedError([stall, 'Maybe no IPFS node that can be reached has it.', ...originErrors].join(' '))
+      } else {
+        await this.#supplyWanted(signal)
       }
     }
     if (!isPinned) throw new IpfsError(`The IPFS node did not say whether it pinned ${cid.toString()}.`)
+  }
+
+  /** Only the wantlist shows which blocks a pin waits for. One look serves all pins. */
+  async #supplyWanted(signal: AbortSignal | undefined): Promise<void> {
+    if (performance.now() < this.#nextSupplyMs) return
+    this.#nextSupplyMs = performance.now() + SUPPLY_PAUSE_MS
+    // The pin may still succeed, and reports its own errors.
+    await supplyWantedBlocks(this.#rpc, signal).catch(() => {})
   }
 
   /**

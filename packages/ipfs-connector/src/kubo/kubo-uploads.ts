@@ -19,6 +19,7 @@ import { Readable } from 'node:stream'
 
 import { importAndLease, type Imported, type Upload } from '../content/uploads.ts'
 import { incompleteDag } from '../errors.ts'
+import { findMissingBlock, repeatWithEmptyBlocks } from './kubo-empty-blocks.ts'
 import type { KuboLeases } from './kubo-leases.ts'
 import type { KuboPins } from './kubo-pins.ts'
 import { KuboError, type RpcCall, type RpcClient } from './rpc-client.ts'
@@ -108,10 +109,11 @@ async function callOffline(
   query: RpcCall['query'],
   signal: AbortSignal,
 ): Promise<void> {
+  const call = { query: { ...query, offline: true }, idleTimeoutMs: READ_DAG_MS, signal }
   try {
-    await rpc.value(command, { query: { ...query, offline: true }, idleTimeoutMs: READ_DAG_MS, signal })
+    await repeatWithEmptyBlocks(rpc, () => rpc.value(command, call), signal)
   } catch (err) {
-    const [, missing] = (err instanceof KuboError && /could not find (\w+)/.exec(err.message)) || []
+    const missing = findMissingBlock(err)
     throw missing === undefined ? err : incompleteDag(missing)
   }
 }

@@ -1,4 +1,3 @@
-import { RAW } from '@pinset/dag'
 /**
  * Deletes the blocks that no pin and no transfer needs, oldest first. It works on the index, and reads only the blocks that it moves.
  *
@@ -8,6 +7,7 @@ import { RAW } from '@pinset/dag'
  *
  * The node has no pin for content that is incomplete or was just pinned. So it asks the peer about each block before it deletes it.
  */
+import { RAW } from '@pinset/dag'
 import { PIN_LIMITS, type PinMode, type WantedRoots } from '@pinset/interface'
 import { varint } from 'multiformats'
 import * as Digest from 'multiformats/hashes/digest'
