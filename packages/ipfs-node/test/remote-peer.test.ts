@@ -14,7 +14,7 @@ it('stops reading blocks for a node that does not read the responses', async () 
     get: async () => undefined,
     size: () => void (lookUps += 1),
   }
-  const stream = { status: 'open', send: () => false, addEventListener() {}, removeEventListener() {}, abort() {} }
+  const stream = { status: 'open', send: () => false, onDrain: () => new Promise(() => {}), abort() {} }
   const connection = { status: 'open', newStream: async () => stream }
   const libp2p = { getConnections: () => [connection] } as unknown as Libp2p
   const access = { isMember: () => true, isPublic: () => true }

@@ -275,18 +275,7 @@ export class RemotePeer {
       }
     }
     const stream = this.#stream
-    if (stream.send(frame)) return
-    const signal = limit(SEND_TIMEOUT_MS)
-    await new Promise<void>((resolve, reject) => {
-      const finish = (): void => {
-        for (const event of ['drain', 'close'] as const) stream.removeEventListener(event, finish)
-        signal.removeEventListener('abort', finish)
-        if (signal.aborted) reject(toError(signal.reason))
-        else resolve()
-      }
-      for (const event of ['drain', 'close'] as const) stream.addEventListener(event, finish)
-      signal.addEventListener('abort', finish)
-    })
+    if (!stream.send(frame)) await stream.onDrain({ signal: limit(SEND_TIMEOUT_MS) })
   }
 }
 

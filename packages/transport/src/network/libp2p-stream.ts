@@ -31,7 +31,6 @@ export class Libp2pByteStream implements ByteStream {
       if (data instanceof Uint8Array) handler.onData(data)
       else for (const bytes of data) handler.onData(bytes)
     })
-    // libp2p's `onDrain()` works only once per stream.
     stream.addEventListener('drain', () => handler.onDrain())
     stream.addEventListener('end', () => handler.onEnd())
     stream.addEventListener('close', (event) => onClose(event.error ?? null))
