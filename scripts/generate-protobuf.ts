@@ -36,6 +36,10 @@ if (!existsSync(output) || !readFileSync(output, 'utf8').startsWith(heading)) {
   for (const option of ['--dts', '--no-comments'])
     execFileSync(process.execPath, [pbjs, ...OPTIONS, option, '--out', output, ...sources], { stdio: ['ignore', 2, 2] })
   const code = readFileSync(output, 'utf8').replaceAll(SKIP_WRONG_TYPE, () => REFUSE_WRONG_TYPE)
+  if (!code.includes(REFUSE_WRONG_TYPE)) {
+    throw new Error('the patch does not fit this version of protobufjs; adapt SKIP_WRONG_TYPE to its code')
+  }
+
   // The types import a package that they do not use, and that `@pinset/protocol` does not install.
   const types = output.replace(/js$/u, 'd.ts')
   writeFileSync(types, readFileSync(types, 'utf8').replace('import Long = require("long");\n', ''))

@@ -1,6 +1,8 @@
+import { Dicer } from '@fastify/busboy'
 import { freeAfterUse } from '@pinset/dag'
 import * as fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+import { Readable } from 'node:stream'
+import { describe, expect, it, onTestFinished } from 'vitest'
 
 import { readWhole } from '../src/upload/body-chunks.ts'
 import { boundaryOf, multipartParts } from '../src/upload/multipart.ts'
@@ -160,5 +162,17 @@ describe('readWhole', () => {
     for await (const { body } of multipartParts(freeAfterUse(source()), BOUNDARY, { maxParts: 1 }))
       read.push(String(await readWhole(body, target.length, 'too long')))
     expect(read).toEqual([target])
+  })
+})
+
+describe('the patch of Dicer', () => {
+  it('refuses uploads if it does not fit', async () => {
+    const prototype = Object.getPrototypeOf(Reflect.get(new Dicer({ boundary: BOUNDARY }), '_hparser')) as object
+    const parse: unknown = Reflect.get(prototype, '_parseHeader')
+    Reflect.set(prototype, '_parseHeader', undefined)
+    onTestFinished(() => void Reflect.set(prototype, '_parseHeader', parse))
+
+    const parts = multipartParts(Readable.from([]), BOUNDARY, { maxParts: 1 })
+    await expect(parts.next()).rejects.toThrow('this version of @fastify/busboy')
   })
 })

@@ -6,7 +6,8 @@ import { createLibp2p, type Libp2pOptions, type ServiceFactoryMap } from 'libp2p
 import { createEncrypter, createMuxer, type MuxerInit } from './encrypter-and-muxer.ts'
 import { multiaddrToEndpoint } from './outbound/endpoint.ts'
 import { outboundTls, outboundTransports } from './outbound/outbound.ts'
-import { limitNegotiation } from './patches/read-limits.ts'
+import { PatchMismatchError } from './patches/mismatch.ts'
+import { checkReadLimits, limitNegotiation } from './patches/read-limits.ts'
 import { type SharedProtocol, shareListeners } from './patches/shared-listener.ts'
 import { PendingConnections } from './pending-connections.ts'
 
@@ -46,8 +47,14 @@ export type Node = Libp2p<{ network: Network }>
 
 const MAX_PENDING_CONNECTIONS = 1000
 
-/** Creates a libp2p node with TCP, noise and yamux. The caller starts and stops it. */
+/**
+ * Creates a libp2p node with TCP, noise and yamux. The caller starts and stops it.
+ *
+ * @throws {PatchMismatchError} when a guard does not work with the installed version of libp2p.
+ */
 export async function createNode<Services extends ServiceMap>(init: NodeInit<Services>): Promise<Node> {
+  checkReadLimits()
+
   const { privateKey, nodeInfo, peerStore, sharedProtocol, secrets = [undefined], dialsAllTransports = false } = init
   const pending = new PendingConnections({
     max: init.maxPendingConnections ?? MAX_PENDING_CONNECTIONS,
@@ -106,17 +113,25 @@ export async function createNode<Services extends ServiceMap>(init: NodeInit<Ser
   return node
 }
 
-const network: ServiceFactoryMap<{ network: Network }>['network'] = (components) => ({
-  addresses: () => components.transportManager.getAddrs(),
-  setSecrets: (secrets) => {
-    const encrypters = components.upgrader.getConnectionEncrypters()
-    const next = secrets.map((secret) => createEncrypter(components, secret))
-    if (next.map(({ protocol }) => protocol).join() === [...encrypters.keys()].join()) return false
-    encrypters.clear()
-    for (const encrypter of next) encrypters.set(encrypter.protocol, encrypter)
-    return true
-  },
-})
+const network: ServiceFactoryMap<{ network: Network }>['network'] = (components) => {
+  // If this were a copy of the map that libp2p uses, an old secret would stay valid.
+  const encrypters = components.upgrader.getConnectionEncrypters()
+  if (encrypters !== components.upgrader.getConnectionEncrypters()) {
+    throw new PatchMismatchError('libp2p', 'it cannot change the secret of a cluster')
+  }
+
+  return {
+    addresses: () => components.transportManager.getAddrs(),
+    setSecrets: (secrets) => {
+      const next = secrets.map((secret) => createEncrypter(components, secret))
+      if (next.map(({ protocol }) => protocol).join() === [...encrypters.keys()].join()) return false
+
+      encrypters.clear()
+      for (const encrypter of next) encrypters.set(encrypter.protocol, encrypter)
+      return true
+    },
+  }
+}
 
 /** The idle timeout of TCP does not find a dead connection, because it also counts the bytes that this node sends. */
 function abortWhenIdle(connection: MultiaddrConnection, timeoutMs: number): void {

@@ -40,6 +40,14 @@ describe('holdWindowUpdates', () => {
     expect(sent).toEqual(['1 0 1 600'])
   })
 
+  it('sends what it has held back, and holds nothing more, once a frame comes in parts', () => {
+    const { connection, sent } = connect()
+    connection.send(header(UPDATE, 0, 1, 30))
+    connection.send(header(DATA, 0, 1, 12))
+    connection.send(header(UPDATE, 0, 1, 40))
+    expect(sent).toEqual(['1 0 1 30', '0 0 1 12', '1 0 1 40'])
+  })
+
   it('sends everything else as it is, and an end of the stream at once', () => {
     const { connection, sent } = connect()
     connection.send(header(DATA, 0, 1, 0))

@@ -99,10 +99,16 @@ export async function* multipartParts(
 /**
  * Dicer drops a malformed header line and all text up to the next empty line, and reports nothing. That text may be the beginning of a file. This
  * patch uses private members, so the library has an exact version.
+ *
+ * @throws {Error} when the patch does not fit. Without it, a file could be stored without its beginning.
  */
 function refuseBadHeaders(parser: Dicer): void {
-  const headerParser = Reflect.get(parser, '_hparser') as { readonly buffer: string }
-  const parse = Reflect.get(headerParser, '_parseHeader') as () => void
+  const headerParser = Object(Reflect.get(parser, '_hparser')) as { readonly buffer: string }
+  const parse: unknown = Reflect.get(headerParser, '_parseHeader')
+  if (typeof parse !== 'function' || typeof headerParser.buffer !== 'string') {
+    throw new Error('Pinset cannot check uploads with this version of @fastify/busboy; install Pinset again')
+  }
+
   Reflect.set(headerParser, '_parseHeader', () => {
     const lines = headerParser.buffer.split('\r\n')
     if (!lines.every((line) => /^(?:[^:\r\n]+:[^\r\n]*)?$/u.test(line))) throw malformed('bad part headers')

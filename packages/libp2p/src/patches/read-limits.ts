@@ -1,10 +1,12 @@
 /**
- * Limits the bytes that libp2p itself reads from another node. Without a limit, another node could make this process hang.
+ * Limits the bytes that libp2p itself reads from another node, so that no node can keep this process busy.
  *
- * Patches `AbstractMessageStream` of @libp2p/utils 7.4.6, as libp2p 3.5.2 uses it.
+ * Patches `AbstractMessageStream` of @libp2p/utils. This is a guard, so nothing is read without it.
  */
 import { type MessageStream, StreamMessageEvent } from '@libp2p/interface'
-import type { AbstractMessageStream } from '@libp2p/utils'
+import { type AbstractMessageStream, multiaddrConnectionPair } from '@libp2p/utils'
+
+import { PatchMismatchError, warnOnce } from './mismatch.ts'
 
 /** Pinset and Kubo need less than 100 bytes to agree on a protocol. */
 const MAX_NEGOTIATION_BYTES = 256
@@ -14,6 +16,28 @@ interface Reader {
   readonly readBuffer: AbstractMessageStream['readBuffer']
   dispatchReadBuffer: () => void
   checkReadBufferLength(): void
+  onData(data: Uint8Array): void
+}
+
+/**
+ * Tries the limit on a connection in memory.
+ *
+ * @throws {PatchMismatchError} when the limit has no effect with the installed library.
+ */
+export function checkReadLimits(): void {
+  const [connection] = multiaddrConnectionPair()
+  if (!isReader(connection)) throw createMismatchError()
+
+  let receivedBytes = 0
+  connection.addEventListener('message', ({ data }) => {
+    receivedBytes += data.byteLength
+  })
+
+  limitNegotiation(connection)
+  connection.onData(new Uint8Array(MAX_NEGOTIATION_BYTES + 1))
+  endNegotiation(connection)
+
+  if (receivedBytes !== MAX_NEGOTIATION_BYTES) throw createMismatchError()
 }
 
 /**
@@ -26,20 +50,27 @@ export function limitNegotiation(
   stream: MessageStream & { readonly protocol?: string },
   maxStreamBytes?: ReadonlyMap<string, number>,
 ): void {
-  const reader = stream as typeof stream & Reader
-  const { readBuffer } = reader
+  // A transport may have another copy of the library than `checkReadLimits` has tried.
+  if (!isReader(stream)) {
+    const error = createMismatchError()
+    warnOnce(error)
+    stream.abort(error)
+    return
+  }
+
+  const { readBuffer } = stream
   let leftBytes = MAX_NEGOTIATION_BYTES
   const abortUnlessAgreed = (): void => {
     // A negotiation that waits to send may still succeed. The time limit of libp2p ends it otherwise.
-    if (reader.dispatchReadBuffer === dispatch && !stream.protocol && !stream.writableNeedsDrain)
+    if (stream.dispatchReadBuffer === dispatch && !stream.protocol && !stream.writableNeedsDrain)
       stream.abort(new Error('the protocol negotiation is too long'))
   }
   const dispatch = (): void => {
     if (stream.protocol) {
       endNegotiation(stream)
       const maxBytes = maxStreamBytes?.get(stream.protocol)
-      if (maxBytes !== undefined) limitStream(reader, maxBytes)
-      reader.dispatchReadBuffer()
+      if (maxBytes !== undefined) limitStream(stream, maxBytes)
+      stream.dispatchReadBuffer()
       return
     }
     // Kubo sends its first message without waiting for the end of the negotiation. So the rest stays in the buffer.
@@ -51,9 +82,9 @@ export function limitNegotiation(
       stream.dispatchEvent(new StreamMessageEvent(data))
       if (leftBytes === 0) setImmediate(abortUnlessAgreed)
     }
-    reader.checkReadBufferLength()
+    stream.checkReadBufferLength()
   }
-  reader.dispatchReadBuffer = dispatch
+  stream.dispatchReadBuffer = dispatch
 }
 
 export function endNegotiation(stream: MessageStream): void {
@@ -71,4 +102,13 @@ function limitStream(stream: MessageStream & Reader, maxBytes: number): void {
     dispatch()
     leftBytes -= bytes - stream.readBuffer.byteLength
   }
+}
+
+function isReader(stream: object): stream is Reader {
+  const methods = ['dispatchReadBuffer', 'checkReadBufferLength', 'onData']
+  return 'readBuffer' in stream && methods.every((name) => typeof Reflect.get(stream, name) === 'function')
+}
+
+function createMismatchError(): PatchMismatchError {
+  return new PatchMismatchError('@libp2p/utils', 'it cannot limit what other nodes send')
 }

@@ -5,9 +5,10 @@
  */
 import type { Listener, Transport } from '@libp2p/interface'
 import { ipPortToMultiaddr } from '@libp2p/utils'
-import type { Server, Socket } from 'node:net'
+import { Server, type Socket } from 'node:net'
 
 import type { PendingConnections } from '../pending-connections.ts'
+import { PatchMismatchError, warnOnce } from './mismatch.ts'
 
 /** A protocol whose connections begin with a prefix and a header of fixed length. */
 export interface SharedProtocol {
@@ -29,7 +30,12 @@ export function shareListeners(transport: Transport, protocol: SharedProtocol, p
 }
 
 function share(listener: Listener, protocol: SharedProtocol, pending: PendingConnections): Listener {
-  const { server } = listener as unknown as { readonly server: Server }
+  const server: unknown = Reflect.get(listener, 'server')
+  if (!(server instanceof Server) || server.listenerCount('connection') !== 1) {
+    warnOnce(new PatchMismatchError('@libp2p/tcp', 'its ports accept no tunnels and no channels for blocks'))
+    return listener
+  }
+
   const [toLibp2p] = server.listeners('connection') as [(socket: Socket) => void]
   const { prefix, headerBytes, timeoutMs } = protocol
   const undecided = new Set<Socket>()
