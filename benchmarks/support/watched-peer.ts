@@ -6,7 +6,7 @@ import { startPeer } from '@pinset/peer'
 import { readFileSync } from 'node:fs'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 
-import { tuneHeap } from '../../packages/cli/src/heap.ts'
+import { tunePeerHeap } from '../../packages/dag/src/memory/heap.ts'
 import { at } from './callers.ts'
 
 export interface Figures {
@@ -19,7 +19,7 @@ export interface Figures {
   readonly peakMebibytes: number
 }
 
-tuneHeap()
+tunePeerHeap()
 const delay = monitorEventLoopDelay({ resolution: 1 })
 const peer = await startPeer({ directory: process.argv[2] ?? '', logger: silentLogger })
 let usage = process.cpuUsage()

@@ -1,13 +1,14 @@
 /** The process of the command line: streams, signals and exit code. */
+import { tunePeerHeap } from '@pinset/dag'
 import { createWriteStream, fstatSync } from 'node:fs'
 import process from 'node:process'
 import type { Writable } from 'node:stream'
 import { isatty } from 'node:tty'
 
 import { CommandError, exitCodeOf, STOP_SIGNALS } from './command-error.ts'
-import { keepTicksFast, tuneHeap } from './heap.ts'
 import type { Io } from './io.ts'
 import { run } from './run.ts'
+import { keepTicksFast } from './ticks.ts'
 
 const SAME_SIGNAL_MS = 500
 
@@ -60,7 +61,7 @@ async function loadPeer(): ReturnType<Io['loadPeer']> {
     throw new CommandError(message, { cause, details })
   })
   const peer = await import('@pinset/peer')
-  tuneHeap()
+  tunePeerHeap()
   return peer
 }
 

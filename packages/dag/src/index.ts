@@ -11,7 +11,7 @@ export { batchDenyRules, type DenyRule, parseDenyRule, splitDenyLine } from './d
 export { exportDag } from './export-dag.ts'
 export { FrameReader } from './frame-reader.ts'
 export { checkHash, cidOf, codecOf, DAG_PB, hasherOf, IDENTITY, isBlockOf, multihashOf, RAW } from './hashes.ts'
-export { shrinkWhenIdle } from './memory/idle-memory.ts'
+export { tuneIpfsNodeHeap, tunePeerHeap } from './memory/heap.ts'
 export { LinkCache, readableLinks } from './link-cache.ts'
 export { blockLinks, type Codec, CODECS, isLeaf, MAX_INLINE_BYTES, storedLinks } from './links.ts'
 export { isSliceOver, pause, takeTurn } from './pacer.ts'

@@ -4,10 +4,9 @@
  * When it is ready or cannot start, it prints one line of JSON. It writes its log to stderr, one JSON object per line. It ends on SIGTERM and SIGINT, and when its
  * standard input closes, which happens when its parent ends.
  */
-import { shrinkWhenIdle } from '@pinset/dag'
+import { tuneIpfsNodeHeap } from '@pinset/dag'
 import { type LogFields, type Logger, toError } from '@pinset/interface'
 import { stderr, stdin, stdout } from 'node:process'
-import { setFlagsFromString } from 'node:v8'
 
 import { serve } from './serve.ts'
 import { parseSettings } from './settings.ts'
@@ -36,11 +35,7 @@ const end = (): void => {
   process.kill(process.pid, 'SIGTERM')
 }
 
-// Bitswap puts each block into new buffers. By default, V8 collects the whole heap after every 64 MB of them, which takes a fifth of the time.
-// Node.js 22 does not have this option and would log a warning.
-if (Number.parseInt(process.versions.node, 10) >= 24) setFlagsFromString('--external-memory-accounted-in-global-limit')
-
-shrinkWhenIdle()
+tuneIpfsNodeHeap()
 
 // The files of the node include its private key.
 process.umask(0o077)
