@@ -1,14 +1,12 @@
 import { allocate } from './memory/buffers.ts'
 
 /**
- * Reads the lengths and frames of CAR files and block streams. Each byte is copied once.
+ * Reads given numbers of bytes from a stream. Each byte is copied once.
  *
  * It is done with a chunk when it requests the next one, so the source may reuse its buffer. Disposing of the reader closes the source.
  */
 export class FrameReader implements AsyncDisposable {
   position = 0
-  /** The reader behaves as if the stream ended at this position. */
-  end = Infinity
   /** Makes the error for a malformed stream. Errors of the source pass unchanged. */
   readonly toError: (problem: string) => Error
   readonly #chunks: AsyncIterator<Uint8Array>
@@ -22,7 +20,7 @@ export class FrameReader implements AsyncDisposable {
 
   /** The bytes that can be read without waiting. */
   get readyBytes(): number {
-    return Math.min(this.#chunk.length - this.#at, this.end - this.position)
+    return this.#chunk.length - this.#at
   }
 
   async hasMore(): Promise<boolean> {
@@ -32,18 +30,7 @@ export class FrameReader implements AsyncDisposable {
       this.#chunk = next.value
       this.#at = 0
     }
-    return this.position < this.end
-  }
-
-  /** An unsigned varint. Infinity if it has more than four bytes. */
-  async varint(): Promise<number> {
-    for (let value = 0, shift = 0; shift < 28; shift += 7) {
-      if (this.readyBytes <= 0) await this.#waitForBytes()
-      const byte = this.#chunk[this.#advance(1)] as number
-      value |= (byte & 0x7f) << shift
-      if (byte < 0x80) return value
-    }
-    return Infinity
+    return true
   }
 
   /** The next bytes, in a buffer that the caller owns. @param start - leave this many bytes in front of them for the caller to fill. */
@@ -60,7 +47,6 @@ export class FrameReader implements AsyncDisposable {
 
   /** @param position - Infinity: read the source to its end. */
   async skipTo(position: number): Promise<void> {
-    this.end = Infinity
     while (this.position < position && (await this.hasMore()))
       this.#advance(Math.min(this.readyBytes, position - this.position))
   }

@@ -1,7 +1,8 @@
 /** IPLD blocks: their hashes and links, and CAR files. Also the pacer and the worker, which all work on content shares. */
 export { type BlockReaderInit, createBlockReader, type GetBlock, writeBlockStream } from './block-stream.ts'
 export { allocate, freeAfterUse, joinSmall, LARGE_BYTES, release } from './memory/buffers.ts'
-export { type Block, carHeader, carSection, MAX_BLOCK_BYTES, readCar, splitCar, type SplitCar } from './car.ts'
+export { type Block, carHeader, carSection, MAX_BLOCK_BYTES } from './car.ts'
+export { readCar, splitCar, type SplitCar } from './car-reader/car-reader.ts'
 export { type CheckedStore, DagCheck, type DagCheckInit } from './dag-check.ts'
 export { CidSet, dagKey, multihashKey } from './cid-set.ts'
 export { DagMembers } from './dag-members.ts'

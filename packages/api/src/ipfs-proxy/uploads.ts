@@ -59,8 +59,7 @@ const keepUnnamed = (parts: Parts): AsyncIterable<AddEntry> => entriesFromParts(
 async function* withoutRoots(parts: Parts): AsyncGenerator<AddEntry> {
   async function* car(): AsyncGenerator<Uint8Array> {
     yield carHeader([])
-    const toError = (problem: string): Error =>
-      new InvalidRequestError(`the upload is not a CAR file, or is damaged: ${problem}`)
+    const toError = (problem: string): Error => new InvalidRequestError(`the upload ${problem}`)
     for await (const { body } of parts) yield* (await splitCar(body, toError)).sections
   }
   yield { path: '', content: car() }

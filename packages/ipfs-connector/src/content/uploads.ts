@@ -107,10 +107,7 @@ async function* addCars(
   async function* sections(): AsyncGenerator<Uint8Array> {
     for await (const { path, content } of entries) {
       if (content === undefined) throw new InvalidRequestError(`${path} is not a file; give the CAR files in it`)
-      const car = await splitCar(
-        content,
-        (problem) => new InvalidRequestError(`${path || 'the upload'} is not a CAR file, or is damaged: ${problem}`),
-      )
+      const car = await splitCar(content, (problem) => new InvalidRequestError(`${path || 'the upload'} ${problem}`))
       for (const cid of car.roots) roots.set(cid.toString(), roots.get(cid.toString()) ?? { path, cid })
       if (roots.size > MAX_CAR_ROOTS)
         throw new InvalidRequestError(`the upload has more than ${MAX_CAR_ROOTS} roots; split it`)

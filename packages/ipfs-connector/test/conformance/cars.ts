@@ -119,6 +119,14 @@ export function describeCars(kind: NodeKind): void {
       await expect(add([car.subarray(0, -1), car])).rejects.toThrow(/0\.car is not a CAR file.*ends too early/)
     })
 
+    it('says that a block is too large, and how to keep the file', async () => {
+      const large = leaf((2 << 20) + 1)
+      await expect(add([carOf([large], [large])])).rejects.toMatchObject({
+        code: 'ERR_INVALID_REQUEST',
+        message: expect.stringMatching(/^0\.car cannot be imported: .* 2097153 bytes.*without --format car$/),
+      })
+    })
+
     it('protects the blocks of files from a collection during their upload', async () => {
       let collecting: Promise<unknown> | undefined
       async function* content(): AsyncGenerator<Uint8Array> {

@@ -308,7 +308,9 @@ export function describeContent(kind: NodeKind): void {
         collect(other.add(streamOf([file('a.car', content)]), { format: 'car' }))
 
       await expect(taken(Buffer.from('a text'))).rejects.toThrow(/a\.car is not a CAR file/)
-      await expect(taken(car.subarray(0, car.length - 100))).rejects.toThrow(/a\.car is not a CAR file, or is damaged/)
+      await expect(taken(car.subarray(0, car.length - 100))).rejects.toThrow(
+        /a\.car is not a CAR file, or is incomplete/,
+      )
     })
 
     it.runIf(kind.isShared)('does not change a pin of the user when it adds the same content', async () => {

@@ -11,7 +11,7 @@ import {
 } from '@pinset/dag'
 import { type ImportStats, InvalidRequestError } from '@pinset/interface'
 import { type CallRequest, incompleteDag } from '@pinset/ipfs-connector'
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
 
 import { Session } from '../bitswap/wants.ts'
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
@@ -113,12 +113,9 @@ async function storeCar(transfer: Transfer, car: AsyncIterable<Uint8Array>): Pro
       )
     stats.blocks += 1
     stats.blockBytes += bytes.byteLength
-    if (bytes.byteLength < LARGE_BYTES) {
-      await transfer.put(cid, bytes)
-      continue
-    }
-    // The CID is a view of the same buffer, which the next blocks use again.
-    await transfer.put(CID.decode(Uint8Array.from(cid.bytes)), bytes)
+    await transfer.put(cid, bytes)
+    if (bytes.byteLength < LARGE_BYTES) continue
+
     transfer.flush().then(
       () => release(bytes),
       () => {}, // the next call throws the same error

@@ -75,7 +75,7 @@ export class GatewayClient {
     } catch (cause) {
       if (cause instanceof WrongBlockError) throw this.#ban(gateway)
       if (cause instanceof SourceError || signal.aborted) throw cause
-      throw new SourceError(`${gateway.url} has sent a wrong CAR file: ${messageOf(cause)}`, { cause })
+      throw new SourceError(`${gateway.url} has sent a CAR file that cannot be used: ${messageOf(cause)}`, { cause })
     }
   }
 

@@ -1,0 +1,139 @@
+/** Reads CAR files of version 1 and 2 with `@ipld/car`. Each length is checked before its bytes are read. */
+import { type BytesReader, readBlockHead, readHeader } from '@ipld/car/decoder'
+import * as dagCbor from '@ipld/dag-cbor'
+import { CID } from 'multiformats/cid'
+
+import { type Block, carSection, MAX_BLOCK_BYTES } from '../car.ts'
+import { allocate, LARGE_BYTES, release } from '../memory/buffers.ts'
+import { CarSource } from './car-source.ts'
+
+/** A block and its CID. */
+const MAX_SECTION_BYTES = MAX_BLOCK_BYTES + 256
+const TOO_SHORT = 'it ends too early'
+
+export interface Car {
+  readonly roots: readonly CID[]
+  readonly blocks: AsyncIterable<Block>
+}
+
+export interface SplitCar {
+  readonly roots: readonly CID[]
+  /** The blocks, each with its length and CID. Each chunk has whole sections, and the caller owns it. */
+  readonly sections: AsyncIterable<Uint8Array>
+}
+
+interface CarErrors {
+  malformed(problem: string): Error
+  tooLarge(problem: string): Error
+}
+
+/**
+ * Reads a CAR file, as fast as the caller takes its blocks. Does not check hashes.
+ *
+ * @throws {Error} when the file is malformed, or has a block of more than `MAX_BLOCK_BYTES`. `blocks` throws too.
+ */
+export async function readCar(chunks: AsyncIterable<Uint8Array>): Promise<Car> {
+  return await decodeCar(new CarSource(chunks), { malformed: Error, tooLarge: Error })
+}
+
+/**
+ * Reads the header of an uploaded CAR file, and the rest as fast as the caller takes it. Does not check hashes.
+ * The sections of several files, after any header, are a valid file again.
+ *
+ * @param toError - makes the error for a refused file, from a text that follows the name of the file. Errors of
+ * `chunks` pass unchanged.
+ */
+export async function splitCar(chunks: AsyncIterable<Uint8Array>, toError: (text: string) => Error): Promise<SplitCar> {
+  const source = new CarSource(chunks)
+  const { roots, blocks } = await decodeCar(source, {
+    malformed: (problem) => toError(`is not a CAR file, or is incomplete: ${problem}`),
+    tooLarge: (problem) =>
+      toError(`cannot be imported: ${problem}. To keep it as an ordinary file, add it without --format car`),
+  })
+
+  async function* sections(): AsyncGenerator<Uint8Array> {
+    const pieces: Uint8Array[] = []
+    let start = source.pos
+
+    for await (const block of blocks) {
+      pieces.push(...carSection(block))
+      if (source.isReady && source.pos - start < LARGE_BYTES) continue
+
+      start = source.pos
+      yield joinAndRelease(pieces.splice(0))
+    }
+
+    if (pieces.length > 0) yield joinAndRelease(pieces)
+  }
+
+  return { roots, sections: sections() }
+}
+
+async function decodeCar(source: CarSource, errors: CarErrors): Promise<Car> {
+  const explain =
+    (problem: string) =>
+    (error: unknown): never => {
+      throw source.hasFailed ? error : errors.malformed(source.hasEnded ? TOO_SHORT : problem)
+    }
+  const refuseSection = explain('it has a section that is not valid')
+
+  const { roots, end } = await readRoots(source).catch(explain('its header is not valid'))
+
+  async function* blocks(): AsyncGenerator<Block> {
+    while (source.pos < end && (await source.upTo(1)).length > 0) {
+      const { cid, blockLength } = await readBlockHead(source).catch(refuseSection)
+      if (blockLength > MAX_BLOCK_BYTES) {
+        throw errors.tooLarge(
+          `it has a block of ${blockLength} bytes, but IPFS nodes exchange at most ${MAX_BLOCK_BYTES}`,
+        )
+      }
+      if (cid.bytes.length + blockLength > MAX_SECTION_BYTES) throw errors.tooLarge('it has a CID that is too long')
+      if (source.pos + blockLength > end) throw errors.malformed(TOO_SHORT)
+
+      yield { cid, bytes: await source.exactly(blockLength, true).catch(refuseSection) }
+    }
+
+    if (end !== Infinity && source.pos !== end) throw errors.malformed(TOO_SHORT)
+    await source.skipRest()
+  }
+
+  return { roots, blocks: blocks() }
+}
+
+/** @returns also the position at which the blocks end. In version 2, an index follows them. */
+async function readRoots(source: CarSource): Promise<{ readonly roots: readonly CID[]; readonly end: number }> {
+  const header = await readHeader(acceptNullRoots(source))
+  if (!header.roots.every((root) => root instanceof CID)) throw new TypeError('a root is not a CID')
+
+  return { roots: header.roots, end: header.version === 2 ? header.dataOffset + header.dataSize : Infinity }
+}
+
+/** Some programs in Go write null for no roots, but the library takes only a list. */
+function acceptNullRoots(source: CarSource): BytesReader {
+  const withNull = dagCbor.encode({ version: 1, roots: null })
+
+  return {
+    get pos() {
+      return source.pos
+    },
+    seek: (length) => source.seek(length),
+    upTo: (length) => source.upTo(length),
+    exactly: async (length, seek) => {
+      const bytes = await source.exactly(length, seek)
+      return Buffer.compare(bytes, withNull) === 0 ? dagCbor.encode({ version: 1, roots: [] }) : bytes
+    },
+  }
+}
+
+function joinAndRelease(pieces: readonly Uint8Array[]): Uint8Array {
+  const joined = allocate(pieces.reduce((bytes, { length }) => bytes + length, 0))
+
+  let at = 0
+  for (const piece of pieces) {
+    joined.set(piece, at)
+    at += piece.length
+    release(piece)
+  }
+
+  return joined
+}
