@@ -11,11 +11,20 @@ import { bytesText } from '@pinset/model'
 
 export const NOT_FOUND = `Maybe no IPFS node that can be reached has it. ${CHECK_THE_CID}`
 
+/** undici has the last three codes for a response that was cut off. */
+const ENDED_CODES = new Set([
+  'ECONNRESET',
+  'EPIPE',
+  'UND_ERR_SOCKET',
+  'UND_ERR_RES_CONTENT_LENGTH_MISMATCH',
+  'HPE_INVALID_EOF_STATE',
+])
+
 /** The node has not responded. So this error says nothing about the content of the call. */
 export class NoResponseError extends IpfsError {}
 
 export function unreachable(api: string, cause: NodeJS.ErrnoException): NoResponseError {
-  const hasEnded = cause.code === 'ECONNRESET' || cause.code === 'EPIPE'
+  const hasEnded = ENDED_CODES.has(cause.code ?? '')
   const why = hasEnded ? 'ended the connection' : `does not answer (${cause.code})`
   return new NoResponseError(`The IPFS node at ${api} ${why}. Is it running? The log of this peer may say more.`, {
     cause,

@@ -22,6 +22,24 @@ describe('request()', () => {
     expect(await get(url, { method: 'POST', headers: { accept: 'b' } })).toBe('200 POST b 1')
   })
 
+  it('sends the password of its URL, and dials another host if it is told to', async () => {
+    const { port } = new URL(
+      await startServer(({ headers }, res) => res.end(`${headers.host} ${headers.authorization}`)),
+    )
+    const response = await get(`http://a:b@name.example:${port}`, { host: '127.0.0.1', maxBytes: 100 })
+    expect(response).toBe(`200 name.example:${port} Basic ${btoa('a:b')}`)
+  })
+
+  it('says that a port has no TLS', async () => {
+    const url = await startServer(() => {})
+    await expect(get(url.replace('http:', 'https:'))).rejects.toThrow('write http://')
+  })
+
+  it('does not take a stalled body without a length for complete', async () => {
+    const url = await startServer(({ socket }) => socket.write('HTTP/1.0 200 OK\r\n\r\na'))
+    await expect(get(url, { idleMs: 200 })).rejects.toThrow('has sent nothing')
+  })
+
   it('follows no redirect', async () => {
     expect(await get(await startServer((_, res) => res.writeHead(302, { location: '/a' }).end()))).toBe('302 ')
   })
@@ -79,6 +97,8 @@ describe('request()', () => {
     ['https://localhost', {}],
     ['https://public.example', {}],
     ['https://public.example', { host: '127.0.0.1' }],
+    ['https://public.example', { host: '127.1' }],
+    ['https://public.example', { host: '::1' }],
   ])('needs allowsPrivate for %s %j at loopback', async (url, options) => {
     resolveToLoopback()
     await expect(get(url, { ...options, allowsPrivate: false })).rejects.toThrow('only an administrator')

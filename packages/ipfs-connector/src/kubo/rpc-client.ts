@@ -1,17 +1,16 @@
 /**
  * Calls Kubo's RPC API: `POST /api/v0/<command>`, over HTTP or a Unix socket.
  *
- * This uses `node:http` and not `fetch`, because Kubo reports an error after the first line of a response in an HTTP trailer. A proxy such as
+ * This uses undici and not `fetch`, because Kubo reports an error after the first line of a response in an HTTP trailer. A proxy such as
  * nginx drops trailers. So callers also check that a streamed response is complete, and throw `incomplete` if it is not. `repo/gc` and
  * the list of all pins have no end marker and are not checked.
  */
-import { release } from '@pinset/dag'
 import { type IpfsResponse, type IpfsCall, InvalidRequestError, IpfsError, NotFoundError } from '@pinset/interface'
 import { attempt, hidePassword, readLines } from '@pinset/model'
-import { addAbortListener, once } from 'node:events'
-import { Agent, type ClientRequest, type IncomingMessage, request as httpRequest, type RequestOptions } from 'node:http'
-import { Agent as HttpsAgent } from 'node:https'
+import { addAbortListener } from 'node:events'
+import type { Readable } from 'node:stream'
 import { urlToHttpOptions } from 'node:url'
+import type { Dispatcher } from 'undici'
 
 import { diskFull, isConnectionError, silence, stopped, unreachable } from '../errors.ts'
 import { IdleTimeout } from '../idle-timeout.ts'
@@ -42,14 +41,25 @@ export class KuboError extends IpfsError {}
 /** Kubo needs a secret, or refuses the one that this peer has. */
 export class KuboDeniedError extends IpfsError {}
 
+interface RpcRequest {
+  /** With its query. */
+  readonly command: string
+  readonly headers: Readonly<Record<string, string>>
+  readonly body: AsyncIterable<Uint8Array> | undefined
+}
+
+/** Until it is disposed of, the signal of the caller and `close` abort this call. */
+type RunningCall = AbortController & Disposable
+
 export class RpcClient {
   /** The address, for messages. */
   readonly api: string
-  readonly #target: RequestOptions
-  readonly #agent: Agent
+  /** Undefined for a Unix socket. */
+  readonly #url: URL | undefined
   readonly #idleTimeoutMs: number
   readonly #authorization: { readonly authorization?: string }
-  readonly #running = new Set<(reason: unknown) => void>()
+  readonly #running = new Set<AbortController>()
+  #pool: Promise<Dispatcher> | undefined
   #isClosed = false
 
   /** @throws {InvalidRequestError} when `api` is neither an `http:` or `https:` URL nor the path of a Unix socket. */
@@ -57,46 +67,32 @@ export class RpcClient {
     this.#idleTimeoutMs = idleTimeoutMs
     const url = parseApi(api)
     this.api = url?.origin ?? api
-    this.#agent = url?.protocol === 'https:' ? new HttpsAgent({ keepAlive: true }) : new Agent({ keepAlive: true })
-    this.#target = url === undefined ? { socketPath: api, path: '/' } : urlToHttpOptions(url)
-    this.#authorization = authSecret === undefined ? {} : { authorization: authorizationOf(authSecret) }
+    this.#url = url
+
+    const password = url && urlToHttpOptions(url).auth
+    const secret = authSecret ?? (password ? `basic:${password}` : undefined)
+    this.#authorization = secret === undefined ? {} : { authorization: authorizationOf(secret) }
   }
 
   /** Aborts all calls. */
   close(): void {
     this.#isClosed = true
-    for (const end of this.#running) end(stopped())
-    this.#agent.destroy()
+    for (const running of this.#running) running.abort(stopped())
+    this.#pool?.then((pool) => pool.destroy()).catch(() => {})
   }
 
   /** Sends the request of another client, and returns the answer as it is. */
-  async forward({ command, headers, body, signal }: IpfsCall): Promise<IpfsResponse> {
-    signal?.throwIfAborted()
-    if (this.#isClosed) throw stopped()
-    const closing = new AbortController()
-    const end = (reason: unknown): void => closing.abort(reason)
-    this.#running.add(end)
-    const request = this.#request(command, headers, AbortSignal.any([closing.signal, ...(signal ? [signal] : [])]))
-    request.once('close', () => this.#running.delete(end))
-    void upload(body, request, end)
-    try {
-      const [response] = (await once(request, 'response')) as [IncomingMessage]
-      const trailers = (): Record<string, string> => singleValues(response.trailers)
-      return { status: response.statusCode ?? 500, headers: singleValues(response.headers), bytes: response, trailers }
-    } catch (err) {
-      signal?.throwIfAborted()
-      closing.signal.throwIfAborted()
-      throw isConnectionError(err) ? unreachable(this.api, err) : err
-    }
-  }
+  async forward(call: IpfsCall): Promise<IpfsResponse> {
+    const running = this.#begin(call.signal)
 
-  #request(command: string, headers: Readonly<Record<string, string>>, signal?: AbortSignal): ClientRequest {
-    const path = `${(this.#target.path ?? '/').replace(/\/$/, '')}/api/v0/${command}`
-    const options = { path, method: 'POST', headers: { ...headers, ...this.#authorization }, ...(signal && { signal }) }
-    // The agent decides between HTTP and HTTPS.
-    const request = httpRequest({ ...this.#target, ...options, agent: this.#agent })
-    request.on('error', () => {}) // the response or `once` reports the same error
-    return request
+    try {
+      const { statusCode, headers, body, trailers } = await this.#request(call, running)
+      body.once('close', () => running[Symbol.dispose]())
+      return { status: statusCode, headers: singleValues(headers), bytes: body, trailers: () => singleValues(trailers) }
+    } catch (err) {
+      running[Symbol.dispose]()
+      throw this.#explain(err, running)
+    }
   }
 
   /** For responses with one value. */
@@ -119,37 +115,28 @@ export class RpcClient {
   /** For responses with bytes. The node sends them only as fast as the caller reads. */
   async *bytes(command: string, call: RpcCall): AsyncGenerator<Buffer> {
     const { query = {}, body, idleTimeoutMs = this.#idleTimeoutMs, idleAfterBodyMs, idleHint, signal } = call
-    signal?.throwIfAborted()
-    if (this.#isClosed) throw stopped()
-    const headers = body === undefined ? {} : { 'content-type': body.contentType }
-    const request = this.#request(`${command}?${toSearch(query)}`, headers)
-    let response: IncomingMessage | undefined
-    let ending: { readonly reason: unknown } | undefined
-    const end = (reason: unknown): void => {
-      ending ??= { reason }
-      ;(response ?? request).destroy()
-    }
-    using _ = signal && addAbortListener(signal, () => end(signal.reason))
-    this.#running.add(end)
+    using running = this.#begin(signal)
     const idleTimeout: IdleTimeout = new IdleTimeout(idleTimeoutMs, () =>
-      end(silence(this.#name(command), idleTimeout.limitMs, idleHint)),
+      running.abort(silence(this.#name(command), idleTimeout.limitMs, idleHint)),
     )
+
     try {
-      const responded = once(request, 'response') as Promise<[IncomingMessage]>
-      if (body === undefined) request.end()
-      else void upload(idleTimeout.sent(body.bytes, idleAfterBodyMs), request, end)
-      ;[response] = await responded
+      const request = {
+        command: `${command}?${toSearch(query)}`,
+        headers: body === undefined ? {} : { 'content-type': body.contentType },
+        body: body && idleTimeout.sent(body.bytes, idleAfterBodyMs),
+      }
+      const response = await this.#request(request, running)
       if (response.statusCode !== 200) throw await this.#refusal(command, response)
-      yield* idleTimeout.received(response as AsyncIterable<Buffer>)
-      const error = response.trailers['x-stream-error']
+
+      yield* idleTimeout.received(response.body as AsyncIterable<Buffer>)
+
+      const error = singleValues(response.trailers)['x-stream-error']
       if (error !== undefined) throw toError(Buffer.from(error, 'latin1').toString())
     } catch (err) {
-      if (ending !== undefined) throw ending.reason
-      throw isConnectionError(err) ? unreachable(this.api, err) : err
+      throw this.#explain(err, running)
     } finally {
       idleTimeout.end()
-      this.#running.delete(end)
-      if (response?.complete !== true || !request.writableFinished) request.destroy()
     }
   }
 
@@ -158,10 +145,55 @@ export class RpcClient {
     return new IpfsError(`${this.#name(command)} broke off. The log of the IPFS node may say why.`, { cause })
   }
 
-  async #refusal(command: string, response: IncomingMessage): Promise<Error> {
+  #begin(signal: AbortSignal | undefined): RunningCall {
+    signal?.throwIfAborted()
+    if (this.#isClosed) throw stopped()
+
+    const running = new AbortController()
+    const listener = signal && addAbortListener(signal, () => running.abort(signal.reason))
+    this.#running.add(running)
+
+    const dispose = (): void => {
+      listener?.[Symbol.dispose]()
+      this.#running.delete(running)
+    }
+    return Object.assign(running, { [Symbol.dispose]: dispose })
+  }
+
+  async #request({ command, headers, body }: RpcRequest, running: RunningCall): Promise<Dispatcher.ResponseData> {
+    this.#pool ??= this.#createPool()
+    const pool = await this.#pool
+
+    return await pool.request({
+      method: 'POST',
+      path: `${this.#url?.pathname.replace(/\/$/, '') ?? ''}/api/v0/${command}`,
+      headers: { ...headers, ...this.#authorization },
+      // undici takes async iterables as bodies, but its types lack them.
+      body: body === undefined ? null : (abortOnError(body, running) as unknown as Readable),
+      signal: running.signal,
+    })
+  }
+
+  /** Loads undici, which a peer with the built-in node may never need. */
+  async #createPool(): Promise<Dispatcher> {
+    const { Pool } = await import('undici')
+    // `IdleTimeout` limits the waits, because the limit may change during a call.
+    const options = { allowH2: false, headersTimeout: 0, bodyTimeout: 0 }
+
+    if (this.#url === undefined) return new Pool('http://localhost', { ...options, socketPath: this.api })
+    return new Pool(this.#url.origin, options)
+  }
+
+  #explain(err: unknown, { signal }: RunningCall): unknown {
+    if (signal.aborted) return signal.reason
+    return isConnectionError(err) ? unreachable(this.api, err) : err
+  }
+
+  async #refusal(command: string, response: Dispatcher.ResponseData): Promise<Error> {
+    const decoder = new TextDecoder()
     let text = ''
-    for await (const chunk of response.setEncoding('utf8')) {
-      text += chunk as string
+    for await (const chunk of response.body) {
+      text += decoder.decode(chunk as Buffer, { stream: true })
       if (text.length > MAX_ERROR_BYTES) break
     }
     if (response.statusCode === 401 || response.statusCode === 403) return this.#denied(command)
@@ -176,7 +208,7 @@ export class RpcClient {
 
   #denied(command: string): IpfsError {
     return new KuboDeniedError(
-      this.#authorization.authorization === undefined && typeof this.#target.auth !== 'string'
+      this.#authorization.authorization === undefined
         ? `The IPFS node at ${this.api} needs a secret. Write an AuthSecret of its API.Authorizations to a file, run \`pinset config ipfs.authFile FILE\`, and restart this peer.`
         : `The IPFS node at ${this.api} refuses the secret of this peer for the call ${command}. Compare the settings ipfs.authFile and ipfs.api with API.Authorizations of the node. Its AllowedPaths must contain "/api/v0".`,
     )
@@ -239,26 +271,12 @@ function toError(message: string): Error {
   return new KuboError(`The IPFS node says: ${message}`)
 }
 
-/** Sends the bytes, and asks for a chunk only when the last one is sent. If `bytes` throws, the call ends with the same error. */
-async function upload(
-  bytes: AsyncIterable<Uint8Array>,
-  request: ClientRequest,
-  end: (reason: unknown) => void,
-): Promise<void> {
-  let wake = (_isSent: boolean): void => {}
-  request.once('close', () => wake(false))
+/** If `bytes` throws, the call ends with the same error. Otherwise it could look like an error of the connection. */
+async function* abortOnError(bytes: AsyncIterable<Uint8Array>, running: RunningCall): AsyncGenerator<Uint8Array> {
   try {
-    for await (const chunk of bytes) {
-      const isSent = await new Promise<boolean>((resolve) => {
-        wake = resolve
-        request.write(chunk, (err) => resolve(!err))
-      })
-      // The response explains the error better.
-      if (!isSent) return
-      release(chunk)
-    }
-    request.end()
+    yield* bytes
   } catch (err) {
-    end(err)
+    running.abort(err)
+    throw err
   }
 }

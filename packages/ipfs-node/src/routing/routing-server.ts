@@ -6,6 +6,7 @@
  * @see https://specs.ipfs.tech/routing/http-routing-v1/
  */
 import { readLines } from '@pinset/model'
+import { request } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
 import { text as readText } from 'node:stream/consumers'
 
@@ -23,14 +24,13 @@ export async function* findProviders(server: string, cid: CID, signal: AbortSign
   const url = new URL(`routing/v1/providers/${cid.toV1().toString()}`, server.endsWith('/') ? server : `${server}/`)
   // With a stream, the first nodes arrive at once. Servers without streams send one JSON document.
   const headers = { accept: 'application/x-ndjson, application/json;q=0.9' }
-  const response = await fetch(url, { headers, redirect: 'manual', signal })
-  if (!response.ok || response.body === null) {
-    await response.body?.cancel()
-    if (response.status === 404 || response.ok) return
-    throw new Error(`HTTP status ${response.status}`)
-  }
-  const body = limited(response.body)
-  if (response.headers.get('content-type')?.startsWith('application/x-ndjson') === true) {
+  using response = await request(url, { headers, allowsPrivate: true, maxBytes: MAX_RESPONSE_BYTES, signal })
+
+  const { status, body } = response
+  if (status === 204 || status === 404) return
+  if (status >= 300) throw new Error(`HTTP status ${status}`)
+
+  if (response.headers['content-type']?.startsWith('application/x-ndjson') === true) {
     for await (const { text } of readLines(body, { maxCharacters: MAX_RESPONSE_BYTES, toError: Error }))
       yield* toProvider(parse(text))
   } else {
@@ -44,15 +44,6 @@ function parse(text: string): { readonly Providers?: unknown } | null {
     return JSON.parse(text) as { readonly Providers?: unknown } | null
   } catch (cause) {
     throw new Error('the answer is not JSON', { cause })
-  }
-}
-
-async function* limited(body: ReadableStream<Uint8Array>): AsyncGenerator<Uint8Array> {
-  let bytes = 0
-  for await (const chunk of body) {
-    bytes += chunk.byteLength
-    if (bytes > MAX_RESPONSE_BYTES) throw new Error('the answer is too long')
-    yield chunk
   }
 }
 

@@ -148,9 +148,8 @@ export class Routing {
     const dials = await Promise.allSettled(Array.from({ length: MAX_DIALS }, dialSome))
     const failed = dials.find((result) => result.status === 'rejected')
     if (failed !== undefined && !enough.signal.aborted) {
-      const { message, cause } = toError(failed.reason)
       if (limit.aborted) outcome.problem = `no answer within ${TIMEOUT_MS / 1000} s`
-      else outcome.problem = message === 'fetch failed' && cause instanceof Error ? cause.message || message : message
+      else outcome.problem = toError(failed.reason).message
     }
     if (results.length > 0) this.#noteHealth(source, '')
     else if (!wanted.aborted && !this.#stopped.signal.aborted) this.#noteHealth(source, outcome.problem)

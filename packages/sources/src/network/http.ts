@@ -2,29 +2,29 @@
 import { messageOf, SourceError } from '@pinset/interface'
 import { lookup } from 'node:dns'
 import { addAbortListener } from 'node:events'
-import { type IncomingHttpHeaders, type IncomingMessage, request as httpRequest } from 'node:http'
-import { Agent, request as httpsRequest } from 'node:https'
-import { setTimeout as delay } from 'node:timers/promises'
+import type { IncomingHttpHeaders } from 'node:http'
+import { isIPv6, type LookupFunction } from 'node:net'
+import { setImmediate as nextTurn, setTimeout as delay } from 'node:timers/promises'
+import { urlToHttpOptions } from 'node:url'
+import type { Dispatcher } from 'undici'
 
 import { isPrivateHost, isPublicIp } from './private-hosts.ts'
 
 const IDLE_MS = 60_000
 const MAX_PAUSE_MS = 300_000
+const KEEP_ALIVE_MS = 5_000
 /** A short rest of a response is read, so that its connection can be used again. */
 const DRAIN_MS = 100
+const MAX_DRAIN_BYTES = 128 << 10
 const ONLY_ADMINISTRATORS = 'only an administrator may name plain HTTP or a private address'
 
-/** Dials only addresses that it has checked, and shares no connection with other requests. */
-const publicAgent = new Agent({
-  keepAlive: true,
-  timeout: 5_000,
-  autoSelectFamily: true,
-  lookup: (host, options, done) =>
-    lookup(host, { ...options, all: true }, (error, found) => {
-      const allowed = error === null ? found.filter(({ address }) => isPublicIp(address)) : []
-      done(error ?? (allowed.length === 0 ? new Error(ONLY_ADMINISTRATORS) : null), allowed)
-    }),
-})
+/** The two agents share no connection. */
+interface Agents {
+  readonly anyAddress: Dispatcher
+  readonly publicOnly: Dispatcher
+}
+
+let agents: Promise<Agents> | undefined
 
 export interface RequestOptions {
   /** @default 'GET' */
@@ -57,10 +57,11 @@ export interface SourceResponse extends Disposable {
 /** Sends a request. Follows no redirect. @throws {SourceError} when there is no response. */
 export async function request(url: URL, options: RequestOptions): Promise<SourceResponse> {
   const { allowsPrivate, retries = 0, signal } = options
-  if (!allowsPrivate && (url.protocol !== 'https:' || isPrivateHost(options.host ?? url.hostname)))
+  const target = toDialTarget(url, options.host)
+  if (!allowsPrivate && (target.protocol !== 'https:' || isPrivateHost(target.hostname)))
     throw new SourceError(`${url.origin}: ${ONLY_ADMINISTRATORS}`)
   for (let attempt = 0; ; attempt += 1) {
-    const response = await requestOnce(url, options)
+    const response = await requestOnce(url, target, options)
     if (attempt === retries || (response.status !== 429 && response.status !== 503)) return response
     response[Symbol.dispose]()
     const pauseMs = Math.min(retryAfterMs(response, 1000 * 2 ** attempt), MAX_PAUSE_MS)
@@ -76,64 +77,136 @@ export function retryAfterMs({ headers }: SourceResponse, defaultMs: number): nu
   return askedMs >= 0 ? Math.min(askedMs, 86_400_000) : defaultMs
 }
 
-async function requestOnce(url: URL, options: RequestOptions): Promise<SourceResponse> {
-  const { method = 'GET', headers, allowsPrivate, maxBytes, idleMs = IDLE_MS, signal } = options
+/** @throws {SourceError} when `host` is neither a name nor an IP address. */
+function toDialTarget(url: URL, host: string | undefined): URL {
+  if (host === undefined) return url
+
+  const target = URL.parse(`${url.protocol}//${isIPv6(host) ? `[${host}]` : host}:${url.port}`)
+  if (target === null || target.href !== `${target.origin}/`) {
+    throw new SourceError(`${url.origin} cannot be reached: its address is not valid`)
+  }
+
+  return target
+}
+
+async function requestOnce(url: URL, target: URL, options: RequestOptions): Promise<SourceResponse> {
+  const { method = 'GET', body = null, allowsPrivate, idleMs = IDLE_MS, signal } = options
+  agents ??= createAgents()
+  const { anyAddress, publicOnly } = await agents
+
+  // undici frees a connection one turn after its response. An earlier request would open a second connection.
+  await nextTurn()
   signal.throwIfAborted()
-  const init = {
-    method,
-    ...(options.host !== undefined && { hostname: options.host }),
-    headers: { host: url.host, 'user-agent': 'pinset', ...headers },
-    agent: allowsPrivate ? undefined : publicAgent,
-  }
-  const sent = (url.protocol === 'https:' ? httpsRequest : httpRequest)(url, init)
-  const listener = addAbortListener(signal, () => sent.destroy())
-  sent.on('close', () => listener[Symbol.dispose]())
-  /** Only the waits for the server count as idle, and not those for a slow caller. */
-  const waitFor = async <Value>(next: Promise<Value>, failure: string): Promise<Value> => {
-    let isSilent = false
-    const timer = setTimeout(() => {
-      isSilent = true
-      sent.destroy()
-    }, idleMs)
-    try {
-      const value = await next
-      // If only the end of the connection ends a body, then a destroyed request looks complete.
-      if (isSilent || signal.aborted) throw new Error('aborted')
-      return value
-    } catch (cause) {
-      signal.throwIfAborted()
-      const isTlsError = (cause as NodeJS.ErrnoException).code === 'EPROTO'
-      const reason = isTlsError
-        ? 'the TLS handshake has failed; if this port has no TLS, write http://'
-        : messageOf(cause instanceof AggregateError ? cause.errors[0] : cause)
-      throw new SourceError(
-        `${url.origin} ${isSilent ? `has sent nothing for ${idleMs / 1000} s` : `${failure}: ${reason}`}`,
-      )
-    } finally {
-      clearTimeout(timer)
+
+  // One time limit covers the lookup, the connection and the headers.
+  const stop = new AbortController()
+  const timer = setTimeout(() => stop.abort(createSilenceError(url, idleMs)), idleMs)
+  const listener = addAbortListener(signal, () => stop.abort())
+
+  try {
+    const response = await (allowsPrivate ? anyAddress : publicOnly).request({
+      origin: target.origin,
+      path: url.pathname + url.search,
+      method,
+      headers: { ...urlToHeaders(url), ...options.headers },
+      body,
+      bodyTimeout: idleMs,
+      // By default, undici closes the connection after HEAD.
+      reset: false,
+      signal: stop.signal,
+    })
+    response.body.once('close', () => listener[Symbol.dispose]())
+
+    return {
+      status: response.statusCode,
+      headers: keepFirstValues(response.headers),
+      body: readBody(url, response, options),
+      [Symbol.dispose]: () => drain(response),
     }
-  }
-  const head = Promise.withResolvers<IncomingMessage>()
-  sent.on('response', head.resolve).on('error', head.reject)
-  sent.on('close', () => head.reject(new Error('the connection has closed'))).end(options.body)
-  const response = await waitFor(head.promise, 'cannot be reached')
-  const chunks: AsyncIterator<Uint8Array, void> = response[Symbol.asyncIterator]()
-  async function* body(): AsyncGenerator<Uint8Array> {
-    for (let bytes = 0; ;) {
-      const { done, value } = await waitFor(chunks.next(), 'has broken off its response')
-      if (done === true) break
-      if ((bytes += value.length) > maxBytes)
-        throw new SourceError(`${url.origin} has sent more than ${maxBytes} bytes`)
-      yield value
-    }
-    const failure = response.trailers['x-stream-error']
-    if (failure) throw new SourceError(`${url.origin} has broken off its response: ${failure}`)
-  }
-  const close = async (): Promise<void> => {
-    const timer = setTimeout(() => sent.destroy(), DRAIN_MS).unref()
-    while ((await chunks.next()).done !== true);
+  } catch (cause) {
+    listener[Symbol.dispose]()
+    signal.throwIfAborted()
+    stop.signal.throwIfAborted()
+    throw new SourceError(`${url.origin} cannot be reached: ${explain(cause)}`)
+  } finally {
     clearTimeout(timer)
   }
-  const dispose = (): void => void close().catch(() => {})
-  return { status: response.statusCode ?? 0, headers: response.headers, body: body(), [Symbol.dispose]: dispose }
+}
+
+async function* readBody(
+  url: URL,
+  response: Dispatcher.ResponseData,
+  options: RequestOptions,
+): AsyncGenerator<Uint8Array> {
+  const { maxBytes, idleMs = IDLE_MS, signal } = options
+  let bytes = 0
+
+  try {
+    for await (const chunk of response.body.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>) {
+      bytes += chunk.length
+      if (bytes > maxBytes) break
+      yield chunk
+    }
+  } catch (cause) {
+    signal.throwIfAborted()
+    if ((cause as NodeJS.ErrnoException).code === 'UND_ERR_BODY_TIMEOUT') throw createSilenceError(url, idleMs)
+    throw new SourceError(`${url.origin} has broken off its response: ${explain(cause)}`)
+  }
+
+  if (bytes > maxBytes) throw new SourceError(`${url.origin} has sent more than ${maxBytes} bytes`)
+
+  const failure = response.trailers['x-stream-error']
+  if (failure) throw new SourceError(`${url.origin} has broken off its response: ${failure}`)
+}
+
+function drain({ body }: Dispatcher.ResponseData): void {
+  if (body.destroyed) return
+
+  body.dump({ limit: MAX_DRAIN_BYTES, signal: AbortSignal.timeout(DRAIN_MS) }).catch(() => {})
+}
+
+/** Loads undici, which many processes never need. */
+async function createAgents(): Promise<Agents> {
+  const { Agent } = await import('undici')
+  const options = {
+    allowH2: false,
+    autoSelectFamily: true,
+    connectTimeout: IDLE_MS,
+    headersTimeout: 0,
+    keepAliveMaxTimeout: KEEP_ALIVE_MS,
+  }
+
+  return { anyAddress: new Agent(options), publicOnly: new Agent({ ...options, connect: { lookup: lookUpPublic } }) }
+}
+
+/** The socket dials exactly the addresses that were checked here. */
+const lookUpPublic: LookupFunction = (host, options, done) => {
+  lookup(host, { ...options, all: true }, (error, found) => {
+    const allowed = error === null ? found.filter(({ address }) => isPublicIp(address)) : []
+    done(error ?? (allowed.length === 0 ? new Error(ONLY_ADMINISTRATORS) : null), allowed)
+  })
+}
+
+/** The header `Host` also gives the name that the certificate must have. */
+function urlToHeaders(url: URL): Record<string, string> {
+  const headers = { host: url.host, 'user-agent': 'pinset' }
+  const { auth } = urlToHttpOptions(url)
+  return auth ? { ...headers, authorization: `Basic ${Buffer.from(auth).toString('base64')}` } : headers
+}
+
+function keepFirstValues(headers: Dispatcher.ResponseData['headers']): IncomingHttpHeaders {
+  return Object.fromEntries(
+    Object.entries(headers).map(([name, value]) => [name, Array.isArray(value) ? value[0] : value]),
+  )
+}
+
+function createSilenceError(url: URL, idleMs: number): SourceError {
+  return new SourceError(`${url.origin} has sent nothing for ${idleMs / 1000} s`)
+}
+
+function explain(cause: unknown): string {
+  const isTlsError = /^(?:EPROTO$|ERR_SSL_)/u.test((cause as NodeJS.ErrnoException).code ?? '')
+  if (isTlsError) return 'the TLS handshake has failed; if this port has no TLS, write http://'
+
+  return messageOf(cause instanceof AggregateError ? cause.errors[0] : cause)
 }
