@@ -27,6 +27,7 @@ const PARSERS = [
     file: 'packages/libp2p/src/parsers.ts',
     code: /\bpeerIdFromString\b|(?:\bmultiaddr\b|\* as )[^']*'@multiformats\/multiaddr'/u,
   },
+  { file: 'packages/dag/src/car-reader/car-reader.ts', code: /import(?! type)[^']*'@ipld\/car\b/u },
   { file: 'packages/dag/src/codecs/ipld-codecs.ts', code: /'@ipld\/dag-\w+'/u },
 ]
 

@@ -1,7 +1,8 @@
 /** IPLD blocks: their hashes and links, and CAR files. Also the pacer and the worker, which all work on content shares. */
 export { type BlockReaderInit, createBlockReader, type GetBlock, writeBlockStream } from './block-stream.ts'
 export { allocate, freeAfterUse, joinSmall, LARGE_BYTES, release } from './memory/buffers.ts'
-export { type Block, carHeader, carSection, MAX_BLOCK_BYTES, readCar, splitCar, type SplitCar } from './car.ts'
+export { type Block, carHeader, carSection, MAX_BLOCK_BYTES } from './car.ts'
+export { readCar, splitCar, type SplitCar } from './car-reader/car-reader.ts'
 export { type CheckedStore, DagCheck, type DagCheckInit } from './dag-check.ts'
 export { CidSet, dagKey, multihashKey } from './cid-set.ts'
 export { DagMembers } from './dag-members.ts'
@@ -23,7 +24,7 @@ export {
   multihashOf,
   RAW,
 } from './hashes.ts'
-export { shrinkWhenIdle } from './memory/idle-memory.ts'
+export { tuneIpfsNodeHeap, tunePeerHeap } from './memory/heap.ts'
 export { LinkCache, readableLinks } from './link-cache.ts'
 export { blockLinks, type Codec, CODECS, isLeaf, MAX_INLINE_BYTES, storedLinks } from './links.ts'
 export { isSliceOver, pause, takeTurn } from './pacer.ts'

@@ -309,7 +309,7 @@ export function describeContent(kind: NodeKind): void {
 
       await expect(taken(Buffer.from('a text'))).rejects.toThrow(/a\.car is not a CAR file/)
       await expect(taken(car.subarray(0, car.length - 100))).rejects.toThrow(
-        /a\.car is not a CAR file that Pinset can read/,
+        /a\.car is not a CAR file, or is incomplete/,
       )
     })
 

@@ -12,7 +12,6 @@ import {
 } from '@pinset/dag'
 import { type ImportStats, InvalidRequestError } from '@pinset/interface'
 import { type CallRequest, incompleteDag } from '@pinset/ipfs-connector'
-import { cidFromBytes } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { Session } from '../bitswap/wants.ts'
@@ -115,12 +114,9 @@ async function storeCar(transfer: Transfer, car: AsyncIterable<Uint8Array>): Pro
       )
     stats.blocks += 1
     stats.blockBytes += bytes.byteLength
-    if (bytes.byteLength < LARGE_BYTES) {
-      await transfer.put(cid, bytes)
-      continue
-    }
-    // The CID is a view of the same buffer, which the next blocks use again.
-    await transfer.put(cidFromBytes(cid.bytes), bytes)
+    await transfer.put(cid, bytes)
+    if (bytes.byteLength < LARGE_BYTES) continue
+
     transfer.flush().then(
       () => release(bytes),
       () => {}, // the next call throws the same error
