@@ -10,12 +10,12 @@
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
-import { homedir } from 'node:os'
 import { join, relative, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { parseArgs } from 'node:util'
 
 import { stopPeer } from '../packages/cli/src/connection/stop-peer.ts'
+import { signInUrl } from '../packages/cli/src/connection/target.ts'
 import { quoted } from '../packages/cli/src/output/format.ts'
 
 const FIRST_API_PORT = 9094
@@ -270,21 +270,18 @@ async function alreadyRunning(): Promise<{ readonly name: string; readonly pid: 
   return found
 }
 
-/** True if `npx pinset` uses the first peer by default. */
-function isDefaultTarget(): boolean {
-  const { PINSET_API, PINSET_PATH } = process.env
-  const hasOwnPeer = existsSync(join(homedir(), '.pinset', 'config.json'))
-  return apiOf(1) === `http://127.0.0.1:${FIRST_API_PORT}` && !PINSET_API && !PINSET_PATH && !hasOwnPeer
-}
-
 function whatToTry(): string {
+  const isWindows = process.platform === 'win32'
   const gateway = runFileOf(1).gateway?.replace('127.0.0.1', 'localhost')
   return [
-    `Open ${apiOf(1).replace('127.0.0.1', 'localhost')} in a browser. Or try, in another terminal:`,
+    `Web page: ${apiOf(1)}`,
+    `As an administrator: ${signInUrl(directoryOf(1))}`,
     '',
-    ...(isDefaultTarget()
-      ? []
-      : [process.platform === 'win32' ? `  $env:PINSET_API='${apiOf(1)}'` : `  export PINSET_API=${apiOf(1)}`]),
+    'Or try, in another terminal:',
+    '',
+    // The commands find the token in the data directory, unless PINSET_API names a peer.
+    ...(process.env['PINSET_API'] ? [isWindows ? '  $env:PINSET_API=$null' : '  unset PINSET_API'] : []),
+    isWindows ? `  $env:PINSET_PATH='${directoryOf(1)}'` : `  export PINSET_PATH=${quoted(directoryOf(1))}`,
     '  npx pinset add README.md      add a file and pin it on all peers',
     '  npx pinset status             see on how many peers each pin is',
     '  npx pinset cluster status     see the peers, and which one leads',

@@ -59,7 +59,7 @@ try {
     writeFileSync(join(TARGET, file), picture)
     process.stdout.write(`docs/images/${file}: ${picture.length} bytes\n`)
   }
-  await page.goto(nas.runFile.api)
+  await page.goto(nas.signInUrl)
   await page
     .getByRole('row')
     .getByText('3 of 3')

@@ -93,7 +93,8 @@ export class WatchedCluster {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     })
     const [url] = (await once(child, 'message', { signal: this.signal })) as [string]
-    const peer = { name, directory: own, process: child, client: createClient({ url }), beginMs }
+    const token = readFileSync(join(own, 'local.token'), 'utf8').trim()
+    const peer = { name, directory: own, process: child, client: createClient({ url, token }), beginMs }
     this.peers.add(peer)
     await peer.client.health({ signal: this.signal })
     return peer

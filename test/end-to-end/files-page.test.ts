@@ -118,6 +118,8 @@ describe.skipIf(!hasBrowser)(`the files on the web page${hasBrowser ? '' : ' (sk
 
   it('publishes a name on a domain, and unpublishes it', async () => {
     await add('blog', { 'index.html': 'my blog' })
+    await page.goto(peer.signInUrl)
+    await button('Sign out local').waitFor()
     await open('#name=blog')
     await button('Publish on a domain').click()
     await page.getByRole('textbox', { name: 'Domain' }).fill('no domain')

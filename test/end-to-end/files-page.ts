@@ -1,5 +1,5 @@
 /** The fixture for tests of the files on the web page: two real peers for each test file, and a new browser context for each test. */
-import { createClient, type PinsetClient } from '@pinset/client'
+import type { PinsetClient } from '@pinset/client'
 import type { Browser, Locator, Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, expect } from 'vitest'
 
@@ -28,7 +28,7 @@ export function useFilesPage(): void {
   beforeAll(async () => {
     cluster = await TestCluster.of(2)
     peer = cluster.peer(1)
-    client = createClient({ url: peer.runFile.api })
+    client = peer.client
     browser = await launchBrowser()
   })
   afterAll(async () => {

@@ -19,7 +19,7 @@ afterAll(async () => {
 })
 
 const running = (): TestPeer[] => cluster.peers.filter(({ isReady }) => isReady)
-const client = (peer = running()[0] ?? cluster.peer(1)): PinsetClient => createClient({ url: peer.runFile.api })
+const client = (peer = running()[0] ?? cluster.peer(1)): PinsetClient => peer.client
 const requests = (filters: { name?: string; owner: string }): Promise<ListedRequest[]> =>
   Array.fromAsync(client().requests({ ...filters, consistency: 'linearizable' }))
 

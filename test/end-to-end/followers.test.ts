@@ -1,5 +1,5 @@
 /** A cluster publishes its public pins. Real followers and a Kubo copy them, without any other server. */
-import { createClient, type PinsetClient } from '@pinset/client'
+import type { PinsetClient } from '@pinset/client'
 import { CID } from 'multiformats/cid'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,7 +15,7 @@ import { addText, publishList, startFollower } from './followers.ts'
 import { cidOf, inlineCidOf, TestCluster, type TestPeer, until } from './harness.ts'
 import { blocksOf, Machines } from './pages.ts'
 
-const client = (peer: TestPeer): PinsetClient => createClient({ url: peer.runFile.api })
+const client = (peer: TestPeer): PinsetClient => peer.client
 const visit = (peer: TestPeer, path: string): Promise<Response> => fetch(`${peer.runFile.gateway}${path}`)
 
 /** The complete pins of the follow that have no expiry. */

@@ -4,6 +4,7 @@
  *
  * A harness owns its directory and its processes. `await using` removes both.
  */
+import { createClient, type PinsetClient } from '@pinset/client'
 import type { PinMode } from '@pinset/interface'
 import { BuiltInConnector } from '@pinset/ipfs-connector'
 import { CID } from 'multiformats/cid'
@@ -13,6 +14,7 @@ import { createHash } from 'node:crypto'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 
 import { isLinux } from '../tools.ts'
 import { childrenOf, isRunning, killProcess } from './processes.ts'
@@ -207,6 +209,21 @@ export class TestPeer {
     return JSON.parse(readFileSync(join(this.directory, 'run.json'), 'utf8')) as TestPeer['runFile']
   }
 
+  /** The token of the owner of the data directory. */
+  get token(): string {
+    return readFileSync(join(this.directory, 'local.token'), 'utf8').trim()
+  }
+
+  /** A client with the rights of an administrator. */
+  get client(): PinsetClient {
+    return createClient({ url: this.runFile.api, token: this.token })
+  }
+
+  /** Opens the web page as an administrator. */
+  get signInUrl(): string {
+    return pathToFileURL(join(this.directory, 'sign-in.html')).href
+  }
+
   /** Runs `pinset` with this peer. */
   cli(...args: readonly string[]): Promise<RunResult> {
     const env = { XDG_CACHE_HOME: `${this.directory}-cache` }
@@ -221,8 +238,7 @@ export class TestPeer {
   }
 
   fetch(path: string, init: RequestInit = {}): Promise<Response> {
-    const token = readFileSync(join(this.directory, 'local.token'), 'utf8').trim()
-    const headers = { authorization: `Bearer ${token}` }
+    const headers = login(this)
     return this.host.fetch(`${this.runFile.api}${path}`, { signal: AbortSignal.timeout(30_000), headers, ...init })
   }
 
@@ -408,8 +424,8 @@ export async function findNodePin(peer: TestPeer, cid: string): Promise<PinMode 
   return pin?.mode
 }
 
-export function login({ directory }: TestPeer): Record<string, string> {
-  return { authorization: `Bearer ${readFileSync(join(directory, 'local.token'), 'utf8').trim()}` }
+export function login({ token }: TestPeer): Record<string, string> {
+  return { authorization: `Bearer ${token}` }
 }
 
 /** A call of the IPFS proxy, from the machine of the peer. @param call - such as `cat?arg=CID`. */

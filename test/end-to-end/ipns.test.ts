@@ -16,7 +16,7 @@ beforeAll(async () => {
 })
 afterAll(() => cluster[Symbol.asyncDispose]())
 
-const client = (peer = cluster.peer(1)): PinsetClient => createClient({ url: peer.runFile.api })
+const client = (peer = cluster.peer(1)): PinsetClient => peer.client
 const visit = (path: string, headers = {}, peer = cluster.peer(1)): Promise<RawResponse> =>
   send(`${peer.runFile.gateway}${path}`, { headers })
 const publish = async (...args: string[]): Promise<string> =>

@@ -82,6 +82,8 @@ interface CommandTree {
 const stack = new AsyncDisposableStack()
 const cids: Record<string, string> = {}
 const urls = { oracle: '', 'the built-in node': '', Kubo: '' }
+/** By the URL of the proxy. Some commands need an administrator. */
+const tokens = new Map<string | undefined, string>()
 let directory = ''
 let archive = new Uint8Array()
 let kuboCommands: CommandTree
@@ -100,6 +102,7 @@ async function post(url: string, call: string, upload?: string | Uint8Array<Arra
   body.append('file', new Blob([upload ?? '']), 'file')
   const response = await fetch(`${url}/api/v0/${filled(call)}`, {
     method: 'POST',
+    headers: tokens.has(url) ? { authorization: `Bearer ${tokens.get(url)}` } : {},
     ...(upload !== undefined && { body }),
   })
   const bytes = Buffer.from(await response.arrayBuffer())
@@ -136,6 +139,7 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
     const peers = await Promise.all([first.add([]), second.add(['--ipfs', await behind.url()])])
     urls.oracle = await oracle.url()
     for (const [index, node] of NODES.entries()) urls[node] = peers[index]?.runFile.ipfsProxy ?? ''
+    for (const { runFile, token } of peers) tokens.set(runFile.ipfsProxy, token)
     kuboCommands = JSON.parse(await oracle.call('commands')) as CommandTree
 
     ;({ directory } = first)
@@ -225,7 +229,8 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
       ['key list', /keys of IPNS.*API of that Kubo/u],
       ['stats bw', /does not have the command "stats\/bw".*ipfs\.api/u],
     ])('says why the built-in node cannot run %s', async (line, message) => {
-      expect((await run(urls['the built-in node'], line)).error).toMatch(message)
+      const url = urls['the built-in node']
+      expect((await run(url, `--api-auth=bearer:${tokens.get(url)} ${line}`)).error).toMatch(message)
     })
   })
 

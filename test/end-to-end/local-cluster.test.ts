@@ -62,7 +62,7 @@ describe('local-cluster', () => {
 
     const again = await start()
     expect([1, 2, 3].map((n) => runFileOf(n).api)).toEqual(apis)
-    expect(stdout).toContain(`export PINSET_API=${apis[0]}\n`)
+    expect(stdout).toContain(`export PINSET_PATH=${join(data, 'peer-1')}\n`)
     for (const n of [1, 2, 3]) {
       const { stdout } = await pinset(['pin', 'ls', cid, '--data', join(data, `peer-${n}`)])
       expect(stdout).toContain(cid)

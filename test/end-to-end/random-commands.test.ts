@@ -219,7 +219,7 @@ describe('owners, versions and quotas (N=1)', () => {
   beforeAll(async () => {
     cluster = await TestCluster.of(1)
     const url = cluster.peer(1).runFile.api
-    const admin = createClient({ url })
+    const admin = cluster.peer(1).client
     const add = async (name: UserName, scope: 'pin' | 'add'): Promise<PinsetClient> =>
       createClient({ url, token: (await admin.addUser({ name, scope, owner: OWNER_OF[name] })).token })
     clients = { admin, alice: await add('alice', 'pin'), bob: await add('bob', 'pin'), ci: await add('ci', 'add') }

@@ -111,7 +111,7 @@ describe('users and quotas (N=2)', () => {
   it('reach a peer that joins, and survive a crash and `cluster recover`', async () => {
     await using cluster = await TestCluster.of(1)
     const first = cluster.peer(1)
-    const admin = createClient({ url: first.runFile.api })
+    const admin = first.client
     const tokens: string[] = []
     for (const at of [0, 1, 2])
       tokens.push((await admin.addUser({ name: `user-${at}`, scope: 'pin', maxPins: 7 })).token)

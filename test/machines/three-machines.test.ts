@@ -130,8 +130,8 @@ describe.skipIf(!canMakeMachines())('three machines', () => {
     const { api, pinningService } = asking.runFile
     writeFileSync(join(cluster.directoryOf(asking.name), 'note.txt'), 'A note')
     const { cid } = JSON.parse(await asking.must('add', 'note.txt', '--wait', '--json')) as { cid: string }
-    const read = async (url: string, method = 'GET'): Promise<string> => {
-      const response = await asking.host.fetch(url, { method })
+    const read = async (url: string): Promise<string> => {
+      const response = await asking.host.fetch(url, { method: 'GET' })
       expect(response.ok, url).toBe(true)
       return await response.text()
     }
@@ -145,7 +145,9 @@ describe.skipIf(!canMakeMachines())('three machines', () => {
     await until('a round of reads is quick', async () => {
       const startMs = performance.now()
       for (let round = 0; round < 3; round += 1) expect((await readAll())[1]).toMatch(gone)
-      expect(await read(`${api}/ipfs/gc`, 'POST')).toMatch(gone)
+      const collected = await asking.fetch('/ipfs/gc', { method: 'POST' })
+      expect(collected.ok).toBe(true)
+      expect(await collected.text()).toMatch(gone)
       return performance.now() - startMs < 4000
     })
     expect((await asking.statuses(cid))[peerId]).toBe('cluster_error')

@@ -64,7 +64,7 @@ export interface Call<Path extends string = string, Query extends Options = Opti
   readonly raw: IncomingMessage
   /** The name of the user. Empty for `LOCAL_USER`, and if the request has no credentials and needs none. */
   readonly actor: string
-  /** What the user may do. `admin` if the request has no credentials and needs none. */
+  /** What the user may do. `SCOPE_WITHOUT_TOKEN` if the request has no credentials and needs none. */
   readonly scope: Scope
   /** The token that the caller has sent, or the token for the caller's password. Empty: none. */
   readonly token: string

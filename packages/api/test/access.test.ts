@@ -7,7 +7,7 @@ import { afterAll, describe, expect, it } from 'vitest'
 import { createApi } from '../src/create-api.ts'
 import type { Endpoint, ApiDefinition } from '../src/endpoint.ts'
 import { createServer } from '../src/server/create-server.ts'
-import { json, send, startApi, startSharedApi, until } from './api-fixture.ts'
+import { AS_ADMIN, json, send, startApi, startSharedApi, until } from './api-fixture.ts'
 import { cidText, FakeCluster, PEERS } from './fake-cluster.ts'
 import { prepareForSamples, sampleRequest } from './sample-request.ts'
 
@@ -129,6 +129,15 @@ describe('credentials', () => {
     expect((await send(path, { method: 'POST', headers: bearer('wrong') })).status).toBe(200)
     // The job of a removed user must not continue with the pins of the administrators.
     expect((await send(path, { method: 'POST', headers: bearer(`pinset_${'0'.repeat(64)}`) })).status).toBe(401)
+  })
+
+  it('are always needed for the scope admin', async () => {
+    await using fixture = await startApi()
+
+    for (const headers of [{}, bearer('wrong')]) {
+      expect((await send(`${fixture.url}/cluster/backup`, { method: 'POST', headers })).status).toBe(401)
+    }
+    expect(json(await send(`${fixture.url}/users/me`))).toMatchObject({ scope: 'pin', sees_all_owners: true })
   })
 
   it('can be exchanged for a bearer token, as in IPFS Cluster', async () => {
@@ -317,7 +326,8 @@ describe('GET /users/me', () => {
   it('tells a page what its user may do', async () => {
     await using fixture = await startApi()
     await addUsers(fixture.cluster)
-    expect(json(await send(`${fixture.url}/users/me`))).toMatchObject({ name: 'local', scope: 'admin', owner: '' })
+    const local = await send(`${fixture.url}/users/me`, { headers: AS_ADMIN })
+    expect(json(local)).toMatchObject({ name: 'local', scope: 'admin', owner: '' })
     const response = await send(`${fixture.url}/users/me`, { headers: bearer('token-of-read') })
     expect(json(response)).toMatchObject({ name: 'read', scope: 'read', owner: 'read' })
   })

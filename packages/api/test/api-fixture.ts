@@ -7,6 +7,10 @@ import { afterAll, beforeEach } from 'vitest'
 import type { Api, ApiInit } from '../src/index.ts'
 import { createApi } from '../src/index.ts'
 import { FakeCluster } from './fake-cluster.ts'
+import { LOCAL_TOKEN } from './fake-users.ts'
+
+/** The headers of an administrator. */
+export const AS_ADMIN = { authorization: `Bearer ${LOCAL_TOKEN}` }
 
 export interface ApiFixture extends AsyncDisposable {
   readonly cluster: FakeCluster
@@ -21,7 +25,7 @@ export async function startApi(init: ApiInit = {}): Promise<ApiFixture> {
   return { cluster, api, url, [Symbol.asyncDispose]: () => api.stop() }
 }
 
-/** One API for all tests of a file. Each test begins with a new cluster. */
+/** One API for all tests of a file. Each test begins with a new cluster. The requests are an administrator's. */
 export async function startSharedApi() {
   const fixture = await startApi()
   const { api, cluster, url } = fixture
@@ -29,9 +33,10 @@ export async function startSharedApi() {
   afterAll(() => api.stop())
   return {
     ...fixture,
-    get: (path: string) => send(`${url}${path}`),
-    post: (path: string, headers: Record<string, string> = {}) => send(`${url}${path}`, { method: 'POST', headers }),
-    remove: (path: string) => send(`${url}${path}`, { method: 'DELETE' }),
+    get: (path: string) => send(`${url}${path}`, { headers: AS_ADMIN }),
+    post: (path: string, headers: Record<string, string> = {}) =>
+      send(`${url}${path}`, { method: 'POST', headers: { ...AS_ADMIN, ...headers } }),
+    remove: (path: string) => send(`${url}${path}`, { method: 'DELETE', headers: AS_ADMIN }),
   }
 }
 

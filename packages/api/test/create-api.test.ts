@@ -6,7 +6,7 @@ import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
 import { type FinishedRequest, createApi } from '../src/index.ts'
-import { json, lines, multipart, send, startApi, until } from './api-fixture.ts'
+import { AS_ADMIN, json, lines, multipart, send, startApi, until } from './api-fixture.ts'
 import { cidOf, cidText, FakeCluster } from './fake-cluster.ts'
 
 function signalOf(cluster: FakeCluster): AbortSignal {
@@ -168,7 +168,13 @@ describe('create-api.ts', () => {
   it('a wrong path or body gets a clear error, whatever the content type is', async () => {
     await using fixture = await startApi()
     const post = async (path: string, type: string): Promise<unknown> =>
-      json(await send(`${fixture.url}${path}`, { method: 'POST', headers: { 'content-type': type }, body: '{' }))
+      json(
+        await send(`${fixture.url}${path}`, {
+          method: 'POST',
+          headers: { ...AS_ADMIN, 'content-type': type },
+          body: '{',
+        }),
+      )
 
     for (const type of ['', 'nonsense', 'application/json', 'application/x-www-form-urlencoded']) {
       expect(await post('/nonsense', type)).toEqual({ code: 404, message: 'no such endpoint: POST /nonsense' })
@@ -216,7 +222,7 @@ describe('create-api.ts', () => {
   it('a large body gets 413, large headers get 431, and other protocols get 400', async () => {
     await using fixture = await startApi({ maxBodyBytes: 100 })
     const { url } = fixture
-    const long = await send(`${url}/peers`, { method: 'POST', body: 'x'.repeat(101) })
+    const long = await send(`${url}/peers`, { method: 'POST', headers: AS_ADMIN, body: 'x'.repeat(101) })
     const headers = await send(`${url}/id`, { headers: { 'x-long': 'x'.repeat(20_000) } })
     const socket = connect(Number(new URL(url).port), '127.0.0.1')
     socket.end('this is not HTTP\r\n\r\n')
@@ -245,7 +251,11 @@ describe('create-api.ts', () => {
         request.on('error', reject)
         request.end(body)
       })
-    const slow = httpRequest(`${url}/peers`, { method: 'POST', headers: { 'content-length': '10' }, agent: false })
+    const slow = httpRequest(`${url}/peers`, {
+      method: 'POST',
+      headers: { ...AS_ADMIN, 'content-length': '10' },
+      agent: false,
+    })
     slow.write('{')
     const [failure] = (await once(slow, 'error')) as [Error]
 

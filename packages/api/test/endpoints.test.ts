@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 
-import { json, lines, send, startSharedApi } from './api-fixture.ts'
+import { AS_ADMIN, json, lines, send, startSharedApi } from './api-fixture.ts'
 import { cidText, PEERS } from './fake-cluster.ts'
 
 const { cluster, url, get, post, remove } = await startSharedApi()
@@ -53,7 +53,11 @@ describe('endpoints/peers.ts', () => {
 
   it.each(['address', 'peer_id'])('POST /peers takes a multiaddr in %s', async (field) => {
     const address = `/ip4/10.0.0.9/tcp/9096/p2p/${PEERS[1]}`
-    const response = await send(`${url}/peers`, { method: 'POST', body: JSON.stringify({ [field]: address }) })
+    const response = await send(`${url}/peers`, {
+      method: 'POST',
+      headers: AS_ADMIN,
+      body: JSON.stringify({ [field]: address }),
+    })
 
     expect(json(response)['id']).toBe(PEERS[1])
     expect(cluster.calls).toEqual([{ method: 'addPeer', options: { address } }])
@@ -67,7 +71,7 @@ describe('endpoints/peers.ts', () => {
     ['a number', '{"address": 1}', /address: must be a text$/],
     ['a word', '{"peer_id": "bob"}', /not a peer id/],
   ])('POST /peers refuses %s', async (_what, body, message) => {
-    const response = await send(`${url}/peers`, { method: 'POST', body })
+    const response = await send(`${url}/peers`, { method: 'POST', headers: AS_ADMIN, body })
 
     expect(response.status).toBe(400)
     expect(json(response)['message']).toMatch(message)

@@ -1,8 +1,20 @@
 /** The users of `FakeCluster`. */
 import { decryptLink } from '@pinset/endpoints'
-import { type AddedUser, type NewUser, NotFoundError, type QuotaChange, type User, type Users } from '@pinset/interface'
+import {
+  type AddedUser,
+  LOCAL_USER,
+  type NewUser,
+  NotFoundError,
+  type QuotaChange,
+  type User,
+  type Users,
+} from '@pinset/interface'
 import { ownerOfNewUser } from '@pinset/model'
 import { hash } from 'node:crypto'
+
+/** As the token in the data directory of a peer. */
+export const LOCAL_TOKEN = 'the-local-token'
+const LOCAL: User = { name: LOCAL_USER, scope: 'admin', owner: '', createdMs: 0, expireAtMs: null }
 
 export class FakeUsers implements Users {
   readonly #enter: (method: string, details: object) => Promise<void>
@@ -55,7 +67,7 @@ export class FakeUsers implements Users {
   }
 
   authenticate(token: string): User | null {
-    return this.byToken.get(token) ?? null
+    return token === LOCAL_TOKEN ? LOCAL : (this.byToken.get(token) ?? null)
   }
 
   openLink(signature: Uint8Array, name: string): ReturnType<Users['openLink']> {

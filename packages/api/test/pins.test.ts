@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 
-import { json, lines, send, startApi, startSharedApi } from './api-fixture.ts'
+import { AS_ADMIN, json, lines, send, startApi, startSharedApi } from './api-fixture.ts'
 import { cidOf, cidText, PEERS } from './fake-cluster.ts'
 
 const { cluster, url, get, post, remove } = await startSharedApi()
@@ -220,7 +220,10 @@ describe('endpoints/pins.ts', () => {
     ['POST', '/ipfs/gc?local=false'],
   ])('%s %s, as Go clients send it, is served', async (method, path) => {
     await post(`/pins/${cid}`)
-    const response = await send(`${url}${path.replace('CID', cid)}`, { method, headers: { 'content-type': '' } })
+    const response = await send(`${url}${path.replace('CID', cid)}`, {
+      method,
+      headers: { ...(path.startsWith('/ipfs/gc') && AS_ADMIN), 'content-type': '' },
+    })
 
     expect(response.text).not.toContain('message')
     expect([200, 204]).toContain(response.status)

@@ -3,7 +3,7 @@ import { type RouteDefinition, bodySchema, type JsonSchema, parameterSchema, sig
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { requestIdOf } from '@pinset/model'
 
-import { multipart, type RawRequest } from './api-fixture.ts'
+import { AS_ADMIN, multipart, type RawRequest } from './api-fixture.ts'
 import { cidOf, cidText, type FakeCluster, PEERS } from './fake-cluster.ts'
 
 /** The content of the only file. */
@@ -54,7 +54,8 @@ export async function sampleRequest(endpoint: RouteDefinition, isFull = false): 
     if (isFull || NEEDED.has(name) || (name === 'name' && path.startsWith('/names/')))
       query.set(name.replace('*', 'a'), OPTIONS[name] ?? String(valueOf(parameterSchema(option))))
   const body = bodyOf(endpoint, cid)
-  return { ...body, method: endpoint.method, path: query.size === 0 ? path : `${path}?${query.toString()}` }
+  const headers = { ...body.headers, ...(endpoint.scope === 'admin' && AS_ADMIN) }
+  return { ...body, headers, method: endpoint.method, path: query.size === 0 ? path : `${path}?${query.toString()}` }
 }
 
 /** What `:name` means in some paths. Elsewhere it is the name of a user. */

@@ -89,9 +89,10 @@ export class Context {
 
   /** Looks for the peer again, which may have restarted. @param options - may name another peer than the global options. */
   connect(options: Pick<GlobalOptions, 'data' | 'api'> = this.options): PinsetClient {
+    const { fetch: send = fetchOverHttp, ...target } = targetOf(options, this.io.env)
     const fetch: Fetch = (url, { signal, ...init }) =>
-      fetchOverHttp(url, { ...init, signal: signal ? AbortSignal.any([signal, this.signal]) : this.signal })
-    const client = createClient({ ...targetOf(options, this.io.env), fetch })
+      send(url, { ...init, signal: signal ? AbortSignal.any([signal, this.signal]) : this.signal })
+    const client = createClient({ ...target, fetch })
     if (this.progress.isShown) setTimeout(() => void this.#explainWaiting(client), EXPLAIN_AFTER_MS).unref()
     return client
   }

@@ -1,5 +1,4 @@
-/** Runs commands in this process, with an API and a fake cluster. */
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import process from 'node:process'
@@ -7,7 +6,10 @@ import { PassThrough, Readable, Writable } from 'node:stream'
 
 import { isRoot } from '../../../test/tools.ts'
 import type { ApiFixture } from '../../api/test/api-fixture.ts'
+import { LOCAL_TOKEN } from '../../api/test/fake-users.ts'
 import { hasPeer } from '../../peer/src/repo/config.ts'
+/** Runs commands in this process, with an API and a fake cluster. */
+import { lockDirectory } from '../../storage/src/lock.ts'
 import type { Io, PeerModule } from '../src/index.ts'
 import { run } from '../src/index.ts'
 
@@ -84,11 +86,20 @@ async function unexpected(): Promise<never> {
   throw new Error('this command makes or runs no peer')
 }
 
-/** Runs commands with the API of the fixture. */
+/** Runs commands with the API of the fixture, as an administrator. */
 export function against(
   fixture: Pick<ApiFixture, 'url'>,
 ): (argv: readonly string[], options?: RunOptions) => Promise<Ran> {
-  return (argv, options = {}) => runCommand(argv, { ...options, env: { PINSET_API: fixture.url, ...options.env } })
+  return (argv, options = {}) =>
+    runCommand(argv, { ...options, env: { PINSET_API: fixture.url, PINSET_TOKEN: LOCAL_TOKEN, ...options.env } })
+}
+
+/** Makes this process the running peer of a data directory, until the result is disposed. */
+export async function actAsPeer(directory: string, api: string): Promise<AsyncDisposable> {
+  const lock = await lockDirectory(directory)
+  await writeFile(join(directory, 'local.token'), `${LOCAL_TOKEN}\n`)
+  await writeFile(join(directory, 'run.json'), JSON.stringify({ pid: process.pid, api }))
+  return { [Symbol.asyncDispose]: () => lock.release() }
 }
 
 /**

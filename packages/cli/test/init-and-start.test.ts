@@ -1,3 +1,4 @@
+import { createClient } from '@pinset/client'
 import { InvalidRequestError, LockedError, PeerUnreachableError } from '@pinset/interface'
 import { mkdtemp, open, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -9,7 +10,7 @@ import { startApi } from '../../api/test/api-fixture.ts'
 import { FakeCluster, PEERS } from '../../api/test/fake-cluster.ts'
 import { targetOf } from '../src/connection/target.ts'
 import type { PeerModule } from '../src/index.ts'
-import { runCommand } from './cli-fixture.ts'
+import { actAsPeer, runCommand } from './cli-fixture.ts'
 import { TestWindow } from './terminal.ts'
 
 let directory: string
@@ -202,9 +203,7 @@ describe('commands/init.ts and commands/start.ts', () => {
   it('invite prints only the invitation, also for an administrator on another machine', async () => {
     await using fixture = await startApi({ host: '0.0.0.0' })
     const { token } = await fixture.cluster.users.add({ name: 'local', scope: 'admin', expireAtMs: null })
-    await writeFile(join(directory, 'local.token'), `${token}\n`)
-    const run = { pid: process.pid, peerId: PEERS[0], api: fixture.url, addresses: [] }
-    await writeFile(join(directory, 'run.json'), JSON.stringify(run))
+    await using _peer = await actAsPeer(directory, fixture.url)
     const ran = await runCommand(['invite', '--data', directory])
     const screen = await new TestWindow({}).run(`pinset invite --data ${directory}`)
     await using file = await open(join(directory, 'invitation'), 'w', 0o644)
@@ -335,10 +334,21 @@ describe('target.ts', () => {
 
   it('a command finds the peer with run.json in its data directory', async () => {
     await using fixture = await startApi()
-    await writeFile(join(directory, 'run.json'), runFile(fixture.url))
+    await using _peer = await actAsPeer(directory, fixture.url)
 
     expect((await runCommand(['version', '--data', directory])).stdout).toBe('0.1.0-fake\n')
     expect((await runCommand(['version'], { env: { PINSET_PATH: directory } })).stdout).toBe('0.1.0-fake\n')
+  })
+
+  it('sends the local token only while the peer holds the lock', async () => {
+    await using fixture = await startApi()
+    await using peer = await actAsPeer(directory, fixture.url)
+    const client = createClient(targetOf({ data: directory }, {}))
+    expect(await client.me()).toMatchObject({ scope: 'admin' })
+
+    await peer[Symbol.asyncDispose]()
+
+    await expect(client.me()).rejects.toThrow('no peer runs there')
   })
 
   it('targetOf() returns the default port of this machine if nothing is configured', async () => {
@@ -349,7 +359,7 @@ describe('target.ts', () => {
 
   it('--api wins over --data, --data over PINSET_API, and PINSET_API over PINSET_PATH', async () => {
     await using fixture = await startApi()
-    await writeFile(join(directory, 'run.json'), runFile('http://127.0.0.1:1'))
+    await using _peer = await actAsPeer(directory, 'http://127.0.0.1:1')
     const env = { PINSET_API: fixture.url, PINSET_PATH: directory }
     const port = new URL(fixture.url).port
 

@@ -1,10 +1,10 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
 
 import { startApi } from '../../api/test/api-fixture.ts'
-import { against, jsonLines, runCommand } from './cli-fixture.ts'
+import { actAsPeer, against, jsonLines, runCommand } from './cli-fixture.ts'
 
 const fixture = await startApi()
 afterAll(() => fixture.api.stop())
@@ -33,7 +33,7 @@ describe('pinset invite', () => {
   it('warns about local addresses also if the invitation goes into a file', async () => {
     const data = await mkdtemp(join(tmpdir(), 'pinset-cli-'))
     onTestFinished(() => rm(data, { recursive: true }))
-    await writeFile(join(data, 'run.json'), JSON.stringify({ pid: process.pid, api: fixture.url }))
+    await using _peer = await actAsPeer(data, fixture.url)
     const { stdout, stderr } = await runCommand(['invite', '--data', data], { terminal: true })
     expect(stderr).toContain('This invitation works only in the local network')
     expect(stdout).toBe('pinset1abc\n')

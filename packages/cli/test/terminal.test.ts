@@ -8,6 +8,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { ApiFixture } from '../../api/test/api-fixture.ts'
 import { startApi } from '../../api/test/api-fixture.ts'
 import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
+import { LOCAL_TOKEN } from '../../api/test/fake-users.ts'
 import { hasTerminal, TestTerminal, TestWindow } from './terminal.ts'
 import type { TerminalInit } from './terminal.ts'
 
@@ -27,11 +28,16 @@ afterEach(async () => {
 })
 
 function openWindow(columns = 80): TestWindow {
-  return new TestWindow({ columns, env: { PINSET_API: fixture.url } })
+  return new TestWindow({ columns, env: { PINSET_API: fixture.url, PINSET_TOKEN: LOCAL_TOKEN } })
 }
 
 function openTerminal(init: TerminalInit): Promise<TestTerminal> {
-  const env = { NODE_OPTIONS: '--conditions=pinset-source', PINSET_API: fixture.url, ...init.env }
+  const env = {
+    NODE_OPTIONS: '--conditions=pinset-source',
+    PINSET_API: fixture.url,
+    PINSET_TOKEN: LOCAL_TOKEN,
+    ...init.env,
+  }
   return TestTerminal.open({ cwd: directory, ...init, env })
 }
 

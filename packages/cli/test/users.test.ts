@@ -37,7 +37,7 @@ describe('commands/users.ts', () => {
   })
 
   it('the first mistake says what to do', async () => {
-    const missing = await pinset(['users', 'ls'])
+    const missing = await pinset(['users', 'ls'], { env: { PINSET_TOKEN: '' } })
     expect(missing).toMatchObject({ code: 2, stderr: expect.stringContaining('PINSET_TOKEN') as string })
     const wrong = await pinset(['pin', 'ls'], { env: { PINSET_TOKEN: 'x' } })
     expect(wrong.stderr).toContain('`pinset users add`')

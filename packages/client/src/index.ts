@@ -67,6 +67,7 @@ export type {
   UsageGroup,
   User,
   UserWithUsage,
+  CurrentUser,
   QuotaChange,
   OwnerUsage,
   VersionOptions,

@@ -18,7 +18,7 @@ import type { CID } from 'multiformats/cid'
 export interface ClientInit {
   /** The URL of the API, such as `http://127.0.0.1:9094`. May contain the name and the token of a user: `https://NAME:TOKEN@example.org:9094`. */
   readonly url: string
-  /** The token of a user. Not needed on the machine of the peer, unless its `api.requireLogin` is true. */
+  /** The token of a user. On the machine of a peer with the default settings, only the scope `admin` needs one. */
   readonly token?: string
   /** @default the global `fetch` */
   readonly fetch?: Fetch

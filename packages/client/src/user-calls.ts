@@ -2,6 +2,7 @@
 import type {
   AbortOptions,
   AddedUser,
+  CurrentUser,
   QuotaChange,
   ReadOptions,
   Usage,
@@ -14,7 +15,7 @@ import type { NewUser } from './options.ts'
 /** Users, their tokens and their quotas. Usage and quota belong to the owner of a user's pins, so several users can share them. */
 export interface UserCalls {
   /** The user of this client, with usage and quota. A client without a token on the machine of the peer is the user `local`. */
-  me(options?: AbortOptions): Promise<Omit<UserWithUsage, 'createdMs' | 'expireAtMs'>>
+  me(options?: AbortOptions): Promise<CurrentUser>
   /** The token of this client, also if it logs in with a password. Empty: it has no credentials. */
   token(options?: AbortOptions): Promise<string>
   /** Lists all users by name, or only the user with `name`, without their tokens. Needs the scope `admin`. */

@@ -3,6 +3,7 @@ import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
 import { startSharedApi } from '../../api/test/api-fixture.ts'
+import { LOCAL_TOKEN } from '../../api/test/fake-users.ts'
 import { createClient } from '../src/index.ts'
 
 /** One API for all tests of a file. Each test begins with a new cluster. */

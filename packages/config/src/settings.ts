@@ -163,7 +163,7 @@ export const CONFIG = z.strictObject({
     }),
     requireLogin: setting(FLAG, {
       about:
-        'Programs on this machine need a token, too. Set this for a reverse proxy that does not send `X-Forwarded-For`.',
+        'Programs on this machine need a token for pins and content, too. This is always so if other machines can reach one of the three APIs. Set it on a shared machine, and for a reverse proxy that does not send `X-Forwarded-For`.',
       default: false,
       example: 'true',
     }),
@@ -194,7 +194,7 @@ export const CONFIG = z.strictObject({
     }),
     hostNames: setting(HOST_NAMES, {
       about:
-        'More names of this machine. Programs on it need no token if they use one of these names, `localhost` or an address that begins with `127.`.',
+        'More names of this machine. Programs on it can pin without a token if they use one of these names, `localhost` or an address that begins with `127.`.',
       default: [],
       example: 'nas.home.arpa',
     }),

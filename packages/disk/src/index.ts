@@ -4,5 +4,5 @@
  * @module @pinset/disk
  */
 export { renamePath, syncDirectory, syncFile, writeFileAtomic } from './durable-files.ts'
-export { isUnlocked, openLockFile } from './lock-file.ts'
+export { isBusy, isLockedBy, isUnlocked, openLockFile } from './lock-file.ts'
 export { restrictToOwner } from './permissions.ts'

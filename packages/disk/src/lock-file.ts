@@ -1,6 +1,9 @@
 /** The empty SQLite file that a running peer keeps locked. */
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'
+
+const SQLITE_BUSY = 5
 
 export function openLockFile(directory: string, { readOnly = false } = {}): DatabaseSync {
   // Node.js 22 would print that its SQLite is experimental.
@@ -13,11 +16,29 @@ export function openLockFile(directory: string, { readOnly = false } = {}): Data
 
 /** True if it is certain that no process has locked the directory. Also works on a read-only disk. */
 export function isUnlocked(directory: string): boolean {
+  return probeLock(directory) === 'free'
+}
+
+/** True if it is certain that this process holds the lock of the directory. */
+export function isLockedBy(directory: string, pid: number): boolean {
+  try {
+    return probeLock(directory) === 'held' && Number(readFileSync(join(directory, 'lock'), 'utf8')) === pid
+  } catch {
+    return false
+  }
+}
+
+/** Whether SQLite has failed because somebody else holds the lock. */
+export function isBusy(error: unknown): boolean {
+  return (error as { readonly errcode?: number }).errcode === SQLITE_BUSY
+}
+
+function probeLock(directory: string): 'free' | 'held' | 'unknown' {
   try {
     using database = openLockFile(directory, { readOnly: true })
     database.exec('PRAGMA user_version')
-    return true
-  } catch {
-    return false
+    return 'free'
+  } catch (error) {
+    return isBusy(error) ? 'held' : 'unknown'
   }
 }

@@ -75,7 +75,13 @@ export type ResponseFormat<Item> =
 
 /** The policy of an endpoint. */
 export interface Policy {
-  /** What a user needs. `open`: everybody may use the endpoint, without credentials. `link`: the path itself has a signature. */
+  /**
+   * What a user needs.
+   *
+   * - `admin` always needs a token, also on the machine of the peer. Use it for all that gives secrets or rights.
+   * - `open`: everybody may use the endpoint, without credentials.
+   * - `link`: the path itself has a signature.
+   */
   readonly scope: Permission | 'open' | 'link'
   /**
    * `none`: no time limit. `content`: no limit, but the IPFS node must find the first bytes in time.

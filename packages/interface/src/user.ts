@@ -10,7 +10,7 @@ import type { Visibility } from './visibility.ts'
  * - `read`: see everything, and change nothing.
  * - `add`: add pins and content for the user's owner, and list them. It cannot remove or weaken a pin, or read content.
  * - `pin`: see, add, change and remove the pins of the user's owner.
- * - `admin`: everything, also change peers, users and settings.
+ * - `admin`: everything, also change peers, users and settings. Only a token gives this scope.
  */
 export type Scope = 'read' | 'add' | 'pin' | 'admin'
 
@@ -22,6 +22,12 @@ export type Permission = Scope | 'list'
 
 /** The name of everybody who can read the data directory of a peer. They do not have to log in, so changes do not name them. */
 export const LOCAL_USER = 'local'
+
+/** The beginning of a page token: a token of `LOCAL_USER` for the web page, which ends when its peer stops. */
+export const PAGE_TOKEN_PREFIX = 'pinset_page_'
+
+/** The web page signs in with a page token that follows this text in its address. */
+export const SIGN_IN_FRAGMENT = '#token='
 
 /** Somebody who has a token for the HTTP API. All times are Unix milliseconds. */
 export interface User {
@@ -38,6 +44,12 @@ export interface User {
 
 /** A user, with the usage and the quota of the user's owner. */
 export interface UserWithUsage extends User, OwnerUsage {}
+
+/** The user who makes a request. */
+export interface CurrentUser extends Omit<UserWithUsage, 'createdMs' | 'expireAtMs'> {
+  /** True for the scopes `read` and `admin`, and for a program that needs no token. */
+  readonly seesAllOwners: boolean
+}
 
 /** New limits for an owner. A missing limit stays as it is. Null: no limit. */
 export interface QuotaChange {

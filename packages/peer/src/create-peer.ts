@@ -65,6 +65,8 @@ export interface Peer {
   readonly publicContent: Pick<PublicContent, 'open'>
   /** Whoever starts the public gateway sets its URL here, for `PeerInfo.gateway`. */
   readonly gateway: { url?: string }
+  /** See `ClusterUsers.pageToken`. */
+  readonly pageToken: string
   readonly addresses: readonly string[]
   /** Resolves when the peer has to be stopped and started again, because its database is damaged, its disk accepts writes again, or it may create the cluster. */
   readonly ended: Promise<'damaged' | 'is-writable' | 'founds'>
@@ -174,7 +176,9 @@ async function startAboveConsensus(
   ground: Ground,
   { api, maxBytes, node }: Awaited<ReturnType<typeof startIpfsNode>>,
   owned: Owned,
-): Promise<Pick<Peer, 'cluster' | 'ipfs' | 'publicContent' | 'gateway'> & { readonly tracker: PinTracker }> {
+): Promise<
+  Pick<Peer, 'cluster' | 'ipfs' | 'publicContent' | 'gateway' | 'pageToken'> & { readonly tracker: PinTracker }
+> {
   const { consensus, dialer, environment, logger } = ground
   const self = { peerId, name: config.name, tags: config.tags, version: VERSION, gateway: {} }
   const { routing, dht, dns } = config.ipfs
@@ -238,7 +242,8 @@ async function startAboveConsensus(
   consensus.whileLeading(ground.allocator.leaderTask)
   consensus.whileLeading(releaseOldVersions(all))
   const { gateway } = self
-  return { cluster, ipfs: ipfs instanceof KuboConnector ? ipfs : undefined, publicContent, gateway, tracker }
+  const { pageToken } = users
+  return { cluster, ipfs: ipfs instanceof KuboConnector ? ipfs : undefined, publicContent, gateway, pageToken, tracker }
 }
 
 /** @param api - a URL, or a local socket. */

@@ -9,7 +9,7 @@ import {
   createIpfsProxy,
   createPinningService,
 } from '@pinset/api'
-import { apiAddress, DEFAULT_GATEWAY, OFF } from '@pinset/config'
+import { apiAddress, type Config, DEFAULT_GATEWAY, OFF } from '@pinset/config'
 import { pageDirectory } from '@pinset/dashboard'
 import { isLoopback } from '@pinset/model'
 import type { Owned } from '@pinset/replica'
@@ -37,14 +37,13 @@ const CREATE = { api: createApi, ipfsProxy: createIpfsProxy, pinningService: cre
 /** @returns `local`: the URLs for programs on this machine. `api`: the URL of the API for all others, if they can reach it. */
 export async function startApis(options: StartOptions): Promise<{ readonly api: string; readonly local: ApiUrls }> {
   const { peer, directory, config, logger, owned } = options
-  const { listen, ipfsProxy, pinningService, gateway, hostNames, tls, cors, requireLogin, maxRequestsPerSecond } =
-    config.api
+  const { listen, ipfsProxy, pinningService, gateway, hostNames, tls, cors, maxRequestsPerSecond } = config.api
   const files =
     tls.cert === undefined || tls.key === undefined
       ? undefined
       : { cert: resolve(directory.path, tls.cert), key: resolve(directory.path, tls.key) }
   const common = {
-    requireLogin,
+    requireLogin: requiresLogin(config.api),
     maxRequestsPerSecond,
     hostNames: [hostname(), ...hostNames],
     corsOrigins: cors.origins,
@@ -78,6 +77,15 @@ export async function startApis(options: StartOptions): Promise<{ readonly api: 
       ...(gateway === OFF ? {} : { gateway: await startGateway(options) }),
     },
   }
+}
+
+/**
+ * Whether programs on this machine need a token. All listeners lead to the same pins, so they share this decision.
+ * The public gateway does not count, because it has no users.
+ */
+function requiresLogin({ requireLogin, listen, ipfsProxy, pinningService }: Config['api']): boolean {
+  const isOpen = (address: string): boolean => address !== OFF && !isLoopback(apiAddress(address).host)
+  return requireLogin || [listen, ipfsProxy, pinningService].some(isOpen)
 }
 
 /** @returns the URL for programs on this machine. */

@@ -8,6 +8,7 @@ import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 
+import { writeSignInFile } from './auth/sign-in-file.ts'
 import { type BootstrapOptions, parseBootstrap } from './bootstrap/bootstrap.ts'
 import { createPeer, type CreatePeerOptions, type Peer } from './create-peer.ts'
 import { describeFounder, initPeer } from './offline/init-peer.ts'
@@ -97,6 +98,8 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
     for (const problem of unknownVariables(env)) logger.warn(problem)
     const lock = await lockDirectory(directory.path)
     owned.push(() => lock.release())
+    // After a crash, the old file may have the id of this process, and a port that another program has taken.
+    await rm(directory.run, { force: true })
     const identity = await readIdentity(directory)
     checkIdentity(identity.peerId, file, directory)
     const init = { directory, config, identity, logger, admit, bootstrap, environment: settingVariables(env) }
@@ -189,6 +192,8 @@ async function startParts(
     const peer = await createPeer(init, owned)
     signal?.throwIfAborted()
     const { api, local } = await startApis({ ...init, peer, owned })
+    await writeSignInFile(directory, local.api, peer.pageToken)
+    owned.push(() => rm(directory.signIn, { force: true }))
     const run: RunFile = { pid: process.pid, peerId: peer.peerId, ...local, addresses: peer.addresses, environment }
     await writeFileAtomic(directory.run, `${JSON.stringify(run, null, 2)}\n`)
     owned.push(() => rm(directory.run, { force: true }))

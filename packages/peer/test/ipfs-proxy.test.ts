@@ -9,7 +9,7 @@ import { text } from 'node:stream/consumers'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
-import { until } from '../../api/test/api-fixture.ts'
+import { AS_ADMIN, until } from '../../api/test/api-fixture.ts'
 import { cidOf, FakeCluster } from '../../api/test/fake-cluster.ts'
 
 describe('createIpfsProxy()', () => {
@@ -62,11 +62,7 @@ describe('createIpfsProxy()', () => {
         res.end()
       })
     }
-    const res = await call(
-      '/api/v0/files/write?api-auth=basic:a:b&arg=/a%20b&create=true',
-      { authorization: 'Basic YTpi' },
-      'content',
-    )
+    const res = await call('/api/v0/files/write?api-auth=basic:a:b&arg=/a%20b&create=true', AS_ADMIN, 'content')
 
     expect(await text(res)).toBe('content')
     expect([res.headers['x-stream-output'], res.trailers['x-stream-error']]).toEqual(['1', 'the disk is gone'])
@@ -133,7 +129,9 @@ describe('createIpfsProxy()', () => {
     '/webui',
     'http://127.0.0.1/api/v0/config',
   ])('never passes on %s', async (path) => {
-    const res = await sendRaw(`POST ${path} HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n`)
+    const res = await sendRaw(
+      `POST ${path} HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: ${AS_ADMIN.authorization}\r\nConnection: close\r\n\r\n`,
+    )
     expect(res).toMatch(/^HTTP\/1\.1 (?:400|403|500) /)
     expect(res).toMatch(/"Type":"error"\}$/)
     expect(asked).toEqual([])

@@ -73,7 +73,8 @@ describe('startPeer()', () => {
     await init(join(parent, 'leader'))
     const leader = await startPeer({ directory: join(parent, 'leader'), logger: silentLogger, admit })
     running.defer(() => leader.stop())
-    const { token } = await createClient({ url: leader.api }).invite({
+    const localToken = (await readFile(join(parent, 'leader', 'local.token'), 'utf8')).trim()
+    const { token } = await createClient({ url: leader.api, token: localToken }).invite({
       name: '',
       expireAtMs: Date.now() + 3_600_000,
       mayBeAway: false,

@@ -1,11 +1,10 @@
 /** Lets only one process use a data directory. Node.js has no file locks, but its SQLite has them on every system. */
-import { openLockFile } from '@pinset/disk'
+import { isBusy, openLockFile } from '@pinset/disk'
 import { LockedError } from '@pinset/interface'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'
 
-const SQLITE_BUSY = 5
 /** Node.js closes a database when no variable refers to it any more, and this would release the lock. */
 const locks = new Set<DatabaseSync>()
 
@@ -34,7 +33,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     await writeFile(path, `${process.pid}\n`)
   } catch (err) {
     database.close()
-    if ((err as { readonly errcode?: number }).errcode !== SQLITE_BUSY) throw err
+    if (!isBusy(err)) throw err
     const asProcess = /^\d+$/.test(owner) ? ` as process ${owner}` : ''
     throw new LockedError(`the peer in ${directory} is already running${asProcess}; stop it first`)
   }

@@ -1,8 +1,10 @@
 /**
  * Decides who may use an endpoint.
  *
- * Clients send their token as `Authorization: Bearer TOKEN`, or as the password of basic authentication. A user may also have a real password. Programs on this machine need none. If they
- * send a wrong one, it is ignored, because clients of the Pinning Service API always send one.
+ * Clients send their token as `Authorization: Bearer TOKEN`, or as the password of basic authentication. A user may also have a real password.
+ *
+ * Without `requireLogin`, programs on this machine have `SCOPE_WITHOUT_TOKEN`. If they send a wrong token, it is
+ * ignored, because clients of the Pinning Service API always send one.
  *
  * A link has a signature in its path instead. It must always be right.
  *
@@ -14,6 +16,7 @@ import {
   LOCAL_USER,
   messageOf,
   type Permission,
+  type Scope,
   UnauthorizedError,
   type User,
 } from '@pinset/interface'
@@ -38,6 +41,9 @@ declare module 'fastify' {
     isAnonymous: boolean
   }
 }
+
+/** Every account on the machine can send such requests. Unlike that of a user, this scope covers all owners. */
+export const SCOPE_WITHOUT_TOKEN: Scope = 'pin'
 
 type Options = ApiSettings & { readonly cluster: Cluster }
 
@@ -75,7 +81,7 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
     } else if (scope === 'link') admitLink(request, options).then(admitted, done)
     else {
       const given = credentialsOf(request.headers)
-      if (given === null) admitted(admitWithoutToken(request, options))
+      if (given === null) admitted(admitWithoutToken(request, scope, options))
       else admitToken(request, given, scope, options).then(admitted, done)
     }
   })
@@ -93,10 +99,11 @@ function checkNotShutOut(user: User | null, options: Options): void {
   if (isShutOut(user, options)) throw new UnauthorizedError(REMOVED)
 }
 
-function admitWithoutToken(request: FastifyRequest, options: Options): Recheck {
+function admitWithoutToken(request: FastifyRequest, scope: Permission, options: Options): Recheck {
   request.caller = userCaller(null)
   checkNotShutOut(null, options)
   if (mustLogIn(request, options)) throw new UnauthorizedError(howToLogIn(options))
+  checkScope(null, scope)
   return () => checkNotShutOut(null, options)
 }
 
@@ -106,14 +113,16 @@ async function admitToken(
   scope: Permission,
   options: Options,
 ): Promise<Recheck> {
-  const needsToken = mustLogIn(request, options)
+  // Other accounts on this machine must not guess passwords without a limit.
+  const namesUser = sent.name !== null && options.cluster.users.find(sent.name) !== undefined
+  const needsToken = namesUser || mustLogIn(request, options)
   const given = await withToken(request, sent, needsToken, options)
-  // Some clients must send a made-up secret. But the token of a removed user must not become that of an administrator.
+  // Some clients must send a made-up secret. But the token of a removed user must not reach the pins of all owners.
   const needsUser = needsToken || given.token.startsWith('pinset_')
   const check = (user: User | null): void => {
     checkNotShutOut(user, options)
-    if (user !== null) checkScope(user, scope)
-    else if (needsUser) throw new UnauthorizedError(WRONG_TOKEN)
+    if (user === null && needsUser) throw new UnauthorizedError(WRONG_TOKEN)
+    checkScope(user, scope)
   }
   request.user = findUser(given, options)
   request.token = given.token
@@ -157,8 +166,10 @@ function abortIfRefused({ route, abortController }: FastifyRequest, recheck: Rec
   }
 }
 
-function checkScope(user: User, needed: Permission): void {
-  if (includesScope(user.scope, needed)) return
+function checkScope(user: User | null, needed: Permission): void {
+  if (includesScope(user?.scope ?? SCOPE_WITHOUT_TOKEN, needed)) return
+  if (user === null) throw new UnauthorizedError(NEEDS_ADMINISTRATOR)
+
   // The scope `read` would show the content of all owners.
   const scope = needed === 'read' ? 'pin' : needed
   // Without the owner, the new user would not see the same pins.
@@ -176,6 +187,8 @@ function findUser(given: Credentials | null, { cluster }: Options): User | null 
 
 const REMOVED =
   'this peer was removed from its cluster, so it accepts only the token in its data directory. Use another peer, or run `pinset` on its machine without --api'
+const NEEDS_ADMINISTRATOR =
+  'this needs the token of an administrator, also on the machine of the peer. Run `pinset` with --data DIR and without --api, or send the token in DIR/local.token as "Authorization: Bearer TOKEN"'
 const WRONG_TOKEN =
   'this token or password is not valid: it is wrong or has expired, or its user was removed. An administrator can create a new one with `pinset users add`'
 
@@ -186,7 +199,7 @@ function howToLogIn({ cluster, requireLogin }: Options): string {
       : 'this needs a token, as "Authorization: Bearer TOKEN" or as a password. An administrator creates one with `pinset users add NAME`, and `pinset` takes it from PINSET_TOKEN'
   return requireLogin
     ? how
-    : `${how}. Programs on this machine need no token if they use the name 127.0.0.1 and no proxy`
+    : `${how}. Programs on this machine can pin without a token if they use the name 127.0.0.1 and no proxy`
 }
 
 interface Credentials {

@@ -26,8 +26,9 @@ export const USER_HANDLERS: Handlers<typeof USERS> = {
     return json(added, added)
   },
 
-  async me({ cluster, actor, scope, owner, defaultVisibility: visibility, signal }) {
-    return json({ ...(await readUsage(cluster, owner, signal)), name: actor || LOCAL_USER, scope, visibility })
+  async me({ cluster, actor, scope, owner, onlyOwner, defaultVisibility: visibility, signal }) {
+    const usage = await readUsage(cluster, owner, signal)
+    return json({ ...usage, name: actor || LOCAL_USER, scope, visibility, seesAllOwners: onlyOwner === undefined })
   },
 
   async setQuota({ cluster, params, body, signal }) {

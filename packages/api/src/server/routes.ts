@@ -15,6 +15,7 @@ import { fastifyPlugin } from 'fastify-plugin'
 import { createOwnerCluster } from '../access/owner-cluster.ts'
 import type { ApiSettings } from '../api-init.ts'
 import type { ApiDefinition, Call, Endpoint } from '../endpoint.ts'
+import { SCOPE_WITHOUT_TOKEN } from '../plugins/authentication.ts'
 import { parseQuery } from './query.ts'
 import { sendResponse } from './send-response.ts'
 
@@ -68,9 +69,9 @@ function needsCatchUp(route: RouteDefinition, { consistency, minRevision }: Read
 function readCall(request: FastifyRequest, route: RouteDefinition, options: Options): Call {
   const { cluster, definition } = options
   const { user } = request
-  const scope = user?.scope ?? 'admin'
+  const scope = user?.scope ?? SCOPE_WITHOUT_TOKEN
   const owner = user?.owner ?? ''
-  const onlyOwner = seesAllOwners(scope) ? undefined : owner
+  const onlyOwner = user === null || seesAllOwners(scope) ? undefined : owner
   const { text = '' } = request.query as { readonly text?: string }
   return {
     params: parseParams(request.params as Readonly<Record<string, string>>),

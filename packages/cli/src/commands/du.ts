@@ -1,7 +1,7 @@
 /** `pinset du`. */
 import { USAGE_LINE } from '@pinset/endpoints'
 import { type Usage, USAGE_GROUPS, type UsageGroup } from '@pinset/interface'
-import { bytesText, countText, ownerToName, seesAllOwners, sizeText, sumText } from '@pinset/model'
+import { bytesText, countText, ownerToName, sizeText, sumText } from '@pinset/model'
 
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
@@ -44,7 +44,7 @@ async function du(context: Context, { by }: { readonly by: UsageGroup }): Promis
   if (usages.length === 0) return context.note(NOTHING_PINNED)
   usages.sort((a, b) => b.bytes - a.bytes || byName({ name: a.name ?? '' }, { name: b.name ?? '' }))
   // The disks hold the pins of all owners, so the peer does not report them to everybody.
-  const seesDisks = seesAllOwners((await client.me()).scope)
+  const seesDisks = (await client.me()).seesAllOwners
   const columns = by === 'peer' && seesDisks ? [...COLUMNS.peer, ...DISK_COLUMNS] : COLUMNS[by]
   await context.printTable(columns, usages)
   if (by === 'peer')

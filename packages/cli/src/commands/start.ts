@@ -7,6 +7,7 @@ import { aborted, promisify } from 'node:util'
 import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import { waitForStop } from '../connection/stop-peer.ts'
+import { signInUrl } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import type { Io, PeerModule } from '../io.ts'
 import { textFrom } from '../options/secrets.ts'
@@ -55,8 +56,10 @@ export async function runPeer(context: Context, bootstrap: Bootstrap): Promise<v
   try {
     const { api, peerId, addresses } = running
     await context.print({ pid: process.pid, peerId, api, addresses }, `pinset ready: ${api}`)
-    if (context.isTerminal)
+    if (context.isTerminal) {
       context.note('Open this address in a browser on this machine. Press Ctrl-C to stop the peer.')
+      context.note(`As an administrator: ${signInUrl(context.directory)}`)
+    }
     await notifyReady(env, logger)
     await Promise.race([
       aborted(interrupt, context),

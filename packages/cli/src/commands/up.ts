@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { CommandError, EXIT } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import { stopPeer } from '../connection/stop-peer.ts'
-import { findRunningPeer } from '../connection/target.ts'
+import { findRunningPeer, signInUrl } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { isInvitationThere } from '../options/secrets.ts'
 import { withDataOption } from '../output/format.ts'
@@ -205,6 +205,7 @@ async function printNextStep(context: Context, service: Service): Promise<void> 
   const text = [
     `Pinset runs as the service ${service.name}, and starts with this machine.`,
     `Web page: ${client.url}`,
+    `As an administrator: ${signInUrl(context.directory)}`,
     `Log: ${withRights(service, service.showLog).join(' ')}`,
     withDataOption(next, context.options.data),
   ]

@@ -100,7 +100,10 @@ async function listUsers(context: Context): Promise<void> {
 
 async function showMe(context: Context): Promise<void> {
   const me = await context.client.me()
-  await context.print(ME.write(me), visible(`${me.name} may ${rightsText(me)}. ${ownerUsageText(me)}`))
+  await context.print(
+    ME.write(me),
+    visible(`${me.name} may ${rightsText(me, me.seesAllOwners)}. ${ownerUsageText(me)}`),
+  )
 }
 
 async function addUser(context: Context, name: string, flags: AddFlags): Promise<void> {
@@ -182,12 +185,15 @@ function quotaOf({ maxBytes, maxPins }: QuotaFlags): QuotaChange {
   return { maxBytes: maxBytes === NO_LIMIT ? null : maxBytes, maxPins: maxPins === NO_LIMIT ? null : maxPins }
 }
 
-function rightsText({ name, scope, owner }: Pick<UserWithUsage, 'name' | 'scope' | 'owner'>): string {
+function rightsText(
+  { name, scope, owner }: Pick<UserWithUsage, 'name' | 'scope' | 'owner'>,
+  seesAllOwners = false,
+): string {
   const whose = owner === name ? 'their own pins' : `the pins of ${owner || 'the administrators'}`
   return {
     read: 'see everything',
     add: `add and list ${whose}`,
-    pin: `see, add and remove ${whose}`,
+    pin: `see, add and remove ${seesAllOwners ? 'all pins' : whose}`,
     admin: 'do everything',
   }[scope]
 }

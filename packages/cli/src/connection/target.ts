@@ -4,10 +4,12 @@
  * If none of them names a peer, the command uses port 9094 of this machine, as `ipfs-cluster-ctl` does.
  *
  * The token is in the data directory of the peer, in the URL after `--api`, or in `PINSET_TOKEN`.
+ *
+ * Any account can listen on the port of a stopped peer. So `run.json` counts only while its process holds the lock.
  */
-import type { ClientInit, PinsetClient } from '@pinset/client'
+import type { ClientInit, Fetch, PinsetClient } from '@pinset/client'
 import { type Environment, tryReadFileSync } from '@pinset/config'
-import { isUnlocked } from '@pinset/disk'
+import { isLockedBy, isUnlocked } from '@pinset/disk'
 import type { ClusterStatus } from '@pinset/interface'
 import { absenceText, attempt } from '@pinset/model'
 import type { RunFile } from '@pinset/peer'
@@ -16,9 +18,11 @@ import { readdir } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import process from 'node:process'
+import { pathToFileURL } from 'node:url'
 
 import { CommandError } from '../command-error.ts'
 import { quoted } from '../output/format.ts'
+import { fetchOverHttp } from './http.ts'
 
 const USUAL_API = 'http://127.0.0.1:9094'
 
@@ -52,8 +56,8 @@ export function targetOf(options: TargetOptions, env: Environment): ClientInit {
   const isNamed = options.data !== undefined || Boolean(env['PINSET_PATH'])
   const hasPeer = existsSync(join(directory, 'config.json'))
   if (!isNamed && !hasPeer) return withToken(USUAL_API)
-  const run = readRunFile(directory)
-  if (run !== null) return withToken(run.api, localToken(directory))
+  const url = findLocalApi(directory)
+  if (url !== undefined) return { ...withToken(url, localToken(directory)), fetch: createLocalFetch(directory, url) }
   // Commands in the message need the option only for another directory than the usual one.
   const data = directory === dataDirectoryOf({}, env) ? '' : ` --data ${quoted(directory)}`
   throw new CommandError(
@@ -61,6 +65,27 @@ export function targetOf(options: TargetOptions, env: Environment): ClientInit {
       ? `no peer is running in ${directory}; start it with \`pinset up${data}\``
       : `there is no peer in ${directory}; create one with \`pinset up${data}\`, or name a running peer with --data DIR or --api URL`,
   )
+}
+
+/** The URL of the API of the peer that holds the lock of this directory. */
+function findLocalApi(directory: string): string | undefined {
+  const run = readRunFile(directory)
+  return run !== null && isLockedBy(directory, run.pid) ? run.api : undefined
+}
+
+/** Checks the lock before each request, because a command may run longer than its peer. */
+function createLocalFetch(directory: string, api: string): Fetch {
+  return async (url, init) => {
+    if (findLocalApi(directory) !== api) {
+      throw Object.assign(new Error('the peer has stopped'), { code: 'ECONNREFUSED' })
+    }
+    return await fetchOverHttp(url, init)
+  }
+}
+
+/** The link that opens the web page as an administrator. It contains no secret. */
+export function signInUrl(directory: string): string {
+  return pathToFileURL(join(directory, 'sign-in.html')).href
 }
 
 /** The data directory that these options name, if its peer does not run. Null: the command has to use an API. */
@@ -119,7 +144,7 @@ export function findRunningPeer(directory: string): RunFile | null {
   return run === null || isUnlocked(directory) ? null : run
 }
 
-/** Checks only the process id, which is faster. */
+/** Checks only the process id, and not the lock. */
 function readRunFile(directory: string): RunFile | null {
   const path = join(directory, 'run.json')
   const text = tryReadFileSync(path)

@@ -1,7 +1,7 @@
 import type { PinsetClient } from '@pinset/client'
 /** The status of a large pinset: counters, and some pins with problems. The work does not grow with the pinset. */
 import type { CopyCounts, GlobalPinInfo, MemberStatus, PinStatus } from '@pinset/interface'
-import { countText, FAILED_STATUSES, nameOf, numberText, seesAllOwners } from '@pinset/model'
+import { countText, FAILED_STATUSES, nameOf, numberText } from '@pinset/model'
 
 import type { Context } from '../context.ts'
 import { oneDiskText, printStatusRows, statusToRow } from './status-list.ts'
@@ -12,7 +12,7 @@ export const MAX_LISTED = 100
 /** The counters are those of all owners. So a user who sees only one owner gets the whole list. */
 export async function needsSummary({ client }: Context): Promise<boolean> {
   const pins = await Array.fromAsync(client.pins({ limit: MAX_LISTED + 1 }))
-  return pins.length > MAX_LISTED && seesAllOwners((await client.me()).scope)
+  return pins.length > MAX_LISTED && (await client.me()).seesAllOwners
 }
 
 export async function printStatusSummary(context: Context, members: readonly MemberStatus[]): Promise<void> {

@@ -1,6 +1,6 @@
 /** The connection to the peer that has sent this page, and the credentials of the person who uses it. */
 import { createClient } from '@pinset/client'
-import type { Permission, User } from '@pinset/interface'
+import { PAGE_TOKEN_PREFIX, type Permission, SIGN_IN_FRAGMENT, type User } from '@pinset/interface'
 import { attempt, includesScope } from '@pinset/model'
 import { type ReadonlySignal, type Signal, signal } from '@preact/signals'
 
@@ -20,12 +20,27 @@ export type Part<Class> = {
 
 class Session {
   readonly credentials = signal(attempt(saved) ?? null)
-  /** True if the peer has refused a request because it needs other credentials. */
+  /** True if the peer has refused a request because it needs other credentials, or the person wants to sign in. */
   readonly isLocked = signal(false)
   /** The message with which the peer has refused the credentials. Empty: there is none. */
   readonly refusal = signal('')
   /** The name is empty until the peer has said who this person is. An empty owner means the administrators. */
   readonly user = signal<Pick<User, 'name' | 'owner' | 'scope'>>({ name: '', owner: '', scope: 'pin' })
+  /** The person has a page token, but the peer would also show content without it. */
+  readonly isTokenOptional = signal(false)
+
+  /** Takes the token of `sign-in.html` out of the address. With other tokens, any link could change the user. */
+  constructor() {
+    if (!location.hash.startsWith(`${SIGN_IN_FRAGMENT}${PAGE_TOKEN_PREFIX}`)) return
+
+    const token = location.hash.slice(SIGN_IN_FRAGMENT.length)
+    history.replaceState(null, '', location.pathname)
+    this.signIn({ name: '', token })
+  }
+
+  get #hasPageToken(): boolean {
+    return this.credentials.value?.token.startsWith(PAGE_TOKEN_PREFIX) === true
+  }
 
   /** `read`: open content, and make links to it. `pin`: remove pins. `admin`: invite machines and manage users. */
   may(permission: Permission): boolean {
@@ -36,10 +51,18 @@ class Session {
   async askScope(): Promise<void> {
     try {
       await this.#replacePassword()
+      if (this.#hasPageToken) {
+        const response = await fetch(`${client.url}/version`, { method: 'HEAD', credentials: 'omit' })
+        this.isTokenOptional.value = response.ok
+      }
       this.user.value = await client.me()
     } catch {
       // The peer still refuses what this person may not do.
     }
+  }
+
+  askForToken(): void {
+    this.isLocked.value = true
   }
 
   signIn(credentials: Credentials): void {
@@ -65,7 +88,11 @@ class Session {
 
   /** Call this with the status of every response. */
   responded(status: number): void {
-    if (status === 401) this.isLocked.value = true
+    if (status !== 401) return
+
+    this.isLocked.value = true
+    // The peer has restarted. The page goes on without a token, if the peer allows that.
+    if (this.#hasPageToken) this.signOut()
   }
 
   /** Links are signed with the token. And the browser need not keep a password. */

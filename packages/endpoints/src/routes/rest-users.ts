@@ -1,5 +1,12 @@
 /** The endpoints for users, their tokens and their quotas. */
-import { type AddedUser, type NewUser, type QuotaChange, SCOPES, type UserWithUsage } from '@pinset/interface'
+import {
+  type AddedUser,
+  type CurrentUser,
+  type NewUser,
+  type QuotaChange,
+  SCOPES,
+  type UserWithUsage,
+} from '@pinset/interface'
 import * as z from 'zod/mini'
 
 import { EMPTY, get, json, lines, post, remove } from '../declare.ts'
@@ -29,7 +36,9 @@ export const ADDED_USER = format<AddedUser>(
   'AddedUser',
 )
 /** The user who makes the request. */
-export const ME = format<Omit<UserWithUsage, 'createdMs' | 'expireAtMs'>>(renamed({ ...IDENTITY, ...USAGE }))
+export const ME = format<CurrentUser>(
+  renamed({ ...IDENTITY, ...USAGE, sees_all_owners: z.prefault(z.boolean(), false) }),
+)
 const QUOTA = format<QuotaChange>(renamed(LIMITS), 'Quota')
 const NEW_USER: Json<NewUser> = message('NewUser', {
   name: text,

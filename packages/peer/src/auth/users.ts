@@ -14,6 +14,7 @@ import {
   RefusedError,
   SCOPES,
   type StoredUser,
+  TOKEN_ID_BYTES,
   type UnappliedEntries,
   type User,
   type Users,
@@ -24,14 +25,20 @@ import { timingSafeEqual } from 'node:crypto'
 
 import { type DataDirectory, tryReadFile, writeFileAtomic } from '../repo/data-directory.ts'
 import { hashNewPassword, PasswordChecker } from './passwords.ts'
-import { createToken, hashOf, TOKEN } from './tokens.ts'
+import { createPageToken, createToken, hashOf, TOKEN } from './tokens.ts'
 
 /** Nobody has the token of this user. The secret of the cluster cannot be the key for links, because invitations contain it. */
 const LINK_USER = { name: 'local-links', scope: 'read', expireAtMs: null } as const
 
 export class ClusterUsers implements Users {
+  /**
+   * The token in `sign-in.html`. It ends with this object, because an open page keeps sending it to the port of a
+   * stopped peer, where another account may listen.
+   */
+  readonly pageToken = createPageToken()
   readonly #consensus: Pick<Consensus, 'find' | 'logUserChange' | 'time' | 'users'>
   readonly #local: StoredUser
+  readonly #page: StoredUser
   readonly #unapplied: UnappliedEntries
   readonly #passwords = new PasswordChecker()
   readonly #removal: { readonly isRemoved: boolean }
@@ -48,6 +55,7 @@ export class ClusterUsers implements Users {
     this.#consensus = consensus
     const local = { name: LOCAL_USER, scope: 'admin', owner: '', createdMs: Date.now(), expireAtMs: null } as const
     this.#local = { ...local, tokenHash: hashOf(localToken), passwordSalt: null }
+    this.#page = { ...this.#local, tokenHash: hashOf(this.pageToken) }
   }
 
   get count(): number {
@@ -120,7 +128,7 @@ export class ClusterUsers implements Users {
   }
 
   openLink(signature: Uint8Array, name: string): ReturnType<Users['openLink']> {
-    const { tokenHash } = this.#consensus.users().withTokenId(signature) ?? this.#local
+    const { tokenHash } = this.#withTokenId(signature)
     const link = decryptLink(tokenHash, signature, name)
     const signer = this.#find(signature, () => link !== undefined)
     const cid = cidOfRequestId(link?.requestId ?? '')
@@ -143,9 +151,15 @@ export class ClusterUsers implements Users {
   }
 
   #find(tokenId: Uint8Array, isRight: (user: StoredUser) => boolean): User | null {
-    const user = this.#consensus.users().withTokenId(tokenId) ?? this.#local
-    const mayBeRemoved = user !== this.#local && this.#unapplied.mayChange({ kind: 'user', name: user.name })
+    const user = this.#withTokenId(tokenId)
+    const mayBeRemoved = user.name !== LOCAL_USER && this.#unapplied.mayChange({ kind: 'user', name: user.name })
     return isRight(user) && !hasExpired(user, Date.now()) && !mayBeRemoved ? withoutHash(user) : null
+  }
+
+  /** The only user that this id can belong to. The caller must compare the rest of the hash. */
+  #withTokenId(tokenId: Uint8Array): StoredUser {
+    const isPage = this.#page.tokenHash.subarray(0, TOKEN_ID_BYTES).every((byte, at) => byte === tokenId[at])
+    return isPage ? this.#page : (this.#consensus.users().withTokenId(tokenId) ?? this.#local)
   }
 
   #expiredNames(): readonly string[] {

@@ -23,6 +23,8 @@ const FILES = {
   run: 'run.json',
   /** The token of the administrator of this machine. */
   token: 'local.token',
+  /** Opens the web page as an administrator, while the peer runs. */
+  signIn: 'sign-in.html',
   /** Marker file: this peer is out of its cluster. */
   removed: 'removed',
   /** TCP ports that the system chose for addresses with port 0. The next start tries them first. */

@@ -36,7 +36,9 @@ export function pageLinkTo(content: Content): string {
  * Undefined: the page has another address, or needs a token.
  */
 export function siteLinkTo(content: Content): string | undefined {
-  const url = new URL(pageLinkTo(content))
+  if (session.credentials.value !== null && !session.isTokenOptional.value) return undefined
+
+  const url = new URL(`${client.url}/ipfs/${content.pin.cid.toString()}`)
   if (content.path !== '' || !url.pathname.startsWith('/ipfs/') || url.protocol !== 'http:') return undefined
   if (url.hostname !== 'localhost' && url.hostname !== '127.0.0.1') return undefined
   return `http://localhost:${url.port || 80}${url.pathname}`

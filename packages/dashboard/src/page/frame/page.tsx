@@ -54,6 +54,7 @@ export function Page(): JSX.Element {
 /** The machine that serves this page, and the person who has signed in. */
 function Connection(): JSX.Element {
   const here = cluster.here.value
+  const maySignIn = here !== undefined && session.credentials.value === null && !session.isLocked.value
   const signOut = (): void => {
     notices.close()
     session.signOut()
@@ -77,6 +78,7 @@ function Connection(): JSX.Element {
           Read only
         </span>
       )}
+      {maySignIn && <Button label="Sign in" look="plain" onClick={() => session.askForToken()} />}
       {session.credentials.value !== null && (
         <Button label={`Sign out ${session.user.value.name}`} look="plain" onClick={signOut} />
       )}

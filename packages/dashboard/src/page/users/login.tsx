@@ -1,4 +1,5 @@
 /** Asks for the token of a user when the peer needs one. Only a password also needs a name. */
+import { LOCAL_USER } from '@pinset/interface'
 import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 
@@ -27,6 +28,10 @@ export function Login(): JSX.Element {
         <p class="soft">
           Ask an administrator for a token. On a machine of the cluster, <code>pinset users add NAME</code> creates one.
         </p>
+        <p class="soft">
+          If you run this peer, open <code>sign-in.html</code> in its data directory, or paste the text of{' '}
+          <code>local.token</code>.
+        </p>
         {refused !== null && (
           <Alert
             text={`This ${refused.name === '' ? 'token' : 'name or password'} is wrong, or it is no longer valid.`}
@@ -51,6 +56,9 @@ export function Login(): JSX.Element {
           look="link"
           onClick={() => setHasPassword(!hasPassword)}
         />
+        {session.user.value.name === LOCAL_USER && (
+          <Button label="Cancel" look="link" onClick={() => session.signOut()} />
+        )}
         <p class="soft">The page forgets you when you close this tab.</p>
       </form>
     </dialog>
