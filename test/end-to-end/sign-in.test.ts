@@ -97,7 +97,7 @@ describe.skipIf(!hasBrowser)('signing in on the machine of a peer', () => {
     await site.close()
 
     await link('a.js').click()
-    await page.getByText(files['a.js']).waitFor()
+    expect(await page.locator('pre').innerText()).toBe(files['a.js'])
   })
 
   it('ends when the peer stops, and the page goes on without a token', async () => {

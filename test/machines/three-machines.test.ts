@@ -130,8 +130,8 @@ describe.skipIf(!canMakeMachines())('three machines', () => {
     const { api, pinningService } = asking.runFile
     writeFileSync(join(cluster.directoryOf(asking.name), 'note.txt'), 'A note')
     const { cid } = JSON.parse(await asking.must('add', 'note.txt', '--wait', '--json')) as { cid: string }
-    const read = async (url: string): Promise<string> => {
-      const response = await asking.host.fetch(url, { method: 'GET' })
+    const read = async (url: string, method = 'GET'): Promise<string> => {
+      const response = await asking.host.fetch(url, { method })
       expect(response.ok, url).toBe(true)
       return await response.text()
     }

@@ -203,7 +203,7 @@ describe('commands/init.ts and commands/start.ts', () => {
   it('invite prints only the invitation, also for an administrator on another machine', async () => {
     await using fixture = await startApi({ host: '0.0.0.0' })
     const { token } = await fixture.cluster.users.add({ name: 'local', scope: 'admin', expireAtMs: null })
-    await using _peer = await actAsPeer(directory, fixture.url)
+    await using _ = await actAsPeer(directory, fixture.url)
     const ran = await runCommand(['invite', '--data', directory])
     const screen = await new TestWindow({}).run(`pinset invite --data ${directory}`)
     await using file = await open(join(directory, 'invitation'), 'w', 0o644)
@@ -334,7 +334,7 @@ describe('target.ts', () => {
 
   it('a command finds the peer with run.json in its data directory', async () => {
     await using fixture = await startApi()
-    await using _peer = await actAsPeer(directory, fixture.url)
+    await using _ = await actAsPeer(directory, fixture.url)
 
     expect((await runCommand(['version', '--data', directory])).stdout).toBe('0.1.0-fake\n')
     expect((await runCommand(['version'], { env: { PINSET_PATH: directory } })).stdout).toBe('0.1.0-fake\n')
@@ -359,7 +359,7 @@ describe('target.ts', () => {
 
   it('--api wins over --data, --data over PINSET_API, and PINSET_API over PINSET_PATH', async () => {
     await using fixture = await startApi()
-    await using _peer = await actAsPeer(directory, 'http://127.0.0.1:1')
+    await using _ = await actAsPeer(directory, 'http://127.0.0.1:1')
     const env = { PINSET_API: fixture.url, PINSET_PATH: directory }
     const port = new URL(fixture.url).port
 

@@ -33,7 +33,7 @@ describe('pinset invite', () => {
   it('warns about local addresses also if the invitation goes into a file', async () => {
     const data = await mkdtemp(join(tmpdir(), 'pinset-cli-'))
     onTestFinished(() => rm(data, { recursive: true }))
-    await using _peer = await actAsPeer(data, fixture.url)
+    await using _ = await actAsPeer(data, fixture.url)
     const { stdout, stderr } = await runCommand(['invite', '--data', data], { terminal: true })
     expect(stderr).toContain('This invitation works only in the local network')
     expect(stdout).toBe('pinset1abc\n')

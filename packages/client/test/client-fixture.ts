@@ -9,7 +9,7 @@ import { createClient } from '../src/index.ts'
 /** One API for all tests of a file. Each test begins with a new cluster. */
 export async function startSharedClient() {
   const fixture = await startSharedApi()
-  return { ...fixture, client: createClient({ url: `${fixture.url}/` }) }
+  return { ...fixture, client: createClient({ url: `${fixture.url}/`, token: LOCAL_TOKEN }) }
 }
 
 export async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
