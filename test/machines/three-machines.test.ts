@@ -145,7 +145,9 @@ describe.skipIf(!canMakeMachines())('three machines', () => {
     await until('a round of reads is quick', async () => {
       const startMs = performance.now()
       for (let round = 0; round < 3; round += 1) expect((await readAll())[1]).toMatch(gone)
-      expect(await read(`${api}/ipfs/gc`, 'POST')).toMatch(gone)
+      const collected = await asking.fetch('/ipfs/gc', { method: 'POST' })
+      expect(collected.ok).toBe(true)
+      expect(await collected.text()).toMatch(gone)
       return performance.now() - startMs < 4000
     })
     expect((await asking.statuses(cid))[peerId]).toBe('cluster_error')
