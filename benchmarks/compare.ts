@@ -120,7 +120,10 @@ const GROUPS: readonly (readonly ['pins' | 'content', ...Step[]])[] = [
     },
     {
       title: `import ${figureText(SIZES.importedPins)} absent CIDs`,
-      prepare: () => writeList(list, SIZES.importedPins, cidOfNumber, (nextImported += SIZES.importedPins)),
+      prepare() {
+        nextImported += SIZES.importedPins
+        return writeList(list, SIZES.importedPins, cidOfNumber, nextImported)
+      },
       async run({ cluster, peer }) {
         await peer.must('state', 'import', list)
         await cluster.agree()

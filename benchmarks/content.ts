@@ -117,7 +117,9 @@ async function measureFiles({ system, directory, measure }: Bench): Promise<void
   const copy = join(directory, 'tree-copy')
   const paths = readdirSync(tree, { recursive: true, encoding: 'utf8' }).filter((path) => path.includes('/'))
   let cid = ''
-  const add = async (): Promise<unknown> => (cid = await system.add(tree))
+  const add = async (): Promise<void> => {
+    cid = await system.add(tree)
+  }
   await measure('add-files', add, 'add-again', 'get-files', 'gateway-files')
   if (rows.has('add-again')) changeOneFile(tree)
   await measure('add-again', add)
@@ -137,7 +139,10 @@ async function measureLargeFile({ system, directory, measure }: Bench): Promise<
   const url = (): string => `${system.gateway}/ipfs/${cid}`
   const readers = ['get', 'gateway', 'rpc-cat', 'readers'] as const
   if (['add', ...readers].some((row) => rows.has(row))) writeLargeFile(file, mebibytes)
-  await measure('add', async () => (cid = await system.add(file)), ...readers)
+  const addFile = async (): Promise<void> => {
+    cid = await system.add(file)
+  }
+  await measure('add', addFile, ...readers)
   await measure('get', () => system.get(cid, copy))
   if (rows.has('get')) await compareWithFile(createReadStream(copy), file)
   await measure('gateway', async () => compareWithFile(await download(url()), file))

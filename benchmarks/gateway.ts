@@ -213,7 +213,9 @@ async function measureMemory({ url, pids }: Server, path: string, format: string
   let peak = sample()
   const peaks = [peak]
   let bytes = 0
-  const timer = setInterval(() => (peak = sample().map((now, at) => Math.max(now, peak[at] ?? 0))), 50)
+  const timer = setInterval(() => {
+    peak = sample().map((now, at) => Math.max(now, peak[at] ?? 0))
+  }, 50)
   try {
     for await (const chunk of await download(`${url}${path}${format && `?format=${format}`}`, { signal })) {
       bytes += chunk.length

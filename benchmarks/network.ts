@@ -70,7 +70,9 @@ async function slow(): Promise<void> {
         await layout.lead(layout.nas)
         const [before, term] = [await bytesWhenQuiet(router), await layout.term()]
         let backlog = 0
-        const watch = setInterval(() => (backlog = Math.max(backlog, uplinkOf(router).backlog)), 250)
+        const watch = setInterval(() => {
+          backlog = Math.max(backlog, uplinkOf(router).backlog)
+        }, 250)
         const seconds = await time(() => system.copy(cids, [server, office])).finally(() => clearInterval(watch))
         const bytes = sizes.reduce((sum, size) => sum + size)
         say(
@@ -99,7 +101,8 @@ async function far(): Promise<void> {
     for (const system of systems.values()) {
       const times: number[] = []
       for (let run = 0; run < Number(values.runs); run += 1) {
-        const tree = join(layout.directoryOf('nas'), `tree-${(trees += 1)}`)
+        trees += 1
+        const tree = join(layout.directoryOf('nas'), `tree-${trees}`)
         for (const path of paths) {
           mkdirSync(join(tree, ...path.slice(0, -1)), { recursive: true })
           writeFileSync(join(tree, ...path), randomBytes(4000))

@@ -55,7 +55,11 @@ async function measureChange(): Promise<void> {
   let wireBytes = 0
   const proxy = createServer({ noDelay: true }, (visitor) => {
     const gateway = connect(Number(new URL(member.runFile.gateway ?? '').port), '127.0.0.1').setNoDelay()
-    for (const socket of [visitor, gateway]) socket.on('data', ({ length }) => (wireBytes += length))
+    for (const socket of [visitor, gateway]) {
+      socket.on('data', ({ length }) => {
+        wireBytes += length
+      })
+    }
     pipeline(visitor, gateway, visitor, () => {})
   })
   await once(proxy.listen(0, '127.0.0.1').unref(), 'listening')

@@ -78,7 +78,10 @@ function chart(): string {
       text(X.theirs, y, 'end bold', other.replace('IPFS ', '')),
     )
     shapes.push(...axis(y, rows.length * ROW_HEIGHT))
-    for (const row of rows) shapes.push(...chartRow(row, (y += ROW_HEIGHT)))
+    for (const row of rows) {
+      y += ROW_HEIGHT
+      shapes.push(...chartRow(row, y))
+    }
     y += 42
   }
   const legend =

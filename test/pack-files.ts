@@ -28,7 +28,9 @@ export function packedBlocks(directory: string): PackedBlock[] {
     try {
       for (let at = 0, isHeader = true; at < car.length; isHeader = false) {
         const [length, lengthBytes] = varint.decode(car, at)
-        const section = car.subarray(at + lengthBytes, (at += lengthBytes + length))
+        const start = at + lengthBytes
+        at = start + length
+        const section = car.subarray(start, at)
         if (isHeader || at > car.length) continue
         const [cid, { length: size }] = CID.decodeFirst(section)
         const bytes = section.subarray(length - size)

@@ -82,10 +82,9 @@ function startPeer(
     if (child.kill('SIGKILL')) await once(child, 'exit')
   })
   let role = ''
-  createInterface({ input: child.stderr }).on(
-    'line',
-    (line) => (role = /entering (\w+) state/iu.exec(line)?.[1] ?? role),
-  )
+  createInterface({ input: child.stderr }).on('line', (line) => {
+    role = /entering (\w+) state/iu.exec(line)?.[1] ?? role
+  })
   return { pid: child.pid ?? Number.NaN, isLeader: () => role.toLowerCase() === 'leader' }
 }
 

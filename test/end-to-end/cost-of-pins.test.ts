@@ -76,7 +76,9 @@ describe.runIf(canTrace)('the work for each pin on a follower and its IPFS node 
     })
     const ended = once(strace, 'close')
     let output = ''
-    strace.stderr.setEncoding('utf8').on('data', (text: string) => (output += text))
+    strace.stderr.setEncoding('utf8').on('data', (text: string) => {
+      output += text
+    })
     try {
       await until('strace has attached', async () => pids.every((pid) => output.includes(`${pid} attached`)))
       await work()

@@ -23,7 +23,9 @@ async function failSyncs(peers: readonly TestPeer[]): Promise<() => Promise<void
   const strace = spawn('strace', ['-f', ...targets, ...fault], { stdio: ['ignore', 'ignore', 'pipe'] })
   const ended = once(strace, 'exit')
   let output = ''
-  strace.stderr.setEncoding('utf8').on('data', (text: string) => (output += text))
+  strace.stderr.setEncoding('utf8').on('data', (text: string) => {
+    output += text
+  })
   await until('strace has attached', async () => peers.every(({ pid }) => output.includes(`${pid} attached`)))
   return async () => {
     strace.kill()

@@ -41,8 +41,10 @@ export class Follower {
   async #list(client: PinsetClient, signal: AbortSignal): Promise<void> {
     const names = new Map<string, string>()
     let revision = 0
-    for await (const { cid, name } of client.pins({ signal, onRevision: (at) => (revision = at) }))
-      names.set(cid.toString(), name)
+    const onRevision = (at: number): void => {
+      revision = at
+    }
+    for await (const { cid, name } of client.pins({ signal, onRevision })) names.set(cid.toString(), name)
     this.names = names
     this.changes.length = 0
     this.listed = revision

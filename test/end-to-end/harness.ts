@@ -88,8 +88,12 @@ export function pinset(
     })
     let stdout = ''
     let stderr = ''
-    child.stdout?.setEncoding('utf8').on('data', (text: string) => (stdout += text))
-    child.stderr?.setEncoding('utf8').on('data', (text: string) => (stderr += text))
+    child.stdout?.setEncoding('utf8').on('data', (text: string) => {
+      stdout += text
+    })
+    child.stderr?.setEncoding('utf8').on('data', (text: string) => {
+      stderr += text
+    })
     child.on('error', reject)
     child.on('close', (code) => resolve({ code, stdout, stderr }))
     child.stdin?.end(options.input ?? '')
@@ -153,8 +157,12 @@ export class TestPeer {
       env: { ...process.env, PINSET_LOG: 'info', ...env },
     })
     this.#child = child
-    child.stderr?.setEncoding('utf8').on('data', (text: string) => (this.#stderr += text))
-    child.once('exit', () => (this.#isReady = false))
+    child.stderr?.setEncoding('utf8').on('data', (text: string) => {
+      this.#stderr += text
+    })
+    child.once('exit', () => {
+      this.#isReady = false
+    })
     await new Promise<void>((resolve, reject) => {
       let stdout = ''
       child.stdout?.setEncoding('utf8').on('data', (text: string) => {

@@ -69,7 +69,10 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
   await ask('rmPeer', `${other.runFile.peerId}?progress=true`)
 
   let text = ''
-  for await (const chunk of eventText ?? []) if (/"kind":"members".*\n/u.test((text += chunk))) break
+  for await (const chunk of eventText ?? []) {
+    text += chunk
+    if (/"kind":"members".*\n/u.test(text)) break
+  }
   check('events', events, text)
 
   // These have the formats of `pin`, `unpin` and `id`.

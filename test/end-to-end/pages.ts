@@ -164,7 +164,9 @@ export class Machines extends TestCluster {
     return new Promise((resolve, reject) => {
       const child = machine.host.spawn('script', ['-qec', script, '/dev/null'], { cwd: home, env })
       let printed = ''
-      child.stdout?.setEncoding('utf8').on('data', (text: string) => (printed += text))
+      child.stdout?.setEncoding('utf8').on('data', (text: string) => {
+        printed += text
+      })
       child.on('error', reject)
       child.on('close', (code) => {
         // Text before this code was erased, such as progress.

@@ -211,7 +211,10 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
     let pins = 0
     const ended = new AbortController()
     const stream = Array.from({ length: 4 }, async () => {
-      while (!ended.signal.aborted) await post(`/pins/${inlineCidOf(`stream ${(pins += 1)}`)}`)
+      while (!ended.signal.aborted) {
+        pins += 1
+        await post(`/pins/${inlineCidOf(`stream ${pins}`)}`)
+      }
     })
     try {
       await until('the stream runs', async () => pins > 200)

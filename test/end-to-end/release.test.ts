@@ -41,7 +41,9 @@ async function provide(peer: TestPeer, text: string): Promise<void> {
 
 describe('three peers', () => {
   let cluster: TestCluster
-  beforeAll(async () => void (cluster = await TestCluster.of(3)))
+  beforeAll(async () => {
+    cluster = await TestCluster.of(3)
+  })
   afterAll(() => cluster[Symbol.asyncDispose]())
 
   it('keep an old version until the new one has arrived, also after a change of the leader', async () => {

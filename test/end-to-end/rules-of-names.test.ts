@@ -69,7 +69,8 @@ const BY_CID: Record<string, (text: string, name: string) => Promise<unknown>> =
   client: (text, name) => client.pin(cidText(text), { name }),
   // An import restores versions, so their dates give the order.
   import: (text, name) => {
-    const timestamp = `${(importedYear += 1)}-01-01T00:00:00Z`
+    importedYear += 1
+    const timestamp = `${importedYear}-01-01T00:00:00Z`
     return post('/pins', { body: `${JSON.stringify({ cid: cidText(text), name, timestamp })}\n` })
   },
 }

@@ -240,7 +240,10 @@ describe('a peer that starts alone after a power cut', () => {
     const peer = cluster.peer(1)
     const file = randomBytes(1000)
     let cid = ''
-    await cutAfter(cluster, async () => ([cid = ''] = await upload(peer, [file])))
+    await cutAfter(cluster, async () => {
+      const cids = await upload(peer, [file])
+      cid = cids[0] ?? ''
+    })
     flipByte(peer)
     await peer.start()
     await expect(collect(peer)).rejects.toThrow(/cannot read its log/u)

@@ -32,7 +32,10 @@ async function allPinned(peer: TestPeer, copies: number): Promise<void> {
 describe.runIf(hasWine)('a peer on Windows', { timeout: 300_000 }, () => {
   let wine: Wine
 
-  beforeAll(() => (wine = new Wine()).boot(), 300_000)
+  beforeAll(() => {
+    wine = new Wine()
+    return wine.boot()
+  }, 300_000)
   afterAll(() => wine[Symbol.asyncDispose]())
 
   it('pins, adds and gets, keeps everything through a kill, and stops cleanly', async () => {

@@ -82,7 +82,11 @@ class StoreProcess {
     const options = { cwd: project, env: { ...process.env, SECRET } }
     this.#child = spawn(process.execPath, ['key-value.ts', '--directory', directory, ...args], options)
     this.#ended = once(this.#child, 'exit')
-    for (const stream of [this.#child.stdout, this.#child.stderr]) stream?.on('data', (data) => (this.output += data))
+    for (const stream of [this.#child.stdout, this.#child.stderr]) {
+      stream?.on('data', (data) => {
+        this.output += data
+      })
+    }
   }
 
   static async start(directory: string, member?: StoreProcess): Promise<StoreProcess> {

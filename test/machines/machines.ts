@@ -90,7 +90,8 @@ class Machine implements Host {
     url: string,
     { timeoutMs = 60_000, ...init }: RequestInit & { readonly timeoutMs?: number },
   ): Promise<Response> {
-    const id = (this.#requests += 1)
+    this.#requests += 1
+    const id = this.#requests
     const { promise, resolve, reject } = Promise.withResolvers<Response>()
     const receive = (response: { id: number; status: number; text: string; error?: string }): void => {
       if (response.id !== id) return

@@ -28,7 +28,9 @@ describe.skipIf(!canMakeMachines())('a leader with a slow uplink', () => {
     limitUplink(router, { megabits: 2, queueMs: 4000 })
     const term = await layout.term()
     let longestQueueBytes = 0
-    const watch = setInterval(() => (longestQueueBytes = Math.max(longestQueueBytes, uplinkOf(router).backlog)), 200)
+    const watch = setInterval(() => {
+      longestQueueBytes = Math.max(longestQueueBytes, uplinkOf(router).backlog)
+    }, 200)
     await layout.copy([cid]).finally(() => clearInterval(watch))
 
     expect(await bytesWhenQuiet(router)).toBeLessThan(1.3 * FILE_BYTES)

@@ -77,7 +77,7 @@ export const privacyMutants: readonly Mutant[] = [
   {
     id: 'content-privacy-old-pinset-is-published',
     file: `${cluster}/privacy/public-roots.ts`,
-    find: 'await (ready ??= components.consensus.ready({ signal }))',
+    find: 'ready ??= components.consensus.ready({ signal })',
     replace: 'void ready',
     harm: 'A peer that was away publishes a pin that has become private.',
     test: { file: 'packages/cluster/test/public-roots.test.ts' },

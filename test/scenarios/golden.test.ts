@@ -147,7 +147,12 @@ sum a=1
 
   it('closes the interpreter, even after a mistake', async () => {
     let closed = 0
-    const create = (): Interpreter => ({ ...echo(), close: () => void (closed += 1) })
+    const create = (): Interpreter => ({
+      ...echo(),
+      close: () => {
+        closed += 1
+      },
+    })
     await runScenario('example.txt', 'say a\n----\na\n', create)
     await expect(runScenario('example.txt', 'shout a\n----\na\n', create)).rejects.toThrow(ScenarioMistake)
     expect(closed).toBe(2)
@@ -158,7 +163,11 @@ sum a=1
     const create = (): Interpreter => {
       let own = 0
       count += 1
-      return { run: () => String((own += 1)) }
+      const run = (): string => {
+        own += 1
+        return String(own)
+      }
+      return { run }
     }
     const { differences } = await runScenario('example.txt', 'next\n----\n1\n\nnext\n----\n2\n', create)
     expect(differences).toEqual([])

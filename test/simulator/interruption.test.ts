@@ -6,7 +6,12 @@ describe('Interruption', () => {
   it('asks once for a ctrl-C that arrives twice, and ends at once for the next', () => {
     let now = 5
     let ended = 0
-    const interruption = new Interruption({ now: () => now, endAtOnce: () => void (ended += 1) })
+    const interruption = new Interruption({
+      now: () => now,
+      endAtOnce: () => {
+        ended += 1
+      },
+    })
     expect(interruption.signal.aborted).toBe(false)
 
     interruption.heard()

@@ -36,7 +36,8 @@ export class Wine implements AsyncDisposable {
   }
 
   async node(...args: readonly string[]): Promise<RunResult> {
-    const result = `result-${(this.#runs += 1)}.json`
+    this.#runs += 1
+    const result = `result-${this.#runs}.json`
     const code = await this.#run(['wine', NODE, '-e', LAUNCHER, result, ...args], this.drive)
     if (!existsSync(join(this.drive, result)))
       return { code: null, stdout: '', stderr: `Wine ended with ${String(code)}` }
@@ -81,7 +82,10 @@ export class WindowsPeer extends TestPeer {
   override async start(): Promise<void> {
     let result: RunResult | undefined
     rmSync(join(this.directory, 'run.json'), { force: true })
-    this.ended = this.cli('start').then((ran) => (result = ran))
+    this.ended = this.cli('start').then((ran) => {
+      result = ran
+      return result
+    })
     await until(`${this.name} is ready`, async () => result !== undefined || (await this.fetch('/ready')).ok)
     if (result !== undefined) throw new Error(`${this.name} ended before it was ready:\n${result.stderr}`)
   }

@@ -77,7 +77,9 @@ describe.skipIf(!hasTools('openssl'))('the API with TLS', () => {
     let hasEnded = false
     const running = ask(url, '/id')
       .catch(() => null)
-      .finally(() => (hasEnded = true))
+      .finally(() => {
+        hasEnded = true
+      })
     await until(() => cluster.calls.length === 1)
     const next = await ask(url).catch(() => null)
     const seen = { hasEnded, next }

@@ -228,7 +228,9 @@ describe('endpoints/content.ts', () => {
     const request = httpRequest(`${url}/add`, { method: 'POST', headers, agent: false })
     let hasResponse = false
     const responded = once(request, 'response') as Promise<[IncomingMessage]>
-    request.once('response', () => void (hasResponse = true))
+    request.once('response', () => {
+      hasResponse = true
+    })
     request.write(`${body}B`)
     await until(() => cluster.files.size === 1)
     await send(`${url}/health`)

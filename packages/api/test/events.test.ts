@@ -21,7 +21,9 @@ async function follow(
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     httpRequest(`${url}/events`, { headers, agent }, resolve).on('error', reject).end()
   })
-  response.setEncoding('utf8').on('data', (part: string) => (text += part))
+  response.setEncoding('utf8').on('data', (part: string) => {
+    text += part
+  })
   response.on('error', () => {})
   const ended = new Promise<void>((resolve) => void response.on('close', resolve))
   return { text: () => text, response, ended }

@@ -47,30 +47,30 @@ export { cidOf, cidText, PEERS } from './fake-peers.ts'
 export class FakeCluster extends FakePinset implements Cluster {
   readonly users = new FakeUsers(
     (method, details) => this.enter(method, details),
-    () => (this.revision += 1),
+    () => this.nextRevision(),
   )
   readonly publications: Cluster['publications'] = {
     list: () => [],
     add: async ({ name = '', owner = '', isList = false }) => {
       await this.enter('addPublication', {})
       const unsigned = { value: '', sequence: '0', lastSuccessMs: null, problem: '' }
-      return { publication: { ipnsName: 'k51', name, owner, isList, ...unsigned }, revision: (this.revision += 1) }
+      return { publication: { ipnsName: 'k51', name, owner, isList, ...unsigned }, revision: this.nextRevision() }
     },
     exportKey: () => this.enter('exportKey', {}).then(() => ''),
-    remove: () => this.enter('rmPublication', {}).then(() => ({ revision: (this.revision += 1) })),
+    remove: () => this.enter('rmPublication', {}).then(() => ({ revision: this.nextRevision() })),
   }
   readonly follows: Cluster['follows'] = {
     list: () => [],
-    add: () => this.enter('addFollow', {}).then(() => ({ revision: (this.revision += 1) })),
-    remove: () => this.enter('rmFollow', {}).then(() => ({ revision: (this.revision += 1) })),
+    add: () => this.enter('addFollow', {}).then(() => ({ revision: this.nextRevision() })),
+    remove: () => this.enter('rmFollow', {}).then(() => ({ revision: this.nextRevision() })),
   }
   readonly denylist: Cluster['denylist'] = () => new DenyRows()
   readonly changeDenyRules: Cluster['changeDenyRules'] = () =>
-    this.enter('changeDenyRules', {}).then(() => ({ revision: (this.revision += 1) }))
+    this.enter('changeDenyRules', {}).then(() => ({ revision: this.nextRevision() }))
   readonly retry: Cluster['retry'] = (cids) => this.enter('retry', {}).then(() => cids)
   readonly domains = fakeDomains(
     (method, details) => this.enter(method, details),
-    () => (this.revision += 1),
+    () => this.nextRevision(),
   )
   readonly invitations = new FakeInvitations((method, details) => this.enter(method, details))
   readonly statuses = new Map<string, PinStatus[]>()

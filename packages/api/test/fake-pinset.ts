@@ -87,7 +87,7 @@ export abstract class FakePinset extends FakeContent implements ClusterVersions 
     const pin = mergeRequests(removed, row)
     if (rest === undefined) {
       this.records.delete(cid.toString())
-      this.happen({ kind: 'unpin', revision: (this.revision += 1), owners, cid, name: pin.name })
+      this.happen({ kind: 'unpin', revision: this.nextRevision(), owners, cid, name: pin.name })
     } else this.#write(rest, false, owners)
     return this.#committed({ kind: 'unpinned', pin })
   }
@@ -153,8 +153,12 @@ export abstract class FakePinset extends FakeContent implements ClusterVersions 
     return viewOf([...this.records.values()], {
       revision: this.revision,
       failAfterItems: this.failAfterItems,
-      onRequest: () => (this.readRequests += 1),
-      onClose: () => (this.openViews -= 1),
+      onRequest: () => {
+        this.readRequests += 1
+      },
+      onClose: () => {
+        this.openViews -= 1
+      },
     })
   }
 
@@ -204,13 +208,18 @@ export abstract class FakePinset extends FakeContent implements ClusterVersions 
     return clusterVersions({ consensus: this.#consensus, pin: (...write) => this.pin(...write), logger: silentLogger })
   }
 
+  nextRevision(): number {
+    this.revision += 1
+    return this.revision
+  }
+
   #rowOf(cid: CID): PinRow | undefined {
     const record = this.records.get(cid.toString())
     return record && { ...record, allocations: record.pin.allocations, bytes: record.pin.bytes }
   }
 
   #write(row: Omit<PinRow, 'modifiedIndex'>, isNew: boolean, owners: readonly string[]): PinRecord {
-    const revision = (this.revision += 1)
+    const revision = this.nextRevision()
     const allocations = this.peerIds.filter((peerId) => row.allocations.includes(peerId))
     const record = recordOfRow({ ...row, allocations, modifiedIndex: revision })
     this.records.set(record.pin.cid.toString(), record)

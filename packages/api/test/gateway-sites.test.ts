@@ -31,7 +31,9 @@ const components: Parameters<typeof createGateway>[0] = {
           if (block === undefined) throw new IpfsError('the block did not arrive')
           return block
         },
-        [Symbol.dispose]: () => void (openReaders -= 1),
+        [Symbol.dispose]: () => {
+          openReaders -= 1
+        },
       }
     },
   },

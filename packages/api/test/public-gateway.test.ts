@@ -114,7 +114,9 @@ describe('createGateway()', () => {
     const impatient = get(large).on('error', () => {})
     await until(() => cluster.calls.length === 2)
     let hasBegun = false
-    const waiting = once(get(large), 'response').finally(() => (hasBegun = true))
+    const waiting = once(get(large), 'response').finally(() => {
+      hasBegun = true
+    })
     await until(() => cluster.calls.length === 3)
     impatient.destroy()
 

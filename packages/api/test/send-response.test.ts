@@ -42,7 +42,9 @@ it.skipIf(isWindows).each([
     }
     const { url, warnings } = await serve(stream, () => ({ kind: 'lines', items: items() }))
     let response: ServerResponse | undefined
-    const onRequest = (message: unknown): void => void ({ response } = message as { response: ServerResponse })
+    const onRequest = (message: unknown): void => {
+      response = (message as { response: ServerResponse }).response
+    }
     subscribe('http.server.request.start', onRequest)
     onTestFinished(() => void unsubscribe('http.server.request.start', onRequest))
     const socket = connect(Number(new URL(url).port), '127.0.0.1')

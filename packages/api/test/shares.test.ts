@@ -56,7 +56,9 @@ async function fill(cluster: FakeCluster, url: string, headers: Headers): Promis
     const { length } = cluster.calls
     let status = 0
     open(url, headers).then(
-      ({ statusCode = 0 }) => (status = statusCode),
+      ({ statusCode = 0 }) => {
+        status = statusCode
+      },
       () => {},
     )
     await until(() => status !== 0 || cluster.calls.length > length)
@@ -165,7 +167,10 @@ describe('the limits of the API', () => {
       const socket = connect({ port, host: '127.0.0.1', localAddress }).on('error', () => {})
       onTestFinished(() => void socket.destroy())
       await once(socket, 'connect')
-      return socket.on('close', () => (closed += 1)).resume()
+      socket.on('close', () => {
+        closed += 1
+      })
+      return socket.resume()
     }
     const slow = await connectFrom('127.0.0.2')
     for (let opened = 0; opened < 10; opened += 1) await connectFrom('127.0.0.3')
@@ -197,7 +202,9 @@ describe('the limits of the public gateway', () => {
     const { cluster, url } = await startGateway({ maxConcurrentFiles: 2 })
     const first = await open(url, from('192.0.2.1'))
     let hasBegun = false
-    const second = open(url, from('192.0.2.1')).finally(() => (hasBegun = true))
+    const second = open(url, from('192.0.2.1')).finally(() => {
+      hasBegun = true
+    })
     await until(() => cluster.calls.length === 2)
     const other = await open(url, from('192.0.2.2'))
     expect(hasBegun).toBe(false)

@@ -156,7 +156,9 @@ describe('retention', () => {
     const pin = cluster.pin.bind(cluster)
     cluster.pin = (request, options) =>
       request.cid.toString() === B ? Promise.reject(new NoLeaderError('no quorum')) : pin(request, options)
-    onTestFinished(() => void (cluster.pin = pin))
+    onTestFinished(() => {
+      cluster.pin = pin
+    })
     await uploadRoots('A', 'B', 'C')
     expect(await column('cid')).toContain(A)
     expect(await leaving()).toEqual([])

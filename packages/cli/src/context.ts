@@ -79,12 +79,14 @@ export class Context {
 
   /** The client for the peer of this command. Each request ends with `signal`. @throws {CommandError} when no such peer runs. */
   get client(): PinsetClient {
-    return (this.#client ??= this.connect())
+    this.#client ??= this.connect()
+    return this.#client
   }
 
   /** Finds pins on this peer. */
   get names(): PinNames {
-    return (this.#names ??= new PinNames(this, this.client))
+    this.#names ??= new PinNames(this, this.client)
+    return this.#names
   }
 
   /** Looks for the peer again, which may have restarted. @param options - may name another peer than the global options. */

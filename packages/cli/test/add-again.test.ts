@@ -216,7 +216,10 @@ describe('pinset add with problems on the way', () => {
     let left = changes
     vi.spyOn(fs, 'readSync').mockImplementation((...call) => {
       const bytes = readSync(...call)
-      if (bytes === MIB && (left -= 1) >= 0) fs.writeFileSync(join(tree, 'log'), randomBytes(3 * MIB), { flag: 'r+' })
+      if (bytes === MIB && left > 0) {
+        left -= 1
+        fs.writeFileSync(join(tree, 'log'), randomBytes(3 * MIB), { flag: 'r+' })
+      }
       return bytes
     })
     const ran = await add()

@@ -32,8 +32,12 @@ function pinset(
     })
     let stdout = ''
     let stderr = ''
-    child.stdout.on('data', (chunk: Buffer) => (stdout += chunk.toString()))
-    child.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString()))
+    child.stdout.on('data', (chunk: Buffer) => {
+      stdout += chunk.toString()
+    })
+    child.stderr.on('data', (chunk: Buffer) => {
+      stderr += chunk.toString()
+    })
     child.on('error', reject)
     child.on('close', (code) => resolve({ code, stdout, stderr }))
   })
@@ -83,7 +87,9 @@ describe('bin/pinset.js', () => {
       env: { PATH: process.env['PATH'] ?? '', ...FROM_SOURCES, PINSET_API: fixture.url },
     })
     let stderr = ''
-    child.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString()))
+    child.stderr.on('data', (chunk: Buffer) => {
+      stderr += chunk.toString()
+    })
     child.stdout.resume()
     await new Promise((resolve) => child.on('close', resolve))
 
@@ -97,7 +103,9 @@ describe('bin/pinset.js', () => {
       env: { PATH: process.env['PATH'] ?? '', ...FROM_SOURCES, PINSET_API: fixture.url },
     })
     let stderr = ''
-    child.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString()))
+    child.stderr.on('data', (chunk: Buffer) => {
+      stderr += chunk.toString()
+    })
     const code = await new Promise((resolve) => child.on('close', resolve))
 
     expect({ code, stderr }).toEqual({

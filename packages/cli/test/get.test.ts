@@ -24,7 +24,9 @@ let target: string
 const blocks = new Map<string, Uint8Array>()
 let unsent: Block[] = []
 
-beforeAll(async () => void (fixture = await startGateway()))
+beforeAll(async () => {
+  fixture = await startGateway()
+})
 afterAll(() => fixture[Symbol.asyncDispose]())
 beforeEach(() => {
   directory = fs.mkdtempSync(join(tmpdir(), 'pinset-get-'))

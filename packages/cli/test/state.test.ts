@@ -135,7 +135,7 @@ describe('state import', () => {
     const pinMany = cluster.pinMany.bind(cluster)
     cluster.pinMany = async function* (...list) {
       const changed = cluster.records.get(a)
-      if (changed !== undefined) cluster.records.set(a, { ...changed, modifiedIndex: (cluster.revision += 1) })
+      if (changed !== undefined) cluster.records.set(a, { ...changed, modifiedIndex: cluster.nextRevision() })
       yield* pinMany(...list)
     } as typeof cluster.pinMany
     const ran = await pinset(['state', 'import', '--replace', '--yes', file])
@@ -166,7 +166,7 @@ describe('state import', () => {
     cluster.pinMany = async function* (list, options) {
       const unwanted = cluster.records.get(c)
       if (options?.dryRun !== true && unwanted !== undefined)
-        cluster.records.set(c, { ...unwanted, modifiedIndex: (cluster.revision += 1) })
+        cluster.records.set(c, { ...unwanted, modifiedIndex: cluster.nextRevision() })
       yield* pinMany(list, options)
     } as typeof cluster.pinMany
     const ran = await pinset(['state', 'import', '--replace', '--yes', file])

@@ -220,7 +220,10 @@ describe('events()', () => {
     const [one, two, three] = [await cidOf('one'), await cidOf('two'), await cidOf('three')]
     await client.pin(one)
     let after = 0
-    const listed = await all(client.pins({ onRevision: (revision) => (after = revision) }))
+    const onRevision = (revision: number): void => {
+      after = revision
+    }
+    const listed = await all(client.pins({ onRevision }))
     expect(listed.map(({ cid }) => cid.toString())).toEqual([one.toString()])
     await client.pin(two)
     const seen: string[] = []

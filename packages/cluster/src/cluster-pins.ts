@@ -163,7 +163,10 @@ function createWrites(
     },
     async *createImportStream(entries, options = {}) {
       let own: AsyncDisposable | undefined
-      const { onProtected = (protection) => (own = protection) } = options
+      const keepProtection = (protection: AsyncDisposable): void => {
+        own = protection
+      }
+      const { onProtected = keepProtection } = options
       const onLease = (lease: Lease): void => onProtected({ [Symbol.asyncDispose]: tracker.uploads.begin(lease) })
       try {
         yield* ipfs.add(entriesFromSource(entries), {

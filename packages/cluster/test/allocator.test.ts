@@ -285,8 +285,11 @@ describe('Allocator: a peer that cannot complete a pin', () => {
 
   it('stays while data arrives', async ({ onTestFinished }) => {
     let bytes = 0
-    const infoOf = (peerId: PeerId): Partial<PinInfoResponse> =>
-      peerId === source.peerId ? complete : { ...failed, progress: { blocks: 1, bytes: (bytes += 1) } }
+    const infoOf = (peerId: PeerId): Partial<PinInfoResponse> => {
+      if (peerId === source.peerId) return complete
+      bytes += 1
+      return { ...failed, progress: { blocks: 1, bytes } }
+    }
     const { history, pass } = clusterWith(on(source, first), infoOf, onTestFinished)
     await pass(200)
     expect(history).toEqual([])

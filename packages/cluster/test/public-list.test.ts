@@ -75,7 +75,10 @@ describe('the blocks of the public list', () => {
     const old = await update(blocks, undefined, range(1, 2000, 7))
     const { block } = await update(blocks, old.index.cid, range(0, 1, 7))
     let reads = 0
-    const get: GetBlock = (cid) => ((reads += 1), blocks.get(cid))
+    const get: GetBlock = (cid) => {
+      reads += 1
+      return blocks.get(cid)
+    }
     await diffLists({ ...blocks, root: old.block.cid }, { get, root: block.cid })
     expect(reads).toBe(3)
     await expect(diffLists(undefined, { get, root: block.cid }, 20_000)).rejects.toThrow('too large')

@@ -88,7 +88,10 @@ describe('PinTracker: what somebody has comes first', () => {
     const pin = pinOf('a')
     // Each reading of the clock makes the pin look a day older.
     let nowMs = Date.now()
-    using _ = vi.spyOn(Date, 'now').mockImplementation(() => (nowMs += 86_400_000))
+    using _ = vi.spyOn(Date, 'now').mockImplementation(() => {
+      nowMs += 86_400_000
+      return nowMs
+    })
     await waits(pin)
     await eventually(async () =>
       expect((await tracker.counts(2_001)).byStatus).toEqual({ pinning: 2, pin_queued: 1_999 }),

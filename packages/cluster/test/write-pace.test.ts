@@ -65,7 +65,9 @@ describe('WritePace', () => {
   it('wakes the work when somebody waits for it', () => {
     const { pace, run } = createPace()
     let wakes = 0
-    pace.onHurry(() => (wakes += 1))
+    pace.onHurry(() => {
+      wakes += 1
+    })
     run(1, 5_000)
     pace.hurry()
     pace.hurry()

@@ -36,7 +36,10 @@ function toConfig(values: readonly SettingValue[]): Config {
   const config: Record<string, unknown> = {}
   for (const { setting, value } of values) {
     let group = config
-    for (const name of setting.path.slice(0, -1)) group = (group[name] ??= {}) as Record<string, unknown>
+    for (const name of setting.path.slice(0, -1)) {
+      group[name] ??= {}
+      group = group[name] as Record<string, unknown>
+    }
     group[setting.path.at(-1) ?? ''] = value
   }
   return CONFIG.parse(config)

@@ -92,7 +92,9 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
     this.whileLeading(expiry(this, this.clocks, components))
     let known: Denylist | undefined
     const compareRules = (): void => {
-      if (known !== this.denylist()) this.emitter.emit('denylist:change', (known = this.denylist()))
+      if (known === this.denylist()) return
+      known = this.denylist()
+      this.emitter.emit('denylist:change', known)
     }
     this.events.on('snapshot:install', compareRules)
     this.events.on('entries:apply', ({ revision }) => {

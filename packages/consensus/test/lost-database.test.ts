@@ -120,7 +120,10 @@ describe('a peer of three that has lost data', () => {
     for (; ; point += 1) {
       let events = 0
       const died = Promise.withResolvers<void>()
-      peer.disk.intercept = () => ((events += 1) < point ? undefined : died.promise)
+      peer.disk.intercept = () => {
+        events += 1
+        return events < point ? undefined : died.promise
+      }
       const started = peer.start().catch(() => {}) // It is killed.
       await until(() => events >= point || hasRejoined())
       peer.disk.intercept = null

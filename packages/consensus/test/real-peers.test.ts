@@ -93,7 +93,14 @@ async function startPeer(
     await transport.stop()
     await storage.close()
   }
-  const peer = { consensus, transport, stop: () => (stopped ??= stop()) }
+  const peer = {
+    consensus,
+    transport,
+    stop: () => {
+      stopped ??= stop()
+      return stopped
+    },
+  }
   owned.push(peer.stop)
   return peer
 }

@@ -112,7 +112,9 @@ export async function* writeBlockStream(
     signal?.addEventListener('abort', abort)
     let pending = 0
     try {
-      const blocks = cids.slice(start, (start += count)).map(async (cid) => {
+      const wanted = cids.slice(start, start + count)
+      start += count
+      const blocks = wanted.map(async (cid) => {
         pending += 1
         try {
           return findEmptyBlock(cid) ?? (await read(cid, group.signal))

@@ -27,7 +27,9 @@ export class CidSet {
 
   /** @returns true if the CID is new. */
   add({ version, code, multihash }: CID): boolean {
-    const shard = (this.#shards[shardOf(multihash)] ??= new Map())
+    const shardIndex = shardOf(multihash)
+    this.#shards[shardIndex] ??= new Map()
+    const shard = this.#shards[shardIndex]
     const codec = version === 0 ? VERSION_0 : code
     const block = multihashKey(multihash)
     const firstCodec = shard.get(block)

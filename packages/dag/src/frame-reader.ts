@@ -61,7 +61,9 @@ export class FrameReader implements AsyncDisposable {
 
   /** @returns the old position in the chunk. */
   #advance(count: number): number {
+    const start = this.#at
+    this.#at += count
     this.position += count
-    return (this.#at += count) - count
+    return start
   }
 }

@@ -33,7 +33,8 @@ export function pause(): Promise<void> {
  * @returns a function that tells whether the response has to call this again.
  */
 export async function takeTurn(): Promise<() => boolean> {
-  await (lastTurn = lastTurn.then(() => setImmediate()))
+  lastTurn = lastTurn.then(() => setImmediate())
+  await lastTurn
   isSliceOver() // The response uses a part of the slice.
   const endMs = performance.now() + TURN_MS
   return () => performance.now() >= endMs
@@ -43,7 +44,9 @@ export async function takeTurn(): Promise<() => boolean> {
 export function isSliceOver(): boolean {
   if (sinceMs !== undefined) return performance.now() - sinceMs >= SLICE_MS
   sinceMs = performance.now()
-  void setImmediate().then(() => (sinceMs = undefined))
+  void setImmediate().then(() => {
+    sinceMs = undefined
+  })
   return false
 }
 

@@ -30,7 +30,9 @@ export class UnlinkedBlocks implements Disposable {
     for await (const chunk of sections) {
       for (let at = 0; at < chunk.length;) {
         const [length, lengthBytes] = varint.decode(chunk, at)
-        this.#add(chunk.subarray(at + lengthBytes, (at += lengthBytes + length)))
+        const start = at + lengthBytes
+        at = start + length
+        this.#add(chunk.subarray(start, at))
       }
       yield chunk
     }

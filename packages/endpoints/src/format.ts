@@ -73,7 +73,11 @@ function withEmptyValues(json: unknown, issues: readonly z.core.$ZodIssue[]): un
   // Copies only the parents of missing values. The rest of the JSON may be large or deep.
   const copyChild = (parent: Parent, name: PropertyKey): Parent => {
     const child = parent[name] as Parent
-    if (!copies.has(child)) copies.add((parent[name] = Array.isArray(child) ? [...child] : { ...child }))
+    if (!copies.has(child)) {
+      const copy = Array.isArray(child) ? [...child] : { ...child }
+      parent[name] = copy
+      copies.add(copy)
+    }
     return parent[name] as Parent
   }
   for (const issue of issues) {

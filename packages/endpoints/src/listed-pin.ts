@@ -161,7 +161,8 @@ let compiled: Json<PinRequest> | undefined
 
 function requestOf(json: PinFields): PinRequest {
   try {
-    return (compiled ??= format(z.compile(PIN_REQUEST.schema))).read(json)
+    compiled ??= format(z.compile(PIN_REQUEST.schema))
+    return compiled.read(json)
   } catch (error) {
     throw new InvalidRequestError(`the pin is wrong: ${messageOf(error)}`, { cause: error })
   }

@@ -29,7 +29,10 @@ export function parsedText<Value>(
 /** Builds the schema at its first use. A command uses only a few of all options. */
 function lazyParameter<Value>(createSchema: () => z.ZodMiniType<Value>): Parameter<Value> {
   let made: Parameter<Value> | undefined
-  const get = (): Parameter<Value> => (made ??= format(createSchema()))
+  const get = (): Parameter<Value> => {
+    made ??= format(createSchema())
+    return made
+  }
   return {
     get schema() {
       return get().schema

@@ -38,7 +38,9 @@ describe.skipIf(!hasKubo)('adopted pins', () => {
   const arePinned = async (...cids: readonly CID[]): Promise<boolean[]> =>
     (await ipfs.findPins(cids)).map((pin) => pin !== undefined)
 
-  beforeAll(async () => void (kubo = await TestKubo.start()))
+  beforeAll(async () => {
+    kubo = await TestKubo.start()
+  })
   afterAll(() => kubo[Symbol.asyncDispose]())
   beforeEach(async () => {
     path = await mkdtemp(join(tmpdir(), 'pinset-adopted-'))

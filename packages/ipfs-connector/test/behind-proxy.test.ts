@@ -53,7 +53,9 @@ describe.skipIf(!hasKubo)('a Kubo behind a proxy', () => {
     await fetchPin(ipfs, folder)
   })
   afterAll(() => resources.disposeAsync())
-  afterEach(() => void (cut = { command: '', bytes: 0 }))
+  afterEach(() => {
+    cut = { command: '', bytes: 0 }
+  })
 
   const everyStep = (step: number) => (body: Buffer) => [
     ...Array.from({ length: Math.ceil(body.length / step) }, (_, at) => at * step),

@@ -14,7 +14,9 @@ it('removes a pin that Kubo has finished when the limit stops the check of its b
     },
     pinStored: async () => {},
     isPinned: async () => isPinned,
-    undo: async () => void (isPinned = false),
+    undo: async () => {
+      isPinned = false
+    },
     declaredBytes: async () => 0,
   })
   await expect(pinning).rejects.toThrow(/would exceed/u)

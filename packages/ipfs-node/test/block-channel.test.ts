@@ -90,7 +90,9 @@ describe('the server of a channel', () => {
     // More requests than the server takes at once.
     socket.write(Buffer.concat(Array.from({ length: 5000 }, () => EMPTY_FRAME)))
     let bytes = 0
-    socket.on('data', ({ length }: Buffer) => (bytes += length))
+    socket.on('data', ({ length }: Buffer) => {
+      bytes += length
+    })
     await expect.poll(() => bytes, { timeout: 15_000 }).toBe(5000 * EMPTY_FRAME.length)
     pair.server.access.setMembers([])
     await closed(socket)
@@ -148,7 +150,11 @@ describe('the client of a channel', () => {
     const read = disk.read.bind(disk)
     let wrongBlocks = 0
     // Only the channel gives a buffer.
-    disk.read = async (location, into) => (into ? ((wrongBlocks += 1), into.fill(1)) : await read(location))
+    disk.read = async (location, into) => {
+      if (into === undefined) return await read(location)
+      wrongBlocks += 1
+      return into.fill(1)
+    }
     await expectToFetch(pair)
     expect(wrongBlocks).toBeGreaterThan(0)
   })

@@ -68,7 +68,8 @@ describe('frames', () => {
     let connections = 0
     const ipfs = connectTo(
       await listen((socket) => {
-        if ((connections += 1) === 1) socket.write(bytes)
+        connections += 1
+        if (connections === 1) socket.write(bytes)
         else socket.pipe(connect(node.api).on('error', () => {})).pipe(socket)
       }),
     )

@@ -26,7 +26,12 @@ describe('the check of the disk', () => {
   it.skipIf(isWindows)('fails until the disk works again, and then asks to open the store again', async () => {
     const directory = await nodes.directory()
     let recoveries = 0
-    const disk = new DiskCheck({ directory, onRecovered: () => (recoveries += 1) })
+    const disk = new DiskCheck({
+      directory,
+      onRecovered: () => {
+        recoveries += 1
+      },
+    })
     const result = (): Promise<string> => disk.check().then(() => 'works', String)
     mkdirSync(join(directory, 'disk-check'))
     await expect.poll(result, { timeout: 15_000 }).toMatch(/does not work \(EISDIR\)/u)

@@ -91,7 +91,10 @@ describe('garbage collection', () => {
       )
       const collect = async (): Promise<boolean> => {
         let hasFreed = false
-        for await (const _ of collector.collect({ signal, onFreed: () => void (hasFreed = true) }));
+        const onFreed = (): void => {
+          hasFreed = true
+        }
+        for await (const _ of collector.collect({ signal, onFreed }));
         return hasFreed
       }
       const pins = new Pins({ store, bitswap: bitswapOf(store, blocks) }, { onPin: () => {}, onUnpin: () => {} })

@@ -118,7 +118,9 @@ describe.skipIf(!hasTools('openssl'))('a gateway', () => {
     const location = await startServer((request, res) =>
       honest(
         request,
-        res.on('close', () => (redirected += 1)),
+        res.on('close', () => {
+          redirected += 1
+        }),
       ),
     )
     const gateway = await start(({ url }, res) => {

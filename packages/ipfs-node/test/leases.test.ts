@@ -29,7 +29,8 @@ let node: IpfsNode
 let skippedMs: number
 
 function createLeaf(): Block {
-  const bytes = bytesOf(10 * KB, (seed += 1))
+  seed += 1
+  const bytes = bytesOf(10 * KB, seed)
   return { cid: cidOf(bytes, 'raw', 'sha2-256', 1), bytes }
 }
 

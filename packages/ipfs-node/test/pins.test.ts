@@ -51,7 +51,10 @@ describe('Pins.addMany', () => {
     await putBlocks(source, [...leaves, one, two, whole, direct])
     let syncs = 0
     const sync = node.store.sync.bind(node.store)
-    node.store.sync = () => ((syncs += 1), sync())
+    node.store.sync = () => {
+      syncs += 1
+      return sync()
+    }
     await source.libp2p.unhandle('/ipfs/bitswap/1.2.0')
 
     const pins = [...[...leaves, whole].map(toPin), { ...toPin(direct), isRecursive: false }]

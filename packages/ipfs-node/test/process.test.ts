@@ -146,7 +146,12 @@ describe('the IPFS node process', () => {
     }
     const left = new AbortController()
     let hanging = cids.length
-    const reads = cids.map(async (cid) => await node.cat(cid, { signal: left.signal }).finally(() => (hanging -= 1)))
+    const reads = cids.map(
+      async (cid) =>
+        await node.cat(cid, { signal: left.signal }).finally(() => {
+          hanging -= 1
+        }),
+    )
 
     const cid = await node.add('something else')
     await node.pin(cid)

@@ -12,7 +12,9 @@ it('stops reading blocks for a node that does not read the responses', async () 
   let lookUps = 0
   const store = {
     get: async () => undefined,
-    size: () => void (lookUps += 1),
+    size: (): undefined => {
+      lookUps += 1
+    },
   }
   const stream = { status: 'open', send: () => false, onDrain: () => new Promise(() => {}), abort() {} }
   const connection = { status: 'open', newStream: async () => stream }

@@ -59,7 +59,10 @@ describe('createNode', () => {
 
   it('reports the first bytes of a long message, and aborts the connection when the rest does not arrive', async () => {
     let reports = 0
-    const [server, client] = [await start(), await start({ idleTimeoutMs: 1_000, onData: () => (reports += 1) })]
+    const onData = (): void => {
+      reports += 1
+    }
+    const [server, client] = [await start(), await start({ idleTimeoutMs: 1_000, onData })]
     await server.handle(PROTOCOL, (stream) =>
       stream.addEventListener('message', () => stream.send(new Uint8Array(200_000))),
     )

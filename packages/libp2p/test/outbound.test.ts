@@ -44,7 +44,14 @@ describe.each([...(isWine ? [] : ['QUIC']), 'WebSockets', 'TLS'])('a connection 
     onTestFinished(() => other.stop())
     let heard = 0
     const maxStreamBytes = new Map([[PROTOCOL, 1000]])
-    const node = await createNode({ listen: [], dialsAllTransports: true, maxStreamBytes, onData: () => (heard += 1) })
+    const node = await createNode({
+      listen: [],
+      dialsAllTransports: true,
+      maxStreamBytes,
+      onData: () => {
+        heard += 1
+      },
+    })
     onTestFinished(() => node.stop())
     await node.handle(PROTOCOL, (stream) => stream.addEventListener('message', () => {}))
     await node.start()

@@ -185,7 +185,11 @@ async function startAboveConsensus(
   const { routing, dht, dns } = config.ipfs
   let clusterId: string | null = null
   // Each call about pins needs the id, and a status takes longer than the rest of the call.
-  const init = { api, clusterId: () => (clusterId ??= consensus.status().clusterId), maxBytes, dns }
+  const getClusterId = () => {
+    clusterId ??= consensus.status().clusterId
+    return clusterId
+  }
+  const init = { api, clusterId: getClusterId, maxBytes, dns }
   const kubo = { directory: environment, logger, onDamage: (): void => void watch.check() }
   const ipfs: BuiltInConnector | KuboConnector =
     node === undefined

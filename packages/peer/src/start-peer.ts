@@ -153,7 +153,10 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
         leaderTasks.push(leaderTask)
         parts.peer.whileLeading(leaderTask)
       },
-      stop: () => (stoppingAll ??= stop()),
+      stop: () => {
+        stoppingAll ??= stop()
+        return stoppingAll
+      },
     }
   } catch (error) {
     await stopAll(owned, logger)

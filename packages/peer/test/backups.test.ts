@@ -35,10 +35,8 @@ afterEach(async () => {
 
 function start(init: Partial<BackupsInit> = {}, errors: string[] = []): Backups {
   const logger = { ...silentLogger, error: (message: string) => void errors.push(message) }
-  return (running = startBackups(
-    { consensus, logger },
-    { directory, everyMs: DAY_MS, keep: 2, firstAfterMs: 0, ...init },
-  ))
+  running = startBackups({ consensus, logger }, { directory, everyMs: DAY_MS, keep: 2, firstAfterMs: 0, ...init })
+  return running
 }
 
 async function until(condition: () => boolean | Promise<boolean>): Promise<void> {

@@ -66,7 +66,10 @@ describe('the block cache of a peer', () => {
   it('is empty after a snapshot has replaced the pinset', () => {
     const events = new SyncEmitter<ConsensusEvents>(() => {})
     let cleared = 0
-    forgetBlocksAtRemovals({ events }, { forgetBlocks: () => void (cleared += 1) })
+    const forgetBlocks = (): void => {
+      cleared += 1
+    }
+    forgetBlocksAtRemovals({ events }, { forgetBlocks })
     events.emit('snapshot:install', { revision: 7 })
     expect(cleared).toBe(1)
   })

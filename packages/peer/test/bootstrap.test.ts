@@ -21,7 +21,10 @@ interface Machine {
 /** Three machines ask each other one address at a time, while they crash and lose volumes. @returns the number of clusters that were created. */
 function runModel(seed: number): number {
   let state = seed
-  const below = (limit: number): number => (state = (state * 48_271) % 2_147_483_647) % limit
+  const below = (limit: number): number => {
+    state = (state * 48_271) % 2_147_483_647
+    return state % limit
+  }
   let [volumes, clusters] = [0, 0]
   const fresh = (): Machine => ({
     id: `v${volumes++}`,

@@ -138,7 +138,10 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'a Kubo'])('a gateway, with
 })
 
 describe('the right to name a gateway @long', SLOW, () => {
-  beforeAll(async () => (peer = await startOwnersPeer()).stop, 120_000)
+  beforeAll(async () => {
+    peer = await startOwnersPeer()
+    return peer.stop
+  }, 120_000)
 
   /** Names the origin by each route. The content is stored, so the peer dials nothing. @returns the responses. */
   async function nameEverywhere(user: UserName, origin: string): Promise<string[]> {

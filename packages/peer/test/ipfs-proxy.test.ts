@@ -78,7 +78,11 @@ describe('createIpfsProxy()', () => {
       const path = `/api/v0/${command}?arg=/ipns/example.org`
       const calls = Array.from({ length: 65 }, () => call(path))
       let refused = 0
-      for (const each of calls) void each.then(() => (refused += 1))
+      for (const each of calls) {
+        void each.then(() => {
+          refused += 1
+        })
+      }
       await until(() => running.length + refused === calls.length)
       for (const res of running) res.end()
       const responses = await Promise.all(calls)

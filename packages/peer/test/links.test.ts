@@ -18,7 +18,10 @@ const admin = as('root')
 
 let visitors = 0
 /** The API limits the wrong links of each address. */
-const visit = (url: string) => send(url, { headers: { 'x-forwarded-for': `192.0.2.${(visitors += 1) % 250}` } })
+const visit = (url: string) => {
+  visitors += 1
+  return send(url, { headers: { 'x-forwarded-for': `192.0.2.${visitors % 250}` } })
+}
 const statusOf = async (url: string): Promise<number> => (await visit(url)).status
 
 describe.each(['gateway', 'api'] as const)('a link at the %s', (listener) => {
@@ -70,7 +73,9 @@ describe.each(['gateway', 'api'] as const)('a link at the %s', (listener) => {
     const { url } = await share()
     const { content } = peer.cluster
     const open = content.open.bind(content)
-    onTestFinished(() => void (content.open = open))
+    onTestFinished(() => {
+      content.open = open
+    })
     content.open = () => Promise.reject(new IpfsError('block hush is damaged'))
     logged.length = 0
     expect(await visit(url)).toMatchObject({ status: 502, text: expect.not.stringContaining('hush') as string })

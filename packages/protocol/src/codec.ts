@@ -73,8 +73,14 @@ export function createCodec<Message, Schema extends z.ZodType>(
   let decoder: Schema | undefined
   let encoder: z.ZodType | undefined
   const mapping = {
-    decode: (message: Message) => (decoder ??= z.compile<Schema>(schema)).parse(message, FIRST_ISSUE),
-    encode: (value: z.output<Schema>) => (encoder ??= z.compile(invertSchema(schema))).parse(value) as Message,
+    decode: (message: Message) => {
+      decoder ??= z.compile<Schema>(schema)
+      return decoder.parse(message, FIRST_ISSUE)
+    },
+    encode: (value: z.output<Schema>) => {
+      encoder ??= z.compile(invertSchema(schema))
+      return encoder.parse(value) as Message
+    },
   }
   return createPlainCodec(name, type, mapping, options)
 }

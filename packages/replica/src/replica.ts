@@ -105,7 +105,9 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
       applied: (entries) => this.#applied(entries),
       restored: () => this.#restored(),
       halted: (cause) => this.#halted(cause),
-      abandoned: (cluster, cause) => void (this.#replacing ??= this.#abandoned(cluster, cause)),
+      abandoned: (cluster, cause) => {
+        this.#replacing ??= this.#abandoned(cluster, cause)
+      },
     })
     const clocks = new MemberClocks(replica, components.steadyMs)
     this.clocks = clocks

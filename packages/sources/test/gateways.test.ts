@@ -46,7 +46,11 @@ describe('origins', () => {
 
   it('a public name leads to a private address only for an administrator', async () => {
     let connections = 0
-    const url = `https://public.example:${await listen(createServer((socket) => socket.end(String((connections += 1)))))}`
+    const server = createServer((socket) => {
+      connections += 1
+      socket.end(String(connections))
+    })
+    const url = `https://public.example:${await listen(server)}`
     resolveToLoopback()
     await expect(get(must(publicOrigins([url])[0]))).rejects.toThrow('only an administrator')
     expect(connections).toBe(0)

@@ -80,7 +80,10 @@ describe('openSource', () => {
 
   it('limits the response to a probe, and repeats a request whose connection breaks', async () => {
     let requests = 0
-    using server = await serve(() => ((requests += 1) === 1 ? Promise.reject(new Error('reset')) : ' '.repeat(2 << 20)))
+    using server = await serve(() => {
+      requests += 1
+      return requests === 1 ? Promise.reject(new Error('reset')) : ' '.repeat(2 << 20)
+    })
     await expect(openSource(server.url, { signal })).rejects.toThrow('has sent more than 1048576 bytes')
   })
 

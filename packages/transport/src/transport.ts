@@ -137,7 +137,8 @@ export class Transport implements RaftTransport, Rpc, Dialer {
 
   /** Close everything. May be called again. A stopped transport cannot be started again. */
   stop(): Promise<void> {
-    return (this.#stopped ??= this.#stop())
+    this.#stopped ??= this.#stop()
+    return this.#stopped
   }
 
   async #stop(): Promise<void> {

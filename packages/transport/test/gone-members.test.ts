@@ -39,7 +39,9 @@ it('fails calls to members that are gone, but not to a halted member or to a mem
 
   cable.dropPresent()
   let hasEnded = false
-  void toFailure(self.transport.call(silent.id, work, null)).finally(() => (hasEnded = true))
+  void toFailure(self.transport.call(silent.id, work, null)).finally(() => {
+    hasEnded = true
+  })
   const pending = [silent, off].map(({ id }) => toFailure(self.transport.call(id, read, null)))
   for (const failure of await Promise.all(pending)) expect(failure).toBeInstanceOf(PeerUnreachableError)
   for (const { id } of [silent, off])

@@ -386,7 +386,9 @@ describe('the libp2p transport', () => {
       { stdio: ['ignore', 'pipe', 'inherit'] },
     )
     let output = ''
-    child.stdout.on('data', (chunk: Buffer) => (output += chunk.toString()))
+    child.stdout.on('data', (chunk: Buffer) => {
+      output += chunk.toString()
+    })
     const [code] = (await once(child, 'close')) as [number | null]
     expect({ code, output }).toEqual({ code: 0, output: 'stopped\n' })
   })

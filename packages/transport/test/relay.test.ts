@@ -196,7 +196,12 @@ describe('direct dials', () => {
     const privateKey = await generatePrivateKey()
     let lastGood: ReadonlyMap<PeerId, string> = new Map()
     const callOnce = async (addresses: readonly string[]): Promise<string> => {
-      const addressBook = { lastGood, save: (next: typeof lastGood) => void (lastGood = next) }
+      const addressBook = {
+        lastGood,
+        save: (next: typeof lastGood) => {
+          lastGood = next
+        },
+      }
       // Longer than the test may take.
       const init = { listen: [], electionTimeoutMs: 200, limits: { dialTimeoutMs: 60_000 }, addressBook }
       const transport = await createTransport({ logger: new FakeLogger() }, { ...init, privateKey, secrets: [secret] })

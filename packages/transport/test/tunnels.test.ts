@@ -206,7 +206,8 @@ describe('tunnels', () => {
     socket.on('data', (frames: Buffer) =>
       leg.receive(frames, (data) => {
         received.write(data)
-        if ((count += data.length) === bytes.length) received.end()
+        count += data.length
+        if (count === bytes.length) received.end()
         return true
       }),
     )

@@ -94,7 +94,10 @@ async function buildLeaf(
     for await (const piece of pieces) {
       yield piece
       contentBytes += piece.length
-      if (contentBytes - reported >= PROGRESS_BYTES) onProgress?.(path, (reported = contentBytes))
+      if (contentBytes - reported >= PROGRESS_BYTES) {
+        reported = contentBytes
+        onProgress?.(path, contentBytes)
+      }
     }
     onProgress?.(path, contentBytes)
   }

@@ -94,8 +94,10 @@ function nested(levels: number, leaves: readonly Part[], join: (parts: Part[]) =
 /** Takes chunks until it has this many bytes, and then lets all pending reads finish. */
 async function take(stream: ReturnType<Stream>, bytes = Infinity): Promise<number> {
   let taken = 0
-  for (let next = await stream.next(); next.done !== true; next = await stream.next())
-    if ((taken += next.value.length) >= bytes) break
+  for (let next = await stream.next(); next.done !== true; next = await stream.next()) {
+    taken += next.value.length
+    if (taken >= bytes) break
+  }
   for (let turn = 0; turn < 20; turn += 1) await setImmediate()
   return taken
 }
@@ -231,7 +233,9 @@ describe('DagWalk', () => {
     const leaves = blocks.leaves(1, 1)
     using walk = new DagWalk(blocks.get)
     const loop = { hasRun: false }
-    void setImmediate().then(() => (loop.hasRun = true))
+    void setImmediate().then(() => {
+      loop.hasRun = true
+    })
     for (let steps = 0; !loop.hasRun && steps < 2_000_000; steps += 1) {
       walk.add(leaves)
       await walk.next()

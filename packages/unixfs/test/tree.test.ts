@@ -28,7 +28,9 @@ describe('buildTree', () => {
 
   it('lets the event loop run, although no entry has to be waited for', async () => {
     let hasRun = false
-    setImmediate(() => (hasRun = true))
+    setImmediate(() => {
+      hasRun = true
+    })
     function* untilItHasRun(): Generator<AddEntry> {
       for (let count = 0; count < 100_000; count += 1) {
         if (hasRun) return

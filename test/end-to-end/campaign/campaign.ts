@@ -152,7 +152,9 @@ class Campaign {
 
   async #programOf(release: number): Promise<string> {
     const directory = join(this.#cluster.directory, `release-${release}`)
-    return (this.#programs[release - 1] ??= await buildNextRelease(directory, release))
+    const at = release - 1
+    this.#programs[at] ??= await buildNextRelease(directory, release)
+    return this.#programs[at]
   }
 
   #peer(name: string): TestPeer {

@@ -177,7 +177,8 @@ class Campaign {
 
   /** Writes a new folder, or a version that shares most of its files with the old one. */
   #adding(random: Random, targets: readonly TestPeer[], old?: Folder): (peer: TestPeer) => Promise<void> {
-    const name = old?.name ?? `folder-${(this.#added += 1)}`
+    if (old === undefined) this.#added += 1
+    const name = old?.name ?? `folder-${this.#added}`
     const files = new Map([...(old?.files ?? [])].filter(() => random.chance(0.6)))
     for (const bytes of [0, random.between(1e6, 3e6), ...Array.from({ length: 40 }, () => random.int(9000))]) {
       const id = random.int(2 ** 30)

@@ -58,7 +58,8 @@ export class PowerCluster extends TestCluster {
 export async function afterChanges(peer: TestPeer, count: number, work: Promise<unknown>): Promise<void> {
   const reached = Promise.withResolvers<void>()
   const watcher = watch(join(peer.directory, 'ipfs', 'blocks'), () => {
-    if ((count -= 1) === 0) reached.resolve()
+    count -= 1
+    if (count === 0) reached.resolve()
   })
   await Promise.race([reached.promise, work]).finally(() => watcher.close())
 }

@@ -58,7 +58,8 @@ export class Load {
   /** Sends random operations to these peers, three at a time, until the signal is aborted. Operations may fail. */
   async run(peers: readonly TestPeer[], random: Random, signal: AbortSignal, count = Infinity): Promise<void> {
     const work = async (own: Random): Promise<void> => {
-      while (!signal.aborted && (count -= 1) >= 0) {
+      while (!signal.aborted && count >= 1) {
+        count -= 1
         const operation = this.kept.filter(({ isBusy }) => !isBusy).length > MAX_PINS ? 'remove' : own.pick(LOAD)
         await this.perform(operation, own.pick(peers), own, signal).catch(() => delay(RETRY_MS))
       }
@@ -147,7 +148,8 @@ export class Load {
   }
 
   #newName(): string {
-    return `item-${(this.#names += 1)}`
+    this.#names += 1
+    return `item-${this.#names}`
   }
 }
 

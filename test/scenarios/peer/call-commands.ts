@@ -134,7 +134,9 @@ export class CallCommands {
         .ask((consensus) => consensus.logPin({ ...ON_ALL_PEERS, cid: cidOf(`${prefix}${number}`) }))
         .then(({ revision }) => revisions.push(revision))
         .catch((err: Error) => this.#world.note(`${err.name}: ${err.message}`))
-        .finally(() => (isOver = true))
+        .finally(() => {
+          isOver = true
+        })
       await this.#world.run(CALL_MS, () => isOver)
     }
     return `revisions ${revisions[0] ?? '-'} to ${revisions.at(-1) ?? '-'}`

@@ -160,7 +160,9 @@ class PeersInterpreter implements Interpreter {
       }
       case 'stop': {
         let isOver = false
-        void peer.stop().then(() => (isOver = true))
+        void peer.stop().then(() => {
+          isOver = true
+        })
         await this.#world.run(SETTLE_MS, () => isOver)
         return ''
       }

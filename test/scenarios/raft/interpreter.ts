@@ -47,7 +47,12 @@ class RaftWords {
     ['answer-loads', (command) => this.#host(command).completeLoads()],
     // Inputs.
     ['tick', (command) => this.#tick(command)],
-    ['timeout', (command) => void (this.#host(command).nextTimeout = command.toInteger(command.argument('ticks')))],
+    [
+      'timeout',
+      (command) => {
+        this.#host(command).nextTimeout = command.toInteger(command.argument('ticks'))
+      },
+    ],
     ['campaign', (command) => this.#host(command).step({ kind: 'campaign' })],
     ['propose', (command) => this.#propose(command)],
     ['propose-membership', (command) => this.#proposeMembership(command)],
@@ -68,7 +73,12 @@ class RaftWords {
       (command) => this.#step(command, (to) => ({ kind: 'applied', index: command.toInteger(to('index')) })),
     ],
     ['turn', (command) => this.#turn(command)],
-    ['reenter', (command) => void (this.#host(command).reenters = true)],
+    [
+      'reenter',
+      (command) => {
+        this.#host(command).reenters = true
+      },
+    ],
     // Snapshots.
     ['open-snapshot', (command) => this.#openSnapshot(command)],
     ['receive-snapshot', (command) => this.#receiveSnapshot(command)],

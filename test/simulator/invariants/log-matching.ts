@@ -33,8 +33,9 @@ export class LogMatching {
     } else if (creator !== node) {
       throw new Violation(rule, `${node} and ${creator} both created entries of term ${entry.term}`)
     }
-    const at = (this.#known[entry.index] ??= [])
-    at.push({ entry, prevTerm })
+    const { index } = entry
+    this.#known[index] ??= []
+    this.#known[index].push({ entry, prevTerm })
     return true
   }
 

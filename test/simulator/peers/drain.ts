@@ -49,7 +49,9 @@ export function repeatDrained(turn: () => boolean, stackDepth: number): Promise<
 /** in case the engine ever does nothing on a checkpoint. */
 function assertDrains(): void {
   let drained = false
-  void Promise.resolve().then(() => (drained = true))
+  void Promise.resolve().then(() => {
+    drained = true
+  })
   checkpoint()
   if (!drained) {
     throw new Error('promises do not go on at a checkpoint of this engine')

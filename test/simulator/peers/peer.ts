@@ -293,7 +293,10 @@ export class SimulatedPeer implements Observed {
     this.guard(() => this.#found(storage, new SimulatedLog(boot.base, entries)))
     const { transport, consensus, started } = createStack(world, this, process, {
       storage,
-      createCore: (init, found) => (this.#core = new ObservedCore(world, this, process, init, found)),
+      createCore: (init, found) => {
+        this.#core = new ObservedCore(world, this, process, init, found)
+        return this.#core
+      },
       complains: (message, details) => this.#complains(process, message, details),
     })
     this.#storage = storage

@@ -122,7 +122,9 @@ async function compareRows(world: PinsetWorld): Promise<void> {
     const indexes = { areChecked: false }
     peer
       .lookAtState((state) => checkIndexes(peer.id, state, ({ value }) => listIndexKeys(decodePinRecord(value))))
-      .then(() => (indexes.areChecked = true))
+      .then(() => {
+        indexes.areChecked = true
+      })
       .catch((err: unknown) => world.report(err))
     await until(world, () => (indexes.areChecked ? null : `the indexes of ${peer.name} cannot be read`))
   }

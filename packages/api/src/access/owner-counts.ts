@@ -42,10 +42,11 @@ export async function countOwn(
   const key = `${local} ${owned.owner}`
   const queue = byOwner.get(key) ?? { last: Promise.resolve(), waiting: null }
   queues.set(owned.cluster, byOwner.set(key, queue))
-  const counts = (queue.waiting ??= queue.last.then(() => {
+  queue.waiting ??= queue.last.then(() => {
     queue.waiting = null
     return count(ownStatuses(owned, { local, signal: AbortSignal.timeout(COUNT_TIMEOUT_MS) }))
-  }))
+  })
+  const counts = queue.waiting
   queue.last = counts.catch(() => {})
   const aborted = Promise.withResolvers<never>()
   using _ = signal && addAbortListener(signal, () => aborted.reject(signal.reason))

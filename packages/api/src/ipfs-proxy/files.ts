@@ -83,7 +83,8 @@ async function ls(read: Read<'ls'>): Promise<ApiResponse> {
   for (const Hash of read.paths) {
     const links: { readonly link: ListedLink; readonly name: Buffer }[] = []
     for await (const link of listLinks(read, Hash)) {
-      if ((count += 1) > MAX_SORTED_LINKS)
+      count += 1
+      if (count > MAX_SORTED_LINKS)
         throw new DagLimitError(`a sorted list can have ${MAX_SORTED_LINKS} entries; add the option stream`)
       links.push({ link, name: Buffer.from(link.Name) })
     }

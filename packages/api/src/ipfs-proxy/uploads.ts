@@ -32,8 +32,9 @@ export const UPLOAD_HANDLERS: CommandHandlers<'add' | 'dag/import'> = {
     const roots = async function* (): AsyncGenerator {
       const pinRoot = createRootPinner(call)
       let Stats: unknown
-      const onImported: AddOptions['onImported'] = ({ blocks, blockBytes }) =>
-        (Stats = { BlockCount: blocks, BlockBytesCount: blockBytes })
+      const onImported: AddOptions['onImported'] = ({ blocks, blockBytes }) => {
+        Stats = { BlockCount: blocks, BlockBytesCount: blockBytes }
+      }
       const options = { format: 'car', onImported, signal: call.signal } as const
       const imported = addedFrom(call, options, isPinned ? nameUnnamed : withoutRoots)
       for await (const { cid, droppedBlocks, uncheckedBlocks } of imported) {

@@ -59,7 +59,10 @@ export const connections = fastifyPlugin<ApiSettings>(async (app, { maxConnectio
     response.on('close', () => {
       connection.unfinishedRequests -= 1
       connection.idleSinceMs = performance.now()
-      if (connection.response === response) connection.response = connection.handled = null
+      if (connection.response === response) {
+        connection.response = null
+        connection.handled = null
+      }
     })
   })
   app.addHook('preHandler', (request, reply, done) => {

@@ -37,8 +37,9 @@ export const slowReaders = fastifyPlugin<ApiSettings>(async (app, { slowReaderMs
       const isUploading = (): boolean => route?.stream === 'upload' && socket.bytesRead > bytesRead
       timer = setTimeout(() => (isUploading() ? start() : raw.destroy()), slowReaderMs)
     }
+    reply.watchReader = start
     // Backpressure pauses the stream.
-    payload.on('pause', (reply.watchReader = start))
+    payload.on('pause', start)
     raw.on('drain', stop)
     reply.onClose(stop)
     done()

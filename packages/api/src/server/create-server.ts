@@ -63,7 +63,10 @@ export function appToApi(app: FastifyInstance, settings: ApiSettings, setting: s
       const address = reachableAddress(host, (app.server.address() as AddressInfo).port)
       return { url: `${tls === null ? 'http' : 'https'}://${address}` }
     },
-    stop: () => (stopped ??= app.close()),
+    stop: () => {
+      stopped ??= app.close()
+      return stopped
+    },
   }
 }
 

@@ -39,7 +39,8 @@ export class ResponseStream extends PassThrough {
   async drained(signal: AbortSignal): Promise<void> {
     if (!this.writableNeedDrain || signal.aborted) return
     const { promise, resolve } = Promise.withResolvers<void>()
-    const wake = (this.#wake = () => resolve())
+    const wake = (): void => resolve()
+    this.#wake = wake
     signal.addEventListener('abort', wake)
     await promise
     signal.removeEventListener('abort', wake)

@@ -62,7 +62,8 @@ function readChunks({ raw: stream, settings: { uploadIdleMs }, signal }: BodyCal
   const finish = (): void => resolve(chunks)
   const onData = (chunk: Uint8Array): void => {
     if (chunks.push(chunk) === 1) setImmediate(finish)
-    if ((bytes += chunk.length) >= MAX_AHEAD_BYTES) stream.pause()
+    bytes += chunk.length
+    if (bytes >= MAX_AHEAD_BYTES) stream.pause()
   }
   const onAbort = (): void => reject(signal.reason)
   const onIdle = (): void =>

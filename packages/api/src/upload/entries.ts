@@ -23,7 +23,9 @@ export async function* entriesFromParts(
   for await (const { headers, body: content } of parts) {
     const head = parsePartHead(headers)
     const { fileName, type, attributes } = head
-    const path = !fileName && unnamed !== undefined ? unnamed((unnamedCount += 1)) : pathOf(fileName)
+    const needsName = !fileName && unnamed !== undefined
+    if (needsName) unnamedCount += 1
+    const path = needsName ? unnamed(unnamedCount) : pathOf(fileName)
     const isDirectory = type === 'application/x-directory'
     for (const directory of directoriesOf(path, isDirectory)) {
       if (directories.has(directory)) continue

@@ -56,10 +56,14 @@ export async function* multipartParts(
   const config = { boundary, partHwm: 2 ** 30 }
   const parser = new Dicer(config)
   refuseBadHeaders(parser)
-  parser.on('finish', () => (isComplete = true))
+  parser.on('finish', () => {
+    isComplete = true
+  })
   parser.on('part', (stream) => {
     const part: (typeof queue)[number] = { stream }
-    stream.on('header', (headers) => (part.headers = headers as RawHeaders))
+    stream.on('header', (headers) => {
+      part.headers = headers as RawHeaders
+    })
     queue.push(part)
   })
 

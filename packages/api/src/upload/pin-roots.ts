@@ -26,8 +26,11 @@ export function createRootPinner(call: Pick<Call, 'cluster' | 'actor' | 'default
   const deferred: (() => Promise<void>)[] = []
   let members: readonly PeerId[] | undefined
   /** A pin for all peers has no allocations, but this response of IPFS Cluster names the peers. */
-  const peersOf = ({ allocations }: Pin): readonly PeerId[] =>
-    allocations.length > 0 ? allocations : (members ??= cluster.clusterStatus().members.map(({ peerId }) => peerId))
+  const peersOf = ({ allocations }: Pin): readonly PeerId[] => {
+    if (allocations.length > 0) return allocations
+    members ??= cluster.clusterStatus().members.map(({ peerId }) => peerId)
+    return members
+  }
   const pinRoot = async (root: VersionRequest, emptyBytes?: number): Promise<PinnedRoot> => {
     const { cid } = root
     if (first !== undefined && first.name !== '' && first.name === root.name) {
@@ -49,7 +52,9 @@ export function createRootPinner(call: Pick<Call, 'cluster' | 'actor' | 'default
   let protection: AsyncDisposable | undefined
   return Object.assign(pinRoot, {
     finish,
-    onProtected: (given: AsyncDisposable) => void (protection = given),
+    onProtected: (given: AsyncDisposable) => {
+      protection = given
+    },
     [Symbol.asyncDispose]: async () => await protection?.[Symbol.asyncDispose](),
   })
 }

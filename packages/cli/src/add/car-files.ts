@@ -26,7 +26,8 @@ export async function uploadCarFiles(
   const contentOf = async function* (path: string): AsyncGenerator<Uint8Array> {
     try {
       for await (const piece of createReadStream(path, { highWaterMark: READ_BYTES }) as AsyncIterable<Buffer>) {
-        report((bytes += piece.byteLength), totalBytes)
+        bytes += piece.byteLength
+        report(bytes, totalBytes)
         yield piece
       }
     } catch (error) {

@@ -150,7 +150,8 @@ export class Source {
   #isExcluded(path: string, isDirectory: boolean): boolean {
     const { exclude } = this.#options
     if (exclude.length === 0) return false
-    if (this.#matcher === undefined || (this.#matched += 1) % MAX_MATCHED === 0)
+    if (this.#matcher !== undefined) this.#matched += 1
+    if (this.#matcher === undefined || this.#matched % MAX_MATCHED === 0)
       this.#matcher = ignore({ ignoreCase: false, allowRelativePaths: true }).add(exclude.join('\n'))
     return this.#matcher.ignores(toText(path.slice(path.indexOf('/') + 1)) + (isDirectory ? '/' : ''))
   }

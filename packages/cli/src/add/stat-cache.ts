@@ -123,8 +123,13 @@ export class StatCache {
   }
 
   #load(bytes: Buffer): void {
-    for (let start = 0, end = 0; (end = bytes.indexOf('\n', start) + 1) > 0; start = end) {
-      const line = bytes.subarray(start, end)
+    let start = 0
+    while (start < bytes.length) {
+      const lineBreak = bytes.indexOf('\n', start)
+      if (lineBreak < 0) break
+      const line = bytes.subarray(start, lineBreak + 1)
+      start += line.length
+
       const text = line.subarray(CHECKSUM_CHARACTERS)
       if (line.toString('latin1', 0, CHECKSUM_CHARACTERS) === checksumOf(text))
         this.#lines.set(JSON.parse(text.toString('latin1', 0, text.indexOf('\t'))) as string, line)

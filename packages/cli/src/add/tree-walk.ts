@@ -143,7 +143,9 @@ export class TreeWalk {
         read.bytes += bytes
         onBytes(bytes)
       }
-      const pieces = source.read(found, count, (stats) => (read.stamp = stampOf(stats)))
+      const pieces = source.read(found, count, (stats) => {
+        read.stamp = stampOf(stats)
+      })
       const built = await builder.file(pieces, attributesOf(found.stats))
       if (read.stamp === stamp) return entryOf(built, waitMs < Infinity ? stamp : '')
       onBytes(-read.bytes)

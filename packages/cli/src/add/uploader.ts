@@ -168,7 +168,8 @@ export class Uploader {
           this.#note('lost the connection to the peer; trying again')
           await sleep(delayMs, undefined, { signal }).catch(() => signal.throwIfAborted())
         } else if (error instanceof IncompleteDagError && !upload.sendsAll) {
-          upload.sendsAll = (incomplete += 1) > 1
+          incomplete += 1
+          upload.sendsAll = incomplete > 1
           this.#note('the peer has lost some blocks; sending them again')
         } else throw error
       }
@@ -227,13 +228,17 @@ export class Uploader {
     const { isWrapped, print, printsAll } = this.#init
     return {
       onOmit: (why, text) => {
-        if ((counts[why] += 1) <= MAX_NAMED || why === 'unreadable') this.#note(text)
+        counts[why] += 1
+        if (counts[why] <= MAX_NAMED || why === 'unreadable') this.#note(text)
       },
       onChanged: (source) => {
         counts.changed += 1
         this.#note(`${source} changed while it was read; the added copy may mix old and new bytes`)
       },
-      onBytes: (bytes) => this.#report(this.#doneBytes + (counts.bytes += bytes), this.#totalBytes),
+      onBytes: (bytes) => {
+        counts.bytes += bytes
+        this.#report(this.#doneBytes + counts.bytes, this.#totalBytes)
+      },
       onEntry: ({ path, stats }, entry, state) => {
         if (!stats.isDirectory()) counts.files += 1
         if (print === undefined || !(isWrapped || path.includes('/'))) return

@@ -52,7 +52,10 @@ async function exportState(context: Context, path: string | undefined, { pinsOnl
   const directory = stoppedPeer(context.options, io.env)
   const salvaged = directory === null ? null : (await io.loadPeer()).salvageBackup({ directory, signal })
   let amount = countText(0, 'pin')
-  const report: Report = (text) => context.progress.show(`wrote ${(amount = text)}`)
+  const report: Report = (text) => {
+    amount = text
+    context.progress.show(`wrote ${amount}`)
+  }
   const chunks = pinsOnly
     ? joinLines(salvaged ? backupToLines(context, salvaged) : context.client.jsonLines.exportRequests(), report)
     : checkComplete(salvaged ?? context.client.backup(), report)
@@ -77,7 +80,8 @@ async function* joinLines(batches: AsyncIterable<readonly string[]>, report: Rep
   for await (const lines of batches) {
     // A list that is cut off must not end with a line break. Then `--replace` refuses it.
     yield Buffer.from(`${count === 0 ? '' : '\n'}${visibleJsonLines(lines)}`)
-    report(countText((count += lines.length), 'pin'))
+    count += lines.length
+    report(countText(count, 'pin'))
   }
   if (count > 0) yield Buffer.from('\n')
 }
@@ -90,7 +94,8 @@ async function* checkComplete(backup: AsyncIterable<Uint8Array>, report: Report)
   for await (const chunk of backup) {
     const compressed = chunk.subarray(Math.max(0, BACKUP_SIGNATURE.length - bytes))
     await Promise.race([failure, new Promise((resolve) => gunzip.write(compressed, resolve))])
-    report(`a backup of ${bytesText((bytes += chunk.length))}`)
+    bytes += chunk.length
+    report(`a backup of ${bytesText(bytes)}`)
     yield chunk
   }
   gunzip.end()

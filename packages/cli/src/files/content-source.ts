@@ -55,11 +55,13 @@ export async function stoppedSource(context: Context, { directory, blocks }: Sto
   const store = await peer.salvageBlocks({ directory: blocks, signal })
   context.note(`no peer is running in ${directory}, so this reads only its disk`)
   let loading: Promise<readonly ListedRequest[] | null> | undefined
-  const allRequests = (): Promise<readonly ListedRequest[] | null> =>
-    (loading ??= peer.salvagePins({ directory, signal }).then((found) => {
+  const allRequests = (): Promise<readonly ListedRequest[] | null> => {
+    loading ??= peer.salvagePins({ directory, signal }).then((found) => {
       if (found?.backup !== undefined) context.note(`the names come from the backup ${found.backup}`)
       return found === null ? null : numbered(found.pins)
-    }))
+    })
+    return loading
+  }
   const requests: PinFinder['requests'] = async function* ({ name, owner } = {}) {
     const all = await allRequests()
     if (all === null)

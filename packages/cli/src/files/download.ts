@@ -102,7 +102,11 @@ async function download(
   context.io.interrupt.addEventListener('abort', onInterrupt, { once: true })
   const writeCar = async (): Promise<Unpacked> => {
     let bytes = 0
-    await writeFileOnce(exportDag(getBlock, cid), target, { replace, onBytes: (more) => onProgress((bytes += more)) })
+    const onBytes = (more: number): void => {
+      bytes += more
+      onProgress(bytes)
+    }
+    await writeFileOnce(exportDag(getBlock, cid), target, { replace, onBytes })
     return { files: 1, bytes, present: 0 }
   }
   const { files, bytes, present } = isCar

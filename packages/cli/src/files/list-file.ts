@@ -60,7 +60,8 @@ export class ListFile implements AsyncDisposable {
     try {
       for await (const chunk of chunks) {
         await file.appendFile(chunk)
-        this.#context.progress.show(`read ${bytesText((this.#bytes += chunk.length))} of the list`)
+        this.#bytes += chunk.length
+        this.#context.progress.show(`read ${bytesText(this.#bytes)} of the list`)
       }
       return undefined
     } catch (error) {
@@ -71,7 +72,8 @@ export class ListFile implements AsyncDisposable {
 
   async #useCopy(): Promise<string> {
     this.#temporary = await mkdtemp(join(tmpdir(), 'pinset-'))
-    return (this.#source = join(this.#temporary, 'list'))
+    this.#source = join(this.#temporary, 'list')
+    return this.#source
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -100,6 +102,11 @@ export class ListFile implements AsyncDisposable {
 
   async *#read(path = this.#source): AsyncGenerator<Uint8Array> {
     const { io, signal } = this.#context
-    yield* addAbortSignal(signal, path === '-' ? io.stdin : (this.#file = createReadStream(path)))
+    if (path === '-') {
+      yield* addAbortSignal(signal, io.stdin)
+    } else {
+      this.#file = createReadStream(path)
+      yield* addAbortSignal(signal, this.#file)
+    }
   }
 }

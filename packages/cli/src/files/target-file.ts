@@ -77,7 +77,8 @@ export class TargetFile {
     // Windows has no O_NOFOLLOW.
     if (!O_NOFOLLOW && fs.lstatSync(this.#openPath, { throwIfNoEntry: false })?.isSymbolicLink()) throw nameIsTaken()
     const flags = this.use === 'compare' ? O_RDONLY : O_RDWR | O_CREAT
-    return (this.#descriptor = fs.openSync(this.#openPath, flags | O_NOFOLLOW, modeOf(this.node) | 0o200))
+    this.#descriptor = fs.openSync(this.#openPath, flags | O_NOFOLLOW, modeOf(this.node) | 0o200)
+    return this.#descriptor
   }
 }
 

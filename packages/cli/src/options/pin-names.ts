@@ -47,7 +47,10 @@ export class PinNames {
 
   /** The owner whose pins this command uses. */
   async owner(): Promise<string> {
-    return this.#context.options.owner ?? (await (this.#owner ??= this.#finder.me().then(({ owner }) => owner)))
+    const given = this.#context.options.owner
+    if (given !== undefined) return given
+    this.#owner ??= this.#finder.me().then(({ owner }) => owner)
+    return await this.#owner
   }
 
   /** The requests of all owners that the caller may see. */

@@ -70,8 +70,12 @@ export async function* movePinsAway(
     yield { pins: left.pins, copies }
   }
   const dead = new RemovalCheck(components, peerId, { isDead: true })
-  for (let copies; (copies = await dead.advance(signal)) > 0; await sleep(PAUSE_MS, undefined, { signal }))
+  for (;;) {
+    const copies = await dead.advance(signal)
+    if (copies <= 0) break
     yield { pins: 0, copies }
+    await sleep(PAUSE_MS, undefined, { signal })
+  }
   await checkCopies(components, member, signal)
 }
 

@@ -99,13 +99,15 @@ export class ServedVersions {
         throw error
       },
     )
-    return (cached.choice = choice)
+    cached.choice = choice
+    return choice
   }
 
   /** The versions among which `choose` chooses, the newest first. Asks no other member. */
   async candidates(name: OwnedName): Promise<readonly ListedRequest[]> {
     const cached = this.#names.memo(keyOf(name))
-    const all = await (cached.versions ??= this.#readVersions(name)).catch((error: unknown) => {
+    cached.versions ??= this.#readVersions(name)
+    const all = await cached.versions.catch((error: unknown) => {
       forget(cached)
       throw error
     })
@@ -113,7 +115,8 @@ export class ServedVersions {
   }
 
   async #choose(name: OwnedName, cached: CachedName): Promise<Choice & { readonly cachedMs: number }> {
-    const all = await (cached.versions ??= this.#readVersions(name))
+    cached.versions ??= this.#readVersions(name)
+    const all = await cached.versions
     const usable = all.filter(isUsable)
     const chosen = await this.#newestWithCopy(untilPrivate(usable), cached.chosenCreatedMs)
     cached.chosenCreatedMs = chosen?.createdMs ?? cached.chosenCreatedMs
@@ -180,7 +183,9 @@ function keyOf({ owner, name }: OwnedName): string {
 }
 
 function forget(cached: CachedName | undefined): void {
-  if (cached !== undefined) cached.versions = cached.choice = undefined
+  if (cached === undefined) return
+  cached.versions = undefined
+  cached.choice = undefined
 }
 
 function msUntilExpiry(version: ListedRequest | undefined): number {

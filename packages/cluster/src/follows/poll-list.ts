@@ -100,8 +100,8 @@ export class ListPoll {
     const signal = this.#signal
     let count = 0
     for await (const batch of inBatches(this.#read(source), MAX_CIDS_ASKED)) {
-      if ((count += batch.length) > MAX_LISTED)
-        throw new SourceError(`${source.title} has more than ${countText(MAX_LISTED, 'pin')}`)
+      count += batch.length
+      if (count > MAX_LISTED) throw new SourceError(`${source.title} has more than ${countText(MAX_LISTED, 'pin')}`)
       const cids = batch.map(({ cid }) => cid)
       const { records } = await consensus.find(cids, { signal })
       const lacking = new Set((await cluster.retry(cids, { dryRun: true, signal })).map(cidKey))
@@ -132,7 +132,8 @@ export class ListPoll {
             if (listed !== null && !isFollowOwner(listed.owner)) yield await this.#toRequest(listed, source)
           } catch (error) {
             this.#refusal ??= `${source.title}: line ${line}: ${messageOf(error)}`
-            if ((wrongLines += 1) === MAX_WRONG_LINES) return
+            wrongLines += 1
+            if (wrongLines === MAX_WRONG_LINES) return
           }
         }
       }

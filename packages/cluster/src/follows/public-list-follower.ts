@@ -80,8 +80,9 @@ export class PublicListFollower {
       const { wanted, applied } = await this.#store(newest.root, newest)
       if ((await this.#record(wanted)) === undefined) this.#applied = applied
     }
-    const onSchedule = (text = ''): void =>
-      void (this.#nextPollMs = performance.now() + alignPause(text, follow.everyMs))
+    const onSchedule = (text = ''): void => {
+      this.#nextPollMs = performance.now() + alignPause(text, follow.everyMs)
+    }
     onSchedule()
     const origins = listGateways(follow)
     // A routing server may know a newer list than these gateways have.

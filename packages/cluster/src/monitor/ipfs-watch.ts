@@ -93,7 +93,9 @@ export class IpfsWatch implements Startable {
 
   /** Checks the node now. */
   async check(): Promise<IpfsHealth> {
-    this.#checking ??= this.#ask().finally(() => (this.#checking = null))
+    this.#checking ??= this.#ask().finally(() => {
+      this.#checking = null
+    })
     return await this.#checking
   }
 

@@ -30,8 +30,13 @@ export async function followLastSeen(components: LastSeenComponents): Promise<St
   let sampledMs = performance.now()
   let saving = Promise.resolve()
 
-  const save = (next: typeof saved): Promise<void> =>
-    isDeepStrictEqual(next, saved) ? saving : (saving = file.write((saved = next)))
+  const save = (next: typeof saved): Promise<void> => {
+    if (!isDeepStrictEqual(next, saved)) {
+      saved = next
+      saving = file.write(next)
+    }
+    return saving
+  }
   const sample = (): void => {
     const [nowMs, present, before] = [performance.now(), consensus.lastIndex(), positions]
     const silent: typeof saved = {}

@@ -73,7 +73,11 @@ export class WritePace {
   keepHurrying(): Disposable {
     this.hurry()
     this.#lastingHurries += 1
-    return { [Symbol.dispose]: () => void (this.#lastingHurries -= 1) }
+    return {
+      [Symbol.dispose]: () => {
+        this.#lastingHurries -= 1
+      },
+    }
   }
 
   /** Called when work that was put off has to run before its time. */

@@ -75,8 +75,11 @@ export class LogReserve {
   #measure(): Promise<number> {
     if (performance.now() < this.#own.untilMs) return this.#own.freeBytes
     const own = { freeBytes: this.#components.freeLogBytes().catch(() => Infinity), untilMs: Infinity }
-    void own.freeBytes.then((freeBytes) => (own.untilMs = performance.now() + validMs(freeBytes)))
-    return (this.#own = own).freeBytes
+    void own.freeBytes.then((freeBytes) => {
+      own.untilMs = performance.now() + validMs(freeBytes)
+    })
+    this.#own = own
+    return own.freeBytes
   }
 
   /** The free bytes of another member. Infinity: not known. */

@@ -97,8 +97,12 @@ async function* fillGroups<Request extends ListedPin>(
 
 /** An operation names each CID only once. So the first items of all lists form one round, the second items the next, and so on. */
 export function* roundsOf<Item>(lists: readonly (readonly Item[])[]): Generator<readonly Item[]> {
-  for (let at = 0, left = lists; (left = left.filter(({ length }) => length > at)).length > 0; at += 1)
+  let left = lists
+  for (let at = 0; ; at += 1) {
+    left = left.filter(({ length }) => length > at)
+    if (left.length === 0) return
     yield left.map((list) => list[at] as Item)
+  }
 }
 
 function replaces(later: ListedPin, earlier: ListedPin): boolean {

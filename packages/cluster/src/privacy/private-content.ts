@@ -74,7 +74,9 @@ export class PrivateContent implements Startable {
       consensus.events.on('pin:apply', ({ changes }) => changes.forEach((change) => this.#follow(change))),
       // This includes a new leader, and a member that has become reachable.
       consensus.events.on('status:change', () => this.#filter.invalidate()),
-      consensus.events.on('leader:change', () => void (this.#leadership = { hasCaughtUp: false })),
+      consensus.events.on('leader:change', () => {
+        this.#leadership = { hasCaughtUp: false }
+      }),
       consensus.events.on('snapshot:install', () => {
         this.#copies.invalidate()
         this.#filter.invalidate()
@@ -138,7 +140,8 @@ export class PrivateContent implements Startable {
     if (leadership.hasCaughtUp) return true
     if (absenceText(consensus.status()) !== null) return false
     await consensus.find([], { consistency: 'linearizable', signal })
-    return (leadership.hasCaughtUp = true)
+    leadership.hasCaughtUp = true
+    return leadership.hasCaughtUp
   }
 
   get #hasPrivatePins(): boolean {

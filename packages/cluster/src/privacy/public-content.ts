@@ -103,7 +103,9 @@ export class PublicContent implements Startable {
     onStatus(consensus.status())
     // This fails only when the peer stops or has halted.
     consensus.ready({ signal: this.#stopped.signal }).then(
-      () => (this.#hasCaughtUp = true),
+      () => {
+        this.#hasCaughtUp = true
+      },
       () => {},
     )
   }

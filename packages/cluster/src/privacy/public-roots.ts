@@ -74,7 +74,8 @@ export class PublicRoots implements Startable {
     const task = 'tell the IPFS node which pins are public'
     this.#sender = new Worker({ task, logger, retryMs: 0, subscribe }, async (signal) => {
       try {
-        await (ready ??= components.consensus.ready({ signal }))
+        ready ??= components.consensus.ready({ signal })
+        await ready
         return await this.#send(signal)
       } catch (err) {
         this.#listAgain()
@@ -120,7 +121,8 @@ export class PublicRoots implements Startable {
     const { rows } = this.#components.consensus.denylist()
     if (rows.size === 0 || rows === this.#denyRows) return true
     this.#sender.wake()
-    return await waitBriefly((this.#rulesSent ??= Promise.withResolvers()).promise, SETTLE_MS)
+    this.#rulesSent ??= Promise.withResolvers()
+    return await waitBriefly(this.#rulesSent.promise, SETTLE_MS)
   }
 
   #isWaiting(cid: CID): boolean {
@@ -252,7 +254,8 @@ function decideReads(
   let ready: Promise<void> | undefined
   let isFailing = false
   return new Worker({ task: 'decide which reads may leave the cluster', logger }, async (signal) => {
-    await (ready ??= consensus.ready({ signal }))
+    ready ??= consensus.ready({ signal })
+    await ready
     try {
       const cids = await access.undecided({ signal })
       isFailing = false

@@ -54,7 +54,9 @@ export class ListBuilder implements Startable {
   constructor(components: ListBuilderComponents, self: PeerId) {
     this.#components = components
     const { consensus, logger } = components
-    const forget = (): void => (this.#changed = undefined)
+    const forget = (): void => {
+      this.#changed = undefined
+    }
     const note = (cid: CID): void => {
       if (this.#changed?.add(cidText(cid)).size === MAX_CHANGED) forget()
     }

@@ -99,7 +99,8 @@ export class ListVersions {
     }
     const put: PutBlock = async (block) => {
       sections.push(...carSection(block))
-      if ((newBytes += block.bytes.length) >= sentBytes + UPLOAD_BYTES) await upload([])
+      newBytes += block.bytes.length
+      if (newBytes >= sentBytes + UPLOAD_BYTES) await upload([])
     }
     using reader = base && (await cluster.content.open(base.index, { offline: true, signal }))
     const { block, index } = await updateList(

@@ -102,7 +102,8 @@ export class Publisher implements Startable {
 
   /** After a restore or a recovery, the epoch is its time. So it is above the sequence numbers of the records that were lost. */
   #findEpoch(): bigint {
-    return (this.#epoch ||= BigInt(this.#components.consensus.status().epoch))
+    this.#epoch ||= BigInt(this.#components.consensus.status().epoch)
+    return this.#epoch
   }
 
   /** The version that a domain would serve, unless the signed version is newer. A new leader may lack a copy of the signed version. */

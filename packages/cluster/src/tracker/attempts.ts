@@ -175,7 +175,9 @@ export class Attempts {
     const [result] = await ipfs.fetch([{ ...jobs.toMake(job), origins, visibility, oldVersion }], {
       sources: row.source === '' ? [] : [row.source],
       onProgress,
-      onSearch: (found) => (attempt.searched = found),
+      onSearch: (found) => {
+        attempt.searched = found
+      },
       signal,
     })
     if (result === undefined || result instanceof Error) throw result ?? new Error('the IPFS node has sent no result')

@@ -59,7 +59,8 @@ export class Jobs {
 
   /** The id of this peer. A status takes long, so it is read once. */
   get peerId(): PeerId {
-    return (this.#peerId ??= this.#context.consensus.status().peerId)
+    this.#peerId ??= this.#context.consensus.status().peerId
+    return this.#peerId
   }
 
   /** Where the work for a CID begins. */
@@ -150,7 +151,8 @@ export class Jobs {
   mayName(kind: 'failed' | 'kept'): boolean {
     const hour = Math.floor(Date.now() / HOUR_MS)
     if (this.#named.hour !== hour) this.#named = { hour, failed: 0, kept: 0 }
-    return (this.#named[kind] += 1) <= MAX_NAMED
+    this.#named[kind] += 1
+    return this.#named[kind] <= MAX_NAMED
   }
 
   /** The node has no complete copy of these pins. A copy that was complete shows its damage until it is repaired. @returns the number of losses that were not known. */

@@ -139,7 +139,9 @@ export class QuotaGuard {
       deciding ??= this.#decide(cid, { bytes, state: 'partial' })
         .then((fits) => fits || stop.abort(new QuotaExceededError(OVER_QUOTA)))
         .catch((err: unknown) => this.#context.logger.debug('Cannot read the quotas', { err }))
-        .finally(() => (deciding = null))
+        .finally(() => {
+          deciding = null
+        })
     }
     try {
       return await fetch(AbortSignal.any([signal, stop.signal]), onBytes)

@@ -114,7 +114,10 @@ export class Reconciler {
   /** Reads the result of a health check. */
   #checked(): void {
     const { logger, watch } = this.#context
-    if (watch.store === null) return void (this.#node = null)
+    if (watch.store === null) {
+      this.#node = null
+      return
+    }
     const { instance, damagedPins, damagedBlocks } = watch.store
     // Only a comparison finds the damaged pins that do not fit into the list.
     const hasUnlisted = damagedPins.length >= MAX_DAMAGED_LISTED && damagedBlocks !== this.#node?.damagedBlocks
@@ -125,7 +128,9 @@ export class Reconciler {
     if (damagedPins.length === 0) return
     this.#reporting ??= this.#reportDamage(damagedPins)
       .catch((err: unknown) => logger.debug('Cannot record the damaged pins; trying again', { err }))
-      .finally(() => (this.#reporting = null))
+      .finally(() => {
+        this.#reporting = null
+      })
   }
 
   async #reportDamage(cids: readonly CID[]): Promise<void> {

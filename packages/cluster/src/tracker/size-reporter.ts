@@ -22,10 +22,7 @@ export async function reportSizes(
   { revision, signal }: { readonly revision: number; readonly signal: AbortSignal },
 ): Promise<readonly RowChange[]> {
   const open = batch.filter(({ row, pin }) => pin.bytes === undefined && row.mode === pin.mode)
-  let entryBytes = 0
-  const fitting = open.filter(
-    ({ pin }) => (entryBytes += pin.cid.bytes.length + UPDATE_BYTES) <= PIN_MANY_LIMITS.maxBytes,
-  )
+  const fitting = fitIntoEntry(open)
   const measured = await measurePins(
     ipfs,
     fitting.flatMap(({ pin }) => (pin.cid.code === RAW ? [] : pin)),
@@ -43,4 +40,14 @@ export async function reportSizes(
     for (const { cid } of refused) waiting.add(cidKey(cid))
   }
   return batch.map(({ row }) => (waiting.has(cidKey(row.cid)) ? jobs.retry(row) : { queue: null }))
+}
+
+/** The first jobs whose sizes fit into one log entry. */
+function fitIntoEntry(jobs: readonly Job[]): readonly Job[] {
+  let entryBytes = 0
+  for (const [at, { pin }] of jobs.entries()) {
+    entryBytes += pin.cid.bytes.length + UPDATE_BYTES
+    if (entryBytes > PIN_MANY_LIMITS.maxBytes) return jobs.slice(0, at)
+  }
+  return jobs
 }

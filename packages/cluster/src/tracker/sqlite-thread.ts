@@ -75,7 +75,8 @@ export class SqliteThread {
 
   /** Runs the statements as one request. @returns for each statement its parsed rows. @throws {SqliteError} */
   async run<Results extends readonly unknown[][]>(...statements: readonly Statement[]): Promise<Results> {
-    const { worker, pending, idleTimer } = (this.#thread ??= this.#startThread())
+    this.#thread ??= this.#startThread()
+    const { worker, pending, idleTimer } = this.#thread
     const response = Promise.withResolvers<string>()
     pending.push(response)
     idleTimer.refresh()

@@ -51,11 +51,12 @@ let nodes = 0
 
 /** The response of a peer with a working IPFS node of its own. */
 export function toResponse(changes: Partial<PeerResponse> = {}): PeerResponse {
+  nodes += 1
   return {
     name: '',
     addresses: [],
     version: '1',
-    ipfs: { id: `ipfs-${(nodes += 1)}`, addresses: [] },
+    ipfs: { id: `ipfs-${nodes}`, addresses: [] },
     ipfsError: '',
     ipfsDisconnected: [],
     storage: { usedBytes: 1_000_000_000, freeBytes: 100_000_000_000 },

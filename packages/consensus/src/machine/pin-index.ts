@@ -65,7 +65,12 @@ export function requestRangeOf(select: RequestSelection): IndexRange {
 export function requestOfKey(bytes: Uint8Array, by: RequestSelection['by']): IndexedRequest {
   const key = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
   let at = 0
-  const text = (): string => key.toString('utf8', at, (at = key.indexOf(0, at) + 1) - 1)
+  const text = (): string => {
+    const start = at
+    const end = key.indexOf(0, start)
+    at = end + 1
+    return key.toString('utf8', start, end)
+  }
   const successor = by === 'successor' ? { successor: text() } : {}
   const first = by === 'owner' ? undefined : text()
   const owner = text()

@@ -52,7 +52,10 @@ export function joinSmall(pieces: Iterable<Uint8Array>): Uint8Array[] {
   const flush = (): void => {
     const bytes = allocate(smallBytes)
     let at = 0
-    for (const piece of small) bytes.set(piece, (at += piece.length) - piece.length)
+    for (const piece of small) {
+      bytes.set(piece, at)
+      at += piece.length
+    }
     if (at > 0) joined.push(bytes)
     small = []
     smallBytes = 0
@@ -63,7 +66,8 @@ export function joinSmall(pieces: Iterable<Uint8Array>): Uint8Array[] {
       joined.push(piece)
     } else {
       small.push(piece)
-      if ((smallBytes += piece.length) >= 4 * LARGE_BYTES) flush()
+      smallBytes += piece.length
+      if (smallBytes >= 4 * LARGE_BYTES) flush()
     }
   }
   flush()

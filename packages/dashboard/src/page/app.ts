@@ -24,7 +24,9 @@ export const uploads: Part<Uploads> = new Uploads((name, { version = 1, isUnchan
 
 /** The fragment of the address names the view, so the buttons "back" and "reload" work. */
 const fragment = signal(location.hash)
-addEventListener('hashchange', () => (fragment.value = location.hash))
+addEventListener('hashchange', () => {
+  fragment.value = location.hash
+})
 
 /** The open name. Null: none. */
 export const place = computed(() => hashToPlace(fragment.value))

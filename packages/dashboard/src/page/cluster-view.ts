@@ -45,7 +45,9 @@ export class ClusterView {
 
   async #readPeers(signal: AbortSignal): Promise<void> {
     await this.readStatus(signal)
-    const readCopies = async (): Promise<unknown> => (this.copies.value = await client.copies({ signal }))
+    const readCopies = async (): Promise<void> => {
+      this.copies.value = await client.copies({ signal })
+    }
     await Promise.all([readCopies(), this.#readInfos(signal)])
   }
 

@@ -11,7 +11,9 @@ root.replaceChildren()
 render(<Page />, root)
 
 const isVisible = signal(!document.hidden)
-document.addEventListener('visibilitychange', () => (isVisible.value = !document.hidden))
+document.addEventListener('visibilitychange', () => {
+  isVisible.value = !document.hidden
+})
 
 // The browser asks before it closes the page and ends an upload.
 addEventListener('beforeunload', (event) => {

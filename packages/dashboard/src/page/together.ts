@@ -16,7 +16,9 @@ export function together(delayMs: number, task: (signal: AbortSignal) => Promise
   return () => {
     if (isPlanned) return
     isPlanned = true
-    setTimeout(() => (last = last.then(run)), delayMs)
+    setTimeout(() => {
+      last = last.then(run)
+    }, delayMs)
   }
 }
 

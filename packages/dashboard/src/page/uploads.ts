@@ -26,15 +26,15 @@ export class Uploads {
   readonly all = signal<readonly Upload[]>([])
   readonly #onAdded: (name: string, root: AddedRoot) => void
   #isRunning = false
-  #nextId = 0
+  #lastId = 0
 
   constructor(onAdded: (name: string, root: AddedRoot) => void) {
     this.#onAdded = onAdded
   }
 
   add(all: readonly Chosen[]): void {
-    const added = all.map((chosen): Upload => ({
-      id: (this.#nextId += 1),
+    const added = all.map((chosen, at): Upload => ({
+      id: this.#lastId + 1 + at,
       chosen,
       totalBytes: chosen.files.reduce((sum, { file }) => sum + (file instanceof File ? file.size : 0), 0),
       sentBytes: 0,
@@ -43,6 +43,7 @@ export class Uploads {
       missing: new Set(chosen.files.filter(({ file }) => file === 'unreadable')),
       controller: new AbortController(),
     }))
+    this.#lastId += added.length
     this.all.value = [...this.all.value, ...added]
     void this.#run()
   }

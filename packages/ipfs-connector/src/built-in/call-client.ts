@@ -61,8 +61,10 @@ export class CallClient {
     { idleTimeoutMs, onProgress, wanted, signal }: CallOptions,
   ): Promise<CallResult<Name>> {
     signal?.throwIfAborted()
-    const socket = (this.#shared ??= this.#connectShared())
-    const id = (this.#lastId += 1)
+    this.#shared ??= this.#connectShared()
+    const socket = this.#shared
+    this.#lastId += 1
+    const id = this.#lastId
     socket.send({ kind: 'call', id, name, request })
     const { promise, resolve, reject } = Promise.withResolvers<unknown>()
     const cancel = (reason: unknown): void => {

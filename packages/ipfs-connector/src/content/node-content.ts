@@ -75,7 +75,10 @@ export abstract class NodeContent {
     options.signal?.throwIfAborted()
     let node: DagReader | undefined
     let isDisposed = false
-    const getBlock = this.#cache.reader((cid) => (node ??= this.#readFromNode(root, options)).getBlock(cid))
+    const getBlock = this.#cache.reader((cid) => {
+      node ??= this.#readFromNode(root, options)
+      return node.getBlock(cid)
+    })
     return {
       getBlock(cid) {
         if (options.signal?.aborted === true) return Promise.reject(options.signal.reason as Error)

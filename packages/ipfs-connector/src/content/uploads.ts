@@ -56,7 +56,10 @@ export async function* addContent(
   const ended = new AbortController()
   const signal = AbortSignal.any([ended.signal, ...(options.signal ? [options.signal] : [])])
   let own: Lease | undefined
-  const { onLease = (lease) => (own = lease) } = options
+  const keepLease = (lease: Lease): void => {
+    own = lease
+  }
+  const { onLease = keepLease } = options
   const store: Store = async (blocks) => {
     const sections = options.meter?.(blocks.sections) ?? blocks.sections
     const imported = await importAndLease(importBlocks, { ...blocks, sections, signal }, onLease)

@@ -108,7 +108,10 @@ export class KuboBlocks {
   ): Promise<Uint8Array | undefined> {
     if (fault === 'corrupt') {
       if (performance.now() < this.#pausedUntilMs) return undefined
-      await raceSignal((this.#purging ??= this.#purge().finally(() => (this.#purging = undefined))), signal)
+      this.#purging ??= this.#purge().finally(() => {
+        this.#purging = undefined
+      })
+      await raceSignal(this.#purging, signal)
     }
     const timeout = AbortSignal.timeout(timeoutMs)
     try {

@@ -88,7 +88,8 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     super(init)
     const { api, authSecret, directory, logger, clusterId } = init
     const { responseTimeoutMs, stallMs, abandonedMs } = this.limits
-    const rpc = (this.#rpc = new RpcClient(api, authSecret, responseTimeoutMs))
+    const rpc = new RpcClient(api, authSecret, responseTimeoutMs)
+    this.#rpc = rpc
     const store = { label: 'Kubo', find: this.#findRecords.bind(this), put: this.#putRecord.bind(this) }
     this.#names = new NameResolver({ dns: init.dns }, store)
     const scope = async (options: AbortOptions): Promise<string> =>
@@ -130,7 +131,8 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   async state(options: AbortOptions = {}): Promise<IpfsState> {
     const identity = await this.id(options)
     const store = await this.#copies.storeHealth(options)
-    const measuring = (this.#measuring ??= this.#storage().catch(() => undefined))
+    this.#measuring ??= this.#storage().catch(() => undefined)
+    const measuring = this.#measuring
     const storage = await Promise.race([measuring, delay(MEASURE_MS, null, { ref: false })])
     if (storage !== null && this.#measuring === measuring) this.#measuring = undefined
     return { identity, store, storage: storage ?? undefined }
@@ -276,7 +278,11 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
         originErrors.push(...failures.map((failure) => `${failure}.`))
         return await this.#copies.fetch(pin, fetching)
       },
-      isPinned: async () => covers((before = (await pins.lookUp([cid], { signal }))[0]), mode),
+      isPinned: async () => {
+        const [found] = await pins.lookUp([cid], { signal })
+        before = found
+        return covers(found, mode)
+      },
       pinStored: () => pinStored(mode),
       undo: async () => {
         if (before !== undefined) return void (await pinStored(before.mode))
@@ -298,7 +304,9 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     return (at, progress) => {
       // Ask for the size when the second block arrives. Pins that are complete at once do not need it.
       if (single !== undefined && sum.blocks > 0) {
-        void this.#declaredBytes(single.cid, signal).then((bytes) => (totalBytes = bytes))
+        void this.#declaredBytes(single.cid, signal).then((bytes) => {
+          totalBytes = bytes
+        })
         single = undefined
       }
       sum.blocks += progress.blocks - (latest.get(at)?.blocks ?? 0)

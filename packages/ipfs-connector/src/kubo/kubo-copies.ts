@@ -213,7 +213,8 @@ export class KuboCopies {
     if (this.#damaged.size < MAX_DAMAGED_LISTED) this.#damaged.set(pin.toString(), pin)
     if (this.#reported.has(cid)) return
     if (this.#reported.size < MAX_DAMAGED_LISTED) this.#reported.add(cid)
-    const count = (this.#damagedBlocks += 1)
+    this.#damagedBlocks += 1
+    const count = this.#damagedBlocks
     if (Number.isInteger(Math.log2(count)))
       this.#components.logger.error('A block of Kubo is damaged or missing; check its disk', { cid, count })
   }

@@ -91,7 +91,9 @@ export async function protectBlock(
   await importAndLease(
     (upload) => importToKubo(components, upload),
     { sections: Readable.from([]), roots, isComplete: true, signal },
-    (each) => (lease = each),
+    (each) => {
+      lease = each
+    },
   )
   try {
     await work()

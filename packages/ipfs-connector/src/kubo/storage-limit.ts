@@ -99,7 +99,9 @@ export class StorageLimit {
     if (this.#last === undefined || performance.now() >= this.#last.untilMs) {
       const last = { storage: this.#measure(), untilMs: Infinity }
       this.#last = last
-      void last.storage.then((storage) => (last.untilMs = performance.now() + validMs(storage)))
+      void last.storage.then((storage) => {
+        last.untilMs = performance.now() + validMs(storage)
+      })
     }
     return await this.#last.storage
   }

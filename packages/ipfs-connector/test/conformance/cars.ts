@@ -25,7 +25,9 @@ function version2(car: Buffer): Buffer {
 export function describeCars(kind: NodeKind): void {
   describe('CAR files', () => {
     let ipfs: IpfsConnector
-    useNodes(kind, 1, ({ connector }) => (ipfs = connector))
+    useNodes(kind, 1, ({ connector }) => {
+      ipfs = connector
+    })
 
     const add = (cars: readonly Buffer[], options?: AddOptions): Promise<AddedEntry[]> =>
       collect(

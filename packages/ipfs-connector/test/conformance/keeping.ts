@@ -13,7 +13,10 @@ export function describeKeeping(kind: NodeKind): void {
   describe('keeping', () => {
     let node: NodeUnderTest
     let ipfs: IpfsConnector
-    useNodes(kind, 1, (started) => ({ connector: ipfs } = node = started))
+    useNodes(kind, 1, (started) => {
+      node = started
+      ipfs = started.connector
+    })
 
     const statesOf = async (...pins: readonly WantedPin[]): Promise<string[]> =>
       (await ipfs.copies(pins)).map(({ state }) => state)

@@ -37,7 +37,9 @@ export const builtInNode: NodeKind = {
       pinAsUser: () => Promise.reject(new Error('the node has no other users')),
       pinFiles: ['blocks/index.sqlite', 'blocks/index.sqlite-wal'],
       stop: async () => await node.running?.close(),
-      resume: async () => void (node = await nodes.start({ directory, api, awaitReconciliation: true })),
+      resume: async () => {
+        node = await nodes.start({ directory, api, awaitReconciliation: true })
+      },
       close: () => nodes.close(),
     })
   },

@@ -25,7 +25,9 @@ const UNUSABLE = Object.entries({
 export function describeUnusable(kind: NodeKind): void {
   describe('a batch', () => {
     let ipfs: IpfsConnector
-    useNodes(kind, 1, ({ connector }) => (ipfs = connector))
+    useNodes(kind, 1, ({ connector }) => {
+      ipfs = connector
+    })
 
     it.each(UNUSABLE)('has a result for each CID, although one has %s', (_, cid) => expectAllResults(ipfs, cid))
   })

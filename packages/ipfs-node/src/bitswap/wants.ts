@@ -288,7 +288,10 @@ export class Wants {
     for (const [name, peer] of this.#peers) {
       if (name === want.asked?.peer) continue
       if (nowMs - (want.queried.get(name) ?? Number.NEGATIVE_INFINITY) < QUERY_AGAIN_MS) continue
-      if (!this.#access.isMember(name) && !(isPublic ??= this.#mayAskOutsiders(want))) continue
+      if (!this.#access.isMember(name)) {
+        isPublic ??= this.#mayAskOutsiders(want)
+        if (!isPublic) continue
+      }
       want.queried.set(name, nowMs)
       peer.want(want.cid, WANT_HAVE)
     }

@@ -281,7 +281,8 @@ export class BlockStore {
 
   /** A dead disk has millions of damaged blocks, so the log gets the 1st, 2nd, 4th, 8th and so on. */
   #reportDamage(cid: CID, { pack }: StoredRow): void {
-    const count = (this.damagedBlocks += 1)
+    this.damagedBlocks += 1
+    const count = this.damagedBlocks
     if (Number.isInteger(Math.log2(count)))
       this.#init.logger.error('A block is damaged; check the disk', { cid: cid.toString(), file: `${pack}.car`, count })
   }
@@ -290,7 +291,8 @@ export class BlockStore {
     throwIfFailed(transfer)
     if (bytes.byteLength > MAX_BLOCK_BYTES)
       throw new NodeError(`block ${cid.toString()} is over 2MiB: big blocks can't be exchanged with other peers`)
-    const batch = (this.#batch ??= this.#nextBatch())
+    this.#batch ??= this.#nextBatch()
+    const batch = this.#batch
     batch.blocks.push({ cid, bytes, transfer })
     batch.bytes += bytes.byteLength + WAITING_BYTES
     transfer.bytes += bytes.byteLength

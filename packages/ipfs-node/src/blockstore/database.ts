@@ -151,7 +151,8 @@ export class Database {
 
   /** The id for a new row of `blocks` or `roots`. `BlockLists` needs ids that only grow, and SQLite uses the ids of deleted rows again. */
   nextId(): number {
-    return (this.#lastId += 1)
+    this.#lastId += 1
+    return this.#lastId
   }
 
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- only the caller knows the columns of its query
@@ -315,7 +316,10 @@ export class Database {
   #execute<Result>(sql: string, execute: (statement: StatementSync) => Result): Result {
     try {
       let statement = this.#statements.get(sql)
-      if (statement === undefined) this.#statements.set(sql, (statement = this.#db.prepare(sql)))
+      if (statement === undefined) {
+        statement = this.#db.prepare(sql)
+        this.#statements.set(sql, statement)
+      }
       return execute(statement)
     } catch (err) {
       if (isCorrupt(err)) this.discard(err)

@@ -53,7 +53,9 @@ export class DiskCheck {
   /** Takes at most a second. @throws {NodeError} while the disk fails or hangs. */
   async check(): Promise<void> {
     if (this.#running === undefined) {
-      const test = this.#test().finally(() => (this.#running = undefined))
+      const test = this.#test().finally(() => {
+        this.#running = undefined
+      })
       this.#running = { sinceMs: performance.now(), waiting: waitBriefly(test, WAIT_MS) }
     }
     const { sinceMs, waiting } = this.#running
@@ -67,8 +69,10 @@ export class DiskCheck {
     if (isDue) this.#nextTestMs = performance.now() + TEST_EVERY_MS
     for (const step of isDue ? [write, read] : [look]) {
       const err = await step(this.#path).catch((err: unknown) => err as NodeJS.ErrnoException)
-      if (err?.syscall !== undefined && !HARMLESS.has(err.code ?? ''))
-        return void (this.#failure = this.#error(err.code))
+      if (err?.syscall !== undefined && !HARMLESS.has(err.code ?? '')) {
+        this.#failure = this.#error(err.code)
+        return
+      }
     }
     if (this.#failure !== undefined) this.#init.onRecovered(this.#failure)
     this.#failure = undefined

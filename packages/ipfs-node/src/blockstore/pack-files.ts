@@ -97,7 +97,8 @@ export class PackFiles {
 
   /** Writes the blocks to the end of the current pack, or of a new one. */
   async append(blocks: readonly Block[]): Promise<Location[]> {
-    const pack = (this.#open ??= await this.#create())
+    this.#open ??= await this.#create()
+    const pack = this.#open
     const parts: Uint8Array[] = pack.bytes === 0 ? [HEADER] : []
     let end = pack.bytes || HEADER.byteLength
     const locations = blocks.map((block) => {
@@ -144,7 +145,8 @@ export class PackFiles {
 
   /** The id is the time, so a new pack never gets the name of a pack that is missing and may come back. */
   async #create(): Promise<OpenPack> {
-    const id = (this.#lastId = Math.max(this.#lastId + 1, Date.now()))
+    const id = Math.max(this.#lastId + 1, Date.now())
+    this.#lastId = id
     return { id, file: await open(this.#path(id), 'wx'), bytes: 0, syncedBytes: 0 }
   }
 

@@ -46,12 +46,18 @@ export class ReadOnlyStore implements Disposable {
 
   /** Undefined if no pack has the block with the right hash. */
   async get(cid: CID): Promise<Uint8Array | undefined> {
-    return this.#find(this.#hint, cid) ?? this.#find((await (this.#scanned ??= this.#scan())).locate, cid)
+    const hinted = this.#find(this.#hint, cid)
+    if (hinted !== undefined) return hinted
+
+    this.#scanned ??= this.#scan()
+    const { locate } = await this.#scanned
+    return this.#find(locate, cid)
   }
 
   /** The blocks that no other block links to, oldest first. Reads all blocks. */
   async *roots(): AsyncGenerator<Block> {
-    const { db } = await (this.#scanned ??= this.#scan())
+    this.#scanned ??= this.#scan()
+    const { db } = await this.#scanned
     db.exec('CREATE TABLE IF NOT EXISTS linked (multihash BLOB PRIMARY KEY) WITHOUT ROWID')
     const link = db.prepare('INSERT OR IGNORE INTO linked VALUES (?)')
     let lastPack = 0

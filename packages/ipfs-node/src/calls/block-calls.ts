@@ -63,7 +63,9 @@ export function createBlockHandlers(
       using transfer = store.begin()
       try {
         let roots: readonly CID[] = []
-        const car = call.read((found) => (roots = found))
+        const car = call.read((found) => {
+          roots = found
+        })
         const stats = await storeCar(transfer, car)
         leases.add(lease, roots)
         // A read or a failed sync may find new damage in the meantime.

@@ -49,7 +49,9 @@ export function createChangeHandlers(node: IpfsNode): Handlers<'pinStored' | 'fe
         const { blocks, bytes, session } = progress
         if (single?.mode === 'recursive' && totalBytes === undefined)
           estimate(node, single.cid).then(
-            (found) => (totalBytes = found),
+            (found) => {
+              totalBytes = found
+            },
             () => {},
           )
         const total = Number.isFinite(totalBytes) && { totalBytes: totalBytes as number }

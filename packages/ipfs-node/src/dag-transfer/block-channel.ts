@@ -203,7 +203,9 @@ export class BlockChannel {
       this.#closed.signal.throwIfAborted()
       const value = take()
       if (value !== undefined) return value
-      await new Promise<void>((resolve) => (this.#wake = resolve))
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve
+      })
     }
   }
 }

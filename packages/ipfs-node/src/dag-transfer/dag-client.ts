@@ -71,7 +71,8 @@ export class DagClient {
 
   async #open(endpoint: Endpoint): Promise<BlockChannel> {
     const { signal } = this.#closed
-    const channel = (this.#channel = new BlockChannel(await this.connection.newStream(PROTOCOL, { signal })))
+    const channel = new BlockChannel(await this.connection.newStream(PROTOCOL, { signal }))
+    this.#channel = channel
     if (signal.aborted) channel.close(signal.reason)
     await channel.dial(endpoint)
     return channel

@@ -87,9 +87,10 @@ export class DagServer {
 
   /** A block that cannot be read is sent as zeros, so the receiver finds that its hash is wrong. */
   async #readInto(body: Uint8Array, locations: readonly Location[]): Promise<void> {
-    let end = 0
+    let offset = 0
     const reads = locations.map(async (location) => {
-      const part = body.subarray(end, (end += location.length))
+      const part = body.subarray(offset, offset + location.length)
+      offset += location.length
       const read = await this.#components.store.disk.read(location, part).catch(() => undefined)
       part.fill(0, read?.length ?? 0)
     })

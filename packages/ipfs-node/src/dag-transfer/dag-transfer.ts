@@ -259,7 +259,9 @@ export class DagTransfer {
     }
     let end = 0
     for (const [position, block] of wanted.entries()) {
-      const bytes = body.subarray(end, (end += sizes[position] ?? 0))
+      const start = end
+      end += sizes[position] ?? 0
+      const bytes = body.subarray(start, end)
       const list = lists.get(position)
       if (list !== rest.pending) client.window.answered(block.size)
       if (list !== undefined) list.push(block)
@@ -335,8 +337,13 @@ async function acquireEither(
 /** Removes the first blocks from the queue: at least one, and at most `maxBytes`. */
 function takeBatch(queue: Listed[], maxBytes: number): Listed[] {
   let bytes = 0
-  const end = queue.findIndex(({ size }) => (bytes += size) > maxBytes)
-  return queue.splice(0, end < 0 ? queue.length : Math.max(1, end))
+  let fitting = 0
+  for (const { size } of queue) {
+    bytes += size
+    if (bytes > maxBytes) break
+    fitting += 1
+  }
+  return queue.splice(0, Math.max(1, fitting))
 }
 
 function bytesOf(blocks: readonly Listed[]): number {

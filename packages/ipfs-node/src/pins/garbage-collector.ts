@@ -168,7 +168,8 @@ export class GarbageCollector {
     const [cid] = table.damaged(1)
     if (cid !== undefined && !this.#isPaused)
       logger.warn('Unpinned blocks stay while a pin is damaged or incomplete; see `pinset status`', { cid })
-    return (this.#isPaused = cid !== undefined)
+    this.#isPaused = cid !== undefined
+    return this.#isPaused
   }
 
   #mayHave(garbage: 'yes' | 'maybe' | 'no', leasedMs: number): void {
@@ -178,7 +179,9 @@ export class GarbageCollector {
 
   /** @returns true if space was freed. */
   async #start(goal: Goal): Promise<boolean> {
-    this.#running ??= this.#run(goal).finally(() => (this.#running = undefined))
+    this.#running ??= this.#run(goal).finally(() => {
+      this.#running = undefined
+    })
     return await this.#running
   }
 

@@ -54,7 +54,11 @@ export class PinTable {
 
   /** The CIDs of all pins. Reads one page at a time, so a pin that changes meanwhile may be missing. */
   *list(): Generator<CID> {
-    for (let page: CID[] = []; (page = this.page(null, page.at(-1), PAGE_ROWS)).length > 0;) yield* page
+    let page = this.page(null, undefined, PAGE_ROWS)
+    while (page.length > 0) {
+      yield* page
+      page = this.page(null, page.at(-1), PAGE_ROWS)
+    }
   }
 
   /** The CIDs of the next pins of this owner. Null: of all owners. */

@@ -288,7 +288,10 @@ export class Pins {
     // Bitswap stores the blocks that it fetches. A block that it finds here is put too: the index may know it only with
     // another codec, or the write of another transfer may still fail.
     let stored: Promise<void> | undefined
-    const put: Transfer['put'] = (...block) => (stored ??= fetch.transfer.put(...block))
+    const put: Transfer['put'] = (...block) => {
+      stored ??= fetch.transfer.put(...block)
+      return stored
+    }
     const bytes = await this.#components.bitswap.get(cid, { ...fetch, transfer: { ...fetch.transfer, put } })
     await put(cid, bytes)
     fetch.onBlock(bytes.byteLength)

@@ -87,7 +87,8 @@ export class Routing {
       allowsPrivate: isPrivateHost(new URL(server).hostname),
       ask: (cid: CID, signal: AbortSignal) => findProviders(server, cid, signal),
     }))
-    const dht = (this.#dht = this.#libp2p.services['dht'] as KadDHT | undefined)
+    const dht = this.#libp2p.services['dht'] as KadDHT | undefined
+    this.#dht = dht
     if (dht !== undefined)
       sources.push({ name: 'the DHT', allowsPrivate: init.dht === 'private', ask: findDhtProviders.bind(null, dht) })
     this.#sources = sources.map((source) => ({ ...source, limit: pLimit(MAX_SEARCHES), backoff: new Backoff() }))

@@ -40,12 +40,16 @@ export function outboundTls(components: Components): object {
 }
 
 function lazyTransport(kinds: readonly Endpoint['kind'][], load: () => Promise<Dialer>): Transport {
-  let dialer: Promise<Dialer> | undefined
+  let loading: Promise<Dialer> | undefined
   const transport: Transport = {
     [transportSymbol]: true,
     [Symbol.toStringTag]: kinds.join(),
     dialFilter: (addresses) => addresses.filter((to) => kinds.some((kind) => kind === multiaddrToEndpoint(to)?.kind)),
-    dial: async (address, options) => await (await (dialer ??= load())).dial(address, options),
+    dial: async (address, options) => {
+      loading ??= load()
+      const dialer = await loading
+      return await dialer.dial(address, options)
+    },
     listenFilter: () => [],
     createListener: () => {
       throw new Error('this transport only dials')
@@ -55,6 +59,6 @@ function lazyTransport(kinds: readonly Endpoint['kind'][], load: () => Promise<D
     start: () => {},
     stop: () => {},
     // libp2p closes its connections first.
-    afterStop: async () => await (await dialer?.catch(() => undefined))?.stop?.(),
+    afterStop: async () => await (await loading?.catch(() => undefined))?.stop?.(),
   })
 }

@@ -116,11 +116,12 @@ export function newestRequest(
 
 /** The numbers that people see: each is the stored number, but higher than that of the version before. Both lists have the newest first. */
 export function versionNumbers(stored: readonly number[]): number[] {
-  let last = 0
-  return stored
-    .toReversed()
-    .map((number) => (last = Math.max(number, nextVersionNumber(last))))
-    .toReversed()
+  const numbers: number[] = []
+  for (const number of stored.toReversed()) {
+    const previous = numbers.at(-1) ?? 0
+    numbers.push(Math.max(number, nextVersionNumber(previous)))
+  }
+  return numbers.toReversed()
 }
 
 /** An import may bring any number. Clients cannot read a list that has an unsafe integer. */

@@ -69,7 +69,9 @@ export async function recoverCluster(options: RecoverClusterOptions): Promise<Re
   await using stopped = await openStoppedPeer(directory.path)
   const { storage } = stopped
   let isDamaged = false
-  storage.onFailure(() => (isDamaged = true))
+  storage.onFailure(() => {
+    isDamaged = true
+  })
   const { peerId } = identity
   const { members, replication, secrets } = newestMembership(storage)
   if (storage.identity.clusterId === null || members.length === 0) throw emptyPeer(directory.consensus)

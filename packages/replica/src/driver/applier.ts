@@ -108,7 +108,8 @@ export class Applier<Command, Outcome> {
 
   /** Loads the tables in memory, once. No entry is applied before. */
   load(): Promise<void> {
-    return (this.#loading ??= this.#loadTables(this.#state))
+    this.#loading ??= this.#loadTables(this.#state)
+    return this.#loading
   }
 
   apply(entries: readonly Entry[]): void {

@@ -64,7 +64,9 @@ export class Joiner {
   contacted(by: PeerId): void {
     const isBelieved = this.#invitation?.addresses.some((address) => address.endsWith(`/p2p/${by}`)) ?? true
     if (isBelieved && !this.#isBound() && !this.#stopping.signal.aborted) {
-      this.#looking ??= this.#look(by).finally(() => (this.#looking = null))
+      this.#looking ??= this.#look(by).finally(() => {
+        this.#looking = null
+      })
     }
   }
 

@@ -7,7 +7,9 @@ export async function openAddressBook(file: StateFile): Promise<AddressBook & { 
   let writing = Promise.resolve()
   return {
     lastGood: (await file.read(parse)) ?? new Map(),
-    save: (lastGood) => void (writing = file.write(Object.fromEntries(lastGood))),
+    save: (lastGood) => {
+      writing = file.write(Object.fromEntries(lastGood))
+    },
     close: () => writing,
   }
 }

@@ -149,7 +149,15 @@ export async function startNode<Node extends StartableNode>(
     await replica.start()
     await replica.leadAlone()
     let stopped: Promise<void> | undefined
-    return { replica, peerId, addresses: transport.listenAddresses(), stop: () => (stopped ??= stopAll(owned, logger)) }
+    return {
+      replica,
+      peerId,
+      addresses: transport.listenAddresses(),
+      stop: () => {
+        stopped ??= stopAll(owned, logger)
+        return stopped
+      },
+    }
   } catch (error) {
     await stopAll(owned, logger)
     throw error

@@ -41,7 +41,12 @@ function setUp(init: Partial<ApplierInit> = {}, store = new RecordingStore()) {
   const clock = new VirtualClock()
   const received = new RecordingStore()
   received.meta = { ...received.meta, appliedIndex: SNAPSHOT.index, appliedTerm: SNAPSHOT.term }
-  const storage = { state: store, adoptState: async () => void (storage.state = received) }
+  const storage = {
+    state: store,
+    adoptState: async () => {
+      storage.state = received
+    },
+  }
   const applier = new Applier(
     {
       storage,

@@ -7,7 +7,9 @@ describe('startTicking', () => {
   it('ticks at regular times until it is ended', () => {
     const clock = new VirtualClock()
     let ticks = 0
-    const stop = startTicking(clock, 50, () => (ticks += 1))
+    const stop = startTicking(clock, 50, () => {
+      ticks += 1
+    })
     clock.advance(1_000)
     expect(ticks).toBe(20)
     stop()
@@ -20,7 +22,9 @@ describe('startTicking', () => {
   it('a stall of three seconds delivers one tick, not sixty', () => {
     const clock = new VirtualClock()
     let ticks = 0
-    startTicking(clock, 50, () => (ticks += 1))
+    startTicking(clock, 50, () => {
+      ticks += 1
+    })
     clock.stall(3_000)
     clock.advance(0)
     expect(ticks).toBe(1)

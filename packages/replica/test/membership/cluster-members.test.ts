@@ -40,7 +40,9 @@ function setUp() {
     replica,
     joiner,
     { rpc, dialer: { setPeers: () => {}, setSecrets: () => {} } },
-    () => (state.news += 1),
+    () => {
+      state.news += 1
+    },
   )
   const tell = (by: string, index: number, listed: readonly Member[], epoch = 2): void =>
     void rpc.responses.set(by, committed(index, listed, { epoch }))

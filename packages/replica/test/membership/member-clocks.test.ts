@@ -21,7 +21,10 @@ function clocksOf(errors: readonly (number | null)[]) {
       peerId: members[0]?.peerId,
       clock: {
         nowMs: () => clock.nowMs(),
-        wallMs: () => START_MS + ownError * DAY_MS + (readings += 1),
+        wallMs: () => {
+          readings += 1
+          return START_MS + ownError * DAY_MS + readings
+        },
       },
       peerset: { members },
       logger: { ...silentLogger, info: tell, warn: tell },

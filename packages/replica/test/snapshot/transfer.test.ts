@@ -49,7 +49,9 @@ function setUpReceiver() {
         await slow.finish
         received.state = 'finished'
       },
-      abort: async () => void (received.state = 'aborted'),
+      abort: async () => {
+        received.state = 'aborted'
+      },
     }
   }
   const core = { accepts: true }
@@ -267,7 +269,9 @@ function setUpSender() {
     openSnapshot: async () => {
       handles.opened += 1
       const snapshot = await bench.store.snapshot()
-      const close = async (): Promise<void> => void (handles.closed += 1)
+      const close = async (): Promise<void> => {
+        handles.closed += 1
+      }
       return Object.assign(snapshot, { close })
     },
     raftTransport: {

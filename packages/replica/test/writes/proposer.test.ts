@@ -20,7 +20,12 @@ function setUp(maxQueuedOperations: number) {
     machine: { ...notes, prepare },
     clock,
     conditions,
-    driver: { onTurnBegins: (listener: () => void) => (beginTurn = listener), wake: () => beginTurn() },
+    driver: {
+      onTurnBegins: (listener: () => void) => {
+        beginTurn = listener
+      },
+      wake: () => beginTurn(),
+    },
     limits: { maxQueuedOperations, leaderWaitMs: 1000 },
     peerset: { newest: { index: 1, membership: { ...NO_MEMBERS, members: [member('a')] } } },
     status: () => ({ commitIndex: 7 }),
@@ -32,7 +37,9 @@ function setUp(maxQueuedOperations: number) {
   const responses: (LeaderResponse | null)[] = []
   const submit = (serial: number, id = requestId(serial)): void => {
     const at = responses.push(null) - 1
-    proposer.submit({ command: { key: 'a', value: '1' }, requestId: id }, (response) => (responses[at] = response))
+    proposer.submit({ command: { key: 'a', value: '1' }, requestId: id }, (response) => {
+      responses[at] = response
+    })
   }
   return { submit, responses, clock, conditions }
 }

@@ -16,9 +16,13 @@ export async function* readJsonList(chunks: AsyncIterable<Uint8Array>): AsyncGen
       pins += 1
       pendingBytes = 0
     },
-    (count) => (announced = Math.max(announced, count)),
+    (count) => {
+      announced = Math.max(announced, count)
+    },
   )
-  parser.onError = () => (problem ??= `the JSON is wrong or cut off in line ${line}`)
+  parser.onError = () => {
+    problem ??= `the JSON is wrong or cut off in line ${line}`
+  }
   for await (const chunk of chunks) {
     for (let at = 0, end = 0; at < chunk.length; at = end) {
       end = chunk.indexOf(0x0a, at) + 1 || chunk.length

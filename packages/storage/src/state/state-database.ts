@@ -119,7 +119,10 @@ export class StateDatabase implements StateStore {
     const reader = withUnwritten(handle, [...this.#unwritten])
     const { path } = this.#store
     let closing: Promise<void> | undefined
-    const close = (): Promise<void> => (closing ??= handle.close().finally(() => this.#release(handle)))
+    const close = (): Promise<void> => {
+      closing ??= handle.close().finally(() => this.#release(handle))
+      return closing
+    }
     return {
       meta: this.#meta,
       rows: (range = {}) =>

@@ -20,7 +20,8 @@ export class UnwrittenBatch {
   }
 
   get byKey(): ReadonlyMap<string, BatchOperation> {
-    return (this.#byKey ??= new Map(this.#operations.map((each) => [toText(each.key), each])))
+    this.#byKey ??= new Map(this.#operations.map((each) => [toText(each.key), each]))
+    return this.#byKey
   }
 }
 

@@ -138,7 +138,11 @@ export class DirectDialer {
     if (target?.wanted !== true || target.isTryingHint || addresses.length === 0 || this.#isDirect(peer)) return
     target.isTryingHint = true
     const pauseMs = this.#context.limits.dialBackoffMaxMs / 5
-    const end = (): void => void setTimeout(() => (target.isTryingHint = false), pauseMs).unref()
+    const end = (): void => {
+      setTimeout(() => {
+        target.isTryingHint = false
+      }, pauseMs).unref()
+    }
     this.#connect(peer, addresses).then(end, end)
   }
 

@@ -122,7 +122,8 @@ export class FrameStream {
     const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>()
     const end = (frame?: Uint8Array): void => {
       this.#pauseReading()
-      this.#onEnd = this.#onClose = null
+      this.#onEnd = null
+      this.#onClose = null
       if (frame !== undefined) resolve(frame)
       else reject(signal.reason ?? this.#closed?.reason ?? new Error('the stream was closed'))
     }
@@ -184,8 +185,13 @@ export class FrameStream {
     const limit = this.#init.maxSendBytes
     if (this.#sentBytes === this.#joined.byteLength) {
       let bytes = 0
-      const fitting = this.#waiting.findIndex((frame) => (bytes += prefixedBytes(frame)) > limit)
-      this.#joined = join(this.#waiting.splice(0, fitting < 0 ? this.#waiting.length : Math.max(1, fitting)))
+      let fitting = 0
+      for (const frame of this.#waiting) {
+        bytes += prefixedBytes(frame)
+        if (bytes > limit) break
+        fitting += 1
+      }
+      this.#joined = join(this.#waiting.splice(0, Math.max(1, fitting)))
       this.#sentBytes = 0
     }
     const part = this.#joined.subarray(this.#sentBytes, this.#sentBytes + limit)

@@ -14,7 +14,13 @@ const DIAL_TIMEOUT_MS = 6_000
  */
 export async function peerAt(address: MultiaddrText, secret: Uint8Array, options: AbortOptions = {}): Promise<PeerId> {
   let responded = false
-  const node = await createNode({ listen: [], secrets: [secret], onDialed: () => (responded = true) })
+  const node = await createNode({
+    listen: [],
+    secrets: [secret],
+    onDialed: () => {
+      responded = true
+    },
+  })
   const timeout = AbortSignal.timeout(DIAL_TIMEOUT_MS)
   try {
     await node.start()

@@ -77,7 +77,8 @@ export class MemoryTransports {
       localPeer,
       start: async (handler) => {
         if (this.#online.has(localPeer)) throw new InvalidRequestError(`${localPeer} is on the network already`)
-        this.#online.set(localPeer, (own = handler))
+        own = handler
+        this.#online.set(localPeer, own)
       },
       // The transport has closed its links.
       stop: async () => void (this.#online.get(localPeer) === own && this.#online.delete(localPeer)),

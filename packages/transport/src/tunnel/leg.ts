@@ -72,7 +72,11 @@ export class Leg {
     if (!this.#socket.writable) return true
     let isSent = false
     let hasReturned = false
-    this.#queue.push({ bytes, onSent: () => (hasReturned ? onSent() : (isSent = true)) })
+    const reportSent = (): void => {
+      if (hasReturned) onSent()
+      else isSent = true
+    }
+    this.#queue.push({ bytes, onSent: reportSent })
     this.#pump()
     hasReturned = true
     return isSent

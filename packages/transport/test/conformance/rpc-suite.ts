@@ -205,7 +205,9 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
       await until('it answers', () => {
         a.transport
           .call(b.id, echo, { text: 'two' })
-          .then(({ text }) => (response = text))
+          .then(({ text }) => {
+            response = text
+          })
           .catch(() => undefined)
         return response !== null
       })

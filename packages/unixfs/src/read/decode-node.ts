@@ -178,10 +178,15 @@ function fieldsOf(message: Buffer): Fields {
     else {
       const length = wireType === 2 ? varint(message, cursor) : wireType === 5 ? 4 : wireType === 1 ? 8 : -1
       if (length < 0 || cursor.at + length > message.length) throw new Error('it is malformed')
-      value = message.subarray(cursor.at, (cursor.at += length))
+      value = message.subarray(cursor.at, cursor.at + length)
+      cursor.at += length
       if (wireType === 5) value = value.readUint32LE()
     }
-    if (key >= 0 && key < (MAX_FIELD + 1) * 8) (fields[key >> 3] ??= []).push(value)
+    if (key >= 0 && key < (MAX_FIELD + 1) * 8) {
+      const field = key >> 3
+      fields[field] ??= []
+      fields[field].push(value)
+    }
   }
   return fields
 }

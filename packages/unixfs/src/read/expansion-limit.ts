@@ -29,7 +29,8 @@ export class ExpansionLimit {
   #bytes: number
 
   constructor({ freeRepeats = 10_000, freeBytes = 2 ** 40 }: ExpansionLimitInit = {}) {
-    this.#entries = this.#work = freeRepeats
+    this.#entries = freeRepeats
+    this.#work = freeRepeats
     this.#bytes = freeBytes
   }
 

@@ -27,8 +27,15 @@ export function decodePart({ cid, bytes }: FilePart, block: Uint8Array): FileNod
 
 /** The parts of a node whose content begins at `start`. Empty parts are left out. */
 export function partsOf({ data, parts }: FileNode, start: number): PlacedPart[] {
-  let end = start + data.byteLength
-  return parts.filter(({ bytes }) => bytes > 0).map(({ cid, bytes }) => ({ cid, bytes, start: (end += bytes) - bytes }))
+  const placed: PlacedPart[] = []
+  let offset = start + data.byteLength
+  for (const { cid, bytes } of parts) {
+    if (bytes > 0) {
+      placed.push({ cid, bytes, start: offset })
+      offset += bytes
+    }
+  }
+  return placed
 }
 
 /** True if this content is proven without the block of the part. This works for the leaves that importers make. */

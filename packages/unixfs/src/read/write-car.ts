@@ -67,7 +67,8 @@ export async function* writeCar(
     walk.add(steps)
     if (hasDuplicates) limit.check(cid, node ?? steps.length)
     else (isWhole(step) ? finished : begun).add(cid)
-    if (!hasDuplicates && (count += 1) > MAX_REMEMBERED_BLOCKS)
+    count += 1
+    if (!hasDuplicates && count > MAX_REMEMBERED_BLOCKS)
       throw new DagLimitError(
         `an archive without duplicates can have ${MAX_REMEMBERED_BLOCKS} blocks; ask for car-dups=y, or use \`pinset get --format car\``,
       )

@@ -25,7 +25,8 @@ export function Files(): JSX.Element {
   const refresh = (): void => (pins.filter.value.kind === 'incomplete' ? pins.refresh() : pins.refreshDomains())
   useTask((signal) => repeat(REFRESH_MS, refresh, signal))
   if (place.value === null) return <Names closed={last.current} />
-  const { name, owner, cid } = (last.current = place.value)
+  last.current = place.value
+  const { name, owner, cid } = last.current
   return <NamePage key={name === '' ? cid : `${owner}/${name}`} place={place.value} />
 }
 

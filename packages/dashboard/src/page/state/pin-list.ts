@@ -87,7 +87,9 @@ export class PinList {
   show(): () => void {
     this.#isShown = true
     this.#readSoon()
-    return () => (this.#isShown = false)
+    return () => {
+      this.#isShown = false
+    }
   }
 
   refresh(): void {

@@ -20,7 +20,9 @@ export class Statuses {
     this.#cids = [...new Set(cids)]
     this.#askSoon()
     repeat(REFRESH_MS, this.#askSoon, signal)
-    signal.addEventListener('abort', () => (this.#cids = []))
+    signal.addEventListener('abort', () => {
+      this.#cids = []
+    })
   }
 
   handle(event: ClusterEvent): void {
