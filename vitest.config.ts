@@ -95,7 +95,10 @@ function filesIn(folder: string, mode: string): string[] {
   return ['quick', 'long', 'rest'].includes(mode) ? files.filter((file) => modeOf(file) === mode) : files
 }
 
-/** Node.js runs the TypeScript sources itself, which is faster than Vite. The files of a project share their workers, and so the loaded modules. */
+/**
+ * Node.js runs the TypeScript sources itself, which is faster than Vite. The files of a project share their workers,
+ * and so the loaded modules.
+ */
 function inProcess(
   name: string,
   include: string[],
@@ -134,20 +137,27 @@ function withProcesses(
   }
 }
 
-/** All packages share their workers, and no group of tests waits for another one. Many tests wait, so there are more workers than cores. */
+/**
+ * All packages share their workers, and no group of tests waits for another one. Many tests wait, so there are more
+ * workers than cores.
+ */
 function quickProjects(): TestProjectInlineConfiguration[] {
   const workers = availableParallelism() + 2
   const files = IN_PROCESS.flatMap(({ folder }) => filesIn(folder, 'quick'))
   return [withProcesses('end-to-end', 'quick', workers, 0), inProcess('packages', files, 60_000, workers)]
 }
 
-/** One project for each package. Vitest leaves one core free by itself, which is half of a small machine. So the projects ask for all cores. */
+/**
+ * One project for each package. Vitest leaves one core free by itself, which is half of a small machine. So the
+ * projects ask for all cores.
+ */
 function allProjects(mode: string): TestProjectInlineConfiguration[] {
   return [
     ...IN_PROCESS.map(({ name, folder, timeoutMs }) =>
       inProcess(name, filesIn(folder, mode), timeoutMs, availableParallelism()),
     ),
-    // Peers wait more than they work, so three files together use two cores well. The three machines need both cores for themselves.
+    // Peers wait more than they work, so three files together use two cores well. The three machines need both cores
+    // for themselves.
     withProcesses('end-to-end', mode, 3, 1),
     withProcesses('machines', mode, 1, 2),
   ]

@@ -1,8 +1,11 @@
 /**
- * The CPU time of a short command, beside that of Node.js with an empty program. Each program asks its own peer. They take turns, so noise hits all alike.
+ * The CPU time of a short command, beside that of Node.js with an empty program. Each program asks its own peer. They
+ * take turns, so noise hits all alike.
  *
- *     npm run bench -- command
- *     npm run bench -- command --baseline main --runs 100 -- pin ls
+ * ```
+ * npm run bench -- command
+ * npm run bench -- command --baseline main --runs 100 -- pin ls
+ * ```
  *
  * Needs Linux.
  */

@@ -1,13 +1,16 @@
 /**
  * Compares this checkout with an older commit, for pins and content. Each has three peers with their IPFS nodes.
  *
- *     npm run bench -- compare main                   builds the commit once, and keeps it in ~/.cache/pinset/baselines
- *     npm run bench -- compare ../other-checkout      a directory that is built already
- *     npm run bench -- compare main --only content --rounds 4 --scale 10
+ * ```
+ * npm run bench -- compare main                   builds the commit once, and keeps it in ~/.cache/pinset/baselines
+ * npm run bench -- compare ../other-checkout      a directory that is built already
+ * npm run bench -- compare main --only content --rounds 4 --scale 10
+ * ```
  *
- * Each round has two new clusters. They take turns at each step, so that a change in the load of the machine hits both. A ratio is the median of the
- * ratios of all turns. CPU times are those of the commands, the peers and their nodes together.
- * `--scale` multiplies all sizes, and `--quick` uses tiny ones. The exit code is 1 if a step is more than 10 % slower. Needs Linux. Run nothing else meanwhile.
+ * Each round has two new clusters. They take turns at each step, so that a change in the load of the machine hits both.
+ * A ratio is the median of the ratios of all turns. CPU times are those of the commands, the peers and their nodes
+ * together. `--scale` multiplies all sizes, and `--quick` uses tiny ones. The exit code is 1 if a step is more than 10
+ * % slower. Needs Linux. Run nothing else meanwhile.
  */
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -87,7 +90,9 @@ const directory = mkdtempSync(join(tmpdir(), 'pinset-compare-'))
 const [tree, file, list] = [join(directory, 'tree'), join(directory, 'file'), join(directory, 'pins.ndjson')]
 let nextImported = FIRST_IMPORTED
 
-/** The steps of a group are repeated together. Absent CIDs are last, because the nodes never stop searching for them. */
+/**
+ * The steps of a group are repeated together. Absent CIDs are last, because the nodes never stop searching for them.
+ */
 const GROUPS: readonly (readonly ['pins' | 'content', ...Step[]])[] = [
   [
     'pins',
@@ -165,12 +170,15 @@ async function measureRound(
     for (let repeat = 0; repeat < repeats; repeat += 1) {
       for (const step of steps) {
         await step.prepare?.()
-        for (const side of (round + repeat) % 2 === 0 ? sides : sides.toReversed())
+        for (const side of (round + repeat) % 2 === 0 ? sides : sides.toReversed()) {
           costs.get(step)?.[side.name].push(await measureCost(side.pids, () => step.run(side)))
+        }
       }
     }
   }
-  if (values.only !== 'content') for (const { load } of sides) await load.check()
+  if (values.only !== 'content') {
+    for (const { load } of sides) await load.check()
+  }
 }
 
 async function start(name: SideName, cluster: TestCluster, generator: LoadProcess): Promise<Side> {

@@ -1,13 +1,17 @@
 /**
- * The CPU time and the memory that three peers need to add, copy and read content, as multiples of three plain Kubo nodes.
+ * The CPU time and the memory that three peers need to add, copy and read content, as multiples of three plain Kubo
+ * nodes.
  *
- *     npm run bench -- content
- *     npm run bench -- content --baseline main                   also measures a commit or a built checkout, like `compare`
- *     npm run bench -- content --rows get,gateway --runs 1       the names are in the table below
- *     npm run bench -- content --mebibytes 4096 --files 100 --uploads 100
+ * ```
+ * npm run bench -- content
+ * npm run bench -- content --baseline main                   also measures a commit or a built checkout, like `compare`
+ * npm run bench -- content --rows get,gateway --runs 1       the names are in the table below
+ * npm run bench -- content --mebibytes 4096 --files 100 --uploads 100
+ * ```
  *
- * Each run has new nodes, and the other systems do not run meanwhile. CPU times are those of the commands and of all machines together.
- * Every download is compared with its source. `--quick` uses tiny sizes. Needs Linux, Kubo, and free space for 18 copies of the large file.
+ * Each run has new nodes, and the other systems do not run meanwhile. CPU times are those of the commands and of all
+ * machines together. Every download is compared with its source. `--quick` uses tiny sizes. Needs Linux, Kubo, and free
+ * space for 18 copies of the large file.
  */
 import { randomBytes } from 'node:crypto'
 import { createReadStream, openAsBlob, readdirSync, rmSync } from 'node:fs'
@@ -124,8 +128,9 @@ async function measureFiles({ system, directory, measure }: Bench): Promise<void
   if (rows.has('add-again')) changeOneFile(tree)
   await measure('add-again', add)
   await measure('get-files', () => system.get(cid, copy))
-  if (rows.has('get-files'))
+  if (rows.has('get-files')) {
     for (const path of paths) await compareWithFile(createReadStream(join(copy, path)), join(tree, path))
+  }
   await measure('gateway-files', () =>
     inParallel(paths, CALLERS, async (path) =>
       compareWithFile(await download(`${system.gateway}/ipfs/${cid}/${path}`), join(tree, path)),

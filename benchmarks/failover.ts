@@ -1,11 +1,15 @@
 /**
- * How long three peers with their IPFS nodes accept no writes after their leader has failed, beside three members of etcd.
+ * How long three peers with their IPFS nodes accept no writes after their leader has failed, beside three members of
+ * etcd.
  *
- *     npm run bench -- failover
- *     npm run bench -- failover --runs 20
+ * ```
+ * npm run bench -- failover
+ * npm run bench -- failover --runs 20
+ * ```
  *
- * A crash is SIGKILL for the peer and its node: the system closes the connections of the leader. A hang is SIGSTOP: the leader is silent, as after a power cut.
- * A client sends a new write to a follower every 50 ms, until one is acknowledged. `--quick` does one run. Needs Linux and etcd.
+ * A crash is SIGKILL for the peer and its node: the system closes the connections of the leader. A hang is SIGSTOP: the
+ * leader is silent, as after a power cut. A client sends a new write to a follower every 50 ms, until one is
+ * acknowledged. `--quick` does one run. Needs Linux and etcd.
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
@@ -58,7 +62,11 @@ for (const [title, signal] of [
   })
 }
 
-/** A write that went to the old leader may wait for a long time, so the next one does not wait for it. @returns milliseconds. */
+/**
+ * A write that went to the old leader may wait for a long time, so the next one does not wait for it.
+ *
+ * @returns milliseconds.
+ */
 async function untilWritten(system: System): Promise<number> {
   const beginMs = performance.now()
   const written = new AbortController()

@@ -1,11 +1,13 @@
 /**
  * The CPU time that a write costs the leader in clusters of real peers.
  *
- *     npm run bench -- fleet                                 3, 9 and 20 peers; needs about 5 GB of memory
- *     npm run bench -- fleet --peers 3,6 --rounds 1 --seconds 1
+ * ```
+ * npm run bench -- fleet                                 3, 9 and 20 peers; needs about 5 GB of memory
+ * npm run bench -- fleet --peers 3,6 --rounds 1 --seconds 1
+ * ```
  *
- * The peers are at three sites. At each size, the benchmark first checks that at most five peers vote, and that all peers get the bytes of a file.
- * All peers share this machine, so the CPU time says more than the writes per second.
+ * The peers are at three sites. At each size, the benchmark first checks that at most five peers vote, and that all
+ * peers get the bytes of a file. All peers share this machine, so the CPU time says more than the writes per second.
  */
 import { MAX_VOTERS } from '@pinset/interface'
 import { randomBytes } from 'node:crypto'
@@ -40,8 +42,9 @@ if (![...sizes, rounds, seconds].every((number) => Number.isInteger(number) && n
 }
 
 await using resources = new AsyncDisposableStack()
-for (const name of ['SIGINT', 'SIGTERM'] as const)
+for (const name of ['SIGINT', 'SIGTERM'] as const) {
   process.once(name, () => void resources.disposeAsync().finally(() => process.exit(130)))
+}
 const generator = resources.adopt(new LoadProcess('generator.ts'), (load) => load.stop())
 let nextPin = 0
 

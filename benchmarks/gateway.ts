@@ -1,12 +1,15 @@
 /**
  * The gateway of one peer beside that of Kubo, and the memory of the peer during a large download to a slow reader.
  *
- *     npm run bench -- gateway
- *     npm run bench -- gateway --only small --seconds 10     parts: small, large, memory
- *     npm run bench -- gateway --quick                       tiny sizes, to try it
+ * ```
+ * npm run bench -- gateway
+ * npm run bench -- gateway --only small --seconds 10     parts: small, large, memory
+ * npm run bench -- gateway --quick                       tiny sizes, to try it
+ * ```
  *
- * Both serve the same tree with their default settings, and have served each file before. The client checks every body. Pinset checks the hash of each block that it
- * reads from its node; Kubo does not. Needs Linux, Kubo, and 5 GiB in the temporary directory.
+ * Both serve the same tree with their default settings, and have served each file before. The client checks every body.
+ * Pinset checks the hash of each block that it reads from its node; Kubo does not. Needs Linux, Kubo, and 5 GiB in the
+ * temporary directory.
  */
 import assert from 'node:assert'
 import { createHash, randomBytes } from 'node:crypto'
@@ -29,7 +32,10 @@ const FOLDERS = 12
 /** The gateway has to guess the type of a file without an extension. */
 const EXTENSIONS = ['.html', '.js', '.css', '.png', '.svg', '.json', '.js', '.webp', '.woff2', '']
 const MIB = 2 ** 20
-/** The slow reader stops this often, for this long. A server without backpressure would read several hundred MiB meanwhile. */
+/**
+ * The slow reader stops this often, for this long. A server without backpressure would read several hundred MiB
+ * meanwhile.
+ */
 const PAUSES = 4
 const PAUSE_MS = 1000
 /** The garbage collector alone changes the memory by less than this. */
@@ -141,8 +147,9 @@ async function compareSmallFiles(
 ): Promise<void> {
   const measure = (side: keyof Runs) => requestFiles(servers[side], root, files)
   // V8 needs this many requests to compile the code.
-  for (const side of ['ours', 'theirs'] as const)
+  for (const side of ['ours', 'theirs'] as const) {
     for (let done = 0; done < size.warmUpRequests;) done += (await measure(side)).perSecond * seconds
+  }
   const runs = await alternate(size.runs, measure)
   record({
     title,

@@ -1,8 +1,11 @@
 /**
- * How much one peer can answer over HTTP: a list of a million pins, 1000 readers of events, and lists of 500 pins to record.
+ * How much one peer can answer over HTTP: a list of a million pins, 1000 readers of events, and lists of 500 pins to
+ * record.
  *
- *     npm run bench -- http
- *     npm run bench -- http --pins 100000 --readers 100
+ * ```
+ * npm run bench -- http
+ * npm run bench -- http --pins 100000 --readers 100
+ * ```
  *
  * It needs Linux, and ends after 10 minutes at the latest. The peer and this program share the cores of this machine.
  */

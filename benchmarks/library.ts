@@ -1,11 +1,14 @@
 /**
- * Pins through the library, without HTTP and without IPFS nodes, beside three members of etcd. Each node has its own process.
+ * Pins through the library, without HTTP and without IPFS nodes, beside three members of etcd. Each node has its own
+ * process.
  *
- *     npm run bench -- library
- *     npm run bench -- library --callers 16 --seconds 5 --runs 5
+ * ```
+ * npm run bench -- library
+ * npm run bench -- library --callers 16 --seconds 5 --runs 5
+ * ```
  *
- * The callers run in the process of the leader; those of etcd have their own process. Each load follows a warm-up of the same length. `--quick` uses
- * tiny sizes. Needs Linux and etcd.
+ * The callers run in the process of the leader; those of etcd have their own process. Each load follows a warm-up of
+ * the same length. `--quick` uses tiny sizes. Needs Linux and etcd.
  */
 import { randomBytes } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'

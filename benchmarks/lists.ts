@@ -1,13 +1,17 @@
 /**
- * The CPU time to import a list of pins into three peers with their IPFS nodes, and to list them again, beside three members of etcd.
+ * The CPU time to import a list of pins into three peers with their IPFS nodes, and to list them again, beside three
+ * members of etcd.
  *
- *     npm run bench -- lists
- *     npm run bench -- lists --pins 50000 --runs 5
+ * ```
+ * npm run bench -- lists
+ * npm run bench -- lists --pins 50000 --runs 5
+ * ```
  *
- * Pinset runs `pinset state import` and `pinset pin ls --json`. The pins are of content that nobody has. etcd gets transactions over gRPC, and
- * `etcdctl` lists its keys and values as JSON. The import counts all machines until they have applied the list. A second figure adds the work that
- * follows, until the machines are quiet or `--wait` seconds are over. The list counts the leader's machine. Commands count, but the sender of the
- * transactions does not. `--quick` uses tiny sizes. Needs Linux and etcd.
+ * Pinset runs `pinset state import` and `pinset pin ls --json`. The pins are of content that nobody has. etcd gets
+ * transactions over gRPC, and `etcdctl` lists its keys and values as JSON. The import counts all machines until they
+ * have applied the list. A second figure adds the work that follows, until the machines are quiet or `--wait` seconds
+ * are over. The list counts the leader's machine. Commands count, but the sender of the transactions does not.
+ * `--quick` uses tiny sizes. Needs Linux and etcd.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -122,8 +126,9 @@ async function startEtcd(stack: AsyncDisposableStack): Promise<Side> {
     bytesField(2, bytesField(2, putRequest(cidOfNumber(number)))),
   )
   const prepared: Buffer[] = []
-  for (let at = 0; at < pins; at += PUTS_IN_TRANSACTION)
+  for (let at = 0; at < pins; at += PUTS_IN_TRANSACTION) {
     prepared.push(Buffer.concat(puts.slice(at, at + PUTS_IN_TRANSACTION)))
+  }
   return {
     system: etcdSystem(cluster),
     async importAll() {

@@ -1,11 +1,14 @@
 /**
  * How long reads take with three machines, and after one of them has lost its cable.
  *
- *     npm run bench -- machine-off
- *     npm run bench -- machine-off --pins 10000 --copies 2 --checkout ../older
+ * ```
+ * npm run bench -- machine-off
+ * npm run bench -- machine-off --pins 10000 --copies 2 --checkout ../older
+ * ```
  *
- * `first`: a read that begins when the cable is pulled out. `one off`: the median of `--runs` reads, after `--wait` seconds.
- * `--copies` is the replication factor; the default is all peers. `--checkout` measures another built checkout.
+ * `first`: a read that begins when the cable is pulled out. `one off`: the median of `--runs` reads, after `--wait`
+ * seconds. `--copies` is the replication factor; the default is all peers. `--checkout` measures another built
+ * checkout.
  *
  * Needs root, iproute2 and nftables. The machines are network namespaces.
  */
@@ -38,10 +41,11 @@ const peer = await cluster.leader()
 const off = await cluster.follower()
 const { api, pinningService = '' } = peer.runFile
 
-for (let at = 0; at < cids.length; at += 50)
+for (let at = 0; at < cids.length; at += 50) {
   await Promise.all(
     cids.slice(at, at + 50).map((cid) => timeOf(`${api}/pins/${cid}?replication=${values.copies}`, 'POST')),
   )
+}
 await until('all pins are complete', async () => (await peer.fetch('/pins?filter=queued,pinning')).status === 204)
 
 const READS = {
@@ -58,11 +62,12 @@ const [first] = await Promise.all([
 ])
 const after = await medians()
 say('ms', ['all three', 'first', 'one off'])
-for (const [at, title] of Object.keys(READS).entries())
+for (const [at, title] of Object.keys(READS).entries()) {
   say(
     title,
     [before, first, after].map((times) => times[at]?.toFixed(1) ?? ''),
   )
+}
 
 cluster.setCable(off, 'in')
 const returnedMs = performance.now()

@@ -1,12 +1,15 @@
 /**
- * How long three peers take to record a list of a million pins, and what that costs each of them. Then: how soon one of them answers after a
- * restart, and how soon a new peer has all pins. The pins are of content that nobody has.
+ * How long three peers take to record a list of a million pins, and what that costs each of them. Then: how soon one of
+ * them answers after a restart, and how soon a new peer has all pins. The pins are of content that nobody has.
  *
- *     npm run bench -- million
- *     npm run bench -- million --pins 100000
- *     npm run bench -- million --copies 1           each pin on one peer; then one of the peers is removed
+ * ```
+ * npm run bench -- million
+ * npm run bench -- million --pins 100000
+ * npm run bench -- million --copies 1           each pin on one peer; then one of the peers is removed
+ * ```
  *
- * It needs Linux, and ends after 6 minutes at the latest. The peers, their IPFS nodes and this program share the cores of this machine.
+ * It needs Linux, and ends after 6 minutes at the latest. The peers, their IPFS nodes and this program share the cores
+ * of this machine.
  */
 import { parseArgs } from 'node:util'
 

@@ -1,11 +1,13 @@
 /**
  * Pins of small files come from one Kubo onto three machines, with their content.
  *
- *     npm run bench -- move-home
- *     npm run bench -- move-home --pins 2000 --runs 3
+ * ```
+ * npm run bench -- move-home
+ * npm run bench -- move-home --pins 2000 --runs 3
+ * ```
  *
- * Pinset runs `pinset state import --from URL --wait`. For three Kubos, 16 callers pin each CID on each node. They use the RPC API, so that no
- * start of a command counts. `--quick` uses tiny sizes. Needs Linux and Kubo.
+ * Pinset runs `pinset state import --from URL --wait`. For three Kubos, 16 callers pin each CID on each node. They use
+ * the RPC API, so that no start of a command counts. `--quick` uses tiny sizes. Needs Linux and Kubo.
  */
 import { randomBytes } from 'node:crypto'
 import { parseArgs } from 'node:util'
@@ -46,8 +48,9 @@ record({ title: 'Move pins to three machines', other: 'Kubo', unit: 's', better:
 async function moveToPinset(): Promise<number> {
   await using cluster = await TestCluster.of(3)
   const seconds = await measure('Pinset', () => cluster.peer(1).must('state', 'import', '--from', url, '--wait'))
-  for (const peer of cluster.peers)
+  for (const peer of cluster.peers) {
     if ((await countPinned(peer)) !== cids.length) throw new Error(`${peer.name} lacks pins`)
+  }
   return seconds
 }
 

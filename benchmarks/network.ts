@@ -1,13 +1,16 @@
 /**
  * Copies content from a leader behind a slow or long line, beside plain Kubo nodes on the same machines.
  *
- *     npm run bench -- network
- *     npm run bench -- network --only slow --megabits 2 --queue 2000 --no-kubo
- *     npm run bench -- network --only slow --megabits 10 --limit 100000 --megabytes 4 --behind-kubo
+ * ```
+ * npm run bench -- network
+ * npm run bench -- network --only slow --megabits 2 --queue 2000 --no-kubo
+ * npm run bench -- network --only slow --megabits 10 --limit 100000 --megabytes 4 --behind-kubo
+ * ```
  *
  * `slow`: what the router sends for two copies, and whether its queue (`--queue` ms) causes elections. The content is
- * one file, then 40 pins of one block. `--limit` sets `cluster.uploadBytesPerSecond`; `--behind-kubo` gives each peer a Kubo.
- * `far`: the time for one copy at a round trip of 100 ms, as the median of `--runs`. Pinset's time includes the write to the pinset.
+ * one file, then 40 pins of one block. `--limit` sets `cluster.uploadBytesPerSecond`; `--behind-kubo` gives each peer a
+ * Kubo. `far`: the time for one copy at a round trip of 100 ms, as the median of `--runs`. Pinset's time includes the
+ * write to the pinset.
  *
  * Needs root, iproute2, nftables, and Python for the delay. The machines are network namespaces; the source uses CUBIC.
  */
@@ -43,7 +46,11 @@ const { values } = parseArgs({
 
 /** Pinset, or three Kubos. */
 interface System {
-  /** Adds a path in the home directory of `nas`, without copies. @returns its CID. */
+  /**
+   * Adds a path in the home directory of `nas`, without copies.
+   *
+   * @returns its CID.
+   */
   store(path: string): Promise<string>
   copy(cids: readonly string[], peers: readonly TestPeer[]): Promise<unknown>
 }
@@ -60,7 +67,7 @@ async function slow(): Promise<void> {
   for (const megabits of values.megabits.split(',').map(Number)) {
     const fileBytes = 1e6 * Number(values.megabytes ?? (megabits < 10 ? 8 : 30))
     limitUplink(router, { megabits, queueMs: Number(values.queue) })
-    for (const sizes of [[fileBytes], Array.from({ length: PINS }, () => PIN_BYTES)])
+    for (const sizes of [[fileBytes], Array.from({ length: PINS }, () => PIN_BYTES)]) {
       for (const [name, system] of systems) {
         const cids: string[] = []
         for (const size of sizes) {
@@ -83,6 +90,7 @@ async function slow(): Promise<void> {
           system === layout ? `${(await layout.term()) - term}` : '-',
         )
       }
+    }
   }
 }
 

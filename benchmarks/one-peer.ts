@@ -1,9 +1,12 @@
 /**
- * One peer with 10 million pins: the import, its memory, a restart, and a full list. The pins are of content that nobody has.
+ * One peer with 10 million pins: the import, its memory, a restart, and a full list. The pins are of content that
+ * nobody has.
  *
- *     npm run bench -- one-peer
- *     npm run bench -- one-peer --all    also `pinset ls`, an export, and garbage collection after a kill; this takes hours
- *     npm run bench -- one-peer --pins 100000 --program OTHER/packages/cli/bin/pinset.js
+ * ```
+ * npm run bench -- one-peer
+ * npm run bench -- one-peer --all    also `pinset ls`, an export, and garbage collection after a kill; this takes hours
+ * npm run bench -- one-peer --pins 100000 --program OTHER/packages/cli/bin/pinset.js
+ * ```
  *
  * Needs Linux, and 1 GB of disk for each million pins.
  */

@@ -1,9 +1,11 @@
 /**
  * The list of public pins, with real peers.
  *
- *     npm run bench -- public-list change --pins 1000000    the bytes of one change, for a cluster and a follower
- *     npm run bench -- public-list rate --runs 3            pins/s of three peers, with and without the list
- *     npm run bench -- public-list chain --every 20         how long a change needs through ten followers in a chain
+ * ```
+ * npm run bench -- public-list change --pins 1000000    the bytes of one change, for a cluster and a follower
+ * npm run bench -- public-list rate --runs 3            pins/s of three peers, with and without the list
+ * npm run bench -- public-list chain --every 20         how long a change needs through ten followers in a chain
+ * ```
  *
  * The pins are identity CIDs that are as long as usual CIDs. Needs Linux.
  */
@@ -83,8 +85,8 @@ async function measureChange(): Promise<void> {
 }
 
 /**
- * Both clusters start and run at the same time, because the speed of a shared machine changes by more than the difference.
- * Under load, the list gets a new version after five minutes. So a shorter run leaves out the main cost.
+ * Both clusters start and run at the same time, because the speed of a shared machine changes by more than the
+ * difference. Under load, the list gets a new version after five minutes. So a shorter run leaves out the main cost.
  */
 async function measureRate(): Promise<void> {
   const load = { callers: 256, seconds: count('--seconds', values.seconds, 600), mostPerSecond: 2_000 }
@@ -127,9 +129,11 @@ async function measureChain(): Promise<void> {
   }
   for (const [at, { runFile, name }] of followers.entries()) {
     await cluster.peer(at + 1).stop()
-    for (const [n, cid] of cids.entries())
-      if ((await (await fetch(`${runFile.gateway}/ipns/${key}/${cid}`)).text()) !== `change ${n}`)
+    for (const [n, cid] of cids.entries()) {
+      if ((await (await fetch(`${runFile.gateway}/ipns/${key}/${cid}`)).text()) !== `change ${n}`) {
         throw new Error(`${name} does not serve ${cid}`)
+      }
+    }
   }
   say('each follower serves all changes after the cluster and the followers before it have stopped')
 }

@@ -1,12 +1,16 @@
 /**
- * Runs the comparisons with Kubo, etcd and IPFS Cluster, stores their figures in docs/performance.json, and updates docs/PERFORMANCE.md with its chart.
+ * Runs the comparisons with Kubo, etcd and IPFS Cluster, stores their figures in docs/performance.json, and updates
+ * docs/PERFORMANCE.md with its chart.
  *
- *     npm run bench -- report                    all parts; run nothing else meanwhile
- *     npm run bench -- report content gateway    only these parts; the others keep their figures
- *     npm run bench -- report writes --runs 5    another number of runs
- *     npm run bench -- report --quick            tiny sizes, to try the benchmarks; the page then shows a warning
+ * ```
+ * npm run bench -- report                    all parts; run nothing else meanwhile
+ * npm run bench -- report content gateway    only these parts; the others keep their figures
+ * npm run bench -- report writes --runs 5    another number of runs
+ * npm run bench -- report --quick            tiny sizes, to try the benchmarks; the page then shows a warning
+ * ```
  *
- * `npm run fix` updates the page without measuring. Needs Linux, Kubo and etcd. IPFS Cluster is measured if `ipfs-cluster-service` is on the PATH.
+ * `npm run fix` updates the page without measuring. Needs Linux, Kubo and etcd. IPFS Cluster is measured if
+ * `ipfs-cluster-service` is on the PATH.
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -60,7 +64,11 @@ for (const name of names) {
 output(join(ROOT, 'node_modules/.bin/oxfmt'), REPORT_FILE)
 output(process.execPath, 'scripts/performance-page.ts')
 
-/** The benchmark gets a process group and a temporary directory, so that nothing of it stays. @returns undefined if it fails. */
+/**
+ * The benchmark gets a process group and a temporary directory, so that nothing of it stays.
+ *
+ * @returns undefined if it fails.
+ */
 async function runBenchmark(name: string): Promise<readonly Comparison[] | undefined> {
   const directory = mkdtempSync(join(tmpdir(), 'pinset-'))
   const results = join(directory, 'results')

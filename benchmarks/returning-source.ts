@@ -1,12 +1,14 @@
 /**
  * How long a pin needs to arrive when its source returns: without other pins, and behind many pins that nobody has.
  *
- *     npm run bench -- returning-source
- *     npm run bench -- returning-source --baseline main      also measures a commit or a built checkout, like `compare`
- *     npm run bench -- returning-source --absent 500 --away-seconds 20 --max-seconds 300
+ * ```
+ * npm run bench -- returning-source
+ * npm run bench -- returning-source --baseline main      also measures a commit or a built checkout, like `compare`
+ * npm run bench -- returning-source --absent 500 --away-seconds 20 --max-seconds 300
+ * ```
  *
- * One source is a Kubo that the pin names as its origin; the other is a member. Both are off when the pins are made. The times are from their start until
- * all three peers report `pinned`. `--quick` uses tiny sizes. Needs Kubo.
+ * One source is a Kubo that the pin names as its origin; the other is a member. Both are off when the pins are made.
+ * The times are from their start until all three peers report `pinned`. `--quick` uses tiny sizes. Needs Kubo.
  */
 import { randomBytes, randomUUID } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'

@@ -1,4 +1,6 @@
-/** Runs one benchmark: `npm run bench -- NAME [OPTION …]`. The head of each file in this folder explains its options. */
+/**
+ * Runs one benchmark: `npm run bench -- NAME [OPTION …]`. The head of each file in this folder explains its options.
+ */
 import { readdirSync } from 'node:fs'
 import process from 'node:process'
 

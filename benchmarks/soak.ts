@@ -1,11 +1,15 @@
 /**
- * Three peers get the same work again and again: uploads, reads, lists, unpins and garbage collection. Their memory, descriptors and disk must stay flat.
+ * Three peers get the same work again and again: uploads, reads, lists, unpins and garbage collection. Their memory,
+ * descriptors and disk must stay flat.
  *
- *     npm run bench -- soak
- *     npm run bench -- soak --minutes 60
- *     npm run bench -- soak --baseline main      measures a commit or a built checkout instead
+ * ```
+ * npm run bench -- soak
+ * npm run bench -- soak --minutes 60
+ * npm run bench -- soak --baseline main      measures a commit or a built checkout instead
+ * ```
  *
- * Caches fill during the first half. The exit code is 1 if the last quarter needs clearly more than the third. `--quick` is too short to tell. Needs Linux.
+ * Caches fill during the first half. The exit code is 1 if the last quarter needs clearly more than the third.
+ * `--quick` is too short to tell. Needs Linux.
  */
 import { randomBytes } from 'node:crypto'
 import { readdirSync, statSync } from 'node:fs'

@@ -1,9 +1,11 @@
 /**
  * The CPU time of three peers and their IPFS nodes for each pin, from its request until it is `pinned` on all of them.
  *
- *     npm run bench -- tracker
- *     npm run bench -- tracker --baseline main      also measures a commit or a built checkout, like `compare`
- *     npm run bench -- tracker --pins 500 --runs 1
+ * ```
+ * npm run bench -- tracker
+ * npm run bench -- tracker --baseline main      also measures a commit or a built checkout, like `compare`
+ * npm run bench -- tracker --pins 500 --runs 1
+ * ```
  *
  * The content is in the CID, or is one small block that only one member has. `--quick` uses tiny sizes. Needs Linux.
  */
@@ -63,8 +65,9 @@ async function measure(title: string, cluster: TestCluster, cids: readonly strin
   const pids = (await pinsetSystem(cluster).machines()).flatMap((machine) => machine.pids)
   const { cpuSeconds, cpuParts } = await measureCost(pids, async () => {
     await inParallel(cids, CALLERS, (cid) => pin(leader, cid))
-    for (const peer of cluster.peers)
+    for (const peer of cluster.peers) {
       await until(`${peer.name} has all pins`, async () => (await countPinned(peer)) >= wanted, { timeoutMs: 600_000 })
+    }
     await delay(SETTLE_MS)
   })
   const parts = cpuParts.slice(1).map((part) => Math.round((part * 1e6) / cids.length))

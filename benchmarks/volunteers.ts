@@ -1,11 +1,13 @@
 /**
  * Simulates many followers with budgets and churn. The choice of the shares is the real code; there is no network.
  *
- *     npm run bench -- volunteers --followers 10000 --pins 2000 --days 5
+ * ```
+ * npm run bench -- volunteers --followers 10000 --pins 2000 --days 5
+ * ```
  *
- * Pins have 1 MB to 1 GB, and budgets 0.1 to 10 GB, evenly on a logarithmic scale. One follower in a hundred is a mirror without a budget.
- * The cluster and each mirror feed four mirrors, and each other follower reads a random mirror.
- * Each day, a tenth of the followers and a hundredth of the pins are replaced.
+ * Pins have 1 MB to 1 GB, and budgets 0.1 to 10 GB, evenly on a logarithmic scale. One follower in a hundred is a
+ * mirror without a budget. The cluster and each mirror feed four mirrors, and each other follower reads a random
+ * mirror. Each day, a tenth of the followers and a hundredth of the pins are replaced.
  */
 import { hash } from 'node:crypto'
 import { parseArgs } from 'node:util'
@@ -52,7 +54,9 @@ for (let day = 0; day <= count('--days', values.days, 100); day += 1) {
   say(
     `day ${day}: ${coverageText(followerCount)}; GB sent by the cluster ${cluster}, the busiest mirror ${mirror}, all ${all}`,
   )
-  if (day === 0) for (const some of [100, 300, 1000]) say(`  with ${some} of them: ${coverageText(some)}`)
+  if (day === 0) {
+    for (const some of [100, 300, 1000]) say(`  with ${some} of them: ${coverageText(some)}`)
+  }
   followers = followers.map((follower, at) => (random() < 0.1 ? createFollower(at) : follower))
   changes = new Map()
   for (const old of [...list.keys()].filter(() => random() < 0.01)) {
@@ -85,8 +89,9 @@ async function update(follower: Follower): Promise<number> {
 
 function coverageText(some: number): string {
   const copies = new Map([...list.keys()].map((cid) => [cid, 0]))
-  for (const { kept } of followers.slice(mirrorCount, mirrorCount + some))
+  for (const { kept } of followers.slice(mirrorCount, mirrorCount + some)) {
     for (const cid of kept) copies.set(cid, (copies.get(cid) ?? 0) + 1)
+  }
   const sorted = [...copies.values()].sort((one, other) => one - other)
   const percent = (100 * sorted.filter((each) => each > 0).length) / sorted.length
   return `${percent.toFixed(1)} % of the pins have a copy; least ${sorted[0]}, median ${sorted[sorted.length >> 1]}, most ${sorted.at(-1)}`

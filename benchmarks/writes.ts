@@ -1,15 +1,18 @@
 /**
- * Pins, reads and memory of three peers with their IPFS nodes, beside three members of etcd. If `ipfs-cluster-service` is on the PATH, also beside
- * three peers of IPFS Cluster with their Kubos.
+ * Pins, reads and memory of three peers with their IPFS nodes, beside three members of etcd. If `ipfs-cluster-service`
+ * is on the PATH, also beside three peers of IPFS Cluster with their Kubos.
  *
- *     npm run bench -- writes
- *     npm run bench -- writes --callers 16 --seconds 5 --runs 5
- *     npm run bench -- writes --burst 100000 --beside etcd    a larger burst, and only one other system
+ * ```
+ * npm run bench -- writes
+ * npm run bench -- writes --callers 16 --seconds 5 --runs 5
+ * npm run bench -- writes --burst 100000 --beside etcd    a larger burst, and only one other system
+ * ```
  *
- * Each run has a new cluster, and the other systems do not run meanwhile. It begins with `--pins` identity CIDs. Then Pinset and etcd get a burst of
- * `--burst` more, for which IPFS Cluster would need minutes. Each load begins when the nodes have pinned everything, and Pinset and etcd get a warm-up
- * of the same kind right before it: V8 needs about 20,000 requests to compile the code of a peer. At the end, each machine must list every acknowledged pin.
- * Requests are made before the clock runs. `--quick` uses tiny sizes. Needs Linux and etcd; IPFS Cluster needs Kubo.
+ * Each run has a new cluster, and the other systems do not run meanwhile. It begins with `--pins` identity CIDs. Then
+ * Pinset and etcd get a burst of `--burst` more, for which IPFS Cluster would need minutes. Each load begins when the
+ * nodes have pinned everything, and Pinset and etcd get a warm-up of the same kind right before it: V8 needs about
+ * 20,000 requests to compile the code of a peer. At the end, each machine must list every acknowledged pin. Requests
+ * are made before the clock runs. `--quick` uses tiny sizes. Needs Linux and etcd; IPFS Cluster needs Kubo.
  */
 import { parseArgs } from 'node:util'
 
@@ -149,8 +152,9 @@ async function measureRun(system: PinSystem, doesAll: boolean): Promise<Run> {
     readsPerSecond = print('reads', await load.read({ callers, seconds })).perSecond
   }
   // Absent CIDs are last, because the nodes never stop searching for them.
-  if (doesAll)
+  if (doesAll) {
     print('absent CIDs, warm-up', await load.write('absent', { callers, requests: Math.ceil(burstPins / 4) }))
+  }
   const absent = print('absent CIDs', await load.write('absent', { callers, seconds }))
   say(`  each machine lists all ${await load.check()} acknowledged pins`)
   return {

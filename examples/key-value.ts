@@ -1,10 +1,13 @@
 /**
- * A replicated key-value store. Each process is one node, and takes GET, PUT and DELETE for `/KEY`. `GET /` shows the cluster.
+ * A replicated key-value store. Each process is one node, and takes GET, PUT and DELETE for `/KEY`. `GET /` shows the
+ * cluster.
  *
- *     export SECRET=$(openssl rand -hex 32)
- *     node key-value.ts --directory a --http 8001 --listen /ip4/127.0.0.1/tcp/9001
- *     node key-value.ts --directory b --http 8002 --listen /ip4/127.0.0.1/tcp/9002 --join ADDRESS_THAT_A_PRINTS
- *     curl -X PUT -d blue localhost:8002/colour && curl localhost:8001/colour
+ * ```
+ * export SECRET=$(openssl rand -hex 32)
+ * node key-value.ts --directory a --http 8001 --listen /ip4/127.0.0.1/tcp/9001
+ * node key-value.ts --directory b --http 8002 --listen /ip4/127.0.0.1/tcp/9002 --join ADDRESS_THAT_A_PRINTS
+ * curl -X PUT -d blue localhost:8002/colour && curl localhost:8001/colour
+ * ```
  */
 import { InvalidRequestError, startReplica, type StateMachine, type Table } from '@pinset/replica'
 import { once } from 'node:events'

@@ -1,5 +1,6 @@
 /**
- * Writes the tables of endpoints and options into docs/API.md: `node scripts/api-reference.ts`. With `--check`, it only compares.
+ * Writes the tables of endpoints and options into docs/API.md: `node scripts/api-reference.ts`. With `--check`, it only
+ * compares.
  */
 import { type RouteDefinition, type Options, parameterSchema, PIN_OPTIONS, SECTIONS } from '@pinset/endpoints'
 
@@ -35,8 +36,9 @@ function optionTable(title: string, queries: readonly Options[]): string {
         readonly examples?: readonly string[]
       }
       const values = (words ?? examples).map((value) => `\`${value}\``).join(', ')
-      if (description !== undefined && !isForOldClients(description))
+      if (description !== undefined && !isForOldClients(description)) {
         rows.add(`| \`${name}\` | ${description} | ${values} |`)
+      }
     }
   }
   return [`### ${title}\n`, '| option | | values |', '|---|---|---|', ...rows, ''].join('\n')

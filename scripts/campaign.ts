@@ -1,6 +1,7 @@
 /**
- * Changes a cluster of 3 to 7 real peers again and again while programs write to it: peers join, leave, are removed, killed, restarted and upgraded,
- * leadership moves, and the secret is replaced. At the end, no acknowledged write may be lost. The same seed gives the same steps.
+ * Changes a cluster of 3 to 7 real peers again and again while programs write to it: peers join, leave, are removed,
+ * killed, restarted and upgraded, leadership moves, and the secret is replaced. At the end, no acknowledged write may
+ * be lost. The same seed gives the same steps.
  *
  * npm run campaign -- --steps 200 --seed 7
  */

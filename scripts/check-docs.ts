@@ -1,6 +1,7 @@
 /**
- * Checks the documentation: links between pages work, and every `pinset` command in a text exists with its options. This includes the texts of the
- * programs, which tell people what to do next: `node -C pinset-source scripts/check-docs.ts`.
+ * Checks the documentation: links between pages work, and every `pinset` command in a text exists with its options.
+ * This includes the texts of the programs, which tell people what to do next: `node -C pinset-source
+ * scripts/check-docs.ts`.
  */
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
@@ -19,12 +20,16 @@ const files = execFileSync('git', ['ls-files', '*.md', 'packages/*/src/*.ts', 'p
 for (const file of files.trim().split('\n').filter(existsSync)) {
   const text = readFileSync(file, 'utf8')
   if (file.endsWith('.md')) checkLinks(file, text)
-  for (const [, test = ''] of text.matchAll(/^ *```sh (test\/.*)$/gmu))
+  for (const [, test = ''] of text.matchAll(/^ *```sh (test\/.*)$/gmu)) {
     if (!existsSync(test)) problems.push(`${file}: there is no test ${test}`)
+  }
   const code = file.endsWith('.md') ? (text.match(/^ *```.*?^ *```$|`[^`\n]*`/gmsu) ?? []).join('\n') : text
   // A command ends at a comment, a pipe, a placeholder or two spaces.
-  for (const [, command = ''] of code.matchAll(/(?:^ *(?:\$ )?|`)pinset ([a-z-]+(?![\w:-])(?: [^ `$\\#|>…'\n]+)*)/gmu))
+  for (const [, command = ''] of code.matchAll(
+    /(?:^ *(?:\$ )?|`)pinset ([a-z-]+(?![\w:-])(?: [^ `$\\#|>…'\n]+)*)/gmu,
+  )) {
     checkCommand(file, command)
+  }
 }
 if (problems.length > 0) {
   process.stderr.write(`${problems.join('\n')}\n`)
@@ -38,9 +43,11 @@ function checkLinks(file: string, text: string): void {
     if (/^[a-z]+:/u.test(link)) continue
     const [path = '', anchor] = link.split('#')
     const target = path === '' ? file : join(dirname(file), path)
-    if (!existsSync(target)) problems.push(`${file}: ${link}: there is no such file`)
-    else if (anchor !== undefined && !anchorsOf(target).has(anchor))
+    if (!existsSync(target)) {
+      problems.push(`${file}: ${link}: there is no such file`)
+    } else if (anchor !== undefined && !anchorsOf(target).has(anchor)) {
       problems.push(`${file}: ${link}: there is no such heading`)
+    }
   }
 }
 

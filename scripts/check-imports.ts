@@ -11,7 +11,9 @@ import { globSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
 const MAX_LOOSE_FILES = 15
-/** These packages must not import `node:` modules, because they run in any JavaScript engine or must be deterministic. */
+/**
+ * These packages must not import `node:` modules, because they run in any JavaScript engine or must be deterministic.
+ */
 const WITHOUT_NODE = new Set(['interface', 'model', 'raft', 'endpoints', 'client', 'dashboard'])
 /** Code that only one file may have. */
 const PARSERS = [
@@ -42,8 +44,9 @@ const neighbours = new Map<string, Map<string, string>>()
 
 for (const name of packages) {
   if (!levels.has(name)) problems.push(`packages/${name}: add it to the table in ARCHITECTURE.md`)
-  if (name !== 'raft' && globSync(`packages/${name}/src/*.ts`).length > MAX_LOOSE_FILES)
+  if (name !== 'raft' && globSync(`packages/${name}/src/*.ts`).length > MAX_LOOSE_FILES) {
     problems.push(`packages/${name}/src: has more than ${MAX_LOOSE_FILES} files; put some of them into a folder`)
+  }
   for (const file of globSync(`packages/${name}/src/**/*.{ts,tsx}`)) checkFile(name, file)
 }
 for (const cycle of findCycles(imports)) problems.push(`import cycle: ${cycle.join(' → ')}`)
@@ -67,24 +70,28 @@ function checkFile(name: string, file: string): void {
   const files = targets.filter((target) => target.startsWith('.')).map((target) => join(dirname(file), target))
   imports.set(file, files)
   for (const other of files) addNeighbour(file, other)
-  for (const other of files)
+  for (const other of files) {
     if (!other.startsWith(`packages/${name}/`)) problems.push(`${file}: import ${other} by the name of its package`)
     else if (other.includes('/testing/') && !file.includes('/testing/')) problems.push(`${file}: imports a test double`)
+  }
   for (const target of targets) {
     const [, other, path] = /^@pinset\/([^/]+)(\/.*)?$/u.exec(target) ?? []
-    if (target === 'pinset' || (other !== undefined && (levels.get(other) ?? Infinity) >= (levels.get(name) ?? 0)))
+    if (target === 'pinset' || (other !== undefined && (levels.get(other) ?? Infinity) >= (levels.get(name) ?? 0))) {
       problems.push(`${file}: imports ${target}, which has no lower level in ARCHITECTURE.md`)
+    }
     if (path !== undefined) problems.push(`${file}: imports ${target}; import other packages only by their name`)
-    if (target.startsWith('node:') && WITHOUT_NODE.has(name))
+    if (target.startsWith('node:') && WITHOUT_NODE.has(name)) {
       problems.push(`${file}: imports ${target}, but this package must also run outside Node`)
+    }
   }
   for (const parser of PARSERS) {
     const found = file === parser.file ? undefined : parser.code.exec(code)?.[0]
     if (found !== undefined) problems.push(`${file}: ${found} has no limit; use ${parser.file}`)
   }
   const isImpure = /\b(Date|Math\.random|setTimeout|setInterval|Promise|queueMicrotask)\b\s*[.(<]/u.test(code)
-  if (name === 'raft' && !file.endsWith('/ports.ts') && isImpure)
+  if (name === 'raft' && !file.endsWith('/ports.ts') && isImpure) {
     problems.push(`${file}: packages/raft may not use the clock, random numbers or promises`)
+  }
 }
 
 /** Notes the import for the two entries of the deepest folder that has both files. */

@@ -1,8 +1,8 @@
 /**
  * Checks the public packages in the form in which npm would publish them: `node scripts/check-packages.ts`.
  *
- * Each one contains its licenses and needs only packages that are public, too. `pinset` contains all of its JavaScript, so it needs only packages
- * with native code.
+ * Each one contains its licenses and needs only packages that are public, too. `pinset` contains all of its JavaScript,
+ * so it needs only packages with native code.
  */
 import { execSync } from 'node:child_process'
 import { globSync, readFileSync } from 'node:fs'
@@ -34,15 +34,18 @@ for (const { directory, manifest } of packages) {
     { files: { path: string }[] },
   ]
   const files = new Set(packed.files.map(({ path }) => path))
-  for (const file of EXPECTED_FILES) if (!files.has(file)) report(`the package would not contain ${file}`)
+  for (const file of EXPECTED_FILES) {
+    if (!files.has(file)) report(`the package would not contain ${file}`)
+  }
 
   const { messages, pkg } = await publint({ pkgDir: directory, strict: true })
   for (const message of messages) report(formatMessage(message, pkg) ?? message.code)
 
   for (const dependency of Object.keys(manifest.dependencies ?? {})) {
     if (isPublic.get(dependency) === false) report(`depends on ${dependency}, which is private`)
-    if (manifest.name === 'pinset' && !NATIVE.has(dependency))
+    if (manifest.name === 'pinset' && !NATIVE.has(dependency)) {
       report(`move ${dependency} to devDependencies: the build puts it into the bundle`)
+    }
   }
 }
 

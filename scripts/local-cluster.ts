@@ -1,12 +1,15 @@
 /**
- * A local cluster to try things on: three peers, each a process and a data directory of its own, until Ctrl-C or until the terminal
- * window is closed.
+ * A local cluster to try things on: three peers, each a process and a data directory of its own, until Ctrl-C or until
+ * the terminal window is closed.
  *
- *     npm start                                         three peers in .pinset/, APIs on 9094, 9194 and 9294
- *     npm start -- --peers 5 --data /tmp/c --ports any
+ * ```
+ * npm start                                         three peers in .pinset/, APIs on 9094, 9194 and 9294
+ * npm start -- --peers 5 --data /tmp/c --ports any
+ * ```
  *
- * A peer that ends, or is killed, leaves the others running; the script says how to start it again, and ends with the last one.
- * The first start makes the peers with the same commands that an operator types; later ones find them and keep everything.
+ * A peer that ends, or is killed, leaves the others running; the script says how to start it again, and ends with the
+ * last one. The first start makes the peers with the same commands that an operator types; later ones find them and
+ * keep everything.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
@@ -44,8 +47,9 @@ if (values.help) {
   process.exit(0)
 }
 const count = Number(values.peers)
-if (!Number.isInteger(count) || count < 1 || count > 9)
+if (!Number.isInteger(count) || count < 1 || count > 9) {
   fail(`--peers must be a number from 1 to 9, not "${values.peers}"`)
+}
 if (values.ports !== 'fixed' && values.ports !== 'any') fail(`--ports must be "fixed" or "any", not "${values.ports}"`)
 
 const root = resolve(values.data)
@@ -157,7 +161,8 @@ async function start(peer: number): Promise<void> {
         done()
       })
     }
-    // Use `close` and not `exit`, so that the last output of the peer is handled first. It may explain why the peer cannot start.
+    // Use `close` and not `exit`, so that the last output of the peer is handled first. It may explain why the peer
+    // cannot start.
     child.once('close', (code, signal) => {
       clearTimeout(timer)
       children.delete(peer)
@@ -183,7 +188,10 @@ interface JournalLine {
   readonly err?: { readonly message?: string }
 }
 
-/** Prints a line of a peer's log, which is JSON. While all peers are being stopped, their messages about each other are left out. */
+/**
+ * Prints a line of a peer's log, which is JSON. While all peers are being stopped, their messages about each other are
+ * left out.
+ */
 function journal(peer: number, line: string): void {
   if (stopping) return
   const entry = journalLine(line)
@@ -207,8 +215,8 @@ function journalLine(line: string): JournalLine | null {
 }
 
 /**
- * Shows errors. When all peers are ready, it also shows warnings and changes of the leader. "There is no leader" is shown only once until there is a
- * leader again.
+ * Shows errors. When all peers are ready, it also shows warnings and changes of the leader. "There is no leader" is
+ * shown only once until there is a leader again.
  */
 function isShown(peer: number, { level = WARN, msg = '' }: JournalLine): boolean {
   if (process.env['PINSET_LOG'] !== undefined || level > WARN) return true

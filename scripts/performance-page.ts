@@ -1,4 +1,7 @@
-/** Writes the chart and the tables of docs/PERFORMANCE.md from docs/performance.json: `node scripts/performance-page.ts [--check]`. */
+/**
+ * Writes the chart and the tables of docs/PERFORMANCE.md from docs/performance.json: `node scripts/performance-page.ts
+ * [--check]`.
+ */
 import {
   advantage,
   type Comparison,
@@ -97,7 +100,11 @@ function chart(): string {
   ].join('\n')
 }
 
-/** At most four ticks on each side. @param y - the baseline of their labels. */
+/**
+ * At most four ticks on each side.
+ *
+ * @param y - the baseline of their labels.
+ */
 function axis(y: number, height: number): readonly string[] {
   const step = Math.ceil(doublings / 4)
   const ticks = Math.floor(doublings / step)

@@ -1,6 +1,7 @@
 /**
- * Cuts the power of three real peers while pins and files change, and lets their syncs fail. No acknowledged pin or file may be lost, and no person
- * may be needed. The same seed gives the same faults, but the peers' timing differs from run to run. Needs root, Linux, e2fsprogs and strace.
+ * Cuts the power of three real peers while pins and files change, and lets their syncs fail. No acknowledged pin or
+ * file may be lost, and no person may be needed. The same seed gives the same faults, but the peers' timing differs
+ * from run to run. Needs root, Linux, e2fsprogs and strace.
  *
  * npm run campaign:power -- --seed 1 --cuts 50
  * npm run campaign:power -- --moment log-sync                            see MOMENTS

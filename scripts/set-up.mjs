@@ -1,8 +1,10 @@
 /**
- * Install and build when needed, then run a command with the project's own Node: `node scripts/set-up.mjs [command [argument …]]`.
+ * Install and build when needed, then run a command with the project's own Node: `node scripts/set-up.mjs [command
+ * [argument …]]`.
  *
  * Plain JavaScript, because it is the first thing that runs on a machine that has nothing but npm and some Node ≥ 20.
- * It is quick when nothing has changed: it hashes the lock file, and compares the dates of the sources and the built files.
+ * It is quick when nothing has changed: it hashes the lock file, and compares the dates of the sources and the built
+ * files.
  */
 import { spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -24,22 +26,34 @@ const isWindows = process.platform === 'win32'
 const ownNode = join(root, 'node_modules', 'node', 'bin', isWindows ? 'node.exe' : 'node')
 const path = [dirname(ownNode), bin, process.env['PATH'] ?? ''].join(delimiter)
 
-/** On Windows, npm and the installed tools are batch files, which need a shell. @param {string} command @param {string[]} args */
+/**
+ * On Windows, npm and the installed tools are batch files, which need a shell.
+ *
+ * @param {string} command
+ * @param {string[]} args
+ */
 function commandLine(command, args) {
   if (!isWindows || command === 'node') return { file: command, words: args, shell: false }
   const quoted = args.map((word) => `"${word.replaceAll('"', '""').replace(/\\+$/, '$&$&')}"`)
   return { file: [normalize(command), ...quoted].join(' '), words: [], shell: true }
 }
 
-/** @param {string} what @returns {never} */
+/**
+ * @param {string} what
+ * @returns {never}
+ */
 function fail(what) {
   process.stderr.write(`set-up: ${what}\n`)
   process.exit(1)
 }
 
-/** @param {string} command @param {string[]} args */
+/**
+ * @param {string} command
+ * @param {string[]} args
+ */
 function run(command, args) {
-  // What npm tells its scripts about the outer run must not reach an inner npm. Output goes to standard error: standard output is the command's.
+  // What npm tells its scripts about the outer run must not reach an inner npm. Output goes to standard error: standard
+  // output is the command's.
   const env = Object.fromEntries(
     Object.entries(process.env).filter(([name]) => !/^npm_(lifecycle|package|command)/.test(name)),
   )
@@ -69,7 +83,10 @@ function installWhenNeeded() {
   }
 }
 
-/** The project's own Node needs glibc on Linux. Where it does not run, as on Alpine, it must not hide the Node of the system. */
+/**
+ * The project's own Node needs glibc on Linux. Where it does not run, as on Alpine, it must not hide the Node of the
+ * system.
+ */
 function checkNode() {
   if (spawnSync(ownNode, ['--version']).status === 0) return
   for (const file of [ownNode, join(bin, 'node')]) rmSync(file, { force: true })
@@ -103,8 +120,8 @@ function listFolder(folder) {
 function buildWhenNeeded() {
   const packages = listFolder(join(root, 'packages')).filter((each) => existsSync(join(each, 'package.json')))
   const outputs = packages.flatMap((each) => BUILT_FOLDERS.map((name) => join(each, name)))
-  const noInputs = [...BUILT_FOLDERS, 'node_modules', 'test']
-  const sources = packages.flatMap(listFolder).filter((each) => !noInputs.includes(basename(each)))
+  const noInputs = new Set([...BUILT_FOLDERS, 'node_modules', 'test'])
+  const sources = packages.flatMap(listFolder).filter((each) => !noInputs.has(basename(each)))
 
   // The inputs are read before the build, so a change during the build causes another build.
   const inputs = fingerprint([...BUILD_SETTINGS.map((name) => join(root, name)), ...sources])
@@ -130,7 +147,8 @@ if (command !== undefined) {
     shell,
     env: { ...process.env, PATH: path },
   })
-  // ctrl-C reaches the whole process group: the command decides when to end, and this process ends with it. On Windows, `kill` would end it at once.
+  // ctrl-C reaches the whole process group: the command decides when to end, and this process ends with it. On Windows,
+  // `kill` would end it at once.
   for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM', 'SIGHUP'])) {
     process.on(signal, () =>
       isWindows || (signal === 'SIGINT' && process.stdin.isTTY) ? undefined : child.kill(signal),

@@ -1,4 +1,7 @@
-/** Writes the tables of settings into docs/guide/configuration.md: `node scripts/settings-reference.ts`. With `--check`, it only compares. */
+/**
+ * Writes the tables of settings into docs/guide/configuration.md: `node scripts/settings-reference.ts`. With `--check`,
+ * it only compares.
+ */
 import { ALL_SETTINGS, type NamedSetting, OTHER_VARIABLES, valueToText } from '@pinset/config'
 
 import { updateWrittenPart } from './written-part.ts'

@@ -1,5 +1,6 @@
 /**
- * Runs the deterministic simulator with one seed, many seeds, or for some minutes. After a failure it prints the command that repeats it.
+ * Runs the deterministic simulator with one seed, many seeds, or for some minutes. After a failure it prints the
+ * command that repeats it.
  *
  * Start with `node -C pinset-source scripts/simulate.ts`, so that the packages' sources run without a build.
  */

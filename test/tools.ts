@@ -16,11 +16,15 @@ export const isLinux = process.platform === 'linux'
 export const isWindows = process.platform === 'win32'
 export const isWine = isWindows && process.env['WINEPREFIX'] !== undefined
 
-/** @returns `isInstalled`. @throws {Error} with `CI=true`, if the tool is not installed. */
+/**
+ * @returns `isInstalled`.
+ * @throws {Error} with `CI=true`, if the tool is not installed.
+ */
 export function checkTool(name: string, isInstalled: boolean, advice = 'install it'): boolean {
   const reason = `${name} is missing; ${advice}`
-  if (!isInstalled && isLinux && process.env['CI'] === 'true')
+  if (!isInstalled && isLinux && process.env['CI'] === 'true') {
     throw new Error(`${reason}. With CI=true, its tests must run.`)
+  }
   return checkAbility(`tests with ${name}`, isInstalled, reason)
 }
 
@@ -30,12 +34,20 @@ export function checkAbility(tests: string, isAble: boolean, reason: string): bo
   return isAble
 }
 
-/** Whether all these programs are on the PATH. @throws {Error} like `checkTool`. */
+/**
+ * Whether all these programs are on the PATH.
+ *
+ * @throws {Error} like `checkTool`.
+ */
 export function hasTools(...names: readonly string[]): boolean {
   return names.every((name) => checkTool(name, findProgram(name) !== null))
 }
 
-/** The path of Chromium or Chrome, or null. @throws {Error} like `checkTool`. */
+/**
+ * The path of Chromium or Chrome, or null.
+ *
+ * @throws {Error} like `checkTool`.
+ */
 export function findBrowser(): string | null {
   const path = findProgram('chromium') ?? findProgram('chromium-browser') ?? findProgram('google-chrome')
   checkTool('chromium', path !== null)

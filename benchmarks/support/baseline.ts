@@ -21,8 +21,9 @@ export function findBaseline(baseline: string): string {
     'packages',
     'cli',
   )
-  if (!existsSync(join(cli, 'bundle')))
+  if (!existsSync(join(cli, 'bundle'))) {
     throw new Error(`${baseline} is not built; run \`npm ci && npm run build\` there`)
+  }
   return join(cli, 'bin', 'pinset.js')
 }
 

@@ -1,4 +1,7 @@
-/** How a benchmark compares Pinset with another program. `npm run bench -- report` collects the comparisons for docs/PERFORMANCE.md. */
+/**
+ * How a benchmark compares Pinset with another program. `npm run bench -- report` collects the comparisons for
+ * docs/PERFORMANCE.md.
+ */
 import { appendFileSync } from 'node:fs'
 
 /** The environment variable that names a file for the comparisons: one line of JSON each. */
@@ -30,8 +33,9 @@ export async function takeTurns<Side, Figure>(
   const figures = new Map(sides.map((side) => [side, [] as Figure[]]))
   for (let run = 0; run < runs; run += 1) {
     const first = run % sides.length
-    for (const side of [...sides.slice(first), ...sides.slice(0, first)])
+    for (const side of [...sides.slice(first), ...sides.slice(0, first)]) {
       figures.get(side)?.push(await measure(side, run))
+    }
   }
   return (side) => figures.get(side) ?? []
 }
@@ -45,12 +49,17 @@ export async function alternate<Figure>(
   return { ours: figures('ours'), theirs: figures('theirs') }
 }
 
-/** Prints a comparison, and passes it on to the report. @throws if a figure is missing or not positive. */
+/**
+ * Prints a comparison, and passes it on to the report.
+ *
+ * @throws if a figure is missing or not positive.
+ */
 export function record(comparison: Comparison): void {
   const { title, other, unit, ours, theirs } = comparison
   for (const figures of [ours, theirs]) {
-    if (figures.length === 0 || !figures.every((figure) => Number.isFinite(figure) && figure > 0))
+    if (figures.length === 0 || !figures.every((figure) => Number.isFinite(figure) && figure > 0)) {
       throw new Error(`"${title}" has invalid figures: [${figures.join(', ')}]; measure more work`)
+    }
   }
   process.stdout.write(
     `${title}: Pinset ${spreadText(ours)}, ${other} ${spreadText(theirs)} ${unit}; ${verdict(comparison)}\n`,

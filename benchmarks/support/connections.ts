@@ -1,4 +1,7 @@
-/** Connections that need little CPU time in this process: requests are prepared as bytes, and only the necessary part of a response is read. */
+/**
+ * Connections that need little CPU time in this process: requests are prepared as bytes, and only the necessary part of
+ * a response is read.
+ */
 import { connect, type Socket } from 'node:net'
 
 /** `body` is set for a successful HTTP response. */
@@ -148,11 +151,13 @@ export class GrpcConnection {
     if (bytes.length < length) return 0
     const [type, flags = 0] = bytes.subarray(3, 5)
     const stream = bytes.readUInt32BE(5)
-    if (type === SETTINGS && flags !== ACKNOWLEDGED)
+    if (type === SETTINGS && flags !== ACKNOWLEDGED) {
       this.#socket.write(frame(SETTINGS, ACKNOWLEDGED, 0, new Uint8Array()))
-    else if (type === PING && flags !== ACKNOWLEDGED)
+    } else if (type === PING && flags !== ACKNOWLEDGED) {
       this.#socket.write(frame(PING, ACKNOWLEDGED, 0, bytes.subarray(9, length)))
-    else if (type === GO_AWAY) this.#fail('the server has closed the connection')
+    } else if (type === GO_AWAY) {
+      this.#fail('the server has closed the connection')
+    }
     const call = this.#calls.get(stream)
     if (call === undefined) return length
     if (type === DATA) call.hasData = true

@@ -18,7 +18,11 @@ export interface ContentSystem {
   /** The URLs of the gateway and of Kubo's RPC API. */
   readonly gateway: string
   readonly rpc: string
-  /** With the command line. @returns the CID. */
+  /**
+   * With the command line.
+   *
+   * @returns the CID.
+   */
   add(path: string): Promise<string>
   importCar(path: string, root: string): Promise<unknown>
   get(cid: string, target: string): Promise<unknown>

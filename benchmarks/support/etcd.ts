@@ -43,7 +43,11 @@ export class EtcdMember {
     if (this.#process?.kill('SIGKILL') === true) await once(this.#process, 'exit')
   }
 
-  /** Calls the JSON gateway of etcd. @param path - such as `kv/put`. */
+  /**
+   * Calls the JSON gateway of etcd.
+   *
+   * @param path - such as `kv/put`.
+   */
   async call(path: string, body: object, signal = AbortSignal.timeout(CALL_TIMEOUT_MS)): Promise<unknown> {
     const url = `http://127.0.0.1:${this.port}/v3/${path}`
     const response = await fetch(url, { method: 'POST', body: JSON.stringify(body), signal })

@@ -1,4 +1,7 @@
-/** A separate process that sends requests to peers of Pinset or IPFS Cluster, and to members of etcd, like other programs do. */
+/**
+ * A separate process that sends requests to peers of Pinset or IPFS Cluster, and to members of etcd, like other
+ * programs do.
+ */
 import { GrpcConnection, HttpConnection } from './connections.ts'
 import { putRequest, rangeRequest } from './etcd-requests.ts'
 import { serveRuns, type Work } from './load-process.ts'

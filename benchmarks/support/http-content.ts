@@ -8,7 +8,10 @@ import { type IncomingMessage, request, type RequestOptions } from 'node:http'
 import { carHeader, carSection } from '../../packages/dag/src/index.ts'
 import { cidOf, type TestPeer } from '../../test/end-to-end/harness.ts'
 
-/** @param url - of `/add` in the API of a peer, or in Kubo's RPC API. @returns the CID. */
+/**
+ * @param url - of `/add` in the API of a peer, or in Kubo's RPC API.
+ * @returns the CID.
+ */
 export async function upload(url: string, file: Blob): Promise<string> {
   const body = new FormData()
   body.append('file', file, 'upload')
@@ -18,7 +21,11 @@ export async function upload(url: string, file: Blob): Promise<string> {
   return cid
 }
 
-/** Stores new small blocks on one peer, without a pin. @returns their CIDs. */
+/**
+ * Stores new small blocks on one peer, without a pin.
+ *
+ * @returns their CIDs.
+ */
 export async function storeBlocks(peer: TestPeer, length: number): Promise<string[]> {
   const texts = Array.from({ length }, () => randomUUID())
   const sections = texts.flatMap((text) => carSection({ cid: CID.parse(cidOf(text)), bytes: Buffer.from(text) }))
@@ -27,15 +34,20 @@ export async function storeBlocks(peer: TestPeer, length: number): Promise<strin
   return texts.map(cidOf)
 }
 
-/** Pins a CID on all peers. @param query - more options, each after a `&`. */
+/**
+ * Pins a CID on all peers.
+ *
+ * @param query - more options, each after a `&`.
+ */
 export async function pin(peer: TestPeer, cid: string, query = ''): Promise<void> {
   await post(`${peer.runFile.api}/pins/${cid}?replication=-1${query}`)
 }
 
 export async function download(url: string, options: RequestOptions = {}): Promise<AsyncIterable<Buffer>> {
   const [response] = (await once(request(url, options).end(), 'response')) as [IncomingMessage]
-  if (![200, 206].includes(response.statusCode ?? 0))
+  if (![200, 206].includes(response.statusCode ?? 0)) {
     throw new Error(`${url} has responded with ${response.statusCode}`)
+  }
   return response
 }
 
@@ -50,8 +62,9 @@ export async function compareWithFile(
   let at = start
   for await (const chunk of chunks) {
     const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(chunk.length), 0, chunk.length, at)
-    if (!chunk.equals(buffer.subarray(0, bytesRead)))
+    if (!chunk.equals(buffer.subarray(0, bytesRead))) {
       throw new Error(`a download differs from ${path} after byte ${at}`)
+    }
     at += chunk.length
   }
   if (at !== (end ?? (await file.stat()).size)) throw new Error(`a download of ${path} has ended at byte ${at}`)

@@ -1,7 +1,10 @@
 /**
- * Three peers of IPFS Cluster in Raft mode, each with a Kubo. They have default settings, apart from addresses and logs.
+ * Three peers of IPFS Cluster in Raft mode, each with a Kubo. They have default settings, apart from addresses and
+ * logs.
  *
- *     go install github.com/ipfs-cluster/ipfs-cluster/cmd/ipfs-cluster-service@v1.1.6
+ * ```
+ * go install github.com/ipfs-cluster/ipfs-cluster/cmd/ipfs-cluster-service@v1.1.6
+ * ```
  */
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'

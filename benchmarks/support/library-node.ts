@@ -1,4 +1,7 @@
-/** A separate process with one node of the library, which pins without HTTP. Its arguments are its directory, the secret, and the address of a member. */
+/**
+ * A separate process with one node of the library, which pins without HTTP. Its arguments are its directory, the
+ * secret, and the address of a member.
+ */
 import { DEFAULT_PIN_OPTIONS, startPinset } from '@pinset/consensus'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'

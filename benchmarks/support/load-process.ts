@@ -1,4 +1,7 @@
-/** A process that sends requests. It first prepares all of them and reports that it is ready. Only then does the measurement begin. */
+/**
+ * A process that sends requests. It first prepares all of them and reports that it is ready. Only then does the
+ * measurement begin.
+ */
 import { type ChildProcess, fork } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 
@@ -42,7 +45,11 @@ export class LoadProcess {
     return this.#child.pid ?? Number.NaN
   }
 
-  /** Waits for the next message. @throws when the process has ended. */
+  /**
+   * Waits for the next message.
+   *
+   * @throws when the process has ended.
+   */
   next<Message>(): Promise<Message> {
     return new Promise((resolve, reject) => {
       const ended = (code: number | null): void => reject(new Error(`a process of the benchmark ended with ${code}`))

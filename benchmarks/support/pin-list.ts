@@ -28,8 +28,9 @@ export async function writeList(
   const lines = function* (): Generator<string> {
     for (let first = from; first < from + pins; first += PINS_IN_CHUNK) {
       let chunk = ''
-      for (let n = first; n < Math.min(first + PINS_IN_CHUNK, from + pins); n++)
+      for (let n = first; n < Math.min(first + PINS_IN_CHUNK, from + pins); n++) {
         chunk += `${JSON.stringify({ ...options, name: `photo-${n}.jpg`, cid: toText(cidOf(n)), ...rest })}\n`
+      }
       yield chunk
     }
   }

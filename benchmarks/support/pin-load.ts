@@ -34,7 +34,11 @@ export class PinLoad {
     return measured
   }
 
-  /** Reads the first `KNOWN` identity CIDs again and again. @throws if a request fails. */
+  /**
+   * Reads the first `KNOWN` identity CIDs again and again.
+   *
+   * @throws if a request fails.
+   */
   read(load: Load): Promise<Measured> {
     return this.#run({ kind: this.#system.api === 'etcd' ? 'etcd read' : 'read', content: 'identity' }, 0, load)
   }
@@ -49,7 +53,10 @@ export class PinLoad {
     }
   }
 
-  /** @returns the number of acknowledged pins. @throws if a machine does not list all of them. */
+  /**
+   * @returns the number of acknowledged pins.
+   * @throws if a machine does not list all of them.
+   */
   async check(): Promise<number> {
     const cids = Object.values(this.#acknowledged).flat()
     for (const machine of await this.#system.machines()) {

@@ -27,12 +27,17 @@ export function changeOneFile(tree: string): void {
 
 /** @returns `file` */
 export function writeLargeFile(file: string, mebibytes: number): string {
-  for (let done = 0; done < mebibytes; done += 1)
+  for (let done = 0; done < mebibytes; done += 1) {
     writeFileSync(file, randomBytes(MEBIBYTE), { flag: done === 0 ? 'w' : 'a' })
+  }
   return file
 }
 
-/** Writes the DAG of a file like `ipfs dag export`. @returns its root. */
+/**
+ * Writes the DAG of a file like `ipfs dag export`.
+ *
+ * @returns its root.
+ */
 export async function writeCarFile(file: string, car: string): Promise<string> {
   await using blocks = await open(`${car}.blocks`, 'w+')
   await rm(`${car}.blocks`)

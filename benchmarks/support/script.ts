@@ -7,12 +7,19 @@ import { join } from 'node:path'
 import { PINSET } from '../../test/end-to-end/harness.ts'
 import { findBaseline } from './baseline.ts'
 
-/** The programs to measure, by their title. @param baseline - see `findBaseline`. */
+/**
+ * The programs to measure, by their title.
+ *
+ * @param baseline - see `findBaseline`.
+ */
 export function findPrograms(baseline: string | undefined): ReadonlyMap<string, string> {
   return new Map([...(baseline === undefined ? [] : [['baseline', findBaseline(baseline)] as const]), ['now', PINSET]])
 }
 
-/** Gives `work` a temporary directory, and a stack for its processes. Removes both at the end, also after Ctrl-C, which then ends this program. */
+/**
+ * Gives `work` a temporary directory, and a stack for its processes. Removes both at the end, also after Ctrl-C, which
+ * then ends this program.
+ */
 export async function withCleanUp<Result>(
   work: (stack: AsyncDisposableStack, directory: string) => Promise<Result>,
 ): Promise<Result> {
@@ -31,13 +38,14 @@ export async function withCleanUp<Result>(
 export function printTable(lines: readonly (readonly string[])[]): void {
   const widths = (lines[0] ?? []).map((_, column) => Math.max(...lines.map((cells) => cells[column]?.length ?? 0)))
   say('')
-  for (const cells of lines)
+  for (const cells of lines) {
     say(
       cells
         .map((cell, column) => cell.padEnd(widths[column] ?? 0))
         .join('  ')
         .trimEnd(),
     )
+  }
 }
 
 export function say(line: string): void {

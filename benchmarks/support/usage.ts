@@ -20,7 +20,11 @@ export interface CommandUsage {
   readonly lastNote: string
 }
 
-/** Runs `pinset` with this peer, and drops its output. @param options.profiles - a directory for the CPU profile. */
+/**
+ * Runs `pinset` with this peer, and drops its output.
+ *
+ * @param options.profiles - a directory for the CPU profile.
+ */
 export async function runCommand(
   { program, directory }: Pick<TestPeer, 'program' | 'directory'>,
   args: readonly string[],
@@ -64,7 +68,10 @@ export function memoryText(peer: TestPeer): string {
   return texts.join(', ')
 }
 
-/** Resident memory without mapped files, with them, the peak with them, and the mapped files alone. See proc_pid_status(5). */
+/**
+ * Resident memory without mapped files, with them, the peak with them, and the mapped files alone. See
+ * proc_pid_status(5).
+ */
 type MemoryField = 'RssAnon' | 'VmRSS' | 'VmHWM' | 'RssFile'
 
 /** The sum for these processes. */

@@ -38,8 +38,9 @@ export class WatchedCluster {
   private constructor(init: WatchedClusterInit) {
     this.#init = init
     const interrupt = new AbortController()
-    for (const name of ['SIGINT', 'SIGTERM'] as const)
+    for (const name of ['SIGINT', 'SIGTERM'] as const) {
       process.once(name, () => interrupt.abort(new Error(`got ${name}`)))
+    }
     this.signal = AbortSignal.any([interrupt.signal, AbortSignal.timeout(init.maxSeconds * 1000)])
   }
 

@@ -1,5 +1,6 @@
 /**
- * A peer that measures the delay of its event loop: `node watched-peer.ts DIRECTORY`. After each message, it sends the values since the last message.
+ * A peer that measures the delay of its event loop: `node watched-peer.ts DIRECTORY`. After each message, it sends the
+ * values since the last message.
  */
 import { silentLogger } from '@pinset/interface'
 import { startPeer } from '@pinset/peer'

@@ -1,6 +1,6 @@
 /**
- * Puts everything that `npm install pinset` needs into `bundle`: the program and its libraries in a few files, which load more than twice as fast as
- * a thousand modules, the web page, and the licenses of the libraries.
+ * Puts everything that `npm install pinset` needs into `bundle`: the program and its libraries in a few files, which
+ * load more than twice as fast as a thousand modules, the web page, and the licenses of the libraries.
  */
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -77,7 +77,8 @@ const common = defineConfig({
       input: { pinset: 'dist/index.js', peer: 'dist/peer.js', main: '../ipfs-node/dist/main.js' },
       // Without this, shared code goes into `main.js`. See findings/rolldown-runs-other-entry.sh.
       preserveEntrySignatures: 'strict',
-      // Node.js keeps the text of each file in memory, so doc comments are left out. One character beyond Latin-1 would double this memory.
+      // Node.js keeps the text of each file in memory, so doc comments are left out. One character beyond Latin-1 would
+      // double this memory.
       output: {
         minify: { compress: false, mangle: false, codegen: { removeWhitespace: false, asciiOnly: true } },
         comments: { legal: true, annotation: false, jsdoc: false },
@@ -101,9 +102,11 @@ const common = defineConfig({
 const pageAndLicenses: Plugin = {
   name: 'pinset:page-and-licenses',
   generateBundle(_options, files) {
-    for (const file of Object.values(files))
-      if (file.type === 'chunk' && [...file.imports, ...file.dynamicImports].includes('main.js'))
+    for (const file of Object.values(files)) {
+      if (file.type === 'chunk' && [...file.imports, ...file.dynamicImports].includes('main.js')) {
         this.error(`${file.fileName} imports main.js, which starts an IPFS node`)
+      }
+    }
   },
   closeBundle() {
     cpSync(page, join(bundle, 'site'), { recursive: true })

@@ -5,7 +5,10 @@ import { build, type Plugin, type Rolldown, type UserConfig } from 'vite'
 const RARE_BUILTIN = /^node:(?:child_process|crypto|readline\/promises|v8|zlib)$/u
 const BUILTIN_IMPORT = /^import ([\w$]+)?(?:, )?(?:\{ (.*) \})? from "(node:[\w/]+)";$/gmu
 
-/** An `import` of a module of Node.js loads all its optional parts, such as a web client for `node:http`. `getBuiltinModule` does not. */
+/**
+ * An `import` of a module of Node.js loads all its optional parts, such as a web client for `node:http`.
+ * `getBuiltinModule` does not.
+ */
 export const plainBuiltins: Plugin = {
   name: 'pinset:plain-builtins',
   renderChunk: (code, chunk) =>
@@ -24,8 +27,8 @@ export const plainBuiltins: Plugin = {
 }
 
 /**
- * The bundler spreads the code that every command loads over 30 files, and each file costs Node.js a millisecond. A trial build finds this code.
- * It goes into two chunks, so that the IPFS node still loads only its own part.
+ * The bundler spreads the code that every command loads over 30 files, and each file costs Node.js a millisecond. A
+ * trial build finds this code. It goes into two chunks, so that the IPFS node still loads only its own part.
  */
 export async function findStartupGroups(config: UserConfig): Promise<Rolldown.CodeSplittingGroup[]> {
   const trial = { ...config, configFile: false, build: { ...config.build, write: false, license: false } } as const
@@ -33,7 +36,9 @@ export async function findStartupGroups(config: UserConfig): Promise<Rolldown.Co
   const chunks = new Map(output.filter((file) => file.type === 'chunk').map((chunk) => [chunk.fileName, chunk]))
   const importedBy = (entry: string): Set<string> => {
     const files = new Set(chunks.get(entry)?.imports)
-    for (const file of files) for (const next of chunks.get(file)?.imports ?? []) files.add(next)
+    for (const file of files) {
+      for (const next of chunks.get(file)?.imports ?? []) files.add(next)
+    }
     return new Set([...files].flatMap((file) => chunks.get(file)?.moduleIds ?? []))
   }
   const [command, node] = [importedBy('pinset.js'), importedBy('main.js')]

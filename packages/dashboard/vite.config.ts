@@ -1,4 +1,7 @@
-/** Builds the page into `dist/site`. The other packages are compiled from their sources, so the order of the builds does not matter. */
+/**
+ * Builds the page into `dist/site`. The other packages are compiled from their sources, so the order of the builds does
+ * not matter.
+ */
 import { defineConfig } from 'vite'
 
 export default defineConfig({

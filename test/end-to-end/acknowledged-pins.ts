@@ -7,7 +7,11 @@ import { cidOf, type TestPeer } from './harness.ts'
 /** Between two writes. Without it, the writes would take most of the CPU time of a small machine. */
 const PAUSE_MS = 20
 
-/** Pins one CID after the other until the signal is aborted. @returns the acknowledged CIDs. */
+/**
+ * Pins one CID after the other until the signal is aborted.
+ *
+ * @returns the acknowledged CIDs.
+ */
 export function streamOfPins(
   peer: TestPeer,
   label: string,

@@ -42,8 +42,9 @@ describe('real folders come back equal', () => {
     const path = join(cluster.directory, 'checkout')
     cpSync(join(import.meta.dirname, '..', '..', 'docs'), path, { recursive: true })
     const user = ['-c', 'user.name=a', '-c', 'user.email=a@example.org', '-c', 'commit.gpgsign=false']
-    for (const command of [['init'], ['add', '.'], ['commit', '--message', 'first']])
+    for (const command of [['init'], ['add', '.'], ['commit', '--message', 'first']]) {
       execFileSync('git', ['-C', path, '-c', 'maintenance.auto=false', ...user, ...command], { stdio: 'ignore' })
+    }
     await expectEqualCopy(path)
   })
 
@@ -70,7 +71,9 @@ describe('pinset add', () => {
   it('repairs a pin whose copies are all known to be damaged', async () => {
     const { path, bytes } = write('rotten')
     const cid = (await first.must('add', '--quieter', '--wait', path)).trim()
-    for (const peer of cluster.peers) for (const block of blocksWith(peer, bytes)) rot(block)
+    for (const peer of cluster.peers) {
+      for (const block of blocksWith(peer, bytes)) rot(block)
+    }
     expect((await first.cli('verify', '--content', cid)).code).not.toBe(0)
     await first.must('add', '--wait', '--wait-timeout', '30s', path)
 

@@ -24,8 +24,9 @@ describe('backups', () => {
   it('return to an export after a mistake, with all files, and check that all peers have the same pins (N=3)', async () => {
     await using cluster = await TestCluster.of(3)
     const [first, second, third] = [cluster.peer(1), cluster.peer(2), cluster.peer(3)]
-    for (const [cid, name] of Object.entries({ [A]: 'a', [B]: 'b', [C]: 'c' }))
+    for (const [cid, name] of Object.entries({ [A]: 'a', [B]: 'b', [C]: 'c' })) {
       await first.must('pin', 'add', cid, '--name', name, '--no-status')
+    }
     const photo = join(cluster.directory, 'photo.jpg')
     writeFileSync(photo, bytesOf('photo', 600_000))
     const photoCid = (await first.must('add', photo, '--quieter', '--wait')).trim()
@@ -61,8 +62,9 @@ describe('backups', () => {
     const peer = cluster.peer(1)
     const call = async (method: string, path: string): Promise<string> =>
       await (await peer.fetch(path, { method })).text()
-    for (const owner of ['local', 'alice'])
+    for (const owner of ['local', 'alice']) {
       for (const cid of [D, A, B, A, C]) await call('POST', `/pins/${cid}?name=site&new-version=true&owner=${owner}`)
+    }
     await call('DELETE', `/pins/${D}`)
     await call('POST', '/names/prune?name=site&owner=alice&keep=2')
     const before = await call('GET', '/requests')

@@ -6,7 +6,12 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 
 const SCRIPT = join(import.meta.dirname, '..', '..', 'scripts', 'check-imports.ts')
 
-/** Checks one package. @param imports - the file that each file imports. @returns the problems. */
+/**
+ * Checks one package.
+ *
+ * @param imports - the file that each file imports.
+ * @returns the problems.
+ */
 function check(imports: Readonly<Record<string, string>>, code = ''): string {
   const cwd = mkdtempSync(join(tmpdir(), 'pinset-imports-'))
   onTestFinished(() => rmSync(cwd, { recursive: true }))
@@ -17,8 +22,9 @@ function check(imports: Readonly<Record<string, string>>, code = ''): string {
   write('ARCHITECTURE.md', '| 0 | [`one`](packages/one) |\n')
   write('packages/one/package.json', '{}')
   write('packages/one/src/code.ts', code)
-  for (const [file, other] of Object.entries(imports))
+  for (const [file, other] of Object.entries(imports)) {
     write(`packages/one/src/${file}.ts`, `import type { A } from './${relative(dirname(file), other)}.ts'\n`)
+  }
   const { status, stderr } = spawnSync(process.execPath, [SCRIPT], { cwd, encoding: 'utf8' })
   expect(status).toBe(/import cycle|has no limit/u.test(stderr) ? 1 : 0)
   return stderr.replaceAll('packages/one/src/', '')

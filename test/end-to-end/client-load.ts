@@ -63,7 +63,10 @@ export class ClientLoad implements AsyncDisposable {
     }
   }
 
-  /** Asks one peer, and after a failure another one. As a load balancer does, it leaves out those that are still starting. */
+  /**
+   * Asks one peer, and after a failure another one. As a load balancer does, it leaves out those that are still
+   * starting.
+   */
   async #write(method: 'POST' | 'DELETE', cid: string, turn: number, peers: () => readonly TestPeer[]): Promise<void> {
     const problems: string[] = []
     let first: TestPeer | undefined

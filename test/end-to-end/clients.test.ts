@@ -95,8 +95,9 @@ describe('the calls of ipfs-cluster-ctl', () => {
   })
 
   it('get the status 400 for a name that is neither a key nor a domain', async () => {
-    for (const method of ['POST', 'DELETE'])
+    for (const method of ['POST', 'DELETE']) {
       expect((await cluster.peer(1).fetch('/pins/ipns/example', { method })).status).toBe(400)
+    }
   })
 })
 

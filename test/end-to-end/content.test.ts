@@ -29,8 +29,9 @@ describe('content: add, pin, read (N=3)', () => {
     const readBack = async (peer: TestPeer): Promise<void> => {
       const copy = join(cluster.directory, `from ${peer.name}`)
       expect(await peer.must('get', 'site', '-o', copy)).toContain('2000 files')
-      for (const [path, bytes] of files)
+      for (const [path, bytes] of files) {
         expect(Buffer.compare(readFileSync(join(copy, path)), bytes), `${path} from ${peer.name}`).toBe(0)
+      }
       // Read only some files in the browser: the first ones and some of the pages.
       for (const [path, bytes] of [...files].filter((_, n) => n < 10 || n % 20 === 0)) {
         const url = path.split('/').map(encodeURIComponent).join('/')
@@ -102,8 +103,9 @@ describe('content: add, pin, read (N=3)', () => {
     const left = new AbortController()
     const reads = cids.map((cid) => leader.fetch(`/ipfs/${cid}`, { signal: left.signal }))
 
-    for (let n = 0; n < 50; n += 1)
+    for (let n = 0; n < 50; n += 1) {
       expect((await leader.fetch(`/pins/${cidOf(`disk ${n}`)}`, { method: 'POST' })).status).toBe(200)
+    }
     expect(await cluster.leader()).toBe(leader)
     left.abort()
     const responses = await Promise.allSettled(reads)

@@ -53,9 +53,14 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
   function flipBit(peer: TestPeer, file: File, number = 1): void {
     const leaf = file.leaves[number] ?? Buffer.of()
     if (isKubo(peer)) {
-      for (const path of kuboFiles())
+      for (const path of kuboFiles()) {
         if (readFileSync(path).equals(leaf)) writeFileSync(path, leaf.with(0, leaf.readUint8(0) ^ 1))
-    } else for (const block of packedBlocks(nodeOf(peer))) if (block.bytes.equals(leaf)) rot(block)
+      }
+    } else {
+      for (const block of packedBlocks(nodeOf(peer))) {
+        if (block.bytes.equals(leaf)) rot(block)
+      }
+    }
     expect(stores(peer, file)).toBe(false)
   }
 
@@ -146,11 +151,12 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
       const file = await add(nameOf('move'))
       flipBit(peer, file)
       await peer.must('pin', 'set', file.cid, '--replication', '1', '--allocations', peer.runFile.peerId)
-      for (const other of cluster.peers.filter((each) => each !== peer))
+      for (const other of cluster.peers.filter((each) => each !== peer)) {
         await until(
           `${other.name} has released its copy`,
           async () => (await statusOn(other, file))?.status === 'remote',
         )
+      }
       await peer.must('ipfs', 'gc')
       expect(stores(peer, file)).toBe(true)
       await peer.must('pin', 'rm', file.cid)
@@ -171,8 +177,9 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
       const peer = cluster.peer(number)
       const file = await add(nameOf('emptied'))
       await whileStopped(peer, () => {
-        for (const path of isKubo(peer) ? kuboFiles() : [join(nodeOf(peer), 'blocks')])
+        for (const path of isKubo(peer) ? kuboFiles() : [join(nodeOf(peer), 'blocks')]) {
           rmSync(path, { recursive: true })
+        }
       })
       if (!isKubo(peer)) await until('pinned', async () => (await statusOn(peer, file))?.status === 'pinned')
       expect(isKubo(peer) || stores(peer, file), 'only the next health check notices a restart of Kubo').toBe(true)
@@ -249,7 +256,9 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
 
   it('verify --content finds a deleted leaf in Kubo', async () => {
     const file = await add('deleted leaf')
-    for (const path of kuboFiles()) if (file.leaves[2]?.equals(readFileSync(path))) rmSync(path)
+    for (const path of kuboFiles()) {
+      if (file.leaves[2]?.equals(readFileSync(path))) rmSync(path)
+    }
     expect(await cluster.peer(1).must('verify', file.cid)).toContain(
       'peer-3: checked 4 blocks, 1 damaged block came again',
     )
@@ -269,10 +278,11 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
       renameSync(blocks, `${blocks}.away`)
       writeFileSync(blocks, '')
     })
-    for (const asked of [cluster.peer(1), peer])
+    for (const asked of [cluster.peer(1), peer]) {
       await until('the status names the node', async () =>
         /IPFS node of peer-2 does not work/u.test(await asked.must('cluster', 'status')),
       )
+    }
     expect(await metric(peer, 'pinset_ipfs_up')).toBe(0)
     await whileStopped(peer, () => {
       rmSync(blocks)

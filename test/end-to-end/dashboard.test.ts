@@ -1,4 +1,7 @@
-/** The web page in a browser, with three real peers. Each test continues with the cluster that the one before has left, and leaves all peers running. */
+/**
+ * The web page in a browser, with three real peers. Each test continues with the cluster that the one before has left,
+ * and leaves all peers running.
+ */
 import { mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Browser, Page, Route } from 'playwright-core'
@@ -61,8 +64,9 @@ describe.skipIf(!hasBrowser)(`the web page${!hasBrowser ? ' (skipped: chromium i
     for (const visibility of ['public', 'private']) {
       await peer.must('pin', 'set', 'cat.txt', `--${visibility}`)
       await peer.must('cluster', 'set', 'visibility', visibility)
-      for (const mark of marks)
+      for (const mark of marks) {
         await expect.poll(() => mark.count(), { timeout: 20_000 }).toBe(visibility === 'public' ? 1 : 0)
+      }
     }
   })
 
@@ -75,8 +79,9 @@ describe.skipIf(!hasBrowser)(`the web page${!hasBrowser ? ' (skipped: chromium i
     const hint = page.getByText('Drop to keep it on 3 machines')
     // Chromium sometimes ignores a drop that follows at once. A mouse sends many `dragOver` events before it.
     for (let isIgnored = true; isIgnored;) {
-      for (const type of ['dragEnter', 'dragOver', 'dragOver', 'drop'] as const)
+      for (const type of ['dragEnter', 'dragOver', 'dragOver', 'drop'] as const) {
         await devtools.send('Input.dispatchDragEvent', { type, x: 500, y: 500, data })
+      }
       const isTaken = hint.waitFor({ state: 'hidden', timeout: 2000 })
       isIgnored = await isTaken.then(
         () => false,

@@ -71,8 +71,9 @@ describe('the dates of pins (N=1)', () => {
     const before = await identity()
     await add('a-copy', 'options')
     await request('POST', `/pins/${cid}?name=other`)
-    for (const query of ['replication=1', 'expire-in=1h', 'meta-a=b', `pin-update=${cid}`])
+    for (const query of ['replication=1', 'expire-in=1h', 'meta-a=b', `pin-update=${cid}`]) {
       await request('POST', `/pins/${cid}?name=options&${query}`)
+    }
     await request('POST', '/pins?replication=-1&name=options', `${cid}\n`)
     expect(await identity()).toEqual(before)
   })

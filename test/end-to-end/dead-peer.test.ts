@@ -4,7 +4,11 @@ import { describe, expect, it } from 'vitest'
 
 import { cidOf, TestCluster, type TestPeer, until } from './harness.ts'
 
-/** Kills the peer. @returns the others. */
+/**
+ * Kills the peer.
+ *
+ * @returns the others.
+ */
 async function kill(cluster: TestCluster, dead: TestPeer): Promise<readonly [TestPeer, TestPeer]> {
   await dead.kill()
   return cluster.peers.filter((peer) => peer !== dead) as [TestPeer, TestPeer]
@@ -55,8 +59,9 @@ describe('pinset peers rm of a dead peer (N=3)', () => {
     // Afterwards, all requests for this CID are newer than the death.
     await one.must('pin', 'add', cidOf('nobody else searched'), '--name', 'renamed', '--no-status')
     await one.must('rm', 'older', '--no-status')
-    for (const { directory } of others)
+    for (const { directory } of others) {
       await until('the silence is noted', async () => readFileSync(join(directory, 'last-seen.json')).includes(peerId))
+    }
     await Promise.all(others.map((peer) => peer.stop()))
     await Promise.all(others.map((peer) => peer.start()))
     await cluster.leader(others)

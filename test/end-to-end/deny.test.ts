@@ -125,9 +125,11 @@ describe.skipIf(!hasKubo)('pinset deny, with the built-in node and with a Kubo (
     await Promise.all([oracle.deny(readFileSync(list, 'utf8')), deny('--file', list)])
     const gateway = await oracle.gateway()
     await until('Kubo has read the list', async () => (await visit(`${gateway}${at}/h3`)).status === 410)
-    for (const url of [gateway, a.runFile.gateway, b.runFile.gateway, a.runFile.api])
-      for (const path of [...blocked, ...open])
+    for (const url of [gateway, a.runFile.gateway, b.runFile.gateway, a.runFile.api]) {
+      for (const path of [...blocked, ...open]) {
         expect((await visit(`${url}${at}/${path}`)).status, `${url} ${path}`).toBe(open.includes(path) ? 200 : 410)
+      }
+    }
 
     await a.must('deny', 'rm', '--file', write('all.deny', [await a.must('deny', 'ls')]))
     expect(await a.must('deny', 'ls')).toBe('')
@@ -155,11 +157,14 @@ describe.skipIf(!hasKubo)('pinset deny, with the built-in node and with a Kubo (
     await deny(legacy(bad), '/ipns/two.test', '/ipns/one.test/page/index.html')
     for (const cid of [below, asRaw(bad)]) await becomes(404, cid)
     for (const peer of [a, b]) {
-      for (const path of [bad, `${root}/bad/`, `${root}/bad/file`])
-        for (const query of ['', '?format=raw', '?format=car', '?format=tar'])
+      for (const path of [bad, `${root}/bad/`, `${root}/bad/file`]) {
+        for (const query of ['', '?format=raw', '?format=car', '?format=tar']) {
           expect((await get(peer, path + query)).status, path + query).toBe(410)
-      for (const format of ['car', 'tar'])
+        }
+      }
+      for (const format of ['car', 'tar']) {
         expect([0, 410]).toContain((await get(peer, `${root}?format=${format}`)).status)
+      }
       expect((await get(peer, `${root}/`)).body).toContain('good')
       const visits = [
         ['one', 'good'],
@@ -215,8 +220,9 @@ describe.skipIf(!hasKubo)('pinset deny, with the built-in node and with a Kubo (
       ['pin', 'add', cid],
       ['add', file],
       ['state', 'import', list],
-    ])
+    ]) {
       expect((await b.cli(...args)).stderr, args[0]).toContain('a deny rule')
+    }
     await expect(callProxy(a, `pin/add?arg=${cid}`)).rejects.toThrow('a deny rule')
     const init = { method: 'POST', headers: login(a), body: JSON.stringify({ cid }) }
     expect(await (await fetch(`${a.runFile.pinningService}/pins`, init)).text()).toContain('a deny rule')

@@ -23,8 +23,9 @@ function visit(peer: TestPeer, host: string, path = '/'): Promise<string | null>
 }
 
 async function allServe(peers: readonly TestPeer[], host: string, page: string | null): Promise<void> {
-  for (const peer of peers)
+  for (const peer of peers) {
     await until(`${peer.name} serves ${page} at ${host}`, async () => (await visit(peer, host)) === page)
+  }
 }
 
 describe('domains on three peers', () => {
@@ -120,8 +121,9 @@ describe('domains on three peers', () => {
     const steps: Readonly<Record<string, (peer: TestPeer, number: number) => Promise<void>>> = {
       async publish(peer) {
         await clientOf(peer).publish('site', { domain: 'site.test' })
-        for (const version of [model[0], model.find(({ isPartial = false }) => !isPartial)])
+        for (const version of [model[0], model.find(({ isPartial = false }) => !isPartial)]) {
           if (version) version.isPublic = true
+        }
       },
       async add(peer, number) {
         const isPartial = number % 4 === 1

@@ -56,8 +56,9 @@ describe.runIf(canTrace)('fault: a sync of the Raft log fails on a majority (N=3
     } finally {
       await endFault()
     }
-    for (const peer of cluster.peers)
+    for (const peer of cluster.peers) {
       await until(`${peer.name} writes`, async () => (await peer.fetch(`/pins/${after}`, { method: 'POST' })).ok)
+    }
     expect(await cluster.agree()).toMatchObject({ membershipIndex })
     await expectAllHold(cluster.peers, [before, after])
     expect(cluster.peers.filter(({ directory }) => existsSync(join(directory, 'consensus.set-aside')))).toEqual([])

@@ -143,10 +143,12 @@ describe('fault: an old copy of a data directory is restored (N=3, follower)', (
     rmSync(follower.directory, { recursive: true })
     cpSync(copy, follower.directory, { recursive: true })
     await follower.start()
-    // The leader notices it. After an election, the new leader does not, but then the next write of this peer repeats a request number.
+    // The leader notices it. After an election, the new leader does not, but then the next write of this peer repeats a
+    // request number.
     await until('the peer reports lost data', async () => {
-      if (!follower.log.includes('Was an old copy of'))
+      if (!follower.log.includes('Was an old copy of')) {
         await follower.fetch(`/pins/${cidOf('after the old copy')}`, { method: 'POST' })
+      }
       return follower.log.includes('Was an old copy of')
     })
     await until('it gets a new database', async () => follower.log.includes('does not use its former database'))

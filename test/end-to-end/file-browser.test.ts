@@ -1,4 +1,7 @@
-/** The file browser of the web page: folders, previews and downloads, in a browser, with two real peers. The files on the disk are the oracle. */
+/**
+ * The file browser of the web page: folders, previews and downloads, in a browser, with two real peers. The files on
+ * the disk are the oracle.
+ */
 import * as dagPb from '@ipld/dag-pb'
 import { createClient } from '@pinset/client'
 import type { PeerId } from '@pinset/interface'
@@ -170,8 +173,11 @@ describe.skipIf(!hasBrowser)(`the file browser of the web page${hasBrowser ? '' 
     const content = Buffer.from('these bytes rot on every disk')
     const folder = write('rotten', { 'a.txt': content })
     await peer.must('add', folder, '--raw-leaves', '--wait')
-    for (const { directory } of cluster.peers)
-      for (const block of packedBlocks(join(directory, 'ipfs'))) if (block.bytes.equals(content)) rot(block)
+    for (const { directory } of cluster.peers) {
+      for (const block of packedBlocks(join(directory, 'ipfs'))) {
+        if (block.bytes.equals(content)) rot(block)
+      }
+    }
     await peer.cli('verify', 'rotten')
     await open('')
     await row('rotten').getByText('0 of 2, damaged').waitFor()
@@ -191,10 +197,11 @@ describe.skipIf(!hasBrowser)(`the file browser of the web page${hasBrowser ? '' 
       userAllocations: [other.runFile.peerId as PeerId],
     }
     const there = createClient({ url: other.runFile.api })
-    for (let version = 1; version <= 8; version += 1)
+    for (let version = 1; version <= 8; version += 1) {
       await there.add([{ path: 'far', content: `far ${version}` }], {
         pin: { name: 'far', isPartial: version === 8, ...onlyThere },
       })
+    }
     await open('')
     await row('far').getByText('1 of 1').waitFor()
     await other.stop()

@@ -1,4 +1,7 @@
-/** The fixture for tests of the files on the web page: two real peers for each test file, and a new browser context for each test. */
+/**
+ * The fixture for tests of the files on the web page: two real peers for each test file, and a new browser context for
+ * each test.
+ */
 import type { PinsetClient } from '@pinset/client'
 import type { Browser, Locator, Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, expect } from 'vitest'

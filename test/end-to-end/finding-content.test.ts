@@ -7,7 +7,11 @@ import { bytesOf, cidOf, TestCluster, type TestPeer, until } from './harness.ts'
 
 const BYTES = 600_000
 
-/** Adds content and waits until the DHT knows its node. @returns the CID. */
+/**
+ * Adds content and waits until the DHT knows its node.
+ *
+ * @returns the CID.
+ */
 async function addAndAnnounce(kubo: TestKubo, seed: string): Promise<string> {
   const form = new FormData()
   form.append('file', new Blob([bytesOf(seed, BYTES)]))

@@ -34,8 +34,9 @@ async function untilFollow(name: string, isReached: (follow: FollowStatus) => bo
 
 /** Waits for a successful poll that has begun after this call. */
 async function untilPolled(name: string): Promise<void> {
-  for (let poll = 0, sinceMs = Date.now(); poll < 2; poll += 1, sinceMs = Date.now())
+  for (let poll = 0, sinceMs = Date.now(); poll < 2; poll += 1, sinceMs = Date.now()) {
     await untilFollow(name, ({ lastSuccessMs }) => (lastSuccessMs ?? 0) > sinceMs)
+  }
 }
 
 async function expectQuietPolls(name: string, filters: Parameters<typeof requests>[0]): Promise<void> {
@@ -62,8 +63,9 @@ describe('pinset follow', () => {
     let record: Uint8Array | number = first.record
     let hasContent = true
     using source = await serve(async ({ pathname, search }, _request, response) => {
-      if (pathname.startsWith('/ipfs/'))
+      if (pathname.startsWith('/ipfs/')) {
         return hasContent ? await (await fetch(gateway + pathname + search)).bytes() : 404
+      }
       response.setHeader('content-type', 'application/vnd.ipfs.ipns-record')
       return record
     })

@@ -1,6 +1,6 @@
 /**
- * A program that knows all pins at any time. It lists the pins of one peer and then follows the events of another. When a connection breaks, it goes on
- * with the next peer.
+ * A program that knows all pins at any time. It lists the pins of one peer and then follows the events of another. When
+ * a connection breaks, it goes on with the next peer.
  */
 import { createClient, type PinsetClient } from '@pinset/client'
 import { type ClusterEvent, RevisionGoneError } from '@pinset/interface'
@@ -26,8 +26,11 @@ export class Follower {
     for (let n = 0; !signal.aborted; n += 1) {
       try {
         const client = createClient({ url: cluster.peer(1 + (n % cluster.peers.length)).runFile.api })
-        if (this.listed === 0) await this.#list(client, signal)
-        else for await (const event of client.events({ after: this.#revision, signal })) this.#apply(event)
+        if (this.listed === 0) {
+          await this.#list(client, signal)
+        } else {
+          for await (const event of client.events({ after: this.#revision, signal })) this.#apply(event)
+        }
       } catch (error) {
         if (signal.aborted) return
         this.breaks += 1

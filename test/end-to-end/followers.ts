@@ -1,7 +1,11 @@
 /** Publishes a list of pins and follows it, for the tests and the benchmark. */
 import { type TestCluster, type TestPeer, until } from './harness.ts'
 
-/** Adds a public file of one raw block. @returns its CID. */
+/**
+ * Adds a public file of one raw block.
+ *
+ * @returns its CID.
+ */
 export async function addText(peer: TestPeer, text: string, query = ''): Promise<string> {
   const body = new FormData()
   body.append('file', new Blob([text]))

@@ -142,8 +142,9 @@ describe.skipIf(!canMount)('full disks', () => {
     await using cluster = await SmallDiskCluster.of(3)
     const peer = cluster.peer(1)
     // Content has used all that it may.
-    for (const each of cluster.peers)
+    for (const each of cluster.peers) {
       writeFileSync(onDisk(each, 'filler'), Buffer.alloc(freeBytes(each) - 64 * MEGABYTE))
+    }
     const pin = async (n: number): Promise<Response> => {
       const metadata = Array.from({ length: 8 }, (_, key) => `meta-${key}=${randomBytes(750).toString('base64url')}`)
       return await peer.fetch(`/pins/${inlineCidOf(`pin ${n}`)}?${metadata.join('&')}`, { method: 'POST' })
@@ -152,7 +153,9 @@ describe.skipIf(!canMount)('full disks', () => {
     for (let n = 0; refusal === undefined; n += 16) {
       const responses = await Promise.all(Array.from({ length: 16 }, (_, at) => pin(n + at)))
       refusal = responses.find(({ ok }) => !ok)
-      for (const response of responses) if (response !== refusal) await response.arrayBuffer()
+      for (const response of responses) {
+        if (response !== refusal) await response.arrayBuffer()
+      }
     }
     expect(await refusal.text()).toMatch(/peer-\d.*needs the rest to record the removal of pins/u)
     expect(refusal.status).toBe(507)

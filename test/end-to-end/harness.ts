@@ -1,6 +1,6 @@
 /**
- * Real peers for end-to-end tests. Each has its own process and data directory. The tests control them with the command line and HTTP, like an
- * operator.
+ * Real peers for end-to-end tests. Each has its own process and data directory. The tests control them with the command
+ * line and HTTP, like an operator.
  *
  * A harness owns its directory and its processes. `await using` removes both.
  */
@@ -100,7 +100,10 @@ export function pinset(
   })
 }
 
-/** Repeats `check` until it returns something other than undefined or false. If this takes too long, throws with the last error of `check`. */
+/**
+ * Repeats `check` until it returns something other than undefined or false. If this takes too long, throws with the
+ * last error of `check`.
+ */
 export async function until<Value>(
   what: string,
   check: () => Promise<Value | undefined | false>,
@@ -176,7 +179,11 @@ export class TestPeer {
     this.#isReady = true
   }
 
-  /** Sends SIGTERM and waits for the end. @returns the exit code. */
+  /**
+   * Sends SIGTERM and waits for the end.
+   *
+   * @returns the exit code.
+   */
   async stop(): Promise<number | null> {
     return this.#end('SIGTERM')
   }
@@ -337,8 +344,9 @@ export class TestCluster implements AsyncDisposable {
     return until('one leader', async () => {
       const statuses = await Promise.all(peers.map((peer) => peer.cluster()))
       const leader = statuses[0]?.leader
-      if (leader === null || leader === undefined || statuses.some((status) => status.leader !== leader))
+      if (leader === null || leader === undefined || statuses.some((status) => status.leader !== leader)) {
         return undefined
+      }
       return peers[statuses.findIndex(({ peerId }) => peerId === leader)]
     })
   }
@@ -400,12 +408,16 @@ export function inlineCidOf(text: string): string {
 /** Pseudo-random bytes that are the same for the same seed. */
 export function bytesOf(seed: string, length: number): Uint8Array {
   const bytes = Buffer.alloc(length)
-  for (let at = 0, n = 0; at < length; n += 1)
+  for (let at = 0, n = 0; at < length; n += 1) {
     at += createHash('sha256').update(`${seed} ${n}`).digest().copy(bytes, at)
+  }
   return bytes
 }
 
-/** What the owner of the machine can do: call the built-in IPFS node of a running peer, as the peer does. Its idle sockets need no closing. */
+/**
+ * What the owner of the machine can do: call the built-in IPFS node of a running peer, as the peer does. Its idle
+ * sockets need no closing.
+ */
 export async function connectIpfsNode(
   peer: TestPeer,
   api = join(peer.directory, 'ipfs', 'api'),
@@ -436,7 +448,11 @@ export function login({ token }: TestPeer): Record<string, string> {
   return { authorization: `Bearer ${token}` }
 }
 
-/** A call of the IPFS proxy, from the machine of the peer. @param call - such as `cat?arg=CID`. */
+/**
+ * A call of the IPFS proxy, from the machine of the peer.
+ *
+ * @param call - such as `cat?arg=CID`.
+ */
 export async function callProxy(peer: TestPeer, call: string): Promise<string> {
   const response = await fetch(`${peer.runFile.ipfsProxy}/api/v0/${call}`, { method: 'POST', headers: login(peer) })
   const body = await response.text()

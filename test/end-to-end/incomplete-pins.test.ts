@@ -1,4 +1,6 @@
-/** Garbage collection keeps the stored blocks of pins that the IPFS node could not pin yet. The packs are the oracle. */
+/**
+ * Garbage collection keeps the stored blocks of pins that the IPFS node could not pin yet. The packs are the oracle.
+ */
 import type { Block } from '@pinset/dag'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'

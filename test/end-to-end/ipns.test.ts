@@ -99,8 +99,9 @@ describe('pinset publish --ipns', () => {
       const host = `${label}.ipns.localhost`
       expect((await visit(`/ipns/${name}/a?b`, { host: 'localhost' })).headers.location).toBe(`http://${host}/a?b`)
       expect(await visit('/', { host })).toMatchObject({ text: 'buy', headers: { 'cache-control': 'no-cache' } })
-      for (const path of [`/ipfs/${cid}/`, `/ipns/${key}/`, `/routing/v1/ipns/${key}`])
+      for (const path of [`/ipfs/${cid}/`, `/ipns/${key}/`, `/routing/v1/ipns/${key}`]) {
         expect((await visit(path, { host })).status, path).toBe(404)
+      }
     }
     expect((await visit('/ipns/other.example/')).status).toBe(404)
     await client().changeDenyRules({ rules: [`/ipns/${key}`] })
@@ -124,8 +125,9 @@ describe('pinset publish --ipns', () => {
     const key = await publish('diary', '--ipns')
     const secret = await addSite('diary', 'very secret', ['--private', '--wait'])
     for (const path of [`/ipns/${key}/`, `/routing/v1/ipns/${key}`]) expect((await visit(path)).status).toBe(404)
-    for (const cid of [secret, cidOf('unknown')])
+    for (const cid of [secret, cidOf('unknown')]) {
       expect(await visit(`/routing/v1/providers/${cid}`)).toMatchObject({ status: 200, text: '{"Providers":[]}' })
+    }
     const peer = await cluster.follower()
     await until('an alert', async () => (await (await peer.fetch('/health/alerts')).text()).includes(key))
     expect(await peer.must('cluster', 'status')).toContain(`${key}, but its newest version is private`)
@@ -144,8 +146,9 @@ describe('pinset publish --ipns', () => {
       await expect(user.exportKey(key)).rejects.toThrow('admin')
       expect('publications' in (await user.cluster())).toBe(scope === 'read')
     }
-    for (const path of ['/cluster', '/publications', '/state'])
+    for (const path of ['/cluster', '/publications', '/state']) {
       expect(await (await peer.fetch(path)).text()).not.toContain(privateKey)
+    }
     await addSite('other', 'another name')
     await expect(client().addPublication({ name: 'other', privateKey })).rejects.toThrow('publishes another name')
     await expect(client().addPublication({ name: 'other', privateKey: 'AAAA' })).rejects.toThrow('ipfs key export')

@@ -1,4 +1,7 @@
-/** Sends the same commands to a real Kubo and to the IPFS proxy, in front of the built-in node and in front of another Kubo. */
+/**
+ * Sends the same commands to a real Kubo and to the IPFS proxy, in front of the built-in node and in front of another
+ * Kubo.
+ */
 import { once } from 'node:events'
 import { chmodSync, mkdirSync, readFileSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -41,7 +44,11 @@ interface Sample {
   readonly upload?: () => string | Uint8Array<ArrayBuffer>
   /** Calls that restore the pins before each try. They may fail. */
   readonly before?: readonly string[]
-  /** The part of the response that must be equal. @default all */
+  /**
+   * The part of the response that must be equal.
+   *
+   * @default all
+   */
   readonly compared?: 'last value' | 'field names' | 'nothing'
 }
 
@@ -123,7 +130,9 @@ function comparable(response: Awaited<ReturnType<typeof post>>, { compared }: Sa
   return compared === 'last value' ? values.at(-1) : values
 }
 
-/** All names of each option that Kubo has for the command, or for a command above it. The first name is the long one. */
+/**
+ * All names of each option that Kubo has for the command, or for a command above it. The first name is the long one.
+ */
 function optionsOf({ Options, Subcommands }: CommandTree, [word, ...rest]: readonly string[]): string[][] {
   const below = Subcommands.filter(({ Name }) => Name === word).flatMap((each) => optionsOf(each, rest))
   return [...Options.map(({ Names }) => Names), ...below]
@@ -214,8 +223,9 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
 
     it('saves folders and compressed files', async () => {
       const [url, saved] = [urls['the built-in node'], join(directory, 'saved')]
-      for (const options of [`$ALBUM -o ${saved}`, `-C $ALBUM/a.txt -o ${saved}`, `-aC -l=1 $ALBUM -o ${saved}`])
+      for (const options of [`$ALBUM -o ${saved}`, `-C $ALBUM/a.txt -o ${saved}`, `-aC -l=1 $ALBUM -o ${saved}`]) {
         expect(await run(url, `get ${options}`)).toMatchObject({ code: 0 })
+      }
       expect(readFileSync(join(saved, 'sub', 'b.txt'), 'utf8')).toBe('second\n')
       expect(gunzipSync(readFileSync(`${saved}.gz`)).toString()).toBe('first\n')
       expect(gunzipSync(readFileSync(`${saved}.tar.gz`)).toString()).toMatch(/sub\/b\.txt\0+[^]*?second\n/u)
@@ -246,8 +256,9 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
     for (const [query, contents] of [
       ['', ['x', 'y', 'x']],
       ['wrap-with-directory', ['x', 'y']],
-    ] as const)
+    ] as const) {
       expect(await add(urls[node], query, contents)).toEqual(await add(urls.oracle, query, contents))
+    }
   })
 
   it.each(NODES)('with %s, ends the search for unknown content at `offline` and at `timeout`', async (node) => {
@@ -273,8 +284,9 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
       'pin/ls?arg=$ONE&paths=$ONE&stream=true',
       'block/get?arg=$DATA&path=/a&local-resolve=true&headers=[object+Object]',
       'dag/resolve?arg=$DATA/a&path=/a',
-    ])
+    ]) {
       expect(await post(urls[node], call), call).toMatchObject({ isOk: true })
+    }
   })
 
   it.each(NODES)('with %s, limits how often `refs` repeats the links of a block', async (node) => {

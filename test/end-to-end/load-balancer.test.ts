@@ -36,7 +36,9 @@ describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo
 
   beforeAll(async () => {
     const kubos: TestKubo[] = []
-    if (kind === 'Kubo') while (kubos.length < 3) kubos.push(stack.use(await TestKubo.start()))
+    if (kind === 'Kubo') {
+      while (kubos.length < 3) kubos.push(stack.use(await TestKubo.start()))
+    }
     cluster = stack.use(new TestCluster())
     const add = async (kubo: TestKubo | undefined, ...flags: readonly string[]): Promise<TestPeer> =>
       await cluster.add([...flags, ...(kubo ? ['--ipfs', await kubo.url()] : [])])
@@ -45,8 +47,9 @@ describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo
     const invitation = (await first.must('invite')).trim()
     await Promise.all([kubos[1], kubos[2]].map((kubo) => add(kubo, '--join', invitation)))
     await cluster.allVoters(3)
-    for (const { runFile } of cluster.peers)
+    for (const { runFile } of cluster.peers) {
       await until('the gateway is ready', async () => (await fetch(`${runFile.gateway}/ipfs/bafkqaaa`)).ok)
+    }
     gateway = await balance('gateway', 'gateway')
   })
   afterAll(() => stack.disposeAsync())
@@ -78,8 +81,9 @@ describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo
 
     await holder.must('pin', 'set', root.toString(), '--private', '--owner', 'ci')
     await cluster.agree()
-    for (const cid of [...hashed, cidOf('unknown')])
+    for (const cid of [...hashed, cidOf('unknown')]) {
       for (const _ of cluster.peers) expect((await fetch(`${gateway}/ipfs/${cid}?format=raw`)).status).toBe(404)
+    }
   })
 
   it.each([
@@ -147,7 +151,8 @@ describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo
     const [cid, unknown] = [inlineCidOf('without a quorum'), cidOf('unknown')]
     await last.must('pin', 'add', cid, '--public')
     await Promise.all(cluster.peers.filter((peer) => peer !== last).map((peer) => peer.kill()))
-    for (const base of [`${last.runFile.api}/allocations`, `${last.runFile.gateway}/ipfs`])
+    for (const base of [`${last.runFile.api}/allocations`, `${last.runFile.gateway}/ipfs`]) {
       expect([(await fetch(`${base}/${cid}`)).status, (await fetch(`${base}/${unknown}`)).status]).toEqual([200, 404])
+    }
   })
 })

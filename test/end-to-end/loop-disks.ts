@@ -1,8 +1,9 @@
 /**
  * Disks with ext4 on loop devices. Needs root.
  *
- * The mounts are in a private namespace, which lives as long as the test and its peers. So the system removes all mounts and loop devices, even
- * after SIGKILL. And no other test can copy a mount into its own namespace, where it would outlive `unmount`.
+ * The mounts are in a private namespace, which lives as long as the test and its peers. So the system removes all
+ * mounts and loop devices, even after SIGKILL. And no other test can copy a mount into its own namespace, where it
+ * would outlive `unmount`.
  */
 import { execFile, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -20,7 +21,11 @@ const FORMAT = 'mkfs.ext4 -q -F -b 4096 -N 8192 -J size=16 -E lazy_itable_init=1
 const SHUTDOWN =
   'for (@ARGV) { open(my $disk, "<", $_) or die $!; ioctl($disk, 0x8004587d, my $flags = pack("L", 2)) or die $! }'
 
-/** Prints why `tests` are skipped. @throws {Error} like `hasTools`. */
+/**
+ * Prints why `tests` are skipped.
+ *
+ * @throws {Error} like `hasTools`.
+ */
 export function canMountLoopDisks(tests: string): boolean {
   if (!checkAbility(tests, isRoot && process.platform === 'linux', 'loop devices need root and Linux')) return false
   if (!hasTools('unshare', 'nsenter', 'mount', 'mkfs.ext4', 'perl')) return false

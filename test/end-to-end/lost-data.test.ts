@@ -18,7 +18,8 @@ describe('fault: a byte of the Raft log changes while a peer is stopped (N=3, fo
     await follower.must('cluster', 'new-secret')
     await follower.stop()
     flipByte(follower)
-    // The peer finds a leader, chooses a new storage id, moves the old database away, and creates a new database. It dies after each step.
+    // The peer finds a leader, chooses a new storage id, moves the old database away, and creates a new database. It
+    // dies after each step.
     for (const KILL_AFTER_RENAME of ['cluster.replaceable.json', 'cluster.json', 'consensus.set-aside', 'consensus']) {
       await follower.start({ NODE_OPTIONS, KILL_AFTER_RENAME }).catch(() => {})
       await until(`the peer dies after ${KILL_AFTER_RENAME}`, async () => !follower.isReady)

@@ -1,7 +1,9 @@
 /**
- * Machines, invitations and users on the web page, in a browser, with real peers. Each test continues with the cluster that the one before has left.
+ * Machines, invitations and users on the web page, in a browser, with real peers. Each test continues with the cluster
+ * that the one before has left.
  *
- * The browser reaches the peer through a real nginx with the configuration of the guide: below a path, with a token, and without a secure context.
+ * The browser reaches the peer through a real nginx with the configuration of the guide: below a path, with a token,
+ * and without a secure context.
  */
 import { base58btc } from 'multiformats/bases/base58'
 import { CID } from 'multiformats/cid'
@@ -219,8 +221,9 @@ describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the we
       .nth(count - 1)
       .waitFor()
     const frame = await page.locator('.graph').boundingBox()
-    for (const name of await page.locator('.graph text').all())
+    for (const name of await page.locator('.graph text').all()) {
       expect(contains(frame, await name.boundingBox())).toBe(true)
+    }
     await expectAccessible(page)
   })
 
@@ -248,7 +251,11 @@ async function signIn(token: string): Promise<void> {
   await page.getByText('Connected to peer-1').waitFor()
 }
 
-/** Presses a button that has the focus. @returns what another tab then finds in the clipboard. */
+/**
+ * Presses a button that has the focus.
+ *
+ * @returns what another tab then finds in the clipboard.
+ */
 async function copyAndPaste(name: string): Promise<string> {
   expect(await page.evaluate('isSecureContext')).toBe(false)
   await button(name).and(page.locator(':focus')).press('Enter')

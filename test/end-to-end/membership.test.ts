@@ -17,7 +17,11 @@ async function pinSome(peer: TestPeer, label: string, count: number): Promise<st
   return cids
 }
 
-/** Waits until a new peer is a voter. @returns the pins that it had at that time. */
+/**
+ * Waits until a new peer is a voter.
+ *
+ * @returns the pins that it had at that time.
+ */
 async function pinsWhenVoter(newcomer: TestPeer): Promise<Set<string>> {
   return until(`${newcomer.name} is a voter`, async () => {
     const { peerId, members } = await newcomer.cluster()

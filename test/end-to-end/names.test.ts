@@ -22,7 +22,11 @@ beforeAll(async () => {
 })
 afterAll(() => cluster[Symbol.asyncDispose]())
 
-/** Replaces the files of a folder. @returns its path. */
+/**
+ * Replaces the files of a folder.
+ *
+ * @returns its path.
+ */
 function folder(path: string, files: Readonly<Record<string, string>>): string {
   const root = join(cluster.directory, 'files', path)
   rmSync(root, { recursive: true, force: true })
@@ -34,7 +38,11 @@ function folder(path: string, files: Readonly<Record<string, string>>): string {
   return root
 }
 
-/** Adds a folder with one file `f`. @returns its CID. */
+/**
+ * Adds a folder with one file `f`.
+ *
+ * @returns its CID.
+ */
 async function add(path: string, text: string, ...flags: readonly string[]): Promise<string> {
   return (await peer.must('add', '-Q', '--no-preserve', folder(path, { f: `${path} ${text}` }), ...flags)).trim()
 }

@@ -1,7 +1,8 @@
 /**
  * Builds the next release of Pinset, as it may look one day, so that tests can run two releases in one cluster.
  *
- * It is this code with the rules of docs/decisions/formats.md applied: the next operation version, and `unpin` in another form.
+ * It is this code with the rules of docs/decisions/formats.md applied: the next operation version, and `unpin` in
+ * another form.
  */
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -38,7 +39,12 @@ const CHANGES: Readonly<Record<string, readonly (readonly [string, string])[]>> 
   ],
 }
 
-/** Builds the program into a directory. @param version - the operation version, from 2. @returns its path, as for `TestPeer.program`. */
+/**
+ * Builds the program into a directory.
+ *
+ * @param version - the operation version, from 2.
+ * @returns its path, as for `TestPeer.program`.
+ */
 export async function buildNextRelease(directory: string, version = 2): Promise<string> {
   const missing = new Set(Object.keys(CHANGES))
   const transform = (code: string, id: string): string | null => {

@@ -58,9 +58,11 @@ describe.skipIf(!hasKubo || !hasTools('nginx'))('a peer behind and in front of n
     await peer.must('ipfs', 'gc')
     const blocks = join(dirname(kubo.socket), 'blocks')
     const lateBytes = Buffer.from(FILM.subarray(2_500_000, 2_500_064))
-    for (const name of readdirSync(blocks, { recursive: true, encoding: 'utf8' }))
-      if (name.endsWith('.data') && readFileSync(join(blocks, name)).includes(lateBytes))
+    for (const name of readdirSync(blocks, { recursive: true, encoding: 'utf8' })) {
+      if (name.endsWith('.data') && readFileSync(join(blocks, name)).includes(lateBytes)) {
         writeFileSync(join(blocks, name), 'not a block')
+      }
+    }
 
     await expect(peer.fetch(`/ipfs/${cid}`).then((response) => response.arrayBuffer())).rejects.toThrow(/terminated/u)
     // The peer now deletes the damaged block, and no other node has it.

@@ -41,7 +41,11 @@ export async function startNginx(
   return { socket: `${path}.sock`, [Symbol.asyncDispose]: stop }
 }
 
-/** Starts an nginx that sends each request to the next of these URLs. @param directives - more lines of its `location`. */
+/**
+ * Starts an nginx that sends each request to the next of these URLs.
+ *
+ * @param directives - more lines of its `location`.
+ */
 export async function startLoadBalancer(
   path: string,
   urls: readonly string[],

@@ -44,9 +44,11 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
   await ask('setReplication', '?min=1&max=2')
   await ask('setVisibility', `${cid}?visibility=public`)
   for (const metric of ['ping', 'freespace', 'pinqueue']) await ask('monitorMetric', metric)
-  for (const [name, { method, path, response }] of Object.entries<RouteDefinition>(REST))
-    if (method === 'GET' && !/[:*]/u.test(path) && response.kind !== 'events' && !checked.has(name))
+  for (const [name, { method, path, response }] of Object.entries<RouteDefinition>(REST)) {
+    if (method === 'GET' && !/[:*]/u.test(path) && response.kind !== 'events' && !checked.has(name)) {
       await ask(name as keyof typeof REST)
+    }
+  }
   for (const name of ['recoverAll', 'rebalance', 'token', 'collectGarbage'] as const) await ask(name)
   await ask('has', '', JSON.stringify({ cids: [cid] }))
   await ask('retry', '', JSON.stringify({ cids: [cid, cidOf('b')] }))

@@ -62,8 +62,9 @@ export class OwnersModel {
       next.isPartial &&= newest.isPartial
       if (onlyAdds) next.note = newest.note ?? next.note
       Object.assign(newest, next, { version: this.numberOf(newest) })
-    } else if (!this.#add({ ...next, version: newest === undefined ? 1 : this.numberOf(newest) + 1 }, neededBytes))
+    } else if (!this.#add({ ...next, version: newest === undefined ? 1 : this.numberOf(newest) + 1 }, neededBytes)) {
       return 'ERR_QUOTA_EXCEEDED'
+    }
     if (next.keep > 0 && !next.isPartial) this.prune(next.owner, next.name, next.keep)
     return 'done'
   }

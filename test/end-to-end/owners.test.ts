@@ -47,8 +47,9 @@ it('lets two users add, list, read and remove folders with one name, and lets a 
   for (const args of [
     ['cat', 'public/alice.txt'],
     ['rm', 'public'],
-  ])
+  ]) {
     expect((await ci.run(...args)).stderr).toContain('only the scope "add"')
+  }
   await alice.must('rm', 'public')
   expect((await fetch(link)).status).toBe(403)
   expect(await bob.must('cat', 'public/bob.txt')).toBe('from bob')

@@ -106,8 +106,9 @@ describe('the pages for users', () => {
     const finite = files.filter((_, index) => samples[index]?.note === '')
     const outputs = await Promise.all(finite.map((file) => run(process.execPath, [file], { cwd, env })))
     expect(outputs.length).toBeGreaterThan(0)
-    for (const { stdout } of outputs)
+    for (const { stdout } of outputs) {
       expect(stdout).toContain('added QmZULkCELmmk5XNfCgTnCyFgAVxBRBXyDHGGMVoLFLiXEN hello.txt\n')
+    }
   })
 })
 

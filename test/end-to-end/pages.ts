@@ -44,7 +44,9 @@ export function blocksOf(page: string): readonly Block[] {
     } else if (fence !== null) {
       const [, indent = '', language = '', note = ''] = fence
       open = { block: { page, section, line: index + 1, language, note, text: '' }, indent: indent.length, lines: [] }
-    } else section = /^#+ (.*)$/u.exec(line)?.[1] ?? section
+    } else {
+      section = /^#+ (.*)$/u.exec(line)?.[1] ?? section
+    }
   }
   return blocks
 }
@@ -94,8 +96,9 @@ export class Machines extends TestCluster {
   protected makeHome(name: string): string {
     const home = this.directoryOf(name)
     mkdirSync(join(home, 'bin'), { recursive: true })
-    for (const [program, text] of Object.entries({ pinset: PINSET, scp: SCP }))
+    for (const [program, text] of Object.entries({ pinset: PINSET, scp: SCP })) {
       writeFileSync(join(home, 'bin', program), text, { mode: 0o755 })
+    }
     return home
   }
 
@@ -110,7 +113,9 @@ export class Machines extends TestCluster {
     return new TestPeer(name, join(this.directoryOf(name), '.pinset'), host)
   }
 
-  /** Types the commands of a block, and compares the output with the page. A block that was typed before is left out. */
+  /**
+   * Types the commands of a block, and compares the output with the page. A block that was typed before is left out.
+   */
   async type({ page, line, language, note, text }: Block): Promise<void> {
     const machine = this.machine(note === '' ? 'nas' : note)
     const key = `${machine.name} ${text}`

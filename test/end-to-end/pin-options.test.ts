@@ -44,7 +44,11 @@ describe('options of pins (N=3)', () => {
   })
   afterAll(() => cluster[Symbol.asyncDispose]())
 
-  /** Adds a file with this text. @returns its CID. */
+  /**
+   * Adds a file with this text.
+   *
+   * @returns its CID.
+   */
   async function add(text: string, ...flags: readonly string[]): Promise<string> {
     const file = join(cluster.directory, text.replaceAll(' ', '-'))
     writeFileSync(file, text)

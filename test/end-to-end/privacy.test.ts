@@ -103,8 +103,9 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
     const cid = cidOf(seed)
     await post(`/pins/${cid}?visibility=public`)
     // From each peer: then each node also knows all earlier changes of the pinset.
-    for (const peer of peers)
+    for (const peer of peers) {
       await until(`Kubo hears ${peer.name}`, async () => (await recordWantlist(peer)).includes(hashOf(cid)))
+    }
     await until('the routing server hears of a public pin', async () => routed.has(hashOf(cid)))
     await a.fetch(`/pins/${cid}`, { method: 'DELETE' })
   }
@@ -206,8 +207,9 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
 
   it('stays private if another peer pins it in a stream of pins, right after its upload', async () => {
     await secret((await post('/add', formOf('any private pin'))).cid)
-    for (const { access } of await Promise.all([a, b, c].map((peer) => connectIpfsNode(peer))))
+    for (const { access } of await Promise.all([a, b, c].map((peer) => connectIpfsNode(peer)))) {
       await until('the uploads are long ago', async () => (await access.listBlocks('')).isComplete, { pauseMs: 200 })
+    }
     let pins = 0
     const ended = new AbortController()
     const stream = Array.from({ length: 4 }, async () => {

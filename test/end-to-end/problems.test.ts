@@ -180,7 +180,8 @@ describe.skipIf(!hasPrometheus)('promtool', () => {
       ['check', 'config', 'prometheus.yml'],
       ['check', 'rules', 'alerts.yml'],
       ['test', 'rules', 'alerts.test.yml'],
-    ])
+    ]) {
       expect(promtool(args)).toMatchObject({ status: 0 })
+    }
   })
 })

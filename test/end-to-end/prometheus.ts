@@ -59,7 +59,11 @@ export class TestPrometheus implements AsyncDisposable {
     this.#url = url
   }
 
-  /** Starts Prometheus with the example configuration, on a free port of this machine. @param apis - the HTTP APIs of the peers. */
+  /**
+   * Starts Prometheus with the example configuration, on a free port of this machine.
+   *
+   * @param apis - the HTTP APIs of the peers.
+   */
   static async start(apis: readonly string[]): Promise<TestPrometheus> {
     const directory = mkdtempSync(join(tmpdir(), 'pinset-prometheus-'))
     const config = read('prometheus.yml')

@@ -1,4 +1,7 @@
-/** What a stranger gets from the public gateway, with both kinds of IPFS node. A connected Kubo records what the node of the peer asks for. */
+/**
+ * What a stranger gets from the public gateway, with both kinds of IPFS node. A connected Kubo records what the node of
+ * the peer asks for.
+ */
 import * as dagPb from '@ipld/dag-pb'
 import { createClient } from '@pinset/client'
 import { CID } from 'multiformats/cid'
@@ -99,8 +102,11 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
     cluster = stack.use(new TestCluster())
     peer = await cluster.add(kubo ? ['--ipfs', await kubo.url()] : [])
     const address = await outsider.address()
-    if (kubo === undefined) await connectNodeTo(peer, address)
-    else for (const call of ['swarm/connect', 'swarm/peering/add']) await kubo.call(`${call}?arg=${address}`)
+    if (kubo === undefined) {
+      await connectNodeTo(peer, address)
+    } else {
+      for (const call of ['swarm/connect', 'swarm/peering/add']) await kubo.call(`${call}?arg=${address}`)
+    }
     await isServed('/ipfs/bafkqaaa?format=raw')
   })
   afterAll(() => stack.disposeAsync())
@@ -167,8 +173,9 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
     const secret = await childOf(folder, 'a.txt')
     await expectUnknown(secret)
     expect((await get(`/ipfs/${folder}/a.txt`)).status).toBe(404)
-    for (const format of ['car', 'tar'])
+    for (const format of ['car', 'tar']) {
       expect(await get(`/ipfs/${folder}?format=${format}`).then(({ body }) => body, String)).not.toContain('below a')
+    }
 
     const notes = await add(
       'notes',
@@ -200,8 +207,9 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
     const token = (await peer.must('users', 'add', 'root', '--scope', 'admin')).trim()
     const headers = { authorization: `Bearer ${token}` }
     const diary = await add('diary', { 'a.txt': 'a secret' })
-    for (const path of ['/', '/id', '/pins', '/health', '/metrics', `/ls/${diary}`, `/ipfs/${diary}/a.txt`])
+    for (const path of ['/', '/id', '/pins', '/health', '/metrics', `/ls/${diary}`, `/ipfs/${diary}/a.txt`]) {
       expect((await get(path, { headers })).status, path).toBe(404)
+    }
     expect((await get(`/pins/${diary}`, { method: 'DELETE', headers })).status).toBe(405)
     expect(await (await peer.fetch('/peers')).json()).toMatchObject({ gateway: peer.runFile.gateway })
     expect(await (await peer.fetch('/metrics')).text()).toMatch(/requests_total\{api="gateway".*status="404"/u)

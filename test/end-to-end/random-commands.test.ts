@@ -151,8 +151,9 @@ async function run(model: OwnersModel, { kind, user, number, ...rest }: Step): P
 }
 
 async function setQuotas({ quotas }: OwnersModel): Promise<void> {
-  for (const name of ['alice', 'bob'])
+  for (const name of ['alice', 'bob']) {
     await clients.admin.setQuota(name, quotas.get(name) ?? { maxPins: null, maxBytes: null })
+  }
 }
 
 async function wipe(client: PinsetClient): Promise<void> {

@@ -1,4 +1,7 @@
-/** Wrong clocks. Then most machines of a cluster are lost for good, and the last one goes on. Follows the messages of the command line. */
+/**
+ * Wrong clocks. Then most machines of a cluster are lost for good, and the last one goes on. Follows the messages of
+ * the command line.
+ */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'

@@ -1,8 +1,9 @@
 /**
  * Clients that change the names of pins and read them, through one peer after the other, and record what they see.
  *
- * The HTTP status says whether a write was done. With 4xx, 502, 503 and 507, and with a refused connection, it was not done. Without a response,
- * the result is unknown. Before the history of a CID becomes too long to check, the clients use a new CID instead.
+ * The HTTP status says whether a write was done. With 4xx, 502, 503 and 507, and with a refused connection, it was not
+ * done. Without a response, the result is unknown. Before the history of a CID becomes too long to check, the clients
+ * use a new CID instead.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -16,7 +17,10 @@ const READ_EVERY = 4
 /** Between two writes of a client. */
 const PAUSE_MS = 20
 
-/** What one writer knows of its CID: the last value that was acknowledged, and those after it whose fate it does not know. */
+/**
+ * What one writer knows of its CID: the last value that was acknowledged, and those after it whose fate it does not
+ * know.
+ */
 export class Register {
   readonly #number: number
   readonly #recorder: Recorder
@@ -70,7 +74,11 @@ export class Register {
     }
   }
 
-  /** Linearizable. @returns whether there was a response. */
+  /**
+   * Linearizable.
+   *
+   * @returns whether there was a response.
+   */
   async read(peer: TestPeer, cid: string): Promise<boolean> {
     const operation = this.#recorder.begin(`reader ${this.#number}`, cid, { kind: 'read' }, peer.name)
     this.#operations += 1

@@ -119,8 +119,9 @@ describe('three peers', () => {
 
     const path = join(cluster.directory, 'file')
     // `add` sends a stored block only if the node has found its damage, and a read finds it.
-    for (const { cid: block } of rotten)
+    for (const { cid: block } of rotten) {
       await callProxy(three, `block/get?arg=${block.toString()}&offline=true`).catch(() => {})
+    }
     const flags = ['--chunker', `size-${CHUNK_BYTES}`, '--replication', '1', '--allocations', 'peer-3']
     await until('the file is added again', () => three.must('add', path, ...flags))
     await until('the first peer lets go', async () => (await one.statuses(cid))[one.runFile.peerId] === 'remote')

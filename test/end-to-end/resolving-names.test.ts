@@ -26,8 +26,9 @@ it('a peer pins a name, and the status tells when its routing server fails', asy
 
   server.isDown = true
   await peer.must('pin', 'add', cidOf('nobody'))
-  for (const asked of [peer, withoutRouting])
+  for (const asked of [peer, withoutRouting]) {
     await until('the status names one peer and its server', async () =>
       /^[^,\n]+ cannot find content outside .*HTTP status 503/mu.test(await asked.must('cluster', 'status')),
     )
+  }
 })

@@ -1,4 +1,7 @@
-/** Every API follows the same rules of names. The web page uses the client. Each test has its own names and its own content. */
+/**
+ * Every API follows the same rules of names. The web page uses the client. Each test has its own names and its own
+ * content.
+ */
 import { createClient, type ListedRequest, type PinsetClient } from '@pinset/client'
 import { carHeader, carSection, cidOf } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
@@ -21,8 +24,9 @@ beforeAll(async () => {
   tokens.admin = readFileSync(join(peer.directory, 'local.token'), 'utf8').trim()
   client = createClient({ url: peer.runFile.api, token: tokens.admin })
   tokens.ci = (await client.addUser({ name: 'ci', scope: 'add', owner: '', expireAtMs: null })).token
-  for (const name of ['alice', 'bob'] as const)
+  for (const name of ['alice', 'bob'] as const) {
     tokens[name] = (await client.addUser({ name, scope: 'pin', expireAtMs: null })).token
+  }
 })
 afterAll(() => cluster[Symbol.asyncDispose]())
 
@@ -153,8 +157,9 @@ describe('the peer', () => {
 
   it('does not collect versions for a client that pins all CIDs of a name again and again', async () => {
     const clients = [client, createClient({ url: cluster.peer(2).runFile.api })]
-    for (const [at, text] of 'ABCABCABCC'.split('').entries())
+    for (const [at, text] of 'ABCABCABCC'.split('').entries()) {
       await clients[at % 2]?.pin(cidText(text), { name: 'label' })
+    }
     expect(await cidsOf('label')).toEqual(['C', 'B', 'A'].map(cidText))
   })
 
@@ -220,8 +225,9 @@ describe('--private', () => {
     const second = cluster.peer(2)
     const flags = ['--raw-leaves', '--cid-version', '1', '--replication', '1', '--allocations', second.name]
     const album = (await second.must('add', '-Q', folder, '--public', ...flags)).trim()
-    for (const user of ['alice', 'admin'] as const)
+    for (const user of ['alice', 'admin'] as const) {
       await post(`/pins/${cidText('photo')}?name=photo&visibility=private`, { user })
+    }
     await expect
       .poll(() => client.visibility(cidText('photo')), { timeout: 60_000 })
       .toMatchObject({ visibility: 'public' })

@@ -3,7 +3,11 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Page } from 'playwright-core'
 
-/** Writes files by their paths, and creates their folders. @returns `folder`. */
+/**
+ * Writes files by their paths, and creates their folders.
+ *
+ * @returns `folder`.
+ */
 export function writeFiles(folder: string, files: Readonly<Record<string, string | Uint8Array>>): string {
   for (const [path, content] of Object.entries(files)) {
     mkdirSync(dirname(join(folder, path)), { recursive: true })

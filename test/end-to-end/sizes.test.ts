@@ -1,4 +1,6 @@
-/** Sizes and byte quotas, with a built-in node and a Kubo. The oracle is `dag stat` of a Kubo outside of the cluster. */
+/**
+ * Sizes and byte quotas, with a built-in node and a Kubo. The oracle is `dag stat` of a Kubo outside of the cluster.
+ */
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

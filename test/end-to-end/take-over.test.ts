@@ -137,8 +137,9 @@ describe.skipIf(!hasKubo)('a take-over from IPFS Cluster', () => {
     await cluster.leader([first, second])
     for (const cid of [...cids, diary]) expect((await first.fetch(`/pins/${cid}`, { method: 'DELETE' })).ok).toBe(true)
     await third.start()
-    for (const cid of cids.slice(1))
+    for (const cid of cids.slice(1)) {
       for (const kubo of kubos) await until(`${cid} is unpinned`, async () => !(await isPinned(kubo, cid)))
+    }
     await until('only the other pins and their blocks are left', async () => {
       await first.must('ipfs', 'gc')
       expect(await all()).toEqual(ownContents)
@@ -181,7 +182,9 @@ describe.skipIf(!hasKubo)('a take-over from IPFS Cluster', () => {
     // The first block of the file is missing for now.
     const root = new FormData()
     root.append('file', new Blob([await a.call(`dag/get?arg=${film}`)]))
-    for (const kubo of [a, b]) for (const call of [`pin/rm?arg=${film}`, 'repo/gc']) await kubo.call(call)
+    for (const kubo of [a, b]) {
+      for (const call of [`pin/rm?arg=${film}`, 'repo/gc']) await kubo.call(call)
+    }
 
     await using cluster = new TestCluster()
     const peer = await cluster.add(['--ipfs', a.socket])

@@ -28,7 +28,11 @@ function waitForDecision(peer: TestPeer, cid: string): Promise<string> {
   })
 }
 
-/** Adds a file that only these peers hold. @returns the CID of an inner block. */
+/**
+ * Adds a file that only these peers hold.
+ *
+ * @returns the CID of an inner block.
+ */
 async function addFile(holders: readonly [TestPeer, ...TestPeer[]], seed: string, visibility: string): Promise<string> {
   const [peer] = holders
   const ids = holders.map(({ runFile }) => runFile.peerId)

@@ -113,8 +113,9 @@ describe('users and quotas (N=2)', () => {
     const first = cluster.peer(1)
     const admin = first.client
     const tokens: string[] = []
-    for (const at of [0, 1, 2])
+    for (const at of [0, 1, 2]) {
       tokens.push((await admin.addUser({ name: `user-${at}`, scope: 'pin', maxPins: 7 })).token)
+    }
     await admin.rmUser('user-1')
 
     const second = await cluster.add(['--join', (await first.must('invite')).trim()])

@@ -119,8 +119,9 @@ describe('three peers', () => {
       client.rmRequest(one.requestId, { successor: two.requestId }),
       client.rmRequest(two.requestId, { successor: one.requestId }),
     ])
-    for (const name of ['again', 'circle'])
+    for (const name of ['again', 'circle']) {
       await until('nothing waits', async () => (await versions(name)).every(({ successor }) => successor === null))
+    }
     expect(await versions('circle')).toHaveLength(1)
     expect(await versions('again')).toMatchObject([{ version: 3 }])
     expect(await cidsOf('again')).toEqual([a])
@@ -143,8 +144,9 @@ describe('three peers', () => {
     const sent: Result[] = []
     await Promise.all(
       Array.from({ length: 32 }, async () => {
-        for (const at of numbers)
+        for (const at of numbers) {
           sent.push(await ask(cluster.peer(1 + (at % 3)), '', { cid: inlineCidOf(`request ${at % 400}`) }))
+        }
       }),
     )
     await catchUp()

@@ -1,4 +1,7 @@
-/** Garbage collection never deletes what the cluster wants, and always deletes what it does not want. The bytes that a reader gets decide. */
+/**
+ * Garbage collection never deletes what the cluster wants, and always deletes what it does not want. The bytes that a
+ * reader gets decide.
+ */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { cpSync, globSync, rmSync } from 'node:fs'
@@ -179,7 +182,10 @@ describe('a user with a quota', () => {
   })
 })
 
-/** A power cut takes back what was not synced: the pinset, the table of the tracker, and the pins of the node. The log and the blocks stay. */
+/**
+ * A power cut takes back what was not synced: the pinset, the table of the tracker, and the pins of the node. The log
+ * and the blocks stay.
+ */
 describe('a peer that starts alone after a power cut', () => {
   const UNSYNCED = ['consensus/state-*', 'tracker']
 
@@ -187,17 +193,20 @@ describe('a peer that starts alone after a power cut', () => {
   async function cutAfter(cluster: TestCluster, work: () => Promise<unknown>): Promise<void> {
     await cluster.agree()
     await Promise.all(cluster.peers.map((peer) => peer.stop()))
-    for (const { directory } of cluster.peers)
-      for (const path of globSync(UNSYNCED, { cwd: directory }))
+    for (const { directory } of cluster.peers) {
+      for (const path of globSync(UNSYNCED, { cwd: directory })) {
         cpSync(join(directory, path), join(`${directory}-before`, path), { recursive: true })
+      }
+    }
     await Promise.all(cluster.peers.map((peer) => peer.start()))
     await cluster.leader()
     await work()
     await cluster.agree()
     await Promise.all(cluster.peers.map((peer) => peer.kill()))
     for (const { directory } of cluster.peers) {
-      for (const path of globSync([...UNSYNCED, 'ipfs/blocks/index.sqlite*'], { cwd: directory }))
+      for (const path of globSync([...UNSYNCED, 'ipfs/blocks/index.sqlite*'], { cwd: directory })) {
         rmSync(join(directory, path), { recursive: true })
+      }
       cpSync(`${directory}-before`, directory, { recursive: true })
     }
   }

@@ -23,10 +23,11 @@ function readFolder(folder: string): Record<string, string> {
 }
 
 async function allPinned(peer: TestPeer, copies: number): Promise<void> {
-  for (const cid of await peer.pins())
+  for (const cid of await peer.pins()) {
     await until(`${cid} has ${copies} copies`, async () => {
       return Object.values(await peer.statuses(cid)).filter((status) => status === 'pinned').length === copies
     })
+  }
 }
 
 describe.runIf(hasWine)('a peer on Windows', { timeout: 300_000 }, () => {

@@ -18,7 +18,11 @@ export function canMakeImage(): boolean {
   )
 }
 
-/** Makes the package as for a release. @returns its path. */
+/**
+ * Makes the package as for a release.
+ *
+ * @returns its path.
+ */
 export function pack(directory: string): string {
   const args = ['pack', '--workspace', 'pinset', '--pack-destination', directory, '--json']
   const [{ filename }] = JSON.parse(execFileSync('npm', args, { cwd: REPOSITORY, encoding: 'utf8' })) as [
@@ -58,7 +62,9 @@ export class Image {
   }
 
   /**
-   * Types the command of the page "Install". npm takes the other packages from a cache, because the image has no certificates for the network.
+   * Types the command of the page "Install". npm takes the other packages from a cache, because the image has no
+   * certificates for the network.
+   *
    * @returns what npm prints.
    */
   install(tarball: string, command: string): string {
@@ -74,7 +80,10 @@ export class Image {
   }
 }
 
-/** What the installer of Debian does, too. The user with `sudo` has the name of the machine: the machines share their control groups, so their services need different names. */
+/**
+ * What the installer of Debian does, too. The user with `sudo` has the name of the machine: the machines share their
+ * control groups, so their services need different names.
+ */
 const SET_UP = `
 useradd --create-home --shell /bin/bash $(uname -n)
 useradd --create-home --shell /bin/bash bob
@@ -129,7 +138,11 @@ export class RunningMachine implements AsyncDisposable {
     return this.#enter('env', '--ignore-environment', `PATH=${PATH}`, 'sh', '-euc', command)
   }
 
-  /** Types commands as a user. @throws with their standard error. */
+  /**
+   * Types commands as a user.
+   *
+   * @throws with their standard error.
+   */
   type(commands: string, user = this.#hostname): string {
     return this.#enter('su', '--login', user, '--command', `set -eu\n${commands}`)
   }

@@ -39,7 +39,10 @@ async function run(command: string, args: readonly string[], cwd = project): Pro
   return stdout
 }
 
-/** Other packages get the versions of our lock file, so the result does not depend on the day. npm removes those that no tarball needs. */
+/**
+ * Other packages get the versions of our lock file, so the result does not depend on the day. npm removes those that no
+ * tarball needs.
+ */
 function writeLockFile(): void {
   const lock = JSON.parse(readFileSync(join(REPOSITORY, 'package-lock.json'), 'utf8')) as {
     packages: Record<string, { link?: boolean }>
@@ -62,8 +65,9 @@ beforeAll(async () => {
   writeLockFile()
   const tarballs = globSync(join(project, '*.tgz'))
   await run('npm', ['install', '--prefer-offline', '--ignore-scripts', '--no-audit', '@types/node@24', ...tarballs])
-  for (const name of ['key-value.ts', 'consensus.ts'])
+  for (const name of ['key-value.ts', 'consensus.ts']) {
     copyFileSync(join(REPOSITORY, 'examples', name), join(project, name))
+  }
   for (const name of READMES) writeFileSync(join(project, `${name}-readme.ts`), readmeCode(name))
 })
 afterAll(() => rmSync(project, { recursive: true, force: true }))
@@ -145,8 +149,9 @@ describe('the packed libraries', () => {
       (await store.status()).members.filter(({ suffrage }) => suffrage === 'voter').length === 3
     for (const store of stores) await until('three nodes vote', () => hasThreeVoters(store))
     const keys = Array.from({ length: 300 }, (_, at) => `key-${at}`)
-    for (const [at, key] of keys.entries())
+    for (const [at, key] of keys.entries()) {
       expect(await stores[at % 3]?.call('PUT', key, `value of ${key}`)).toBe('200 ')
+    }
     expect(await a.call('PUT', 'k'.repeat(2000), 'x')).toMatch(/^400 .*a key has at most 1024 bytes/u)
 
     const leader = await until('a node leads', async () => {

@@ -53,8 +53,9 @@ export class TestKubo implements AsyncDisposable {
     const directory = await mkdtemp(join(tmpdir(), 'pinset-kubo-'))
     const kubo = new TestKubo(directory, options.routing ?? (options.dht === undefined ? 'none' : 'dhtserver'))
     await kubo.#createRepository(options.profile)
-    for (const [name, value] of Object.entries(options.config ?? {}))
+    for (const [name, value] of Object.entries(options.config ?? {})) {
       await kubo.run('config', '--json', name, JSON.stringify(value))
+    }
     await kubo.resume()
     if (options.dht) await kubo.call(`swarm/connect?arg=${options.dht}`)
     return kubo
@@ -76,7 +77,11 @@ export class TestKubo implements AsyncDisposable {
     return this.#daemon?.pid
   }
 
-  /** Run `ipfs` on the command line. @returns its output. */
+  /**
+   * Run `ipfs` on the command line.
+   *
+   * @returns its output.
+   */
   async run(...args: readonly string[]): Promise<string> {
     return (await promisify(execFile)(BINARY, args, { env: this.#environment() })).stdout
   }
@@ -92,7 +97,12 @@ export class TestKubo implements AsyncDisposable {
     return Addresses.find((address) => address.startsWith('/ip4/127.0.0.1/tcp/')) ?? ''
   }
 
-  /** What the owner of the node does. @param call - such as `pin/add?arg=CID`. @returns the response. */
+  /**
+   * What the owner of the node does.
+   *
+   * @param call - such as `pin/add?arg=CID`.
+   * @returns the response.
+   */
   async call(call: string, body?: FormData): Promise<string> {
     const response = await fetch(`${await this.url()}/api/v0/${call}`, { method: 'POST', ...(body && { body }) })
     const text = await response.text()
@@ -106,7 +116,9 @@ export class TestKubo implements AsyncDisposable {
       stdio: ['ignore', 'pipe', 'ignore'],
     })
     this.#daemon = daemon
-    for await (const line of createInterface({ input: daemon.stdout })) if (line === 'Daemon is ready') return
+    for await (const line of createInterface({ input: daemon.stdout })) {
+      if (line === 'Daemon is ready') return
+    }
     throw new Error('Kubo did not start')
   }
 

@@ -1,7 +1,7 @@
 /**
- * A simple checker for histories with a few operations, which is obviously correct. It tries every order, every choice of unknown operations that
- * happened, and every relevant log index for operations with an unknown index. It shares no code with the real checker: it runs a simple machine, and
- * compares the responses of the machine with the history.
+ * A simple checker for histories with a few operations, which is obviously correct. It tries every order, every choice
+ * of unknown operations that happened, and every relevant log index for operations with an unknown index. It shares no
+ * code with the real checker: it runs a simple machine, and compares the responses of the machine with the history.
  */
 import type { Reply, Call, Operation } from './history.ts'
 

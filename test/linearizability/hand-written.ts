@@ -1,4 +1,7 @@
-/** Functions to write small histories of one CID. `at(c, 1, 4, pin('a'), pinned(7))` is a call at moment 1 that returns at moment 4. */
+/**
+ * Functions to write small histories of one CID. `at(c, 1, 4, pin('a'), pinned(7))` is a call at moment 1 that returns
+ * at moment 4.
+ */
 import type { Reply, Call, Operation } from './history.ts'
 
 export function at(client: string, invokedAt: number, returnedAt: number, call: Call, response: Reply): Operation {

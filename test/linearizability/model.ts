@@ -3,8 +3,8 @@
  *
  * - Pinning the same content again changes nothing and keeps the index. A condition is checked first.
  * - `modifiedIndex` is a range: if nobody has learned the index of a write, later answers narrow the range.
- * - The order is that of the log. Each revision has at most one write. A read at a revision comes after the write of this revision and before the
- *   next write.
+ * - The order is that of the log. Each revision has at most one write. A read at a revision comes after the write of this
+ *   revision and before the next write.
  * - An unknown write is applied only if it changes something. Otherwise it is the same as a write that never happened.
  */
 import type { Reply, Call, Mode } from './history.ts'
@@ -24,7 +24,11 @@ export interface PinState {
 
 export const NOTHING_PINNED: PinState = { content: null, mode: 'recursive', low: 0, high: 0, position: 1, beyond: 0 }
 
-/** The state after the operation; null when this response cannot be given here. @param response - null when it is unknown. */
+/**
+ * The state after the operation; null when this response cannot be given here.
+ *
+ * @param response - null when it is unknown.
+ */
 export function step(state: PinState, call: Call, response: Reply | null): PinState | null {
   if (call.kind === 'read') {
     return response === null ? null : stepRead(state, response)
@@ -104,7 +108,10 @@ function stepUnpin(current: PinState, response: Reply | null): PinState | null {
   return { ...NOTHING_PINNED, position: current.position }
 }
 
-/** The position of an operation in the log, from its response. Operations with a position are in the order of their positions. */
+/**
+ * The position of an operation in the log, from its response. Operations with a position are in the order of their
+ * positions.
+ */
 export function placeOf({ kind, revision }: Reply): number | null {
   const isRead = kind === 'present' || kind === 'absent'
   return revision === null ? null : 2 * revision + (isRead ? 1 : 0)

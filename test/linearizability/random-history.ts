@@ -1,4 +1,7 @@
-/** Creates small random histories of one CID. They are first correct, because a simple register produces them. Then one detail may be changed. */
+/**
+ * Creates small random histories of one CID. They are first correct, because a simple register produces them. Then one
+ * detail may be changed.
+ */
 import { Random } from '../simulator/random.ts'
 import type { Reply, Call, Fate, Mode, Operation } from './history.ts'
 
@@ -8,7 +11,10 @@ interface Plan {
   readonly invokedAt: number
   readonly effectAt: number
   readonly returnedAt: number
-  /** The client does not learn the result. `nothing`: the operation does not take effect either. Null: the client gets a response. */
+  /**
+   * The client does not learn the result. `nothing`: the operation does not take effect either. Null: the client gets a
+   * response.
+   */
   readonly unknown: 'effect' | 'nothing' | null
 }
 

@@ -1,7 +1,8 @@
 /**
  * Checks that revisions follow real time, in a whole history with all its CIDs.
  *
- * - A read that begins after a write has returned shows at least the revision of the write. It also shows at least the revision of any earlier read.
+ * - A read that begins after a write has returned shows at least the revision of the write. It also shows at least the
+ *   revision of any earlier read.
  * - A write that begins after a response gets a later revision than this response.
  */
 import { describeResponse, describeCall, hasResponse, type Responded, type Operation } from './history.ts'

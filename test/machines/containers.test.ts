@@ -1,6 +1,6 @@
 /**
- * Runs the commands, variables and probes of containers/ on machines with DNS names. Only the place of the data directory differs. No container
- * runtime takes part.
+ * Runs the commands, variables and probes of containers/ on machines with DNS names. Only the place of the data
+ * directory differs. No container runtime takes part.
  */
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -135,8 +135,9 @@ describe.runIf(canMakeMachines())('containers/', () => {
     await bob.must('cluster', 'new-secret')
     await until('the old secret has ended', async () => !(await bob.cluster()).secretIsChanging)
     await cluster.agree()
-    for (const peer of peers)
+    for (const peer of peers) {
       await until('the old secret has ended', async () => !(await peer.cluster()).secretIsChanging)
+    }
 
     await loseVolume(carol)
     await start(carol, oldSecret)

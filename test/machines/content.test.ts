@@ -25,8 +25,9 @@ describe.skipIf(!canMakeMachines())('two servers whose firewalls pass the link, 
     const added = await oak.cli('add', 'letter.txt', '--json')
     expect(added).toMatchObject({ code: 62, stderr: expect.stringMatching(/only 1 peer has it.*elm: /u) })
     const { cid } = JSON.parse(added.stdout) as { cid: string }
-    for (const peer of cluster.peers)
+    for (const peer of cluster.peers) {
       await until('there is an alert', async () => (await alerts(peer)).length > 0, { timeoutMs: 60_000 })
+    }
     expect(await alerts(oak)).toMatchObject([{ name: 'ipfs_connection', message: expect.stringMatching(problem) }])
     expect(await oak.must('cluster', 'status')).toMatch(problem)
     expect(await (await oak.fetch('/metrics')).text()).toMatch(/^pinset_ipfs_disconnected\{member="elm".*\} 1$/mu)

@@ -48,23 +48,30 @@ export class Layout extends MachineCluster {
     await this.allVoters(this.peers.length)
   }
 
-  /** Gives a peer a Kubo. All Kubos have the same swarm key. @param options.isApart - the Kubo has its own machine, which only its peer can reach. */
+  /**
+   * Gives a peer a Kubo. All Kubos have the same swarm key.
+   *
+   * @param options.isApart - the Kubo has its own machine, which only its peer can reach.
+   */
   async startKubo(
     peer: TestPeer,
     options: { readonly isApart?: boolean; readonly filters?: string[] } = {},
   ): Promise<void> {
     const machine = options.isApart === true ? this.createPeer(`${peer.name}-kubo`) : peer
     const host = machine === peer ? '127.0.0.1' : this.addressOf(machine)
-    if (machine !== peer)
+    if (machine !== peer) {
       nft(
         this.namespaceOf(machine),
         `add rule inet faults arriving iifname eth0 ip saddr != ${this.addressOf(peer)} drop`,
       )
+    }
     const repository = join(this.directoryOf(machine.name), '.ipfs')
     const run = async (lastLine: RegExp, ...args: string[]): Promise<void> => {
       const env = { ...process.env, IPFS_PATH: repository, IPFS_TELEMETRY: 'off' }
       const child = machine.host.spawn(KUBO, args, { env, stdio: ['ignore', 'pipe', 'ignore'] })
-      for await (const line of createInterface({ input: child.stdout as Readable })) if (lastLine.test(line)) return
+      for await (const line of createInterface({ input: child.stdout as Readable })) {
+        if (lastLine.test(line)) return
+      }
     }
     await run(/$./u, 'init', '--profile', 'test', '--empty-repo')
     const config = JSON.parse(readFileSync(join(repository, 'config'), 'utf8')) as Record<string, object>

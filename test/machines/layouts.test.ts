@@ -1,4 +1,7 @@
-/** The networks on which people run Pinset. In each, every peer leads once and adds a file, and every peer must get it into its own store. */
+/**
+ * The networks on which people run Pinset. In each, every peer leads once and adds a file, and every peer must get it
+ * into its own store.
+ */
 import { describe, expect, it } from 'vitest'
 
 import { ipfsNodeOf, type TestPeer, until } from '../end-to-end/harness.ts'
@@ -29,8 +32,9 @@ async function expectCopiesWithEachLeader(layout: Layout): Promise<void> {
 describe.skipIf(!canMakeMachines())('content reaches every peer', () => {
   it('on servers that have only public addresses', async () => {
     await using layout = new Layout()
-    for (const [at, name] of ['oak', 'elm'].entries())
+    for (const [at, name] of ['oak', 'elm'].entries()) {
       layout.setAddress(layout.addMachine(name), `${PUBLIC_NETWORK}.${at + 1}`)
+    }
     await layout.form()
     await expectCopiesWithEachLeader(layout)
     // Port 4001 is open here, but built-in nodes use only tunnels.

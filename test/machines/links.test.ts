@@ -47,8 +47,9 @@ describe.skipIf(!canMakeMachines())('links between machines', () => {
     await expectWrite(cluster, office, 'through the server')
 
     const advice = 'open TCP port 9096 on nas or 9096 on office'
-    for (const peer of [server, office])
+    for (const peer of [server, office]) {
       await statusWith(peer, 'nas and office is relayed by server', advice, '0 failures tolerated')
+    }
     await until('the metrics of nas show the relay', async () =>
       /^pinset_member_link\{member="office".*"relayed"\} 1$/mu.test(await (await nas.fetch('/metrics')).text()),
     )

@@ -21,8 +21,9 @@ describe.skipIf(!canMakeMachines())('the cluster of `npm start`', () => {
     const script = host.spawn(process.execPath, [SCRIPT, '--peers', '1', '--data', data], {
       stdio: ['ignore', 'pipe', 'inherit'],
     })
-    for await (const line of createInterface({ input: script.stdout ?? process.stdin }))
+    for await (const line of createInterface({ input: script.stdout ?? process.stdin })) {
       if (line.includes('pinset ready')) break
+    }
     const local = ['--data', join(data, 'peer-1')]
     expect(await pinset(['pin', 'add', cidOf('nobody'), ...local], { host })).toMatchObject({ code: 0, stderr: '' })
 

@@ -1,9 +1,10 @@
 /**
- * Peers on several machines, simulated with network namespaces. Each machine has its own address, host name, home directory and
- * unprivileged user. So its peer uses the default ports and the default data directory. Machines are on one network, or behind home routers on that network.
+ * Peers on several machines, simulated with network namespaces. Each machine has its own address, host name, home
+ * directory and unprivileged user. So its peer uses the default ports and the default data directory. Machines are on
+ * one network, or behind home routers on that network.
  *
- * A shell outside of this process removes the namespaces and all their processes when this process closes its end of a pipe. This also happens after
- * Ctrl-C and after a crash.
+ * A shell outside of this process removes the namespaces and all their processes when this process closes its end of a
+ * pipe. This also happens after Ctrl-C and after a crash.
  */
 import { type ChildProcess, spawn, type SpawnOptions, spawnSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
@@ -19,7 +20,10 @@ import { Router } from './router.ts'
 const NOBODY = 65_534
 const REQUEST_AGENT = join(import.meta.dirname, 'request-agent.ts')
 
-/** Sets the host name and the names of the network, then runs a command as an unprivileged user who can read the project in any directory. */
+/**
+ * Sets the host name and the names of the network, then runs a command as an unprivileged user who can read the project
+ * in any directory.
+ */
 const LOG_IN = `
   echo "$1" >/proc/sys/kernel/hostname; shift
   [ ! -f ../hosts ] || mount --bind ../hosts /etc/hosts
@@ -45,8 +49,9 @@ const TRY_EVERYTHING = `
 
 /** Checks whether this computer can run the tests. If not, prints the reason in one line. */
 export function canMakeMachines(): boolean {
-  if (!checkAbility('three machines', isRoot, 'needs root') || !hasTools('ip', 'nft', 'setpriv', 'unshare'))
+  if (!checkAbility('three machines', isRoot, 'needs root') || !hasTools('ip', 'nft', 'setpriv', 'unshare')) {
     return false
+  }
   const { status, stderr } = spawnSync('sh', ['-ec', TRY_EVERYTHING, 'sh', uniqueName()], { encoding: 'utf8' })
   const reason = `this computer cannot make network namespaces: ${stderr.trim().split('\n')[0]}`
   return checkAbility('three machines', status === 0, reason)
@@ -178,18 +183,27 @@ export class MachineCluster extends TestCluster {
   setAddress(peer: TestPeer, address: string): void {
     const machine = this.#machine(peer)
     replaceAddress(machine.namespace, address)
-    if (machine.router !== null)
+    if (machine.router !== null) {
       ip('-n', machine.namespace, 'route', 'add', 'default', 'via', `${machine.router.subnet}.254`)
+    }
     machine.address = address
   }
 
-  /** Replaces the DNS names that all machines know. @param addresses - by name. */
+  /**
+   * Replaces the DNS names that all machines know.
+   *
+   * @param addresses - by name.
+   */
   setNames(addresses: Readonly<Record<string, string>>): void {
     const lines = Object.entries({ localhost: '127.0.0.1', ...addresses }).map(([name, at]) => `${at} ${name}\n`)
     writeFileSync(join(this.directory, 'hosts'), lines.join(''))
   }
 
-  /** Forwards a port of the machine's router to port 9096 of the machine. @returns the multiaddr for `cluster.announce`. */
+  /**
+   * Forwards a port of the machine's router to port 9096 of the machine.
+   *
+   * @returns the multiaddr for `cluster.announce`.
+   */
   forwardPort(peer: TestPeer, port = 9096): string {
     const { router, address } = this.#machine(peer)
     if (router === null) throw new Error(`${peer.name} is not behind a router`)

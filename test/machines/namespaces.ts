@@ -10,7 +10,10 @@ export function nft(namespace: string, command: string): string {
   return execFileSync('ip', ['netns', 'exec', namespace, 'nft', command], { encoding: 'utf8' })
 }
 
-/** Creates a namespace whose device `eth0` is plugged into the bridge `lan` of the namespace `network`, as the device `port`. */
+/**
+ * Creates a namespace whose device `eth0` is plugged into the bridge `lan` of the namespace `network`, as the device
+ * `port`.
+ */
 export function addNamespace(namespace: string, cable: { readonly network: string; readonly port: string }): void {
   const { network, port } = cable
   ip('netns', 'add', namespace)

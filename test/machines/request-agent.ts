@@ -1,4 +1,6 @@
-/** Runs on a machine of the test network and sends HTTP requests there. The test itself runs outside of that network. */
+/**
+ * Runs on a machine of the test network and sends HTTP requests there. The test itself runs outside of that network.
+ */
 interface Request {
   readonly id: number
   readonly url: string

@@ -1,4 +1,7 @@
-/** A home router with NAT. Machines behind it can connect to the outside, but nobody can connect to them, except through a forwarded port. */
+/**
+ * A home router with NAT. Machines behind it can connect to the outside, but nobody can connect to them, except through
+ * a forwarded port.
+ */
 import { addBridge, addNamespace, ip, nft, replaceAddress } from './namespaces.ts'
 
 export class Router {

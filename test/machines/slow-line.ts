@@ -29,7 +29,11 @@ export function uplinkOf(router: Router): { readonly bytes: number; readonly bac
   return queue
 }
 
-/** Waits until the uplink carries no content any more. @returns all bytes that it has sent. */
+/**
+ * Waits until the uplink carries no content any more.
+ *
+ * @returns all bytes that it has sent.
+ */
 export async function bytesWhenQuiet(router: Router): Promise<number> {
   let last = { bytes: -Infinity, atMs: 0 }
   const isQuiet = async (): Promise<boolean> => {
@@ -42,8 +46,8 @@ export async function bytesWhenQuiet(router: Router): Promise<number> {
 }
 
 /**
- * Delays the packets between a router and the outside. Call it once, before `limitUplink`. It needs Python, because many
- * kernels lack netem. The line ends with the namespace of the router.
+ * Delays the packets between a router and the outside. Call it once, before `limitUplink`. It needs Python, because
+ * many kernels lack netem. The line ends with the namespace of the router.
  */
 export async function delayLine(router: Router, { roundTripMs }: { readonly roundTripMs: number }): Promise<void> {
   const link = (...args: readonly string[]): void => ip('-n', router.namespace, 'link', ...args)

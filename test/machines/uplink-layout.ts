@@ -41,12 +41,13 @@ export class UplinkLayout extends Layout {
     const pin = (cid: string): Promise<boolean> =>
       until('the pin is written', async () => (await this.nas.fetch(`/pins/${cid}?${query}`, { method: 'POST' })).ok)
     await Promise.all(cids.map(pin))
-    for (const cid of cids)
+    for (const cid of cids) {
       for (const peer of peers) {
         const isPinned = async (): Promise<boolean> =>
           (await (await peer.fetch(`/pins/${cid}?local=true`)).text()).includes('"status":"pinned"')
         await until(`${peer.name} has ${cid}`, isPinned, LONG_WAIT)
       }
+    }
   }
 
   /** The highest term that a peer knows. It grows with each election. */

@@ -1,4 +1,7 @@
-/** The tests that can find a mutant, the fastest ones first. Each one runs in its own process, in a copy of the repository. */
+/**
+ * The tests that can find a mutant, the fastest ones first. Each one runs in its own process, in a copy of the
+ * repository.
+ */
 import { spawn } from 'node:child_process'
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -80,7 +83,10 @@ export function unitTests(name: string): Catcher {
   return suite(`${name} unit tests`, [name], name, [])
 }
 
-/** The tests that a mutant names. If they find the mutant and pass without it, they run the sources. So `packages` is empty. */
+/**
+ * The tests that a mutant names. If they find the mutant and pass without it, they run the sources. So `packages` is
+ * empty.
+ */
 export function namedTest({ file, name }: NamedTest): Catcher {
   return {
     name: name === undefined ? file : `${file} (${name})`,
@@ -197,8 +203,9 @@ function verdictOf(report: SuiteReport, ended: Ended): Verdict {
       if (outcome !== 'failed') continue
       const why = failureMessages?.join('\n') ?? ''
       const what = `${file}: ${fullName.trim()}`
-      if (TYPING_ERRORS.some((error) => why.includes(error)))
+      if (TYPING_ERRORS.some((error) => why.includes(error))) {
         return { kind: 'broken', what: `${what}: ${firstLine(why)}` }
+      }
       return /timed out in \d+ms/.test(why) ? { kind: 'hang', what } : { kind: 'caught', what, seed: null, title }
     }
     if (status === 'failed' && assertionResults.length === 0) {

@@ -1,4 +1,7 @@
-/** Remembers which test has caught each mutant. The next run tries this test alone first, which takes a few seconds instead of a whole file. */
+/**
+ * Remembers which test has caught each mutant. The next run tries this test alone first, which takes a few seconds
+ * instead of a whole file.
+ */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 

@@ -35,7 +35,11 @@ export function packageOf(mutant: Mutant): string {
   return mutant.file.split('/')[1] ?? ''
 }
 
-/** The changed text. @throws {Error} `find` must occur exactly once. */
+/**
+ * The changed text.
+ *
+ * @throws {Error} `find` must occur exactly once.
+ */
 export function applyEdit(text: string, { file, find, replace }: Edit): string {
   const at = text.indexOf(find)
   if (at === -1) {

@@ -1,7 +1,8 @@
 /**
  * Runs a simulator with one seed after another, until a seed finds a violation.
  *
- * `test/mutants/seek.ts <raft|peers> <first seed> <last seed> <events>` prints a line of JSON for each seed, and one at the end.
+ * `test/mutants/seek.ts <raft|peers> <first seed> <last seed> <events>` prints a line of JSON for each seed, and one at
+ * the end.
  */
 import { loadWorld, worldNames } from '../simulator/worlds.ts'
 

@@ -1,4 +1,7 @@
-/** Mutants that give a stranger a link on the libp2p node of a program, where only the proof of the secret keeps strangers out. */
+/**
+ * Mutants that give a stranger a link on the libp2p node of a program, where only the proof of the secret keeps
+ * strangers out.
+ */
 import type { Mutant } from './mutant.ts'
 
 const file = 'packages/transport/src/network/shared-network.ts'

@@ -2,7 +2,8 @@
  * Golden scenarios: runs the commands in a file, and compares their output with the output in the file.
  *
  * - One new interpreter runs all commands of a file, in order.
- * - If a command throws, its output is `error: …`, so scenarios can also expect errors. A `ScenarioMistake` is never an output.
+ * - If a command throws, its output is `error: …`, so scenarios can also expect errors. A `ScenarioMistake` is never an
+ *   output.
  * - Files are written only if `PINSET_SCENARIOS=rewrite` is set, and only if they change.
  */
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
@@ -14,7 +15,11 @@ import { type Command, readScenario, ScenarioMistake, tidy } from './scenario-fi
 
 /** Carries out the commands of one scenario. */
 export interface Interpreter {
-  /** Returns the output of the command. @throws {ScenarioMistake} when the command is wrong. Other errors become the output. */
+  /**
+   * Returns the output of the command.
+   *
+   * @throws {ScenarioMistake} when the command is wrong. Other errors become the output.
+   */
   run(command: Command): string | Promise<string>
   /** Called at the end of the scenario, even after an error. */
   close?(): void | Promise<void>
@@ -67,7 +72,11 @@ async function checkFile(
   return []
 }
 
-/** Runs all commands. @throws {ScenarioMistake} when the file or a command is wrong. */
+/**
+ * Runs all commands.
+ *
+ * @throws {ScenarioMistake} when the file or a command is wrong.
+ */
 export async function runScenario(
   file: string,
   text: string,

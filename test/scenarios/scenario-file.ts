@@ -3,8 +3,8 @@
  *
  * - A written file is read as the same commands with the same outputs, whatever an output contains.
  * - Only outputs are replaced. Comments and commands stay exactly the same.
- * - A line that has no meaning is a mistake, reported with its file and line. So is an argument that no command has read, because it may be
- *   misspelled.
+ * - A line that has no meaning is a mistake, reported with its file and line. So is an argument that no command has read,
+ *   because it may be misspelled.
  */
 
 /** The scenario file is wrong. This error is never an output. */
@@ -93,8 +93,9 @@ export class Command {
   }
 
   toInteger(value: string): number {
-    if (!/^-?\d+$/.test(value) || !Number.isSafeInteger(Number(value)))
+    if (!/^-?\d+$/.test(value) || !Number.isSafeInteger(Number(value))) {
       throw this.mistake(`"${value}" is not a whole number`)
+    }
     return Number(value)
   }
 
@@ -159,7 +160,9 @@ export function tidy(output: string): string {
 const PLAIN = '----'
 const FENCE = /^={4,}$/
 
-/** An output ends at the next empty line. If it contains empty lines, it gets fences that it does not contain itself. */
+/**
+ * An output ends at the next empty line. If it contains empty lines, it gets fences that it does not contain itself.
+ */
 function writeOutput(output: string): string[] {
   const lines = output === '' ? [] : output.split('\n')
   if (!lines.includes('') && !FENCE.test(lines[0] ?? '')) return [PLAIN, ...lines]
@@ -197,8 +200,9 @@ class Reader {
     const body = this.#while((next) => /^\s+\S/.test(next))
     const command = new Command(this.#file, line, text, body)
     const marker = this.#lines[this.#at]
-    if (marker === undefined || (marker !== PLAIN && !FENCE.test(marker)))
+    if (marker === undefined || (marker !== PLAIN && !FENCE.test(marker))) {
       throw this.#mistake(line, `"${PLAIN}" is missing below this command`)
+    }
     this.#at += 1
     const expected = marker === PLAIN ? this.#while((next) => next.trim() !== '') : this.#fenced(marker)
     if (marker === PLAIN) this.#at += 1

@@ -1,8 +1,9 @@
 /**
- * Runs many seeds of one world on worker threads, until all seeds are done, the time is over, somebody stops it, or a seed fails.
+ * Runs many seeds of one world on worker threads, until all seeds are done, the time is over, somebody stops it, or a
+ * seed fails.
  *
- * Seeds start in ascending order. The result of a seed does not depend on its thread. If a thread dies, its present seed counts as failed, and a new
- * thread replaces it.
+ * Seeds start in ascending order. The result of a seed does not depend on its thread. If a thread dies, its present
+ * seed counts as failed, and a new thread replaces it.
  */
 import { Worker } from 'node:worker_threads'
 
@@ -24,7 +25,11 @@ export interface CampaignInit {
   /** Stops it; what has come until then counts. */
   readonly signal?: AbortSignal
   readonly onRun?: (tally: Tally) => void
-  /** What a thread runs: takes a `Task`, answers with a `RunSummary`. @default campaign-thread.ts */
+  /**
+   * What a thread runs: takes a `Task`, answers with a `RunSummary`.
+   *
+   * @default campaign-thread.ts
+   */
   readonly thread?: URL
 }
 

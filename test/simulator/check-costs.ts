@@ -1,5 +1,6 @@
 /**
- * Measures the time of the invariants. It measures only one call in some hundreds, so that measuring costs almost nothing.
+ * Measures the time of the invariants. It measures only one call in some hundreds, so that measuring costs almost
+ * nothing.
  *
  * It uses real time, but nothing in a run depends on it.
  */

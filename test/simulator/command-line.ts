@@ -55,7 +55,11 @@ export class UsageError extends Error {
   override readonly name = 'UsageError'
 }
 
-/** Null if the user asks for help. @throws {UsageError} */
+/**
+ * Null if the user asks for help.
+ *
+ * @throws {UsageError}
+ */
 export function parseCommandLine(args: readonly string[]): Request | null {
   const values = parse(args)
   if (values.help === true) {

@@ -19,7 +19,10 @@ export interface CommandInit {
 
 const progressEveryMs = 2000
 
-/** @returns true if nothing has failed. @throws {UsageError} */
+/**
+ * @returns true if nothing has failed.
+ * @throws {UsageError}
+ */
 export async function carryOutRequest(request: Request, init: CommandInit): Promise<boolean> {
   await checkKinds(request)
   let isWhole = true

@@ -20,8 +20,9 @@ export class Coverage {
   countWrite({ truncateFrom, compact, installSnapshot }: PersistOp): void {
     if (truncateFrom !== undefined) this.count('truncated')
     if (compact !== undefined) this.count('compacted')
-    if (installSnapshot !== undefined)
+    if (installSnapshot !== undefined) {
       this.count(installSnapshot.keepEntries ? 'snapshot installed, log kept' : 'snapshot installed')
+    }
   }
 
   get(what: string): number {

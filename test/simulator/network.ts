@@ -1,7 +1,8 @@
 /**
  * The simulated network between nodes: delay, loss, duplication, reordering, clogs, partitions, resets.
  *
- * A link keeps the order of its messages, unless the seed asks for reordering. A reset loses all messages that are on their way.
+ * A link keeps the order of its messages, unless the seed asks for reordering. A reset loses all messages that are on
+ * their way.
  */
 import type { NodeId, UnreachableCause } from '@pinset/raft'
 
@@ -147,7 +148,9 @@ export class Network<Carried extends Cargo> {
     }
   }
 
-  /** The process has ended, and its system closes the connections. The other nodes notice this after its last messages. */
+  /**
+   * The process has ended, and its system closes the connections. The other nodes notice this after its last messages.
+   */
   closeAll(node: NodeId): void {
     const { now } = this.#host
     for (const other of this.#nodes) {

@@ -1,4 +1,7 @@
-/** The output of the simulator: the result of a campaign, its progress, a failure with the command that repeats it, and a shrunk run. */
+/**
+ * The output of the simulator: the result of a campaign, its progress, a failure with the command that repeats it, and
+ * a shrunk run.
+ */
 import type { Coverage } from './coverage.ts'
 import { replayCommand, type Run, type RunOptions } from './run.ts'
 import type { Shrunk } from './shrink.ts'
@@ -43,7 +46,11 @@ export function coverageLines(coverage: Coverage, seeds: number | null): string[
 /** With fewer seeds, an event that happened in less than 1 % of them means nothing. */
 const manySeeds = 100
 
-/** All counters of a campaign. @param required - events that must happen in at least one of a hundred seeds. */
+/**
+ * All counters of a campaign.
+ *
+ * @param required - events that must happen in at least one of a hundred seeds.
+ */
 export function tallyText(
   tally: Tally,
   threads: number,

@@ -1,8 +1,9 @@
 /**
  * Decides when faults and operations happen. Each kind has its own rhythm, until the cluster is healed.
  *
- * Time and random values of an occurrence depend only on the seed and on its kind, not on the run or on other occurrences. Each occurrence has a
- * number, which stays the same in every run of the seed, even if some occurrences are left out.
+ * Time and random values of an occurrence depend only on the seed and on its kind, not on the run or on other
+ * occurrences. Each occurrence has a number, which stays the same in every run of the seed, even if some occurrences
+ * are left out.
  */
 import { Ordinals } from './ordinals.ts'
 import { Random } from './random.ts'
@@ -28,7 +29,11 @@ export interface Occurrence {
   readonly text: string
 }
 
-/** Do it, drawing from `random` alone. @returns what was done and to whom; null when there was nothing to do. */
+/**
+ * Do it, drawing from `random` alone.
+ *
+ * @returns what was done and to whom; null when there was nothing to do.
+ */
 export type Strike = (random: Random) => string | null
 
 export interface RhythmOptions {

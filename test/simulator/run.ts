@@ -1,6 +1,7 @@
 /**
- * The options and the result of a run, for all worlds: `raft` is the Raft core alone (`raft/simulate.ts`), `peers` are whole peers
- * (`peers/simulate.ts`), and `counters` are whole peers with a second state machine (`counters/simulate.ts`).
+ * The options and the result of a run, for all worlds: `raft` is the Raft core alone (`raft/simulate.ts`), `peers` are
+ * whole peers (`peers/simulate.ts`), and `counters` are whole peers with a second state machine
+ * (`counters/simulate.ts`).
  */
 import type { CheckCost } from './check-costs.ts'
 import type { Coverage } from './coverage.ts'

@@ -1,15 +1,19 @@
 /**
  * Reduces a failing run to a short list of faults and operations that still fails.
  *
- * A shorter list counts only if it violates the same rule. The search has a limit for runs and for time, and returns the best result so far. The seed
- * and the printed options are enough to repeat the result.
+ * A shorter list counts only if it violates the same rule. The search has a limit for runs and for time, and returns
+ * the best result so far. The seed and the printed options are enough to repeat the result.
  */
 import { Ordinals } from './ordinals.ts'
 import type { Occurrence, Sort } from './rhythm.ts'
 import type { Run, RunOptions } from './run.ts'
 
 export interface ShrinkInit {
-  /** Run the failing seed with these options. @throws when the world itself fails; such a candidate does not count. */
+  /**
+   * Run the failing seed with these options.
+   *
+   * @throws when the world itself fails; such a candidate does not count.
+   */
   readonly attempt: (options: RunOptions) => Promise<Run>
   /** Those with which it failed. */
   readonly options: RunOptions

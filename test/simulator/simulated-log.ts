@@ -1,7 +1,9 @@
 /**
- * A copy of a node's log, changed only by persist operations. It shows what the core believes, or what the disk contains.
+ * A copy of a node's log, changed only by persist operations. It shows what the core believes, or what the disk
+ * contains.
  *
- * The entries after the base have no gap. `memberships` contains exactly the membership entries above the base, in ascending order.
+ * The entries after the base have no gap. `memberships` contains exactly the membership entries above the base, in
+ * ascending order.
  */
 import type { Entry, EntryId, Index, LogBase, PersistOp, RaftBoot, Role, Term } from '@pinset/raft'
 
@@ -229,8 +231,9 @@ export function sameEntry(a: Entry, b: Entry): boolean {
 }
 
 /**
- * What a node has committed, as far as its log was ever to be written. Of the turn in which the disk fails nothing is: what was appended
- * in it is of no account, and what was cut off in it is still in the log without being what was committed.
+ * What a node has committed, as far as its log was ever to be written. Of the turn in which the disk fails nothing is:
+ * what was appended in it is of no account, and what was cut off in it is still in the log without being what was
+ * committed.
  */
 export function writtenCommitIndex(
   { role, commitIndex, lastId }: { readonly role: Role; readonly commitIndex: Index; readonly lastId: EntryId },

@@ -7,7 +7,10 @@ export interface LoadedWorld {
   readonly defaultEvents: number
   /** Events that must happen in at least one of a hundred seeds. */
   readonly required: readonly string[]
-  /** A violation is part of the result. Any other error means that the simulator itself, or the code under test, has failed. */
+  /**
+   * A violation is part of the result. Any other error means that the simulator itself, or the code under test, has
+   * failed.
+   */
   readonly run: (seed: number, options: RunOptions) => Promise<Run>
 }
 

@@ -11,7 +11,10 @@ import { checkAbility, checkTool, hasTools, isLinux } from '../tools.ts'
 /** Where `install.sh` puts the program. */
 const NODE = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'pinset', 'node-22.19.0.exe')
 const STOP_PEER = new URL('../../packages/cli/dist/connection/stop-peer.js', import.meta.url)
-/** Node.js for Windows cannot write to the streams of Linux. So a first process gives the program pipes of Windows, and saves its output. */
+/**
+ * Node.js for Windows cannot write to the streams of Linux. So a first process gives the program pipes of Windows, and
+ * saves its output.
+ */
 const LAUNCHER = `
   const ran = child_process.spawnSync(process.execPath, process.argv.slice(2), { encoding: 'utf8' })
   fs.writeFileSync(process.argv[1], JSON.stringify({ code: ran.status, stdout: ran.stdout, stderr: ran.stderr }))`
@@ -39,8 +42,9 @@ export class Wine implements AsyncDisposable {
     this.#runs += 1
     const result = `result-${this.#runs}.json`
     const code = await this.#run(['wine', NODE, '-e', LAUNCHER, result, ...args], this.drive)
-    if (!existsSync(join(this.drive, result)))
+    if (!existsSync(join(this.drive, result))) {
       return { code: null, stdout: '', stderr: `Wine ended with ${String(code)}` }
+    }
     return JSON.parse(readFileSync(join(this.drive, result), 'utf8')) as RunResult
   }
 

@@ -21,13 +21,19 @@ export const API_DEFAULTS = {
   certificateCheckMs: 10_000,
   /** Origins of web pages that may use the API, such as `https://app.example.org`. */
   corsOrigins: [] as readonly string[],
-  /** For each user, as the average of ten seconds. More requests get the status 429. Requests without credentials are not limited if they need none. */
+  /**
+   * For each user, as the average of ten seconds. More requests get the status 429. Requests without credentials are
+   * not limited if they need none.
+   */
   maxRequestsPerSecond: 1000,
   /** Gives the URL with which links begin. Empty: links use the URL of the API. */
   linkUrl: (): string => '',
   /** The directory of the built web page. Null: there is no page. */
   page: null as URL | null,
-  /** Requests at the same time. More requests get the status 503. `Shares` divides this limit and the next four between the callers. */
+  /**
+   * Requests at the same time. More requests get the status 503. `Shares` divides this limit and the next four between
+   * the callers.
+   */
   maxConcurrentRequests: 1024,
   /** Lists of pins that are sent at the same time. Each keeps a view of the pinset and some megabytes. */
   maxConcurrentLists: 16,

@@ -1,4 +1,7 @@
-/** What handlers of endpoints get and return. The endpoints are declared in `@pinset/endpoints`. Handlers use the cluster, never the HTTP server. */
+/**
+ * What handlers of endpoints get and return. The endpoints are declared in `@pinset/endpoints`. Handlers use the
+ * cluster, never the HTTP server.
+ */
 import type { RouteDefinition, Options, ParametersOf, QueryOf } from '@pinset/endpoints'
 import type { Cluster, Scope, Visibility, Written } from '@pinset/interface'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
@@ -20,14 +23,22 @@ export class Page<Item> {
 /** The items are values. The server writes them in the format that the endpoint declares. */
 export type ApiResponse<Item = unknown> =
   | { readonly kind: 'json'; readonly status?: number; readonly headers?: ResponseHeaders; readonly value: Item }
-  /** No body. @default 204 */
+  /**
+   * No body.
+   *
+   * @default 204
+   */
   | { readonly kind: 'empty'; readonly status?: number; readonly headers?: ResponseHeaders }
   /** One JSON document per line. The status is 204 if there are no items. */
   | {
       readonly kind: 'lines'
       readonly headers?: ResponseHeaders
       readonly items: AsyncIterable<Item | Page<Item>>
-      /** The status if there are no items. @default 204 */
+      /**
+       * The status if there are no items.
+       *
+       * @default 204
+       */
       readonly emptyStatus?: 200
       /** Send the headers before the first item, and empty lines while no item is ready. */
       readonly heartbeat?: boolean
@@ -70,13 +81,19 @@ export interface Call<Path extends string = string, Query extends Options = Opti
   readonly token: string
   /** The owner of the pin requests that this call makes. Empty: the administrators. */
   readonly owner: string
-  /** Set if the caller sees only the pin requests of this owner, which may be the empty text. Undefined: the caller sees all. */
+  /**
+   * Set if the caller sees only the pin requests of this owner, which may be the empty text. Undefined: the caller sees
+   * all.
+   */
   readonly onlyOwner: string | undefined
   /** See `User.visibility`. */
   readonly defaultVisibility: Visibility | undefined
   /** The caller has reached an open endpoint, and is not authenticated. */
   readonly isAnonymous: boolean
-  /** Aborted when the client disconnects, the deadline passes or the API stops. Work that goes on after the response must not use it. */
+  /**
+   * Aborted when the client disconnects, the deadline passes or the API stops. Work that goes on after the response
+   * must not use it.
+   */
   readonly signal: AbortSignal
   /** For a call with `onlyOwner`, it has only the pins of this owner. */
   readonly cluster: Cluster
@@ -105,7 +122,11 @@ export interface ApiDefinition {
   readonly setting: string
   /** @default false: unknown options are refused */
   readonly ignoresUnknownOptions?: boolean
-  /** The URL that the endpoints see. This function must not throw. @default the URL of the request */
+  /**
+   * The URL that the endpoints see. This function must not throw.
+   *
+   * @default the URL of the request
+   */
   readonly rewriteUrl?: (request: IncomingMessage) => string
   /** The response for an error. */
   failure(failure: Failure): { readonly status: number; readonly json: unknown }
@@ -121,7 +142,11 @@ export interface FinishedRequest {
   readonly durationMs: number | null
 }
 
-/** A response with one value. @param source - its revision becomes the header `X-Pinset-Revision`. */
+/**
+ * A response with one value.
+ *
+ * @param source - its revision becomes the header `X-Pinset-Revision`.
+ */
 export function json<Item>(value: Item, source: Partial<Written> = {}, headers?: ResponseHeaders): ApiResponse<Item> {
   return { kind: 'json', headers: Object.assign(revisionHeader(source), headers), value }
 }

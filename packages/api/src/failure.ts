@@ -113,7 +113,11 @@ export interface Failure {
   readonly retryAfterSeconds?: number | undefined
 }
 
-/** Turns any error into a response. @param effect - a time-out of a `write` gets the status 504. */
+/**
+ * Turns any error into a response.
+ *
+ * @param effect - a time-out of a `write` gets the status 504.
+ */
 export function toFailure(thrown: unknown, effect: Effect): Failure {
   const error = firstError(thrown)
   const { name = 'Error', code: given, modifiedIndex, retryAfterSeconds } = (error ?? {}) as Partial<Error & Failure>
@@ -123,19 +127,24 @@ export function toFailure(thrown: unknown, effect: Effect): Failure {
   const known = error instanceof MethodNotAllowedError ? 405 : ERROR_STATUS[code]
   if (known !== undefined) return { status: known, code, message, modifiedIndex, retryAfterSeconds }
   if (name !== 'AbortError' && name !== 'TimeoutError') return { status: 500, code, message }
-  if (effect === 'read')
+  if (effect === 'read') {
     return { status: 503, code: 'ERR_OVERLOADED', message: 'no response in time; repeat the request later' }
+  }
   const unknown =
     'the change was not confirmed in time and may still take effect; check the current state, or repeat the request'
   return { status: 504, code: 'ERR_COMMIT_OUTCOME_UNKNOWN', message: unknown }
 }
 
-/** Errors of the peer may name members, files, commands and private CIDs. So a visitor sees only errors about the request. */
+/**
+ * Errors of the peer may name members, files, commands and private CIDs. So a visitor sees only errors about the
+ * request.
+ */
 export function hideDetails(failure: Failure): Failure {
   const { status } = failure
   if ([400, 403, 404, 410, 429].includes(status)) return failure
-  if (status === 502 || status === 504)
+  if (status === 502 || status === 504) {
     return { ...failure, message: 'the content cannot be read now; try again later' }
+  }
   if (status === 503) return { ...failure, message: 'this server is not ready, or busy; try again later' }
   return { ...failure, status: 500, message: 'this server has failed' }
 }

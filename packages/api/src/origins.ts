@@ -3,7 +3,11 @@ import { needsAdministrator, parseGateway, publicOrigins } from '@pinset/sources
 
 import { ForbiddenError } from './failure.ts'
 
-/** Keeps the gateways that a user names out of private networks. @throws {ForbiddenError} */
+/**
+ * Keeps the gateways that a user names out of private networks.
+ *
+ * @throws {ForbiddenError}
+ */
 export function restrictOrigins<Given extends Pick<ResolveOptions, 'origins'>>(given: Given): Given {
   if (!given.origins?.length) return given
   const refused = given.origins.find(needsAdministrator)

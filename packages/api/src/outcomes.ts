@@ -33,14 +33,20 @@ export function unpinnedOrThrow(outcome: UnpinOutcome, cid: CID): UnpinOutcome &
   return outcome
 }
 
-/** The record of a CID, and the revision of the read. @throws the error of `notPinned`. */
+/**
+ * The record of a CID, and the revision of the read.
+ *
+ * @throws the error of `notPinned`.
+ */
 export async function findPin(cluster: Cluster, cid: CID, options: ReadOptions): Promise<PinRecord & Written> {
   const { records, revision } = await cluster.find([cid], options)
   if (records[0] === undefined) throw await notPinned(cluster, cid, options)
   return { ...records[0], revision }
 }
 
-/** The error for a CID without a pin. It names the other version of the CID, if the caller sees a pin of that version. */
+/**
+ * The error for a CID without a pin. It names the other version of the CID, if the caller sees a pin of that version.
+ */
 export async function notPinned(
   cluster: Cluster,
   cid: CID,

@@ -67,8 +67,9 @@ describe('credentials', () => {
     const token = 'token-of-pin'
     const statusOf = async (headers: Record<string, string>): Promise<number> =>
       (await send(`${url}/version`, { headers })).status
-    for (const right of [bearer(token), { authorization: `bearer  ${token}` }, basic('pin', token)])
+    for (const right of [bearer(token), { authorization: `bearer  ${token}` }, basic('pin', token)]) {
       expect(await statusOf(right), right['authorization']).toBe(200)
+    }
     const wrong = [basic('read', token), basic('', token), bearer(`${token}x`), bearer(''), { authorization: token }]
     for (const headers of wrong) expect(await statusOf(headers), headers['authorization']).toBe(401)
     expect(await statusOf(bearer('x'.repeat(20_000)))).toBe(431)
@@ -78,8 +79,9 @@ describe('credentials', () => {
 
   it('are checked before the path and its parameters', async () => {
     await using fixture = await startApi({ requireLogin: true })
-    for (const path of ['/pins/nonsense', '/nothing', '/allocations?wrong=1'])
+    for (const path of ['/pins/nonsense', '/nothing', '/allocations?wrong=1']) {
       expect((await send(`${fixture.url}${path}`)).status, path).toBe(401)
+    }
     expect((await send(`${fixture.url}/health`)).status).toBe(204)
   })
 
@@ -347,8 +349,9 @@ describe('web pages of other origins', () => {
       status: 204,
       headers: { 'access-control-allow-origin': app, 'access-control-allow-headers': 'authorization' },
     })
-    for (const method of ['POST', 'GET'])
+    for (const method of ['POST', 'GET']) {
       expect((await send(path, { method, headers: from(app) })).status, `${method} without a token`).toBe(401)
+    }
     const response = await send(path, { method: 'POST', headers: { ...from(app), ...bearer('token-of-pin') } })
     expect(response).toMatchObject({ status: 200, headers: { 'access-control-allow-origin': app, vary: 'Origin' } })
     expect(response.headers['access-control-allow-credentials']).toBeUndefined()

@@ -83,9 +83,11 @@ describe.runIf(hasKubo)('a CAR response', () => {
   }
 
   async function expectSameScopes(root: CID, paths: readonly string[]): Promise<void> {
-    for (const path of paths)
-      for (const scope of ['block', 'entity', 'all'])
+    for (const path of paths) {
+      for (const scope of ['block', 'entity', 'all']) {
         for (const dups of ['n', 'y']) await expectSame(root, path, `dag-scope=${scope}&car-dups=${dups}`)
+      }
+    }
   }
 
   /** Kubo builds the DAG. Its files have several levels, and repeat some of their parts. */
@@ -112,9 +114,11 @@ describe.runIf(hasKubo)('a CAR response', () => {
     const root = await addTree(options)
     await expectSameScopes(root, ['', 'big', 'empty', 'many', 'same/2', 'same/29', 'nothing', 'many/nothing'])
     const ranges = ['0:0', '0:*', '63:64', '100:1300', '576:1151', '2000:*', '-1:*', '-700:-70', '70:-70', '-9999:9999']
-    for (const range of ranges)
-      for (const dups of ['n', 'y'])
+    for (const range of ranges) {
+      for (const dups of ['n', 'y']) {
         await expectSame(root, 'big', `dag-scope=entity&entity-bytes=${range}&car-dups=${dups}`)
+      }
+    }
     await expectSame(root, 'many', 'dag-scope=entity&entity-bytes=0:10')
   })
 
@@ -142,8 +146,9 @@ describe.runIf(hasKubo)('a CAR response', () => {
     expect(await ours(root, 'big', 'entity-bytes=0:9')).toEqual(
       await ours(root, 'big', 'entity-bytes=0:9&dag-scope=entity'),
     )
-    for (const range of ['9999:*', '0:-9999', '-10:20'])
+    for (const range of ['9999:*', '0:-9999', '-10:20']) {
       expect(await ours(root, 'big', `entity-bytes=${range}`)).toEqual(await ours(root, 'big', 'dag-scope=block'))
+    }
   })
 
   it('throws instead of ending when a block is missing', async () => {

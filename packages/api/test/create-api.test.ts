@@ -49,8 +49,9 @@ describe('create-api.ts', () => {
       { port: 0, stopGraceMs: 50 },
     )
     const { url } = await api.start()
-    for (const path of [`/pins/${await cidText('a')}`, '/pins/not-a-cid', '/nothing', '/allocations'])
+    for (const path of [`/pins/${await cidText('a')}`, '/pins/not-a-cid', '/nothing', '/allocations']) {
       await send(`${url}${path}`)
+    }
     await api.stop()
 
     const durationMs = expect.any(Number) as number
@@ -327,8 +328,9 @@ describe('send-response.ts', () => {
       const archive = `/ipfs/${await cidText('a')}?format=tar`
 
       expect(await responseTo('/id')).toContain(' 200 OK')
-      for (const path of ['/peers', '/allocations', archive])
+      for (const path of ['/peers', '/allocations', archive]) {
         expect(await responseTo(path)).toMatch(/ 400 .*needs HTTP\/1\.1/su)
+      }
       expect(fixture.cluster.openViews).toBe(0)
     },
   )

@@ -209,8 +209,9 @@ describe('endpoints/cluster.ts', () => {
     expect(json(await post('/cluster/replication?min=2&max=3'))).toEqual({ min: 2, max: 3 })
     expect(json(await get('/cluster'))['replication']).toEqual({ min: 2, max: 3 })
     expect(json(await post('/cluster/replication?min=2'))).toEqual({ min: 2, max: 2 })
-    for (const query of ['', '?min=x', '?min=1.5', '?min=-2'])
+    for (const query of ['', '?min=x', '?min=1.5', '?min=-2']) {
       expect((await post(`/cluster/replication${query}`)).status, query).toBe(400)
+    }
   })
 
   it('GET /metrics answers in the text format of Prometheus', async () => {

@@ -278,8 +278,9 @@ export class FakeCluster extends FakePinset implements Cluster {
     for (let at = 0; ;) {
       signal?.throwIfAborted()
       const event = this.happened[at]
-      if (event === undefined) await Promise.race([this.nextEvent, aborted])
-      else {
+      if (event === undefined) {
+        await Promise.race([this.nextEvent, aborted])
+      } else {
         at += 1
         if (!('revision' in event) || event.revision > after) yield event
       }
@@ -303,7 +304,10 @@ export class FakeCluster extends FakePinset implements Cluster {
     return { byStatus: pinning === 0 ? { pinned } : { pinned, pinning }, arrivingBytes: pinning * 1_200_000 }
   }
 
-  /** Each status request takes the next entry of `statuses`, and the last entry stays. Without entries: pinned or unpinned. */
+  /**
+   * Each status request takes the next entry of `statuses`, and the last entry stays. Without entries: pinned or
+   * unpinned.
+   */
   #global(cid: CID, local: boolean): GlobalPinInfo {
     const record = this.records.get(cid.toString())
     const planned = this.statuses.get(cid.toString())

@@ -1,4 +1,7 @@
-/** The pinset of `FakeCluster`. The rules for rows, versions and lists are the real ones. No leader removes replaced requests. */
+/**
+ * The pinset of `FakeCluster`. The rules for rows, versions and lists are the real ones. No leader removes replaced
+ * requests.
+ */
 import {
   type ClusterEvent,
   type ClusterStatus,
@@ -88,7 +91,9 @@ export abstract class FakePinset extends FakeContent implements ClusterVersions 
     if (rest === undefined) {
       this.records.delete(cid.toString())
       this.happen({ kind: 'unpin', revision: this.nextRevision(), owners, cid, name: pin.name })
-    } else this.#write(rest, false, owners)
+    } else {
+      this.#write(rest, false, owners)
+    }
     return this.#committed({ kind: 'unpinned', pin })
   }
 

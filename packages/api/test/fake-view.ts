@@ -75,15 +75,17 @@ function isSelected({ requests }: PinRecord, select: PinSelection | undefined): 
 
 function selectedRequests(all: readonly StoredRequest[], select: RequestSelection): readonly StoredRequest[] {
   const newestFirst = all.toSorted((a, b) => b.createdMs - a.createdMs)
-  if (select.by === 'successor')
+  if (select.by === 'successor') {
     return newestFirst.filter(
       ({ successor }) => successor !== undefined && (select.successor ?? successor) === successor,
     )
+  }
   const owned = newestFirst.filter(({ owner }) => (select.owner ?? owner) === owner)
-  if (select.by === 'owner')
+  if (select.by === 'owner') {
     return owned.filter(
       ({ createdMs }) => createdMs < (select.beforeMs ?? Infinity) && createdMs > (select.afterMs ?? -1),
     )
+  }
   const keyOf = ({ name, owner }: StoredRequest): Buffer => Buffer.from(`${name}\0${owner}`)
   return owned
     .filter(({ name }) => name !== '' && (select.name ?? name) === name)

@@ -1,4 +1,7 @@
-/** What `gateway-like-kubo.test.ts` cannot compare: published sites, our own pages, and limits. The blocks are real, and in memory. */
+/**
+ * What `gateway-like-kubo.test.ts` cannot compare: published sites, our own pages, and limits. The blocks are real, and
+ * in memory.
+ */
 import { CODECS, DAG_PB, RAW } from '@pinset/dag'
 import { IpfsError, silentLogger } from '@pinset/interface'
 import { buildTree } from '@pinset/unixfs'
@@ -193,10 +196,11 @@ it('closes the reader after each kind of response', async () => {
     '?format=tar',
     '?format=car',
     '?format=car&dag-scope=x',
-  ])
+  ]) {
     for (const method of ['GET', 'HEAD']) {
       await get(root, path, {}, method)
       await get(root, path, { 'if-none-match': '*' }, method)
     }
+  }
   await expect.poll(() => openReaders, { timeout: 10_000 }).toBe(0)
 })

@@ -137,8 +137,9 @@ describe('GET /ipfs: files and web pages', () => {
       { range: 'bytes=5-1' },
       { range: 'lines=1-2' },
       { range: 'bytes=0-1', 'if-range': '"other"' },
-    ])
+    ]) {
       expect(await get(film, headers)).toMatchObject({ status: 200, headers: { 'content-length': '600000' } })
+    }
     expect(await get(film, { range: 'bytes=600000-' })).toMatchObject({
       status: 416,
       headers: { 'content-range': 'bytes */600000' },
@@ -204,8 +205,9 @@ describe('GET /ipfs: files and web pages', () => {
     })
     expect(await get(`${root}/nothing?format=car`)).toMatchObject({ status: 404 })
     expect(json(await get('nonsense'))).toMatchObject({ code: 400 })
-    for (const name of ['..%2fholiday', '%ff', '%00'])
+    for (const name of ['..%2fholiday', '%ff', '%00']) {
       expect(await get(`${root}/site/${name}`)).toMatchObject({ status: 400 })
+    }
   })
 
   it('GET /ls lists a folder, and a file as its only entry', async () => {
@@ -224,10 +226,11 @@ describe('GET /ipfs: files and web pages', () => {
 describe('GET /ipfs: end of a read', () => {
   it('answers 504 when no node has the content', async () => {
     await using fixture = await startGateway({ findContentMs: 500 })
-    for (const path of ['', '?format=car', '/a/b'])
+    for (const path of ['', '?format=car', '/a/b']) {
       expect(
         await send(`${fixture.url}/ipfs/${MISSING.toString()}${path}`, { headers: { accept: 'text/html,*/*;q=0.8' } }),
       ).toMatchObject({ status: 504, text: expect.stringMatching(/<p>No IPFS node .* within 0\.5 s/u) as string })
+    }
   })
 
   it('ends the read on the IPFS node when the client leaves', async () => {

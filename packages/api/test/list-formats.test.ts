@@ -87,9 +87,11 @@ describe('the formats of lists', () => {
   })
 
   it('reports an error wherever JSON is cut off', async () => {
-    for (const text of [page(1), `{"Keys":{"${A}":{"Type":"direct"}}}`, `[{"cid":"${A}"}]`])
-      for (let end = 1; end < text.length; end += 1)
+    for (const text of [page(1), `{"Keys":{"${A}":{"Type":"direct"}}}`, `[{"cid":"${A}"}]`]) {
+      for (let end = 1; end < text.length; end += 1) {
         expect((await read(text.slice(0, end))).at(-1)).toBeTypeOf('string')
+      }
+    }
   })
 
   it('limits the size of a pin, but not of a document', async () => {

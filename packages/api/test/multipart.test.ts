@@ -90,12 +90,14 @@ describe('multipart.ts', () => {
     }
     const read: string[] = []
     for await (const { body } of multipartParts(source(), BOUNDARY, { maxParts: 3 })) {
-      if (read.length === 1) read.push('nothing')
-      else
+      if (read.length === 1) {
+        read.push('nothing')
+      } else {
         for await (const chunk of body) {
           read.push(Buffer.from(chunk).toString())
           break
         }
+      }
     }
 
     expect(read).toEqual(['f', 'nothing', 't'])
@@ -155,12 +157,14 @@ describe('readWhole', () => {
     const head = `--${BOUNDARY}\r\ncontent-type: application/symlink\r\n\r\n`
     const target = 'a'.repeat(10_000) + 'b'.repeat(10_000)
     async function* source(): AsyncGenerator<Uint8Array> {
-      for (const text of [head + target.slice(0, 10_000), `${target.slice(10_000)}\r\n--${BOUNDARY}--\r\n`])
+      for (const text of [head + target.slice(0, 10_000), `${target.slice(10_000)}\r\n--${BOUNDARY}--\r\n`]) {
         yield Uint8Array.from(Buffer.from(text))
+      }
     }
     const read: string[] = []
-    for await (const { body } of multipartParts(freeAfterUse(source()), BOUNDARY, { maxParts: 1 }))
+    for await (const { body } of multipartParts(freeAfterUse(source()), BOUNDARY, { maxParts: 1 })) {
       read.push(String(await readWhole(body, target.length, 'too long')))
+    }
     expect(read).toEqual([target])
   })
 })

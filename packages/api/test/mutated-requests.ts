@@ -1,7 +1,9 @@
 /**
- * Sends damaged requests to an API: valid requests for all endpoints, in which some bytes are changed, missing or repeated.
+ * Sends damaged requests to an API: valid requests for all endpoints, in which some bytes are changed, missing or
+ * repeated.
  *
- * If a request has changed something, its response has a status 2xx or 504, or there is no response. The API must stay healthy.
+ * If a request has changed something, its response has a status 2xx or 504, or there is no response. The API must stay
+ * healthy.
  */
 import { type RouteDefinition, REST } from '@pinset/endpoints'
 import { silentLogger } from '@pinset/interface'
@@ -67,20 +69,28 @@ function mutate(request: Buffer, random: Random): Buffer {
     const at = random(bytes.length)
     const end = Math.min(bytes.length, at + 1 + random(12))
     const change = random(4)
-    if (change === 0) bytes[at] = random(256)
-    else if (change === 1) bytes = Buffer.concat([bytes.subarray(0, at), bytes.subarray(end)])
-    else if (change === 2) bytes = Buffer.concat([bytes.subarray(0, end), bytes.subarray(at)])
-    else
+    if (change === 0) {
+      bytes[at] = random(256)
+    } else if (change === 1) {
+      bytes = Buffer.concat([bytes.subarray(0, at), bytes.subarray(end)])
+    } else if (change === 2) {
+      bytes = Buffer.concat([bytes.subarray(0, end), bytes.subarray(at)])
+    } else {
       bytes = Buffer.concat([
         bytes.subarray(0, at),
         Buffer.from(INSERTS[random(INSERTS.length)] ?? ''),
         bytes.subarray(at),
       ])
+    }
   }
   return bytes
 }
 
-/** Sends the bytes. @returns everything that the API answers. */
+/**
+ * Sends the bytes.
+ *
+ * @returns everything that the API answers.
+ */
 async function exchange(port: number, bytes: Buffer): Promise<string> {
   const socket = connect(port, '127.0.0.1')
   const chunks: Uint8Array[] = []

@@ -1,4 +1,6 @@
-/** Compares responses with the OpenAPI document that the API serves. The validator is Ajv, which knows nothing of zod. */
+/**
+ * Compares responses with the OpenAPI document that the API serves. The validator is Ajv, which knows nothing of zod.
+ */
 import formats from 'ajv-formats'
 import { Ajv2020 } from 'ajv/dist/2020.js'
 
@@ -18,7 +20,10 @@ export interface SeenResponse {
   readonly text: string
 }
 
-/** @returns a function that lists the differences between a response and the document. A field that the document does not name is one. */
+/**
+ * @returns a function that lists the differences between a response and the document. A field that the document does
+ *   not name is one.
+ */
 export function responseValidator(openApiText: string): (operationId: string, response: SeenResponse) => string[] {
   const { paths, components } = JSON.parse(
     openApiText.replaceAll('#/components/schemas/', 'all#/$defs/'),

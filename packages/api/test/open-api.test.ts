@@ -31,8 +31,9 @@ describe('GET /openapi.json', async () => {
     const response = await ask(REST.getPin)
     const pin = JSON.parse(response.text) as object
 
-    for (const change of [{ colour: 'red' }, { name: undefined }, { max_depth: '0' }])
+    for (const change of [{ colour: 'red' }, { name: undefined }, { max_depth: '0' }]) {
       expect(problemsOf('getPin', { ...response, text: JSON.stringify({ ...pin, ...change }) })).toHaveLength(1)
+    }
   })
 
   it('has the fields of a pin, a request and an exported request only once each', () => {

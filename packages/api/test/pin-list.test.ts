@@ -156,8 +156,9 @@ describe('POST /pins', () => {
     const asAlice = (line: object, query = ''): Promise<RawResponse> =>
       pinList(`${JSON.stringify(line)}\n`, query, { authorization: 'Bearer token-of-alice' })
 
-    for (const owner of ['bob', ''])
+    for (const owner of ['bob', '']) {
       expect(refusedOf(await asAlice({ cid: a, owner }))).toEqual([[1, expect.stringContaining('--owner alice')]])
+    }
     expect((await asAlice({ cid: a }, '?owner=bob')).text).toContain('administrator')
     expect((await asAlice({ cid: a }, '?adopt=true')).status).toBe(403)
     expect(refusedOf(await asAlice({ cid: a, bytes: 1 }, '?replace=true'))).toEqual([])

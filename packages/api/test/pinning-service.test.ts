@@ -119,7 +119,7 @@ describe('Pinning Service API: requests', () => {
   })
 
   it('belong to their user', async () => {
-    for (const name of ['alice', 'bob'])
+    for (const name of ['alice', 'bob']) {
       cluster.users.byToken.set(`token of ${name}`.replaceAll(' ', '-'), {
         name,
         scope: 'pin',
@@ -127,6 +127,7 @@ describe('Pinning Service API: requests', () => {
         createdMs: 0,
         expireAtMs: null,
       })
+    }
     const { requestid } = json(await call('POST', '/pins', { cid }, 'token-of-alice'))
     const path = `/pins/${String(requestid)}`
     expect(json(await call('GET', '/pins', undefined, 'token-of-alice'))).toMatchObject({ count: 1 })
@@ -175,8 +176,9 @@ describe('Pinning Service API: lists', () => {
 
   it.each([1, 2, 3, 4, 10])('never end a page of %i inside one millisecond', async (limit) => {
     const times = [9, 8, 8, 7, 7, 7, 7, 7, 6, 5, 5, 1, 1, 1]
-    for (const [at, createdMs] of times.entries())
+    for (const [at, createdMs] of times.entries()) {
       await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf(`${at}`), name: `${at}`, createdMs })
+    }
     const seen: string[] = []
     for (let before = {}; seen.length < times.length;) {
       const { count, results } = await list({ ...before, limit: String(limit) })

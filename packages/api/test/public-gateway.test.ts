@@ -46,8 +46,9 @@ describe('createGateway()', () => {
     expect(page).toMatchObject({ text: '<html>site', headers: { 'cache-control': 'no-cache' } })
     expect(page.headers).not.toHaveProperty('content-security-policy')
     expect((await send(path, { headers: { host: 'www.example' } })).status).toBe(404)
-    for (const host of ['www.example', subdomain])
+    for (const host of ['www.example', subdomain]) {
       expect((await send(url, { headers: { 'x-forwarded-host': host } })).status).toBe(404)
+    }
 
     expect((await send(path)).headers['content-security-policy']).toMatch(/^sandbox /u)
     expect(await send(path, { headers: { host: 'files.example', 'x-forwarded-proto': 'https' } })).toMatchObject({
@@ -71,11 +72,12 @@ describe('createGateway()', () => {
   it('takes only GET, HEAD and OPTIONS, and lets every page read its responses', async () => {
     await using gateway = await startGateway()
     const expected = { GET: 404, HEAD: 404, OPTIONS: 204, POST: 405, PUT: 405, DELETE: 405 }
-    for (const [method, status] of Object.entries(expected))
+    for (const [method, status] of Object.entries(expected)) {
       expect(await send(`${gateway.url}/pins`, { method }), method).toMatchObject({
         status,
         headers: { 'access-control-allow-origin': '*', 'cache-control': 'no-store' },
       })
+    }
     expect((await send(`${gateway.url}/%`)).status).toBe(400)
   })
 
@@ -175,8 +177,9 @@ describe('createGateway()', () => {
     await using gateway = await startGateway()
     const { cluster, url, add } = gateway
     let root = await add(Buffer.from('page'))
-    for (let depth = 0; depth < 100; depth += 1)
+    for (let depth = 0; depth < 100; depth += 1) {
       root = await add(dagPb.encode({ Data: Uint8Array.of(8, 1), Links: [{ Name: 'd', Hash: root }] }), dagPb.code)
+    }
     const path = `${url}/ipfs/${root.toString()}${'/d'.repeat(100)}`
     await send(path)
     const turns = new Set<number>()

@@ -50,9 +50,11 @@ export async function sampleRequest(endpoint: RouteDefinition, isFull = false): 
   }
   const path = endpoint.path.replaceAll(/:([a-z]+)|\*/gu, (_part, name?: string) => values[name ?? '*'] ?? '')
   const query = new URLSearchParams()
-  for (const [name, option] of Object.entries(endpoint.query))
-    if (isFull || NEEDED.has(name) || (name === 'name' && path.startsWith('/names/')))
+  for (const [name, option] of Object.entries(endpoint.query)) {
+    if (isFull || NEEDED.has(name) || (name === 'name' && path.startsWith('/names/'))) {
       query.set(name.replace('*', 'a'), OPTIONS[name] ?? String(valueOf(parameterSchema(option))))
+    }
+  }
   const body = bodyOf(endpoint, cid)
   const headers = { ...body.headers, ...(endpoint.scope === 'admin' && AS_ADMIN) }
   return { ...body, headers, method: endpoint.method, path: query.size === 0 ? path : `${path}?${query.toString()}` }
@@ -99,7 +101,8 @@ function valueOf(schema: JsonSchema): unknown {
   if (type === 'integer') return Math.max(minimum, 0)
   if (type === 'boolean') return false
   if (type === 'array') return items === undefined ? [] : [valueOf(items)]
-  if (type === 'object')
+  if (type === 'object') {
     return Object.fromEntries(Object.entries(properties ?? {}).map(([name, each]) => [name, valueOf(each)]))
+  }
   return format === 'date-time' ? '2040-01-01T00:00:00Z' : `/ip4/10.0.0.9/tcp/9096/p2p/${PEERS[1]}`
 }

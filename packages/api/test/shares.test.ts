@@ -34,8 +34,9 @@ const LARGE = new Uint8Array(16 << 20)
 async function start(init: ApiInit = {}) {
   const fixture = await startApi({ requireLogin: true, ...init })
   const { cluster } = fixture
-  for (const name of ['alice', 'bob', 'carol', LOCAL_USER])
+  for (const name of ['alice', 'bob', 'carol', LOCAL_USER]) {
     await cluster.users.add({ name, scope: 'admin', expireAtMs: null })
+  }
   cluster.files.set(cid.toString(), Buffer.from('a file'))
   await cluster.pin(SHARED)
   return fixture
@@ -49,7 +50,11 @@ async function open(url: string, headers: Headers): Promise<IncomingMessage> {
   return response.on('error', () => {})
 }
 
-/** Sends requests that the cluster never answers, until one is refused. @returns the number of the others. */
+/**
+ * Sends requests that the cluster never answers, until one is refused.
+ *
+ * @returns the number of the others.
+ */
 async function fill(cluster: FakeCluster, url: string, headers: Headers): Promise<number> {
   cluster.hang = true
   for (let held = 0; ; held += 1) {
@@ -68,7 +73,11 @@ async function fill(cluster: FakeCluster, url: string, headers: Headers): Promis
   }
 }
 
-/** Opens responses without reading them, until one is refused. @returns the number of the others. */
+/**
+ * Opens responses without reading them, until one is refused.
+ *
+ * @returns the number of the others.
+ */
 async function hoard(url: string, headers: Headers): Promise<number> {
   let held = 0
   while (held < 12 && (await open(url, headers)).statusCode === 200) held += 1
@@ -83,8 +92,9 @@ describe('the limits of the API', () => {
   ])('give each user half of the %s that are left, and keep a reserve for this machine', async (_, path, init) => {
     await using fixture = await start(init)
     const held: number[] = []
-    for (const name of ['alice', 'bob', 'carol', LOCAL_USER])
+    for (const name of ['alice', 'bob', 'carol', LOCAL_USER]) {
       held.push(await fill(fixture.cluster, `${fixture.url}${path}`, as(name)))
+    }
     expect(held).toEqual([4, 2, 1, 1])
   })
 
@@ -146,8 +156,9 @@ describe('the limits of the API', () => {
     await using fixture = await start()
     const { url } = fixture
     // The window of ten seconds may end at any moment.
-    do while ((await statusOf(`${url}/version`, { ...as('nobody'), ...from(guesser) })) !== 429);
-    while ((await statusOf(`${url}${LINK}`, from(same))) !== 429)
+    do {
+      while ((await statusOf(`${url}/version`, { ...as('nobody'), ...from(guesser) })) !== 429);
+    } while ((await statusOf(`${url}${LINK}`, from(same))) !== 429)
     expect(await statusOf(`${url}${LINK}`, from(other))).toBe(200)
   })
 

@@ -1,4 +1,7 @@
-/** Names and versions over a cluster in memory. `test/end-to-end/versions.test.ts` has several peers, and the leader that removes old versions. */
+/**
+ * Names and versions over a cluster in memory. `test/end-to-end/versions.test.ts` has several peers, and the leader
+ * that removes old versions.
+ */
 import { carHeader } from '@pinset/dag'
 import { CAR_TYPE, DEFAULT_PIN_OPTIONS, NoLeaderError, type PinRequest } from '@pinset/interface'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -75,8 +78,9 @@ describe('a new version', () => {
 
   it.each(['name=site&keep=1', ''])('never weakens a pin: %s', async (query) => {
     await upload('A', `${query}&replication=-1&meta-a=b`)
-    for (const weaker of ['replication=1', 'replication=1&expire-in=1h', 'expire-in=2h'])
+    for (const weaker of ['replication=1', 'replication=1&expire-in=1h', 'expire-in=2h']) {
       await upload('A', `${query}&${weaker}`)
+    }
     const pin = { replication_factor_min: -1, metadata: { a: 'b' }, expire_at: '0001-01-01T00:00:00Z' }
     expect(json(await get(`/allocations/${A}`))).toMatchObject(pin)
     expect(await versions(`cid=${A}`)).toContainEqual(expect.objectContaining({ ...pin, successor: null }))
@@ -221,8 +225,9 @@ describe('the list of names', () => {
   it('has one line for each name of each owner, and continues after any line', async () => {
     await fill()
     expect(await names()).toEqual(ALL)
-    for (const [at, after] of ['alice/a/b', '/site', 'alice/site', C].entries())
+    for (const [at, after] of ['alice/a/b', '/site', 'alice/site', C].entries()) {
       expect(await names(`limit=2&after-name=${after}`)).toEqual(ALL.slice(at + 1, at + 3))
+    }
     expect(await names('after-name=/removed')).toEqual(ALL.slice(1))
   })
 
@@ -247,8 +252,9 @@ describe('a rollback', () => {
   it('adds the last complete version with other content, or the given one', async () => {
     for (const [content, query] of [['A'], ['B', 'partial=true'], ['C']] as const) await add(content, query)
     expect(json(await post('/names/rollback?name=site'))).toMatchObject({ cid: A, version: 4 })
-    for (const _ of [1, 2])
+    for (const _ of [1, 2]) {
       expect(json(await post('/names/rollback?name=site&version=2'))).toMatchObject({ version: 5, partial: true })
+    }
     expect((await post(`/names/rollback?name=site&version=3&if-newest=${A}`)).status).toBe(409)
     expect((await post('/names/rollback?name=site&version=9')).status).toBe(404)
     expect(await column('cid')).toEqual([A, B, C, A, B])

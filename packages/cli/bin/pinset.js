@@ -56,14 +56,19 @@ function isBundleCurrent() {
   return modifiedMs(bundle) > Math.max(...[page, ...parts].map(modifiedMs))
 }
 
-/** Saves a tenth of the start of a command. The usual directory is in /tmp, where other users could place code. A peer would only need more memory. */
+/**
+ * Saves a tenth of the start of a command. The usual directory is in /tmp, where other users could place code. A peer
+ * would only need more memory.
+ */
 function cacheCompiledCode() {
   if (process.getuid === undefined || process.argv.some((word) => word === 'start' || word === 'up')) return
   const isOwn = (path) => existsSync(path) && statSync(path).uid === process.getuid()
   const { HOME = '', XDG_CACHE_HOME } = process.env
-  if (isOwn(here)) module.enableCompileCache(join(here, '..', 'node_modules', '.cache'))
-  else if (isOwn(XDG_CACHE_HOME || HOME))
+  if (isOwn(here)) {
+    module.enableCompileCache(join(here, '..', 'node_modules', '.cache'))
+  } else if (isOwn(XDG_CACHE_HOME || HOME)) {
     module.enableCompileCache(join(XDG_CACHE_HOME || join(HOME, '.cache'), 'pinset-code'))
+  }
 }
 
 async function run() {

@@ -1,4 +1,6 @@
-/** The declaration of a command. `program.ts` gives it to commander, which parses the command line and writes the help. */
+/**
+ * The declaration of a command. `program.ts` gives it to commander, which parses the command line and writes the help.
+ */
 import type { Context, OnClosedOutput } from './context.ts'
 
 export type { Flags } from './options/flags.ts'

@@ -77,7 +77,11 @@ export class Context {
     return this.options.timeout === undefined ? 'some minutes' : `${this.options.timeout / 1000} s`
   }
 
-  /** The client for the peer of this command. Each request ends with `signal`. @throws {CommandError} when no such peer runs. */
+  /**
+   * The client for the peer of this command. Each request ends with `signal`.
+   *
+   * @throws {CommandError} when no such peer runs.
+   */
   get client(): PinsetClient {
     this.#client ??= this.connect()
     return this.#client
@@ -89,7 +93,11 @@ export class Context {
     return this.#names
   }
 
-  /** Looks for the peer again, which may have restarted. @param options - may name another peer than the global options. */
+  /**
+   * Looks for the peer again, which may have restarted.
+   *
+   * @param options - may name another peer than the global options.
+   */
   connect(options: Pick<GlobalOptions, 'data' | 'api'> = this.options): PinsetClient {
     const { fetch: send = fetchOverHttp, ...target } = targetOf(options, this.io.env)
     const fetch: Fetch = (url, { signal, ...init }) =>
@@ -102,15 +110,17 @@ export class Context {
   /** Names the peers that are missing, because changes wait for them. */
   async #explainWaiting(client: PinsetClient): Promise<void> {
     const status = await client.cluster().catch(() => null)
-    if (status?.relation === 'member' && status.quorum.reachable < status.quorum.size)
+    if (status?.relation === 'member' && status.quorum.reachable < status.quorum.size) {
       this.note(`still waiting: ${quorumText(status)}`)
+    }
   }
 
   /** @throws {CommandError} when the disk of standard output is full. For a closed output, see `OnClosedOutput`. */
   async write(chunk: string | Uint8Array, onWritten?: () => void): Promise<void> {
     const { stdout } = this.io
-    if (this.#outputError !== null || stdout.destroyed)
+    if (this.#outputError !== null || stdout.destroyed) {
       return this.#handle(this.#outputError ?? new OutputClosedError())
+    }
     const write = (): boolean => stdout.write(chunk, onWritten)
     if (stdout.isTTY === true ? this.progress.above(write) : write()) return
     try {
@@ -131,8 +141,9 @@ export class Context {
 
   #handle(error: unknown): void {
     if (!(error instanceof OutputClosedError) || this.onClosedOutput === 'end') throw error
-    if (this.onClosedOutput === 'fail')
+    if (this.onClosedOutput === 'fail') {
       throw new CommandError('the output was closed before its end; send it to a file, or to a program that reads all')
+    }
   }
 
   /** Prints a result: with `--json` as one line of JSON, otherwise as text. */
@@ -155,8 +166,9 @@ export class Context {
     toJson: (value: Value) => unknown,
     toText: (value: Value) => string = String,
   ): Promise<void> {
-    for await (const value of values)
+    for await (const value of values) {
       await (this.json ? this.printJson(toJson(value)) : this.print(null, toText(value)))
+    }
   }
 
   /** @param ifEmpty - a note instead of a table without rows. */

@@ -26,7 +26,9 @@ Exit codes: 0 done, 1 wrong request, 2 refused by the peer, 62 timed out
 (a change may have taken effect), 130 interrupted.
 `
 
-/** The help of `pinset` describes each command of `common`. It only names those of `rare`, so that it fits on a screen. */
+/**
+ * The help of `pinset` describes each command of `common`. It only names those of `rare`, so that it fits on a screen.
+ */
 export function helpLayout(common: CommandGroups, rare: CommandGroups): HelpConfiguration {
   return {
     minWidthToWrap: 20,

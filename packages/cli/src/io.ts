@@ -8,7 +8,10 @@ export type PeerModule = Pick<
   'hasPeer' | 'initPeer' | 'startPeer' | 'recoverCluster' | 'readBackupPins' | `salvage${'Backup' | 'Blocks' | 'Pins'}`
 >
 
-/** `columns` is set if `isTTY` is true. It is 0 if the terminal does not know its width. `fd` is the file descriptor, if there is one. */
+/**
+ * `columns` is set if `isTTY` is true. It is 0 if the terminal does not know its width. `fd` is the file descriptor, if
+ * there is one.
+ */
 export type Output = Writable & { readonly isTTY?: boolean; readonly columns?: number; readonly fd?: number }
 
 export interface Io {

@@ -21,7 +21,8 @@ export async function main(): Promise<void> {
       // This signal means that the terminal window was closed. Without a terminal, ignore it, as `nohup` expects.
       if (name === 'SIGHUP' && !hasTerminal) return
       firstMs ??= performance.now()
-      // The first signal asks the command to stop, and the second one ends the process. A terminal and a parent process may both send the first
+      // The first signal asks the command to stop, and the second one ends the process. A terminal and a parent process
+      // may both send the first
       // signal, so ignore a signal that comes within half a second.
       if (interrupt.signal.aborted && performance.now() - firstMs > SAME_SIGNAL_MS) process.exit(exitCodeOf(name))
       interrupt.abort(name)

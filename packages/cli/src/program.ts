@@ -96,8 +96,9 @@ function addCommands(parent: Parser, commands: Readonly<Record<string, Command>>
       .description(description)
       .helpCommand(false)
     if (usage !== undefined) parser.usage(usage)
-    for (const [syntax, parameter] of listParameters(command.arguments))
+    for (const [syntax, parameter] of listParameters(command.arguments)) {
       parser.addArgument(withValues(new Argument(syntax, parameter.about), parameter))
+    }
     for (const [syntax, parameter] of listParameters(command.options)) parser.addOption(toOption(syntax, parameter))
     const heading = `\nExample${examples.length === 1 ? '' : 's'}:`
     if (examples.length > 0) parser.addHelpText('after', [heading, ...examples].join('\n  $ '))
@@ -140,6 +141,7 @@ function withValues<Target extends Argument | Option>(
 function checkNotEmpty(command: Parser, { data, api }: GlobalOptions): void {
   // This command takes the words of another command line, which may be empty.
   const isPassing = command.name() === 'complete'
-  if (data === '' || api === '' || (command.args.includes('') && !isPassing))
+  if (data === '' || api === '' || (command.args.includes('') && !isPassing)) {
     throw new CommandError('an argument is empty; perhaps a variable of your shell is not set')
+  }
 }

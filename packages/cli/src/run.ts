@@ -1,10 +1,11 @@
 /**
  * Runs one command line and returns its exit code.
  *
- * If a command fails, standard error says what happened and what to do, without a stack trace. With `--json`, this is JSON too, even if the command
- * line is wrong.
+ * If a command fails, standard error says what happened and what to do, without a stack trace. With `--json`, this is
+ * JSON too, even if the command line is wrong.
  *
- * Exit codes: 0 done, 1 wrong request, 2 refused by the API, 62 timed out (a change may have taken effect), 128 + N stopped by signal N.
+ * Exit codes: 0 done, 1 wrong request, 2 refused by the API, 62 timed out (a change may have taken effect), 128 + N
+ * stopped by signal N.
  */
 import { CommanderError } from 'commander'
 

@@ -1,6 +1,6 @@
 /**
- * Waits for the content of a list of pins. Each round asks about the missing pins in batches. While they are a large part of the pinset, a round
- * lists all pins instead, which costs much less for each pin.
+ * Waits for the content of a list of pins. Each round asks about the missing pins in batches. While they are a large
+ * part of the pinset, a round lists all pins instead, which costs much less for each pin.
  */
 import { PIN_STATUS } from '@pinset/endpoints'
 import { CHECK_THE_CID, type GlobalPinInfo } from '@pinset/interface'
@@ -29,7 +29,11 @@ export interface ListWaitOptions {
   /** The pinset has the pins at this revision. */
   readonly minRevision: number
   readonly timeoutMs?: number | undefined
-  /** How long the peers may try on, when only failed pins are left. @default 30000 */
+  /**
+   * How long the peers may try on, when only failed pins are left.
+   *
+   * @default 30000
+   */
   readonly graceMs?: number
 }
 
@@ -44,7 +48,11 @@ interface StatusJson {
   readonly peer_map: Readonly<Record<string, { readonly status: string }>>
 }
 
-/** Prints which pins are verified, however the wait ends. @throws {CommandError} unless all are. */
+/**
+ * Prints which pins are verified, however the wait ends.
+ *
+ * @throws {CommandError} unless all are.
+ */
 export async function waitForList(
   context: Context,
   pins: readonly { readonly cid: CID }[],
@@ -107,8 +115,9 @@ class ListWait {
     const lines = verified.map(({ pins, machines }) => `verified on ${countText(machines, 'machine')}: ${share(pins)}`)
     if (missing.length > 0) lines.push(`not arrived: ${share(missing.length)}`)
     for (const [reason, pins] of Map.groupBy(missing.slice(0, MOST_NAMED), (pin) => pin.reason)) {
-      for (const { cid, name, copies } of pins)
+      for (const { cid, name, copies } of pins) {
         lines.push(`  ${cid}${name && ` ${name}`}, on ${countText(copies, 'machine')}`)
+      }
       lines.push(`    reason: ${reason}`)
     }
     if (missing.length > MOST_NAMED) lines.push(`  and ${missing.length - MOST_NAMED} more; --json shows all`)

@@ -1,8 +1,8 @@
 /**
  * Waits until a pin has reached the peers.
  *
- * It polls one peer: at least every 100 ms at first, and less often in a long wait. If an attempt on a peer fails, it shows the error and waits on,
- * because that peer tries again.
+ * It polls one peer: at least every 100 ms at first, and less often in a long wait. If an attempt on a peer fails, it
+ * shows the error and waits on, because that peer tries again.
  */
 import type { AddedRoot } from '@pinset/client'
 import { type GlobalPinInfo, type PeerInfo, type Pin } from '@pinset/interface'
@@ -32,9 +32,14 @@ export interface WaitOptions {
   readonly limit: number
   readonly timeoutMs: number | undefined
   readonly minRevision?: number
-  /** Let peers whose attempt has failed try again at once. An older pin may have failed because nobody had its content. */
+  /**
+   * Let peers whose attempt has failed try again at once. An older pin may have failed because nobody had its content.
+   */
   readonly retries?: boolean
-  /** For a wait that is usually short: in its first seconds, show progress only on a terminal, and do not wait for slow peers. */
+  /**
+   * For a wait that is usually short: in its first seconds, show progress only on a terminal, and do not wait for slow
+   * peers.
+   */
   readonly isQuiet?: boolean
   /** Called after each poll that has not reached the status. Throws to end the wait. */
   readonly check?: (info: GlobalPinInfo, progress: WaitProgress) => void
@@ -85,7 +90,8 @@ export async function waitForStatus(
   let { retries = false } = options
   try {
     for (let polls = 1; ; polls += 1) {
-      // A peer that is switched off must not delay a wait that needs only some peers. The limit grows, for slow networks.
+      // A peer that is switched off must not delay a wait that needs only some peers. The limit grows, for slow
+      // networks.
       const isHurried = options.isQuiet === true && performance.now() - startMs < QUIET_MS
       const peerTimeoutMs = isHurried ? Math.round(FIRST_PEER_TIMEOUT_MS + performance.now() - startMs) : undefined
       const info = await client.status(cid, { minRevision: options.minRevision, peerTimeoutMs, signal })
@@ -120,8 +126,9 @@ export async function waitForStatus(
 }
 
 /**
- * A terminal cuts the progress line. A full peer may need help from the person who waits, so its message gets lines of its own.
- * The wait ends if only full peers lack the pin. A pin with allocations first gets time to move to another peer.
+ * A terminal cuts the progress line. A full peer may need help from the person who waits, so its message gets lines of
+ * its own. The wait ends if only full peers lack the pin. A pin with allocations first gets time to move to another
+ * peer.
  */
 function fullPeerCheck(context: Context, label: string): NonNullable<WaitOptions['check']> {
   const noted = new Set<string>()
@@ -203,7 +210,8 @@ export function warnOfOneDisk(context: Context, info: GlobalPinInfo, name: strin
 }
 
 /**
- * Waits until every peer has every pin, including peers that do not respond. Peers without a vote and without allocated pins may be away.
+ * Waits until every peer has every pin, including peers that do not respond. Peers without a vote and without allocated
+ * pins may be away.
  *
  * @param idleMs - ends the wait with an error when nothing has arrived for this time.
  */
@@ -218,7 +226,9 @@ export async function waitForAll(context: Context, idleMs = MOST_IDLE_MS): Promi
   try {
     for (let pauseMs = FIRST_POLL_MS; ; pauseMs = Math.min(SLOWEST_POLL_MS, pauseMs * 1.5)) {
       const peers: PeerInfo[] = []
-      for await (const peer of client.peers()) if (peer.pins !== null || !mayMiss.has(peer.id)) peers.push(peer)
+      for await (const peer of client.peers()) {
+        if (peer.pins !== null || !mayMiss.has(peer.id)) peers.push(peer)
+      }
       const wanted = Math.max(...peers.map(({ pins }) => (pins === null ? 0 : countProgress(pins).all)))
       const isDone = peers.every(({ pins }) => pins !== null && countProgress(pins).done === wanted)
       const isFirst = progress === ''
@@ -228,7 +238,9 @@ export async function waitForAll(context: Context, idleMs = MOST_IDLE_MS): Promi
         .join('; ')
       report(progress)
       if (isDone) return
-      if (isFirst) for (const pin of await missingPins(context)) context.note(`missing: ${pin}`)
+      if (isFirst) {
+        for (const pin of await missingPins(context)) context.note(`missing: ${pin}`)
+      }
       const now = arrivedOn(peers)
       if (now.pins !== arrived.pins || now.bytes > arrived.bytes) {
         arrived = now

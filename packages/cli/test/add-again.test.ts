@@ -1,4 +1,7 @@
-/** What `pinset add` reads and sends. A proxy counts the bytes, and the added content is read back from a real IPFS node. */
+/**
+ * What `pinset add` reads and sends. A proxy counts the bytes, and the added content is read back from a real IPFS
+ * node.
+ */
 import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -24,11 +27,12 @@ const proxy = createServer((socket) => {
   for (const [from, to] of [
     [socket, peer],
     [peer, socket],
-  ] as const)
+  ] as const) {
     from
       .on('error', () => {})
       .on('close', () => to.destroy())
       .pipe(to)
+  }
   socket.on('data', (chunk) => {
     sentBytes += chunk.length
     onSent(socket)

@@ -48,11 +48,12 @@ describe('add and versions', () => {
     await add('work/papers')
     await add('work/papers/tax.pdf')
     using sent = vi.spyOn(cluster, 'createImportStream')
-    for (const line of [['home/papers'], ['home', '--name', 'papers'], ['home/papers/tax.pdf']] as const)
+    for (const line of [['home/papers'], ['home', '--name', 'papers'], ['home/papers/tax.pdf']] as const) {
       expect(await add(...(line as readonly [string]))).toMatchObject({
         code: 2,
         stderr: expect.stringMatching(/comes from .+work.papers.*\n.*--name\n.*--new-source\n$/u),
       })
+    }
     expect(sent).not.toHaveBeenCalled()
     expect(await firstNote('home/papers/tax.pdf', '--name', 'tax.pdf')).toBe('this is version 2 of tax.pdf')
     expect(await firstNote('home/papers', '--owner', 'bob')).toBe('this is version 1 of papers')

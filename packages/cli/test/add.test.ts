@@ -262,10 +262,11 @@ describe('commands/add.ts', () => {
         ['--profile', 'unixfs-v1-2025'],
         ['--cid-version', '1', '--chunker', 'size-1048576'],
       ],
-    ] as [string[], string[]?][])
+    ] as [string[], string[]?][]) {
       expect((await pinset(['add', '-Q', ...ours, tree])).stdout.trim()).toBe(
         (await kubo.run('add', '-Q', '-r', '--hidden', '--only-hash', ...theirs, tree)).trim(),
       )
+    }
   })
 
   it('add --format car joins the parts of a DAG, and names each pin after its file', async () => {

@@ -103,9 +103,11 @@ export async function actAsPeer(directory: string, api: string): Promise<AsyncDi
 }
 
 /**
- * Runs a test as a user for whom the permissions of files count, with an empty directory of this user. Root becomes `nobody` meanwhile.
+ * Runs a test as a user for whom the permissions of files count, with an empty directory of this user. Root becomes
+ * `nobody` meanwhile.
  *
- * `nobody` may be unable to read the repository and the temporary directory of root. So the test must not load files from there.
+ * `nobody` may be unable to read the repository and the temporary directory of root. So the test must not load files
+ * from there.
  */
 export async function withoutRoot(test: (directory: string) => Promise<void>): Promise<void> {
   await using stack = new AsyncDisposableStack()

@@ -40,8 +40,9 @@ describe('a command whose output is closed', () => {
 
   it('keeps the exit code of a failure', async () => {
     cluster.peersDown = [PEERS[1], PEERS[2]]
-    for (const argv of [['verify'], ['verify', '--content'], ['ipfs', 'gc']])
+    for (const argv of [['verify'], ['verify', '--content'], ['ipfs', 'gc']]) {
       expect(await closed(...argv), argv.join(' ')).toMatchObject({ code: 2 })
+    }
     expect(await closed('add', '--wait-timeout', '100ms', await folder('alone'))).toMatchObject({ code: 62 })
   })
 

@@ -38,8 +38,9 @@ describe('commands/status.ts', () => {
     cluster.clusterStatusChanges = {}
 
     expect(jsonLines(await pinset(['retry', '--json'])).map((info) => info['cid'])).toEqual([text])
-    for (const name of ['retry', 'recover'])
+    for (const name of ['retry', 'recover']) {
       expect((await pinset([name, text, '--local'])).stdout, name).toMatch(/PINNED/)
+    }
   })
 
   it('status lists only the problems of a large pinset, and takes the summary from counters', async () => {
@@ -197,7 +198,7 @@ describe('commands/cluster.ts', () => {
 
   it('a removed peer does not report the other peers as down', async () => {
     cluster.clusterStatusChanges = { relation: 'removed' }
-    for (const command of ['status', 'peers ls'])
+    for (const command of ['status', 'peers ls']) {
       expect(await pinset(command.split(' '))).toEqual({
         code: 1,
         stdout: '',
@@ -205,6 +206,7 @@ describe('commands/cluster.ts', () => {
           'pinset: this peer was removed from the cluster. Use another peer. To bring this one back, run `pinset peers add ADDRESS` on a member; ' +
           '`pinset id` shows the address here. `pinset pin ls` shows what was pinned before\n',
       })
+    }
   })
 
   it('cluster recover shows what is lost, asks, and says the next steps', async () => {

@@ -47,10 +47,11 @@ describe('commands/config.ts', () => {
     const hidden = 'http://anna:***@127.0.0.1:5001'
     expect((await config(['ipfs.api', url])).stdout).toBe(`ipfs.api is ${hidden}\n`)
     expect(await readFile(path, 'utf8')).toContain(url)
-    for (const argv of [[], ['ipfs.api'], ['ipfs', '--json'], ['ipfs.routing', `${url},${url}`]])
+    for (const argv of [[], ['ipfs.api'], ['ipfs', '--json'], ['ipfs.routing', `${url},${url}`]]) {
       expect(JSON.stringify(await config(argv))).toSatisfy(
         (all: string) => all.includes(hidden) && !all.includes('sesame'),
       )
+    }
     const wrong = await config([], { env: { PINSET_IPFS_API: 'htp://anna:sesame@127.0.0.1:5001' } })
     expect(wrong.stderr).toContain('"htp://anna:***@127.0.0.1:5001"')
   })

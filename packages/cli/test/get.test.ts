@@ -74,7 +74,11 @@ const read = (path: string): Buffer => fs.readFileSync(join(target, path))
 const damage = (content: Uint8Array, node = fixture.node.directory): void =>
   rot(must(packedBlocks(node).find(({ bytes }) => bytes.includes(Buffer.from(content.subarray(0, 32))))))
 
-/** Unpacks from memory. @returns the failures, and the number of bytes that were fetched. */
+/**
+ * Unpacks from memory.
+ *
+ * @returns the failures, and the number of bytes that were fetched.
+ */
 async function unpacked(root: CID, options: Partial<UnpackOptions> = {}, isLost?: (block: Uint8Array) => boolean) {
   const failures: string[] = []
   let fetched = 0
@@ -127,8 +131,9 @@ describe('pinset get', () => {
     const root = await stored(await folderOf({ large, same: 'same', text: 'ours', tree: 'file', new: 'new' }))
     const changed = Buffer.from(large).fill(0, 400_000, 400_010)
     fs.mkdirSync(join(target, 'tree'), { recursive: true })
-    for (const [name, content] of Object.entries({ large: changed, same: 'same', text: 'mine', extra: 'extra' }))
+    for (const [name, content] of Object.entries({ large: changed, same: 'same', text: 'mine', extra: 'extra' })) {
       fs.writeFileSync(join(target, name), content)
+    }
 
     const { code, stderr } = await get(root)
     expect([code, stderr.match(/\w+(?=: it exists already)/gu)?.sort()]).toEqual([1, ['large', 'text']])
@@ -240,7 +245,8 @@ describe('unpack.ts', () => {
       const link = await builderOf().symlink(Buffer.from(outside))
       const hidden = `.pinset-${hash('sha256', 'large').slice(0, 16)}.partial`
       fs.writeFileSync(join(target, hidden), '') // from an earlier run
-      // The depths give this order: the file begins, the folder replaces it, the file ends, the link follows, the folder is filled.
+      // The depths give this order: the file begins, the folder replaces it, the file ends, the link follows, the
+      // folder is filled.
       const root = node(
         SHARD,
         { Name: '0large', Hash: node([8, 2, 0x12, 1, 120, 0x20, 1], { Hash: leaf.cid }) },

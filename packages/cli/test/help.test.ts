@@ -44,8 +44,9 @@ describe('help.ts', () => {
   })
 
   it('every page fits into 80 columns', async () => {
-    for (const { words } of commandsOf(program))
+    for (const { words } of commandsOf(program)) {
       expect((await helpOf(...words)).split('\n').filter((line) => line.length > 80)).toEqual([])
+    }
   })
 
   it('every command has an example, and points to the options of all commands', async () => {

@@ -1,4 +1,7 @@
-/** People paste hints without thinking. So no hint is a command that removes something. `scripts/check-docs.ts` checks that all hinted commands exist. */
+/**
+ * People paste hints without thinking. So no hint is a command that removes something. `scripts/check-docs.ts` checks
+ * that all hinted commands exist.
+ */
 import type { Command } from 'commander'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'

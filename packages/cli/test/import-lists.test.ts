@@ -38,11 +38,14 @@ describe('state import on a real peer @long', { timeout: 120_000 }, () => {
     const lists = [
       (await peer.ask('alice', 'GET /pins?status=queued,pinning,pinned,failed', { api: 'pinningService' })).text,
     ]
-    for (const command of ['ls --names', 'ls --names --stream', remote])
-      for (const encoding of ['text', 'json'])
+    for (const command of ['ls --names', 'ls --names --stream', remote]) {
+      for (const encoding of ['text', 'json']) {
         lists.push(await kubo.run('pin', ...command.split(' '), '--enc', encoding))
-    for (const list of lists)
+      }
+    }
+    for (const list of lists) {
       expect(jsonLines(await send(list, ['--dry-run', '--json'])), list).toEqual([{ change: '+', cid, name }])
+    }
   })
 
   it('keeps the pins of an incomplete page, without wrong origins, and removes nothing', async () => {
@@ -50,8 +53,9 @@ describe('state import on a real peer @long', { timeout: 120_000 }, () => {
     const origins = Array.from({ length: 25 }, (_, at) => `/ip4/127.0.0.1/tcp/${at + 1}/p2p/${PEERS[0]}`)
     const result = { pin: { cid, meta: { size: 1 }, origins: [7] }, delegates: ['/dnsaddr/example.org', ...origins] }
     const page = JSON.stringify({ count: 2, results: [result] })
-    for (const flags of [['--replace', '--yes'], []])
+    for (const flags of [['--replace', '--yes'], []]) {
       expect(await send(page, flags)).toMatchObject({ code: 2, stderr: expect.stringContaining('only 1 of 2 pins') })
+    }
     expect(await find(cid)).toMatchObject({ metadata: { size: '1' }, origins: origins.slice(0, 20) })
     expect(await find(folder)).toBeDefined()
   })

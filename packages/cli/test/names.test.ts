@@ -16,7 +16,11 @@ const pinset = against(fixture)
 const inWindow = (line: string): Promise<string> =>
   new TestWindow({ columns: 200, env: { PINSET_API: fixture.url } }).run(line)
 
-/** Adds a version that is a file with this text. @returns its CID. */
+/**
+ * Adds a version that is a file with this text.
+ *
+ * @returns its CID.
+ */
 async function version(name: string, text: string, options: Partial<PinRequest> = {}): Promise<string> {
   const cid = await cidOf(text)
   cluster.files.set(cid.toString(), Buffer.from(text))
@@ -57,8 +61,9 @@ describe('NAME@VERSION', () => {
     for (const text of ['first', 'second']) await version('a', text)
     for (const name of ['a@1', 'me@example.org', 'b@1/c']) await version(name, name)
     const expected = { 'a@1': 'a@1', 'a@01': 'first', 'a@1@1': 'a@1', 'me@example.org@1': 'me@example.org' }
-    for (const [typed, text] of Object.entries({ ...expected, 'b@1/c': 'b@1/c', 'a@2/': 'second' }))
+    for (const [typed, text] of Object.entries({ ...expected, 'b@1/c': 'b@1/c', 'a@2/': 'second' })) {
       expect((await pinset(['cat', typed])).stdout, typed).toBe(text)
+    }
   })
 
   it('warns about a partial version', async () => {
@@ -81,8 +86,9 @@ describe('owners', () => {
     const [old, cid] = [await version('site', '1', { owner: 'bob' }), await version('site', '2', { owner: 'bob' })]
     expect((await pinset(['cat', 'site'])).stderr).toContain('site@2 of bob')
     const changes = ['rm site@1', 'rm site --keep 1', `rm ${cid}`, 'rollback site', `pin update site ${old}`]
-    for (const line of [...changes, 'pin set site --public', `pin set ${cid} --public`])
+    for (const line of [...changes, 'pin set site --public', `pin set ${cid} --public`]) {
       expect(await pinset(line.split(' ')), line).toMatchObject(failure(1, 'belongs to bob; add --owner bob'))
+    }
     expect(stored()).toEqual(['bob/site@1', 'bob/site@2'])
 
     await pinset(['rollback', 'site', '--owner', 'bob'])

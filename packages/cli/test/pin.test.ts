@@ -101,11 +101,12 @@ describe('commands/pin.ts', () => {
     expect((await pinset(['pin', 'update', 'site', 'site/index.html'])).stdout).toContain(
       `${page.toString()} | site:\n`,
     )
-    for (const file of ['photos/cat.jpg', './cat.jpg', 'cat.jpg'])
+    for (const file of ['photos/cat.jpg', './cat.jpg', 'cat.jpg']) {
       expect(await pinset(['pin', 'add', file])).toMatchObject({
         code: 1,
         stderr: expect.stringContaining('`pinset add`'),
       })
+    }
   })
 
   it('--allocations takes names of peers, and the command says when it has no effect', async () => {
@@ -183,8 +184,9 @@ describe('commands/pin.ts', () => {
 
   it('rm removes several pins, and a pin with two names in the command only once', async () => {
     const [a, b] = [await cidOf('1'), await cidOf('2')]
-    for (const [name, each] of Object.entries({ a, b, 'c/d': cid }))
+    for (const [name, each] of Object.entries({ a, b, 'c/d': cid })) {
       await pinset(['pin', 'add', each.toString(), '--name', name])
+    }
     const ran = await pinset(['rm', 'a', a.toString(), 'c/d', '--no-status'])
 
     expect({ ...ran, stdout: ran.stdout.replaceAll(/ \|.*/gu, '') }).toEqual({
@@ -218,8 +220,9 @@ describe('commands/pin.ts', () => {
     const other = CID.parse(pinned).toV1().toString()
     await pinset(['pin', 'add', pinned])
 
-    for (const words of [['status'], ['rm'], ['rm', other], ['pin', 'set', '--expire-in', '1d']])
+    for (const words of [['status'], ['rm'], ['rm', other], ['pin', 'set', '--expire-in', '1d']]) {
       expect((await pinset([...words, other])).stderr).toContain(`the same content is pinned as ${pinned}`)
+    }
     expect((await pinset(['status', pinned])).stderr).toBe('')
     expect(cluster.records.size).toBe(1)
   })

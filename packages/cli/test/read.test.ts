@@ -52,8 +52,9 @@ describe('pinset get', () => {
       stdout: `wrote ${target}: 4 files, 600 kB\n`,
       stderr: '',
     })
-    for (const [path, content] of Object.entries(FILES))
+    for (const [path, content] of Object.entries(FILES)) {
       expect((await readFile(join(target, path))).equals(Buffer.from(content)), path).toBe(true)
+    }
     expect(await readdir(directory)).toEqual(['back'])
   })
 
@@ -106,11 +107,12 @@ describe('pinset get', () => {
     const file = join(directory, 'file')
     await writeFile(file, 'mine')
 
-    for (const argv of [['photos'], ['photos/one.jpg'], ['photos', '--format', 'car']])
+    for (const argv of [['photos'], ['photos/one.jpg'], ['photos', '--format', 'car']]) {
       expect(await pinset(['get', ...argv, '-o', file])).toMatchObject({
         code: 1,
         stderr: expect.stringMatching(/exists already.*--force/u),
       })
+    }
     expect(await readFile(file, 'utf8')).toBe('mine')
     expect((await pinset(['get', 'photos/one.jpg', '-o', file, '--force'])).code).toBe(0)
     expect(await readFile(file)).toHaveLength(600_000)
@@ -122,8 +124,9 @@ describe('pinset get', () => {
       ['nothing', 'x', 'no pin has the name or CID "nothing"'],
       ['photos/nothing', 'x', 'there is nothing at this path: no file or folder is named "nothing"'],
       ['photos', 'there/is/none', `there is no folder ${join(directory, 'there/is')}; create it first`],
-    ] as const)
+    ] as const) {
       expect((await pinset(['get', what, '-o', join(directory, target)])).stderr).toContain(message)
+    }
     expect((await pinset(['get', 'photos/one.jpg', '-o', '-'])).stderr).toContain('`pinset cat`')
     expect(await readdir(directory)).toEqual([])
   })

@@ -89,8 +89,9 @@ describe('a backup @long', { timeout: 60_000 }, () => {
   })
 
   it('is only for administrators, and lacks the secret of the cluster', async () => {
-    for (const user of ['reader', 'alice', 'ci'] as const)
+    for (const user of ['reader', 'alice', 'ci'] as const) {
       expect((await old.ask(user, 'POST /cluster/backup')).status).toBe(403)
+    }
     const secret = (await readFile(join(old.directory, 'cluster.key'), 'utf8')).trim().slice(-64)
     const bytes = await readFile(file)
     const plain = gunzipSync(bytes.subarray(bytes.indexOf('\n') + 1))

@@ -49,8 +49,9 @@ describe('run.ts', () => {
     cluster.statuses.set(text, ['pinning'])
     const interrupt = new AbortController()
     const running = pinset(['pin', 'add', text, '--wait'], { interrupt: interrupt.signal })
-    while (!cluster.calls.some((call) => call.method === 'status'))
+    while (!cluster.calls.some((call) => call.method === 'status')) {
       await new Promise((resolve) => setImmediate(resolve))
+    }
     interrupt.abort('SIGINT')
 
     expect(await running).toMatchObject({ code: 130, stderr: expect.stringContaining('it stays in the pinset') })
@@ -114,8 +115,9 @@ describe('usage errors', () => {
   })
 
   it('an empty argument, which comes from an unset shell variable, is refused', async () => {
-    for (const command of ['rm', 'invite', 'config cluster.listen', 'init --data'])
+    for (const command of ['rm', 'invite', 'config cluster.listen', 'init --data']) {
       expect((await pinset([...command.split(' '), ''])).stderr).toContain('an argument is empty')
+    }
   })
 
   it.each([

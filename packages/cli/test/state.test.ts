@@ -165,8 +165,9 @@ describe('state import', () => {
     const pinMany = cluster.pinMany.bind(cluster)
     cluster.pinMany = async function* (list, options) {
       const unwanted = cluster.records.get(c)
-      if (options?.dryRun !== true && unwanted !== undefined)
+      if (options?.dryRun !== true && unwanted !== undefined) {
         cluster.records.set(c, { ...unwanted, modifiedIndex: cluster.nextRevision() })
+      }
       yield* pinMany(list, options)
     } as typeof cluster.pinMany
     const ran = await pinset(['state', 'import', '--replace', '--yes', file])

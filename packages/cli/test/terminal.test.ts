@@ -181,8 +181,9 @@ describe('a terminal window', () => {
     await pin('site')
     const terminal = openWindow(140)
     expect(await terminal.run('pinset pin set site --public')).toMatch(/^site@1 is public: /u)
-    for (const command of ['pinset ls', 'pinset status'])
+    for (const command of ['pinset ls', 'pinset status']) {
       expect(await terminal.run(command)).toMatch(/ PUBLIC\ndiary .* no\nsite .* yes\b/u)
+    }
     expect(await terminal.run('pinset status site')).toMatch(/^site \(\w+\), public\n/u)
   })
 

@@ -2,7 +2,8 @@
  * Terminal windows. xterm turns the bytes of a command into the text on a screen.
  *
  * - `TestWindow` runs commands in this process, which is much faster.
- * - `TestTerminal` has a shell in a pseudo-terminal, for keys and signals. `script` (util-linux) creates it, so that no native module is needed.
+ * - `TestTerminal` has a shell in a pseudo-terminal, for keys and signals. `script` (util-linux) creates it, so that no
+ *   native module is needed.
  */
 import xterm from '@xterm/headless'
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
@@ -85,7 +86,11 @@ export class TestWindow {
     this.#screen = new Screen({ columns })
   }
 
-  /** Runs a command line without quotes on an empty screen. @returns the screen at its end. */
+  /**
+   * Runs a command line without quotes on an empty screen.
+   *
+   * @returns the screen at its end.
+   */
   async run(command: string): Promise<string> {
     const screen = new Screen({ columns: this.#columns })
     this.#screen = screen

@@ -50,8 +50,9 @@ describe('commands/users.ts', () => {
   it('status shows a user with many pins no counters of other owners', async () => {
     await using own = await startApi({ requireLogin: true })
     const { token } = await own.cluster.users.add({ name: 'many', scope: 'pin', expireAtMs: null })
-    for (let n = 0; n < 102; n++)
+    for (let n = 0; n < 102; n++) {
       await own.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf(`pin ${n}`), owner: n === 0 ? '' : 'many' })
+    }
     expect((await against(own)(['status'], { env: { PINSET_TOKEN: token } })).stderr).toBe('101 pins: 101 complete\n')
   })
 

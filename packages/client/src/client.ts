@@ -82,12 +82,11 @@ export interface ClusterCalls {
    * Removes a peer after other peers have its content, and reports what is left to do. With `force`, it does not wait
    * for the content. A write; needs the scope `admin`.
    *
+   * @example
+   *   for await (const { copies } of client.rmPeer(peerId)) console.log(`${copies} copies are left to make`)
+   *
    * @throws {NotFoundError} when the peer is not a member.
    * @throws {RefusedError} when too few voters would be left to write, or too few peers for some pins.
-   * @example
-   * ```ts
-   * for await (const { copies } of client.rmPeer(peerId)) console.log(`${copies} copies are left to make`)
-   * ```
    */
   rmPeer(peerId: PeerId, options?: RemoveOptions): Operation<RemovalProgress>
   /**
@@ -118,9 +117,17 @@ export interface ClusterCalls {
   setReplication(factors: ReplicationFactors, options?: AbortOptions): Promise<Written>
   /** Sets whether added content is private or public, unless its upload says so. Existing pins do not change. */
   setDefaultVisibility(visibility: Visibility, options?: AbortOptions): Promise<Written>
-  /** Whether the content of a pin is public, also through another pin. @throws {NotFoundError} when the CID is not pinned. */
+  /**
+   * Whether the content of a pin is public, also through another pin.
+   *
+   * @throws {NotFoundError} when the CID is not pinned.
+   */
   visibility(what: PinInput, options?: ReadOptions & OwnerOption): Promise<ContentVisibility>
-  /** Makes a pin public or private, and changes nothing else. @throws {NotFoundError} when the CID is not pinned. */
+  /**
+   * Makes a pin public or private, and changes nothing else.
+   *
+   * @throws {NotFoundError} when the CID is not pinned.
+   */
   setVisibility(what: PinInput, visibility: Visibility, options?: AbortOptions & OwnerOption): Promise<Pin>
   /**
    * Lets this voter lead, or the voter with the newest log if `to` is null. Needs the scope `admin`.
@@ -138,8 +145,8 @@ export interface ClusterCalls {
   /** Lists the invitations that still work, the oldest first. Needs the scope `admin`. */
   invitations(options?: AbortOptions): AsyncIterable<OpenInvitation>
   /**
-   * Creates an invitation. A new peer joins with its `token`, which contains the secret of the cluster. A write; needs the
-   * scope `admin`.
+   * Creates an invitation. A new peer joins with its `token`, which contains the secret of the cluster. A write; needs
+   * the scope `admin`.
    */
   invite(invitation: Omit<Invitation, 'createdMs'>, options?: AbortOptions): Promise<CreatedInvitation>
   /**
@@ -163,13 +170,12 @@ export interface ClusterCalls {
    * To know all pins at any time, list the pins first. Then call this method, on any peer, with the revision of the
    * list (`onRevision`) as `after`.
    *
+   * @example
+   *   for await (const event of client.events({ signal })) if (event.kind === 'pin') console.log(event.pin.name)
+   *
    * @throws {RevisionGoneError} when the peer no longer knows all changes since `after`. List the pins again.
    * @throws {StoppedError} when the peer stops.
    * @throws {ApiUnreachableError} when the connection breaks, or is idle for 30 seconds.
-   * @example
-   * ```ts
-   * for await (const event of client.events({ signal })) if (event.kind === 'pin') console.log(event.pin.name)
-   * ```
    */
   events(options?: WatchOptions): AsyncIterable<ClusterEvent>
   /** A liveness check: resolves if the process responds. Needs no token. */
@@ -187,6 +193,11 @@ export interface PinCalls {
    * Adds a request for a CID, or replaces the options of the caller's request with this CID and name. Resolves when a
    * majority has it on disk. The peers fetch the content afterwards; see `status`. A write; needs the scope `pin`.
    *
+   * @example
+   *   const { pin } = await client.pin('bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4', {
+   *     name: 'hello',
+   *   })
+   *
    * @param what - a CID, a name, or a path such as `/ipfs/CID/album` or `/ipns/NAME`. The peer resolves a path once, and pins
    *   its CID.
    * @throws {CommitOutcomeUnknownError} when the pin may have been recorded. Repeat the call.
@@ -194,10 +205,6 @@ export interface PinCalls {
    * @throws {NotFoundError} when the path does not exist.
    * @throws {IpfsError} when the IPFS node cannot resolve the path in time.
    * @throws {ApiError} with the code `ERR_CONFLICT` when `ifModifiedIndex` or `ifNewest` does not match.
-   * @example
-   * ```ts
-   * const { pin } = await client.pin('bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4', { name: 'hello' })
-   * ```
    */
   pin(what: PinInput, pinOptions?: ClientPinOptions, options?: WriteOptions): Promise<PinResult>
   /**
@@ -207,12 +214,11 @@ export interface PinCalls {
    * A refused pin does not stop the others, and is not an error: check `refused` of every report. If the cluster cannot
    * finish the list, the error comes after the last report.
    *
-   * @param pinOptions - apply to all pins of the list, also to pins with other options. Metadata is added.
    * @example
-   * ```ts
-   * const reports = await client.pinMany(cids, { replicationFactorMin: 2, replicationFactorMax: 2 })
-   * for (const { line, reason } of reports.flatMap(({ refused }) => refused)) console.error(line, reason)
-   * ```
+   *   const reports = await client.pinMany(cids, { replicationFactorMin: 2, replicationFactorMax: 2 })
+   *   for (const { line, reason } of reports.flatMap(({ refused }) => refused)) console.error(line, reason)
+   *
+   * @param pinOptions - apply to all pins of the list, also to pins with other options. Metadata is added.
    */
   pinMany(list: PinListSource, pinOptions?: Partial<PinOptions>, options?: PinListOptions): Operation<PinListProgress>
   /** All requests that the caller sees, at one revision, in the order of their CIDs. `pinMany` restores them. */
@@ -221,14 +227,13 @@ export interface PinCalls {
    * Removes the caller's requests for a CID. An administrator removes those of all owners, unless `owner` is given.
    * The content stays on the disks until a garbage collection. A write; needs the scope `pin`.
    *
+   * @example
+   *   await client.unpin(cid)
+   *
    * @param what - a CID or a path, as for `pin`. Or one version: `NAME@VERSION`, or a name that has only one.
    * @throws {NotFoundError} when the CID is not pinned.
    * @throws {CommitOutcomeUnknownError} when the pin may have been removed. Repeat the call.
    * @throws {ApiError} with the code `ERR_CONFLICT` when `ifModifiedIndex` does not match.
-   * @example
-   * ```ts
-   * await client.unpin(cid)
-   * ```
    */
   unpin(what: PinInput, options?: UnpinOptions & OwnerOption): Promise<UnpinResult>
   /**
@@ -236,12 +241,13 @@ export interface PinCalls {
    * `statusAll` does.
    *
    * @example
-   * ```ts
-   * for await (const pin of client.pins({ name: 'photos' })) console.log(`${pin.cid} ${pin.name}`)
-   * ```
+   *   for await (const pin of client.pins({ name: 'photos' })) console.log(`${pin.cid} ${pin.name}`)
    */
   pins(options?: ListOptions): AsyncIterable<Pin>
-  /** The long lists as the API sends them: one text of JSON for each item, in batches. Much faster, if you only pass the items on. */
+  /**
+   * The long lists as the API sends them: one text of JSON for each item, in batches. Much faster, if you only pass the
+   * items on.
+   */
   readonly jsonLines: {
     pins(options?: Omit<ListOptions, 'onRevision'>): AsyncIterable<readonly string[]>
     exportRequests(options?: ReadOptions): AsyncIterable<readonly string[]>
@@ -261,27 +267,28 @@ export interface PinCalls {
   /**
    * Tells for each peer whether its IPFS node has the content. A CID without a pin is not an error.
    *
-   * @param options - with `local`, only the peer of this client is asked.
    * @example
-   * ```ts
-   * for (const { peerName, status } of (await client.status(cid)).peers) console.log(peerName, status)
-   * ```
+   *   for (const { peerName, status } of (await client.status(cid)).peers) console.log(peerName, status)
+   *
+   * @param options - with `local`, only the peer of this client is asked.
    */
   status(what: PinInput, options?: PinStatusOptions & OwnerOption): Promise<GlobalPinInfo>
   /**
    * Lists the status of many pins on every peer. An unreachable peer gets the status `cluster_error`.
    *
    * @example
-   * ```ts
-   * for await (const { cid } of client.statusAll({ filter: ['error'] })) console.log(`${cid} has failed`)
-   * ```
+   *   for await (const { cid } of client.statusAll({ filter: ['error'] })) console.log(`${cid} has failed`)
    */
   statusAll(options?: StatusOptions): AsyncIterable<GlobalPinInfo>
   /**
    * Lets the peers retry a failed pin now. Returns the status without waiting for the content. Needs the scope `pin`.
    */
   recover(what: PinInput, options?: AbortOptions & OwnerOption & { readonly local?: boolean }): Promise<GlobalPinInfo>
-  /** Lets the peers look for the content of up to 512 pins now. With `dryRun`, it only asks. @returns the CIDs that have no verified copy yet. */
+  /**
+   * Lets the peers look for the content of up to 512 pins now. With `dryRun`, it only asks.
+   *
+   * @returns the CIDs that have no verified copy yet.
+   */
   retry(
     pins: readonly PinInput[],
     options?: AbortOptions & OwnerOption & { readonly dryRun?: boolean },
@@ -296,31 +303,31 @@ export interface ContentCalls {
    * Uploads files and directories while it reads them, and pins each top-level entry. Reports the CID of every entry. A
    * top-level entry is reported once it is pinned. A write; needs the scope `pin`.
    *
+   * @example
+   *   const [file] = await client.add([{ path: 'hello.txt', content: 'hello' }])
+   *
+   *   // See each entry at once:
+   *   const album = [{ path: 'album' }, { path: 'album/cat.jpg', content: createReadStream('cat.jpg') }]
+   *   for await (const { path, cid } of client.add(album)) console.log(`${cid} ${path}`)
+   *
    * @throws {NoSpaceError} when the disk of the peer is full.
    * @throws {IpfsError} when the IPFS node of the peer fails.
    * @throws {CommitOutcomeUnknownError} when the pin may have been recorded. Repeat the call.
    * @throws the error of `entries`, if reading them fails.
-   * @example
-   * ```ts
-   * const [file] = await client.add([{ path: 'hello.txt', content: 'hello' }])
-   *
-   * // See each entry at once:
-   * const album = [{ path: 'album' }, { path: 'album/cat.jpg', content: createReadStream('cat.jpg') }]
-   * for await (const { path, cid } of client.add(album)) console.log(`${cid} ${path}`)
-   * ```
    */
   add(entries: AddSource, options?: ClientAddOptions): Operation<AddedRoot>
   /**
-   * Stores the blocks of one CAR file, and pins its roots. This costs the peer less than `add` with `format: 'car'`. Needs the scope `pin`.
+   * Stores the blocks of one CAR file, and pins its roots. This costs the peer less than `add` with `format: 'car'`.
+   * Needs the scope `pin`.
    *
-   * A file without roots only stores blocks. A later file can name their root. Until then, garbage collection may delete them.
+   * A file without roots only stores blocks. A later file can name their root. Until then, garbage collection may
+   * delete them.
+   *
+   * @example
+   *   const [root] = await client.addCar(createReadStream('site.car'), { pin: { name: 'site' } })
    *
    * @returns one entry for each root, with an empty `path`.
    * @throws {IncompleteDagError} when a root lacks blocks. The message names one of them. Otherwise like `add`.
-   * @example
-   * ```ts
-   * const [root] = await client.addCar(createReadStream('site.car'), { pin: { name: 'site' } })
-   * ```
    */
   addCar(
     car: Blob | Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
@@ -334,17 +341,16 @@ export interface ContentCalls {
   /**
    * Reads the bytes of a file. For a file in a directory, pass its `path`.
    *
+   * @example
+   *   await pipeline(client.cat('album/cat.jpg'), createWriteStream('cat.jpg'))
+   *
    * @throws {NotFoundError} when the path does not exist.
    * @throws {ApiUnreachableError} when the response ends before the file does.
-   * @example
-   * ```ts
-   * await pipeline(client.cat('album/cat.jpg'), createWriteStream('cat.jpg'))
-   * ```
    */
   cat(what: PinInput, options?: ContentOptions): AsyncIterable<Uint8Array>
   /**
-   * Reads up to 128 blocks. The bytes have one frame for each CID, in order: a length of four bytes (big-endian), and the
-   * block. The frame of a missing or damaged block is empty.
+   * Reads up to 128 blocks. The bytes have one frame for each CID, in order: a length of four bytes (big-endian), and
+   * the block. The frame of a missing or damaged block is empty.
    */
   blocks(cids: readonly CidInput[], options?: BlocksOptions): AsyncIterable<Uint8Array>
   /** Lists a directory. For a file, the file is the only entry. Throws the same errors as `cat`. */
@@ -352,8 +358,9 @@ export interface ContentCalls {
   /** Reads a file or a whole directory as one archive. Throws the same errors as `cat`. */
   archive(what: PinInput, options?: ArchiveOptions): AsyncIterable<Uint8Array>
   /**
-   * Makes a URL on the public gateway that opens only this file or folder, without a token. The URL of a folder ends with a slash. The link ends
-   * with its version of the pin, with the token of this client, and at `expireAtMs` (by default in seven days).
+   * Makes a URL on the public gateway that opens only this file or folder, without a token. The URL of a folder ends
+   * with a slash. The link ends with its version of the pin, with the token of this client, and at `expireAtMs` (by
+   * default in seven days).
    *
    * @throws {NotFoundError} when the content is not pinned, or the path does not exist.
    */

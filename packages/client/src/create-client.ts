@@ -1,4 +1,6 @@
-/** Implements the client. Each method calls one endpoint, whose declaration says which of the given options are sent. */
+/**
+ * Implements the client. Each method calls one endpoint, whose declaration says which of the given options are sent.
+ */
 import { chosenUnixfsOptions, type Options, REST, type RouteDefinition, toCid } from '@pinset/endpoints'
 import type { ClusterEvent, DomainResult, DomainStatus, ListedRequest, Pin, RequestResult } from '@pinset/interface'
 import { CorruptError, InvalidRequestError, MAX_CIDS_ASKED, NotFoundError } from '@pinset/interface'
@@ -30,12 +32,11 @@ const DEFAULT_TIMEOUT_MS = 120_000
 /**
  * Creates a client of one peer. This sends no request, and there is nothing to close.
  *
- * @throws {InvalidRequestError} when the URL is invalid.
  * @example
- * ```ts
- * const client = createClient({ url: 'http://127.0.0.1:9094' })
- * console.log(await client.countPins())
- * ```
+ *   const client = createClient({ url: 'http://127.0.0.1:9094' })
+ *   console.log(await client.countPins())
+ *
+ * @throws {InvalidRequestError} when the URL is invalid.
  */
 export function createClient(init: ClientInit): PinsetClient {
   const { url, authorization } = addressOf(init)
@@ -148,8 +149,9 @@ function pinCalls(http: Http): PinCalls {
     exportRequests: (options) => http.lines(REST.exportRequests, options),
     async unpin(what, options) {
       const found = isAddress(what) ? undefined : await findWhole(http, what, { ...options, isChange: true })
-      if (found !== undefined && found.versions.length > 1 && !found.hasNumber)
+      if (found !== undefined && found.versions.length > 1 && !found.hasNumber) {
         throw new InvalidRequestError(`${what.toString()} has several versions; write NAME@VERSION, or use prune()`)
+      }
       const requestId = found?.request?.id ?? options?.requestId
       const [endpoint, address] = chooseEndpoint(found?.cid ?? what, REST.unpin, REST.unpinIpfsPath, REST.unpinIpnsPath)
       const { value: pin, revision } = await http.call(endpoint, { ...options, ...address, requestId })
@@ -188,7 +190,9 @@ function requestCalls(http: Http): RequestCalls {
       if (filters.name !== '') return http.lines(REST.requests, { ...filters, limit })
       // For the API, an empty option is a missing one. So it sends the requests with a name too.
       const unnamed = async function* (): AsyncGenerator<ListedRequest> {
-        for await (const request of http.lines(REST.requests, filters)) if (request.name === '') yield request
+        for await (const request of http.lines(REST.requests, filters)) {
+          if (request.name === '') yield request
+        }
       }
       return take(unnamed(), limit)
     },

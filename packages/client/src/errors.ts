@@ -46,7 +46,11 @@ const CODE_BY_STATUS: Readonly<Record<number, string>> = {
   504: 'ERR_COMMIT_OUTCOME_UNKNOWN',
 }
 
-/** Creates the error of a failed response. @param code - the header `X-Pinset-Error`. Null: the status decides. */
+/**
+ * Creates the error of a failed response.
+ *
+ * @param code - the header `X-Pinset-Error`. Null: the status decides.
+ */
 export function errorFromResponse(
   status: number,
   code: string | null,
@@ -78,10 +82,12 @@ const MAY_HAVE_TAKEN_EFFECT = 'the request may have taken effect; check the curr
 
 function adviceFor(code: string, url: string): string | null {
   if (NOT_TLS.test(code)) return 'it does not use encryption; begin the address with http:// instead of https://'
-  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
+  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
     return 'its certificate is for another name; use that name in the address'
-  if (UNTRUSTED.test(code))
+  }
+  if (UNTRUSTED.test(code)) {
     return 'this machine does not trust its certificate; set NODE_EXTRA_CA_CERTS to the file of the certificate'
+  }
   if (code !== 'ECONNREFUSED') return null
   return isLoopback(new URL(url).hostname)
     ? 'no peer runs there; run `pinset up` there, with an invitation if you have a cluster'

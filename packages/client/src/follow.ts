@@ -11,13 +11,17 @@ const FINAL_STATUSES = new Set([400, 401, 403])
 /** An event of `follow`: an event of the cluster, or a change of the connection. */
 export type FollowedEvent =
   | Exclude<ClusterEvent, { readonly kind: 'begin' }>
-  /** A connection begins. If it does not resume the one before, changes until this revision may be missing: read the pins now. */
+  /**
+   * A connection begins. If it does not resume the one before, changes until this revision may be missing: read the
+   * pins now.
+   */
   | { readonly kind: 'begin'; readonly revision: number; readonly isResumed: boolean }
   /** There is no connection. This comes again after each attempt, about once a second. */
   | { readonly kind: 'lost'; readonly error: unknown }
 
 /**
- * Like `events()` of the client, but connects again when the connection breaks, and continues after the last change. Ends when the signal is aborted.
+ * Like `events()` of the client, but connects again when the connection breaks, and continues after the last change.
+ * Ends when the signal is aborted.
  *
  * @param connect - called before each connection, because the peer may have a new address after a restart.
  * @throws {UnauthorizedError} {InvalidRequestError} when the peer refuses the request.
@@ -38,8 +42,9 @@ export async function* follow(
     } catch (error) {
       if (isAborted()) return
       if (FINAL_STATUSES.has((error as Partial<FailureFields>).status ?? 0)) throw error
-      if (error instanceof RevisionGoneError) after = undefined
-      else {
+      if (error instanceof RevisionGoneError) {
+        after = undefined
+      } else {
         yield { kind: 'lost', error }
         await pause(signal)
       }

@@ -1,7 +1,8 @@
 /**
  * Sends requests and reads responses, over `fetch`.
  *
- * - A stream that ends too early throws. `fetch` cannot read trailers, so the client asks the server to send errors in the last line.
+ * - A stream that ends too early throws. `fetch` cannot read trailers, so the client asks the server to send errors in
+ *   the last line.
  * - When the caller stops reading a stream, its connection is closed.
  */
 import type { Format, Json, Options, ParametersOf, QueryOf, RouteDefinition } from '@pinset/endpoints'
@@ -16,7 +17,9 @@ import { prepareBody, type Upload } from './uploads.ts'
 
 type Given<Value> = Value extends CID ? CidInput : Value extends readonly CID[] ? readonly CidInput[] : Value
 
-/** The values for the path and the options of one request, by their names in the program. Other properties are not sent. */
+/**
+ * The values for the path and the options of one request, by their names in the program. Other properties are not sent.
+ */
 export type Input<Path extends string, Query extends Options> = Settings & {
   readonly [Name in keyof (ParametersOf<Path> & QueryOf<Query>)]?:
     | Given<(ParametersOf<Path> & QueryOf<Query>)[Name]>
@@ -99,7 +102,11 @@ export class Http {
     return { revision: (await this.call(...request)).revision }
   }
 
-  /** The response as a stream of values. @param body - a function for an upload, so that its source is opened only when the caller reads the response. */
+  /**
+   * The response as a stream of values.
+   *
+   * @param body - a function for an upload, so that its source is opened only when the caller reads the response.
+   */
   async *lines<Path extends string, Query extends Options, Body, Item>(
     endpoint: RouteDefinition<Path, Query, Body, Item>,
     input?: NoInfer<Input<Path, Query>>,
@@ -119,7 +126,10 @@ export class Http {
     }
   }
 
-  /** The lines of the response as they arrive. Only a line that may show a failure is parsed: the first one, an incomplete one, and an error. */
+  /**
+   * The lines of the response as they arrive. Only a line that may show a failure is parsed: the first one, an
+   * incomplete one, and an error.
+   */
   async *jsonLines<Path extends string, Query extends Options, Item>(
     ...[endpoint, input]: Request<Path, Query, null, Item>
   ): AsyncGenerator<readonly string[]> {
@@ -233,8 +243,9 @@ function isWrite({ method }: RouteDefinition): boolean {
 /** IPFS Cluster does not send the headers of Pinset. The result is then 0. */
 export function readInteger(headers: ResponseHeaders, name: string): number {
   const value = Number(headers.get(name) ?? 0)
-  if (!Number.isSafeInteger(value))
+  if (!Number.isSafeInteger(value)) {
     throw new CorruptError(`header ${name} is not an integer: ${String(headers.get(name))}`)
+  }
   return value
 }
 
@@ -256,8 +267,9 @@ function pathOf({ path }: RouteDefinition, values: Values): string {
 function encodedPath(path: string): string {
   const names = path.split('/').filter((name) => name !== '')
   // In a URL, "." and ".." would lead to another endpoint.
-  if (names.some((name) => name === '.' || name === '..'))
+  if (names.some((name) => name === '.' || name === '..')) {
     throw new InvalidRequestError(`write the path ${JSON.stringify(path)} without "." and ".."`)
+  }
   return names.map(encodeURIComponent).join('/')
 }
 

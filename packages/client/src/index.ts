@@ -1,7 +1,7 @@
 /**
  * A typed client of the HTTP API.
  *
- * @module @pinset/client
+ * @module `@pinset/client`
  */
 export { createClient } from './create-client.ts'
 export { follow, type FollowedEvent } from './follow.ts'

@@ -1,8 +1,8 @@
 /**
  * Finds the pin for a text: `CID`, `NAME` or `NAME@VERSION`, perhaps with a path.
  *
- * Names belong to owners. The caller's own names always come first, so another owner cannot change what a text means. A read may use the name of
- * another owner, if no other has it. A change needs the option `owner` for that.
+ * Names belong to owners. The caller's own names always come first, so another owner cannot change what a text means. A
+ * read may use the name of another owner, if no other has it. A change needs the option `owner` for that.
  */
 import { toCid } from '@pinset/endpoints'
 import { type ListedRequest, NotFoundError, type ReadOptions } from '@pinset/interface'
@@ -60,7 +60,11 @@ interface Reading {
   readonly path: string
 }
 
-/** Returns a CID without a request, also if it is not pinned. @throws {UnknownNameError} */
+/**
+ * Returns a CID without a request, also if it is not pinned.
+ *
+ * @throws {UnknownNameError}
+ */
 export async function findPin(source: NameSource, what: PinInput, options: FindOptions = {}): Promise<FoundPin> {
   const text = typeof what === 'string' ? what : ''
   const { pin, path } = splitPath(text)
@@ -80,8 +84,9 @@ export async function findPin(source: NameSource, what: PinInput, options: FindO
   // The text may be a path on this machine, such as `./photos` or `/home/alice`.
   if (foreign === undefined) throw new UnknownNameError({ kind: 'name', name: /^\.{0,2}$/u.test(pin) ? text : pin })
   const { reading, requests } = foreign
-  if (options.isChange === true || requests.some((each) => each.owner !== requests[0]?.owner))
+  if (options.isChange === true || requests.some((each) => each.owner !== requests[0]?.owner)) {
     throw new UnknownNameError({ kind: 'owner', name: reading.name, requests })
+  }
   return choose(reading, requests)
 }
 

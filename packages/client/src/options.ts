@@ -16,13 +16,20 @@ import type { CID } from 'multiformats/cid'
 
 /** The options of `createClient`. */
 export interface ClientInit {
-  /** The URL of the API, such as `http://127.0.0.1:9094`. May contain the name and the token of a user: `https://NAME:TOKEN@example.org:9094`. */
+  /**
+   * The URL of the API, such as `http://127.0.0.1:9094`. May contain the name and the token of a user:
+   * `https://NAME:TOKEN@example.org:9094`.
+   */
   readonly url: string
   /** The token of a user. On the machine of a peer with the default settings, only the scope `admin` needs one. */
   readonly token?: string
   /** @default the global `fetch` */
   readonly fetch?: Fetch
-  /** Time limit of requests that are not streams. @default 120000 */
+  /**
+   * Time limit of requests that are not streams.
+   *
+   * @default 120000
+   */
   readonly timeoutMs?: number
 }
 
@@ -50,19 +57,30 @@ export type ResponseHeaders = Pick<Headers, 'get'>
 
 /** The argument of `addUser`. The limits change the quota of the owner. */
 export interface NewUser extends Omit<CompleteNewUser, 'expireAtMs'> {
-  /** Unix milliseconds. @default null: the token never expires */
+  /**
+   * Unix milliseconds.
+   *
+   * @default null: the token never expires
+   */
   readonly expireAtMs?: number | null
 }
 
 /** A CID, as an object of `multiformats` or as a string such as `bafy…` or `Qm…`. */
 export type CidInput = CID | string
 
-/** A CID, or a name as the commands take it: `photos` for the newest version, or `photos@2`. Methods for content also take a path: `photos/cat.jpg`. */
+/**
+ * A CID, or a name as the commands take it: `photos` for the newest version, or `photos@2`. Methods for content also
+ * take a path: `photos/cat.jpg`.
+ */
 export type PinInput = CID | string
 
 /** For methods that take a name. */
 export interface OwnerOption {
-  /** The owner of the name. Empty: the administrators. @default the caller; for a read, also the only other owner with this name */
+  /**
+   * The owner of the name. Empty: the administrators.
+   *
+   * @default the caller; for a read, also the only other owner with this name
+   */
   readonly owner?: string | undefined
 }
 
@@ -85,7 +103,11 @@ export interface PinFilters {
 
 /** The options of `pins`. */
 export interface ListOptions extends ReadOptions, PinFilters {
-  /** The highest number of pins. @default all */
+  /**
+   * The highest number of pins.
+   *
+   * @default all
+   */
   readonly limit?: number
   /** Called once, before the first pin, with the revision of the list. `events` can continue from there. */
   readonly onRevision?: (revision: number) => void
@@ -95,17 +117,26 @@ export interface ListOptions extends ReadOptions, PinFilters {
 export interface StatusOptions extends ReadOptions, PinFilters {
   /** Ask only the peer of this client, not the whole cluster. */
   readonly local?: boolean
-  /** Only pins that have one of these statuses on at least one peer. `error` and `queued` each mean several statuses. */
+  /**
+   * Only pins that have one of these statuses on at least one peer. `error` and `queued` each mean several statuses.
+   */
   readonly filter?: readonly StatusWord[]
   /** Only these pins. */
   readonly cids?: readonly PinInput[]
-  /** The highest number of pins. @default all */
+  /**
+   * The highest number of pins.
+   *
+   * @default all
+   */
   readonly limit?: number
 }
 
 /** The options of `pin`. */
 export interface ClientPinOptions extends Partial<PinOptions>, VersionOptions {
-  /** Make the CID the newest version of its name, as an upload does. It inherits the other options. `ifNewest` implies this. */
+  /**
+   * Make the CID the newest version of its name, as an upload does. It inherits the other options. `ifNewest` implies
+   * this.
+   */
   readonly newVersion?: boolean | undefined
 }
 
@@ -126,23 +157,42 @@ export type UnpinResult = Pick<PinResult, 'pin' | 'revision'>
 
 /** The options of `add`. With the same import options, the CIDs are those of `ipfs add`. */
 export interface ClientAddOptions extends Omit<AddOptions, 'onImported'> {
-  /** Options of the new requests. With a name, the upload must be one file or folder. It is a new version, and inherits the other options. */
+  /**
+   * Options of the new requests. With a name, the upload must be one file or folder. It is a new version, and inherits
+   * the other options.
+   */
   readonly pin?: Partial<Omit<PinOptions, 'mode' | 'pinUpdate'>> & VersionOptions
-  /** Add the version although it is empty, and the newest version is not. @default false */
+  /**
+   * Add the version although it is empty, and the newest version is not.
+   *
+   * @default false
+   */
   readonly allowEmpty?: boolean
-  /** Import the files without pinning them. @default false */
+  /**
+   * Import the files without pinning them.
+   *
+   * @default false
+   */
   readonly noPin?: boolean
 }
 
 /** The options for reading content. */
 export interface ContentOptions extends AbortOptions, OwnerOption {
-  /** Leads from the CID to an entry below it, such as `album/one.jpg`. @default the CID itself */
+  /**
+   * Leads from the CID to an entry below it, such as `album/one.jpg`.
+   *
+   * @default the CID itself
+   */
   readonly path?: string
 }
 
 /** The options of `archive`. */
 export interface ArchiveOptions extends ContentOptions {
-  /** `tar`: files and directories. `car`: all blocks; `add()` reads this with `format: 'car'`. @default 'tar' */
+  /**
+   * `tar`: files and directories. `car`: all blocks; `add()` reads this with `format: 'car'`.
+   *
+   * @default 'tar'
+   */
   readonly format?: 'tar' | 'car'
   /** Called once with the approximate number of bytes. Not with `car`. */
   readonly onSize?: (bytes: number) => void
@@ -158,6 +208,9 @@ export interface PinListOptions extends Pick<
   ListWriteOptions,
   'unchangedSince' | 'replace' | 'dryRun' | 'adopt' | 'cids' | 'signal'
 > {
-  /** The owner of all requests, whatever the list says. Empty: the administrators. Only an administrator may name another user. */
+  /**
+   * The owner of all requests, whatever the list says. Empty: the administrators. Only an administrator may name
+   * another user.
+   */
   readonly owner?: string | undefined
 }

@@ -25,10 +25,18 @@ import type { CidInput } from './options.ts'
 export interface RequestFilters extends ReadOptions {
   /** Only the versions of this name. Quick, even in a large pinset. Empty: only requests without a name. */
   readonly name?: string | undefined
-  /** Empty: the administrators. @default all owners that the caller may see */
+  /**
+   * Empty: the administrators.
+   *
+   * @default all owners that the caller may see
+   */
   readonly owner?: string | undefined
   readonly cid?: CidInput | undefined
-  /** The highest number of requests. @default all */
+  /**
+   * The highest number of requests.
+   *
+   * @default all
+   */
   readonly limit?: number | undefined
 }
 
@@ -40,13 +48,21 @@ export interface NameFilters extends ReadOptions {
   readonly cids?: readonly CidInput[] | undefined
   /** The last line of the page before. It need not exist any more. */
   readonly after?: Pick<ListedName, 'name' | 'owner' | 'cid'> | undefined
-  /** The highest number of lines. @default all */
+  /**
+   * The highest number of lines.
+   *
+   * @default all
+   */
   readonly limit?: number | undefined
 }
 
 /** The options of `prune`. */
 export interface PruneOptions extends AbortOptions, Pick<VersionOptions, 'owner'> {
-  /** How many complete versions stay. @default 1 */
+  /**
+   * How many complete versions stay.
+   *
+   * @default 1
+   */
   readonly keep?: number | undefined
   /** Only list the versions. */
   readonly dryRun?: boolean | undefined
@@ -72,9 +88,7 @@ export interface RequestCalls {
    * Lists requests at one revision: by name and owner, the newest version first. Requests without a name come last.
    *
    * @example
-   * ```ts
-   * for await (const { version, cid } of client.requests({ name: 'site' })) console.log(`site@${version} ${cid}`)
-   * ```
+   *   for await (const { version, cid } of client.requests({ name: 'site' })) console.log(`site@${version} ${cid}`)
    */
   requests(filters?: RequestFilters): AsyncIterable<ListedRequest>
   /**
@@ -82,9 +96,7 @@ export interface RequestCalls {
    * name come last.
    *
    * @example
-   * ```ts
-   * for await (const { name, versions } of client.names({ limit: 100 })) console.log(name, versions)
-   * ```
+   *   for await (const { name, versions } of client.names({ limit: 100 })) console.log(name, versions)
    */
   names(filters?: NameFilters): AsyncIterable<ListedName>
   /**
@@ -123,28 +135,39 @@ export interface RequestCalls {
    * Serves a name under a domain, on the public gateway of every peer. The newest version and all later versions
    * become public. It is safe to repeat the call. A write; needs the scope `admin`.
    *
+   * @example
+   *   await client.publish('site', { domain: 'www.example.org' })
+   *
    * @throws {InvalidRequestError} when `domain` is not a host name.
    * @throws {NotFoundError} when the name has no version.
    * @throws {RefusedError} when the domain serves another name, or the name has no complete version.
-   * @example
-   * ```ts
-   * await client.publish('site', { domain: 'www.example.org' })
-   * ```
    */
   publish(name: string, options: PublishOptions): Promise<DomainResult>
   /**
-   * Removes a domain, and returns what it served. The versions stay pinned and public. A write; needs the scope `admin`.
+   * Removes a domain, and returns what it served. The versions stay pinned and public. A write; needs the scope
+   * `admin`.
    *
    * @throws {NotFoundError} when the domain is not published.
    */
   unpublish(domain: string, options?: AbortOptions): Promise<DomainResult>
   /** Lists the IPNS names of the cluster. Needs the scope `admin`. */
   publications(options?: AbortOptions): AsyncIterable<PublicationStatus>
-  /** Publishes a name or the list of public pins with IPNS, as `Publications.add` does. A write; needs the scope `admin`. */
+  /**
+   * Publishes a name or the list of public pins with IPNS, as `Publications.add` does. A write; needs the scope
+   * `admin`.
+   */
   addPublication(publication: NewPublication, options?: AbortOptions): Promise<PublicationResult>
-  /** The file for `ipfs key import`, in base64. Needs the scope `admin`. @throws {NotFoundError} */
+  /**
+   * The file for `ipfs key import`, in base64. Needs the scope `admin`.
+   *
+   * @throws {NotFoundError}
+   */
   exportKey(ipnsName: string, options?: AbortOptions): Promise<string>
-  /** Ends a publication and deletes its key. A write; needs the scope `admin`. @throws {RefusedError} without `deleteKey`. */
+  /**
+   * Ends a publication and deletes its key. A write; needs the scope `admin`.
+   *
+   * @throws {RefusedError} without `deleteKey`.
+   */
   rmPublication(ipnsName: string, options: AbortOptions & { readonly deleteKey: boolean }): Promise<Written>
   /** Lists the follows by name, each with its last success and its problem. Needs the scope `admin`. */
   follows(options?: AbortOptions): AsyncIterable<FollowStatus>
@@ -155,10 +178,18 @@ export interface RequestCalls {
    * @throws {RefusedError} when the name is in use.
    */
   addFollow(follow: NewFollow, options?: AbortOptions): Promise<Written>
-  /** Ends a follow. Its pins stay, except those of a list with `removePins`. A write; needs the scope `admin`. @throws {NotFoundError} */
+  /**
+   * Ends a follow. Its pins stay, except those of a list with `removePins`. A write; needs the scope `admin`.
+   *
+   * @throws {NotFoundError}
+   */
   rmFollow(name: string, options?: AbortOptions & { readonly removePins?: boolean | undefined }): Promise<Written>
   /** Lists the deny rules. Needs the scope `admin`. */
   denyRules(options?: AbortOptions): AsyncIterable<{ readonly rule: string }>
-  /** Adds or removes up to 64 KiB of deny rules. A write; needs the scope `admin`. @throws {NotFoundError} when none of the rules to remove exists. */
+  /**
+   * Adds or removes up to 64 KiB of deny rules. A write; needs the scope `admin`.
+   *
+   * @throws {NotFoundError} when none of the rules to remove exists.
+   */
   changeDenyRules(change: DenyChange, options?: AbortOptions): Promise<Written>
 }

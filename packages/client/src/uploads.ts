@@ -38,7 +38,10 @@ export function carUpload(car: Blob | Iterable<Uint8Array> | AsyncIterable<Uint8
   return car instanceof Blob ? { type: CAR_TYPE, body: car } : streamUpload(CAR_TYPE, car)
 }
 
-/** Chromium sends a stream only over HTTP/2, and other browsers never. So a browser first reads the stream into a `Blob`, which it may keep on disk. */
+/**
+ * Chromium sends a stream only over HTTP/2, and other browsers never. So a browser first reads the stream into a
+ * `Blob`, which it may keep on disk.
+ */
 export async function prepareBody({ body }: Upload, signal: AbortSignal | undefined): Promise<Upload['body']> {
   const isBrowser = 'document' in globalThis || 'importScripts' in globalThis
   if (!isBrowser || !(body instanceof ReadableStream)) return body
@@ -53,7 +56,10 @@ export async function prepareBody({ body }: Upload, signal: AbortSignal | undefi
   }
 }
 
-/** Files and directories as multipart/form-data. Browsers cannot send streams, but they can send a `Blob`, and read its files from the disk meanwhile. */
+/**
+ * Files and directories as multipart/form-data. Browsers cannot send streams, but they can send a `Blob`, and read its
+ * files from the disk meanwhile.
+ */
 export function multipartUpload(entries: AddSource): Upload {
   const boundary = `pinset-${crypto.getRandomValues(new Uint32Array(4)).join('-')}`
   const type = `multipart/form-data; boundary=${boundary}`
@@ -81,7 +87,9 @@ function blobOf(entries: readonly WholeEntry[], boundary: string): Blob {
 }
 
 async function* nonEmpty(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  for await (const chunk of chunks) if (chunk.length > 0) yield chunk
+  for await (const chunk of chunks) {
+    if (chunk.length > 0) yield chunk
+  }
 }
 
 /** Encodes the list for `POST /pins`. */

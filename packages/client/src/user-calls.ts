@@ -12,9 +12,15 @@ import type {
 
 import type { NewUser } from './options.ts'
 
-/** Users, their tokens and their quotas. Usage and quota belong to the owner of a user's pins, so several users can share them. */
+/**
+ * Users, their tokens and their quotas. Usage and quota belong to the owner of a user's pins, so several users can
+ * share them.
+ */
 export interface UserCalls {
-  /** The user of this client, with usage and quota. A client without a token on the machine of the peer is the user `local`. */
+  /**
+   * The user of this client, with usage and quota. A client without a token on the machine of the peer is the user
+   * `local`.
+   */
   me(options?: AbortOptions): Promise<CurrentUser>
   /** The token of this client, also if it logs in with a password. Empty: it has no credentials. */
   token(options?: AbortOptions): Promise<string>
@@ -23,11 +29,10 @@ export interface UserCalls {
   /**
    * Adds a user. Keep the token in the result: nobody can read it later. A write; needs the scope `admin`.
    *
-   * @throws {RefusedError} when another user has this name, or there are 100,000 users.
    * @example
-   * ```ts
-   * const { token } = await client.addUser({ name: 'alice', scope: 'pin', maxBytes: 10e9 })
-   * ```
+   *   const { token } = await client.addUser({ name: 'alice', scope: 'pin', maxBytes: 10e9 })
+   *
+   * @throws {RefusedError} when another user has this name, or there are 100,000 users.
    */
   addUser(user: NewUser, options?: AbortOptions): Promise<AddedUser>
   /**
@@ -46,9 +51,7 @@ export interface UserCalls {
    * Sums the sizes of the pins that the caller may see, at one revision. By name, the peer reads all these pins.
    *
    * @example
-   * ```ts
-   * for await (const { owner, bytes } of client.usage('owner')) console.log(owner, bytes)
-   * ```
+   *   for await (const { owner, bytes } of client.usage('owner')) console.log(owner, bytes)
    */
   usage(by: UsageGroup, options?: ReadOptions): AsyncIterable<Usage>
 }

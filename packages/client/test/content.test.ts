@@ -108,8 +108,9 @@ describe('adding and reading content', () => {
 
   it('add() of many small files does not need the response to be read before the upload ends @long', async () => {
     const files = async function* (): AsyncGenerator<AddEntry> {
-      for (let index = 0; index < 5000; index += 1)
+      for (let index = 0; index < 5000; index += 1) {
         yield { path: `d/${index}`, content: content(Buffer.from(`${index}`)) }
+      }
     }
 
     expect(await all(client.add(files(), { noPin: true }))).toHaveLength(5001)

@@ -37,8 +37,9 @@ describe('create-client.ts', () => {
     const named = createClient({ url: `http://zo%C3%AB:${token}@${host}/` })
     expect(named.url).toBe(`http://${host}`)
     const others = [createClient({ url: locked.url, token }), createClient({ url: `http://:${token}@${host}` })]
-    for (const each of [named, ...others])
+    for (const each of [named, ...others]) {
       expect(await all(each.users())).toMatchObject([{ name: 'zoë', scope: 'admin', expireAtMs: null }])
+    }
     expect((await named.addUser({ name: 'bob', scope: 'read' })).user).toMatchObject({ name: 'bob', expireAtMs: null })
     await named.rmUser('zoë')
     const failure = await toFailure(named.id())

@@ -96,7 +96,10 @@ async function ask(
   return infoOf(consensus, member.peerId, response ?? unknown, error)
 }
 
-/** A new peer refuses requests until it knows its cluster, so this asks several times. The peer is a member even if it never answers. */
+/**
+ * A new peer refuses requests until it knows its cluster, so this asks several times. The peer is a member even if it
+ * never answers.
+ */
 async function askNewcomer(
   components: ClusterComponents,
   member: Contact,

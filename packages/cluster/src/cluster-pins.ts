@@ -111,8 +111,9 @@ function createWrites(
   return {
     async setReplication(factors, options) {
       checkReplication(factors)
-      if (factors.min === 0 || factors.max === 0)
+      if (factors.min === 0 || factors.max === 0) {
         throw new InvalidRequestError('the replication factors must be from 1, or -1 for all peers')
+      }
       checkEnoughPeers(consensus, factors.min, (member) => !member.mayBeAway)
       return await consensus.changeSettings({ kind: 'set-replication', replication: factors }, options)
     },
@@ -146,8 +147,9 @@ function createWrites(
       }
       const list = pinMany(writer, requests, options, options.adopt === true ? new Adoption(components) : undefined)
       if (options.replace !== true && options.dryRun !== true) return yield* list
-      if (isComparing)
+      if (isComparing) {
         throw new RefusedError('another list is compared with the pinset now; try again when it has ended')
+      }
       isComparing = true
       try {
         yield* list
@@ -198,7 +200,12 @@ async function withSize(
   return bytes === undefined ? request : { ...request, bytes }
 }
 
-/** Explains with figures why a quota has refused a pin. @param reason - of a refused outcome. @throws {QuotaExceededError} when a quota has caused the refusal. */
+/**
+ * Explains with figures why a quota has refused a pin.
+ *
+ * @param reason - of a refused outcome.
+ * @throws {QuotaExceededError} when a quota has caused the refusal.
+ */
 async function throwIfOverQuota(
   consensus: Pick<Consensus, 'state'>,
   { cid, owner = '', bytes }: PinRequest,

@@ -60,6 +60,10 @@ export interface ClusterInit {
   readonly tags: Readonly<Record<string, string>>
   /** The public gateway gets its URL later, when it listens. */
   readonly gateway?: { readonly url?: string }
-  /** Time limit for a new peer to answer as a member. @default 5000 */
+  /**
+   * Time limit for a new peer to answer as a member.
+   *
+   * @default 5000
+   */
   readonly newcomerWaitMs?: number
 }

@@ -1,6 +1,6 @@
 /**
- * The `Cluster` that the HTTP API and other programs call. It checks requests and passes them to consensus, the pin tracker and the IPFS node. While it
- * runs, it also answers the requests of other members.
+ * The `Cluster` that the HTTP API and other programs call. It checks requests and passes them to consensus, the pin
+ * tracker and the IPFS node. While it runs, it also answers the requests of other members.
  */
 import type { Cluster, PublicRouting, Startable } from '@pinset/interface'
 

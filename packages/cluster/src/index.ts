@@ -1,7 +1,7 @@
 /**
  * Keeps the pinned content: tracks pins on the IPFS node, allocates them to peers, and reports their status.
  *
- * @module @pinset/cluster
+ * @module `@pinset/cluster`
  */
 export { Allocator } from './allocator/allocator.ts'
 export { createCluster } from './create-cluster.ts'

@@ -13,8 +13,9 @@ function statusWith(reachable: boolean): ClusterStatus {
 describe('alerts.ts', () => {
   it('remembers each time when a member stops answering, but not that a new member does not answer yet', () => {
     const alerts = new Alerts()
-    for (const [at, isReachable] of [false, true, false, false, true, false].entries())
+    for (const [at, isReachable] of [false, true, false, false, true, false].entries()) {
       alerts.observe(statusWith(isReachable), at)
+    }
 
     expect(alerts.list()).toEqual([
       { peerId: BOB, triggeredMs: 2 },

@@ -1,4 +1,7 @@
-/** The pin tracker and the garbage collections of a real built-in node, while a burst of writes puts the tracker's work off. */
+/**
+ * The pin tracker and the garbage collections of a real built-in node, while a burst of writes puts the tracker's work
+ * off.
+ */
 import type { Block } from '@pinset/dag'
 import { type Lease, type Pin, silentLogger } from '@pinset/interface'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'

@@ -147,10 +147,11 @@ describe('CopyTable', () => {
         for await (const page of table.pages()) rows.push(...page)
         const counts = await table.counts()
         expect(counts.reduce((sum, count) => sum + count.rows, 0)).toBe(rows.length)
-        for (const count of counts)
+        for (const count of counts) {
           expect(rows.filter((row) => row.status === count.status && row.damage === count.damage)).toHaveLength(
             count.rows,
           )
+        }
         const statuses = ['pin_error', 'unpin_queued'] as const
         expect(await table.list(statuses, null, 100)).toEqual(
           rows.filter(({ status }) => statuses.some((each) => each === status)),

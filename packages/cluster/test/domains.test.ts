@@ -79,7 +79,10 @@ class Site {
     this.#served.followPinset()
   }
 
-  /** @param allocated - such as `ab`. @param holders - the peers that have the content. */
+  /**
+   * @param allocated - such as `ab`.
+   * @param holders - the peers that have the content.
+   */
   add(version: number, allocated: string, holders: string, more: Partial<Pin & StoredRequest> = {}): void {
     const allocations = Array.from(allocated, idOf)
     const factors = { replicationFactorMin: allocated.length, replicationFactorMax: allocated.length }
@@ -88,7 +91,11 @@ class Site {
     this.consensus.put(pin, { requests: [{ ...requestOf(pin), version, ...more }] })
   }
 
-  /** The served version, or 0, and the problem. @param afterMs - the time that passes first. */
+  /**
+   * The served version, or 0, and the problem.
+   *
+   * @param afterMs - the time that passes first.
+   */
   async visit(afterMs = 0): Promise<string> {
     vi.advanceTimersByTime(afterMs)
     const { served, problem } = await this.#served.choose({ owner: '', name: 'site' })

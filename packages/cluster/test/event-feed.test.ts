@@ -122,13 +122,15 @@ describe('EventFeed: changes of the pinset', () => {
       { isPartial: true },
       { successor: 'next' },
     ]
-    for (const [at, option] of options.entries())
+    for (const [at, option] of options.entries()) {
       for (const [turn, each] of [{}, option, option].entries()) consensus.put(pinOf(`pin ${at} ${turn}`, each))
-    for (const [at, request] of requests.entries())
+    }
+    for (const [at, request] of requests.entries()) {
       for (const [turn, each] of [{}, request, request].entries()) {
         const pin = pinOf(`request ${at} ${turn}`)
         consensus.put(pin, { requests: [{ ...requestOf(pin), ...each }] })
       }
+    }
     end()
     const read = await (await new Reader({ after: 0 }).begun()).take(applied.length)
     expect(JSON.parse(JSON.stringify(read))).toEqual(JSON.parse(JSON.stringify(applied)))

@@ -96,8 +96,9 @@ describe('PinTracker: hand-over', () => {
     consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')
     const response = { timestampMs: 0, error: '', attemptCount: 0, ipfsPeerId: 'shared', ipfsAddresses: [] }
-    for (const peerId of [BOB, CAROL])
+    for (const peerId of [BOB, CAROL]) {
       respond(rpc, peerId, async (cids) => cids.map(() => ({ ...response, status: 'pinned' })))
+    }
     consensus.put(held('a', BOB, CAROL))
     await eventually(() => expect(asked()).toBeGreaterThan(20))
     expect(ipfs.pinned.size).toBe(1)

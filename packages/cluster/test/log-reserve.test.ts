@@ -14,7 +14,11 @@ function createReserve(freeBytes: number) {
   return { reserve: new LogReserve(components, self.peerId), disk }
 }
 
-/** Asks like a stream of pins. @returns the time until the first pin has to wait, or Infinity. */
+/**
+ * Asks like a stream of pins.
+ *
+ * @returns the time until the first pin has to wait, or Infinity.
+ */
 async function measureRoomMs(reserve: LogReserve): Promise<number> {
   for (let ms = 0; ms < 30_000; ms += 10) {
     if (!reserve.hasRoom()) return ms

@@ -35,7 +35,10 @@ describe('releaseOldVersions', () => {
   const isKept = async (text: string): Promise<boolean> =>
     (await consensus.find([cidOf(text)])).records[0] !== undefined
 
-  /** Whether the old version is there after a whole round. Other versions are released twice, so the first round has ended. */
+  /**
+   * Whether the old version is there after a whole round. Other versions are released twice, so the first round has
+   * ended.
+   */
   async function keepsOldVersion(): Promise<boolean> {
     const rpc = new FakeRpc()
     rpc.respond(HOLDER.peerId, STATUS, (cids) => cids.map((cid) => responseOf(cid, reported)))

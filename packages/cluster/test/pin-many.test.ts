@@ -242,8 +242,9 @@ describe('pinMany()', () => {
   it('refuses pins that too few peers could hold, and records the others', async () => {
     class SmallConsensus extends FakeConsensus {
       override async logPins(...args: Parameters<FakeConsensus['logPins']>): ReturnType<FakeConsensus['logPins']> {
-        if (args[0].some(({ replicationFactorMin }) => replicationFactorMin > 3))
+        if (args[0].some(({ replicationFactorMin }) => replicationFactorMin > 3)) {
           throw new RefusedError('not enough peers')
+        }
         return super.logPins(...args)
       }
     }

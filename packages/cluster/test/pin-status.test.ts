@@ -143,8 +143,9 @@ describe('listStatuses()', () => {
   })
 
   it('all() does not ask a failed member again, and reports the reason for every pin', async () => {
-    for (let position = 0; position < 4 * MAX_CIDS_PER_REQUEST + 1; position += 1)
+    for (let position = 0; position < 4 * MAX_CIDS_PER_REQUEST + 1; position += 1) {
       consensus.putSilently(pinOf(`${position}`))
+    }
     let asked = 0
     rpc.respond(b.peerId, STATUS, () => {
       asked += 1

@@ -237,8 +237,9 @@ describe('PinTracker: reports', () => {
         [['pin_queued'], 598],
       ] as const) {
         const listed: CID[] = []
-        for (let page: readonly CID[] = []; listed.length === 0 || page.length === 25; listed.push(...page))
+        for (let page: readonly CID[] = []; listed.length === 0 || page.length === 25; listed.push(...page)) {
           page = await tracker.unfinished(new Set(statuses), listed.at(-1) ?? null, 25)
+        }
         const sorted = pins.map(({ cid }) => cid).toSorted((a, b) => Buffer.compare(a.bytes, b.bytes))
         const isListed = new Set(listed.map(String))
         expect(listed).toHaveLength(count)

@@ -284,14 +284,18 @@ describe('PinTracker', () => {
       fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 60 }), async (steps) => {
         for (const { what, name } of steps) {
           const pin = pinOf(`${name}`)
-          if (what === 'put') consensus.put(pin)
-          else if (what === 'remove') consensus.remove(pin.cid)
-          else if (what === 'snapshot') {
+          if (what === 'put') {
+            consensus.put(pin)
+          } else if (what === 'remove') {
+            consensus.remove(pin.cid)
+          } else if (what === 'snapshot') {
             consensus.putSilently(pin)
             consensus.emit('snapshot:install', { revision: consensus.status().appliedIndex })
-          } else if (what === 'break') ipfs.failing.add(pin.cid.toString())
-          else if (what === 'wait') await new Promise(setImmediate)
-          else {
+          } else if (what === 'break') {
+            ipfs.failing.add(pin.cid.toString())
+          } else if (what === 'wait') {
+            await new Promise(setImmediate)
+          } else {
             await stopTracker()
             await startTracker()
           }

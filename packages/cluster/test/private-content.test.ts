@@ -131,7 +131,11 @@ describe('PrivateContent.mayBePrivate', () => {
     rpc.respond(peerId, LIST_BLOCKS, () => ({ checksums, position: '', isComplete }))
   }
 
-  /** A stream of pins. @returns those of the CIDs that may be private while the film may not. Null: all may be. */
+  /**
+   * A stream of pins.
+   *
+   * @returns those of the CIDs that may be private while the film may not. Null: all may be.
+   */
   function findSuspects(content: PrivateContent, ...cids: readonly CID[]): readonly CID[] | null {
     const suspects = cids.filter((cid) => content.mayBePrivate(cid))
     return [1, 2, 3, 4].map(() => content.mayBePrivate(FILM)).includes(true) ? null : suspects

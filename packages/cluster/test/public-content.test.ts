@@ -283,8 +283,9 @@ describe('PublicContent with a Kubo', () => {
     const slow = Promise.withResolvers<void>()
     kubo.isFree = slow.promise
     onTestFinished(() => slow.resolve())
-    for (const cid of [leaf, secret, cidOf('unknown')])
+    for (const cid of [leaf, secret, cidOf('unknown')]) {
       await expect(content.open(cid)).rejects.toMatchObject({ code: 'ERR_OVERLOADED' })
+    }
     slow.resolve()
     await vi.waitFor(async () => expect([await isServed(leaf), await isServed(secret)]).toEqual([true, false]), 10_000)
   })

@@ -1,4 +1,6 @@
-/** The pin tracker with a real built-in node that loses pins and blocks. The bytes that the node can read are the judge. */
+/**
+ * The pin tracker with a real built-in node that loses pins and blocks. The bytes that the node can read are the judge.
+ */
 import { type IpfsConnector, type Pin, silentLogger } from '@pinset/interface'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -82,9 +84,11 @@ describe('PinTracker: reconciliation', () => {
   ])('lets the node collect no garbage while %s', async (_, isUnreadable) => {
     const caughtUp = Promise.withResolvers<void>()
     let isKnown = false
-    if (isUnreadable)
+    if (isUnreadable) {
       consensus.unapplied = async () => ({ lastIndex: 0, pins: () => (isKnown ? [] : null), mayChange: () => true })
-    else consensus.caughtUp = caughtUp.promise
+    } else {
+      consensus.caughtUp = caughtUp.promise
+    }
     await node.losePins()
     await watch.check()
     await tracker.start()

@@ -38,8 +38,9 @@ it('a peer reads the response of a newer version, which has other fields and wor
 })
 
 it('a peer refuses JSON that has other types than its schema', () => {
-  for (const body of [undefined, null, 5, 'text', {}, [5], [''], [['AVUAAA==']], Array(129).fill('AVUAAA==')])
+  for (const body of [undefined, null, 5, 'text', {}, [5], [''], [['AVUAAA==']], Array(129).fill('AVUAAA==')]) {
     expect(() => STATUS.request.decode(sent(body))).toThrow(CorruptError)
+  }
   expect(STATUS.request.decode(sent(['AVUAAA=='])).join()).toBe('bafkqaaa')
   expect(() => LAST_SEEN.request.decode(sent({ peerId: ['alice'] }))).toThrow(CorruptError)
   expect(() => STATUS.request.decode(Uint8Array.of(0xff))).toThrow(CorruptError)

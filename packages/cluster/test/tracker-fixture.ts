@@ -40,7 +40,11 @@ export function useTracker(): void {
   })
 }
 
-/** Makes the next table that opens fail like on a full disk, when it needs more pages. @returns a function that ends this. */
+/**
+ * Makes the next table that opens fail like on a full disk, when it needs more pages.
+ *
+ * @returns a function that ends this.
+ */
 export function limitPages(pages: number): () => void {
   const spy = vi.spyOn(SqliteThread.prototype, 'run').mockImplementationOnce(async function (
     this: SqliteThread,

@@ -2,7 +2,11 @@ import { InvalidRequestError } from '@pinset/interface'
 
 const MAX_PORT = 65_535
 
-/** Splits `HOST:PORT`. An IPv6 host is in brackets. @throws {InvalidRequestError} */
+/**
+ * Splits `HOST:PORT`. An IPv6 host is in brackets.
+ *
+ * @throws {InvalidRequestError}
+ */
 export function apiAddress(text: string): { readonly host: string; readonly port: number } {
   const match = /^(?:\[([0-9a-fA-F:.]+)\]|([^:/\s]+)):(\d{1,5})$/u.exec(text)
   const port = Number(match?.[3])

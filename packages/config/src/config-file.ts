@@ -22,10 +22,16 @@ export interface ConfigFile {
   readonly fields: Readonly<Record<string, unknown>>
 }
 
-/** A release that raises this number must convert the files of the release before it, and keep the old file as `config.json.vN`. */
+/**
+ * A release that raises this number must convert the files of the release before it, and keep the old file as
+ * `config.json.vN`.
+ */
 const FORMAT_VERSION = 2
 
-/** @returns undefined if there is no such file. @throws {InvalidRequestError} with the file, the line and what to do. */
+/**
+ * @returns undefined if there is no such file.
+ * @throws {InvalidRequestError} with the file, the line and what to do.
+ */
 export async function readConfigFile(path: string): Promise<ConfigFile | undefined> {
   const text = await tryReadFile(path)
   return text === undefined ? undefined : parseConfigFile(path, text)
@@ -41,7 +47,11 @@ export async function writeConfigFile({ path, text }: ConfigFile): Promise<void>
   }
 }
 
-/** A new file with these fields. @throws {InvalidRequestError} when a setting is wrong. */
+/**
+ * A new file with these fields.
+ *
+ * @throws {InvalidRequestError} when a setting is wrong.
+ */
 export function newConfigFile(path: string, given: Readonly<Record<string, unknown>>): ConfigFile {
   const fields = { version: FORMAT_VERSION, ...given }
   const text = `${JSON.stringify(fields, null, 2)}\n`
@@ -70,16 +80,19 @@ function parseConfigFile(path: string, text: string): ConfigFile {
   const root = parseTree(text, errors, { allowTrailingComma: true })
   const [error] = errors
   if (error !== undefined) throw new InvalidRequestError(`${path}, ${syntaxProblem(text, error)}`)
-  if (root?.type !== 'object')
+  if (root?.type !== 'object') {
     throw new InvalidRequestError(`${path} must contain { and }, with the settings between them`)
+  }
   const fields = getNodeValue(root) as Record<string, unknown>
   const { version } = fields
-  if (!Number.isInteger(version) || Number(version) < FORMAT_VERSION)
+  if (!Number.isInteger(version) || Number(version) < FORMAT_VERSION) {
     throw new InvalidRequestError(`${path} needs the line "version": ${FORMAT_VERSION}`)
-  if (Number(version) > FORMAT_VERSION)
+  }
+  if (Number(version) > FORMAT_VERSION) {
     throw new InvalidRequestError(
       `${path} has the format ${Number(version)} of a newer version of Pinset; this one knows the format ${FORMAT_VERSION}. Upgrade Pinset on this machine, or put back ${path}.v${FORMAT_VERSION} if it is there`,
     )
+  }
   const problem = contentProblem(fields)
   if (problem === null) return { path, text, fields }
   const offset = findNodeAtLocation(root, [...problem.path])?.offset ?? 0

@@ -12,7 +12,11 @@ export interface SettingValue {
   readonly from: 'environment' | 'file' | 'default'
 }
 
-/** The value of every setting. @throws {InvalidRequestError} when an environment variable is wrong. */
+/**
+ * The value of every setting.
+ *
+ * @throws {InvalidRequestError} when an environment variable is wrong.
+ */
 export function settingValues(file: ConfigFile, env: Environment): readonly SettingValue[] {
   return ALL_SETTINGS.map((setting) => {
     const ofEnvironment = valueInEnvironment(setting, env)
@@ -24,7 +28,11 @@ export function settingValues(file: ConfigFile, env: Environment): readonly Sett
   })
 }
 
-/** The settings for a peer. @throws {InvalidRequestError} when they are wrong or do not fit together. */
+/**
+ * The settings for a peer.
+ *
+ * @throws {InvalidRequestError} when they are wrong or do not fit together.
+ */
 export function effectiveConfig(file: ConfigFile, env: Environment): Config {
   const config = toConfig(settingValues(file, env))
   const problem = combinationProblem(config)
@@ -47,12 +55,15 @@ function toConfig(values: readonly SettingValue[]): Config {
 
 /** Settings that contradict each other. */
 function combinationProblem({ cluster, api, ipfs, log }: Config): string | null {
-  if (parseDuration(cluster.heartbeat) * 3 > parseDuration(cluster.electionTimeout))
+  if (parseDuration(cluster.heartbeat) * 3 > parseDuration(cluster.electionTimeout)) {
     return `cluster.heartbeat (${cluster.heartbeat}) must be at most a third of cluster.electionTimeout (${cluster.electionTimeout})`
-  if ((api.tls.cert === undefined) !== (api.tls.key === undefined))
+  }
+  if ((api.tls.cert === undefined) !== (api.tls.key === undefined)) {
     return api.tls.cert === undefined ? 'api.tls.key needs api.tls.cert' : 'api.tls.cert needs api.tls.key'
-  if (log.trailingEntries * 2 > log.compactAfterEntries)
+  }
+  if (log.trailingEntries * 2 > log.compactAfterEntries) {
     return 'log.trailingEntries must be at most half of log.compactAfterEntries'
+  }
   if (ipfs.announcePins && ipfs.dht.length === 0) return 'ipfs.announcePins needs the address of a node in ipfs.dht'
   return null
 }

@@ -24,7 +24,10 @@ const INTERNAL_VARIABLES = new Set(['PINSET_NODE'])
 /** Kubernetes sets such variables for a service with the name `pinset`. */
 const OF_KUBERNETES = /_(?:SERVICE_(?:HOST|PORT(?:_\w+)?)|PORT(?:_\d+_(?:TCP|UDP)(?:_\w+)?)?)$/u
 
-/** @returns undefined if the variable is not set. @throws {InvalidRequestError} when its value is wrong. */
+/**
+ * @returns undefined if the variable is not set.
+ * @throws {InvalidRequestError} when its value is wrong.
+ */
 export function valueInEnvironment(setting: NamedSetting, env: Environment): unknown {
   const text = env[setting.variable]
   if (text === undefined || text === '') return undefined

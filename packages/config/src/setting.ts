@@ -1,4 +1,7 @@
-/** A setting is a zod schema with a description. Its value also has a form as text, for environment variables and the command line. */
+/**
+ * A setting is a zod schema with a description. Its value also has a form as text, for environment variables and the
+ * command line.
+ */
 import * as z from 'zod/mini'
 
 /** Switches a part off, or means an empty list. */
@@ -41,7 +44,10 @@ export function group<Shape extends z.core.$ZodShape>(
   return z.prefault(z.strictObject(shape), {} as never)
 }
 
-/** Reads `8`, `true`, `a,b` or `site=berlin,rack=2`, as the schema expects. A wrong text stays a text, which the schema refuses. */
+/**
+ * Reads `8`, `true`, `a,b` or `site=berlin,rack=2`, as the schema expects. A wrong text stays a text, which the schema
+ * refuses.
+ */
 export function valueFromText({ type }: z.ZodMiniType, text: string): unknown {
   if (type === 'number') return /^\d+$/u.test(text) ? Number(text) : text
   if (type === 'boolean') return ['true', 'false'].includes(text) ? text === 'true' : text

@@ -1,5 +1,6 @@
 /**
- * All settings of a peer. `config.json`, the environment variables, `pinset config` and docs/guide/configuration.md come from this table.
+ * All settings of a peer. `config.json`, the environment variables, `pinset config` and docs/guide/configuration.md
+ * come from this table.
  *
  * To rename a setting, or to change the form of its values, see `FORMAT_VERSION` in `config-file.ts`.
  */

@@ -26,8 +26,9 @@ export function expiry(
       const beforeMs = Math.max(0, clocks.passedMs())
       const due = await duePins(beforeMs, MAX_PINS, signal)
       const hasJumped = agreedMs > beforeMs + INTERVAL_MS
-      if (!hasJumped) wasWaiting = false
-      else if (!wasWaiting && due.length === 0 && (await duePins(agreedMs, 1, signal)).length > 0) {
+      if (!hasJumped) {
+        wasWaiting = false
+      } else if (!wasWaiting && due.length === 0 && (await duePins(agreedMs, 1, signal)).length > 0) {
         wasWaiting = true
         logger.warn(WAITS, { clock: new Date(agreedMs).toISOString(), expected: new Date(beforeMs).toISOString() })
       }

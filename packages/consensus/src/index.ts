@@ -1,7 +1,7 @@
 /**
  * A pinset that is replicated with Raft: LogPin, LogUnpin, AddPeer and RmPeer.
  *
- * @module @pinset/consensus
+ * @module `@pinset/consensus`
  */
 export {
   CommitOutcomeUnknownError,

@@ -62,18 +62,17 @@ export interface PinsetConsensusComponents extends Omit<ReplicaComponents, 'mach
 }
 
 /**
- * One peer of a replicated pinset: a `Replica` whose commands are LogPin and LogUnpin. AddPeer and RmPeer change its members.
+ * One peer of a replicated pinset: a `Replica` whose commands are LogPin and LogUnpin. AddPeer and RmPeer change its
+ * members.
  *
  * @example
- * ```ts
- * const consensus = new PinsetConsensus(
- *   { storage, raftTransport: transport, rpc: transport, dialer: transport, clock, logger },
- *   { peerId, name: 'alice', random: Math.random },
- * )
- * await transport.start(consensus.admission)
- * await consensus.start()
- * await consensus.logPin({ ...DEFAULT_PIN_OPTIONS, cid })
- * ```
+ *   const consensus = new PinsetConsensus(
+ *     { storage, raftTransport: transport, rpc: transport, dialer: transport, clock, logger },
+ *     { peerId, name: 'alice', random: Math.random },
+ *   )
+ *   await transport.start(consensus.admission)
+ *   await consensus.start()
+ *   await consensus.logPin({ ...DEFAULT_PIN_OPTIONS, cid })
  */
 export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, ConsensusEvents> implements Consensus {
   #users = createUserDirectory(new Map())
@@ -101,8 +100,9 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
       compareRules()
       // Drop the changes of an entry that was rolled back.
       const applied = changes.splice(0).filter((change) => change.revision <= revision)
-      for (const [at, change] of applied.entries())
+      for (const [at, change] of applied.entries()) {
         if (applied[at + 1]?.revision === change.revision) Object.assign(change, { more: true })
+      }
       if (applied.length > 0) this.emitter.emit('pin:apply', { revision, changes: applied })
       if (sized.length > 0) this.emitter.emit('size:apply', { cids: sized.splice(0) })
     })

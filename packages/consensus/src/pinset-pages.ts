@@ -15,8 +15,8 @@ export interface PinsetPagesOptions extends ReadOptions {
   /** @default 2048 */
   readonly pagePins?: number
   /**
-   * Reads this many pages at once. Each view keeps 50 kB in LevelDB until the next garbage collection, so read small pages together.
-   * With 1, a page is never older than a change that the caller has seen.
+   * Reads this many pages at once. Each view keeps 50 kB in LevelDB until the next garbage collection, so read small
+   * pages together. With 1, a page is never older than a change that the caller has seen.
    *
    * @default 1
    */

@@ -20,11 +20,17 @@ import { cidOfDueKey, dueRangeOf, requestOfKey, requestRangeOf, undecidedRangeOf
 import { decodePinRecord, PINS } from './machine/pin-table.ts'
 import { findSum, NO_TOTALS, TOTALS, type Totals } from './machine/totals.ts'
 
-/** The CIDs of a name or an owner are sorted in memory. For more requests than this, the view reads the whole pinset instead. */
+/**
+ * The CIDs of a name or an owner are sorted in memory. For more requests than this, the view reads the whole pinset
+ * instead.
+ */
 const MAX_SORTED = 20_000
 const ROWS_PER_READ = 256
 
-/** The pinset at one revision, from one snapshot of the database. Rows are read in chunks, so memory does not grow with the pinset. */
+/**
+ * The pinset at one revision, from one snapshot of the database. Rows are read in chunks, so memory does not grow with
+ * the pinset.
+ */
 export class SnapshotView implements PinsetView {
   readonly #snapshot: StateSnapshot
   readonly #totals: Totals
@@ -180,8 +186,9 @@ export class SnapshotView implements PinsetView {
     }
     const start = after === undefined ? '' : bytesKey(after.bytes)
     const keys = [...cids.keys()].filter((key) => key > start).sort()
-    for (let at = 0; at < keys.length; at += ROWS_PER_READ)
+    for (let at = 0; at < keys.length; at += ROWS_PER_READ) {
       yield await this.#values(keys.slice(at, at + ROWS_PER_READ).map((key) => cids.get(key) as CID))
+    }
   }
 
   async #values(cids: readonly CID[]): Promise<readonly Uint8Array[]> {

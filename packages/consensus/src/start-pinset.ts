@@ -7,14 +7,13 @@ import { PinsetConsensus, type PinsetConsensusComponents } from './pinset-consen
 export type StartPinsetOptions = StartOptions & Pick<PinsetConsensusComponents, 'admit' | 'allocate'>
 
 /**
- * Starts one node of a replicated pinset, without IPFS and without HTTP. Promises and errors are those of `startReplica`.
+ * Starts one node of a replicated pinset, without IPFS and without HTTP. Promises and errors are those of
+ * `startReplica`.
  *
  * @example
- * ```ts
- * const node = await startPinset({ directory, listen: ['/ip4/0.0.0.0/tcp/9096'], secret, mode: { kind: 'found' } })
- * await node.replica.logPin({ ...DEFAULT_PIN_OPTIONS, cid })
- * await node.stop()
- * ```
+ *   const node = await startPinset({ directory, listen: ['/ip4/0.0.0.0/tcp/9096'], secret, mode: { kind: 'found' } })
+ *   await node.replica.logPin({ ...DEFAULT_PIN_OPTIONS, cid })
+ *   await node.stop()
  */
 export async function startPinset(options: StartPinsetOptions): Promise<RunningNode<PinsetConsensus>> {
   const { admit, allocate } = options

@@ -29,7 +29,11 @@ export async function readStoredPinset(storage: ReplicaStorage): Promise<StoredP
   }
 }
 
-/** The pins among rows of any tables. @throws {CorruptError} */
+/**
+ * The pins among rows of any tables.
+ *
+ * @throws {CorruptError}
+ */
 export function rowsToPins(rows: readonly Row[]): readonly PinRecord[] {
   return rows.filter(({ table }) => table === PINS.name).map(({ value }) => decodePinRecord(value))
 }

@@ -72,8 +72,9 @@ describe('deny rules', () => {
       `${RULE}/%`,
       `${RULE}/a\nb`,
       `${RULE}/`.padEnd(3000, 'a'),
-    ])
+    ]) {
       await expect(add([RULE, wrong]), wrong).rejects.toMatchObject({ code: 'ERR_INVALID_REQUEST' })
+    }
     const functions = ['sha2-256', 'sha2-512', 'sha3-256', 'sha3-512', 'blake3']
     await expect(add(functions.map((name) => modern('a', name)))).rejects.toThrow('only 4 hash functions')
     expect([...consensus.denylist().rules()]).toEqual([])

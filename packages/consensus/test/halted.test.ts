@@ -6,8 +6,9 @@ import { namesIn, requestOf, TestCluster, type TestPeer, until } from './support
 
 function fail(peer: TestPeer, database: RegExp, phase: 'write' | 'sync', code = 'EIO'): void {
   peer.disk.intercept = (event) => {
-    if (database.test(event.database) && event.phase === phase)
+    if (database.test(event.database) && event.phase === phase) {
       throw Object.assign(new Error(`${code}: it failed`), { code })
+    }
   }
 }
 
@@ -89,8 +90,9 @@ describe('a peer whose disk fails', () => {
           () => undefined,
         )
       }
-      for (const reason of halted())
+      for (const reason of halted()) {
         expect(reason).toMatch(/ENOSPC.*read-only until there is room. Free some disk space/)
+      }
       for (const peer of cluster.peers) {
         await peer.crash()
         peer.disk.capacityBytes = Infinity

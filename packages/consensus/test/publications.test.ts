@@ -14,8 +14,9 @@ describe('a publication', () => {
       { ...sign, value: 'new', sequence: '9' },
       { ...sign, value: 'late', sequence: '8' },
       add,
-    ])
+    ]) {
       await consensus.logPublicationChange(change)
+    }
     expect(consensus.publications().get('k51')).toMatchObject({ value: 'new', sequence: '9' })
   })
 })

@@ -62,8 +62,9 @@ describe('recoverCluster()', () => {
     await leader.start()
     await other.consensus.logPin(await requestOf('together'))
     await until(() => !other.status.isLeftBehind)
-    for (const peer of [leader, other])
+    for (const peer of [leader, other]) {
       expect(await namesIn(await peer.consensus.state({ consistency: 'linearizable' }))).toEqual(['together'])
+    }
     expect(await namesIn(await cutOff.consensus.state({ consistency: 'linearizable' }))).toEqual(['alone'])
   })
 

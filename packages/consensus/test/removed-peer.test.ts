@@ -1,4 +1,6 @@
-/** What a peer that was removed does when it is needed again: it may have been added and promoted before it has read so. */
+/**
+ * What a peer that was removed does when it is needed again: it may have been added and promoted before it has read so.
+ */
 import { silentLogger, type Member, type PeerId, NO_MEMBERS } from '@pinset/interface'
 import type { Message, RaftTransport, RaftTransportHandler } from '@pinset/raft'
 import { createStorage, openStorage } from '@pinset/storage'

@@ -15,11 +15,17 @@ import { findEmptyBlock } from './known-blocks/empty-blocks.ts'
 import { isLeaf } from './links.ts'
 import { joinSmall, LARGE_BYTES, share } from './memory/buffers.ts'
 
-/** Resolves only with bytes that have the hash of the CID. The caller may `release` them. This does nothing if the block has links or other readers. */
+/**
+ * Resolves only with bytes that have the hash of the CID. The caller may `release` them. This does nothing if the block
+ * has links or other readers.
+ */
 export type GetBlock = (cid: CID) => Promise<Uint8Array>
 
 const LENGTH_BYTES = 4
-/** A client of the REST API sends the CIDs of a request in the URL. With this many bytes of CIDs, the URL stays below the 8 KiB that proxies accept. */
+/**
+ * A client of the REST API sends the CIDs of a request in the URL. With this many bytes of CIDs, the URL stays below
+ * the 8 KiB that proxies accept.
+ */
 const MAX_REQUEST_BYTES = 4600
 const MAX_REQUEST_BLOCKS = 128
 const FIRST_GROUP_BLOCKS = 16
@@ -33,7 +39,10 @@ interface Read extends PromiseWithResolvers<Uint8Array> {
 export interface BlockReaderInit {
   /** Requests a block stream. The CIDs have version 1, which is quicker to write as text. */
   readonly request: (cids: readonly CID[]) => AsyncIterable<Uint8Array>
-  /** Requests the stored bytes as they are, so that only the reader hashes them. `request` then gets only the blocks that do not match. */
+  /**
+   * Requests the stored bytes as they are, so that only the reader hashes them. `request` then gets only the blocks
+   * that do not match.
+   */
   readonly requestUnchecked?: BlockReaderInit['request'] | undefined
   /** The source of `request` has just checked the hashes on this machine, so they are not computed again. */
   readonly isChecked?: boolean
@@ -95,7 +104,8 @@ async function receive(reads: readonly Read[], init: BlockReaderInit): Promise<v
 /**
  * Writes a block stream. It reads 16 blocks at a time, or all the rest after a group of small blocks.
  *
- * @param waitMs - the idle timeout. When no block has arrived for this long, `read` is aborted for all that are pending.
+ * @param waitMs - the idle timeout. When no block has arrived for this long, `read` is aborted for all that are
+ *   pending.
  * @param read - resolves with undefined for a damaged block. An error ends the stream, unless the signal caused it.
  */
 export async function* writeBlockStream(

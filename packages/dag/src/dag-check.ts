@@ -1,8 +1,8 @@
 /**
  * Reads the stored blocks of a DAG again, and repairs the missing and damaged ones.
  *
- * It follows the links in the blocks, not those in an index. The store remembers the time of the check for each complete sub-DAG. So an
- * interrupted check resumes, and blocks that several pins share are read once.
+ * It follows the links in the blocks, not those in an index. The store remembers the time of the check for each
+ * complete sub-DAG. So an interrupted check resumes, and blocks that several pins share are read once.
  */
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -20,7 +20,10 @@ export interface CheckedDag {
 
 /** The blocks of an IPFS node, and its memory of earlier checks. */
 export interface CheckedStore {
-  /** The bytes of a block, with a checked hash. The check may `release` them. Undefined if the block is missing or damaged. */
+  /**
+   * The bytes of a block, with a checked hash. The check may `release` them. Undefined if the block is missing or
+   * damaged.
+   */
   read(cid: CID, parent: CID | undefined): Promise<Uint8Array | undefined>
   /** Gets a block from other nodes, and stores it. Undefined if none has sent it in time. */
   repair(cid: CID, timeoutMs: number): Promise<Uint8Array | undefined>
@@ -40,7 +43,11 @@ export interface DagCheckInit {
   readonly batchBlocks: number
   /** @default no limit */
   readonly maxBytesPerSecond?: number | undefined
-  /** Give up after this many bytes or blocks. Then the DAG counts as incomplete. @default no limit */
+  /**
+   * Give up after this many bytes or blocks. Then the DAG counts as incomplete.
+   *
+   * @default no limit
+   */
   readonly budget?: { readonly bytes: number; readonly blocks: number } | undefined
   /** Called after each block, with the totals so far. */
   readonly onProgress?: ((progress: { readonly blocks: number; readonly bytes: number }) => void) | undefined
@@ -69,7 +76,10 @@ export class DagCheck {
   readonly #sinceMs: number
   /** Visited DAGs that are incomplete. The store remembers only complete ones. */
   readonly #incomplete = new CidSet()
-  /** Blocks that were read, but whose links were not followed yet. If another path leads to such a block, it is not read again. */
+  /**
+   * Blocks that were read, but whose links were not followed yet. If another path leads to such a block, it is not read
+   * again.
+   */
   readonly #readAhead = new Map<string, ReadBlock>()
   readonly #startMs = performance.now()
   #bytes = 0
@@ -126,10 +136,16 @@ export class DagCheck {
     return undefined
   }
 
-  /** Records complete DAGs. @returns their sum. */
+  /**
+   * Records complete DAGs.
+   *
+   * @returns their sum.
+   */
   #record(dags: readonly ReadBlock[]): CheckedDag | undefined {
     const areComplete = this.#store.remember(dags.map(({ links, ...dag }) => ({ ...dag, hasLinks: links.length > 0 })))
-    for (const [at, { cid }] of dags.entries()) if (areComplete[at] !== true) this.#incomplete.add(cid.toV1())
+    for (const [at, { cid }] of dags.entries()) {
+      if (areComplete[at] !== true) this.#incomplete.add(cid.toV1())
+    }
     return areComplete.includes(false) ? undefined : dags.reduce<CheckedDag | undefined>(add, NOTHING)
   }
 
@@ -161,8 +177,9 @@ export class DagCheck {
 
   async #repair(cid: CID): Promise<Uint8Array | undefined> {
     const bytes = this.#repairTimeoutMs === 0 ? undefined : await this.#store.repair(cid, this.#repairTimeoutMs)
-    if (bytes !== undefined) this.repaired += 1
-    else {
+    if (bytes !== undefined) {
+      this.repaired += 1
+    } else {
       this.#repairTimeoutMs = Math.min(this.#repairTimeoutMs, REPAIR_AFTER_LOSS_MS)
       this.#incomplete.add(cid.toV1())
       if (this.lost.length < MAX_LOST_LISTED) this.lost.push(cid)

@@ -15,9 +15,17 @@ type ReadBlock = (cid: CID) => Promise<Uint8Array | undefined>
 const SEARCH_GROUP_BLOCKS = 32
 
 export interface DagMembersInit {
-  /** The size of the cache. A link needs about 150 bytes. @default 131_072 */
+  /**
+   * The size of the cache. A link needs about 150 bytes.
+   *
+   * @default 131_072
+   */
   readonly maxLinks?: number
-  /** A search gives up after this many blocks. @default 100_000 */
+  /**
+   * A search gives up after this many blocks.
+   *
+   * @default 100_000
+   */
   readonly maxSearchedBlocks?: number
 }
 
@@ -30,7 +38,10 @@ export class DagMembers {
     this.#maxSearchedBlocks = maxSearchedBlocks
   }
 
-  /** Returns a function that reads these CIDs. It resolves with undefined for a CID outside of the DAG, and `read` never gets such a CID. */
+  /**
+   * Returns a function that reads these CIDs. It resolves with undefined for a CID outside of the DAG, and `read` never
+   * gets such a CID.
+   */
   async reader(root: CID, cids: readonly CID[], read: ReadBlock): Promise<ReadBlock> {
     const wanted = new Set(cids.map((cid) => keyOf(root, cid)))
     const unknown = new Set(

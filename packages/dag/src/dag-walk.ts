@@ -30,7 +30,11 @@ export class DagLimitError extends Error {
 export interface DagWalkInit<Step> {
   /** True for a step that the walk leaves out. Once true for a step, it must stay true. */
   readonly skip?: (step: Step) => boolean
-  /** Limits the memory for links that wait, and for the blocks that contain them. This limits depth and width together. @default 64 MiB */
+  /**
+   * Limits the memory for links that wait, and for the blocks that contain them. This limits depth and width together.
+   *
+   * @default 64 MiB
+   */
   readonly maxPendingBytes?: number
 }
 
@@ -41,7 +45,9 @@ interface Pending<Step> {
   aheadBytes: number
 }
 
-/** Reads nothing while the caller does not call `next`. Disposing of the walk gives its share of the read-ahead back. */
+/**
+ * Reads nothing while the caller does not call `next`. Disposing of the walk gives its share of the read-ahead back.
+ */
 export class DagWalk<Step extends { readonly cid: CID }> implements Disposable {
   readonly #getBlock: GetBlock
   readonly #skip: (step: Step) => boolean
@@ -58,7 +64,11 @@ export class DagWalk<Step extends { readonly cid: CID }> implements Disposable {
     this.#maxPendingBytes = maxPendingBytes
   }
 
-  /** Adds the links of the last block. They come next, in this order. @throws {DagLimitError} */
+  /**
+   * Adds the links of the last block. They come next, in this order.
+   *
+   * @throws {DagLimitError}
+   */
   add(steps: readonly Step[]): void {
     // A CID shares the memory of its block, so the block counts until its last link is visited.
     let blockBytes = this.#lastBlockBytes
@@ -70,11 +80,16 @@ export class DagWalk<Step extends { readonly cid: CID }> implements Disposable {
       // A long CID counts until the end, because callers remember CIDs.
       this.#pendingBytes += Math.max(0, step.cid.multihash.digest.byteLength - MAX_USUAL_DIGEST_BYTES)
     }
-    if (this.#pendingBytes > this.#maxPendingBytes)
+    if (this.#pendingBytes > this.#maxPendingBytes) {
       throw new DagLimitError('the content is nested too deeply; `pinset get` can save it')
+    }
   }
 
-  /** The next step and its block. Undefined at the end. @throws the error of `getBlock` for this block. */
+  /**
+   * The next step and its block. Undefined at the end.
+   *
+   * @throws the error of `getBlock` for this block.
+   */
   async next(): Promise<{ readonly step: Step; readonly block: Uint8Array } | undefined> {
     await pause()
     for (let next = this.#pop(); next !== undefined; next = this.#pop()) {

@@ -6,7 +6,10 @@ import { CidSet } from './cid-set.ts'
 import { DagWalk } from './dag-walk.ts'
 import { blockLinks } from './links.ts'
 
-/** A CAR file of any DAG, without limits. Each block comes once, after a block that links to it, depth first, in the order of Kubo. */
+/**
+ * A CAR file of any DAG, without limits. Each block comes once, after a block that links to it, depth first, in the
+ * order of Kubo.
+ */
 export async function* exportDag(getBlock: GetBlock, root: CID): AsyncGenerator<Uint8Array> {
   const visited = new CidSet()
   using walk = new DagWalk(getBlock, { skip: ({ cid }) => visited.has(cid), maxPendingBytes: Infinity })

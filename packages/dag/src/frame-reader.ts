@@ -3,7 +3,8 @@ import { allocate } from './memory/buffers.ts'
 /**
  * Reads given numbers of bytes from a stream. Each byte is copied once.
  *
- * It is done with a chunk when it requests the next one, so the source may reuse its buffer. Disposing of the reader closes the source.
+ * It is done with a chunk when it requests the next one, so the source may reuse its buffer. Disposing of the reader
+ * closes the source.
  */
 export class FrameReader implements AsyncDisposable {
   position = 0
@@ -33,7 +34,11 @@ export class FrameReader implements AsyncDisposable {
     return true
   }
 
-  /** The next bytes, in a buffer that the caller owns. @param start - leave this many bytes in front of them for the caller to fill. */
+  /**
+   * The next bytes, in a buffer that the caller owns.
+   *
+   * @param start - leave this many bytes in front of them for the caller to fill.
+   */
   async bytes(count: number, start = 0): Promise<Buffer> {
     const bytes = allocate(start + count)
     for (let filled = start; filled < bytes.length;) {
@@ -47,8 +52,9 @@ export class FrameReader implements AsyncDisposable {
 
   /** @param position - Infinity: read the source to its end. */
   async skipTo(position: number): Promise<void> {
-    while (this.position < position && (await this.hasMore()))
+    while (this.position < position && (await this.hasMore())) {
       this.#advance(Math.min(this.readyBytes, position - this.position))
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

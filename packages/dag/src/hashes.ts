@@ -53,25 +53,32 @@ export const IDENTITY = 0x00
 const MIN_DIGEST_BYTES = 20
 const MAX_DIGEST_BYTES = 128
 
-/** @throws {Error} when this node cannot check the hash of the block or represent its codec, or a Kubo would refuse the CID. */
+/**
+ * @throws {Error} when this node cannot check the hash of the block or represent its codec, or a Kubo would refuse the
+ *   CID.
+ */
 export function checkHash(cid: CID): void {
   const { code, digest } = cid.multihash
   if (!Number.isSafeInteger(cid.code)) throw new Error('a CID has a codec that is too large; check the CID')
-  if (code === IDENTITY && digest.length > MAX_INLINE_BYTES)
+  if (code === IDENTITY && digest.length > MAX_INLINE_BYTES) {
     throw new Error(
       `an identity CID has ${digest.length} bytes of data, and the limit is ${MAX_INLINE_BYTES}; store this data as a block with sha2-256`,
     )
+  }
   if (code === IDENTITY) return
-  if (digest.length < MIN_DIGEST_BYTES)
+  if (digest.length < MIN_DIGEST_BYTES) {
     throw new Error(
       `block ${cid.toString()} has a hash of ${digest.length} bytes, which is not safe; it must have ${MIN_DIGEST_BYTES} or more`,
     )
-  if (digest.length > MAX_DIGEST_BYTES)
+  }
+  if (digest.length > MAX_DIGEST_BYTES) {
     throw new Error(`a CID has a hash of ${digest.length} bytes, and the limit is ${MAX_DIGEST_BYTES}; use sha2-256`)
-  if (!HASHES.has(code))
+  }
+  if (!HASHES.has(code)) {
     throw new Error(
       `block ${cid.toString()} has the hash function 0x${code.toString(16)}, which this node cannot compute; use sha2-256`,
     )
+  }
 }
 
 /** Whether the bytes have the hash of the CID. False if the hash is unknown or too short. */
@@ -114,7 +121,10 @@ export function cidOf(bytes: Uint8Array, codec: string, hashName: string, versio
   return CID.create(version, code, hasherOf(hashName)(bytes))
 }
 
-/** @param name - of a hash function in the table of multicodecs. @throws {Error} when this node cannot compute it. */
+/**
+ * @param name - of a hash function in the table of multicodecs.
+ * @throws {Error} when this node cannot compute it.
+ */
 export function hasherOf(name: string): (bytes: Uint8Array) => MultihashDigest {
   const hasher = [...HASHES].find(([, each]) => each.name === name)
   if (hasher === undefined) throw new Error(`unrecognized multihash function: ${name}`)

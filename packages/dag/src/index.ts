@@ -1,4 +1,6 @@
-/** IPLD blocks: their hashes and links, and CAR files. Also the pacer and the worker, which all work on content shares. */
+/**
+ * IPLD blocks: their hashes and links, and CAR files. Also the pacer and the worker, which all work on content shares.
+ */
 export { type BlockReaderInit, createBlockReader, type GetBlock, writeBlockStream } from './block-stream.ts'
 export { allocate, freeAfterUse, joinSmall, LARGE_BYTES, release } from './memory/buffers.ts'
 export { type Block, carHeader, carSection, MAX_BLOCK_BYTES } from './car.ts'

@@ -1,4 +1,7 @@
-/** The links of recently read blocks. A reader learns a CID from the block that links to it, so this cache knows most CIDs that it will ask for. */
+/**
+ * The links of recently read blocks. A reader learns a CID from the block that links to it, so this cache knows most
+ * CIDs that it will ask for.
+ */
 import type { CID } from 'multiformats/cid'
 
 import { storedLinks } from './links.ts'
@@ -30,7 +33,10 @@ export class LinkCache<Value> {
     return this.#blocks.get(parent)?.value
   }
 
-  /** @param findLinks - not called if the cache has the block. @returns the keys of the links. */
+  /**
+   * @param findLinks - not called if the cache has the block.
+   * @returns the keys of the links.
+   */
   add(key: string, value: Value, findLinks: () => readonly string[]): readonly string[] {
     const links = this.#blocks.get(key)?.links ?? findLinks()
     if (links.length === 0) return links
@@ -47,7 +53,9 @@ export class LinkCache<Value> {
       if (this.#links <= this.#maxLinks) return
       this.#blocks.delete(oldest)
       this.#links -= links.length
-      for (const link of links) if (this.#parents.get(link) === oldest) this.#parents.delete(link)
+      for (const link of links) {
+        if (this.#parents.get(link) === oldest) this.#parents.delete(link)
+      }
     }
   }
 

@@ -31,10 +31,11 @@ export const CODECS: ReadonlyMap<number, Codec> = new Map(
 export function blockLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): CID[] {
   if (cid.code === raw.code) return []
   const codec = CODECS.get(cid.code) ?? OTHER_CODECS.find(({ code }) => code === cid.code)
-  if (codec === undefined)
+  if (codec === undefined) {
     throw new Error(
       `block ${cid.toString()} has the codec 0x${cid.code.toString(16)}, which this node cannot read; recursive=false pins this block, but no blocks that it may link to`,
     )
+  }
   try {
     if ('links' in codec) return codec.links(bytes)
     if (cid.code !== dagPb.code) return linksIn(codec.decode(bytes), cid.code, [])
@@ -58,10 +59,14 @@ export function storedLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): 
   const stored: CID[] = []
   const stack = blockLinks(cid, bytes, small).toReversed()
   for (let link = stack.pop(); link !== undefined; link = stack.pop()) {
-    if (!Number.isSafeInteger(link.code))
+    if (!Number.isSafeInteger(link.code)) {
       throw new Error(`block ${cid.toString()} links to a codec that is too large; create the content again`)
-    if (link.multihash.code !== identity.code || link.multihash.size > MAX_INLINE_BYTES) stored.push(link)
-    else for (const inner of blockLinks(link, link.multihash.digest, small).toReversed()) stack.push(inner)
+    }
+    if (link.multihash.code !== identity.code || link.multihash.size > MAX_INLINE_BYTES) {
+      stored.push(link)
+    } else {
+      for (const inner of blockLinks(link, link.multihash.digest, small).toReversed()) stack.push(inner)
+    }
   }
   return stored
 }
@@ -69,8 +74,11 @@ export function storedLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): 
 /** Unlike `Block.links` of multiformats, this never takes a map for a CID: only a real CID refers to itself. */
 function linksIn(value: unknown, code: number, links: CID[]): CID[] {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return links
-  if ('asCID' in value && value.asCID === value) links.push(value as CID)
-  else for (const each of Array.isArray(value) ? value : valuesOf(value, code)) linksIn(each, code, links)
+  if ('asCID' in value && value.asCID === value) {
+    links.push(value as CID)
+  } else {
+    for (const each of Array.isArray(value) ? value : valuesOf(value, code)) linksIn(each, code, links)
+  }
   return links
 }
 

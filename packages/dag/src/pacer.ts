@@ -1,6 +1,7 @@
 /**
- * Lets the event loop run during long work. A peer builds uploads, reads DAGs and serves visitors in the thread that also sends the heartbeats of
- * Raft. All of this work shares one time slice in each turn of the event loop, so the delay does not grow with its amount.
+ * Lets the event loop run during long work. A peer builds uploads, reads DAGs and serves visitors in the thread that
+ * also sends the heartbeats of Raft. All of this work shares one time slice in each turn of the event loop, so the
+ * delay does not grow with its amount.
  */
 import { nextTick } from 'node:process'
 import { setImmediate } from 'node:timers/promises'
@@ -17,7 +18,8 @@ const queue: (() => void)[] = []
 let lastTurn: Promise<unknown> = Promise.resolve()
 
 /**
- * Call this before a step that may be slow. Waits for the steps before it, and for the next turn of the event loop if the time slice is over.
+ * Call this before a step that may be slow. Waits for the steps before it, and for the next turn of the event loop if
+ * the time slice is over.
  *
  * Steps begin one after the other. Otherwise many could see the same free slice, and then run together.
  */
@@ -28,7 +30,8 @@ export function pause(): Promise<void> {
 }
 
 /**
- * For a long response, which has too many steps to queue each of them. One response runs in each turn of the event loop.
+ * For a long response, which has too many steps to queue each of them. One response runs in each turn of the event
+ * loop.
  *
  * @returns a function that tells whether the response has to call this again.
  */

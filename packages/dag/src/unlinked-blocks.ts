@@ -15,7 +15,10 @@ let usedKeys = 0
 export interface UnlinkedCounts {
   /** No root links to these blocks. */
   readonly droppedBlocks?: number
-  /** Nothing in the files shows that a root links to these blocks. The DAG continues in other blocks, or is too large for the check. */
+  /**
+   * Nothing in the files shows that a root links to these blocks. The DAG continues in other blocks, or is too large
+   * for the check.
+   */
   readonly uncheckedBlocks?: number
 }
 
@@ -25,7 +28,11 @@ export class UnlinkedBlocks implements Disposable {
   #keys = 0
   #blocks = 0
 
-  /** Passes the sections of a CAR file on, and notes their links. @param sections - from `splitCar`, which has checked their lengths. */
+  /**
+   * Passes the sections of a CAR file on, and notes their links.
+   *
+   * @param sections - from `splitCar`, which has checked their lengths.
+   */
   async *read(sections: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     for await (const chunk of sections) {
       for (let at = 0; at < chunk.length;) {

@@ -23,9 +23,11 @@ function rawBlock(size: number): Block {
 /** Like a socket that reads into one buffer. */
 async function* throughOneBuffer(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const buffer = Buffer.alloc(999)
-  for await (const chunk of chunks)
-    for (let at = 0; at < chunk.length; at += buffer.length)
+  for await (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; at += buffer.length) {
       yield buffer.subarray(0, Buffer.from(chunk.subarray(at, at + buffer.length)).copy(buffer))
+    }
+  }
 }
 
 function createReader(blocks: readonly Block[], isChecked = false): GetBlock {

@@ -7,7 +7,11 @@ import { edgesOf, linkProblems } from '../src/page/machines/link-graph.ts'
 const OFF = { reachable: false }
 const AWAY = { reachable: false, mayBeAway: true, suffrage: 'learner', wanted: 'learner' } as const
 
-/** The links of a machine that is off are down. @param states - other links, such as `{ 'a b': 'relayed' }`. */
+/**
+ * The links of a machine that is off are down.
+ *
+ * @param states - other links, such as `{ 'a b': 'relayed' }`.
+ */
 function statusOf(
   machines: Readonly<Record<string, Partial<MemberStatus>>>,
   states: Readonly<Record<string, MemberLink['state']>> = {},

@@ -1,4 +1,7 @@
-/** Changes of files that survive a power cut. On macOS, each sync of Node.js also flushes the cache of the drive (F_FULLFSYNC). */
+/**
+ * Changes of files that survive a power cut. On macOS, each sync of Node.js also flushes the cache of the drive
+ * (F_FULLFSYNC).
+ */
 import { open, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -16,7 +19,10 @@ export async function writeFileAtomic(path: string, content: string | Uint8Array
   await syncDirectory(dirname(path))
 }
 
-/** Windows refuses a rename while a reader or a virus scanner has one of the files open. So this tries again for a few seconds. */
+/**
+ * Windows refuses a rename while a reader or a virus scanner has one of the files open. So this tries again for a few
+ * seconds.
+ */
 export async function renamePath(from: string, to: string): Promise<void> {
   for (let pauseMs = 10; ; pauseMs *= 2) {
     try {
@@ -34,7 +40,10 @@ export async function syncFile(path: string): Promise<void> {
   await handle.sync()
 }
 
-/** After this, a power cut cannot undo a new name in the directory. On Windows, not every file system has this sync, so a refusal is no error. */
+/**
+ * After this, a power cut cannot undo a new name in the directory. On Windows, not every file system has this sync, so
+ * a refusal is no error.
+ */
 export async function syncDirectory(path: string): Promise<void> {
   await syncFile(path).catch((error: NodeJS.ErrnoException) => {
     if (!isWindows || error.code === 'EIO') throw error

@@ -4,7 +4,10 @@ import { join, resolve, sep } from 'node:path'
 
 const SYSTEM_AND_ADMINISTRATORS = ['*S-1-5-18', '*S-1-5-32-544']
 
-/** On Windows, gives a directory the access list that a home directory has already: this user, the system and the administrators. */
+/**
+ * On Windows, gives a directory the access list that a home directory has already: this user, the system and the
+ * administrators.
+ */
 export function restrictToOwner(directory: string): void {
   if (process.platform !== 'win32' || resolve(directory).startsWith(homedir() + sep)) return
   try {

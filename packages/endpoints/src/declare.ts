@@ -1,6 +1,6 @@
 /**
- * The declaration of an endpoint. The server finds its handlers with it, checks requests with it, and writes responses with it. The client builds its
- * requests from it. The documentation is made from it, too.
+ * The declaration of an endpoint. The server finds its handlers with it, checks requests with it, and writes responses
+ * with it. The client builds its requests from it. The documentation is made from it, too.
  */
 import type { Permission } from '@pinset/interface'
 
@@ -57,7 +57,9 @@ export function createPicker<Query extends Options>(options: Query): (given: obj
   const wanted = new Set(listProperties(options).values())
   return (given) => {
     const picked: Record<string, unknown> = {}
-    for (const name in given) if (wanted.has(name)) picked[name] = given[name as keyof object]
+    for (const name in given) {
+      if (wanted.has(name)) picked[name] = given[name as keyof object]
+    }
     return picked as QueryOf<Query>
   }
 }
@@ -91,7 +93,11 @@ export interface Policy {
   readonly deadline?: 'default' | 'none' | 'content'
   /** The request or the response may be as large as the pinset or a file. Only a few of these run at the same time. */
   readonly stream?: 'list' | 'file' | 'upload' | 'event-stream'
-  /** The content type of an upload, for OpenAPI. @default 'multipart/form-data' */
+  /**
+   * The content type of an upload, for OpenAPI.
+   *
+   * @default 'multipart/form-data'
+   */
   readonly uploadType?: 'multipart/form-data' | 'application/octet-stream'
   /** The endpoint serves pinned web pages: any page may embed the response, and unknown query options are allowed. */
   readonly forPages?: true

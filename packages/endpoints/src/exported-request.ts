@@ -6,7 +6,10 @@ import { integer, peerIds, text, unixTime } from './fields.ts'
 import { format, type Json, omitEmpty, optional, renamed } from './format.ts'
 import { OPTION_FIELDS, PIN } from './formats.ts'
 
-/** A line of an export: a pin of IPFS Cluster, which ignores the additional fields. They are missing if they are 0, false or empty, except `owner`. */
+/**
+ * A line of an export: a pin of IPFS Cluster, which ignores the additional fields. They are missing if they are 0,
+ * false or empty, except `owner`.
+ */
 export const EXPORTED_REQUEST: Json<ExportedRequest> = {
   ...format(
     renamed(

@@ -35,26 +35,32 @@ export const claimedBytes = convert(
 /** A list of texts. `z.array` would make an issue for each wrong item, and a request can have many thousands. */
 function textList(items: object): z.ZodMiniType<readonly string[]> {
   const schema = z.unknown().check(({ value: input, issues }) => {
-    if (!Array.isArray(input)) issues.push({ code: 'invalid_type', expected: 'array', input })
-    else if (input.some((each) => typeof each !== 'string'))
+    if (!Array.isArray(input)) {
+      issues.push({ code: 'invalid_type', expected: 'array', input })
+    } else if (input.some((each) => typeof each !== 'string')) {
       issues.push({ code: 'custom', message: 'must be a list of texts', input })
+    }
   })
   return schema.register(z.globalRegistry, { type: 'array', items }) as z.ZodMiniType<readonly string[]>
 }
 
 export const texts = textList({ type: 'string' })
 
-/** Texts by any name. Reads null as an empty text, as Go does. `z.record` would drop the name `__proto__`, which the metadata of a pin may have. */
+/**
+ * Texts by any name. Reads null as an empty text, as Go does. `z.record` would drop the name `__proto__`, which the
+ * metadata of a pin may have.
+ */
 export const textRecord = z
   .unknown()
   .check((payload) => {
     const { value: input, issues } = payload
-    if (typeof input !== 'object' || input === null || Array.isArray(input))
+    if (typeof input !== 'object' || input === null || Array.isArray(input)) {
       issues.push({ code: 'invalid_type', expected: 'record', input })
-    else if (Object.values(input).some((each) => typeof (each ?? '') !== 'string'))
+    } else if (Object.values(input).some((each) => typeof (each ?? '') !== 'string')) {
       issues.push({ code: 'custom', message: 'must be a text for each name', input })
-    else if (Object.values(input).includes(null))
+    } else if (Object.values(input).includes(null)) {
       payload.value = Object.fromEntries(Object.entries(input).map(([name, each]) => [name, each ?? '']))
+    }
   })
   .register(z.globalRegistry, { type: 'object', additionalProperties: { type: 'string' } }) as z.ZodMiniType<
   Readonly<Record<string, string>>

@@ -1,4 +1,7 @@
-/** Translates the lines of other programs into the fields of a pin. The caller checks the values. Null: the line needs no pin. */
+/**
+ * Translates the lines of other programs into the fields of a pin. The caller checks the values. Null: the line needs
+ * no pin.
+ */
 import { InvalidRequestError, PIN_LIMITS } from '@pinset/interface'
 
 export type PinFields = Readonly<Record<string, unknown>>

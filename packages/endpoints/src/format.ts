@@ -1,5 +1,6 @@
 /**
- * Formats: zod codecs between JSON, or the text of an option, and the values in the program. The same schema reads, writes and gives OpenAPI.
+ * Formats: zod codecs between JSON, or the text of an option, and the values in the program. The same schema reads,
+ * writes and gives OpenAPI.
  *
  * The import is `zod/mini`, because the web page and every command load these schemas.
  */
@@ -9,9 +10,17 @@ import * as z from 'zod/mini'
 /** A schema, with a function for each direction. */
 export interface Format<Value, Written> {
   readonly schema: z.ZodMiniType<Value>
-  /** Ignores unknown fields. @throws {InvalidRequestError} with the field and the problem, such as `name: must be a text`. */
+  /**
+   * Ignores unknown fields.
+   *
+   * @throws {InvalidRequestError} with the field and the problem, such as `name: must be a text`.
+   */
   read(this: void, written: Written): Value
-  /** Leaves out unknown properties. @throws {TypeError} with the field and the problem, if the value does not fit the schema. */
+  /**
+   * Leaves out unknown properties.
+   *
+   * @throws {TypeError} with the field and the problem, if the value does not fit the schema.
+   */
   write(this: void, value: Value): Written
   /** For long lists: a faster way to the text `JSON.stringify(write(value))`. */
   stringify?(this: void, value: Value): string
@@ -65,7 +74,10 @@ function firstProblem({ issues: [issue] }: z.core.$ZodError): string {
 
 const EMPTY_VALUES: Readonly<Record<string, unknown>> = { string: '', array: [], record: {} }
 
-/** IPFS Cluster leaves out empty texts, lists and maps, or writes them as null. Returns a copy of the JSON that has them. */
+/**
+ * IPFS Cluster leaves out empty texts, lists and maps, or writes them as null. Returns a copy of the JSON that has
+ * them.
+ */
 function withEmptyValues(json: unknown, issues: readonly z.core.$ZodIssue[]): unknown {
   type Parent = Record<PropertyKey, unknown>
   const copy: Parent = { json }
@@ -111,7 +123,10 @@ export function convert<Schema extends z.ZodMiniType, Value>(
   })
 }
 
-/** The schema of a field. If its name in the program is not its name in camel case, that name comes first: `['peerName', text]`. */
+/**
+ * The schema of a field. If its name in the program is not its name in camel case, that name comes first: `['peerName',
+ * text]`.
+ */
 type Field = z.core.$ZodType | readonly [name: string, schema: z.core.$ZodType]
 type ProgramShape<Fields> = {
   -readonly [
@@ -146,7 +161,9 @@ export function renamed<const Fields extends Readonly<Record<string, Field>>>(
   })
   const literals = Object.entries(constants).map(([name, value]) => [name, fallback(z.literal(value), value)])
   const copy = (source: Record<string, unknown>, from: 0 | 1, to: 0 | 1, target: typeof source): typeof source => {
-    for (const pair of pairs) if (source[pair[from]] !== undefined) target[pair[to]] = source[pair[from]]
+    for (const pair of pairs) {
+      if (source[pair[from]] !== undefined) target[pair[to]] = source[pair[from]]
+    }
     return target
   }
   return convert(
@@ -156,7 +173,11 @@ export function renamed<const Fields extends Readonly<Record<string, Field>>>(
   ) as never
 }
 
-/** The format of an object with these fields, as in `renamed`. @param id - its name in the `components` of OpenAPI. */
+/**
+ * The format of an object with these fields, as in `renamed`.
+ *
+ * @param id - its name in the `components` of OpenAPI.
+ */
 export function message<const Fields extends Readonly<Record<string, Field>>>(
   id: string,
   fields: Fields,
@@ -167,10 +188,17 @@ export function message<const Fields extends Readonly<Record<string, Field>>>(
 /** `z.catch`: reads any other JSON as the given value. The linter takes that name for the method of promises. */
 export const fallback = z.catch
 
-/** `z.optional` for properties that are declared as `name?: Value`. Unlike `z.exactOptional`, it also writes a property that is undefined. */
+/**
+ * `z.optional` for properties that are declared as `name?: Value`. Unlike `z.exactOptional`, it also writes a property
+ * that is undefined.
+ */
 export const optional = z.optional as unknown as typeof z.exactOptional
 
-/** A field that is left out if it is empty, like `omitempty` in Go. @param empty - its value if it is missing. */
+/**
+ * A field that is left out if it is empty, like `omitempty` in Go.
+ *
+ * @param empty - its value if it is missing.
+ */
 export function omitEmpty<Value>(schema: z.ZodMiniType<Value>, empty: NoInfer<Value>): z.ZodMiniType<Value> {
   return convert(
     z.optional(schema),
@@ -179,7 +207,11 @@ export function omitEmpty<Value>(schema: z.ZodMiniType<Value>, empty: NoInfer<Va
   )
 }
 
-/** A list or map that is null if it is empty, as in Go. @param empty - shared by all values, which makes them quick to compare. */
+/**
+ * A list or map that is null if it is empty, as in Go.
+ *
+ * @param empty - shared by all values, which makes them quick to compare.
+ */
 export function nullIfEmpty<Value>(schema: z.ZodMiniType<Value>, empty: NoInfer<Value>): z.ZodMiniType<Value> {
   Object.freeze(empty)
   return convert(

@@ -1,6 +1,6 @@
 /**
- * The JSON of pins and their content. Names, null values and zero times are those of `api/types.go` in IPFS Cluster. "Addition" means that
- * IPFS Cluster does not have this.
+ * The JSON of pins and their content. Names, null values and zero times are those of `api/types.go` in IPFS Cluster.
+ * "Addition" means that IPFS Cluster does not have this.
  */
 import {
   type AddedEntry,
@@ -98,7 +98,9 @@ const PIN_SCHEMA = convert(
   (pin) => ({ ...pin, maxDepth: pin.mode === 'direct' ? 0 : -1 }),
 )
 
-/** A pin of the pinset. IPFS Cluster has the mode twice: `max_depth` is 0 for a direct pin, and -1 for a recursive pin. */
+/**
+ * A pin of the pinset. IPFS Cluster has the mode twice: `max_depth` is 0 for a direct pin, and -1 for a recursive pin.
+ */
 export const PIN: Json<Pin> = {
   ...format(PIN_SCHEMA, 'Pin'),
   write(pin) {

@@ -1,4 +1,7 @@
-/** The endpoints of the HTTP API: their paths, options and formats. Server, client and documentation use the same declarations. */
+/**
+ * The endpoints of the HTTP API: their paths, options and formats. Server, client and documentation use the same
+ * declarations.
+ */
 export { chosenUnixfsOptions, UNIXFS_OPTIONS } from './options/add-options.ts'
 export * from './declare.ts'
 export { type CamelCase, type Format, type Json } from './format.ts'

@@ -1,4 +1,7 @@
-/** The lines of a list of pins: a CID or an address, a pin of Pinset or IPFS Cluster, or a line that `foreign-pins.ts` translates. */
+/**
+ * The lines of a list of pins: a CID or an address, a pin of Pinset or IPFS Cluster, or a line that `foreign-pins.ts`
+ * translates.
+ */
 import {
   DEFAULT_PIN_OPTIONS,
   InvalidRequestError,
@@ -30,7 +33,8 @@ export type ListedPath = Omit<ListedPin, 'cid'> & { readonly path: string }
 /**
  * @param options - apply to all pins, also to those that have others in their line. Metadata is added.
  * @param isOrigin - chooses among the addresses that a pinning service names. Without it, its pins get no origins.
- * @returns a function that reads one line. It returns null if the line needs no pin: the pin has expired, is indirect, or belongs to a shard.
+ * @returns a function that reads one line. It returns null if the line needs no pin: the pin has expired, is indirect,
+ *   or belongs to a shard.
  * @throws {InvalidRequestError} from the function, when the line is wrong.
  */
 export function listedPinReader(
@@ -72,7 +76,8 @@ export function listedPinReader(
 }
 
 function overridden(given: PinRequest, options: Partial<PinOptions>, owner = given.owner): PinRequest {
-  // The expiry of a follow's pin only says that the pin has left its list. A person who restores the pin wants to keep it.
+  // The expiry of a follow's pin only says that the pin has left its list. A person who restores the pin wants to keep
+  // it.
   const expireAtMs = isFollowOwner(given.owner) && owner !== given.owner ? null : given.expireAtMs
   const request = { ...given, expireAtMs, ...options, owner, metadata: { ...given.metadata, ...options.metadata } }
   // The id of the successor depends on its owner and name.
@@ -107,20 +112,28 @@ function jsonReader(defaults: PinFields): (given: PinFields) => PinRequest | nul
 }
 
 function haveSameFields(a: PinFields, b: PinFields): boolean {
-  for (const name in a) if (a[name] !== b[name] && !OWN_FIELDS.has(name)) return false
+  for (const name in a) {
+    if (a[name] !== b[name] && !OWN_FIELDS.has(name)) return false
+  }
   return Object.keys(b).every((name) => name in a)
 }
 
-/** Undefined if a field is not a text. @throws {Error} when a text is wrong. */
+/**
+ * Undefined if a field is not a text.
+ *
+ * @throws {Error} when a text is wrong.
+ */
 function withOwnFields(similar: PinRequest, { cid, name, timestamp }: PinFields): PinRequest | undefined {
   if (typeof cid !== 'string' || typeof name !== 'string' || typeof timestamp !== 'string') return undefined
   return { ...similar, cid: cidFromText(cid), name, createdMs: timeFromText(timestamp) ?? 0 }
 }
 
 /**
- * Ignores fields that are null or empty, except the owner. The cluster sets the allocations and the size. It may not know the pin that was updated.
+ * Ignores fields that are null or empty, except the owner. The cluster sets the allocations and the size. It may not
+ * know the pin that was updated.
  *
- * IPFS Cluster can split content into shards, which have pins of their own. Pinset pins the whole content instead, which is the `meta-pin`.
+ * IPFS Cluster can split content into shards, which have pins of their own. Pinset pins the whole content instead,
+ * which is the `meta-pin`.
  *
  * @returns null for the pin of a shard.
  */

@@ -27,7 +27,11 @@ const UPLOADS = {
   'application/octet-stream': { schema: FILE },
 }
 
-/** The OpenAPI document, as a value for `JSON.stringify`. @param endpoints - by operation id. */
+/**
+ * The OpenAPI document, as a value for `JSON.stringify`.
+ *
+ * @param endpoints - by operation id.
+ */
 export function openApi(
   endpoints: Readonly<Record<string, RouteDefinition>>,
   { title, version }: { readonly title: string; readonly version: string },
@@ -58,7 +62,9 @@ export function openApi(
   }
 }
 
-/** The JSON Schema of the value of an option: `type`, and maybe `description`, `enum`, `examples`, `items` and limits. */
+/**
+ * The JSON Schema of the value of an option: `type`, and maybe `description`, `enum`, `examples`, `items` and limits.
+ */
 export function parameterSchema({ schema }: Parameter<unknown>): JsonSchema {
   const { $schema: _dialect, ...rest } = z.toJSONSchema(schema, { io: 'output' })
   return rest

@@ -1,4 +1,7 @@
-/** Values in the path and in the query of a request. The client writes them, and the server reads them. OpenAPI describes the output of each schema. */
+/**
+ * Values in the path and in the query of a request. The client writes them, and the server reads them. OpenAPI
+ * describes the output of each schema.
+ */
 import { InvalidRequestError, parseChunker } from '@pinset/interface'
 import { parseDuration } from '@pinset/model'
 import * as z from 'zod/mini'
@@ -9,13 +12,22 @@ import { cidFromText, peerIdFromText, timeFromText, timeToText, toCid } from './
 
 /** The format of an option, or of a part of the path. */
 export interface Parameter<Value> extends Format<Value, string> {
-  /** The name of the option in the program. @default its name in the URL, in camel case */
+  /**
+   * The name of the option in the program.
+   *
+   * @default its name in the URL, in camel case
+   */
   readonly property?: string
   /** Why this flag must not be `true`. */
   readonly refusal?: string
 }
 
-/** A text with a syntax of its own. @param docs - keywords of JSON Schema. @param read - throws an error for a wrong text. */
+/**
+ * A text with a syntax of its own.
+ *
+ * @param docs - keywords of JSON Schema.
+ * @param read - throws an error for a wrong text.
+ */
 export function parsedText<Value>(
   docs: z.core.GlobalMeta,
   read: (text: string) => Value,

@@ -1,4 +1,7 @@
-/** The JSON of peers and their metrics, as in `api/types.go` of IPFS Cluster. "Addition" means that IPFS Cluster does not have this. */
+/**
+ * The JSON of peers and their metrics, as in `api/types.go` of IPFS Cluster. "Addition" means that IPFS Cluster does
+ * not have this.
+ */
 import { type PeerInfo, PIN_STATUSES, type Traffic } from '@pinset/interface'
 import * as z from 'zod/mini'
 
@@ -106,7 +109,10 @@ export const TRAFFIC = format<Readonly<Record<string, Traffic>>>(
   'Traffic',
 )
 
-/** The connections between peers and IPFS nodes. The keys are peer ids. Only the keys of `ipfsLinks` are ids of IPFS nodes. */
+/**
+ * The connections between peers and IPFS nodes. The keys are peer ids. Only the keys of `ipfsLinks` are ids of IPFS
+ * nodes.
+ */
 export const CONNECT_GRAPH = message('ConnectGraph', {
   cluster_id: ['self', peerId],
   id_to_peername: ['names', textRecord],

@@ -29,8 +29,9 @@ const readIds = new Map<string, PeerId>()
 const MAX_READ_IDS = 1000
 
 /**
- * Reads a peer id in base58 (`12D3Koo…`, `Qm…`) or as a CID with the codec libp2p-key. @returns its canonical form.
+ * Reads a peer id in base58 (`12D3Koo…`, `Qm…`) or as a CID with the codec libp2p-key.
  *
+ * @returns its canonical form.
  * @throws {InvalidRequestError} when the text is not a peer id.
  */
 export function peerIdFromText(text: string): PeerId {

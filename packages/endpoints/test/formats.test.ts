@@ -149,10 +149,12 @@ describe('formats.ts', () => {
       fc.property(pin, (value) => {
         const { timestampMs: _timestampMs, ...undated } = value
         expect(PIN.write(value)).toEqual(z.encode(PIN.schema, value))
-        for (const each of [value, { ...value, visibility: 'private', bytes: 0 } as const])
+        for (const each of [value, { ...value, visibility: 'private', bytes: 0 } as const]) {
           expect(PIN.stringify?.(each)).toBe(JSON.stringify(PIN.write(each)))
-        for (const request of [value, undated])
+        }
+        for (const request of [value, undated]) {
           expect(PIN_REQUEST.write(request)).toEqual(z.encode(PIN_REQUEST.schema, request))
+        }
       }),
     )
   })
@@ -174,8 +176,9 @@ describe('formats.ts', () => {
       return results.at(-1)
     }
     expect(readLast(lines.at(-8) ?? '')).toMatchObject({ name: 'a', owner: 'alice' })
-    for (const line of lines)
+    for (const line of lines) {
       expect(lines.map((before) => readLast(before, line))).toEqual(lines.map(() => readLast(line)))
+    }
   })
 
   it('PIN_STATUS writes the same JSON as its schema', () => {
@@ -247,8 +250,9 @@ describe('formats.ts', () => {
     const issuesOf = (schema: z.ZodMiniType, input: unknown): unknown => z.safeParse(schema, input).error?.issues
     const wrong = [{ origins: [1, 2, 3] }, { user_allocations: ['a', 'b', 'c'] }, { metadata: { a: 1, b: 2 } }]
 
-    for (const fields of wrong)
+    for (const fields of wrong) {
       expect(issuesOf(PIN.schema, { ...(PIN.write(sample) as object), ...fields })).toHaveLength(1)
+    }
     expect(issuesOf(PIN_OPTIONS['user-allocations'].schema, 'a,b,c')).toHaveLength(1)
   })
 

@@ -5,7 +5,10 @@ import { InvalidRequestError } from './errors.ts'
 export type Chunker =
   /** Blocks of one size. */
   | { readonly kind: 'size'; readonly bytes: number }
-  /** The content decides where a block ends, so a file that has changed a little still shares most blocks with its old version. */
+  /**
+   * The content decides where a block ends, so a file that has changed a little still shares most blocks with its old
+   * version.
+   */
   | { readonly kind: 'rabin'; readonly min: number; readonly average: number; readonly max: number }
   | { readonly kind: 'buzhash' }
 
@@ -17,11 +20,10 @@ const MIN_RABIN_BYTES = 16
 /**
  * Parses `size-N`, `rabin-MIN-AVG-MAX`, `rabin-AVG`, `buzhash` or `default`.
  *
- * @throws {InvalidRequestError} when the text has another form, or a size is out of range.
  * @example
- * ```ts
- * parseChunker('size-1024') // { kind: 'size', bytes: 1024 }
- * ```
+ *   parseChunker('size-1024') // { kind: 'size', bytes: 1024 }
+ *
+ * @throws {InvalidRequestError} when the text has another form, or a size is out of range.
  */
 export function parseChunker(text: string): Chunker {
   const [, kind, numbers = ''] = /^(default|size|rabin|buzhash)((?:-\d{1,7})*)$/.exec(text) ?? []

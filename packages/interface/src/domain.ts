@@ -27,7 +27,9 @@ export interface DomainStatus extends Domain {
   readonly problem: string
 }
 
-/** The argument of `Domains.publish`. `domain` may have capital letters, letters outside ASCII, and a dot at its end. */
+/**
+ * The argument of `Domains.publish`. `domain` may have capital letters, letters outside ASCII, and a dot at its end.
+ */
 export interface NewDomain extends Domain {
   /** Also publish if the domain serves another name. */
   readonly replace?: boolean | undefined
@@ -42,11 +44,16 @@ export interface DomainResult extends Written {
 export interface Domains {
   /** Sorted by domain. Reads only memory. */
   list(): readonly Domain[]
-  /** Reads only memory. @param host - may be the header `Host` of a request: case, a port and a dot at the end are ignored. */
+  /**
+   * Reads only memory.
+   *
+   * @param host - may be the header `Host` of a request: case, a port and a dot at the end are ignored.
+   */
   find(host: string): Domain | undefined
   /**
-   * The version that this peer serves: the newest one that is complete, has not expired, and has a verified copy.
-   * The result includes every change that this peer has applied. Most calls read only memory. After the start of the peer, it waits up to five seconds until the peer has caught up.
+   * The version that this peer serves: the newest one that is complete, has not expired, and has a verified copy. The
+   * result includes every change that this peer has applied. Most calls read only memory. After the start of the peer,
+   * it waits up to five seconds until the peer has caught up.
    *
    * @param host - as for `find`.
    * @returns undefined if the host is not published, if there is no such version, or if that version is private.
@@ -55,14 +62,20 @@ export interface Domains {
   /** Like `resolve`, but also says why the newest version is not served. */
   status(domain: Domain, options?: AbortOptions): Promise<DomainStatus>
   /**
-   * Serves a name under a domain, and makes its newest version public. Later versions and rollbacks inherit this. It is safe to repeat the call.
+   * Serves a name under a domain, and makes its newest version public. Later versions and rollbacks inherit this. It is
+   * safe to repeat the call.
    *
    * @throws {InvalidRequestError} when `domain` is not a host name that Pinset can serve.
    * @throws {NotFoundError} when the name has no version.
-   * @throws {RefusedError} when the domain serves another name, when the name has no complete version, or when there are too many domains.
+   * @throws {RefusedError} when the domain serves another name, when the name has no complete version, or when there
+   *   are too many domains.
    */
   publish(domain: NewDomain, options?: Pick<WriteOptions, 'actor' | 'signal'>): Promise<DomainResult>
-  /** Removes a domain. The versions stay pinned and public. The result says what the domain served before. @throws {NotFoundError} */
+  /**
+   * Removes a domain. The versions stay pinned and public. The result says what the domain served before.
+   *
+   * @throws {NotFoundError}
+   */
   unpublish(domain: string, options?: AbortOptions): Promise<DomainResult>
 }
 

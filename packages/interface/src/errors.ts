@@ -1,6 +1,6 @@
 /**
- * Errors that several packages use. Peers and clients send `code` over the network, so it never changes. The message says what is wrong and what to
- * do.
+ * Errors that several packages use. Peers and clients send `code` over the network, so it never changes. The message
+ * says what is wrong and what to do.
  */
 
 /** An error whose message says everything. Its stack trace would only help to find bugs. */
@@ -47,13 +47,19 @@ export class RefusedError extends errorClass('RefusedError', 'ERR_REFUSED') {}
 /** The pin or upload does not fit into the quota of its owner. Nothing was pinned. */
 export class QuotaExceededError extends errorClass('QuotaExceededError', 'ERR_QUOTA_EXCEEDED') {}
 
-/** The change was proposed, but the result is unknown: it may have taken effect, or may still do so. Never report it as failed. */
+/**
+ * The change was proposed, but the result is unknown: it may have taken effect, or may still do so. Never report it as
+ * failed.
+ */
 export class CommitOutcomeUnknownError extends errorClass('CommitOutcomeUnknownError', 'ERR_COMMIT_OUTCOME_UNKNOWN') {}
 
 /** This peer could not read a state that is new enough in time. */
 export class RevisionTimeoutError extends errorClass('RevisionTimeoutError', 'ERR_REVISION_TIMEOUT') {}
 
-/** This peer does not know all changes since this revision any more. List the pins again, and follow from the revision of the list. */
+/**
+ * This peer does not know all changes since this revision any more. List the pins again, and follow from the revision
+ * of the list.
+ */
 export class RevisionGoneError extends errorClass('RevisionGoneError', 'ERR_REVISION_GONE') {}
 
 /** This peer has stopped, or does not take part any more. */
@@ -62,13 +68,19 @@ export class StoppedError extends errorClass('StoppedError', 'ERR_STOPPED') {}
 /** Another peer is unreachable, or the connection ended before its response. */
 export class PeerUnreachableError extends errorClass('PeerUnreachableError', 'ERR_PEER_UNREACHABLE') {}
 
-/** The other peer refuses the connection: it belongs to another cluster, epoch or version, has another secret, or does not know this peer. */
+/**
+ * The other peer refuses the connection: it belongs to another cluster, epoch or version, has another secret, or does
+ * not know this peer.
+ */
 export class NotAdmittedError extends errorClass('NotAdmittedError', 'ERR_NOT_ADMITTED') {}
 
 /** Bytes from the network or the disk are invalid. */
 export class CorruptError extends errorClass('CorruptError', 'ERR_CORRUPT') {}
 
-/** The database of this peer has lost data that the peer had confirmed, or may have. The peer must not take part with it again. */
+/**
+ * The database of this peer has lost data that the peer had confirmed, or may have. The peer must not take part with it
+ * again.
+ */
 export class DataLossError extends errorClass('DataLossError', 'ERR_DATA_LOSS') {}
 
 /** The data directory is in use by another process. */
@@ -80,19 +92,31 @@ export class NoSpaceError extends errorClass('NoSpaceError', 'ERR_NO_SPACE') {}
 /** No block of a pin has come for a long time. The message says what was tried, but gives no advice. */
 export class NotArrivedError extends errorClass('NotArrivedError', 'ERR_NOT_ARRIVED') {}
 
-/** An upload lacks blocks of a root. The message names one of them. Its other blocks are stored until the next garbage collection. Nothing was pinned. */
+/**
+ * An upload lacks blocks of a root. The message names one of them. Its other blocks are stored until the next garbage
+ * collection. Nothing was pinned.
+ */
 export class IncompleteDagError extends errorClass('IncompleteDagError', 'ERR_INCOMPLETE_DAG') {}
 
 /** The IPFS node failed or could not be reached. */
 export class IpfsError extends errorClass('IpfsError', 'ERR_IPFS') {}
 
-/** A server outside of the cluster has failed, or has sent something wrong. The message names the server, and never a token. */
+/**
+ * A server outside of the cluster has failed, or has sent something wrong. The message names the server, and never a
+ * token.
+ */
 export class SourceError extends errorClass('SourceError', 'ERR_SOURCE') {}
 
-/** The request is valid, but this peer does not have the feature, such as MFS with the built-in node. Repeating it does not help. */
+/**
+ * The request is valid, but this peer does not have the feature, such as MFS with the built-in node. Repeating it does
+ * not help.
+ */
 export class NotImplementedError extends errorClass('NotImplementedError', 'ERR_NOT_IMPLEMENTED') {}
 
-/** If a block with `using` and its clean-up both fail, JavaScript throws a `SuppressedError`. This returns the error of the block. */
+/**
+ * If a block with `using` and its clean-up both fail, JavaScript throws a `SuppressedError`. This returns the error of
+ * the block.
+ */
 export function firstError(error: unknown): unknown {
   return error instanceof Error && 'suppressed' in error ? firstError(error.suppressed) : error
 }

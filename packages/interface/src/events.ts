@@ -40,7 +40,10 @@ export type ClusterEvent =
   /** Always the first event. Every change of the pinset after this revision follows. */
   | { readonly kind: 'begin'; readonly revision: number }
   | PinsetChange
-  /** Content arrives on a peer, has arrived, was removed, or this failed. While content arrives, the event comes about twice a second. */
+  /**
+   * Content arrives on a peer, has arrived, was removed, or this failed. While content arrives, the event comes about
+   * twice a second.
+   */
   | {
       readonly kind: 'status'
       readonly peerId: PeerId
@@ -56,8 +59,9 @@ export type ClusterEvent =
       readonly requests?: readonly StoredRequest[]
     }
   /**
-   * The status of pins on this peer may have changed without `status` events: the stream has just begun, the peer was restarted, its IPFS node stopped
-   * or started, or too many pins changed at once. If you need the status, read it now.
+   * The status of pins on this peer may have changed without `status` events: the stream has just begun, the peer was
+   * restarted, its IPFS node stopped or started, or too many pins changed at once. If you need the status, read it
+   * now.
    */
   | { readonly kind: 'missed'; readonly peerId: PeerId }
   /** The present members. Comes after `begin`, and again when a member or its reachability has changed. */
@@ -67,6 +71,10 @@ export type ClusterEvent =
 
 /** The options of `Cluster.watch`. */
 export interface WatchOptions extends AbortOptions {
-  /** Begin with the first change of the pinset after this revision. @default the present revision */
+  /**
+   * Begin with the first change of the pinset after this revision.
+   *
+   * @default the present revision
+   */
   readonly after?: number | undefined
 }

@@ -1,7 +1,7 @@
 /**
  * Types, errors and interfaces that all packages share. Nothing here does I/O.
  *
- * @module @pinset/interface
+ * @module `@pinset/interface`
  */
 export * from './ports/add-source.ts'
 export type * from './ports/admission.ts'

@@ -16,7 +16,9 @@ export interface Invitation {
 export interface StoredInvitation extends Invitation {
   /** SHA-256 of the ticket, which is the secret part of an invitation. */
   readonly ticketHash: Uint8Array
-  /** The peer that has used this invitation. It stays in the list until it ends, to tell others. Null: it still works. */
+  /**
+   * The peer that has used this invitation. It stays in the list until it ends, to tell others. Null: it still works.
+   */
   readonly used: { readonly by: string; readonly atMs: number } | null
 }
 
@@ -30,8 +32,8 @@ export interface OpenInvitation extends Invitation {
 export interface CreatedInvitation extends Written {
   readonly invitation: OpenInvitation
   /**
-   * The line for `pinset up INVITATION`. It contains the secret of the cluster and a ticket, so keep it secret. The cluster does not store the ticket, so
-   * nobody can read the line again.
+   * The line for `pinset up INVITATION`. It contains the secret of the cluster and a ticket, so keep it secret. The
+   * cluster does not store the ticket, so nobody can read the line again.
    */
   readonly token: string
 }
@@ -42,7 +44,11 @@ export interface Invitations {
   list(): readonly OpenInvitation[]
   /** @throws {RefusedError} when there are too many. */
   create(invitation: Omit<Invitation, 'createdMs'>, options?: AbortOptions): Promise<CreatedInvitation>
-  /** Takes back an invitation with this id, or all with this name. @throws {NotFoundError} */
+  /**
+   * Takes back an invitation with this id, or all with this name.
+   *
+   * @throws {NotFoundError}
+   */
   remove(invited: string, options?: AbortOptions): Promise<Written>
 }
 
@@ -52,5 +58,8 @@ export const TICKET_BYTES = 16
 /** The state is written with all invitations in each batch, about 80 bytes for each one. */
 export const INVITATION_LIMITS = Object.freeze({ maxInvitations: 64, maxNameBytes: 64 })
 
-/** The name of the invitation whose ticket comes from the prepared secret of `pinset start --peers`. It admits any number of peers, and never expires. */
+/**
+ * The name of the invitation whose ticket comes from the prepared secret of `pinset start --peers`. It admits any
+ * number of peers, and never expires.
+ */
 export const PREPARED_INVITATION = 'prepared-secret'

@@ -10,16 +10,15 @@ export interface AbortOptions {
  * How new the result of a read must be. By default, a follower may lag behind the leader.
  *
  * @example
- * ```ts
- * const { revision } = await client.pin(cid)
- * await otherClient.get(cid, { minRevision: revision }) // sees the pin, on any peer
- * ```
+ *   const { revision } = await client.pin(cid)
+ *   await otherClient.get(cid, { minRevision: revision }) // sees the pin, on any peer
  */
 export interface ReadOptions extends AbortOptions {
   /** Wait until this peer has applied the log up to this revision (a log index). */
   readonly minRevision?: number | undefined
   /**
-   * `local`: read the state that this peer has applied. `linearizable`: see every write that completed before the read began.
+   * `local`: read the state that this peer has applied. `linearizable`: see every write that completed before the read
+   * began.
    *
    * @default 'local'. Without `minRevision`, the HTTP API first calls `Cluster.catchUp`.
    */
@@ -44,7 +43,10 @@ export interface Written {
 
 /** Options of a write that changes many pins. */
 export interface PinManyOptions extends Pick<WriteOptions, 'actor' | 'signal'> {
-  /** Write only pins that exist and have not changed after this revision. 0: write only pins that do not exist. The other pins are refused. */
+  /**
+   * Write only pins that exist and have not changed after this revision. 0: write only pins that do not exist. The
+   * other pins are refused.
+   */
   readonly ifUnchangedSince?: number | undefined
 }
 

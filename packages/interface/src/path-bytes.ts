@@ -1,6 +1,7 @@
 /**
- * File names are bytes, and need not be UTF-8. In a string, each byte that is not part of a valid character is one lone surrogate from U+DC80 to
- * U+DCFF, as in https://peps.python.org/pep-0383/. So no name is lost, and usual names are usual strings.
+ * File names are bytes, and need not be UTF-8. In a string, each byte that is not part of a valid character is one lone
+ * surrogate from U+DC80 to U+DCFF, as in https://peps.python.org/pep-0383/. So no name is lost, and usual names are
+ * usual strings.
  */
 const ESCAPE = 0xdc00
 const ESCAPED = /([\udc80-\udcff])/u

@@ -3,7 +3,10 @@ import type { StoredInvitation } from './invitation.ts'
 import type { MemberSettings, Suffrage } from './suffrage.ts'
 import type { Visibility } from './visibility.ts'
 
-/** A libp2p peer id in its canonical text form (`12D3Koo…`). Only `parsePeerId`, packages that use libp2p, and codecs create this type. */
+/**
+ * A libp2p peer id in its canonical text form (`12D3Koo…`). Only `parsePeerId`, packages that use libp2p, and codecs
+ * create this type.
+ */
 export type PeerId = string & { readonly __brand: 'PeerId' }
 
 /** The text form of a multiaddr. It is validated where it enters the process. */
@@ -12,7 +15,10 @@ export type MultiaddrText = string
 /** A peer in the replicated membership. */
 export interface Member extends MemberSettings {
   readonly peerId: PeerId
-  /** A random id of the peer's database. A peer with a new database has a new id, and must be added again before it counts. */
+  /**
+   * A random id of the peer's database. A peer with a new database has a new id, and must be added again before it
+   * counts.
+   */
   readonly storageId: string
   /** A name for people. Several peers may have the same name. */
   readonly name: string
@@ -47,11 +53,14 @@ export interface Membership {
   /** The oldest first. */
   readonly invitations: readonly StoredInvitation[]
   /**
-   * Members whose old database was removed, and whose new one is not added yet. These are two changes. If the leader fails between them, the next
-   * leader finds the peer here and adds it without an invitation.
+   * Members whose old database was removed, and whose new one is not added yet. These are two changes. If the leader
+   * fails between them, the next leader finds the peer here and adds it without an invitation.
    */
   readonly returning: readonly Member[]
-  /** Peers that have lost their key, each with the peer that has taken its place and gets its allocations. The oldest first. */
+  /**
+   * Peers that have lost their key, each with the peer that has taken its place and gets its allocations. The oldest
+   * first.
+   */
   readonly replaced: readonly { readonly peerId: PeerId; readonly successor: PeerId }[]
 }
 
@@ -92,17 +101,29 @@ export interface MemberStatus extends MemberSettings {
   /** The tag `site` of the peer, or empty. */
   readonly site: string
   readonly addresses: readonly MultiaddrText[]
-  /** Another member is reachable if a Raft message from it came within the last election timeout. This peer is reachable if it has not halted. */
+  /**
+   * Another member is reachable if a Raft message from it came within the last election timeout. This peer is reachable
+   * if it has not halted.
+   */
   readonly reachable: boolean
-  /** The highest log index that is certainly on the disk of that peer. Only the leader knows this, so it is null on other peers. */
+  /**
+   * The highest log index that is certainly on the disk of that peer. Only the leader knows this, so it is null on
+   * other peers.
+   */
   readonly matchIndex: number | null
   /**
-   * How far this member had applied the log when it last said so. Members ask each other every 10 election timeouts. Null: not known yet. For this
-   * peer, it is the present index.
+   * How far this member had applied the log when it last said so. Members ask each other every 10 election timeouts.
+   * Null: not known yet. For this peer, it is the present index.
    */
   readonly appliedIndex: number | null
-  /** When this member last said so, in Unix milliseconds. Null: not since this peer has started. Also null for this peer. */
+  /**
+   * When this member last said so, in Unix milliseconds. Null: not since this peer has started. Also null for this
+   * peer.
+   */
   readonly respondedAtMs: number | null
-  /** The number of pins whose allocations name this member. Pins for all peers do not count. 0 in a replica of another state machine. */
+  /**
+   * The number of pins whose allocations name this member. Pins for all peers do not count. 0 in a replica of another
+   * state machine.
+   */
   readonly allocatedPins: number
 }

@@ -45,7 +45,8 @@ export const COPY_STATES = ['complete', 'fetching', 'damaged', 'missing'] as con
 /**
  * Whether the content of a pin is on a peer.
  *
- * - `complete`: all blocks matched their hashes, and no damage is known. Lists of all pins leave out the size and the time.
+ * - `complete`: all blocks matched their hashes, and no damage is known. Lists of all pins leave out the size and the
+ *   time.
  * - `fetching`: the peer has not had all blocks yet.
  * - `damaged`: some blocks are lost or do not match their hashes.
  * - `missing`: the IPFS node has lost the pin.
@@ -76,7 +77,9 @@ export interface PinCounts {
   readonly arrivingTotalBytes?: number
 }
 
-/** How many pins lack copies. Only complete copies on members that respond count. Each number counts pins, not copies. */
+/**
+ * How many pins lack copies. Only complete copies on members that respond count. Each number counts pins, not copies.
+ */
 export interface CopyCounts {
   /** All pins. */
   readonly total: number
@@ -90,14 +93,20 @@ export interface CopyCounts {
   readonly failed: number
   /** Pins without any complete copy. */
   readonly withoutCopy: number
-  /** Of the pins without a copy: those that are allocated only to peers that do not respond, or whose IPFS nodes do not respond. */
+  /**
+   * Of the pins without a copy: those that are allocated only to peers that do not respond, or whose IPFS nodes do not
+   * respond.
+   */
   readonly unreachable: number
   /**
-   * Pins whose only known copy is on one disk, because the other members are away or use the same IPFS node. Missing if the members that respond
-   * have several nodes, or if there are too many pins to look at.
+   * Pins whose only known copy is on one disk, because the other members are away or use the same IPFS node. Missing if
+   * the members that respond have several nodes, or if there are too many pins to look at.
    */
   readonly onOneDisk?: number | undefined
-  /** False if there were too many pins to look at, or if a member is behind. Then all numbers except `total` may be too low. */
+  /**
+   * False if there were too many pins to look at, or if a member is behind. Then all numbers except `total` may be too
+   * low.
+   */
   readonly isExact: boolean
 }
 

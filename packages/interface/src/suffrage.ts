@@ -11,7 +11,10 @@ export type VoteSetting = (typeof VOTE_SETTINGS)[number]
 /** What an operator can set for each member. */
 export interface MemberSettings {
   readonly vote: VoteSetting
-  /** The member may be off for weeks, as a laptop. It gets only pins for all peers and pins that name it, and votes only if `vote` is `on`. */
+  /**
+   * The member may be off for weeks, as a laptop. It gets only pins for all peers and pins that name it, and votes only
+   * if `vote` is `on`.
+   */
   readonly mayBeAway: boolean
 }
 

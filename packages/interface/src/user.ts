@@ -17,10 +17,16 @@ export type Scope = 'read' | 'add' | 'pin' | 'admin'
 /** All scopes. */
 export const SCOPES: readonly Scope[] = Object.freeze(['read', 'add', 'pin', 'admin'])
 
-/** What an action needs. Every scope has `list`. All scopes but `add` have `read`. `includesScope` of `@pinset/model` has the table. */
+/**
+ * What an action needs. Every scope has `list`. All scopes but `add` have `read`. `includesScope` of `@pinset/model`
+ * has the table.
+ */
 export type Permission = Scope | 'list'
 
-/** The name of everybody who can read the data directory of a peer. They do not have to log in, so changes do not name them. */
+/**
+ * The name of everybody who can read the data directory of a peer. They do not have to log in, so changes do not name
+ * them.
+ */
 export const LOCAL_USER = 'local'
 
 /** The beginning of a page token: a token of `LOCAL_USER` for the web page, which ends when its peer stops. */
@@ -63,7 +69,10 @@ export interface QuotaChange {
 export interface NewUser extends Pick<User, 'name' | 'scope' | 'expireAtMs' | 'visibility'>, QuotaChange {
   /** Basic authentication accepts this password, in addition to the token. At most 1,024 bytes. */
   readonly password?: string | undefined
-  /** The owner of the user's pins. `local` or empty: the administrators. Missing: the administrators for the scope `admin`, otherwise the name of the user. */
+  /**
+   * The owner of the user's pins. `local` or empty: the administrators. Missing: the administrators for the scope
+   * `admin`, otherwise the name of the user.
+   */
   readonly owner?: string | undefined
 }
 
@@ -81,7 +90,9 @@ export const TOKEN_ID_BYTES = 9
 /** The users in the state of one peer. Also contains users whose tokens have expired. */
 export interface UserDirectory {
   readonly byName: ReadonlyMap<string, StoredUser>
-  /** The user whose `tokenHash` begins with the first `TOKEN_ID_BYTES` of these bytes. The caller must compare the rest. */
+  /**
+   * The user whose `tokenHash` begins with the first `TOKEN_ID_BYTES` of these bytes. The caller must compare the rest.
+   */
   withTokenId(bytes: Uint8Array): StoredUser | undefined
 }
 
@@ -116,7 +127,10 @@ export interface AddedUser extends Written {
   readonly token: string
 }
 
-/** The users of a cluster. `add`, `remove` and `setQuota` are writes: they throw the same errors as `Consensus.logUserChange`. */
+/**
+ * The users of a cluster. `add`, `remove` and `setQuota` are writes: they throw the same errors as
+ * `Consensus.logUserChange`.
+ */
 export interface Users {
   readonly count: number
   /** This peer is out of its cluster, so its users may be old. Only the token of `LOCAL_USER` may be accepted then. */
@@ -130,7 +144,12 @@ export interface Users {
    * @throws {RefusedError} when another user has this name, or there are too many users.
    */
   add(user: NewUser, options?: AbortOptions): Promise<AddedUser>
-  /** Removes a user. Each peer refuses the token as soon as it has applied this. The pins and the quota of the owner stay. @throws {NotFoundError} */
+  /**
+   * Removes a user. Each peer refuses the token as soon as it has applied this. The pins and the quota of the owner
+   * stay.
+   *
+   * @throws {NotFoundError}
+   */
   remove(name: string, options?: AbortOptions): Promise<Written>
   /**
    * Changes the quota of this user's owner. A quota below the usage removes nothing.
@@ -140,7 +159,8 @@ export interface Users {
    */
   setQuota(name: string, quota: QuotaChange, options?: AbortOptions): Promise<Written & { readonly user: User }>
   /**
-   * The token of a user who has a password. Null if the name or the password is wrong. Takes about 0.2 s, unless the password was right before.
+   * The token of a user who has a password. Null if the name or the password is wrong. Takes about 0.2 s, unless the
+   * password was right before.
    *
    * @param address - of the client. Each address gets only its share of the queue.
    * @throws {OverloadedError} when too many passwords wait for their check.
@@ -148,7 +168,10 @@ export interface Users {
   tokenOfPassword(name: string, password: string, address?: string): Promise<string | null>
   /** The user with this token. Null if the token is wrong or has expired. */
   authenticate(token: string): User | null
-  /** Null if the signature is wrong, or the token of the user is not valid any more. Checks neither `expireAtMs` nor the pin. */
+  /**
+   * Null if the signature is wrong, or the token of the user is not valid any more. Checks neither `expireAtMs` nor the
+   * pin.
+   */
   openLink(signature: Uint8Array, name: string): (SignedLink & { readonly signer: User }) | null
   /** The key for the links of `LOCAL_USER`, whose token only one peer knows. The first call in a cluster is a write. */
   localLinkKey(options?: AbortOptions): Promise<Uint8Array>

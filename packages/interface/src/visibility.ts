@@ -18,12 +18,17 @@ export interface ContentVisibility {
   readonly reason?: 'pin' | 'parent'
   /** The CID of the public pin. Missing if it belongs to another owner, whose pins the caller cannot see. */
   readonly publicPin?: CID
-  /** For private content: the names of members that gave no response. A public folder that only they have may contain the CID. */
+  /**
+   * For private content: the names of members that gave no response. A public folder that only they have may contain
+   * the CID.
+   */
   readonly uncheckedPeers?: readonly string[]
 }
 
 /** The privacy of content. */
 export interface ClusterVisibility {
-  /** Asks all members that can be reached whether a public pin contains this CID. With a Kubo, they may miss such a pin. */
+  /**
+   * Asks all members that can be reached whether a public pin contains this CID. With a Kubo, they may miss such a pin.
+   */
   visibility(cid: CID, options?: ReadOptions): Promise<ContentVisibility>
 }

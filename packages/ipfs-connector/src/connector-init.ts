@@ -2,15 +2,35 @@
 export interface ConnectorInit {
   /** The id of the cluster. Null while this peer does not belong to a cluster. */
   readonly clusterId: () => string | null
-  /** The setting `ipfs.storageMax`. The built-in node has to get it, too. @default no limit */
+  /**
+   * The setting `ipfs.storageMax`. The built-in node has to get it, too.
+   *
+   * @default no limit
+   */
   readonly maxBytes?: number | undefined
-  /** The setting `ipfs.dns`. @default the DNS servers of the system */
+  /**
+   * The setting `ipfs.dns`.
+   *
+   * @default the DNS servers of the system
+   */
   readonly dns?: readonly string[] | undefined
-  /** Idle timeout for calls that the node can answer without other nodes. @default 60000 */
+  /**
+   * Idle timeout for calls that the node can answer without other nodes.
+   *
+   * @default 60000
+   */
   readonly responseTimeoutMs?: number
-  /** Idle timeout while the node fetches blocks from other nodes. @default 120000 */
+  /**
+   * Idle timeout while the node fetches blocks from other nodes.
+   *
+   * @default 120000
+   */
   readonly stallMs?: number
-  /** How long an abandoned lease stays. @default 600000 */
+  /**
+   * How long an abandoned lease stays.
+   *
+   * @default 600000
+   */
   readonly abandonedMs?: number
 }
 

@@ -50,7 +50,10 @@ export function incompleteDag(missing: string): IncompleteDagError {
   )
 }
 
-/** True for an error of a socket. The code of an abort reason is a number, and Pinset's own errors are no errors of the system. */
+/**
+ * True for an error of a socket. The code of an abort reason is a number, and Pinset's own errors are no errors of the
+ * system.
+ */
 export function isConnectionError(error: unknown): error is NodeJS.ErrnoException {
   const { code } = error instanceof Error ? (error as NodeJS.ErrnoException) : {}
   return typeof code === 'string' && !isErrorCode(code)

@@ -1,4 +1,6 @@
-/** Ends a call if the IPFS node does nothing for too long. Time in which the node waits for this process does not count. */
+/**
+ * Ends a call if the IPFS node does nothing for too long. Time in which the node waits for this process does not count.
+ */
 export class IdleTimeout {
   limitMs: number
   readonly #onIdle: () => void

@@ -1,4 +1,7 @@
-/** Kubo reports a late error only in a trailer. A proxy such as nginx drops trailers, and then a response that broke off looks complete. */
+/**
+ * Kubo reports a late error only in a trailer. A proxy such as nginx drops trailers, and then a response that broke off
+ * looks complete.
+ */
 import { silentLogger } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'

@@ -1,7 +1,8 @@
 /**
  * Adds generated trees with generated options through Pinset and to a real Kubo, and compares the results.
  *
- * More trees: `PINSET_RUNS=1000 npx vitest run --project ipfs-connector generated-trees`. `PINSET_SEED` is the number of the first tree.
+ * More trees: `PINSET_RUNS=1000 npx vitest run --project ipfs-connector generated-trees`. `PINSET_SEED` is the number
+ * of the first tree.
  */
 import { CarBlockIterator } from '@ipld/car'
 import { type AddEntry, type AddOptions, type FileAttributes, silentLogger } from '@pinset/interface'

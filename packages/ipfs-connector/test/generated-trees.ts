@@ -91,7 +91,9 @@ export class GeneratedTree {
     this.#add('file', path, this.#below(8) === 0 ? Buffer.alloc(length) : bytesOf(length, this.#below(1e6)))
   }
 
-  /** Empty files whose links are a few bytes below or above the limit of a directory, if their CIDs have 34 or 36 bytes. */
+  /**
+   * Empty files whose links are a few bytes below or above the limit of a directory, if their CIDs have 34 or 36 bytes.
+   */
   #atShardLimit(path: Buffer): void {
     this.#add('directory', path)
     const count = 64

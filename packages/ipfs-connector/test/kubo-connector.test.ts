@@ -141,7 +141,10 @@ describe('KuboConnector with a node that misbehaves', () => {
     await expect(fetchPin(ipfs, MISSING)).rejects.toThrow(NoSpaceError)
   })
 
-  /** A node with a slow disk: it takes 100 ms to remove a pin. `removing` resolves when a removal begins, `removed` when all removals have ended. */
+  /**
+   * A node with a slow disk: it takes 100 ms to remove a pin. `removing` resolves when a removal begins, `removed` when
+   * all removals have ended.
+   */
   async function slowNode(...pinned: readonly CID[]): Promise<{
     readonly ipfs: KuboConnector
     readonly pins: Set<string>

@@ -63,8 +63,9 @@ describe.skipIf(!hasKubo)('a Kubo @long', () => {
     const [block, body] = [blockOf(0x51, Uint8Array.of(0xff)), new FormData()]
     body.append('file', new Blob([Uint8Array.of(0xff)]))
     await kubo.call('block/put', body)
-    for (const mode of ['recursive', 'direct'] as const)
+    for (const mode of ['recursive', 'direct'] as const) {
       expect(await ipfs.pinStored([pinOf(block, mode)], { isThorough: true })).toEqual([undefined])
+    }
   })
 
   it('fails a thorough check when it cannot open a file', async () => {
@@ -73,8 +74,9 @@ describe.skipIf(!hasKubo)('a Kubo @long', () => {
     await store(ipfs, top, child, other)
     {
       using _ = hide(child.bytes)
-      for (const pin of [pinOf(top), pinOf(child, 'direct')])
+      for (const pin of [pinOf(top), pinOf(child, 'direct')]) {
         await expect(ipfs.pinStored([pin], { isThorough: true })).rejects.toThrow(/symbolic links/u)
+      }
       expect(await ipfs.pinStored([pinOf(top), pinOf(other)])).toMatchObject([undefined, { bytes: 100 }])
       expect(await ipfs.stat([child.cid, other.cid])).toEqual([undefined, 100])
     }

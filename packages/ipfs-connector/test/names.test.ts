@@ -209,7 +209,8 @@ describe.skipIf(!hasKubo)('names @long', () => {
     const lines = (await kubo.call('add?wrap-with-directory=true', toForm('hello'))).trim().split('\n')
     const [file, folder] = lines.map((line) => (JSON.parse(line) as { Hash: string }).Hash)
     link('folder.example', `/ipfs/${folder}`)
-    for (const connector of [withKubo, withDht])
+    for (const connector of [withKubo, withDht]) {
       expect(String(await connector.resolve('/ipns/folder.example/file'))).toBe(file)
+    }
   })
 })

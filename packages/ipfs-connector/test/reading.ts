@@ -16,7 +16,8 @@ export async function read(
   const cid = await resolvePath(getBlock, root, path === '' ? [] : path.split('/'), (name) => new Error(`no ${name}`))
   if (format === 'raw') return Buffer.from(await getBlock(cid))
   if (format === 'tar') return await buffer(writeTar(getBlock, cid, cid.toString()))
-  if (format === 'car')
+  if (format === 'car') {
     return await buffer(writeCar(getBlock, { path: [], target: cid, scope: 'all', hasDuplicates: false }))
+  }
   return await buffer(readFile(getBlock, asFile(await readNode(getBlock, cid))))
 }

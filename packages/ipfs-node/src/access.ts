@@ -62,7 +62,9 @@ export class Access {
   setMembers(nodes: readonly string[]): void {
     const before = this.#members
     this.#members = new Set(nodes)
-    for (const node of before) if (!this.#members.has(node)) this.#init.onRemoved(node)
+    for (const node of before) {
+      if (!this.#members.has(node)) this.#init.onRemoved(node)
+    }
     if (nodes.some((node) => !before.has(node))) this.#init.onChange()
   }
 
@@ -74,7 +76,8 @@ export class Access {
   /**
    * Some of the recursive public pins that contain the whole DAG of this CID.
    *
-   * The codec must match, because the same bytes may have links to private blocks under another codec. The codec `raw` has no links.
+   * The codec must match, because the same bytes may have links to private blocks under another codec. The codec `raw`
+   * has no links.
    */
   publicPins(block: CID): readonly CID[] {
     const { multihash, code } = block

@@ -10,7 +10,10 @@ import { crc32 } from 'node:zlib'
 
 import type { Database } from './blockstore/database.ts'
 
-/** For this time after an upload or a read from other nodes, no list is complete. So only the first of many uploads waits. */
+/**
+ * For this time after an upload or a read from other nodes, no list is complete. So only the first of many uploads
+ * waits.
+ */
 const QUIET_MS = 5_000
 /** `roots` remembers removed private pins, whose blocks may be gone. */
 const PAGE = `SELECT id, multihash FROM blocks WHERE id > ?
@@ -42,7 +45,10 @@ export class BlockLists {
     return { checksums: rows.map(({ multihash }) => crc32(multihash)), position, isComplete }
   }
 
-  /** Resolves when no list is valid, after half a second at the latest. Then the caller may store blocks, until it disposes of the result. */
+  /**
+   * Resolves when no list is valid, after half a second at the latest. Then the caller may store blocks, until it
+   * disposes of the result.
+   */
   async admitBlocks(): Promise<Disposable> {
     this.#admitted += 1
     const end = (): void => {

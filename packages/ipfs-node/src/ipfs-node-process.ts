@@ -10,7 +10,10 @@ import { fileURLToPath } from 'node:url'
 
 import type { NodeSettings } from './settings.ts'
 
-/** The young generation of V8's heap needs three times as much. By default it grows to 128 MB, which makes the node larger, and no faster. */
+/**
+ * The young generation of V8's heap needs three times as much. By default it grows to 128 MB, which makes the node
+ * larger, and no faster.
+ */
 const SEMI_SPACE_MB = 2
 /** By default, the old generation grows to four times its live data before V8 collects it. */
 const HEAP_GROWTH_PERCENT = 50
@@ -59,7 +62,10 @@ export class IpfsNodeProcess implements Startable {
     }
   }
 
-  /** Resolves when the node answers. Also resolves if the node cannot start: the log then has the reason, and the node starts again later. */
+  /**
+   * Resolves when the node answers. Also resolves if the node cannot start: the log then has the reason, and the node
+   * starts again later.
+   */
   async start(): Promise<void> {
     const started = Promise.withResolvers<void>()
     this.#running = this.#keepRunning(started.resolve)
@@ -83,7 +89,8 @@ export class IpfsNodeProcess implements Startable {
       if (signal.aborted) return
       if (performance.now() - sinceMs > MAX_RESTART_MS) restartMs = MIN_RESTART_MS
       await delay(restartMs, undefined, { signal }).catch(() => {})
-      // Log this after the pause: a service manager may end both processes at the same time, and then there is no problem.
+      // Log this after the pause: a service manager may end both processes at the same time, and then there is no
+      // problem.
       if (!signal.aborted) this.#logger.warn('The IPFS node has ended; starting it again', { afterMs: restartMs })
     }
   }
@@ -101,7 +108,8 @@ export class IpfsNodeProcess implements Startable {
     const child = spawn(process.execPath, [...flags, main, JSON.stringify(this.#settings)], {
       // The node ends when its standard input closes, so it never runs longer than this process.
       stdio: ['pipe', 'pipe', 'pipe'],
-      // With this, Ctrl-C in a terminal does not reach the node. This process stops the node when all other parts have stopped.
+      // With this, Ctrl-C in a terminal does not reach the node. This process stops the node when all other parts have
+      // stopped.
       detached: true,
       // By default, glibc keeps freed memory for each group of threads, and also keeps large buffers.
       env: {

@@ -1,8 +1,8 @@
 /**
  * The process of the IPFS node: `node main.js SETTINGS`, with `NodeSettings` as JSON.
  *
- * When it is ready or cannot start, it prints one line of JSON. It writes its log to stderr, one JSON object per line. It ends on SIGTERM and SIGINT, and when its
- * standard input closes, which happens when its parent ends.
+ * When it is ready or cannot start, it prints one line of JSON. It writes its log to stderr, one JSON object per line.
+ * It ends on SIGTERM and SIGINT, and when its standard input closes, which happens when its parent ends.
  */
 import { tuneIpfsNodeHeap } from '@pinset/dag'
 import { type LogFields, type Logger, toError } from '@pinset/interface'
@@ -29,7 +29,9 @@ const logger: Logger = {
   error: (msg, fields) => write('error', msg, fields),
 }
 
-/** `process.exit` waits for all file operations, and a read from a broken disk never ends. So the process kills itself. */
+/**
+ * `process.exit` waits for all file operations, and a read from a broken disk never ends. So the process kills itself.
+ */
 const end = (): void => {
   process.removeAllListeners('SIGTERM')
   process.kill(process.pid, 'SIGTERM')

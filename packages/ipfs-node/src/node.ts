@@ -1,7 +1,8 @@
 /**
  * Opens the parts of the IPFS node and closes them in reverse order.
  *
- * The node connects only to peers from the API, from routing servers and from the DHT. It has no local discovery and no port mapping.
+ * The node connects only to peers from the API, from routing servers and from the DHT. It has no local discovery and no
+ * port mapping.
  */
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import { identify } from '@libp2p/identify'
@@ -90,8 +91,9 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
     closers.push(() => store.close())
     const privateKey = await loadKey(join(directory, 'key'))
     // A full disk must not keep the node from collecting garbage. The next start writes the marker.
-    if (marker !== undefined)
+    if (marker !== undefined) {
       await writeStoreMarker(marker, directory).catch((err: unknown) => logger.debug('Cannot write a marker', { err }))
+    }
     const listener = new ChannelListener()
     const libp2p = await createNode({
       privateKey,
@@ -111,8 +113,9 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
       isPrivate,
       onChange: () => bitswap.reconsider(),
       onRemoved: (node) => {
-        for (const connection of libp2p.getConnections())
+        for (const connection of libp2p.getConnections()) {
           if (connection.remotePeer.toString() === node) connection.abort(new Error('the node is no longer a member'))
+        }
       },
     })
     const bitswap: Bitswap = new Bitswap(
@@ -170,7 +173,10 @@ function dhtScope(bootstrap: readonly string[]): 'private' | 'public' | undefine
   return bootstrap.some((address) => isPrivateAddress(textToMultiaddr(address))) ? 'private' : 'public'
 }
 
-/** Uses the DHT only as a client: this node sends questions and does not answer any. The code is loaded only if it is needed. */
+/**
+ * Uses the DHT only as a client: this node sends questions and does not answer any. The code is loaded only if it is
+ * needed.
+ */
 async function dhtService(bootstrap: readonly string[]): Promise<{ dht?: ReturnType<typeof kadDHT> }> {
   if (bootstrap.length === 0) return {}
   const library = await import('@libp2p/kad-dht')
@@ -186,7 +192,9 @@ async function dhtService(bootstrap: readonly string[]): Promise<{ dht?: ReturnT
   }
 }
 
-/** The private key of this node determines its id. A missing or damaged key is replaced, and the peers learn the new id. */
+/**
+ * The private key of this node determines its id. A missing or damaged key is replaced, and the peers learn the new id.
+ */
 async function loadKey(path: string): Promise<PrivateKey> {
   const stored = await readFile(path)
     .then(privateKeyFromProtobuf)

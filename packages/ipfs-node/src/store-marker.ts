@@ -1,6 +1,6 @@
 /**
- * A marker file on another disk says that the directory of the node has had a store. Without it, a disk that is not mounted would look like a first
- * start, and the node would fill the disk under the mount point.
+ * A marker file on another disk says that the directory of the node has had a store. Without it, a disk that is not
+ * mounted would look like a first start, and the node would fill the disk under the mount point.
  */
 import { syncDirectory } from '@pinset/disk'
 import type { Logger } from '@pinset/interface'
@@ -11,7 +11,8 @@ import { dirname, join } from 'node:path'
 import { NodeError } from './errors.ts'
 
 /**
- * Call this before anything is written to the directory. An empty mount point passes, because a disk is mounted there: somebody has replaced it.
+ * Call this before anything is written to the directory. An empty mount point passes, because a disk is mounted there:
+ * somebody has replaced it.
  *
  * @throws {NodeError} when the disk of the directory seems not to be mounted.
  */
@@ -21,17 +22,22 @@ export async function checkStoreMarker(marker: string, directory: string, logger
   const isEmpty = !hasBlocks && !existsSync(join(directory, 'key'))
   // The mount point may hide an older store.
   const wasMountPoint = (await readFile(marker, 'utf8')) === markerText(true)
-  if ((isEmpty || wasMountPoint) && !(await isMountPoint(directory)))
+  if ((isEmpty || wasMountPoint) && !(await isMountPoint(directory))) {
     throw new NodeError(
       `the disk of ${directory} seems not to be mounted; mount it, or delete the file ${marker} to use the folder as it is. The peer checks again every minute`,
     )
-  if (!hasBlocks)
+  }
+  if (!hasBlocks) {
     logger.warn('The folder of the IPFS node has lost its content, which comes again from the other peers', {
       directory,
     })
+  }
 }
 
-/** Call this when the directory has its store. The store is durable first, so a power cut never looks like a missing disk. */
+/**
+ * Call this when the directory has its store. The store is durable first, so a power cut never looks like a missing
+ * disk.
+ */
 export async function writeStoreMarker(marker: string, directory: string): Promise<void> {
   const text = markerText(await isMountPoint(directory))
   if ((await readFile(marker, 'utf8').catch(() => '')) === text) return

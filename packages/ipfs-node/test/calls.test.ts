@@ -36,7 +36,11 @@ const MALFORMED = Object.entries({
 
 const storedBlocks = ({ running }: TestNode): number => must(running).store.index.usage().blocks
 
-/** A server in place of the node. @returns its path. */
+/**
+ * A server in place of the node.
+ *
+ * @returns its path.
+ */
 async function listen(onConnection: (socket: Socket) => void): Promise<string> {
   const path = socketIn(await nodes.directory())
   const server = createServer((socket) => onConnection(socket.on('error', () => {})))
@@ -85,8 +89,9 @@ describe('frames', () => {
     const { api: path } = await nodes.start()
     const socket = new FrameSocket((onread) => connect({ path, onread }))
     onTestFinished(() => socket.close(null))
-    for (const [at, name] of ['constructor', 'has', 'id'].entries())
+    for (const [at, name] of ['constructor', 'has', 'id'].entries()) {
       socket.send({ kind: 'call', id: at + 1, name: name as 'id', request: {} })
+    }
     const responses = [await socket.next(), await socket.next(), await socket.next()]
     expect(responses).toMatchObject([1, 2, 3].map((id) => ({ id, kind: id === 3 ? 'result' : 'error' })))
   })
@@ -94,8 +99,9 @@ describe('frames', () => {
   it('may arrive in pieces of one byte', async () => {
     const node = await nodes.start()
     const trickle = async (from: Socket, to: Socket): Promise<void> => {
-      for await (const chunk of from as AsyncIterable<Buffer>)
+      for await (const chunk of from as AsyncIterable<Buffer>) {
         for (const byte of chunk) await new Promise((resolve) => to.write(Buffer.of(byte), () => setImmediate(resolve)))
+      }
     }
     const ipfs = connectTo(
       await listen((socket) => {

@@ -25,7 +25,9 @@ it('every pin is complete after pins, aborts, unpins, collections and lost conne
   const others = [await nodes.start(), await nodes.start()]
   const addresses = await Promise.all([allocatedPeer, ...others].map((node) => node.address()))
   const peer = async (node: TestNode): Promise<void> => {
-    for (const address of addresses) if (address !== (await node.address())) node.peerWith(address)
+    for (const address of addresses) {
+      if (address !== (await node.address())) node.peerWith(address)
+    }
   }
   await Promise.all(others.map(peer))
   // The files share two blocks.
@@ -41,14 +43,19 @@ it('every pin is complete after pins, aborts, unpins, collections and lost conne
     const index = choose(cids.length)
     const cid = must(cids[index])
     const action = choose(11)
-    if (action < 3) await node.pin(cid, { signal: AbortSignal.timeout(20_000) })
-    else if (action < 6) await node.pin(cid, { signal: AbortSignal.timeout(1 + choose(100)) })
-    else if (action < 8) await node.unpin(cid)
-    else if (action < 9) await node.collectGarbage()
-    else if (action < 10) {
+    if (action < 3) {
+      await node.pin(cid, { signal: AbortSignal.timeout(20_000) })
+    } else if (action < 6) {
+      await node.pin(cid, { signal: AbortSignal.timeout(1 + choose(100)) })
+    } else if (action < 8) {
+      await node.unpin(cid)
+    } else if (action < 9) {
+      await node.collectGarbage()
+    } else if (action < 10) {
       if (!(await node.cat(cid)).equals(must(contents[index]))) unexpected.push(`${cid} has other bytes`)
-    } else if (choose(5) === 0)
+    } else if (choose(5) === 0) {
       for (const connection of must(node.running).libp2p.getConnections()) connection.abort(new Error('lost'))
+    }
   }
   const work = async (seed: number): Promise<void> => {
     const choose = chooser(seed)
@@ -61,10 +68,13 @@ it('every pin is complete after pins, aborts, unpins, collections and lost conne
   await Promise.all(Array.from({ length: 10 }, (_, seed) => work(seed)))
   expect(unexpected).toEqual([])
 
-  for (const node of others) for (const cid of cids) await node.pin(cid, { signal: AbortSignal.timeout(20_000) })
+  for (const node of others) {
+    for (const cid of cids) await node.pin(cid, { signal: AbortSignal.timeout(20_000) })
+  }
   await must(allocatedPeer.running).close()
   for (const node of others) await node.collectGarbage()
   await must(must(others[0]).running).close()
-  for (const [index, cid] of cids.entries())
+  for (const [index, cid] of cids.entries()) {
     expect((await must(others[1]).cat(cid, { waitMs: 5000 })).equals(must(contents[index]))).toBe(true)
+  }
 }, 90_000)

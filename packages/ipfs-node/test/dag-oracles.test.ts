@@ -1,6 +1,6 @@
 /**
- * Pin, garbage collection, verify and export, compared with two oracles that share no code with the node: a plain `Set` over the links that the
- * generator chose, and Kubo.
+ * Pin, garbage collection, verify and export, compared with two oracles that share no code with the node: a plain `Set`
+ * over the links that the generator chose, and Kubo.
  */
 import { CarBlockIterator, CarBufferWriter } from '@ipld/car'
 import * as dagCbor from '@ipld/dag-cbor'
@@ -32,7 +32,10 @@ interface Block {
 }
 
 const blockPlan = fc.record({
-  /** `alias`: an earlier block, with another codec or CID version. `lookalike`: an identity CID that begins with the digest of an earlier block. */
+  /**
+   * `alias`: an earlier block, with another codec or CID version. `lookalike`: an identity CID that begins with the
+   * digest of an earlier block.
+   */
   kind: fc.constantFrom('raw', 'dag-pb', 'dag-pb', 'dag-pb', 'dag-cbor', 'map', 'dag-json', 'alias', 'lookalike'),
   hashing: fc.constantFrom('identity', 'identity', 'identity', 'sha256', 'sha256', 'sha512'),
   /** Small numbers, so that many blocks begin with the same link. */
@@ -67,7 +70,10 @@ function blocksOf(plans: readonly BlockPlan[]): Block[] {
   return blocks
 }
 
-/** A valid dag-cbor map with the keys `/` and `bytes`, which CID objects also have. The encoder refuses it, so the key is changed afterwards. */
+/**
+ * A valid dag-cbor map with the keys `/` and `bytes`, which CID objects also have. The encoder refuses it, so the key
+ * is changed afterwards.
+ */
 function mapWithSlash(links: readonly CID[]): Uint8Array {
   const bytes = dagCbor.encode([{ '.': 1, bytes: 1, links }])
   return bytes.with(bytes.indexOf('.'.charCodeAt(0)), '/'.charCodeAt(0))
@@ -134,8 +140,9 @@ describe('DAGs with identity CIDs and with one block under several CIDs', () => 
       const dags = roots.map(({ root, isRecursive }) => reachable(isRecursive ? root : { ...root, links: [] }))
       const pinned = hashes(dags.flatMap((dag) => [...dag.values()]))
 
-      for (const { root, isRecursive } of roots)
+      for (const { root, isRecursive } of roots) {
         await node.pin(root.cid, { mode: isRecursive ? 'recursive' : 'direct' })
+      }
       expect(node.running?.store.index.usage().blocks).toBe(pinned.size)
 
       await importBlocks(node, pinset.blocks)
@@ -171,11 +178,13 @@ describe('DAGs with identity CIDs and with one block under several CIDs', () => 
             await importBlocks(node, pinset.blocks)
             const archives: string[] = []
             try {
-              for (const { root, isRecursive } of roots)
+              for (const { root, isRecursive } of roots) {
                 await node.pin(root.cid, { mode: isRecursive ? 'recursive' : 'direct' })
+              }
               const deleted = await collect(node)
-              for (const { root, isRecursive } of roots)
+              for (const { root, isRecursive } of roots) {
                 if (isRecursive) archives.push((await node.exportDag(root.cid)).toString('hex'))
+              }
               return { deleted, archives }
             } finally {
               for (const { root } of roots) await node.unpin(root.cid)
@@ -191,7 +200,10 @@ describe('DAGs with identity CIDs and with one block under several CIDs', () => 
 })
 
 describe('DAGs in which several paths lead to one block', () => {
-  /** A list of blocks, with the root last. A link is the position of an earlier block, modulo the number of earlier blocks. */
+  /**
+   * A list of blocks, with the root last. A link is the position of an earlier block, modulo the number of earlier
+   * blocks.
+   */
   const shapes = fc.array(
     fc.record({ links: fc.array(fc.nat(), { maxLength: 4 }), isDamaged: fc.constantFrom(false, false, false, true) }),
     { minLength: 3, maxLength: 8 },

@@ -113,8 +113,9 @@ describe('the source of new content', () => {
         for await (const _ of first.garbage.collect({ signal: AbortSignal.timeout(15_000) }));
       }
       if (fault === 'has a damaged one') rot(must(packedBlocks(first.directory)[20]))
-      if (fault === 'closes each stream')
+      if (fault === 'closes each stream') {
         await first.libp2p.handle(PROTOCOL, (stream) => stream.abort(new Error('no')), { force: true })
+      }
       await pin(second, root, [source])
       expect(cidsOf(second)).toEqual(cidsOf(source))
     },

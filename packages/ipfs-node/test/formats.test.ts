@@ -1,4 +1,7 @@
-/** The built-in node holds the codecs and hash functions that Kubo holds. Kubo makes the blocks, and says which blocks a DAG has. */
+/**
+ * The built-in node holds the codecs and hash functions that Kubo holds. Kubo makes the blocks, and says which blocks a
+ * DAG has.
+ */
 import * as dagCbor from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'

@@ -137,12 +137,17 @@ async function play(
 ): Promise<void> {
   const { store, pins, collect } = parts
   const act = async (kind: string, cid: CID): Promise<void> => {
-    if (kind === 'pin') await addPin(pins, { cid, isRecursive: true }, signal)
-    else if (kind === 'pin direct') await addPin(pins, { cid, isRecursive: false }, signal)
-    else if (kind === 'give up') await addPin(pins, { cid, isRecursive: true }, AbortSignal.timeout(1))
-    else if (kind === 'unpin') pins.remove(cid)
-    else if (kind === 'collect') await collect()
-    else {
+    if (kind === 'pin') {
+      await addPin(pins, { cid, isRecursive: true }, signal)
+    } else if (kind === 'pin direct') {
+      await addPin(pins, { cid, isRecursive: false }, signal)
+    } else if (kind === 'give up') {
+      await addPin(pins, { cid, isRecursive: true }, AbortSignal.timeout(1))
+    } else if (kind === 'unpin') {
+      pins.remove(cid)
+    } else if (kind === 'collect') {
+      await collect()
+    } else {
       const transfer = store.begin()
       try {
         for (const block of blocks) await transfer.put(block.cid, block.bytes)
@@ -177,7 +182,11 @@ async function play(
   expect(packedBlocks(parts.directory)).toHaveLength(checkDisk(blocks, parts))
 }
 
-/** Checks that the files have all blocks of all pins, and of all complete DAGs. @returns the number of pinned blocks. */
+/**
+ * Checks that the files have all blocks of all pins, and of all complete DAGs.
+ *
+ * @returns the number of pinned blocks.
+ */
 function checkDisk(blocks: readonly Block[], { directory, store, pins }: Parts): number {
   const onDisk = new Set(packedBlocks(directory).map(({ cid }) => cid.toString()))
   const needed = new Set<Block>()
@@ -187,7 +196,9 @@ function checkDisk(blocks: readonly Block[], { directory, store, pins }: Parts):
     dagsOf.set(block, dag)
     const pin = pins.table.get(block.cid)
     for (const each of pin === undefined ? [] : pin.isRecursive ? dag : [block]) needed.add(each)
-    if (store.isComplete(block.cid)) for (const { cid } of dag) expect(onDisk).toContain(cid.toString())
+    if (store.isComplete(block.cid)) {
+      for (const { cid } of dag) expect(onDisk).toContain(cid.toString())
+    }
   }
   for (const { cid } of needed) expect(onDisk).toContain(cid.toString())
   expect(pins.table.damaged(1)).toEqual([])

@@ -41,7 +41,11 @@ describe.skipIf(!hasTools('openssl'))('a gateway', () => {
     return () => setDefaultCACertificates(before)
   })
 
-  /** The gateway claims to have every block. @returns its address, and its GET requests. */
+  /**
+   * The gateway claims to have every block.
+   *
+   * @returns its address, and its GET requests.
+   */
   async function start(respond: Respond, pem = trusted): Promise<{ address: string; requests: IncomingMessage[] }> {
     const requests: IncomingMessage[] = []
     const server = createServer({ key: pem, cert: pem }, (request, res) => {
@@ -99,9 +103,11 @@ describe.skipIf(!hasTools('openssl'))('a gateway', () => {
 
   it('loses its requests to another gateway if it is very slow', async () => {
     const slow = await start((request, res) => {
-      if (isCar(request)) res.writeHead(406).end()
-      else if (blockOf(request) === root) honest(request, res)
-      else {
+      if (isCar(request)) {
+        res.writeHead(406).end()
+      } else if (blockOf(request) === root) {
+        honest(request, res)
+      } else {
         const timer = setInterval(() => res.write('x'), 100)
         res.on('close', () => clearInterval(timer))
       }

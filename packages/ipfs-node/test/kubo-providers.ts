@@ -18,7 +18,11 @@ export function startProvider({ hasNoise }: { readonly hasNoise: boolean }): Pro
   return TestKubo.start({ config })
 }
 
-/** The multiaddr with the id of the Kubo. @param pem - of `createCertificate`. */
+/**
+ * The multiaddr with the id of the Kubo.
+ *
+ * @param pem - of `createCertificate`.
+ */
 export async function addressOf(kubo: TestKubo, kind: ProviderKind, pem: string): Promise<string> {
   const { ID, Addresses } = JSON.parse(await kubo.call('id')) as { ID: string; Addresses: string[] }
   const find = (part: RegExp): string => Addresses.find((address) => part.test(address)) ?? ''

@@ -124,7 +124,9 @@ describe('a write that does not fit', () => {
     await start({ maxBytes: 400 * KB })
     const [oldest, damaged] = [remove(await pin(createDag(100 * KB))), await pin(createDag(100 * KB))]
     await node.close()
-    for (const block of packedBlocks(directory)) if (block.cid.equals(damaged.cid)) rot(block)
+    for (const block of packedBlocks(directory)) {
+      if (block.cid.equals(damaged.cid)) rot(block)
+    }
     await start({ maxBytes: 400 * KB })
     const [older, young] = [remove(await pin(createDag(100 * KB))), remove(await pin(createDag(50 * KB)))]
     await pin(createDag(80 * KB))
@@ -237,7 +239,9 @@ describe('a damaged pin in a rebuilt index', () => {
     const removed = remove(await pin(createDag(30 * KB)))
     const lost = kind === 'root' ? root : inner
     await node.close()
-    for (const block of packedBlocks(directory)) if (block.cid.equals(lost.cid)) rot(block)
+    for (const block of packedBlocks(directory)) {
+      if (block.cid.equals(lost.cid)) rot(block)
+    }
     rmSync(join(directory, 'blocks', 'index.sqlite'))
     const warnings: string[] = []
     await start({ awaitReconciliation: true }, { ...silentLogger, warn: (message) => void warnings.push(message) })

@@ -31,7 +31,11 @@ export const nodeAddress = ({ libp2p }: IpfsNode): string => must(libp2p.getMult
 
 export interface JoinOptions {
   readonly isApart?: (a: number, b: number) => boolean
-  /** Where `from` dials `to`. @default the port of `to` */
+  /**
+   * Where `from` dials `to`.
+   *
+   * @default the port of `to`
+   */
   readonly findAddress?: (from: IpfsNode, to: IpfsNode) => Promise<string>
 }
 
@@ -39,7 +43,7 @@ export interface JoinOptions {
 export async function joinNodes(nodes: readonly IpfsNode[], options: JoinOptions = {}): Promise<void> {
   const { isApart = () => false, findAddress = async (_from, to) => nodeAddress(to) } = options
   for (const node of nodes) node.access.setMembers(nodes.filter((other) => other !== node).map(nodeId))
-  for (const [a, one] of nodes.entries())
+  for (const [a, one] of nodes.entries()) {
     for (const [b, other] of nodes.entries()) {
       if (a >= b || isApart(a, b)) continue
       const [there, back] = [await findAddress(one, other), await findAddress(other, one)]
@@ -48,6 +52,7 @@ export async function joinNodes(nodes: readonly IpfsNode[], options: JoinOptions
       one.peering.add(other.libp2p.peerId, [multiaddr(there)])
       other.peering.add(one.libp2p.peerId, [multiaddr(back)])
     }
+  }
 }
 
 export function rawBlock(content: Uint8Array | string): Block {
@@ -70,7 +75,11 @@ export function toPin({ cid }: Pick<Block, 'cid'>): PinToAdd {
   return { cid, isRecursive: true, owner: '' }
 }
 
-/** Fetches and pins. @throws the first cause of a failure. */
+/**
+ * Fetches and pins.
+ *
+ * @throws the first cause of a failure.
+ */
 export async function addPin(pins: Pins, pin: Omit<PinToAdd, 'owner'>, signal: AbortSignal): Promise<void> {
   const [result] = await pins.addMany([{ ...pin, owner: '' }], { signal })
   if (result instanceof Error) throw result.cause instanceof Error ? result.cause : result

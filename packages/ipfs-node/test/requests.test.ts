@@ -33,15 +33,21 @@ describe('a copy whose connection has gone silent', () => {
 })
 
 describe('requests in flight', () => {
-  /** Connects a node that never responds. @returns the CIDs that it was asked for. */
+  /**
+   * Connects a node that never responds.
+   *
+   * @returns the CIDs that it was asked for.
+   */
   async function listenTo(node: TestNode): Promise<Set<string>> {
     const requested = new Set<string>()
     const listener = await createNode({ listen: [] })
     onTestFinished(() => listener.stop())
     await listener.handle(PROTOCOL, async (stream) => {
-      for await (const frame of lengthPrefixed.decode(stream))
-        for (const { cid } of bitswapMessage.decode(frame.subarray()).wantList?.entries ?? [])
+      for await (const frame of lengthPrefixed.decode(stream)) {
+        for (const { cid } of bitswapMessage.decode(frame.subarray()).wantList?.entries ?? []) {
           requested.add(cid.toString())
+        }
+      }
     })
     await listener.start()
     await listener.dialProtocol(multiaddr(await node.address()), PROTOCOL)

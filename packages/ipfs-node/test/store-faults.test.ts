@@ -98,7 +98,9 @@ class Disk {
   }
 
   rot(dag: Dag): void {
-    for (const block of packedBlocks(this.directory)) if (block.isSound && keyOf(block) === keyOf(dag)) rot(block)
+    for (const block of packedBlocks(this.directory)) {
+      if (block.isSound && keyOf(block) === keyOf(dag)) rot(block)
+    }
   }
 
   async #open(): Promise<void> {
@@ -331,8 +333,9 @@ describe('any order of pins, damage, collections and crashes', () => {
     'roll back': (disk) =>
       disk.restart(() => {
         fs.rmSync(disk.index)
-        if (fs.existsSync(`${disk.index}.old`))
+        if (fs.existsSync(`${disk.index}.old`)) {
           for (const end of ['', '-wal']) fs.cpSync(`${disk.index}.old${end}`, disk.index + end)
+        }
       }),
     truncate: (disk, _, n) =>
       disk.restart(() => {

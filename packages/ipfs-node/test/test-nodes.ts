@@ -81,12 +81,21 @@ export class TestNode {
     await collect(this.ipfs.add(streamOf([file('', carOf([], blocks))]), { format: 'car' }))
   }
 
-  /** Adds one file. @param query - options of `ipfs add`. @returns its CID. */
+  /**
+   * Adds one file.
+   *
+   * @param query - options of `ipfs add`.
+   * @returns its CID.
+   */
   async add(content: Uint8Array | string, query = 'cid-version=1'): Promise<string> {
     return await this.addFiles([{ path: 'file', content }], query)
   }
 
-  /** Like `add`. @returns the CID of the last root. */
+  /**
+   * Like `add`.
+   *
+   * @returns the CID of the last root.
+   */
   async addFiles(files: readonly FormFile[], query = 'cid-version=1'): Promise<string> {
     const given = new URLSearchParams(query)
     const options = {
@@ -106,7 +115,11 @@ export class TestNode {
     return root
   }
 
-  /** Fetches and pins. @throws the error of the pin. */
+  /**
+   * Fetches and pins.
+   *
+   * @throws the error of the pin.
+   */
   async pin(cid: CID | string, { mode = 'recursive', ...options }: PinOptions = {}): Promise<void> {
     const [result] = await this.ipfs.fetch([{ cid: toCid(cid), mode, name: '' }], options)
     if (result instanceof Error) throw result

@@ -1,4 +1,7 @@
-/** Servers on loopback for the current test: routing servers, and TLS with a certificate for `localhost` from a local CA. */
+/**
+ * Servers on loopback for the current test: routing servers, and TLS with a certificate for `localhost` from a local
+ * CA.
+ */
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
@@ -32,7 +35,11 @@ export async function startServer(listener: RequestListener): Promise<string> {
   return `http://127.0.0.1:${await listen(createServer(listener))}`
 }
 
-/** A routing server that names one provider for each address. @returns its URL. */
+/**
+ * A routing server that names one provider for each address.
+ *
+ * @returns its URL.
+ */
 export function startRoutingServer(addresses: readonly string[]): Promise<string> {
   const Providers = addresses.map((text) => {
     const [address = '', id = NOBODY] = text.split('/p2p/')
@@ -42,7 +49,11 @@ export function startRoutingServer(addresses: readonly string[]): Promise<string
   return startServer((_, res) => res.setHeader('content-type', 'application/json').end(JSON.stringify({ Providers })))
 }
 
-/** Decrypts TLS, and forwards the bytes to a port. @returns its own port. */
+/**
+ * Decrypts TLS, and forwards the bytes to a port.
+ *
+ * @returns its own port.
+ */
 export function startTlsProxy(pem: string, port: number): Promise<number> {
   const server = createTlsServer({ key: pem, cert: pem }, (client) => {
     const target = connect(port, '127.0.0.1')

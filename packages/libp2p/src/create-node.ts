@@ -17,15 +17,35 @@ export interface NodeInit<Services extends ServiceMap = ServiceMap>
   readonly privateKey?: PrivateKey
   /** Multiaddrs such as `/ip4/0.0.0.0/tcp/4001`. */
   readonly listen: readonly string[]
-  /** Only nodes that know one of these secrets can connect. @default every node can connect */
+  /**
+   * Only nodes that know one of these secrets can connect.
+   *
+   * @default every node can connect
+   */
   readonly secrets?: readonly Uint8Array[]
-  /** Limit of inbound connections that are not encrypted yet. @default 1000 */
+  /**
+   * Limit of inbound connections that are not encrypted yet.
+   *
+   * @default 1000
+   */
   readonly maxPendingConnections?: number
-  /** A connection is aborted after this time without data from the other node. Yamux pings every 30 s. @default no limit */
+  /**
+   * A connection is aborted after this time without data from the other node. Yamux pings every 30 s.
+   *
+   * @default no limit
+   */
   readonly idleTimeoutMs?: number
-  /** Another protocol on the same TCP ports. @default none */
+  /**
+   * Another protocol on the same TCP ports.
+   *
+   * @default none
+   */
   readonly sharedProtocol?: SharedProtocol
-  /** Also dial with QUIC, WebSockets and TLS. These know no `secrets`. The node still accepts only TCP with noise. @default false */
+  /**
+   * Also dial with QUIC, WebSockets and TLS. These know no `secrets`. The node still accepts only TCP with noise.
+   *
+   * @default false
+   */
   readonly dialsAllTransports?: boolean
   readonly services?: ServiceFactoryMap<Services>
   /** Called when an inbound connection has ended before it was encrypted. */
@@ -39,7 +59,11 @@ export interface NodeInit<Services extends ServiceMap = ServiceMap>
 interface Network {
   /** The addresses of all network interfaces on which the node listens, without a peer id. */
   addresses(): readonly Multiaddr[]
-  /** Replaces the secrets for new connections. @returns false if they are the same as before. */
+  /**
+   * Replaces the secrets for new connections.
+   *
+   * @returns false if they are the same as before.
+   */
   setSecrets(secrets: readonly Uint8Array[]): boolean
 }
 

@@ -11,25 +11,38 @@ import { holdWindowUpdates } from './patches/window-updates.ts'
 type NoiseComponents = Parameters<ReturnType<typeof noise>>[0]
 
 export interface MuxerInit {
-  /** A fixed receive window for each stream, at least 256 KiB. @default grows from 256 KiB to 16 MiB */
+  /**
+   * A fixed receive window for each stream, at least 256 KiB.
+   *
+   * @default grows from 256 KiB to 16 MiB
+   */
   readonly streamWindowBytes?: number
-  /** By protocol, how many bytes a stream may receive. A longer stream is aborted. @default no limit */
+  /**
+   * By protocol, how many bytes a stream may receive. A longer stream is aborted.
+   *
+   * @default no limit
+   */
   readonly maxStreamBytes?: ReadonlyMap<string, number>
 }
 
 /**
- * With a secret, only nodes that know it can finish the handshake. The name of the protocol then contains a hash of the secret. So two nodes find out
- * at once that their secrets differ, and a node can accept two secrets while the secret is changed.
+ * With a secret, only nodes that know it can finish the handshake. The name of the protocol then contains a hash of the
+ * secret. So two nodes find out at once that their secrets differ, and a node can accept two secrets while the secret
+ * is changed.
  */
 export function createEncrypter(components: NoiseComponents, secret?: Uint8Array): ConnectionEncrypter {
   // Both sides mix the prologue into every authenticated message.
   const encrypter = noise(secret === undefined ? {} : { prologueBytes: secret })(components)
-  if (secret !== undefined)
+  if (secret !== undefined) {
     encrypter.protocol = `/noise/${createHash('sha256').update('name').update(secret).digest('hex').slice(0, 16)}`
+  }
   return limitHandshake(encrypter)
 }
 
-/** Lifts the read limit for the handshake, which has its own limits, and sets it again for the negotiation of the muxer. Also makes small messages cheaper. */
+/**
+ * Lifts the read limit for the handshake, which has its own limits, and sets it again for the negotiation of the muxer.
+ * Also makes small messages cheaper.
+ */
 export function limitHandshake(encrypter: ConnectionEncrypter): ConnectionEncrypter {
   for (const method of ['secureInbound', 'secureOutbound'] as const) {
     const secure = encrypter[method].bind(encrypter)

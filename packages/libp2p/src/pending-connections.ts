@@ -1,7 +1,8 @@
 /**
  * Connections from other machines that are not encrypted yet. Everybody can open them.
  *
- * At the limit, one connection of the host with the most of them is closed: the oldest. So silent connections do not keep other peers out.
+ * At the limit, one connection of the host with the most of them is closed: the oldest. So silent connections do not
+ * keep other peers out.
  */
 
 /** A connection of libp2p. */
@@ -45,7 +46,9 @@ export class PendingConnections {
 
   #closeOne(): void {
     let most = new Map<string, Connection>()
-    for (const connections of this.#hosts.values()) if (connections.size > most.size) most = connections
+    for (const connections of this.#hosts.values()) {
+      if (connections.size > most.size) most = connections
+    }
     const [oldest] = most.values()
     oldest?.abort(new Error('there are too many connections that are not encrypted'))
   }

@@ -1,4 +1,7 @@
-/** Tests for each node that Pinset runs. The client offers protocols that the node does not know, one after another, as the specification allows. */
+/**
+ * Tests for each node that Pinset runs. The client offers protocols that the node does not know, one after another, as
+ * the specification allows.
+ */
 import type { Connection } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import { multiaddr } from '@multiformats/multiaddr'
@@ -25,7 +28,11 @@ export interface Client {
   /** The numbers of unknown protocols that the client offers first. */
   readonly encrypters?: number
   readonly muxers?: number
-  /** The client names the protocol of this secret. @default the secret that it uses */
+  /**
+   * The client names the protocol of this secret.
+   *
+   * @default the secret that it uses
+   */
   readonly namedSecret?: Uint8Array
 }
 

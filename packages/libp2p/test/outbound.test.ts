@@ -19,7 +19,11 @@ import { createNode, type Node } from '../src/index.ts'
 const PROTOCOL = '/test/1.0.0'
 const unknown = (count: number): string[] => Array.from({ length: count }, (_, at) => `/unknown/${at}`)
 
-/** Forwards WebSockets to a TCP address. @returns its own address. */
+/**
+ * Forwards WebSockets to a TCP address.
+ *
+ * @returns its own address.
+ */
 async function startWebSocketProxy(address: string): Promise<string> {
   const server = new WebSocketServer({ host: '127.0.0.1', port: 0 })
   onTestFinished(() => server.close())

@@ -10,8 +10,8 @@ export interface TcpProxy {
 }
 
 /**
- * Forwards connections to a node until the node has sent `maxBytes`. Then they stay open and silent, as after a change of address.
- * Later connections work, as at the entrance of a tunnel.
+ * Forwards connections to a node until the node has sent `maxBytes`. Then they stay open and silent, as after a change
+ * of address. Later connections work, as at the entrance of a tunnel.
  */
 export async function stallingProxy(address: string, maxBytes: number): Promise<TcpProxy> {
   const [, port = ''] = /\/tcp\/(\d+)/u.exec(address) ?? []

@@ -8,16 +8,18 @@ export function absenceText({
   isLeftBehind,
   relation,
 }: Pick<ClusterStatus, 'haltedReason' | 'isLeftBehind' | 'relation'>): string | null {
-  if (isLeftBehind)
+  if (isLeftBehind) {
     return (
       'the cluster was recovered without this peer. Use another peer. To bring this machine back, save its pins with ' +
       '`pinset state export FILE`, run `pinset invite` on a member, and then `pinset up --force INVITATION` here'
     )
-  if (relation === 'removed')
+  }
+  if (relation === 'removed') {
     return (
       'this peer was removed from the cluster. Use another peer. To bring this one back, run `pinset peers add ADDRESS` on a member; ' +
       '`pinset id` shows the address here'
     )
+  }
   return haltedReason === null ? null : haltedText(haltedReason)
 }
 
@@ -29,7 +31,9 @@ export function haltedText(reason: string): string {
   )
 }
 
-/** Whether nobody has to wait for a member or warn about it: it may be away, has no vote, and no pin is allocated to it. */
+/**
+ * Whether nobody has to wait for a member or warn about it: it may be away, has no vote, and no pin is allocated to it.
+ */
 export function isSpare(member: Pick<MemberStatus, 'mayBeAway' | 'suffrage' | 'allocatedPins'>): boolean {
   return member.mayBeAway && member.suffrage === 'learner' && member.allocatedPins === 0
 }

@@ -41,7 +41,11 @@ export function usageText({ pins, bytes, maxPins, maxBytes }: OwnerUsage): strin
   return `${count} and ${bytesText(bytes)}${maxBytes === null ? '' : ` of ${bytesText(maxBytes)}`}`
 }
 
-/** Reads a size such as `500GB`, `1.5 TB` or `64GiB`. @returns bytes, or NaN if the text is no size. */
+/**
+ * Reads a size such as `500GB`, `1.5 TB` or `64GiB`.
+ *
+ * @returns bytes, or NaN if the text is no size.
+ */
 export function parseBytes(text: string): number {
   const [, value, prefix = '', binary] = /^(\d+(?:\.\d+)?) ?(?:([kmgtp])(i)?)?b$/iu.exec(text) ?? []
   const power = prefix === '' ? 0 : 'kmgtp'.indexOf(prefix.toLowerCase()) + 1

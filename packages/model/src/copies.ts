@@ -1,4 +1,7 @@
-/** The one answer to "how many copies are there?". A copy is complete content on one IPFS node, so peers that share a node have one copy together. */
+/**
+ * The one answer to "how many copies are there?". A copy is complete content on one IPFS node, so peers that share a
+ * node have one copy together.
+ */
 import type { AwayPeer, Copy, GlobalPinInfo, PinCounts, PinInfo, PinStatus } from '@pinset/interface'
 
 import { countText } from './amounts.ts'
@@ -30,11 +33,17 @@ export interface PinCopies {
   readonly wanted: number
   /** Whether a peer that responds has a complete copy, also one that it is about to hand over. */
   readonly isReachable: boolean
-  /** The peers that are away, and had a complete copy when they were last seen. They may have lost it since, so nothing may rely on them. */
+  /**
+   * The peers that are away, and had a complete copy when they were last seen. They may have lost it since, so nothing
+   * may rely on them.
+   */
   readonly away: readonly (AwayPeer & { readonly seenWithCopyMs: number })[]
   /** The nodes with a complete copy, together with those that are away. */
   readonly known: number
-  /** The peers of the only copy, if the pin is complete on one disk because its other peers are away or use the same node. Otherwise empty. */
+  /**
+   * The peers of the only copy, if the pin is complete on one disk because its other peers are away or use the same
+   * node. Otherwise empty.
+   */
   readonly onlyOn: readonly PinInfo[]
   /** The allocated peers that use the same node, in groups. */
   readonly sharing: readonly (readonly PinInfo[])[]
@@ -54,7 +63,10 @@ export function countCopies(info: Pick<GlobalPinInfo, 'allocations' | 'peers' | 
   return { complete, wanted, isReachable: holders.length > 0, away, known, onlyOn, sharing: findSharedNodes(allocated) }
 }
 
-/** Whether a peer has a complete copy: it has pinned the content, or it has found its old copy and waits to hand it over. */
+/**
+ * Whether a peer has a complete copy: it has pinned the content, or it has found its old copy and waits to hand it
+ * over.
+ */
 export function hasCopy({
   status,
   attemptCount,
@@ -93,7 +105,10 @@ export function countByState({ byStatus, damaged = 0, missing = 0 }: PinCounts):
   return { complete: byStatus.pinned ?? 0, fetching, damaged, missing }
 }
 
-/** The number of pins that a peer knows, and how many of them are where they should be. A peer that is behind knows fewer. */
+/**
+ * The number of pins that a peer knows, and how many of them are where they should be. A peer that is behind knows
+ * fewer.
+ */
 export function countProgress(counts: PinCounts): {
   readonly all: number
   readonly done: number

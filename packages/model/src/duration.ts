@@ -17,8 +17,9 @@ const DURATION = /^[+-]?(?:0|(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h
 const PART = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h|d)/gu
 
 /**
- * Reads a duration in the syntax of Go's `time.ParseDuration`, and days. @returns milliseconds.
+ * Reads a duration in the syntax of Go's `time.ParseDuration`, and days.
  *
+ * @returns milliseconds.
  * @throws {InvalidRequestError} when the text is not a duration, or the duration is too long for a safe integer.
  */
 export function parseDuration(text: string): number {

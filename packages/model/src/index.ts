@@ -1,7 +1,7 @@
 /**
  * Pure functions on the types of `@pinset/interface`. They also run in browsers.
  *
- * @module @pinset/model
+ * @module `@pinset/model`
  */
 export * from './absence.ts'
 export * from './add-source.ts'

@@ -12,25 +12,31 @@ export interface Line {
 export interface ReadLinesOptions {
   /** The limit for one line, in UTF-16 code units. */
   readonly maxCharacters: number
-  /** Refuse bytes that are not UTF-8, instead of replacing them with U+FFFD. @default false */
+  /**
+   * Refuse bytes that are not UTF-8, instead of replacing them with U+FFFD.
+   *
+   * @default false
+   */
   readonly isStrict?: boolean
   /** Creates the error for a problem such as `line 3 is longer than 1024 characters`. */
   readonly toError: (problem: string) => Error
 }
 
 /**
- * Splits UTF-8 into lines, for NDJSON, server-sent events and lists of CIDs. Skips empty lines. Reads the next chunk only when the caller needs it.
+ * Splits UTF-8 into lines, for NDJSON, server-sent events and lists of CIDs. Skips empty lines. Reads the next chunk
+ * only when the caller needs it.
+ *
+ * @example
+ *   const lines = readLines(response.body, { maxCharacters: 1024, toError: (problem) => new Error(problem) })
+ *   for await (const { text } of lines) console.log(JSON.parse(text))
  *
  * @throws the result of `toError` for a line that is too long or not UTF-8. Errors of `chunks` pass unchanged.
  * @see https://github.com/ndjson/ndjson-spec
- * @example
- * ```ts
- * const lines = readLines(response.body, { maxCharacters: 1024, toError: (problem) => new Error(problem) })
- * for await (const { text } of lines) console.log(JSON.parse(text))
- * ```
  */
 export async function* readLines(chunks: AsyncIterable<Uint8Array>, options: ReadLinesOptions): AsyncGenerator<Line> {
-  for await (const lines of readLineBatches(chunks, options)) for (const line of lines) yield line
+  for await (const lines of readLineBatches(chunks, options)) {
+    for (const line of lines) yield line
+  }
 }
 
 /** Like `readLines`, but yields the lines of each chunk together, which is faster for long lists. No batch is empty. */

@@ -7,7 +7,10 @@ import { nameOf } from './members.ts'
 const MAX_SENTENCES = 10
 const DEFAULT_PORT = '9096'
 
-/** One sentence for each link that is relayed or down, with the port to open, and one for all direct links. The links of this peer come first. */
+/**
+ * One sentence for each link that is relayed or down, with the port to open, and one for all direct links. The links of
+ * this peer come first.
+ */
 export function linkSentences({ links: all = [], members, peerId: self }: ClusterStatus): string[] {
   // Nobody is warned about a member that may be away.
   const absent = new Set(members.filter((member) => !member.reachable && isSpare(member)).map(({ peerId }) => peerId))
@@ -23,8 +26,9 @@ export function linkSentences({ links: all = [], members, peerId: self }: Cluste
     const ends = peerIds.toSorted((a, b) => name(a).localeCompare(name(b)))
     const link = `the link between ${ends.map(name).join(' and ')}`
     const open = `open TCP port ${ends.map(portOn).join(' or ')}`
-    if (state === 'relayed' && relay !== undefined)
+    if (state === 'relayed' && relay !== undefined) {
       return `${link} is relayed by ${name(relay)}; for a direct link, ${open} (behind a router: forward the port, and set \`cluster.announce\`)`
+    }
     const away = ends.find((peerId) => !isHeard(peerId))
     return `${link} is down: ${problem ?? (away === undefined ? open : `start ${name(away)}, or ${open}`)}`
   }
@@ -60,7 +64,10 @@ export function isLoopbackAddress(address: string): boolean {
   return /^\/(?:ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/u.test(address)
 }
 
-/** Replaces the password of a URL with `***`, for messages and logs. The URL need not be valid. Other texts stay as they are. */
+/**
+ * Replaces the password of a URL with `***`, for messages and logs. The URL need not be valid. Other texts stay as they
+ * are.
+ */
 export function hidePassword(text: string): string {
   return text.replace(/^(\w+:\/\/[^/:@]*:).*@/su, '$1***@')
 }

@@ -25,7 +25,9 @@ export function seesAllOwners(scope: Scope): boolean {
   return scope === 'read' || scope === 'admin'
 }
 
-/** The owner that people mean with this name. They call the administrators `local`; the cluster stores an empty text. */
+/**
+ * The owner that people mean with this name. They call the administrators `local`; the cluster stores an empty text.
+ */
 export function nameToOwner(name: string): string {
   return name === LOCAL_USER ? '' : name
 }

@@ -87,7 +87,8 @@ function union<Item>(a: readonly Item[], b: readonly Item[], max: number): reado
 }
 
 /**
- * The record without the names and options of other owners. Allocations and visibility stay, because they say where the content is and who can get it.
+ * The record without the names and options of other owners. Allocations and visibility stay, because they say where the
+ * content is and who can get it.
  *
  * @returns undefined if this owner has no request for the CID.
  */

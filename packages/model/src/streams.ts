@@ -6,11 +6,17 @@ export async function* inBatches<Item>(
   size: number,
 ): AsyncGenerator<Item[]> {
   const batch: Item[] = []
-  for await (const item of items) if (batch.push(item) === size) yield batch.splice(0)
+  for await (const item of items) {
+    if (batch.push(item) === size) yield batch.splice(0)
+  }
   if (batch.length > 0) yield batch
 }
 
-/** The first `limit` items, and then closes the source. @param limit - at least 1. Undefined: all items, without any cost. */
+/**
+ * The first `limit` items, and then closes the source.
+ *
+ * @param limit - at least 1. Undefined: all items, without any cost.
+ */
 export function take<Item>(items: AsyncIterable<Item>, limit: number | undefined): AsyncIterable<Item> {
   return limit === undefined ? items : takeFirst(items, limit)
 }

@@ -1,6 +1,6 @@
 /**
- * The headers of a file or directory in an upload. Kubo and its clients send the date and the permissions as a query in the name of the part:
- * `name="file?mtime=1700000000&mode=0755"`.
+ * The headers of a file or directory in an upload. Kubo and its clients send the date and the permissions as a query in
+ * the name of the part: `name="file?mtime=1700000000&mode=0755"`.
  */
 import { type AddEntry, type FileAttributes, InvalidRequestError, pathToBytes } from '@pinset/interface'
 
@@ -10,10 +10,11 @@ export function partHead(
   boundary: string,
 ): string {
   // JavaScript callers may pass a list of file names, which would become an empty directory named "undefined".
-  if (typeof path !== 'string')
+  if (typeof path !== 'string') {
     throw new InvalidRequestError(
       "each entry needs a path; pass a list such as [{ path: 'hello.txt', content: 'hello' }]",
     )
+  }
   const name = attributes === undefined ? 'file' : `file?${attributesQuery(attributes)}`
   const type = content !== undefined ? 'octet-stream' : linkTarget === undefined ? 'x-directory' : 'symlink'
   return (

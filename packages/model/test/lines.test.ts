@@ -8,8 +8,9 @@ async function read(bytes: Uint8Array, chunkBytes: number, options: Partial<Read
     for (let at = 0; at < bytes.length; at += chunkBytes) yield bytes.subarray(at, at + chunkBytes)
   }
   const lines: Line[] = []
-  for await (const line of readLines(chunks(), { maxCharacters: 100, toError: RangeError, ...options }))
+  for await (const line of readLines(chunks(), { maxCharacters: 100, toError: RangeError, ...options })) {
     lines.push(line)
+  }
   return lines
 }
 
@@ -29,8 +30,9 @@ describe('readLines', () => {
 
   it.each([1, 1000])('limits each line, not each chunk, with chunks of %i bytes', async (chunkBytes) => {
     expect(await read(Buffer.from('abc\nabc\nabc'), chunkBytes, { maxCharacters: 3 })).toHaveLength(3)
-    for (const text of ['abc\nabcd\n', 'abc\nabcd'])
+    for (const text of ['abc\nabcd\n', 'abc\nabcd']) {
       await expect(read(Buffer.from(text), chunkBytes, { maxCharacters: 3 })).rejects.toThrow('line 2 is longer than 3')
+    }
   })
 
   it('refuses bytes that are not UTF-8 only if it is strict', async () => {

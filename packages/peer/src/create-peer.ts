@@ -69,7 +69,10 @@ export interface Peer {
   /** See `ClusterUsers.pageToken`. */
   readonly pageToken: string
   readonly addresses: readonly string[]
-  /** Resolves when the peer has to be stopped and started again, because its database is damaged, its disk accepts writes again, or it may create the cluster. */
+  /**
+   * Resolves when the peer has to be stopped and started again, because its database is damaged, its disk accepts
+   * writes again, or it may create the cluster.
+   */
   readonly ended: Promise<'damaged' | 'is-writable' | 'founds'>
   /** As `Consensus.whileLeading`. */
   readonly whileLeading: (leaderTask: LeaderTask) => void
@@ -141,7 +144,11 @@ export async function createPeer(options: CreatePeerOptions, owned: Owned): Prom
   return { ...parts, peerId, counters, addresses: transport.listenAddresses(), ended: ended.promise, whileLeading }
 }
 
-/** Creates the transport, and finds out how this peer joins its cluster. @param onFound - called when this peer may create the cluster. */
+/**
+ * Creates the transport, and finds out how this peer joins its cluster.
+ *
+ * @param onFound - called when this peer may create the cluster.
+ */
 async function openNetwork(
   { directory, config, identity: { privateKey }, logger, bootstrap }: CreatePeerOptions,
   { storage, addressBook }: OpenedDirectory,
@@ -185,7 +192,7 @@ async function startAboveConsensus(
   const { routing, dht, dns } = config.ipfs
   let clusterId: string | null = null
   // Each call about pins needs the id, and a status takes longer than the rest of the call.
-  const getClusterId = () => {
+  const getClusterId = (): string | null => {
     clusterId ??= consensus.status().clusterId
     return clusterId
   }

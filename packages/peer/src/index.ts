@@ -1,7 +1,7 @@
 /**
  * A peer: create its data directory (`initPeer`), and run it (`startPeer`).
  *
- * @module @pinset/peer
+ * @module `@pinset/peer`
  */
 export type { Admit } from '@pinset/consensus'
 export { readBackupPins } from './backups/backup-file.ts'

@@ -26,8 +26,9 @@ export function journalChanges(consensus: Observed, self: PeerId, logger: Logger
 export function journalLeaders(consensus: Observed, self: PeerId, logger: Logger): () => void {
   let timer: NodeJS.Timeout | undefined
   const warn = (): void => {
-    if (consensus.status().relation === 'member')
+    if (consensus.status().relation === 'member') {
       logger.warn('There is no leader, so nothing can be pinned or removed; `pinset cluster status` shows why')
+    }
   }
   const end = consensus.events.on('leader:change', ({ leader, term }) => {
     if (leader === null) {
@@ -46,7 +47,10 @@ export function journalLeaders(consensus: Observed, self: PeerId, logger: Logger
   }
 }
 
-/** Warns once when this peer was removed or left behind, even if that was before its start. Other warnings do not matter then. */
+/**
+ * Warns once when this peer was removed or left behind, even if that was before its start. Other warnings do not matter
+ * then.
+ */
 export function journalRemoval({ events }: Pick<Consensus, 'events'>, logger: Logger): void {
   let told = ''
   events.on('status:change', (status) => {

@@ -1,4 +1,7 @@
-/** A disk may pass its test and still fail at each start, for example because of one bad sector. So the pauses between restarts grow. */
+/**
+ * A disk may pass its test and still fail at each start, for example because of one bad sector. So the pauses between
+ * restarts grow.
+ */
 import type { Logger } from '@pinset/interface'
 import { setTimeout as delay } from 'node:timers/promises'
 
@@ -20,7 +23,11 @@ export class RestartPauses {
     await delay(pauseMs, undefined, { signal }).catch(() => {})
   }
 
-  /** Counts a restart at this time of a monotonic clock. @returns the pause before it, in milliseconds. */
+  /**
+   * Counts a restart at this time of a monotonic clock.
+   *
+   * @returns the pause before it, in milliseconds.
+   */
   next(nowMs: number): number {
     this.#restarts = nowMs - this.#lastMs > FORGET_MS ? 1 : this.#restarts + 1
     this.#lastMs = nowMs

@@ -34,7 +34,10 @@ type StartOptions = Pick<CreatePeerOptions, 'directory' | 'config' | 'logger'> &
 
 const CREATE = { api: createApi, ipfsProxy: createIpfsProxy, pinningService: createPinningService }
 
-/** @returns `local`: the URLs for programs on this machine. `api`: the URL of the API for all others, if they can reach it. */
+/**
+ * @returns `local`: the URLs for programs on this machine. `api`: the URL of the API for all others, if they can reach
+ *   it.
+ */
 export async function startApis(options: StartOptions): Promise<{ readonly api: string; readonly local: ApiUrls }> {
   const { peer, directory, config, logger, owned } = options
   const { listen, ipfsProxy, pinningService, gateway, hostNames, tls, cors, maxRequestsPerSecond } = config.api
@@ -112,7 +115,11 @@ async function startGateway(options: StartOptions): Promise<string> {
   return url
 }
 
-/** For port 0, an API gets the port of its last start again, if that is free. @returns its URL. */
+/**
+ * For port 0, an API gets the port of its last start again, if that is free.
+ *
+ * @returns its URL.
+ */
 async function listenOn(
   options: StartOptions,
   name: ApiName,

@@ -27,14 +27,22 @@ export interface StartPeerOptions {
   /** A data directory that `initPeer` or `pinset init` has created. With `bootstrap`, it may be missing or empty. */
   readonly directory: string
   /**
-   * Creates the peer if it is missing. A peer without data then joins the cluster of the listed peers, or forms a new cluster with them if all of them
-   * are empty. A peer with data starts as usual.
+   * Creates the peer if it is missing. A peer without data then joins the cluster of the listed peers, or forms a new
+   * cluster with them if all of them are empty. A peer with data starts as usual.
    */
   readonly bootstrap?: BootstrapOptions | undefined
-  /** Your own rule for pins. It runs on the leader, so give the same rule to every peer. @default accepts every pin */
+  /**
+   * Your own rule for pins. It runs on the leader, so give the same rule to every peer.
+   *
+   * @default accepts every pin
+   */
   readonly admit?: Admit | undefined
   readonly logger: Logger
-  /** Environment variables such as `PINSET_API_LISTEN`. They count more than `config.json`. @default none */
+  /**
+   * Environment variables such as `PINSET_API_LISTEN`. They count more than `config.json`.
+   *
+   * @default none
+   */
   readonly env?: Environment
   /** Aborts the start. */
   readonly signal?: AbortSignal
@@ -52,8 +60,9 @@ export interface RunningPeer {
   /** Rejects if the peer fails to restart by itself. Never resolves. */
   readonly failed: Promise<never>
   /**
-   * Runs this function whenever this peer leads, so on one machine of the cluster only. For a moment, two machines may run it; `term` is then higher on
-   * the new leader. The function must end when its signal is aborted, because `stop()` waits for it.
+   * Runs this function whenever this peer leads, so on one machine of the cluster only. For a moment, two machines may
+   * run it; `term` is then higher on the new leader. The function must end when its signal is aborted, because `stop()`
+   * waits for it.
    */
   whileLeading(leaderTask: LeaderTask): void
   /** Stops the APIs, consensus and the IPFS node, and unlocks the directory. Idempotent. */
@@ -70,21 +79,21 @@ export interface RunFile extends ApiUrls {
 }
 
 /**
- * Starts the peer. Resolves when its API responds and `run.json` is written. Does not wait for a leader, because a peer without quorum can serve
- * reads.
+ * Starts the peer. Resolves when its API responds and `run.json` is written. Does not wait for a leader, because a peer
+ * without quorum can serve reads.
  *
- * If the database of the peer must not be used any more, all parts stop and start again with a new database. After a failed write, they start again with
- * the same database when the disk accepts writes. The API does not respond during this time.
+ * If the database of the peer must not be used any more, all parts stop and start again with a new database. After a
+ * failed write, they start again with the same database when the disk accepts writes. The API does not respond during
+ * this time.
+ *
+ * @example
+ *   const peer = await startPeer({ directory: './my-peer', logger: console })
+ *   await peer.cluster.ready()
+ *   await peer.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid })
+ *   await peer.stop()
  *
  * @throws {LockedError} when another process runs this peer.
  * @throws {InvalidRequestError} when the directory contains no peer, or its files are wrong.
- * @example
- * ```ts
- * const peer = await startPeer({ directory: './my-peer', logger: console })
- * await peer.cluster.ready()
- * await peer.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid })
- * await peer.stop()
- * ```
  */
 export async function startPeer(options: StartPeerOptions): Promise<RunningPeer> {
   const directory = dataDirectory(options.directory)
@@ -92,8 +101,9 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
   const owned: Owned = []
   try {
     const bootstrap = options.bootstrap && parseBootstrap(options.bootstrap)
-    if (options.bootstrap !== undefined)
+    if (options.bootstrap !== undefined) {
       await initPeer({ directory: directory.path, env, ifMissing: true, mode: { kind: 'list', ...options.bootstrap } })
+    }
     const { file, config } = await readConfig(directory, env)
     for (const problem of unknownVariables(env)) logger.warn(problem)
     const lock = await lockDirectory(directory.path)

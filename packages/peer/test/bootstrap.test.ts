@@ -18,7 +18,11 @@ interface Machine {
   founds: boolean
 }
 
-/** Three machines ask each other one address at a time, while they crash and lose volumes. @returns the number of clusters that were created. */
+/**
+ * Three machines ask each other one address at a time, while they crash and lose volumes.
+ *
+ * @returns the number of clusters that were created.
+ */
 function runModel(seed: number): number {
   let state = seed
   const below = (limit: number): number => {
@@ -43,19 +47,25 @@ function runModel(seed: number): number {
   for (let turn = 0; turn < 300; turn++) {
     const [at, event] = [below(3), below(16)]
     const self = machines.at(at) as Machine
-    if (event === 0) machines[at] = fresh()
-    else if (event === 1 || !self.isUp) Object.assign(self, { isUp: !self.isUp, round: [], before: [], founds: false })
-    else if (self.cluster !== null) continue
-    else if (self.founds) self.cluster = ++clusters
-    else if (self.round.length < 3) self.round.push(find(self.round.length))
-    else {
+    if (event === 0) {
+      machines[at] = fresh()
+    } else if (event === 1 || !self.isUp) {
+      Object.assign(self, { isUp: !self.isUp, round: [], before: [], founds: false })
+    } else if (self.cluster !== null) {
+      continue
+    } else if (self.founds) {
+      self.cluster = ++clusters
+    } else if (self.round.length < 3) {
+      self.round.push(find(self.round.length))
+    } else {
       const step = nextStep(self.id as PeerId, self.round, self.before)
       const member = step.kind === 'join' ? machines.find(({ id }) => step.addresses[0]?.endsWith(`/${id}`)) : undefined
       Object.assign(self, { before: self.round, round: [], founds: step.kind === 'found' })
       if (member?.isUp === true) self.cluster = member.cluster
     }
-    if (new Set(machines.flatMap(({ cluster }) => cluster ?? [])).size > 1)
+    if (new Set(machines.flatMap(({ cluster }) => cluster ?? [])).size > 1) {
       throw new Error(`two clusters, seed ${seed}`)
+    }
   }
   return clusters
 }
@@ -95,8 +105,9 @@ describe('the list of peers', () => {
       '/ip4/10.0.0.1/tcp/9096',
       '/ip6/::1/tcp/2',
     ])
-    for (const wrong of [[], ['http://alice'], ['/dnsaddr/example.org'], ['alice:99999']])
+    for (const wrong of [[], ['http://alice'], ['/dnsaddr/example.org'], ['alice:99999']]) {
       expect(() => parsePeerList(wrong), wrong.join()).toThrow(/list 1 to|address/u)
+    }
   })
 
   it('gives a peer the DNS name that begins with its own name', () => {

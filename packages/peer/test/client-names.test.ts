@@ -33,8 +33,9 @@ describe('the client', () => {
     expect(found.map(({ cid }) => cid.toString())).toEqual([old, old, old, old])
     expect((await client.pin('web@1/a.txt')).pin.cid.toString()).toBe(file)
     expect(await client.link('web/a.txt')).toMatch(/^https:\/\/files\.example\.org\/signed\/[\w-]+\/a\.txt$/u)
-    for (const wrong of ['none', 'web@3', 'web/a.txt', ''])
+    for (const wrong of ['none', 'web@3', 'web/a.txt', '']) {
       await expect(client.get(wrong)).rejects.toThrow(NotFoundError)
+    }
   })
 
   it('changes only the version that is named, and that of another owner only on request', async () => {
@@ -62,8 +63,9 @@ describe('an old file', () => {
       { version: 4, change: 'changed', bytes: 5 },
       { version: 5, change: 'removed' },
     ])
-    for (const command of ['cat', 'get', 'ls', 'link'])
+    for (const command of ['cat', 'get', 'ls', 'link']) {
       expect((await pinset(command, 'notes/d/a')).stderr).toContain('notes@4 has it; `pinset versions notes/d/a`')
+    }
     expect((await pinset('cat', 'notes/never')).stderr).not.toContain('versions notes')
     expect((await pinset('versions', 'notes/never')).stderr).toContain('no version has')
   })

@@ -63,8 +63,9 @@ describe('the files of a data directory', () => {
     const secret = parseSecret('0A'.repeat(32))
     await writeClusterKey(directory, secret)
     expect(await readClusterKey(directory)).toEqual(secret)
-    for (const path of [directory.identity, directory.clusterKey])
+    for (const path of [directory.identity, directory.clusterKey]) {
       expect((await stat(path)).mode & 0o777).toBe(reportedMode(0o600))
+    }
   })
 
   it('a damaged identity or secret is refused with the name of its file', async () => {

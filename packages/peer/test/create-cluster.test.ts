@@ -144,8 +144,9 @@ describe('createCluster', () => {
     const replace = (requests: AsyncIterable<PinRequest>): Promise<number> => recorded(requests, { replace: true })
     const { promise, resolve } = Promise.withResolvers<void>()
     const first = replace(list(promise))
-    for (const options of [{ replace: true }, { dryRun: true }])
+    for (const options of [{ replace: true }, { dryRun: true }]) {
       await expect(recorded(list(), options)).rejects.toThrow(/^another list is compared/u)
+    }
     expect(await recorded(list())).toBe(1)
     resolve()
     await first

@@ -143,7 +143,11 @@ describe('the right to name a gateway @long', SLOW, () => {
     return peer.stop
   }, 120_000)
 
-  /** Names the origin by each route. The content is stored, so the peer dials nothing. @returns the responses. */
+  /**
+   * Names the origin by each route. The content is stored, so the peer dials nothing.
+   *
+   * @returns the responses.
+   */
   async function nameEverywhere(user: UserName, origin: string): Promise<string[]> {
     const { '': cid = '' } = await peer.add(user, 'name=first', { file: randomUUID() })
     await expectPinned(cid)

@@ -1,4 +1,6 @@
-/** The commands of the IPFS proxy for content, on a real peer with the built-in node. A real Kubo passes the same tests. */
+/**
+ * The commands of the IPFS proxy for content, on a real peer with the built-in node. A real Kubo passes the same tests.
+ */
 import * as dagPb from '@ipld/dag-pb'
 import { UnixFS } from 'ipfs-unixfs'
 import { CID } from 'multiformats/cid'
@@ -18,8 +20,9 @@ describe.each(hasKubo ? ['the IPFS proxy', 'Kubo'] : ['the IPFS proxy'])('%s', (
   const stack = new AsyncDisposableStack()
   let node: KuboClient
   beforeAll(async () => {
-    if (kind === 'Kubo') node = new KuboClient(await stack.use(await TestKubo.start()).url())
-    else {
+    if (kind === 'Kubo') {
+      node = new KuboClient(await stack.use(await TestKubo.start()).url())
+    } else {
       const { urls, tokens } = stack.adopt(await startOwnersPeer(), (peer) => peer.stop())
       node = new KuboClient(urls.ipfsProxy, tokens.root)
     }

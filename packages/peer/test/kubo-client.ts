@@ -49,7 +49,11 @@ export class KuboClient {
     return (await this.lines<Value>(call, init)).at(-1) as Value
   }
 
-  /** Adds one file. @returns its CID. */
+  /**
+   * Adds one file.
+   *
+   * @returns its CID.
+   */
   async add(content: Uint8Array | string, query = 'cid-version=1'): Promise<string> {
     return (await this.one<{ Hash: string }>(`add?${query}`, { files: [{ path: 'file', content }] })).Hash
   }

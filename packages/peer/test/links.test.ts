@@ -55,7 +55,7 @@ describe.each(['gateway', 'api'] as const)('a link at the %s', (listener) => {
       ...above.flatMap((cid) => [cid.toString(), cid.toV0().toString(), Buffer.from(cid.multihash.digest)]),
     ]
     const seen = [Buffer.from(url), Buffer.from(url.split('/')[4] ?? '', 'base64url')]
-    for (const path of ['', 'deep', 'deep/', 'a.txt', 'none', 'a.txt/none', '..%2F'])
+    for (const path of ['', 'deep', 'deep/', 'a.txt', 'none', 'a.txt/none', '..%2F']) {
       for (const format of ['', 'car', 'car&dag-scope=block', 'tar', 'raw', 'dag-json']) {
         const response = await fetch(`${url}${path}?format=${format}`, { redirect: 'manual' })
         const { headers, status } = response
@@ -63,6 +63,7 @@ describe.each(['gateway', 'api'] as const)('a link at the %s', (listener) => {
         expect(headers.get('cache-control')).toMatch(/^(?:private, no-cache|no-store)$/u)
         expect(status >= 400 || headers.get('referrer-policy') === 'no-referrer').toBe(true)
       }
+    }
     const isShown = (part: string | Buffer): boolean => seen.some((bytes) => bytes.includes(part))
     expect(isShown(Buffer.from(CID.parse(cids['hushed/Sea 1'] ?? '').multihash.digest))).toBe(true)
     expect(secrets.filter(isShown)).toEqual([])
@@ -133,8 +134,9 @@ describe.each(['gateway', 'api'] as const)('a link at the %s', (listener) => {
       sign(ci),
       sign(bob),
       sign(bob, { requestId }),
-    ])
+    ]) {
       expect(await statusOf(base + path), path).toBe(403)
+    }
   })
 })
 

@@ -76,8 +76,9 @@ describe('Counters', () => {
     const counters = new Counters()
     const consensus = new FakeConsensus()
     counters.follow(consensus)
-    for (const leader of ['a', null, 'a', 'a', 'b', null] as (PeerId | null)[])
+    for (const leader of ['a', null, 'a', 'a', 'b', null] as (PeerId | null)[]) {
       consensus.emit('leader:change', { leader, term: 1 })
+    }
     expect(valuesIn(await counters.text())).toMatchObject({ pinset_leader_changes_total: 2 })
   })
 })

@@ -34,8 +34,9 @@ export async function startOwnersPeer(ipfs: object = {}, { logger = silentLogger
   await vi.waitUntil(async () => (await cluster.id()).ipfs !== null, { timeout: 120_000 })
   const urls = JSON.parse(await readFile(join(directory, 'run.json'), 'utf8')) as Record<ApiName | 'gateway', string>
   const tokens = {} as Record<UserName, string>
-  for (const [name, user] of Object.entries(USERS))
+  for (const [name, user] of Object.entries(USERS)) {
     tokens[name as UserName] = (await cluster.users.add({ ...user, name, expireAtMs: null })).token
+  }
 
   /** @param line - a method and a path. */
   const ask = (user: UserName, line: string, request: RawRequest & { api?: ApiName } = {}): Promise<RawResponse> => {
@@ -44,13 +45,18 @@ export async function startOwnersPeer(ipfs: object = {}, { logger = silentLogger
     const headers = { ...request.headers, authorization: `Bearer ${tokens[user]}` }
     return send(`${url}${path}`, { ...request, method, headers })
   }
-  /** Uploads a folder. @returns the CID of each entry, by its path. The folder has the empty path. */
+  /**
+   * Uploads a folder.
+   *
+   * @returns the CID of each entry, by its path. The folder has the empty path.
+   */
   const add = async (user: UserName, query: string, files: Record<string, string>): Promise<Record<string, string>> => {
     const parts = multipart(Object.entries(files).map(([path, content]) => ({ path, content })))
     const response = await ask(user, `POST /add?wrap-with-directory=true&cid-version=1&${query}`, parts)
     const entries = lines(response) as { readonly name: string; readonly cid: string }[]
-    if (entries.at(-1)?.name !== '')
+    if (entries.at(-1)?.name !== '') {
       throw new Error(`the upload has failed: ${response.text} ${response.trailers['x-stream-error']}`)
+    }
     return Object.fromEntries(entries.map(({ name, cid }) => [name, cid]))
   }
   const stop = async (): Promise<void> => {

@@ -1,4 +1,7 @@
-/** Sends every route of every API to a real peer, as a user who sees only one owner. The request names the pin of another owner. */
+/**
+ * Sends every route of every API to a real peer, as a user who sees only one owner. The request names the pin of
+ * another owner.
+ */
 import { PINNING_SERVICE, REST, type RouteDefinition, signedPath } from '@pinset/endpoints'
 import { includesScope, requestIdOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
@@ -76,20 +79,24 @@ function sample(route: RouteDefinition, api: ApiName, user: 'alice' | 'ci', cid:
   if (route.path === '/events') query.set('after', String(firstRevision))
   if (route.path.startsWith('/names/')) query.set('name', cid === file ? 'hush-file' : 'nothing')
   if ('visibility' in route.query && route.path.endsWith('/visibility')) query.set('visibility', 'private')
-  for (const name of ['cids', 'cid']) if (name in route.query) query.set(name, cid)
+  for (const name of ['cids', 'cid']) {
+    if (name in route.query) query.set(name, cid)
+  }
   let request: RawRequest = {}
-  if (route.stream === 'upload')
+  if (route.stream === 'upload') {
     request = route.path === '/pins' ? { body: `${cid}\n` } : multipart([{ path: 'a', content: '"a"' }])
-  else if (route.body !== null && route.body !== 'upload')
+  } else if (route.body !== null && route.body !== 'upload') {
     request = { body: JSON.stringify(api === 'api' ? { cids: [cid] } : { cid }) }
+  }
   return [`${route.method} ${path}?${query.toString()}`, request]
 }
 const firstRevision = cluster.clusterStatus().appliedIndex - 2
 
 async function removePinsOfAlice(): Promise<void> {
   await using view = await cluster.state()
-  for await (const { cid } of view.requests({ by: 'owner', owner: 'alice' }))
+  for await (const { cid } of view.requests({ by: 'owner', owner: 'alice' })) {
     await cluster.unpin(cid, { owner: 'alice' })
+  }
 }
 
 /** Notes each read that walks through the pins of all owners. */
@@ -122,8 +129,9 @@ describe('the routes for users who see only their own pins', () => {
   it('include files/stat for a CID, but not for the files of MFS', async () => {
     for (const user of ['bob', 'reader'] as const) {
       expect((await ask(user, `POST /api/v0/files/stat?arg=/ipfs/${folder}/hush.txt`)).text).toContain(file)
-      for (const path of ['/', folder])
+      for (const path of ['/', folder]) {
         expect((await ask(user, `POST /api/v0/files/stat?arg=${path}`)).status).toBe(403)
+      }
       expect((await ask(user, `POST /api/v0/files/stat?arg=/ipfs/${folder}/..`)).status).toBe(400)
     }
   })

@@ -29,8 +29,14 @@ describe('a CID that two owners pin', () => {
     ['ci', 'of-alice', { a: '1' }, /bob|"b"/u],
     ['bob', 'of-bob', { b: '2' }, /alice|"a"/u],
   ] as const)('shows %s the own name and options', async (user, name, metadata, foreign) => {
-    for (const path of [`/allocations/${shared}`, `/pins/${shared}`, `/pins?cids=${shared}`, `/requests?cid=${shared}`])
+    for (const path of [
+      `/allocations/${shared}`,
+      `/pins/${shared}`,
+      `/pins?cids=${shared}`,
+      `/requests?cid=${shared}`,
+    ]) {
       expect(lines(await ask(user, `GET ${path}`)), path).toMatchObject([{ name, metadata }])
+    }
     const lists = ['/allocations', '/pins', '/requests', '/pins?search=of-', `/allocations?name=${name}`]
     const responses = await Promise.all([
       ...lists.map((path) => ask(user, `GET ${path}`)),
@@ -45,10 +51,12 @@ describe('a CID that two owners pin', () => {
   })
 
   it('is not found by the name or the metadata of the other owner', async () => {
-    for (const query of ['name=of-bob', 'search=bob', 'meta-b=2'])
+    for (const query of ['name=of-bob', 'search=bob', 'meta-b=2']) {
       for (const path of ['/allocations', '/pins']) expect(await statusOf('alice', `GET ${path}?${query}`)).toBe(204)
-    for (const line of ['GET /requests', `POST /pins/${shared}`, `DELETE /pins/${shared}`])
+    }
+    for (const line of ['GET /requests', `POST /pins/${shared}`, `DELETE /pins/${shared}`]) {
       expect(await statusOf('alice', `${line}?owner=bob`), line).toBe(403)
+    }
   })
 
   it.each(['reader', 'root'] as const)('shows %s both requests, and all content', async (user) => {
@@ -67,8 +75,9 @@ describe('a CID that two owners pin', () => {
       `DELETE /pins/${cid}`,
       `POST /api/v0/pin/add?arg=${cid}`,
       `POST /api/v0/pin/rm?arg=${cid}`,
-    ])
+    ]) {
       expect(await statusOf('alice', line), line).toBe(200)
+    }
     expect(await stored(cid)).toEqual(before)
     await ask('bob', `DELETE /pins/${cid}`)
   })
@@ -92,8 +101,9 @@ describe('a CID that two owners pin', () => {
     const before = await stored(shared)
     const list = (await ask('bob', 'GET /allocations')).text.split('\n').filter((line) => !line.includes(extra))
     const { '': ofAlice = '' } = await add('alice', 'name=stays', { 'stays.txt': 'stays' })
-    for (const query of ['replace=true&dry-run=true', 'replace=true'])
+    for (const query of ['replace=true&dry-run=true', 'replace=true']) {
       expect((await ask('bob', `POST /pins?${query}`, { body: list.join('\n') })).text).not.toMatch(/alice|stays/u)
+    }
     expect([(await stored(extra)).length, (await stored(ofAlice)).length]).toEqual([0, 1])
     expect((await stored(shared)).find(({ owner }) => owner === 'alice')).toEqual(
       before.find(({ owner }) => owner === 'alice'),
@@ -131,8 +141,9 @@ describe('content', () => {
       expect([status >= 400, text.includes('only bob')]).toEqual([true, false])
     }
     const inBody = multipart([{ path: 'stdin', content: fileOfBob }])
-    for (const query of ['', `arg=${shared}/both.txt`])
+    for (const query of ['', `arg=${shared}/both.txt`]) {
       expect((await ask('alice', `POST /api/v0/cat?${query}`, inBody)).text).toContain('you may read only your own')
+    }
     const own = multipart([{ path: 'stdin', content: `${shared}/both.txt` }])
     expect((await ask('alice', `POST /api/v0/cat?arg=${shared}/both.txt`, own)).text).toBe('bothboth')
   })
@@ -174,16 +185,18 @@ describe('events', () => {
     const names: string[] = []
     const pinned: string[] = []
     const follow = async (): Promise<void> => {
-      for await (const event of clientOf('alice').events())
+      for await (const event of clientOf('alice').events()) {
         if (event.kind === 'status' && names.push(event.name) === 2) return
+      }
     }
     const following = follow()
     // The peer reports only the changes after it has begun to follow, so one pin may not be enough.
     const pinMore = async (): Promise<number> => {
       const own = { 'a.txt': `own ${pinned.length}` }
       await add('alice', 'name=mine', own)
-      for (const files of [own, { 'a.txt': `foreign ${pinned.length}` }])
+      for (const files of [own, { 'a.txt': `foreign ${pinned.length}` }]) {
         pinned.push((await add('bob', 'name=bob', files))[''] ?? '')
+      }
       return names.length
     }
     await expect.poll(pinMore, { ...WAIT, interval: 200 }).toBe(2)
@@ -209,8 +222,9 @@ describe('a token that can only add', () => {
       'POST /names/rollback?name=site',
       `POST /api/v0/pin/update?arg=${first}&arg=${shared}`,
       `GET /ipfs/${first}/index.html`,
-    ])
+    ]) {
       expect(await statusOf('ci', line), line).toBe(403)
+    }
     // The scope `read` would show the content of all owners.
     const refused = await fetch(`${peer.urls.api}/ipfs/${first}`, {
       headers: { authorization: `Bearer ${peer.tokens.ci}` },

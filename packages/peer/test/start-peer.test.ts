@@ -138,8 +138,9 @@ describe('startPeer()', () => {
     const peer = await startPeer({ directory, logger: silentLogger })
     await peer.cluster.ready()
     const added: AddedEntry[] = []
-    for await (const entry of peer.cluster.createImportStream([{ path: 'hello.txt', content: 'hello\n' }]))
+    for await (const entry of peer.cluster.createImportStream([{ path: 'hello.txt', content: 'hello\n' }])) {
       added.push(entry)
+    }
     expect(added.map(({ path }) => path)).toEqual(['hello.txt'])
     await peer.stop()
   })

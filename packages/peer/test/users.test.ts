@@ -39,8 +39,9 @@ describe('ClusterUsers', () => {
     expect(users.authenticate(token)).toEqual(user)
     expect(users.list()).toEqual([user])
     expect(JSON.stringify([...consensus.users().byName])).not.toContain(token)
-    for (const wrong of ['', createToken(), token.slice(0, -1), `${token} `, 'x'.repeat(100_000)])
+    for (const wrong of ['', createToken(), token.slice(0, -1), `${token} `, 'x'.repeat(100_000)]) {
       expect(users.authenticate(wrong)).toBeNull()
+    }
     await expect(users.add({ name: 'alice', ...forever })).rejects.toThrow(RefusedError)
     await expect(users.remove('bob')).rejects.toThrow(NotFoundError)
   })
@@ -49,8 +50,9 @@ describe('ClusterUsers', () => {
     const tokens: string[] = []
     while (tokens.length < 10_000) {
       const names = Array.from({ length: 500 }, (_, at) => `user-${tokens.length + at}`)
-      for (const { token } of await Promise.all(names.map((name) => users.add({ name, ...forever }))))
+      for (const { token } of await Promise.all(names.map((name) => users.add({ name, ...forever })))) {
         tokens.push(token)
+      }
     }
     const peer = await cluster.leader()
     await peer.crash()
@@ -128,12 +130,14 @@ describe('ClusterUsers', () => {
   })
 
   it('refuses names that clients could not send or terminals not show, times in the past, and wrong quotas', async () => {
-    for (const name of ['', 'a:b', 'a\nb', 'local', '.', '..', 'x'.repeat(USER_LIMITS.maxNameBytes + 1)])
+    for (const name of ['', 'a:b', 'a\nb', 'local', '.', '..', 'x'.repeat(USER_LIMITS.maxNameBytes + 1)]) {
       await expect(users.add({ name, ...forever }), name).rejects.toThrow(InvalidRequestError)
+    }
     const late = users.add({ name: 'alice', scope: 'pin', expireAtMs: Date.now() - 1 })
     await expect(late).rejects.toThrow('the token would expire')
-    for (const wrong of [{ maxPins: -1 }, { maxBytes: 0.5 }, { maxPins: 1, owner: 'local' }, { password: '' }])
+    for (const wrong of [{ maxPins: -1 }, { maxBytes: 0.5 }, { maxPins: 1, owner: 'local' }, { password: '' }]) {
       await expect(users.add({ name: 'alice', ...forever, ...wrong })).rejects.toThrow(InvalidRequestError)
+    }
     await expect(users.setQuota('local', { maxPins: 1 })).rejects.toThrow('have no quota')
     await expect(users.setQuota('alice', { maxPins: 1 })).rejects.toThrow(NotFoundError)
   })

@@ -12,7 +12,11 @@ export interface MessageCodec<Value> {
    * @throws {InvalidRequestError} with the path of the wrong field.
    */
   encode(this: void, value: Value): Uint8Array<ArrayBuffer>
-  /** Byte fields of the result are views of `bytes`. CIDs are copies. @throws {CorruptError} with the path of the wrong field. */
+  /**
+   * Byte fields of the result are views of `bytes`. CIDs are copies.
+   *
+   * @throws {CorruptError} with the path of the wrong field.
+   */
   decode(this: void, bytes: Uint8Array): Value
 }
 
@@ -33,10 +37,16 @@ interface CodecOptions {
   readonly checkBytes?: (bytes: Uint8Array) => void
 }
 
-/** Otherwise zod makes an issue for each wrong item of a list: seconds for one frame. The option is internal to zod, so a test checks it. */
+/**
+ * Otherwise zod makes an issue for each wrong item of a list: seconds for one frame. The option is internal to zod, so
+ * a test checks it.
+ */
 const FIRST_ISSUE: z.core.ParseContextInternal<z.core.$ZodIssue> = { abortEarly: true }
 
-/** The names of the fields that `Message` does not have with this type. protobufjs would drop or change them without an error. */
+/**
+ * The names of the fields that `Message` does not have with this type. protobufjs would drop or change them without an
+ * error.
+ */
 type WrongFields<Input, Message, Name = 'message'> = Input extends undefined
   ? never
   : Input extends Uint8Array | string | number | boolean | null
@@ -58,11 +68,13 @@ type Matching<Input, Message> = [WrongFields<Input, Message>] extends [never]
 /**
  * Creates the codec of a message.
  *
- * @param name - begins each error message: `pin.metadata[2].key: …`.
- * @param schema - has the limits. Its input is the protobuf message, and its output is the domain value. It runs in both directions
- * (https://zod.dev/codecs). It may leave out fields of the message; a field that the message does not have is a type error.
  * @example
- * const row = createCodec('expiry row', pb.ExpiryRow, z.object({ dueMs: field.uint(), key: field.bytes({ max: 16 }) }))
+ *   const row = createCodec('expiry row', pb.ExpiryRow, z.object({ dueMs: field.uint(), key: field.bytes({ max: 16 }) }))
+ *
+ * @param name - begins each error message: `pin.metadata[2].key: …`.
+ * @param schema - has the limits. Its input is the protobuf message, and its output is the domain value. It runs in
+ *   both directions (https://zod.dev/codecs). It may leave out fields of the message; a field that the message does not
+ *   have is a type error.
  */
 export function createCodec<Message, Schema extends z.ZodType>(
   name: string,
@@ -85,7 +97,10 @@ export function createCodec<Message, Schema extends z.ZodType>(
   return createPlainCodec(name, type, mapping, options)
 }
 
-/** As `createCodec`, with two functions instead of a schema. They throw any error to refuse a value. Use this only where zod is too slow. */
+/**
+ * As `createCodec`, with two functions instead of a schema. They throw any error to refuse a value. Use this only where
+ * zod is too slow.
+ */
 export function createPlainCodec<Message, Value>(
   name: string,
   type: MessageClass<Message>,

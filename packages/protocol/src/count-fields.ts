@@ -3,8 +3,8 @@ import protobuf from 'protobufjs/minimal.js'
 const LENGTH_DELIMITED = 2
 
 /**
- * Counts the fields of an encoded message without decoding it. Each item of a list of messages counts. Decoding makes an object for each item, so check
- * this number first if the message is large and its sender is not trusted.
+ * Counts the fields of an encoded message without decoding it. Each item of a list of messages counts. Decoding makes
+ * an object for each item, so check this number first if the message is large and its sender is not trusted.
  *
  * @param nested - the number of a field with a message, whose fields count too.
  * @throws {Error} when the bytes are no protobuf message.

@@ -1,4 +1,7 @@
-/** zod schemas for the fields of messages. The input of each is what protobufjs or `JSON.parse` returns, and the output is the domain value. */
+/**
+ * zod schemas for the fields of messages. The input of each is what protobufjs or `JSON.parse` returns, and the output
+ * is the domain value.
+ */
 import { type PeerId, PIN_LIMITS } from '@pinset/interface'
 import { cidFromBytes, isUsualCid } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -27,7 +30,9 @@ export function bytes({ min = 0, max = Infinity }: Range = {}): z.ZodType<Uint8A
   )
 }
 
-/** The limits count bytes of UTF-8. A text with half of a surrogate pair is refused, because UTF-8 cannot express it. */
+/**
+ * The limits count bytes of UTF-8. A text with half of a surrogate pair is refused, because UTF-8 cannot express it.
+ */
 export function text({ min = 0, max = Infinity }: Range = {}): z.ZodType<string, string> {
   const fits = (length: number): boolean => length >= min && length <= max
   return checked(
@@ -125,7 +130,10 @@ type KebabCase<Name> = Name extends `${infer A}_${infer B}` ? `${A}-${KebabCase<
 type Word<Name, Start extends string> = Name extends `${Start}${infer Rest}` ? KebabCase<Lowercase<Rest>> : never
 type WordOf<Enum> = Exclude<Word<keyof Enum, Prefix<keyof Enum>>, 'unspecified'>
 
-/** An enum of `pb` as words: `OUTCOME_KIND_NOT_PINNED` is `not-pinned`. Unknown numbers are refused, and 0 unless `unspecified` is given. */
+/**
+ * An enum of `pb` as words: `OUTCOME_KIND_NOT_PINNED` is `not-pinned`. Unknown numbers are refused, and 0 unless
+ * `unspecified` is given.
+ */
 export function word<Enum extends object>(values: Enum, unspecified?: WordOf<Enum>): z.ZodType<WordOf<Enum>, number> {
   const [[zero], ...others] = Object.entries(values) as [[string, 0], ...[string, number][]]
   const toWord = (name: string): WordOf<Enum> =>
@@ -158,7 +166,10 @@ type OneofValue<Table extends Kinds> = {
     : Readonly<z.output<Table[Kind]>>)
 }[keyof Table]
 
-/** A message with one `oneof`, as a union by `kind`. The kind `not-pinned` is the field `not_pinned`. Unknown kinds are refused. */
+/**
+ * A message with one `oneof`, as a union by `kind`. The kind `not-pinned` is the field `not_pinned`. Unknown kinds are
+ * refused.
+ */
 export function oneof<const Table extends Kinds>(table: Table): z.ZodType<OneofValue<Table>, OneofInput<Table>> {
   const kinds = Object.entries(table).map(([kind, entry]) => {
     const [name, schema] = entry instanceof z.ZodType ? [null, entry] : entry
@@ -194,7 +205,10 @@ export function single<Key extends string, Value, Input>(
   }) as z.ZodType<Value, Record<Key, Input>>
 }
 
-/** `z.codec` for domain values that have another shape than their message. `schema` checks the message in both directions. */
+/**
+ * `z.codec` for domain values that have another shape than their message. `schema` checks the message in both
+ * directions.
+ */
 export function mapped<Value, Message, Input>(
   schema: z.ZodType<Message, Input>,
   mapping: {
@@ -205,7 +219,11 @@ export function mapped<Value, Message, Input>(
   return z.codec(schema, z.any(), mapping)
 }
 
-/** Refuses the value inside of a `check` or of a mapping. @param path - the wrong field, from the checked message. */
+/**
+ * Refuses the value inside of a `check` or of a mapping.
+ *
+ * @param path - the wrong field, from the checked message.
+ */
 export function refuse(context: z.core.ParsePayload, message: string, ...path: (string | number)[]): never {
   context.issues.push({ code: 'custom', input: context.value, message, path })
   return z.NEVER

@@ -1,7 +1,8 @@
 /**
  * The binary formats of Pinset.
  *
- * `pb` has the classes that protobufjs generates from `proto/*.proto`. They check no limits, so use them through `createCodec`.
+ * `pb` has the classes that protobufjs generates from `proto/*.proto`. They check no limits, so use them through
+ * `createCodec`.
  */
 export { pinset as pb } from '../generated/messages.js'
 export { declareCall } from './calls.ts'

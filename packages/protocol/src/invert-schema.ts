@@ -1,8 +1,8 @@
 import * as z from 'zod'
 
 /**
- * Returns a schema whose `parse` does what `schema.encode` does, with all checks. `z.compile` speeds up only `parse`, and `z.invertCodec` does not
- * invert the schemas inside of a codec.
+ * Returns a schema whose `parse` does what `schema.encode` does, with all checks. `z.compile` speeds up only `parse`,
+ * and `z.invertCodec` does not invert the schemas inside of a codec.
  *
  * @throws {TypeError} for a type of schema that no protobuf field needs.
  */

@@ -22,7 +22,8 @@ export const stateMeta = createCodec(
     .check((context) => {
       const { appliedIndex, appliedTerm, membershipIndex } = context.value
       if (appliedIndex > 0 && appliedTerm === 0) refuse(context, `0 at index ${appliedIndex}`, 'appliedTerm')
-      if (membershipIndex > appliedIndex)
+      if (membershipIndex > appliedIndex) {
         refuse(context, `${membershipIndex} is above the applied index ${appliedIndex}`, 'membershipIndex')
+      }
     }),
 )

@@ -114,8 +114,9 @@ describe('createCodec', () => {
 
   it('keeps numbers exact up to 2⁵³ − 1, and refuses larger ones', () => {
     const queue = createCodec('queue', pb.ExpiryQueue, z.object({ skippedMs: field.int({ min: -(2 ** 52) }) }))
-    for (const skippedMs of [-(2 ** 52), -(2 ** 32), 2 ** 32, 2 ** 53 - 1])
+    for (const skippedMs of [-(2 ** 52), -(2 ** 32), 2 ** 32, 2 ** 53 - 1]) {
       expect(queue.decode(queue.encode({ skippedMs }))).toEqual({ skippedMs })
+    }
     expect(pin.decode(smallWith({ timestampMs: 2 ** 53 - 1 })).timestampMs).toBe(2 ** 53 - 1)
     expect(() => pin.decode(smallWith({ timestampMs: 2 ** 53 }))).toThrow('pin.timestampMs')
   })
@@ -172,8 +173,9 @@ describe('createCodec', () => {
     for (const each of [
       { kind: 'accept', resumeAfter: Uint8Array.of(1) } as const,
       { kind: 'credit', bytes: 0 } as const,
-    ])
+    ]) {
       expect(frame.decode(frame.encode(each))).toEqual(each)
+    }
     expect(() => frame.decode(new Uint8Array(0))).toThrow('frame: not of a known kind')
   })
 

@@ -8,7 +8,8 @@ import type { Entry, Index } from './types.ts'
 /**
  * An entry must be committed, and must be on the disk of this node (P9).
  *
- * The term of the commit must be on disk too. Otherwise, after a crash, this node could follow an earlier leader that lacks the applied entry.
+ * The term of the commit must be on disk too. Otherwise, after a crash, this node could follow an earlier leader that
+ * lacks the applied entry.
  */
 function applicableTo(core: Core): Index {
   return Math.min(core.commitIndex, core.persistence.durableIndex, core.persistence.durableTermLimit)

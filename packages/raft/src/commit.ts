@@ -11,8 +11,8 @@ import type { Index } from './types.ts'
 /**
  * Commit the entries that a majority of the voters has on disk.
  *
- * Only entries of the leader's own term are counted. Earlier entries are committed together with them (paper §5.4.2, P1). A leader that is not a
- * voter does not count itself (P31).
+ * Only entries of the leader's own term are counted. Earlier entries are committed together with them (paper §5.4.2,
+ * P1). A leader that is not a voter does not count itself (P31).
  */
 export function advanceCommit(core: Core, leader: LeaderState): void {
   const index = quorumIndex(votersOf(core), (id) =>
@@ -39,7 +39,9 @@ export function commitTo(core: Core, index: Index): void {
   core.commitIndex = index
 }
 
-/** Whether an entry of this leader's term is committed. Then it knows everything that earlier leaders have committed. */
+/**
+ * Whether an entry of this leader's term is committed. Then it knows everything that earlier leaders have committed.
+ */
 export function hasCommittedOwnTerm(core: Core, leader: LeaderState): boolean {
   return core.commitIndex >= leader.firstOwnIndex
 }
@@ -49,13 +51,17 @@ function releaseUncommitted({ log, commitIndex }: Core, leader: LeaderState): vo
   for (const bytes of leader.uncommitted.splice(0, released)) leader.uncommittedBytes -= bytes
 }
 
-/** The removal of this leader is committed. Tell all nodes, ask a voter that has all entries to take over, and stop leading. */
+/**
+ * The removal of this leader is committed. Tell all nodes, ask a voter that has all entries to take over, and stop
+ * leading.
+ */
 function stepDown(core: Core, leader: LeaderState): void {
   confirmReads(core, leader)
   replicate(core, leader)
   const { lastId } = core.log
   const successor = votersOf(core).find((id) => leader.progress.get(id)?.matchIndex === lastId.index)
-  if (successor !== undefined)
+  if (successor !== undefined) {
     core.outbox.send({ kind: 'timeoutNow', from: core.id, to: successor, term: core.term, last: lastId })
+  }
   becomeFollower(core, core.term, null)
 }

@@ -38,7 +38,11 @@ import type { Input, RaftBoot, RaftInit, Ready } from './types.ts'
 
 /** One Raft node. Do not call it from within another call (P46). */
 export interface Raft {
-  /** Take an input. Do not change the input afterwards. @throws {InvariantViolation} the node must stop. */
+  /**
+   * Take an input. Do not change the input afterwards.
+   *
+   * @throws {InvariantViolation} the node must stop.
+   */
   step(input: Input): void
   /** Whether `takeReady` would return anything. */
   hasReady(): boolean
@@ -47,11 +51,18 @@ export interface Raft {
   status(): RaftStatus
   /** The whole state as text. */
   describe(): string
-  /** Check all invariants. This is slow; each step makes only the cheap checks. @throws {InvariantViolation} */
+  /**
+   * Check all invariants. This is slow; each step makes only the cheap checks.
+   *
+   * @throws {InvariantViolation}
+   */
   checkInvariants(): void
 }
 
-/** @throws {RangeError} settings contradict each other. @throws {InvariantViolation} the data from disk contradicts itself. */
+/**
+ * @throws {RangeError} settings contradict each other.
+ * @throws {InvariantViolation} the data from disk contradicts itself.
+ */
 export function createRaft(init: RaftInit, boot: RaftBoot): Raft {
   return new RaftNode(createCore(init, boot))
 }
@@ -172,7 +183,10 @@ class RaftNode implements Raft {
   }
 }
 
-/** Create the messages and disk reads that are due. They are created this late so that several proposals share a message. */
+/**
+ * Create the messages and disk reads that are due. They are created this late so that several proposals share a
+ * message.
+ */
 function settle(core: Core): void {
   const { role } = core
   if (role.role === 'leader' && role.dirty) {

@@ -63,10 +63,11 @@ export function describePersistOp(op: PersistOp): string {
   if (op.truncateFrom !== undefined) parts.push(`truncate>=${op.truncateFrom}`)
   if (op.entries) parts.push(`append ${describeEntries(op.entries)}`)
   if (op.compact) parts.push(`compact<=${describeId(op.compact)} membership@${op.compact.membershipIndex}`)
-  if (op.installSnapshot)
+  if (op.installSnapshot) {
     parts.push(
       `install ${describeSnapshot(op.installSnapshot.snapshot)}${op.installSnapshot.keepEntries ? ' keep' : ''}`,
     )
+  }
   return parts.join(' ')
 }
 
@@ -74,20 +75,23 @@ export function describePersistOp(op: PersistOp): string {
 export function describeReady(ready: Ready): string {
   const lines: string[] = []
   if (ready.soft) lines.push(`soft ${ready.soft.role} term=${ready.soft.term} leader=${ready.soft.leader ?? '-'}`)
-  if (ready.membership)
+  if (ready.membership) {
     lines.push(`membership @${ready.membership.index} ${describeMembership(ready.membership.membership)}`)
+  }
   for (const op of ready.persist) lines.push(`persist ${describePersistOp(op)}`)
   for (const message of ready.send) lines.push(`send ${describeMessage(message)}`)
   for (const { seq, message } of ready.sendAfter) lines.push(`send after #${seq} ${describeMessage(message)}`)
   if (ready.apply.length > 0) lines.push(`apply ${describeEntries(ready.apply)}`)
   if (ready.restore) lines.push(`restore ${describeSnapshot(ready.restore)}`)
   for (const { context, id } of ready.accepted) lines.push(`accepted ${context} at ${describeId(id)}`)
-  for (const { context, reason, leader, detail } of ready.dropped)
+  for (const { context, reason, leader, detail } of ready.dropped) {
     lines.push(`dropped ${context} ${reason} leader=${leader ?? '-'} (${detail})`)
+  }
   for (const { context, index } of ready.reads) lines.push(`read ${context} at ${index}`)
   for (const { context, leader } of ready.transferred) lines.push(`transferred ${context} leader=${leader ?? '-'}`)
-  for (const { request, from, to, maxBytes } of ready.loads)
+  for (const { request, from, to, maxBytes } of ready.loads) {
     lines.push(`load ${request} [${from}, ${to}] maxBytes=${maxBytes}`)
+  }
   for (const { to } of ready.snapshotsNeeded) lines.push(`snapshot needed by ${to}`)
   if (ready.receive) lines.push(`receive ${describeSnapshot(ready.receive.snapshot)} from ${ready.receive.from}`)
   return lines.length === 0 ? '(nothing)' : lines.join('\n')
@@ -107,12 +111,14 @@ export function describeCore(core: Core): string {
     )
   }
   if (receipt) lines.push(`snapshot ${receipt.kind} ${describeSnapshot(receipt.snapshot)}`)
-  for (const [request, load] of core.loads)
+  for (const [request, load] of core.loads) {
     lines.push(`loading ${request} [${load.from}, ${load.to}] for ${load.node ?? 'apply'}`)
+  }
   if (core.handover) lines.push(`handover context=${core.handover.context} ticksLeft=${core.handover.ticksLeft}`)
   const { lostLeader } = core
-  if (lostLeader)
+  if (lostLeader) {
     lines.push(`lost leader=${lostLeader.id} term=${lostLeader.term} elapsed=${core.now - lostLeader.tick}`)
+  }
   for (const progress of statusOf(core).progress) lines.push(describeProgress(progress))
   return lines.join('\n')
 }

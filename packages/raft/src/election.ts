@@ -1,8 +1,8 @@
 /**
  * Elections.
  *
- * A node first asks the voters whether it could win (pre-vote). This changes no term, vote or timer (P21). Only then it starts a new term and asks for
- * votes. A vote must be on disk before any message depends on it (P5, P49).
+ * A node first asks the voters whether it could win (pre-vote). This changes no term, vote or timer (P21). Only then it
+ * starts a new term and asks for votes. A vote must be on disk before any message depends on it (P5, P49).
  */
 import { appendOwn } from './appending.ts'
 import { advanceCommit } from './commit.ts'
@@ -17,7 +17,10 @@ import { MAX_TERM } from './settings.ts'
 import { isInstalling, leaderOf, votersOf, type Core, type LeaderState } from './state.ts'
 import type { NodeId, RequestVote, RequestVoteResponse, TimeoutNow } from './types.ts'
 
-/** Whether this node leads, or has heard from the leader within an election timeout. Then it ignores vote requests (P23). */
+/**
+ * Whether this node leads, or has heard from the leader within an election timeout. Then it ignores vote requests
+ * (P23).
+ */
 export function holdsToLeader(core: Core): boolean {
   const { role } = core
   if (role.role === 'leader') return true
@@ -27,8 +30,8 @@ export function holdsToLeader(core: Core): boolean {
 /**
  * Only voters may campaign.
  *
- * A voter that is being removed may campaign until it knows that the removal is committed. It may be the only node that has this entry, and then no
- * other node can win (thesis §4.2.2).
+ * A voter that is being removed may campaign until it knows that the removal is committed. It may be the only node that
+ * has this entry, and then no other node can win (thesis §4.2.2).
  */
 function mayCampaign(core: Core): boolean {
   const { current, previous } = core.log.memberships
@@ -45,8 +48,9 @@ export function preCampaign(core: Core): void {
   core.role = { role: 'pre-candidate', elapsedTicks: 0, timeoutTicks: drawTimeout(core), votes }
   const last = core.log.lastId
   for (const to of votersOf(core)) {
-    if (to !== core.id)
+    if (to !== core.id) {
       core.outbox.send({ kind: 'preVote', from: core.id, to, term: core.term + 1, last, transfer: false })
+    }
   }
   countVotes(core)
 }
@@ -74,7 +78,8 @@ export function countSelfVote(core: Core): void {
 export function handleVoteRequest(core: Core, message: RequestVote): void {
   const granted = isGrantable(core, message)
   if (message.kind === 'preVote') {
-    // A granted pre-vote has the term of the request. A refused one has this node's term, which the other node may not know.
+    // A granted pre-vote has the term of the request. A refused one has this node's term, which the other node may not
+    // know.
     const term = granted ? message.term : core.term
     core.outbox.send({ kind: 'preVoteResponse', from: core.id, to: message.from, term, granted })
     if (granted) yieldTurn(core, message.from)
@@ -111,7 +116,11 @@ export function handleTimeoutNow(core: Core, message: TimeoutNow): void {
   if (holdsAll) campaign(core, true)
 }
 
-/** A node that may not campaign only forgets the silent leader. @param isPassive - do not campaign. */
+/**
+ * A node that may not campaign only forgets the silent leader.
+ *
+ * @param isPassive - do not campaign.
+ */
 export function tickElection(core: Core, isPassive: boolean): void {
   const { role } = core
   if (role.role === 'leader' || role.role === 'halted') return
@@ -122,7 +131,8 @@ export function tickElection(core: Core, isPassive: boolean): void {
 }
 
 /**
- * The connection to this node has closed. If it is the leader, its process has probably ended, so do not wait for the election timeout.
+ * The connection to this node has closed. If it is the leader, its process has probably ended, so do not wait for the
+ * election timeout.
  *
  * If only this connection has failed, the other voters still hear the leader and ignore the pre-vote (P23).
  */
@@ -134,8 +144,8 @@ export function handleClosed(core: Core, node: NodeId): void {
 }
 
 /**
- * All voters notice the end of a leader at the same time. If they all campaigned, each would vote for itself. So they take turns in the order of their
- * ids, one heartbeat interval apart. The first voter begins at its next tick.
+ * All voters notice the end of a leader at the same time. If they all campaigned, each would vote for itself. So they
+ * take turns in the order of their ids, one heartbeat interval apart. The first voter begins at its next tick.
  *
  * The turns repeat, because another voter may notice the loss later, or only by its timeout.
  */
@@ -149,8 +159,9 @@ function hasEarlyTurn(core: Core): boolean {
 }
 
 /**
- * On busy machines, the turns of two voters can overlap. Each gets the request of the other one before the response to its own request. So the voter with
- * the larger id ends its turn here, and only one becomes a candidate. Its timer continues (P21).
+ * On busy machines, the turns of two voters can overlap. Each gets the request of the other one before the response to
+ * its own request. So the voter with the larger id ends its turn here, and only one becomes a candidate. Its timer
+ * continues (P21).
  */
 function yieldTurn(core: Core, to: NodeId): void {
   const { role } = core

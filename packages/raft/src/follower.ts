@@ -47,7 +47,8 @@ export function handleAppendEntries(core: Core, message: AppendEntries): void {
 export function handleHeartbeat(core: Core, message: Heartbeat): void {
   const { commitIndex, from, readRound } = message
   const { lastIndex } = core.log
-  // A heartbeat contains only indexes that this node has confirmed. So this node has lost entries, perhaps because an old copy of its disk was
+  // A heartbeat contains only indexes that this node has confirmed. So this node has lost entries, perhaps because an
+  // old copy of its disk was
   // restored (P18).
   if (commitIndex > lastIndex) {
     halt(core, `the leader knows that this node had entries up to ${commitIndex}, and its log ends at ${lastIndex}`)
@@ -64,9 +65,11 @@ export function respondToOldLeader(
   kind: 'appendEntries' | 'heartbeat' | 'installSnapshot',
   index: Index,
 ): void {
-  if (kind === 'heartbeat')
+  if (kind === 'heartbeat') {
     core.outbox.send({ kind: 'heartbeatResponse', from: core.id, to: from, term: core.term, readRound: 0 })
-  else reject(core, from, 0, index, { term: 0, index: 0 })
+  } else {
+    reject(core, from, 0, index, { term: 0, index: 0 })
+  }
 }
 
 /** Confirm all entries up to `matchIndex`. The response is sent once they are on disk. */
@@ -104,7 +107,10 @@ function decodeMemberships(core: Core, entries: readonly Entry[]): ReadonlyMap<I
 
 const NO_MEMBERSHIPS: ReadonlyMap<Index, RaftMembership> = new Map()
 
-/** All nodes have the same committed entries. If the leader has others, this node must stop, or clients would read wrong data. */
+/**
+ * All nodes have the same committed entries. If the leader has others, this node must stop, or clients would read wrong
+ * data.
+ */
 function checkCommitted(core: Core, prev: EntryId, entries: readonly Entry[]): void {
   const { commitIndex, log } = core
   for (let at = -1; at < entries.length; at += 1) {

@@ -4,7 +4,10 @@ import { drop, type Core } from './state.ts'
 import { mostCaughtUpVoter } from './transfer.ts'
 import type { Message } from './types.ts'
 
-/** Nothing more is written, sent or applied. Only a leader sends one last message: it asks the voter with the most entries to take over. */
+/**
+ * Nothing more is written, sent or applied. Only a leader sends one last message: it asks the voter with the most
+ * entries to take over.
+ */
 export function halt(core: Core, reason: string): void {
   const { role } = core
   let lastMessage: Message | null = null

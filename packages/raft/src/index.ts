@@ -1,7 +1,7 @@
 /**
  * The Raft algorithm, without I/O, clock or randomness.
  *
- * @module @pinset/raft
+ * @module `@pinset/raft`
  */
 export { createRaft, type Raft } from './core.ts'
 export { describeEntry, describeMembership, describeMessage, describePersistOp, describeReady } from './describe.ts'

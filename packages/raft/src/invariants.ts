@@ -39,11 +39,12 @@ export function checkEverything(core: Core): void {
     log.cachedFrom > log.base.index && log.cachedFrom <= log.lastIndex + 1,
     () => `the first entry in memory, ${log.cachedFrom}, must be in the log`,
   )
-  if (!isDiskBehind(core))
+  if (!isDiskBehind(core)) {
     invariant(
       log.cachedFrom <= persistence.durableIndex + 1,
       () => `entries from ${persistence.durableIndex + 1} on must be in memory, not only from ${log.cachedFrom} on`,
     )
+  }
   invariant(
     persistence.durableSeq <= persistence.handedOutSeq && persistence.handedOutSeq <= persistence.lastSeq,
     'durable ≤ handed out ≤ last write',

@@ -90,6 +90,8 @@ export function changedNodes(before: RaftMembership, after: RaftMembership): rea
 }
 
 function ascends(ids: readonly NodeId[]): boolean {
-  for (let at = 1; at < ids.length; at += 1) if ((ids[at - 1] as NodeId) >= (ids[at] as NodeId)) return false
+  for (let at = 1; at < ids.length; at += 1) {
+    if ((ids[at - 1] as NodeId) >= (ids[at] as NodeId)) return false
+  }
   return true
 }

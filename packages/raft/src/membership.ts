@@ -1,8 +1,8 @@
 /**
  * Changes of the membership.
  *
- * A new membership is in use as soon as it is in the log. Each change is about one node, and waits until the last change is committed. So a
- * majority of the old voters and a majority of the new voters always have a node in common.
+ * A new membership is in use as soon as it is in the log. Each change is about one node, and waits until the last
+ * change is committed. So a majority of the old voters and a majority of the new voters always have a node in common.
  */
 import { appendOwn } from './appending.ts'
 import { hasCommittedOwnTerm } from './commit.ts'

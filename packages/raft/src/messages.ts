@@ -29,7 +29,10 @@ export function handleMessage(core: Core, message: Message): void {
   dispatch(core, message)
 }
 
-/** The message has a higher term. Take over this term, whatever the message is (P26). Returns false if the message must be ignored. */
+/**
+ * The message has a higher term. Take over this term, whatever the message is (P26). Returns false if the message must
+ * be ignored.
+ */
 function enterTerm(core: Core, message: Message): boolean {
   if (isResponseOfRemoved(core, message)) return false
   switch (message.kind) {
@@ -59,7 +62,8 @@ function enterTerm(core: Core, message: Message): boolean {
 /**
  * Whether a removed node responds to this leader. A higher term in its response does not end the leadership (P23).
  *
- * If a newer leader exists, most voters know its term. This leader then learns the term from them, or steps down because too few of them respond.
+ * If a newer leader exists, most voters know its term. This leader then learns the term from them, or steps down
+ * because too few of them respond.
  */
 function isResponseOfRemoved(core: Core, { kind, from }: Message): boolean {
   if (core.role.role !== 'leader' || (kind !== 'appendEntriesResponse' && kind !== 'heartbeatResponse')) return false
@@ -120,11 +124,15 @@ function dispatch(core: Core, message: Message): void {
   }
 }
 
-/** Follow the leader of the current term. False if this term already has another leader: only a faulty node sends such a message. */
+/**
+ * Follow the leader of the current term. False if this term already has another leader: only a faulty node sends such a
+ * message.
+ */
 function follow(core: Core, leader: NodeId): boolean {
   const { role } = core
-  if (role.role === 'leader' || (role.role === 'follower' && role.leader !== null && role.leader !== leader))
+  if (role.role === 'leader' || (role.role === 'follower' && role.leader !== null && role.leader !== leader)) {
     return false
+  }
   becomeFollower(core, core.term, leader)
   return true
 }

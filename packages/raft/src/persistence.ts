@@ -1,8 +1,8 @@
 /**
  * Collects what must be written to the log on disk, and knows what is already there.
  *
- * The operations are numbered, and the host reports the number of the last one that is on disk. An index alone would not be enough: a new entry may
- * have replaced an old one at the same index (P7).
+ * The operations are numbered, and the host reports the number of the last one that is on disk. An index alone would
+ * not be enough: a new entry may have replaced an old one at the same index (P7).
  */
 import { invariant } from './invariant.ts'
 import type { Entry, HardState, Index, LogBase, PersistOp, SnapshotMeta } from './types.ts'
@@ -99,7 +99,10 @@ export class Persistence {
     return promised.seq
   }
 
-  /** The operations that the host must write. Only the last one contains `commitIndex`, because the committed entries may be in any of them. */
+  /**
+   * The operations that the host must write. Only the last one contains `commitIndex`, because the committed entries
+   * may be in any of them.
+   */
   take(commitIndex: Index): readonly PersistOp[] {
     this.#completeOpen()
     const ops = this.#complete

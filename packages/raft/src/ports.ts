@@ -11,7 +11,11 @@ export interface RaftLogStore {
    * Wait for the end of one call before the next. If a call fails, halt, and do not try again.
    */
   write(ops: readonly PersistOp[]): Promise<void>
-  /** Entries from `from` to at most `to`, and about `maxBytes`. There is at least one. @throws {CorruptError} an entry is damaged or missing. */
+  /**
+   * Entries from `from` to at most `to`, and about `maxBytes`. There is at least one.
+   *
+   * @throws {CorruptError} an entry is damaged or missing.
+   */
   read(from: Index, to: Index, maxBytes: number): Promise<readonly Entry[]>
 }
 

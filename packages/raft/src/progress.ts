@@ -3,9 +3,15 @@ import { invariant } from './invariant.ts'
 import type { Entry, Index, NodeId } from './types.ts'
 
 type Flow =
-  /** The leader looks for the newest entry that both logs have. It sends one message, and pauses until a response arrives. */
+  /**
+   * The leader looks for the newest entry that both logs have. It sends one message, and pauses until a response
+   * arrives.
+   */
   | { readonly kind: 'probe'; paused: boolean }
-  /** The leader sends without waiting for responses. `nudge`: send a message even without entries, to find out whether messages were lost. */
+  /**
+   * The leader sends without waiting for responses. `nudge`: send a message even without entries, to find out whether
+   * messages were lost.
+   */
   | { readonly kind: 'replicate'; nudge: boolean }
   /** The node is getting a snapshot with this index; 0 until the host has opened one. */
   | { readonly kind: 'snapshot'; readonly index: Index }
@@ -103,7 +109,10 @@ export class Progress {
     return true
   }
 
-  /** The node has another entry at `rejected`. Try `candidate` next. Returns false for an old response, which changes nothing (P12). */
+  /**
+   * The node has another entry at `rejected`. Try `candidate` next. Returns false for an old response, which changes
+   * nothing (P12).
+   */
   reject(rejected: Index, candidate: Index): boolean {
     switch (this.flow.kind) {
       case 'replicate':

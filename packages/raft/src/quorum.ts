@@ -42,6 +42,8 @@ export function tallyVotes(voters: readonly NodeId[], votes: ReadonlyMap<NodeId,
 /** Whether a majority of the voters is active. */
 export function hasQuorum(voters: readonly NodeId[], isActive: (id: NodeId) => boolean): boolean {
   let active = 0
-  for (const voter of voters) if (isActive(voter)) active += 1
+  for (const voter of voters) {
+    if (isActive(voter)) active += 1
+  }
   return voters.length > 0 && active >= majorityOf(voters.length)
 }

@@ -11,8 +11,8 @@ interface Group {
 /**
  * Reads that wait until a majority has confirmed the leader.
  *
- * The leader numbers its rounds of confirmation. Each message contains the newest number, and each response repeats it. A read needs a round that
- * began after the read has arrived (P17).
+ * The leader numbers its rounds of confirmation. Each message contains the newest number, and each response repeats it.
+ * A read needs a round that began after the read has arrived (P17).
  */
 export class ReadQueue {
   readonly #maxPending: number

@@ -1,8 +1,8 @@
 /**
  * Linearizable reads.
  *
- * The leader notes its commit index, and asks the voters whether it still leads. When a majority says yes, the read can be served from any state
- * that contains this index (ReadIndex, thesis §6.4).
+ * The leader notes its commit index, and asks the voters whether it still leads. When a majority says yes, the read can
+ * be served from any state that contains this index (ReadIndex, thesis §6.4).
  */
 import { quorumIndex } from './quorum.ts'
 import { drop, leaderOrDrop, votersOf, type Core, type LeaderState } from './state.ts'

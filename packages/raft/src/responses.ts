@@ -13,8 +13,9 @@ export function handleAppendResponse(core: Core, message: AppendEntriesResponse)
   const { outcome } = message
   if (outcome.kind === 'accepted' && outcome.matchIndex > core.log.lastIndex) return
   hear(core, role, progress, message.readRound)
-  if (outcome.kind === 'accepted') accepted(core, role, progress, outcome.matchIndex)
-  else {
+  if (outcome.kind === 'accepted') {
+    accepted(core, role, progress, outcome.matchIndex)
+  } else {
     // The terms of both logs show which entries cannot be the same. So there is at most one more attempt for each term.
     const candidate =
       outcome.hint.term > 0 ? core.log.lastAtMost(outcome.hint.index, outcome.hint.term).index : outcome.hint.index

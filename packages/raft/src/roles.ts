@@ -54,7 +54,8 @@ export function endHandover(core: Core, leader: NodeId | null): void {
 }
 
 function endLeadership(core: Core, { reads, transfer }: LeaderState): void {
-  for (const context of reads.drain())
+  for (const context of reads.drain()) {
     drop(core, context, 'not-leader', 'leadership was lost before a quorum confirmed the read')
+  }
   if (transfer !== null) core.handover = { context: transfer.context, ticksLeft: core.settings.electionTicks }
 }

@@ -20,7 +20,9 @@ export function forgetRemoved(core: Core, leader: LeaderState): void {
   const { current } = core.log.memberships
   if (current === null || current.index > core.commitIndex) return
   const members = new Set(nodesOf(current.membership))
-  for (const id of leader.progress.keys()) if (!members.has(id)) leader.progress.delete(id)
+  for (const id of leader.progress.keys()) {
+    if (!members.has(id)) leader.progress.delete(id)
+  }
 }
 
 export function broadcastHeartbeat(core: Core, leader: LeaderState): void {

@@ -1,8 +1,8 @@
 /**
  * Compacts the log, and replaces the state of nodes that need entries which are not in the log any more.
  *
- * The host opens and sends the snapshot. The receiver first stores it next to its present state. Then one write to the log switches to the new
- * state (P36).
+ * The host opens and sends the snapshot. The receiver first stores it next to its present state. Then one write to the
+ * log switches to the new state (P36).
  */
 import { commitTo } from './commit.ts'
 import { accept } from './follower.ts'
@@ -57,14 +57,18 @@ export function handleSnapshotSent(core: Core, to: NodeId, received: boolean): v
   progress.becomeProbe(progress.matchIndex + 1, true)
 }
 
-/** The state is on disk up to `index`. Remove these entries from the log, except those that a node needs after its snapshot (P37). */
+/**
+ * The state is on disk up to `index`. Remove these entries from the log, except those that a node needs after its
+ * snapshot (P37).
+ */
 export function handleCompact(core: Core, index: Index): void {
   if (isInstalling(core)) return
   const { log, role } = core
   let limit = Math.min(index, core.apply.appliedIndex, lowestLoading(core) - 1)
   if (role.role === 'leader') {
-    for (const { flow } of role.progress.values())
+    for (const { flow } of role.progress.values()) {
       if (flow.kind === 'snapshot' && flow.index > 0) limit = Math.min(limit, flow.index)
+    }
   }
   if (limit <= log.base.index) return
   const base = log.baseAt(limit)

@@ -50,7 +50,9 @@ export class TermIndex {
     return this.#terms[this.#runAt(index)] as Term
   }
 
-  /** The newest entry up to `index` whose term is at most `term`. If there is none, the index below the base, with term 0. */
+  /**
+   * The newest entry up to `index` whose term is at most `term`. If there is none, the index below the base, with term 0.
+   */
   lastAtMost(index: Index, term: Term): EntryId {
     let run = this.#runAt(index)
     let at = index

@@ -1,7 +1,8 @@
 /**
  * Transfers the leadership to another voter (thesis §3.10).
  *
- * Meanwhile, the leader takes no new entries. If the other voter does not take over within an election timeout, the leader continues.
+ * Meanwhile, the leader takes no new entries. If the other voter does not take over within an election timeout, the
+ * leader continues.
  */
 import { isVoter } from './membership-history.ts'
 import type { Progress } from './progress.ts'

@@ -12,7 +12,10 @@ export interface EntryId {
   readonly index: Index
 }
 
-/** `noop` is the first entry of each leader, `operations` is for the state machine, and `membership` contains a whole membership. */
+/**
+ * `noop` is the first entry of each leader, `operations` is for the state machine, and `membership` contains a whole
+ * membership.
+ */
 export type EntryKind = 'noop' | 'operations' | 'membership'
 
 export interface Entry extends EntryId {
@@ -195,7 +198,9 @@ export interface Ready {
   readonly persist: readonly PersistOp[]
   /** Send at once. */
   readonly send: readonly Message[]
-  /** Messages of `send` that only report a commit. They may wait for a moment, because the next message reports it too. */
+  /**
+   * Messages of `send` that only report a commit. They may wait for a moment, because the next message reports it too.
+   */
   readonly notices: readonly AppendEntries[]
   /** Send each message once operation `seq` is on disk. Keep the order of messages to one node. */
   readonly sendAfter: readonly { readonly seq: number; readonly message: Message }[]
@@ -223,9 +228,14 @@ export interface Ready {
     readonly to: Index
     readonly maxBytes: number
   }[]
-  /** These followers need a snapshot. Open one for each and report `snapshotOpened`. At the end, report `snapshotSent`. */
+  /**
+   * These followers need a snapshot. Open one for each and report `snapshotOpened`. At the end, report `snapshotSent`.
+   */
   readonly snapshotsNeeded: readonly { readonly to: NodeId }[]
-  /** Take this snapshot instead of an earlier one, and report `snapshotReceived` or `snapshotReceiveFailed`. Refuse any other snapshot. */
+  /**
+   * Take this snapshot instead of an earlier one, and report `snapshotReceived` or `snapshotReceiveFailed`. Refuse any
+   * other snapshot.
+   */
   readonly receive: { readonly from: NodeId; readonly snapshot: SnapshotMeta } | null
   /** Null if role, term and leader are the same as before. */
   readonly soft: SoftState | null
@@ -252,25 +262,61 @@ export interface SoftState {
 
 export interface RaftInit {
   readonly id: NodeId
-  /** Election timeout in ticks. Each timeout is a random number from this one to less than twice as many. @default 20 */
+  /**
+   * Election timeout in ticks. Each timeout is a random number from this one to less than twice as many.
+   *
+   * @default 20
+   */
   readonly electionTicks?: number
   /** @default 2 */
   readonly heartbeatTicks?: number
-  /** Entries per message. @default 1024 */
+  /**
+   * Entries per message.
+   *
+   * @default 1024
+   */
   readonly maxEntriesPerMessage?: number
-  /** Bytes of entries per message. A larger entry is sent alone. @default 262144 */
+  /**
+   * Bytes of entries per message. A larger entry is sent alone.
+   *
+   * @default 262144
+   */
   readonly maxBytesPerMessage?: number
-  /** Messages that a follower has not confirmed yet. @default 64 */
+  /**
+   * Messages that a follower has not confirmed yet.
+   *
+   * @default 64
+   */
   readonly maxInflightMessages?: number
-  /** Bytes that a follower has not confirmed yet. @default 4194304 */
+  /**
+   * Bytes that a follower has not confirmed yet.
+   *
+   * @default 4194304
+   */
   readonly maxInflightBytes?: number
-  /** Bytes of proposals that are not committed yet. Above this limit, new proposals are dropped as `busy`. @default 16777216 */
+  /**
+   * Bytes of proposals that are not committed yet. Above this limit, new proposals are dropped as `busy`.
+   *
+   * @default 16777216
+   */
   readonly maxUncommittedBytes?: number
-  /** Bytes of entries that the state machine has got and not applied yet. @default 1048576 */
+  /**
+   * Bytes of entries that the state machine has got and not applied yet.
+   *
+   * @default 1048576
+   */
   readonly maxApplyingBytes?: number
-  /** Bytes of recent entries kept in memory. @default 4194304 */
+  /**
+   * Bytes of recent entries kept in memory.
+   *
+   * @default 4194304
+   */
   readonly maxCachedBytes?: number
-  /** Reads that may wait for a response. @default 65536 */
+  /**
+   * Reads that may wait for a response.
+   *
+   * @default 65536
+   */
   readonly maxPendingReads?: number
   /** Returns a random number from 0 to less than 1. Raft uses no other randomness. */
   readonly random: () => number

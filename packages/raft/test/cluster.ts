@@ -151,10 +151,12 @@ export class TestNode {
       else this.held.push(item)
     }
     for (const entry of ready.apply) {
-      if (entry.index !== this.disk.stateIndex + 1)
+      if (entry.index !== this.disk.stateIndex + 1) {
         throw new Error(`${this.id} applies ${entry.index} after ${this.disk.stateIndex}`)
-      if (this.disk.at(entry.index)?.term !== entry.term)
+      }
+      if (this.disk.at(entry.index)?.term !== entry.term) {
         throw new Error(`${this.id} applies ${entry.index}, which is not durable`)
+      }
       this.disk.state.push({ term: entry.term, index: entry.index })
       this.disk.stateIndex = entry.index
       this.reported = entry.index
@@ -261,7 +263,9 @@ export class Cluster {
   elect(id: NodeId): TestNode {
     const node = this.node(id)
     for (let attempt = 0; attempt < 20 && node.status.role !== 'leader'; attempt += 1) {
-      for (const other of this.nodes.values()) if (other !== node) this.forgetLeader(other)
+      for (const other of this.nodes.values()) {
+        if (other !== node) this.forgetLeader(other)
+      }
       node.step({ kind: 'campaign' })
       this.settle()
     }
@@ -280,8 +284,9 @@ export class Cluster {
   leader(): TestNode {
     const leaders = [...this.nodes.values()].filter((node) => node.up && node.status.role === 'leader')
     const newest = leaders.sort((one, other) => other.status.term - one.status.term)[0]
-    if (newest === undefined)
+    if (newest === undefined) {
       throw new Error(`no leader:\n${[...this.nodes.values()].map((node) => node.raft.describe()).join('\n')}`)
+    }
     return newest
   }
 
@@ -351,8 +356,9 @@ export class Cluster {
   }
 
   openWanted(): void {
-    for (const { leader, to } of this.wanted.splice(0))
+    for (const { leader, to } of this.wanted.splice(0)) {
       leader.step({ kind: 'snapshotOpened', to, snapshot: this.snapshotOf(leader) })
+    }
   }
 
   received(node: TestNode, snapshot: SnapshotMeta): void {
@@ -365,8 +371,9 @@ export class Cluster {
 
   noteApplied(id: NodeId, entry: Entry): void {
     const known = this.appliedTerms.get(entry.index)
-    if (known !== undefined && known !== entry.term)
+    if (known !== undefined && known !== entry.term) {
       throw new Error(`${id} applies ${entry.term}/${entry.index}, another applied term ${known}`)
+    }
     this.appliedTerms.set(entry.index, entry.term)
   }
 
@@ -377,13 +384,16 @@ export class Cluster {
       const { role, term } = node.raft.status()
       if (role !== 'leader') continue
       const known = this.#leaders.get(term)
-      if (known !== undefined && known !== node.id)
+      if (known !== undefined && known !== node.id) {
         throw new Error(`two leaders of term ${term}: ${known} and ${node.id}`)
+      }
       this.#leaders.set(term, node.id)
     }
   }
 
   checkAll(): void {
-    for (const node of this.nodes.values()) if (node.up) node.raft.checkInvariants()
+    for (const node of this.nodes.values()) {
+      if (node.up) node.raft.checkInvariants()
+    }
   }
 }

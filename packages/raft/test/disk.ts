@@ -97,8 +97,9 @@ export class Disk {
       this.hardState = persist.hardState
     }
     if (persist.truncateFrom !== undefined) {
-      if (persist.truncateFrom <= this.stateIndex)
+      if (persist.truncateFrom <= this.stateIndex) {
         throw new Error(`truncates applied entries from ${persist.truncateFrom}`)
+      }
       this.entries = this.entries.slice(0, persist.truncateFrom - this.base.index - 1)
     }
     for (const entry of persist.entries ?? []) {

@@ -244,8 +244,9 @@ describe('election', () => {
   it('each voter counts once, with its first answer', () => {
     const bench = new Bench('a', diskWith(['a', 'b', 'c', 'd', 'e']))
     bench.step({ kind: 'campaign' })
-    for (let at = 0; at < 4; at += 1)
+    for (let at = 0; at < 4; at += 1) {
       bench.receive({ kind: 'preVoteResponse', from: 'b', to: 'a', term: 2, granted: true })
+    }
     expect(bench.status.role).toBe('pre-candidate')
   })
 

@@ -63,38 +63,53 @@ class Chaos {
     const dice = cluster.random()
     this.#serial += 1
     const context = this.#serial
-    if (dice < 0.25) node.step({ kind: 'tick' })
-    else if (dice < 0.6) this.network(rates.loss)
-    else if (dice < 0.75) node.sync(cluster.random() < 0.5 ? 1 : Infinity)
-    else if (dice < 0.8) this.whenUp(node, () => node.reportApplied())
-    else if (dice < 0.84) this.whenUp(node, () => node.completeLoads())
-    else if (dice < 0.9)
+    if (dice < 0.25) {
+      node.step({ kind: 'tick' })
+    } else if (dice < 0.6) {
+      this.network(rates.loss)
+    } else if (dice < 0.75) {
+      node.sync(cluster.random() < 0.5 ? 1 : Infinity)
+    } else if (dice < 0.8) {
+      this.whenUp(node, () => node.reportApplied())
+    } else if (dice < 0.84) {
+      this.whenUp(node, () => node.completeLoads())
+    } else if (dice < 0.9) {
       this.anyLeader((leader) =>
         leader.step({ kind: 'propose', data: new TextEncoder().encode(`${context}`), context }),
       )
-    else if (dice < 0.93) {
+    } else if (dice < 0.93) {
       this.anyLeader((leader) => {
         this.reads.set(`${leader.id}${context}`, { node: leader, floor: this.committed })
         leader.step({ kind: 'readIndex', context })
       })
-    } else if (dice < 0.945) this.anyLeader((leader) => this.changeMembership(leader, context))
-    else if (dice < 0.95)
+    } else if (dice < 0.945) {
+      this.anyLeader((leader) => this.changeMembership(leader, context))
+    } else if (dice < 0.95) {
       this.anyLeader((leader) =>
         leader.step({ kind: 'transfer', to: cluster.random() < 0.5 ? null : this.pick(MEMBERS), context }),
       )
-    else if (dice < 0.965) {
-      if (node.up)
+    } else if (dice < 0.965) {
+      if (node.up) {
         node.step({ kind: 'compact', index: Math.max(1, node.status.appliedIndex - Math.floor(cluster.random() * 4)) })
-    } else if (dice < 0.98) this.snapshots(rates.loss)
-    else if (dice < 0.985) node.step({ kind: 'unreachable', node: this.pick(MEMBERS), cause: 'closed' })
-    else if (dice < 0.99) node.step({ kind: 'campaign' })
-    else if (cluster.random() < rates.crash) {
-      if (node.up && cluster.random() < 0.2) this.failDisk(node)
-      else if (node.up) {
+      }
+    } else if (dice < 0.98) {
+      this.snapshots(rates.loss)
+    } else if (dice < 0.985) {
+      node.step({ kind: 'unreachable', node: this.pick(MEMBERS), cause: 'closed' })
+    } else if (dice < 0.99) {
+      node.step({ kind: 'campaign' })
+    } else if (cluster.random() < rates.crash) {
+      if (node.up && cluster.random() < 0.2) {
+        this.failDisk(node)
+      } else if (node.up) {
         this.count('crash')
         node.crash(Math.floor(cluster.random() * 3))
-      } else node.restart()
-    } else if (!node.up) node.restart()
+      } else {
+        node.restart()
+      }
+    } else if (!node.up) {
+      node.restart()
+    }
     this.check()
   }
 
@@ -120,8 +135,9 @@ class Chaos {
     const at = cluster.random() < 0.7 ? 0 : Math.floor(cluster.random() * cluster.messages.length)
     const dice = cluster.random()
     const message = present(cluster.messages[at])
-    if (dice < loss) cluster.messages.splice(at, 1)
-    else {
+    if (dice < loss) {
+      cluster.messages.splice(at, 1)
+    } else {
       if (dice < loss * 1.5) cluster.messages.push(message)
       cluster.deliver(at)
     }
@@ -141,8 +157,11 @@ class Chaos {
     } else if (learners.has(id)) {
       learners.delete(id)
       if (this.cluster.random() < 0.8) voters.add(id)
-    } else if (this.cluster.random() < 0.7) learners.add(id)
-    else voters.add(id)
+    } else if (this.cluster.random() < 0.7) {
+      learners.add(id)
+    } else {
+      voters.add(id)
+    }
     const data = new TextEncoder().encode(
       JSON.stringify({ voters: [...voters].sort(), learners: [...learners].sort() }),
     )
@@ -160,13 +179,15 @@ class Chaos {
     }
     for (const { node, snapshot } of cluster.arriving.splice(0)) {
       const isLost = cluster.random() < loss
-      if (isLost) node.step({ kind: 'snapshotReceiveFailed', snapshot })
-      else {
+      if (isLost) {
+        node.step({ kind: 'snapshotReceiveFailed', snapshot })
+      } else {
         this.count('snapshot')
         node.step({ kind: 'snapshotReceived', snapshot })
       }
-      for (const leader of cluster.nodes.values())
+      for (const leader of cluster.nodes.values()) {
         if (leader.up) leader.step({ kind: 'snapshotSent', to: node.id, received: !isLost })
+      }
     }
   }
 
@@ -208,7 +229,9 @@ class Chaos {
         node.sync()
         node.completeLoads()
         node.reportApplied()
-      } else node.restart()
+      } else {
+        node.restart()
+      }
     }
     this.snapshots(0)
     cluster.autoSnapshots = true

@@ -304,8 +304,9 @@ describe('Persistence', () => {
         let version = 0
         for (const step of commands) {
           version += 1
-          if (step === 'take') writing.push(...persistence.take(0))
-          else if ('append' in step) {
+          if (step === 'take') {
+            writing.push(...persistence.take(0))
+          } else if ('append' in step) {
             for (let at = 0; at < step.append; at += 1) {
               const entry = op(1, log.length + 1, `v${version}`)
               log.push(entry)

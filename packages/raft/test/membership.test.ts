@@ -301,7 +301,9 @@ describe('membership', () => {
     cluster.cut('c')
     cluster.change('a', ['a', 'b'])
     while (!cluster.messages.some(({ kind, to }) => kind === 'appendEntriesResponse' && to === 'a')) cluster.deliver()
-    for (const message of cluster.messages) if (message.to === 'a') raft.step({ kind: 'message', message })
+    for (const message of cluster.messages) {
+      if (message.to === 'a') raft.step({ kind: 'message', message })
+    }
     const data = encodeMembership(['a', 'b'], ['c'])
     raft.step({ kind: 'proposeMembership', data, expectedIndex: 4, context: 99 })
     expect(raft.status()).toMatchObject({ commitIndex: 4, membership: { index: 5 } })

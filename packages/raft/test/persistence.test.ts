@@ -124,8 +124,9 @@ describe('persistence', () => {
 
   it('the number of the last operation confirms all earlier ones', () => {
     const bench = new Bench('a', diskWith(ABC), { manualSync: true })
-    for (const index of [2, 3, 4])
+    for (const index of [2, 3, 4]) {
       bench.receive(append(2, { term: index === 2 ? 1 : 2, index: index - 1 }, [op(2, index)]))
+    }
     bench.node.sync()
     expect(bench.status.durableIndex).toBe(4)
     expect(bench.sent()).toHaveLength(3)

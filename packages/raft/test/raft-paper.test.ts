@@ -210,8 +210,9 @@ describe('Raft paper', () => {
     const bench = new Bench('a', diskWith(ids))
     bench.step({ kind: 'campaign' })
     for (const from of ids.slice(1)) bench.receive({ kind: 'preVoteResponse', from, to: 'a', term: 2, granted: true })
-    for (const from of ids.slice(1))
+    for (const from of ids.slice(1)) {
       bench.receive({ kind: 'requestVoteResponse', from, to: 'a', term: 2, granted: true })
+    }
     for (const [at, from] of allocatedPeers.entries()) {
       expect(bench.status.commitIndex).toBe(0)
       bench.receive(ack(from, 2, 2))
@@ -316,8 +317,9 @@ describe('Raft paper', () => {
     const cluster = new Cluster()
     const ids = ['1', '2', '3', '4', '5']
     // Figure 8 (b): 1 has led term 2, and 5 has led term 3. Now 1 leads term 4.
-    for (const [id, terms] of Object.entries({ 1: [2], 2: [2], 3: [], 4: [], 5: [3] }))
+    for (const [id, terms] of Object.entries({ 1: [2], 2: [2], 3: [], 4: [], 5: [3] })) {
       cluster.add(id, diskWith(ids, [], terms, 3))
+    }
     cluster.node('1').disk.hardState = { term: 3, vote: null }
     cluster.passes = (message) => ![message.from, message.to].includes('5')
     const first = cluster.node('1')

@@ -11,8 +11,9 @@ function electedOf(voters: readonly string[], learners: readonly string[] = []):
   const bench = new Bench('a', diskWith(voters, learners))
   bench.step({ kind: 'campaign' })
   for (const from of voters.slice(1)) bench.receive({ kind: 'preVoteResponse', from, to: 'a', term: 2, granted: true })
-  for (const from of voters.slice(1))
+  for (const from of voters.slice(1)) {
     bench.receive({ kind: 'requestVoteResponse', from, to: 'a', term: 2, granted: true })
+  }
   return bench
 }
 

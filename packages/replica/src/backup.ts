@@ -1,4 +1,7 @@
-/** A backup is the snapshot that a new member would get. So it has every table and every setting, without a list of them. */
+/**
+ * A backup is the snapshot that a new member would get. So it has every table and every setting, without a list of
+ * them.
+ */
 import { RefusedError, type StateSnapshot } from '@pinset/interface'
 import { type KeyValueEnvironment, restoreStorage } from '@pinset/storage'
 
@@ -12,10 +15,15 @@ import type { StateMachine } from './state-machine.ts'
 /** Clients may have seen later revisions than that of the backup. A restored cluster must not use these again. */
 const SKIPPED_REVISIONS = 1_000_000_000
 
-/** The chunks of a backup. They contain nothing that lets a machine join. @throws {CorruptError} the stored rows are damaged. */
+/**
+ * The chunks of a backup. They contain nothing that lets a machine join.
+ *
+ * @throws {CorruptError} the stored rows are damaged.
+ */
 export async function* encodeBackup(snapshot: StateSnapshot): AsyncGenerator<Uint8Array> {
-  if (snapshot.meta.membershipIndex === 0)
+  if (snapshot.meta.membershipIndex === 0) {
     throw new RefusedError('this peer has no data of a cluster; make the backup on a member')
+  }
   const entry = decodeMembershipEntry(snapshot.meta.membership)
   const membership = encodeMembershipEntry({ ...entry, next: { ...entry.next, secrets: [], invitations: [] } })
   const state = { meta: { ...snapshot.meta, membership }, rows: () => snapshot.rows() }
@@ -28,7 +36,11 @@ export async function* encodeBackup(snapshot: StateSnapshot): AsyncGenerator<Uin
   verifier.finish()
 }
 
-/** Creates the databases for the only member of a new cluster. See `restoreStorage`. @throws {CorruptError} {UpgradeRequiredError} */
+/**
+ * Creates the databases for the only member of a new cluster. See `restoreStorage`.
+ *
+ * @throws {CorruptError} {UpgradeRequiredError}
+ */
 export async function restoreBackup(
   environment: KeyValueEnvironment,
   machine: Pick<StateMachine<unknown, unknown>, 'tables'>,
@@ -46,8 +58,9 @@ export async function restoreBackup(
       if (rows.length > 0) await state.write(rows, listIndexKeys(machine, rows))
     }
     const meta = verifier.finish()
-    if (meta.operationVersion > first.version)
+    if (meta.operationVersion > first.version) {
       throw new UpgradeRequiredError('a newer release has written this backup; install that release, and try again')
+    }
     const next = { ...membershipOf(meta.membership), members, secrets, invitations, returning, replaced }
     const membership = encodeMembershipEntry({ ...first, next })
     const index = meta.appliedIndex + SKIPPED_REVISIONS

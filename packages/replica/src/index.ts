@@ -1,7 +1,7 @@
 /**
  * Replicates a state machine with Raft over libp2p.
  *
- * @module @pinset/replica
+ * @module `@pinset/replica`
  */
 export {
   CommitOutcomeUnknownError,

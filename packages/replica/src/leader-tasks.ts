@@ -29,7 +29,11 @@ export class LeaderTasks {
     if (this.#ending !== null) this.#start(leaderTask, this.#ending.signal)
   }
 
-  /** The role or the term may have changed. @param term - null: this peer does not lead. */
+  /**
+   * The role or the term may have changed.
+   *
+   * @param term - null: this peer does not lead.
+   */
   changed(term: number | null): void {
     if (this.#ending !== null && term === this.#term) return
     this.#ending?.abort(NOT_LEADING)

@@ -1,8 +1,9 @@
 /**
- * The log and the state of one peer, with everything that keeps the state up to date: the Raft core and its driver, applying, snapshots, ticks.
- * The parts above (writes, reads, membership) talk to other peers and use the replica.
+ * The log and the state of one peer, with everything that keeps the state up to date: the Raft core and its driver,
+ * applying, snapshots, ticks. The parts above (writes, reads, membership) talk to other peers and use the replica.
  *
- * A database that may have lost data is never used again: the peer halts, and waits for a leader that can replace it (`leader-search.ts`).
+ * A database that may have lost data is never used again: the peer halts, and waits for a leader that can replace it
+ * (`leader-search.ts`).
  */
 import {
   type ClusterStatus,
@@ -273,7 +274,9 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     )
   }
 
-  /** Wait for a write, and halt this peer if the write fails. If the storage only refuses the write, the peer goes on. */
+  /**
+   * Wait for a write, and halt this peer if the write fails. If the storage only refuses the write, the peer goes on.
+   */
   async orHalt<Value>(write: Promise<Value>): Promise<Value> {
     try {
       return await write
@@ -283,7 +286,10 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     }
   }
 
-  /** A follower does not accept an entry that it cannot decode: it could never apply any later entry. The leader sends the entry again. */
+  /**
+   * A follower does not accept an entry that it cannot decode: it could never apply any later entry. The leader sends
+   * the entry again.
+   */
   #canRead(message: Message): boolean {
     const err = message.kind === 'appendEntries' ? this.codec.findUnreadable(message.entries) : null
     if (err !== null && err.message !== this.#unreadable) {
@@ -297,7 +303,8 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   }
 
   #tick(): void {
-    // A removed peer never starts an election. But it may have been added again, so it must still notice when its leader is silent.
+    // A removed peer never starts an election. But it may have been added again, so it must still notice when its
+    // leader is silent.
     this.driver.input(this.peerset.relation === 'removed' ? { kind: 'tick', passive: true } : { kind: 'tick' })
     this.conditions.check()
     this.#handler.ticked()
@@ -362,7 +369,8 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
 
   async #abandon(cause: Error): Promise<void> {
     const cluster = await this.storage.abandon()
-    // If two processes run with copies of one database, this peer does not restart by itself: the other process would do the same.
+    // If two processes run with copies of one database, this peer does not restart by itself: the other process would
+    // do the same.
     if (cluster !== null && !this.#isDuplicated) this.#handler.abandoned(cluster, cause)
   }
 

@@ -35,11 +35,23 @@ export interface ReplicaComponents<Command = unknown, Outcome = unknown> {
   readonly rpc: Rpc
   readonly dialer: Dialer
   readonly clock: Clock
-  /** Unix milliseconds of a clock that follows a jump only after a wait. Nothing expires before this time. @default clock.wallMs */
+  /**
+   * Unix milliseconds of a clock that follows a jump only after a wait. Nothing expires before this time.
+   *
+   * @default clock.wallMs
+   */
   readonly steadyMs?: () => number
   readonly logger: Logger
-  /** When the loop runs. @default once per turn of the event loop */
+  /**
+   * When the loop runs.
+   *
+   * @default once per turn of the event loop
+   */
   readonly scheduler?: Scheduler
-  /** A simulator creates a core that it can observe. @default createRaft */
+  /**
+   * A simulator creates a core that it can observe.
+   *
+   * @default createRaft
+   */
   readonly createCore?: (init: RaftInit, boot: RaftBoot) => Raft
 }

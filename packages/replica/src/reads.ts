@@ -1,6 +1,7 @@
 /**
- * Reads of the state. A local read shows what this peer has applied. A linearizable read also sees every write that completed before the read
- * began: the leader confirms with a quorum that it still leads, and this peer waits until it has applied the leader's commit index.
+ * Reads of the state. A local read shows what this peer has applied. A linearizable read also sees every write that
+ * completed before the read began: the leader confirms with a quorum that it still leads, and this peer waits until it
+ * has applied the leader's commit index.
  */
 import {
   type AbortOptions,
@@ -87,7 +88,10 @@ export class Reader {
     }
   }
 
-  /** Resolves once this peer is a member and has applied everything committed before the call. Waits for a leader without a time limit. */
+  /**
+   * Resolves once this peer is a member and has applied everything committed before the call. Waits for a leader
+   * without a time limit.
+   */
   async ready(options: AbortOptions): Promise<void> {
     const { conditions, peerset } = this.#replica
     for (;;) {
@@ -138,7 +142,11 @@ export class Reader {
     this.#checkOpen()
   }
 
-  /** A commit index that the leader has confirmed after this call began. @throws {NoLeaderError} */
+  /**
+   * A commit index that the leader has confirmed after this call began.
+   *
+   * @throws {NoLeaderError}
+   */
   async #readIndex(signal: AbortSignal | undefined): Promise<number> {
     const { clock, conditions, limits } = this.#replica
     // The leader may have responded to the present request before this read began. So wait for the next one.
@@ -213,7 +221,11 @@ export class Reader {
   }
 }
 
-/** On the leader: its commit index, after a quorum has confirmed that it still leads. @throws {NoLeaderError} */
+/**
+ * On the leader: its commit index, after a quorum has confirmed that it still leads.
+ *
+ * @throws {NoLeaderError}
+ */
 export function confirmCommitIndex({ driver }: Pick<LocalReplica, 'driver'>): Promise<number> {
   return new Promise((resolve, reject) => {
     driver.readIndex({

@@ -17,7 +17,8 @@ interface RecoverableStorage extends ReplicaStorage {
 }
 
 /**
- * Apply the committed entries of the log, as each start does. Later entries may not be committed, so they are not written.
+ * Apply the committed entries of the log, as each start does. Later entries may not be committed, so they are not
+ * written.
  *
  * @returns the rows after all entries, and what the later entries would change.
  * @throws {UpgradeRequiredError} a newer version has written the log.
@@ -49,7 +50,8 @@ export function newestMembership({ log }: Pick<ReplicaStorage, 'log'>): Membersh
 }
 
 /**
- * Make this peer the only member of its cluster, in a new epoch. Everything in its log counts as committed. The state, the secrets and the settings stay.
+ * Make this peer the only member of its cluster, in a new epoch. Everything in its log counts as committed. The state,
+ * the secrets and the settings stay.
  *
  * The other members must be lost for good: if they still run, there are two clusters.
  */
@@ -76,7 +78,8 @@ export async function recoverCluster(
     mayBeAway: false,
     supportedVersion: version,
   }
-  // A peer that was given up may have an invitation. Only the prepared secret goes on working, for the machines with empty volumes.
+  // A peer that was given up may have an invitation. Only the prepared secret goes on working, for the machines with
+  // empty volumes.
   const invitations = membership.invitations.filter((each) => each.name === PREPARED_INVITATION)
   const data = encodeMembershipEntry({
     version,

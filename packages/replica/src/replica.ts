@@ -54,8 +54,8 @@ import { resumeSerials, Serials } from './writes/serials.ts'
 /**
  * One peer of a replicated state machine. It runs Raft over a transport, and applies the log to its storage.
  *
- * Start the transport first, with `admission`, and stop it after the replica. The constructor throws a `RangeError` if `heartbeatMs` is more than a
- * third of `electionTimeoutMs`.
+ * Start the transport first, with `admission`, and stop it after the replica. The constructor throws a `RangeError` if
+ * `heartbeatMs` is more than a third of `electionTimeoutMs`.
  *
  * @see https://raft.github.io/raft.pdf
  */
@@ -137,8 +137,8 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   }
 
   /**
-   * Take part in the cluster. Resolves once this peer has applied all entries that it knows to be committed. Does not wait for a leader.
-   * If you call `stop` meanwhile, it resolves early, and the tables of `all` may still be empty.
+   * Take part in the cluster. Resolves once this peer has applied all entries that it knows to be committed. Does not
+   * wait for a leader. If you call `stop` meanwhile, it resolves early, and the tables of `all` may still be empty.
    */
   async start(options: AbortOptions = {}): Promise<void> {
     options.signal?.throwIfAborted()
@@ -164,7 +164,8 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     this.#loops.push(this.#members.watch(), watchDivergence(replica, this.clocks, rpc))
     const join = storage.rejoin ?? this.#init.join
     if (join) this.#joiner.start(join)
-    // So the first reader sees every change that is known to be committed. If this peer halts before, it has started, too: it serves local reads.
+    // So the first reader sees every change that is known to be committed. If this peer halts before, it has started,
+    // too: it serves local reads.
     await replica.conditions.until(() => replica.appliedIndex >= commitIndex).catch(() => {})
   }
 
@@ -175,8 +176,8 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   }
 
   /**
-   * Has the leader append a command to the log. Resolves with the outcome when the command is applied on this peer. If the leader changes, the
-   * replica sends the command again; it is applied at most once.
+   * Has the leader append a command to the log. Resolves with the outcome when the command is applied on this peer. If
+   * the leader changes, the replica sends the command again; it is applied at most once.
    *
    * @param command - must not change afterwards.
    * @param options.signal - ends the waiting, not the command, which may still be committed.
@@ -188,13 +189,18 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
    */
   async propose(command: Command, { signal, version = 1 }: ProposeOptions = {}): Promise<Committed<Outcome>> {
     this.#checkWritable()
-    // An older leader would not understand the command. The common version of the committed members never becomes lower.
+    // An older leader would not understand the command. The common version of the committed members never becomes
+    // lower.
     const why = version === 1 ? null : whyTooOld(membershipOrNone(this.#replica.meta.membership).members, version)
     if (why !== null) throw new RefusedError(why)
     return (await this.#requests.ask({ command }, signal)) as Committed<Outcome>
   }
 
-  /** Reads some rows at one revision, as new as the options require. @throws the same errors as `view`. */
+  /**
+   * Reads some rows at one revision, as new as the options require.
+   *
+   * @throws the same errors as `view`.
+   */
   async get<Value>(table: Table<Value>, keys: readonly Key[], options: ReadOptions = {}): Promise<FoundRows<Value>> {
     this.#checkRunning()
     return await this.#reader.get(table, keys, options)
@@ -212,7 +218,10 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     return await this.#reader.view(options)
   }
 
-  /** The applied rows of a table with `inMemory`, by key. Works without a quorum. The map never changes; a change of a row makes a new map. */
+  /**
+   * The applied rows of a table with `inMemory`, by key. Works without a quorum. The map never changes; a change of a
+   * row makes a new map.
+   */
   all<Value>(table: Table<Value>): ReadonlyMap<string, Value> {
     return this.#replica.applier.state.all(table)
   }
@@ -258,7 +267,10 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     return this.#replica.leader
   }
 
-  /** If this peer is the only voter, make it leader now, without an election timeout. Resolves once it has applied its whole log. Otherwise, do nothing. */
+  /**
+   * If this peer is the only voter, make it leader now, without an election timeout. Resolves once it has applied its
+   * whole log. Otherwise, do nothing.
+   */
   async leadAlone(): Promise<void> {
     await leadAlone(this.#replica, this.#wait(this.#stopping.signal))
   }
@@ -393,8 +405,9 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
       await replaceWhenLed(this.#replica, rpc, cluster, signal)
       this.emitter.emit('database:abandon', { reason })
     } catch (err) {
-      if (!signal.aborted)
+      if (!signal.aborted) {
         logger.error('this peer cannot give up its database; check the disk, and restart it', { err })
+      }
     }
   }
 
@@ -416,7 +429,8 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
 
   #checkWritable(): void {
     this.#checkRunning()
-    if (this.#replica.peerset.relation === 'removed')
+    if (this.#replica.peerset.relation === 'removed') {
       throw new RefusedError(`nothing was changed: ${this.#replica.describeQuorum()}`)
+    }
   }
 }

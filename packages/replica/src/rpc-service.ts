@@ -1,8 +1,8 @@
 /**
  * Handles the calls of other peers.
  *
- * The connection identifies the caller: a request in the name of another peer is refused. Requests for the leader are handled only by the leader.
- * Other peers do not forward them.
+ * The connection identifies the caller: a request in the name of another peer is refused. Requests for the leader are
+ * handled only by the leader. Other peers do not forward them.
  */
 import {
   NoLeaderError,

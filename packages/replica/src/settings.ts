@@ -3,15 +3,26 @@ import type { AbortOptions, MultiaddrText, PeerId } from '@pinset/interface'
 
 /** Where a new peer asks to be added. */
 export interface JoinInit {
-  /** The cluster to join. @default the cluster of the first peer that responds */
+  /**
+   * The cluster to join.
+   *
+   * @default the cluster of the first peer that responds
+   */
   readonly clusterId?: string
   /** Addresses of members. One member that responds is enough. Each address ends in `/p2p/<peerId>`. */
   readonly addresses: readonly MultiaddrText[]
-  /** Finds the addresses again before each attempt. Its result replaces `addresses`. Rejects only when the signal is aborted. */
+  /**
+   * Finds the addresses again before each attempt. Its result replaces `addresses`. Rejects only when the signal is
+   * aborted.
+   */
   readonly discover?: (signal: AbortSignal) => Promise<readonly MultiaddrText[]>
   /** The secret part of the invitation. Missing: this peer is a member already. */
   readonly ticket?: Uint8Array
-  /** This peer may be off for weeks. See `MemberSettings`. @default false */
+  /**
+   * This peer may be off for weeks. See `MemberSettings`.
+   *
+   * @default false
+   */
   readonly mayBeAway?: boolean
 }
 
@@ -20,11 +31,23 @@ export interface ReplicaInit {
   readonly peerId: PeerId
   /** A name for people. All members see it. */
   readonly name: string
-  /** The place of this peer. Votes are spread over sites. At most 256 bytes. @default '' */
+  /**
+   * The place of this peer. Votes are spread over sites. At most 256 bytes.
+   *
+   * @default ''
+   */
   readonly site?: string
-  /** Where other peers reach this one. Each address ends in `/p2p/<peerId>`. @default the addresses that the transport listens on */
+  /**
+   * Where other peers reach this one. Each address ends in `/p2p/<peerId>`.
+   *
+   * @default the addresses that the transport listens on
+   */
   readonly addresses?: readonly string[]
-  /** The shortest election timeout. Each timeout is random, up to twice as long. @default 1000 */
+  /**
+   * The shortest election timeout. Each timeout is random, up to twice as long.
+   *
+   * @default 1000
+   */
   readonly electionTimeoutMs?: number
   /** @default a tenth of the election timeout */
   readonly heartbeatMs?: number
@@ -76,7 +99,11 @@ export interface Timing {
   readonly heartbeatTicks: number
 }
 
-/** A heartbeat interval has two ticks. @throws {RangeError} the heartbeat is more than a third of the election timeout. */
+/**
+ * A heartbeat interval has two ticks.
+ *
+ * @throws {RangeError} the heartbeat is more than a third of the election timeout.
+ */
 export function timingOf(init: Pick<ReplicaInit, 'electionTimeoutMs' | 'heartbeatMs'>): Timing {
   const electionTimeoutMs = init.electionTimeoutMs ?? 1000
   const heartbeatMs = init.heartbeatMs ?? electionTimeoutMs / 10
@@ -97,6 +124,10 @@ export function timingOf(init: Pick<ReplicaInit, 'electionTimeoutMs' | 'heartbea
 
 /** The options of `Replica.propose`. */
 export interface ProposeOptions extends AbortOptions {
-  /** The `StateMachine.version` that has added this command. The call is refused until all members run that version. @default 1 */
+  /**
+   * The `StateMachine.version` that has added this command. The call is refused until all members run that version.
+   *
+   * @default 1
+   */
   readonly version?: number | undefined
 }

@@ -4,22 +4,42 @@ import type { IndexKey, Membership } from '@pinset/interface'
 /** The key of a row, with at most 1 KiB. A text means its bytes in UTF-8. Rows are sorted by these bytes. */
 export type Key = string | Uint8Array
 
-/** A sorted map on disk. The replica also keeps values in memory. So never change a value that you have got from it; set a new one. */
+/**
+ * A sorted map on disk. The replica also keeps values in memory. So never change a value that you have got from it; set
+ * a new one.
+ */
 export interface Table<Value> {
   /** Up to 32 small letters, digits and hyphens. `origin` is reserved. */
   readonly name: string
-  /** Returns a new buffer. Equal values must give equal bytes on every peer and in every release, because peers compare their hashes. At most 192 KiB. */
+  /**
+   * Returns a new buffer. Equal values must give equal bytes on every peer and in every release, because peers compare
+   * their hashes. At most 192 KiB.
+   */
   encode(value: Value): Uint8Array
   decode(bytes: Uint8Array, key: Uint8Array): Value
-  /** The entries of secondary indexes for a row. No two rows may have the same entry. Read them with `StateSnapshot.indexKeys`. */
+  /**
+   * The entries of secondary indexes for a row. No two rows may have the same entry. Read them with
+   * `StateSnapshot.indexKeys`.
+   */
   indexKeys?(value: Value): readonly IndexKey[]
-  /** Keep all rows in memory too, for `Replica.all`. Their keys must be texts. Each change copies the map, so keep the table small. @default false */
+  /**
+   * Keep all rows in memory too, for `Replica.all`. Their keys must be texts. Each change copies the map, so keep the
+   * table small.
+   *
+   * @default false
+   */
   readonly inMemory?: boolean
-  /** Sync a change before the response. Then a crash cannot bring back the old row, not even until the next leader is elected. @default false */
+  /**
+   * Sync a change before the response. Then a crash cannot bring back the old row, not even until the next leader is
+   * elected.
+   *
+   * @default false
+   */
   readonly sync?: boolean
   /**
-   * Keep the value of `Rows.set` itself, and encode it only when it is written. This is faster. But `decode(encode(value))` must equal `value`, or
-   * the peers read different values. And if `encode` throws, the peers halt only after the command has succeeded.
+   * Keep the value of `Rows.set` itself, and encode it only when it is written. This is faster. But
+   * `decode(encode(value))` must equal `value`, or the peers read different values. And if `encode` throws, the peers
+   * halt only after the command has succeeded.
    *
    * @default false
    */
@@ -42,13 +62,18 @@ export interface ApplyContext {
   readonly rows: Rows
   /** The log index of the entry, which is the revision of the change. Many commands can share an entry. */
   readonly index: number
-  /** The leader's clock when it proposed the entry, in Unix milliseconds. The next leader's clock may be a little behind. */
+  /**
+   * The leader's clock when it proposed the entry, in Unix milliseconds. The next leader's clock may be a little
+   * behind.
+   */
   readonly timeMs: number
   /** The members and settings at this index. */
   readonly membership: Membership
 }
 
-/** What the leader knows before a command is in the log. Commands that are not committed yet may still change the state. */
+/**
+ * What the leader knows before a command is in the log. Commands that are not committed yet may still change the state.
+ */
 export interface PrepareContext {
   /** Unix milliseconds, corrected by the clocks of the other voters. */
   readonly timeMs: number
@@ -61,40 +86,45 @@ export interface PrepareContext {
 }
 
 /**
- * A deterministic state machine. Every peer applies the same commands in the same order, so every peer has the same rows. The replica stores the
- * rows, sends snapshots of them, and compares their hashes.
+ * A deterministic state machine. Every peer applies the same commands in the same order, so every peer has the same
+ * rows. The replica stores the rows, sends snapshots of them, and compares their hashes.
  *
  * @see https://doi.org/10.1145/98163.98167 (Schneider, "Implementing fault-tolerant services using the state machine approach")
  */
 export interface StateMachine<Command, Outcome> {
   readonly tables: readonly Table<unknown>[]
   /**
-   * Increase this number when a release adds or changes commands. A peer stops at an entry of a newer version than its own. See
-   * `ProposeOptions.version`.
+   * Increase this number when a release adds or changes commands. A peer stops at an entry of a newer version than its
+   * own. See `ProposeOptions.version`.
    *
    * @default 1
    */
   readonly version?: number
   /** Returns a new buffer of at most 32 KiB. Throw to refuse an invalid command. */
   encode(command: Command): Uint8Array
-  /** Checks the bytes, and throws if they are no valid command. Every peer decodes a command before it appends it to its log. */
+  /**
+   * Checks the bytes, and throws if they are no valid command. Every peer decodes a command before it appends it to its
+   * log.
+   */
   decode(bytes: Uint8Array): Command
   /**
-   * The rows that a command is about. The replica reads them in the background before `apply`; any other read blocks the thread. Commands with a
-   * common row get different revisions.
+   * The rows that a command is about. The replica reads them in the background before `apply`; any other read blocks
+   * the thread. Commands with a common row get different revisions.
    */
   keys?(command: Command): readonly RowName[]
   /**
-   * Runs on the leader, before the log. Adds what is not deterministic, such as random numbers. Throw to refuse the command: the caller gets a
-   * `RefusedError` with the message. It can run more than once for a command, also on different leaders. On the caller's own peer, the command has not passed `decode` yet. A promise that takes longer than
-   * `leaderWaitMs` may be given up.
+   * Runs on the leader, before the log. Adds what is not deterministic, such as random numbers. Throw to refuse the
+   * command: the caller gets a `RefusedError` with the message. It can run more than once for a command, also on
+   * different leaders. On the caller's own peer, the command has not passed `decode` yet. A promise that takes longer
+   * than `leaderWaitMs` may be given up.
    */
   prepare?(command: Command, context: PrepareContext): Command | Promise<Command>
   /**
-   * Changes the rows, and returns the outcome for the caller. It must use only its arguments: no clock, randomness, I/O or other variables. To
-   * refuse a command here, return an outcome that says so.
+   * Changes the rows, and returns the outcome for the caller. It must use only its arguments: no clock, randomness, I/O
+   * or other variables. To refuse a command here, return an outcome that says so.
    *
-   * If it throws, the peer halts before the entry with this command, and keeps its log. Correct the program, and start the peer again.
+   * If it throws, the peer halts before the entry with this command, and keeps its log. Correct the program, and start
+   * the peer again.
    */
   apply(command: Command, context: ApplyContext): Outcome
 }

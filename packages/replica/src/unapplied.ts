@@ -1,8 +1,8 @@
 /**
  * Finds the commands in the log that the state lacks after a start.
  *
- * The state and the commit index are not synced. So after a crash, this peer may have confirmed such commands already, and only a leader can
- * commit them again.
+ * The state and the commit index are not synced. So after a crash, this peer may have confirmed such commands already,
+ * and only a leader can commit them again.
  */
 import { DataLossError } from '@pinset/interface'
 
@@ -35,8 +35,11 @@ export async function visitUnapplied<Command>(
     const from = Math.max(next, replica.appliedIndex + 1)
     const entries = await log.read(from, last.index, READ_BYTES).catch(() => [])
     const { decoded, stopped } = replica.codec.decodeEntries(entries)
-    for (const { content } of decoded)
-      if (content.kind === 'operations') for (const { commands } of content.groups) commands.forEach(visit)
+    for (const { content } of decoded) {
+      if (content.kind === 'operations') {
+        for (const { commands } of content.groups) commands.forEach(visit)
+      }
+    }
     next = from + entries.length
     const isCompacted = replica.appliedIndex >= from
     isComplete = stopped === null && (entries.length > 0 || isCompacted)

@@ -4,7 +4,11 @@ import { OverloadedError, StoppedError, toError } from '@pinset/interface'
 import type { Clock } from './ports.ts'
 
 export interface WaitOptions {
-  /** Compared with `clock.nowMs()`. @default no deadline */
+  /**
+   * Compared with `clock.nowMs()`.
+   *
+   * @default no deadline
+   */
   readonly deadlineMs?: number
   readonly signal?: AbortSignal | undefined
 }
@@ -74,7 +78,11 @@ export class Conditions {
   }
 }
 
-/** Resolves after `delayMs`. @throws the signal's reason */
+/**
+ * Resolves after `delayMs`.
+ *
+ * @throws the signal's reason
+ */
 export async function delay(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
   signal?.throwIfAborted()
   await new Promise<void>((resolve, reject) => {
@@ -89,7 +97,11 @@ export async function delay(clock: Clock, delayMs: number, signal?: AbortSignal)
   })
 }
 
-/** Runs `round` after each pause. The round must not throw, unless its signal is aborted. @returns a function that resolves when the last round has ended. */
+/**
+ * Runs `round` after each pause. The round must not throw, unless its signal is aborted.
+ *
+ * @returns a function that resolves when the last round has ended.
+ */
 export function repeat(
   clock: Clock,
   pauseMs: number,

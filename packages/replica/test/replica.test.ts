@@ -17,8 +17,9 @@ async function read({ replica }: TestReplica, ...keys: string[]): Promise<readon
 async function list({ replica }: TestReplica): Promise<readonly string[]> {
   await using view = await replica.view()
   const values: string[] = []
-  for await (const rows of view.rows({ table: NOTES.name }))
+  for await (const rows of view.rows({ table: NOTES.name })) {
     values.push(...rows.map(({ key, value }) => NOTES.decode(value, key)))
+  }
   return values
 }
 
@@ -234,8 +235,9 @@ describe('before the log', () => {
         { key: 'a', value: 'x'.repeat(LOG_LIMITS.maxCommandBytes) },
         { key: 'é'.repeat(MAX_KEY_BYTES / 2 + 1), value: '' },
         { key: 'a', value: 'unreadable' },
-      ])
+      ]) {
         await expect(replica.propose(write)).rejects.toThrow(InvalidRequestError)
+      }
       await replica.propose({ key: 'é'.repeat(MAX_KEY_BYTES / 2), value: '' })
     }
   })

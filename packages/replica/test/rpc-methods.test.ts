@@ -110,10 +110,12 @@ describe('rpc-methods', () => {
     expect(samples.length).toBe(Object.keys(CONSENSUS_METHODS).length)
     for (const [method, requests, responses] of samples) {
       expect(method.name).toMatch(/^consensus\.[a-zA-Z]+$/)
-      for (const value of requests)
+      for (const value of requests) {
         expect(method.request.decode(method.request.encode(value as never)), method.name).toEqual(value)
-      for (const value of responses)
+      }
+      for (const value of responses) {
         expect(method.response.decode(method.response.encode(value as never)), method.name).toEqual(value)
+      }
     }
   })
 
@@ -139,7 +141,9 @@ describe('rpc-methods', () => {
         fc.nat(40),
         ({ codec, bytes }, edits, cut) => {
           const mutated = bytes.slice(0, Math.max(0, bytes.length - (cut > 20 ? cut - 20 : 0)))
-          for (const [at, value] of edits) if (mutated.length > 0) mutated[at % mutated.length] = value
+          for (const [at, value] of edits) {
+            if (mutated.length > 0) mutated[at % mutated.length] = value
+          }
           expect(verdict(() => codec.decode(mutated))).toMatch(DECODED_OR_REFUSED)
         },
       ),

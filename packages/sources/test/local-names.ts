@@ -2,7 +2,10 @@ import dns from 'node:dns'
 import { syncBuiltinESMExports } from 'node:module'
 import { onTestFinished } from 'vitest'
 
-/** Lets this process find all names at loopback during one test. `dns.lookup` asks the system, so a local DNS server cannot do this. */
+/**
+ * Lets this process find all names at loopback during one test. `dns.lookup` asks the system, so a local DNS server
+ * cannot do this.
+ */
 export function resolveToLoopback(): void {
   const { lookup } = dns
   const use = (chosen: unknown): void => {

@@ -1,4 +1,7 @@
-/** Servers with faults that the real programs do not show on demand. `test/end-to-end/move-home.test.ts` has the real ones. */
+/**
+ * Servers with faults that the real programs do not show on demand. `test/end-to-end/move-home.test.ts` has the real
+ * ones.
+ */
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
@@ -7,7 +10,11 @@ import { serve } from './web-server.ts'
 
 const { signal } = new AbortController()
 
-/** A pinning service with three pins on a page. @param seconds - the time of each pin, in the order of the responses. */
+/**
+ * A pinning service with three pins on a page.
+ *
+ * @param seconds - the time of each pin, in the order of the responses.
+ */
 function page(url: URL, seconds: readonly number[]): string | number {
   if (url.pathname !== '/psa/pins') return 404
   const all = seconds.map((second, at) => ({ requestid: `${at}`, created: new Date(second * 1000).toISOString() }))

@@ -1,9 +1,11 @@
 /**
- * The file `cluster.json` says which database this peer uses, and how the peer finds its cluster again if the database is lost.
+ * The file `cluster.json` says which database this peer uses, and how the peer finds its cluster again if the database
+ * is lost.
  *
  * It is written before a database is replaced. So after a crash, the next start knows what to do.
  *
- * A peer that joins again also needs the secret of the cluster. The package `peer` keeps it in `cluster.key`, because people copy that file.
+ * A peer that joins again also needs the secret of the cluster. The package `peer` keeps it in `cluster.key`, because
+ * people copy that file.
  */
 import type { KnownCluster } from '@pinset/interface'
 import { isDeepStrictEqual } from 'node:util'
@@ -80,7 +82,10 @@ export class ClusterFile {
     })
   }
 
-  /** Note that the present database must not be used again. Returns null if the peer cannot rejoin its cluster: then it keeps the database. */
+  /**
+   * Note that the present database must not be used again. Returns null if the peer cannot rejoin its cluster: then it
+   * keeps the database.
+   */
   async abandon(): Promise<KnownCluster | null> {
     return await this.#change(async () => {
       if (this.#record?.canRejoin !== true) return null

@@ -24,15 +24,15 @@ import type { StorageInit } from './types.ts'
 const FIRST_STATE = 1
 
 /**
- * Create the databases of a peer. They are created in a temporary directory, which is then renamed. So after a crash, there are all or none.
+ * Create the databases of a peer. They are created in a temporary directory, which is then renamed. So after a crash,
+ * there are all or none.
+ *
+ * @example
+ *   const environment = new LevelEnvironment(directory)
+ *   await createStorage(environment, { storageId: randomUUID(), cluster: null }) // only once
+ *   const storage = await openStorage(environment)
  *
  * @throws {InvalidRequestError} the peer already has databases. They were not changed.
- * @example
- * ```ts
- * const environment = new LevelEnvironment(directory)
- * await createStorage(environment, { storageId: randomUUID(), cluster: null }) // only once
- * const storage = await openStorage(environment)
- * ```
  */
 export async function createStorage(environment: KeyValueEnvironment, init: StorageInit): Promise<void> {
   checkInit(init)
@@ -51,7 +51,8 @@ export async function createStorage(environment: KeyValueEnvironment, init: Stor
 }
 
 /**
- * Creates databases with a given state, and an empty log after it. Use a temporary directory, and delete it after a failure.
+ * Creates databases with a given state, and an empty log after it. Use a temporary directory, and delete it after a
+ * failure.
  *
  * @param writeRows - writes all rows, and returns the meta data of the state.
  */

@@ -1,8 +1,8 @@
 /**
  * After the first failed write, nothing more is written (P10): a second sync may succeed although data is lost.
  *
- * A failed write was never acknowledged, so the database can be opened again: `open` checks it, and writes what it finds to new files. After a read that
- * has found damage, the database must not be used again.
+ * A failed write was never acknowledged, so the database can be opened again: `open` checks it, and writes what it
+ * finds to new files. After a read that has found damage, the database must not be used again.
  */
 import { CorruptError, DataLossError, isErrno, messageOf } from '@pinset/interface'
 

@@ -1,7 +1,7 @@
 /**
  * What a Pinset peer keeps on disk.
  *
- * @module @pinset/storage
+ * @module `@pinset/storage`
  */
 export { readClusterFile } from './cluster-file.ts'
 export { createStorage, restoreStorage } from './create-storage.ts'

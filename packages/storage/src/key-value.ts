@@ -1,6 +1,6 @@
 /**
- * What this package needs from a disk: databases of keys and values, sorted by key. `LevelEnvironment` is a real disk, and `MemoryDisk` is a disk
- * for tests.
+ * What this package needs from a disk: databases of keys and values, sorted by key. `LevelEnvironment` is a real disk,
+ * and `MemoryDisk` is a disk for tests.
  *
  * Do not change keys and values after you have passed them in.
  */
@@ -21,11 +21,23 @@ export interface KeyRange extends AbortOptions {
   readonly gte?: Uint8Array
   readonly gt?: Uint8Array
   readonly lt?: Uint8Array
-  /** The most entries. @default unlimited */
+  /**
+   * The most entries.
+   *
+   * @default unlimited
+   */
   readonly limit?: number
-  /** Entries per chunk. @default 256 */
+  /**
+   * Entries per chunk.
+   *
+   * @default 256
+   */
   readonly chunkEntries?: number
-  /** A chunk ends once it has this many bytes. @default 65536 */
+  /**
+   * A chunk ends once it has this many bytes.
+   *
+   * @default 65536
+   */
   readonly chunkBytes?: number
 }
 
@@ -57,8 +69,8 @@ export interface KeyValueStore extends KeyValueReader {
   /**
    * Carry out all operations or none. Batches take effect in the order of the calls.
    *
-   * With `sync`, this batch and all earlier ones are on disk when the promise resolves. After a failed batch, all later ones fail with the same
-   * error. If the disk is full, the error has the code ENOSPC or EDQUOT.
+   * With `sync`, this batch and all earlier ones are on disk when the promise resolves. After a failed batch, all later
+   * ones fail with the same error. If the disk is full, the error has the code ENOSPC or EDQUOT.
    */
   batch(operations: readonly BatchOperation[], options: { readonly sync: boolean }): Promise<void>
   /** Contains all finished batches, and perhaps some that are still being written. */
@@ -74,7 +86,11 @@ export interface KeyValueStore extends KeyValueReader {
 }
 
 export interface CheckOptions extends AbortOptions {
-  /** Also check files that were checked before. @default false */
+  /**
+   * Also check files that were checked before.
+   *
+   * @default false
+   */
   readonly all?: boolean
 }
 
@@ -83,8 +99,10 @@ export interface OpenOptions {
   /** True: the database must not exist yet. False: it must exist. */
   readonly create: boolean
   /**
-   * Check all data first, and not only the parts that every read uses. The caller must then look for missing writes itself. Otherwise, all
-   * unsynced writes after a missing one are dropped. @default false
+   * Check all data first, and not only the parts that every read uses. The caller must then look for missing writes
+   * itself. Otherwise, all unsynced writes after a missing one are dropped.
+   *
+   * @default false
    */
   readonly checkData?: boolean
 }

@@ -1,8 +1,8 @@
 /**
  * Opens the databases of a peer.
  *
- * A damaged database is not repaired. It is read-only until a leader can replace it (`allowReplacement`). Then the peer moves it to another directory,
- * and joins its cluster again with an empty database, which has a new storage id.
+ * A damaged database is not repaired. It is read-only until a leader can replace it (`allowReplacement`). Then the peer
+ * moves it to another directory, and joins its cluster again with an empty database, which has a new storage id.
  */
 import { CorruptError, DataLossError, NotFoundError, type StateMeta } from '@pinset/interface'
 import { randomUUID } from 'node:crypto'
@@ -29,9 +29,17 @@ import { readStateMeta } from './state/state-database.ts'
 import type { Storage } from './types.ts'
 
 interface OpenStorageInit {
-  /** Makes the id of a new database that replaces a damaged one. @default randomUUID */
+  /**
+   * Makes the id of a new database that replaces a damaged one.
+   *
+   * @default randomUUID
+   */
   readonly newStorageId?: () => string
-  /** False: open the present database even if the peer should replace it, for example to save its data. @default true */
+  /**
+   * False: open the present database even if the peer should replace it, for example to save its data.
+   *
+   * @default true
+   */
   readonly mayReplace?: boolean
 }
 
@@ -53,8 +61,8 @@ const ONLY_COPY =
   'No other peer has all of its data. Restore a copy of the data directory; or run "pinset init" in another directory and pin the content there'
 
 /**
- * Open the databases that `createStorage` has made. If they are damaged, only their state can be read. New ones replace them after `allowReplacement`,
- * or if nothing can be read.
+ * Open the databases that `createStorage` has made. If they are damaged, only their state can be read. New ones replace
+ * them after `allowReplacement`, or if nothing can be read.
  *
  * @throws {NotFoundError} there are none: run "pinset init".
  * @throws {StorageFormatError} another program or a newer version has made them.

@@ -1,7 +1,8 @@
 /**
  * Everything that a peer keeps on disk: the log, and the state.
  *
- * A state from another peer is first stored next to the state in use, with the next number. The log says which number is in use.
+ * A state from another peer is first stored next to the state in use, with the next number. The log says which number
+ * is in use.
  */
 import {
   CorruptError,
@@ -213,7 +214,10 @@ export class PeerStorage implements Storage {
     })
   }
 
-  /** The log is damaged. Create one that begins after the state. After a crash, the log is missing at worst, and this can be repeated. */
+  /**
+   * The log is damaged. Create one that begins after the state. After a crash, the log is missing at worst, and this
+   * can be repeated.
+   */
   async #replaceLog(entry: Entry, hardState: HardState, identity: DatabaseIdentity): Promise<void> {
     const { base, head } = this.log.state
     const environment = this.#environment

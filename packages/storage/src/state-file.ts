@@ -1,4 +1,7 @@
-/** A small JSON file in the data directory that a peer can do without. So a damaged file counts as missing, and a failed write is only logged. */
+/**
+ * A small JSON file in the data directory that a peer can do without. So a damaged file counts as missing, and a failed
+ * write is only logged.
+ */
 import type { Logger } from '@pinset/interface'
 
 import type { KeyValueEnvironment } from './key-value.ts'

@@ -21,13 +21,24 @@ export interface TransportInit extends NetworkTransportInit {
   readonly secrets: readonly Uint8Array[]
   /** Multiaddrs to listen on; port 0 takes a free one. */
   readonly listen: readonly string[]
-  /** Addresses to tell other peers. @default the addresses in `listen` */
+  /**
+   * Addresses to tell other peers.
+   *
+   * @default the addresses in `listen`
+   */
   readonly announce?: readonly string[]
-  /** Search the local network with multicast DNS while a member has no direct connection. @default false */
+  /**
+   * Search the local network with multicast DNS while a member has no direct connection.
+   *
+   * @default false
+   */
   readonly mdns?: boolean
 }
 
-/** The settings of a transport on the libp2p node of a program. All members of a cluster must use this kind of transport, or none. */
+/**
+ * The settings of a transport on the libp2p node of a program. All members of a cluster must use this kind of
+ * transport, or none.
+ */
 export interface SharedNodeTransportInit extends NetworkTransportInit {
   /** A started node. Its peer id and its addresses are those of the transport. `stop()` leaves it running. */
   readonly libp2p: Libp2p
@@ -36,25 +47,26 @@ export interface SharedNodeTransportInit extends NetworkTransportInit {
 }
 
 /**
- * Creates a transport. Without `libp2p`, it gets a node of its own, with TCP, noise and yamux. It neither listens nor dials before `start()`.
+ * Creates a transport. Without `libp2p`, it gets a node of its own, with TCP, noise and yamux. It neither listens nor
+ * dials before `start()`.
+ *
+ * @example
+ *   const transport = await createTransport(
+ *     { logger },
+ *     { privateKey, secrets: [secret], listen: ['/ip4/0.0.0.0/tcp/9096'], electionTimeoutMs: 1000 },
+ *   )
+ *   await transport.start(consensus.admission)
  *
  * @throws {InvalidRequestError} when an address or a secret is invalid.
- * @example
- * ```ts
- * const transport = await createTransport(
- *   { logger },
- *   { privateKey, secrets: [secret], listen: ['/ip4/0.0.0.0/tcp/9096'], electionTimeoutMs: 1000 },
- * )
- * await transport.start(consensus.admission)
- * ```
  */
 export async function createTransport(
   { logger }: TransportComponents,
   init: TransportInit | SharedNodeTransportInit,
 ): Promise<Transport> {
   const { secrets } = init
-  if (secrets.some(({ length }) => length !== SECRET_BYTES))
+  if (secrets.some(({ length }) => length !== SECRET_BYTES)) {
     throw new InvalidRequestError(`a secret does not have ${SECRET_BYTES} bytes`)
+  }
   const limits = { ...DEFAULT_LIMITS, ...init.limits }
   if ('libp2p' in init) return new Transport({ network: new SharedNetwork({ ...init, limits }, logger), logger }, init)
   const { privateKey, mdns = false } = init

@@ -1,4 +1,7 @@
-/** The handshake of every stream. Each side sends a first frame that says who it is, and either side can refuse the other. */
+/**
+ * The handshake of every stream. Each side sends a first frame that says who it is, and either side can refuse the
+ * other.
+ */
 import { NotAdmittedError, type PeerId } from '@pinset/interface'
 
 import { type Hello, helloResponseFrame, helloFrame } from './codec/hello-codec.ts'
@@ -29,12 +32,16 @@ function versionMismatch(a: Side, b: Side): string | null {
   return `the release ${older.hello.release} of Pinset on ${peer} is too old to talk to ${newer.peer}, which has release ${newer.hello.release}; upgrade ${peer}`
 }
 
-/** @returns a message if the peers do not belong to the same cluster; otherwise null. A peer without a cluster matches no other peer. */
+/**
+ * @returns a message if the peers do not belong to the same cluster; otherwise null. A peer without a cluster matches
+ *   no other peer.
+ */
 export function clusterMismatch(a: Side, b: Side): string | null {
   const cluster = ({ peer, hello }: Side): string =>
     `${peer} ${hello.clusterId === null ? 'belongs to no cluster yet' : `belongs to ${hello.clusterId}`}`
-  if (a.hello.clusterId === null || a.hello.clusterId !== b.hello.clusterId)
+  if (a.hello.clusterId === null || a.hello.clusterId !== b.hello.clusterId) {
     return `cluster ids differ: ${cluster(a)}, ${cluster(b)}`
+  }
   if (a.hello.epoch === b.hello.epoch) return null
   const [old, recovered] = a.hello.epoch < b.hello.epoch ? [a, b] : [b, a]
   return (
@@ -43,14 +50,20 @@ export function clusterMismatch(a: Side, b: Side): string | null {
   )
 }
 
-/** One end of a new stream. Only RPC streams are open to peers of other clusters, and to peers that `Admission` refuses. */
+/**
+ * One end of a new stream. Only RPC streams are open to peers of other clusters, and to peers that `Admission` refuses.
+ */
 interface NewStream {
   readonly protocol: Protocol
   readonly frames: FrameStream
   readonly peer: PeerId
 }
 
-/** The handshake of the side that opened the stream. A failure aborts the stream. @throws {NotAdmittedError} with the reason of the side that refused. */
+/**
+ * The handshake of the side that opened the stream. A failure aborts the stream.
+ *
+ * @throws {NotAdmittedError} with the reason of the side that refused.
+ */
 export async function greet(
   context: ProtocolContext,
   { protocol, frames, peer }: NewStream,
@@ -78,7 +91,11 @@ export async function greet(
   }
 }
 
-/** The handshake of the side that got the stream. @returns null if this side has refused the stream; it is closed then. */
+/**
+ * The handshake of the side that got the stream.
+ *
+ * @returns null if this side has refused the stream; it is closed then.
+ */
 export async function admit(context: ProtocolContext, { protocol, frames, peer }: NewStream): Promise<Side | null> {
   const { limits, logger, notices, processes } = context
   const signal = AbortSignal.timeout(limits.handshakeMs)
@@ -89,9 +106,11 @@ export async function admit(context: ProtocolContext, { protocol, frames, peer }
   frames.send(helloResponseFrame.encode({ hello: own.hello, refusal: refusal ?? '', isDuplicate }))
   if (refusal === null) return other
   // Members may open streams before this peer knows that it was added.
-  if (protocol === 'raft' && own.hello.clusterId === null)
+  if (protocol === 'raft' && own.hello.clusterId === null) {
     logger.debug('A Raft stream came too early', { peer, refusal })
-  else notices.warn(peer, `${protocol} in ${refusal}`, `A peer was refused: ${refusal}`)
+  } else {
+    notices.warn(peer, `${protocol} in ${refusal}`, `A peer was refused: ${refusal}`)
+  }
   frames.finish()
   try {
     // The other side reads the refusal, and then closes the stream.

@@ -1,7 +1,7 @@
 /**
  * The network between peers, over libp2p. The codecs are exported for fuzz tests.
  *
- * @module @pinset/transport
+ * @module `@pinset/transport`
  */
 export { type Hello, helloResponseFrame, helloFrame } from './codec/hello-codec.ts'
 export { decodeRaftFrame, encodeRaftMessage, type StreamedMessage } from './codec/raft-codec.ts'

@@ -17,7 +17,10 @@ export async function generatePrivateKey(): Promise<PrivateKey> {
   return await generateKeyPair('Ed25519')
 }
 
-/** @param bytes - in the protobuf format of libp2p. @throws {InvalidRequestError} */
+/**
+ * @param bytes - in the protobuf format of libp2p.
+ * @throws {InvalidRequestError}
+ */
 export function privateKeyFromBytes(bytes: Uint8Array): PrivateKey {
   try {
     return privateKeyFromProtobuf(bytes)
@@ -40,7 +43,10 @@ export function peerIdOf(key: PrivateKey): PeerId {
   return peerIdFromPrivateKey(key).toString() as PeerId
 }
 
-/** @returns the peer id in its canonical form. @throws {InvalidRequestError} */
+/**
+ * @returns the peer id in its canonical form.
+ * @throws {InvalidRequestError}
+ */
 export function parsePeerId(text: string): PeerId {
   try {
     return textToPeerId(text.trim()).toString() as PeerId
@@ -63,8 +69,9 @@ export function secretToSwarmKey(secret: Uint8Array): string {
 }
 
 /**
- * Check the text of a `swarm.key` file. @returns the secret in it.
+ * Check the text of a `swarm.key` file.
  *
+ * @returns the secret in it.
  * @throws {InvalidRequestError} says which line is wrong, without showing the secret.
  */
 export function parseSwarmKey(text: string): Uint8Array {
@@ -74,13 +81,18 @@ export function parseSwarmKey(text: string): Uint8Array {
   if (codec !== SWARM_KEY_CODEC) throw swarmKeyError(`its second line is not "${SWARM_KEY_CODEC}"`)
   if (secret === undefined) throw swarmKeyError('its third line, the secret, is missing')
   if (!/^[0-9a-f]*$/i.test(secret)) throw swarmKeyError('its third line has characters that are not hexadecimal')
-  if (secret.length !== 2 * SECRET_BYTES)
+  if (secret.length !== 2 * SECRET_BYTES) {
     throw swarmKeyError(`its third line has ${secret.length} characters instead of 64`)
+  }
   if (lines.length > 3) throw swarmKeyError(`it has ${lines.length} lines instead of 3`)
   return Uint8Array.from(Buffer.from(secret, 'hex'))
 }
 
-/** Accepts a swarm key file or its 64 hex digits. @throws {InvalidRequestError} */
+/**
+ * Accepts a swarm key file or its 64 hex digits.
+ *
+ * @throws {InvalidRequestError}
+ */
 export function parseSecret(text: string): Uint8Array {
   const hex = text.trim()
   if (/^[0-9a-fA-F]{64}$/.test(hex)) return Uint8Array.from(Buffer.from(hex, 'hex'))

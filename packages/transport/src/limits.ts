@@ -8,7 +8,9 @@ export const DEFAULT_LIMITS = {
   maxBodyBytes: 1024 * 1024,
   /** Bytes that a stream gets at once. With more, other streams would wait too long. */
   maxSendBytes: 64 * 1024,
-  /** Raft messages that wait for one peer. Higher than the limits of `raft` for messages in flight (4 MiB, 64 messages). */
+  /**
+   * Raft messages that wait for one peer. Higher than the limits of `raft` for messages in flight (4 MiB, 64 messages).
+   */
   outboxBytes: 16 * 1024 * 1024,
   outboxFrames: 16_384,
   /** Bytes of a snapshot that are sent but not written by the receiver. With more, heartbeats would be late. */

@@ -6,7 +6,11 @@ import { textToMultiaddr } from '@pinset/libp2p'
 
 import { parsePeerId, shown } from './keys.ts'
 
-/** A valid address of a peer, in its parts. @see https://github.com/multiformats/multiaddr */
+/**
+ * A valid address of a peer, in its parts.
+ *
+ * @see https://github.com/multiformats/multiaddr
+ */
 export interface ParsedMultiaddr {
   /** In the canonical form, with the `/p2p/` part if there is one. */
   readonly text: MultiaddrText
@@ -28,16 +32,22 @@ export function parseMultiaddr(text: string): ParsedMultiaddr {
   const parts = /^(.*?)(?:\/(?:p2p|ipfs)\/([^/]+))?\/?$/.exec(trimmed)
   const address = canonical(parts?.[1] ?? '', text)
   const peer = parts?.[2]
-  if (!/^\/(?:ip4|ip6|dns|dns4|dns6|dnsaddr)\/[^/]+/.test(address))
+  if (!/^\/(?:ip4|ip6|dns|dns4|dns6|dnsaddr)\/[^/]+/.test(address)) {
     throw invalid(text, 'it must begin with /ip4, /ip6 or /dns and a host')
-  if (!address.startsWith('/dnsaddr/') && !/^\/[^/]+\/[^/]+\/tcp\/\d+$/.test(address))
+  }
+  if (!address.startsWith('/dnsaddr/') && !/^\/[^/]+\/[^/]+\/tcp\/\d+$/.test(address)) {
     throw invalid(text, 'after the host it needs /tcp and a port')
+  }
   if (peer === undefined) return { text: address, address, peerId: null }
   const peerId = parsePeerId(peer)
   return { text: `${address}/p2p/${peerId}`, address, peerId }
 }
 
-/** Check the address of an IPFS node: any transport, with a peer id at the end. @throws {InvalidRequestError} */
+/**
+ * Check the address of an IPFS node: any transport, with a peer id at the end.
+ *
+ * @throws {InvalidRequestError}
+ */
 export function parseAnyMultiaddr(text: string): MultiaddrText {
   const address = canonical(text.trim(), text)
   const peer = /\/p2p\/([^/]+)$/.exec(address)?.[1]

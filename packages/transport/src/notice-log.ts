@@ -20,7 +20,11 @@ export class NoticeLog {
     this.#logger.warn(message, { peer, ...fields })
   }
 
-  /** The peer works again, so log its next problem. @returns the topics that had been logged. */
+  /**
+   * The peer works again, so log its next problem.
+   *
+   * @returns the topics that had been logged.
+   */
   forget(peer: string): readonly string[] {
     const prefix = `${peer} `
     const said = [...this.#said].filter((key) => key.startsWith(prefix))

@@ -1,9 +1,10 @@
 /**
- * Detects two processes that run with copies of one data directory, for example after a machine was cloned. Both would vote as the same voter, and
- * acknowledged pins could be lost.
+ * Detects two processes that run with copies of one data directory, for example after a machine was cloned. Both would
+ * vote as the same voter, and acknowledged pins could be lost.
  *
- * Each process has a random id. A process that responds again after another process has responded is not an old one that was restarted: both are
- * running. Then both are refused, until a third process responds. Only responses count, because a message of a dead process can arrive late.
+ * Each process has a random id. A process that responds again after another process has responded is not an old one
+ * that was restarted: both are running. Then both are refused, until a third process responds. Only responses count,
+ * because a message of a dead process can arrive late.
  */
 import type { PeerId } from '@pinset/interface'
 
@@ -34,7 +35,11 @@ export class Processes {
     return ++this.#step
   }
 
-  /** Records which process has responded to a handshake. @param askedAtStep - the result of `ask`. */
+  /**
+   * Records which process has responded to a handshake.
+   *
+   * @param askedAtStep - the result of `ask`.
+   */
   responded(peer: PeerId, { storageId, processId }: ProcessIdentity, askedAtStep: number): void {
     const known = this.#peers.get(peer)
     const before = known?.storageId === storageId ? known.processIds : []

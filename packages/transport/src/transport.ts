@@ -34,7 +34,11 @@ import { Tunnels } from './tunnel/tunnels.ts'
 
 export interface NetworkTransportInit {
   readonly electionTimeoutMs: number
-  /** Release of the program, for error messages of other peers. @default 'unknown' */
+  /**
+   * Release of the program, for error messages of other peers.
+   *
+   * @default 'unknown'
+   */
   readonly release?: string
   readonly limits?: Partial<TransportLimits>
   readonly addressBook?: AddressBook

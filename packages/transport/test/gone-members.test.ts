@@ -44,8 +44,9 @@ it('fails calls to members that are gone, but not to a halted member or to a mem
   })
   const pending = [silent, off].map(({ id }) => toFailure(self.transport.call(id, read, null)))
   for (const failure of await Promise.all(pending)) expect(failure).toBeInstanceOf(PeerUnreachableError)
-  for (const { id } of [silent, off])
+  for (const { id } of [silent, off]) {
     await expect(self.transport.call(id, work, null)).rejects.toThrow('has stopped answering')
+  }
   expect(await self.transport.call(halted.id, read, null)).toBe('here')
   expect(hasEnded).toBe(false)
 

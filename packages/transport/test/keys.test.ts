@@ -99,8 +99,9 @@ describe('multiaddrs', () => {
   it('parseAnyMultiaddr() takes every transport, and wants the peer', () => {
     const quic = `/ip4/10.0.0.1/udp/4001/quic-v1/p2p/${PEER}`
     expect(parseAnyMultiaddr(` ${quic}`)).toBe(quic)
-    for (const text of ['', 'abc', '/ip4/10.0.0.1/udp/4001/quic-v1', '/ip4/10.0.0.1/tcp/1/p2p/abc'])
+    for (const text of ['', 'abc', '/ip4/10.0.0.1/udp/4001/quic-v1', '/ip4/10.0.0.1/tcp/1/p2p/abc']) {
       expect(() => parseAnyMultiaddr(text)).toThrow(InvalidRequestError)
+    }
   })
 
   it('parsePeerMultiaddr() wants the peer', () => {

@@ -80,8 +80,9 @@ describe('the libp2p transport', () => {
   it('callAddress() dials an address that was not tried yet, although the peer is connected', async () => {
     const [a, b] = [await lab.peer('a'), await lab.peer('b')]
     b.transport.handle(ping, async () => 'pong')
-    for (let count = 0; count < 2; count += 1)
+    for (let count = 0; count < 2; count += 1) {
       expect(await a.transport.callAddress(addressOf(b), ping, null)).toBe('pong')
+    }
     expect(b.logger.lines.filter(({ message }) => message === 'A connection was opened')).toHaveLength(1)
     const wrong = addressOf(b).replace(/tcp\/\d+/, 'tcp/1')
     expect((await toFailure(a.transport.callAddress(wrong, ping, null))).message).toContain('nobody listens')

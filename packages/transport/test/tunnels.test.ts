@@ -94,7 +94,11 @@ describe('tunnels', () => {
     return dial(await from.transport.tunnels.entrance(to.id))
   }
 
-  /** Asks for a leg like a member, and leaves the connection to the test. @returns the first bytes of that connection. */
+  /**
+   * Asks for a leg like a member, and leaves the connection to the test.
+   *
+   * @returns the first bytes of that connection.
+   */
   async function ticketFor(caller: LabPeer, called: LabPeer, to = called): Promise<Buffer> {
     const ticket = createTicket()
     await caller.transport.call(called.id, OPEN_TUNNEL, { from: caller.id, to: to.id, ticket, callerConnects: true })
@@ -246,8 +250,9 @@ describe('tunnels', () => {
     server.admission.members = new Set()
     server.transport.setPeers([])
     await Promise.all(open.map(expectClosed))
-    for (const socket of [present(server, header), await enter(home, server), dial(entrance)])
+    for (const socket of [present(server, header), await enter(home, server), dial(entrance)]) {
       expect(await echoes(socket)).toBe(false)
+    }
   })
 
   it('admit one connection for each ticket, even if its first bytes arrive in parts', async () => {

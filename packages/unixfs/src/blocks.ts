@@ -14,7 +14,10 @@ export interface Built {
   readonly dagBytes: number
 }
 
-/** Receives each block after the blocks that it links to. It owns the bytes, and may keep or `release` them. The builder waits for a returned promise. */
+/**
+ * Receives each block after the blocks that it links to. It owns the bytes, and may keep or `release` them. The builder
+ * waits for a returned promise.
+ */
 export type PutBlock = (block: Block) => void | Promise<void>
 
 export class BlockWriter {
@@ -30,10 +33,11 @@ export class BlockWriter {
 
   /** @param bytes - the encoded node, if the caller has it already. */
   async node(node: UnixfsNode, bytes = encodeNode(node)): Promise<Built> {
-    if (bytes.length > MAX_BLOCK_BYTES)
+    if (bytes.length > MAX_BLOCK_BYTES) {
       throw new InvalidRequestError(
         `a block would have ${bytes.length} bytes, but IPFS nodes exchange at most ${MAX_BLOCK_BYTES}; use a lower max-file-links or max-hamt-fanout, or shorter names`,
       )
+    }
     const cid = CID.create(this.settings.cidVersion, DAG_PB, this.#hash(bytes))
     const dagBytes = (node.links ?? []).reduce((sum, link) => sum + link.dagBytes, bytes.length)
     await this.#put({ cid, bytes })

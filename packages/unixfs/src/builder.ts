@@ -10,27 +10,31 @@ import { resolveOptions } from './settings.ts'
  * Each method resolves after `put` has received all blocks of the entry. Calls may run at the same time.
  * Attributes are stored only with the options `preserveMtime` and `preserveMode`.
  *
- * Each method throws `InvalidRequestError` if a block would have more than 2 MiB, and passes on the errors of `content` and `put`.
+ * Each method throws `InvalidRequestError` if a block would have more than 2 MiB, and passes on the errors of `content`
+ * and `put`.
  */
 export interface Builder {
   /** @param content - may reuse the memory of a piece as soon as the next piece is requested. */
   file(content: Iterable<Uint8Array> | AsyncIterable<Uint8Array>, attributes?: FileAttributes): Promise<Built>
   /** Like Kubo, this stores the date of a link, but no permissions. */
   symlink(target: Uint8Array, attributes?: FileAttributes): Promise<Built>
-  /** @param entries - in any order. @throws {InvalidRequestError} when a name is not valid, or is there twice. */
+  /**
+   * @param entries - in any order.
+   * @throws {InvalidRequestError} when a name is not valid, or is there twice.
+   */
   directory(entries: readonly DirectoryEntry[], attributes?: FileAttributes): Promise<Built>
 }
 
 /**
- * Creates a builder that makes the same CIDs as `ipfs add` of Kubo 0.43 with these options. Equal blocks reach `put` once for each use.
+ * Creates a builder that makes the same CIDs as `ipfs add` of Kubo 0.43 with these options. Equal blocks reach `put`
+ * once for each use.
+ *
+ * @example
+ *   const builder = createBuilder({ cidVersion: 1 }, (block) => void blocks.push(block))
+ *   const file = await builder.file([Buffer.from('hello')])
+ *   const root = await builder.directory([{ name: Buffer.from('hello.txt'), ...file }])
  *
  * @throws {InvalidRequestError} when an option is out of range, or excludes another option.
- * @example
- * ```ts
- * const builder = createBuilder({ cidVersion: 1 }, (block) => void blocks.push(block))
- * const file = await builder.file([Buffer.from('hello')])
- * const root = await builder.directory([{ name: Buffer.from('hello.txt'), ...file }])
- * ```
  */
 export function createBuilder(options: UnixfsOptions, put: PutBlock): Builder {
   const settings = resolveOptions(options)

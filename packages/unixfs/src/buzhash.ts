@@ -1,6 +1,6 @@
 /**
- * Cuts a file where its content says so (buzhash), at the same offsets as Kubo. So a file that has changed a little still shares most of its blocks
- * with its old version.
+ * Cuts a file where its content says so (buzhash), at the same offsets as Kubo. So a file that has changed a little
+ * still shares most of its blocks with its old version.
  *
  * A block ends where a hash of the last 32 bytes ends with 17 zero bits.
  */
@@ -10,10 +10,11 @@ const MASK = 2 ** 17 - 1
 const WINDOW_BYTES = 32
 
 /**
- * A number for each byte: 256 numbers of 32 bits, little-endian, in base64. They decide where blocks end, so they must be the numbers of Kubo.
+ * A number for each byte: 256 numbers of 32 bits, little-endian, in base64. They decide where blocks end, so they must
+ * be the numbers of Kubo.
  *
- * Source: `bytehash` in `chunker/buzhash.go` of boxo 0.42.1 (https://github.com/ipfs/boxo). Copyright (c) its authors and contributors, licensed under
- * Apache-2.0 OR MIT. `packages/cli/vite.config.ts` puts this notice into the package.
+ * Source: `bytehash` in `chunker/buzhash.go` of boxo 0.42.1 (https://github.com/ipfs/boxo). Copyright (c) its authors
+ * and contributors, licensed under Apache-2.0 OR MIT. `packages/cli/vite.config.ts` puts this notice into the package.
  */
 const NUMBERS = numbersOf(
   [
@@ -37,11 +38,16 @@ function numbersOf(base64: string): Uint32Array {
   return Uint32Array.from({ length: 256 }, (_, byte) => bytes.readUInt32LE(byte * 4))
 }
 
-/** The length of the next chunk. @param bytes - as many as a chunk can have, or the rest of the file. */
+/**
+ * The length of the next chunk.
+ *
+ * @param bytes - as many as a chunk can have, or the rest of the file.
+ */
 export function buzhashCut(bytes: Uint8Array): number {
   let hash = 0
-  for (let at = MIN_BYTES - WINDOW_BYTES; at < Math.min(MIN_BYTES, bytes.length); at += 1)
+  for (let at = MIN_BYTES - WINDOW_BYTES; at < Math.min(MIN_BYTES, bytes.length); at += 1) {
     hash = rotated(hash) ^ numberOf(bytes, at)
+  }
   for (let end = MIN_BYTES; end < bytes.length; end += 1) {
     if ((hash & MASK) === 0) return end
     hash = rotated(hash) ^ numberOf(bytes, end - WINDOW_BYTES) ^ numberOf(bytes, end)

@@ -6,7 +6,10 @@ import { rabinCut } from './rabin.ts'
 
 export type Content = Iterable<Uint8Array> | AsyncIterable<Uint8Array>
 
-/** A chunk is valid only until the next one is requested. The same holds for the pieces of `content`. An empty file has no chunks. */
+/**
+ * A chunk is valid only until the next one is requested. The same holds for the pieces of `content`. An empty file has
+ * no chunks.
+ */
 export async function* chunksOf(content: Content, chunker: Chunker): AsyncGenerator<Uint8Array, undefined> {
   const { maxBytes, cut } = cutterOf(chunker)
   let buffer = Buffer.alloc(0)

@@ -1,4 +1,8 @@
-/** Builds a directory: one block, or a hash array mapped trie (HAMT) if it is large. @see https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory */
+/**
+ * Builds a directory: one block, or a hash array mapped trie (HAMT) if it is large.
+ *
+ * @see https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory
+ */
 import { murmur364 } from '@multiformats/murmur3'
 import { pause } from '@pinset/dag'
 import { InvalidRequestError } from '@pinset/interface'
@@ -94,17 +98,20 @@ export function hashName(name: Uint8Array): Uint8Array {
 /** Counts from the highest bit of the first byte. */
 function bitsOf(bytes: Uint8Array, start: number, count: number): number {
   let value = 0
-  for (let bit = start; bit < start + count; bit += 1)
+  for (let bit = start; bit < start + count; bit += 1) {
     value = (value << 1) | (((bytes[bit >> 3] as number) >> (7 - (bit & 7))) & 1)
+  }
   return value
 }
 
 function checkName(name: Uint8Array, previous: Uint8Array | undefined): void {
   const isDots = name.length <= 2 && name.every((byte) => byte === 0x2e)
-  if (isDots || name.includes(0x2f) || name.includes(0))
+  if (isDots || name.includes(0x2f) || name.includes(0)) {
     throw new InvalidRequestError(`${quoted(name)} cannot be a name in a directory; rename it`)
-  if (previous !== undefined && Buffer.compare(name, previous) === 0)
+  }
+  if (previous !== undefined && Buffer.compare(name, previous) === 0) {
     throw new InvalidRequestError(`two entries of a directory are named ${quoted(name)}; rename one`)
+  }
 }
 
 function quoted(name: Uint8Array): string {

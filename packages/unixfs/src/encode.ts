@@ -1,7 +1,8 @@
 /**
  * Encodes UnixFS nodes in dag-pb, byte for byte like Kubo. The content of a file is copied once.
  *
- * `@ipld/dag-pb` takes only names that are valid UTF-8, and `ipfs-unixfs` leaves out the usual permissions. Both would change CIDs.
+ * `@ipld/dag-pb` takes only names that are valid UTF-8, and `ipfs-unixfs` leaves out the usual permissions. Both would
+ * change CIDs.
  *
  * @see https://specs.ipfs.tech/unixfs/#dag-pb-node
  */
@@ -46,8 +47,9 @@ export function encodeNode(node: UnixfsNode): Uint8Array {
   const bytes = allocate(lengthOf(message))
   let at = 0
   for (const piece of message) {
-    if (typeof piece === 'number') bytes[at++] = piece
-    else {
+    if (typeof piece === 'number') {
+      bytes[at++] = piece
+    } else {
       bytes.set(piece, at)
       at += piece.length
     }

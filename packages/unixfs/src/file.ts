@@ -51,11 +51,13 @@ class FileTree {
   /** A node has leaves first, and then deeper and deeper subtrees. */
   async trickle(maxDepth: number, attributes?: Attributes): Promise<Subtree> {
     const children: Subtree[] = []
-    while (children.length < this.#writer.settings.maxFileLinks && !this.#isAtEnd())
+    while (children.length < this.#writer.settings.maxFileLinks && !this.#isAtEnd()) {
       children.push(await this.#leaf('raw'))
+    }
     for (let depth = 1; depth < maxDepth && !this.#isAtEnd(); depth += 1) {
-      for (let count = 0; count < TRICKLE_REPEATS && !this.#isAtEnd(); count += 1)
+      for (let count = 0; count < TRICKLE_REPEATS && !this.#isAtEnd(); count += 1) {
         children.push(await this.trickle(depth))
+      }
     }
     return await this.#parent(children, attributes)
   }
@@ -65,8 +67,9 @@ class FileTree {
   }
 
   async #fill(children: Subtree[], depth: number): Promise<Subtree[]> {
-    while (children.length < this.#writer.settings.maxFileLinks && !this.#isAtEnd())
+    while (children.length < this.#writer.settings.maxFileLinks && !this.#isAtEnd()) {
       children.push(await (depth === 1 ? this.#leaf('file') : this.#parent(await this.#fill([], depth - 1))))
+    }
     return children
   }
 

@@ -1,8 +1,8 @@
 /**
  * Cuts a file where its content says so (Rabin fingerprints), at the same offsets as Kubo.
  *
- * The last 16 bytes are read as a polynomial over GF(2). A block ends where the lowest bits of its remainder are zero. Each polynomial has up to 61
- * bits, which are kept in two numbers of 32 bits: `high` and `low`.
+ * The last 16 bytes are read as a polynomial over GF(2). A block ends where the lowest bits of its remainder are zero.
+ * Each polynomial has up to 61 bits, which are kept in two numbers of 32 bits: `high` and `low`.
  */
 
 /** The polynomial of Kubo: `IpfsRabinPoly` in `chunker/rabin.go` of boxo. */
@@ -22,7 +22,11 @@ const LEAVING = tableOf((byte) => remainderOf(byte << BigInt(8 * (WINDOW_BYTES -
 /** Removes the bits above the degree of the polynomial. */
 const REDUCTION = tableOf((byte) => remainderOf(byte << DEGREE) | (byte << DEGREE))
 
-/** The length of the next chunk. @param bytes - as many as a chunk can have, or the rest of the file. */
+/**
+ * The length of the next chunk.
+ *
+ * @param bytes - as many as a chunk can have, or the rest of the file.
+ */
 export function rabinCut(bytes: Uint8Array, min: number, average: number): number {
   const mask = 2 ** Math.floor(Math.log2(average)) - 1
   // Kubo begins each chunk with a byte 1 in the window.
@@ -55,7 +59,8 @@ function tableOf(valueOf: (byte: bigint) => bigint): Table {
 
 function remainderOf(value: bigint): bigint {
   let rest = value
-  for (let bits = rest.toString(2).length; rest >> DEGREE !== 0n; bits = rest.toString(2).length)
+  for (let bits = rest.toString(2).length; rest >> DEGREE !== 0n; bits = rest.toString(2).length) {
     rest ^= POLYNOMIAL << BigInt(bits - 1 - Number(DEGREE))
+  }
   return rest
 }

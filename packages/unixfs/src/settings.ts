@@ -46,7 +46,11 @@ const PROFILES = {
 const MAX_FILE_LINKS = 65_536
 const FANOUTS = [8, 16, 32, 64, 128, 256, 512, 1024]
 
-/** Fills in the defaults. @throws {InvalidRequestError} when an option is out of range, or excludes another option. */
+/**
+ * Fills in the defaults.
+ *
+ * @throws {InvalidRequestError} when an option is out of range, or excludes another option.
+ */
 export function resolveOptions(options: UnixfsOptions): Settings {
   const profile = PROFILES[options.profile ?? 'unixfs-v0-2015']
   const { hash = 'sha2-256', layout = 'balanced', preserveMtime = false, preserveMode = false } = options
@@ -55,18 +59,23 @@ export function resolveOptions(options: UnixfsOptions): Settings {
   const hasAttributes = preserveMtime || preserveMode
   const { rawLeaves = !hasAttributes && (options.profile === undefined ? cidVersion === 1 : profile.rawLeaves) } =
     options
-  if (hash !== 'sha2-256' && cidVersion === 0)
+  if (hash !== 'sha2-256' && cidVersion === 0) {
     throw new InvalidRequestError(`CIDs of version 0 have the hash function sha2-256; use cid-version=1 for ${hash}`)
-  if (rawLeaves && hasAttributes)
+  }
+  if (rawLeaves && hasAttributes) {
     throw new InvalidRequestError(
       'raw leaves have no place for dates and permissions; leave out raw-leaves, or preserve-mtime and preserve-mode',
     )
-  if (!Number.isInteger(maxFileLinks) || maxFileLinks < 2 || maxFileLinks > MAX_FILE_LINKS)
+  }
+  if (!Number.isInteger(maxFileLinks) || maxFileLinks < 2 || maxFileLinks > MAX_FILE_LINKS) {
     throw new InvalidRequestError(`max-file-links must be a whole number from 2 to ${MAX_FILE_LINKS}`)
-  if (!Number.isInteger(maxDirectoryLinks) || maxDirectoryLinks < 0)
+  }
+  if (!Number.isInteger(maxDirectoryLinks) || maxDirectoryLinks < 0) {
     throw new InvalidRequestError('max-directory-links must be a whole number, or 0 for no limit')
-  if (!FANOUTS.includes(maxHamtFanout))
+  }
+  if (!FANOUTS.includes(maxHamtFanout)) {
     throw new InvalidRequestError(`max-hamt-fanout must be one of ${FANOUTS.join(', ')}`)
+  }
   const chunker = parseChunker(options.chunker ?? profile.chunker)
   const limits = { maxFileLinks, maxDirectoryLinks, maxHamtFanout, directorySize: profile.directorySize }
   return { cidVersion, hash, rawLeaves, chunker, layout, ...limits, preserveMtime, preserveMode }

@@ -28,7 +28,10 @@ interface Directory {
   attributes?: FileAttributes | undefined
 }
 
-/** A finished file or symbolic link. An upload can have a million, and a `CID` would need ten times the memory of this string. */
+/**
+ * A finished file or symbolic link. An upload can have a million, and a `CID` would need ten times the memory of this
+ * string.
+ */
 interface Leaf {
   readonly cidBase64: string
   readonly dagBytes: number
@@ -38,8 +41,8 @@ interface Leaf {
 /**
  * Builds files, symbolic links and directories like `ipfs add`. Reads each entry to its end before the next one.
  *
- * Yields each entry once: files as they come, then directories after their content. The roots come last, after `put` has received all blocks.
- * A file without a path is named after its CID.
+ * Yields each entry once: files as they come, then directories after their content. The roots come last, after `put`
+ * has received all blocks. A file without a path is named after its CID.
  *
  * @throws {InvalidRequestError} when an option is wrong, or a path is there twice or could leave its directory.
  */
@@ -62,17 +65,20 @@ export async function* buildTree(
     }
     const names = entry.path === '' ? [] : namesOf(entry.path)
     const { children } = directoryAt(top, names.slice(0, -1), entry.path)
-    if (children.has(names.at(-1) ?? ''))
+    if (children.has(names.at(-1) ?? '')) {
       throw new InvalidRequestError(`cannot add ${JSON.stringify(entry.path)} twice`)
+    }
     const { cid, dagBytes, contentBytes } = await buildLeaf(builder, entry, options)
     const name = names.at(-1) ?? cid.toString()
     children.set(name, { cidBase64: Buffer.from(cid.bytes).toString('base64'), dagBytes, contentBytes })
-    if (wrapWithDirectory || names.length > 1)
+    if (wrapWithDirectory || names.length > 1) {
       yield { path: entry.path || name, cid, dagBytes, contentBytes, isRoot: false }
+    }
   }
   const finishing = { builder, keepsEmpty: options.emptyDirectories ?? true }
-  if (wrapWithDirectory)
+  if (wrapWithDirectory) {
     return yield { path: '', ...(yield* finish(top, '', finishing)), contentBytes: 0, isRoot: true }
+  }
   const roots: BuiltEntry[] = []
   for (const [path, child] of top.children) {
     await pause()
@@ -113,8 +119,9 @@ async function* finish(
   const entries: DirectoryEntry[] = []
   for (const [name, child] of children) {
     await pause()
-    if (!('children' in child)) entries.push({ name: pathToBytes(name), ...builtOf(child) })
-    else if (child.children.size > 0 || finishing.keepsEmpty) {
+    if (!('children' in child)) {
+      entries.push({ name: pathToBytes(name), ...builtOf(child) })
+    } else if (child.children.size > 0 || finishing.keepsEmpty) {
       const built = yield* finish(child, `${prefix}${name}/`, finishing)
       entries.push({ name: pathToBytes(name), ...built })
       yield { path: prefix + name, ...built, contentBytes: 0, isRoot: false }
@@ -129,23 +136,29 @@ function builtOf({ cidBase64, dagBytes }: Leaf): Built {
 
 function namesOf(path: string): string[] {
   const names = path.split('/')
-  if (names.some((name) => name === '' || name === '.' || name === '..' || name.includes('\0')))
+  if (names.some((name) => name === '' || name === '.' || name === '..' || name.includes('\0'))) {
     throw new InvalidRequestError(
       `cannot add ${JSON.stringify(path)}: a path is relative and has no empty name, "." or ".."`,
     )
+  }
   if (names.length > MAX_DEPTH) throw new InvalidRequestError(`cannot add a path with more than ${MAX_DEPTH} names`)
   return names
 }
 
-/** Creates missing directories. @param path - for messages. */
+/**
+ * Creates missing directories.
+ *
+ * @param path - for messages.
+ */
 function directoryAt(top: Directory, names: readonly string[], path: string): Directory {
   let directory = top
   for (const [depth, name] of names.entries()) {
     const child = directory.children.get(name) ?? { children: new Map() }
-    if (!('children' in child))
+    if (!('children' in child)) {
       throw new InvalidRequestError(
         `cannot add ${JSON.stringify(path)}: ${JSON.stringify(names.slice(0, depth + 1).join('/'))} is a file`,
       )
+    }
     directory.children.set(name, child)
     directory = child
   }

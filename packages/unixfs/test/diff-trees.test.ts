@@ -18,8 +18,9 @@ async function build(sample: Sample, options: UnixfsOptions = {}, mtimeMs = 0): 
   const blocks = new Map<string, Uint8Array>()
   const builder = createBuilder(options, ({ cid, bytes }) => void blocks.set(cid.toString(), bytes.slice()))
   const add = async (each: Sample): Promise<Built> => {
-    if (typeof each === 'string')
+    if (typeof each === 'string') {
       return each.startsWith('@') ? builder.symlink(Buffer.from(each)) : builder.file([Buffer.from(each)], { mtimeMs })
+    }
     const entries = []
     for (const [name, child] of Object.entries(each)) entries.push({ name: Buffer.from(name), ...(await add(child)) })
     return builder.directory(entries)
@@ -33,13 +34,16 @@ async function build(sample: Sample, options: UnixfsOptions = {}, mtimeMs = 0): 
 }
 
 function write(path: string, sample: Sample): void {
-  if (typeof sample === 'string')
+  if (typeof sample === 'string') {
     return sample.startsWith('@') ? symlinkSync(sample, path) : writeFileSync(path, sample)
+  }
   mkdirSync(path)
   for (const [name, child] of Object.entries(sample)) write(join(path, name), child)
 }
 
-/** What `diff -r` says about the folders `a` and `b`. It names only the top of a new folder, so `find` lists the rest. */
+/**
+ * What `diff -r` says about the folders `a` and `b`. It names only the top of a new folder, so `find` lists the rest.
+ */
 function expectedIn(cwd: string): string[] {
   const run = (command: string, ...args: string[]): string[] =>
     spawnSync(command, args, { cwd, encoding: 'utf8', env: { ...process.env, LC_ALL: 'C' } })

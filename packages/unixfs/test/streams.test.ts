@@ -210,8 +210,9 @@ describe('a listing', () => {
     for await (const links of readEntries(blocks.get, {
       cid,
       node: (await readNode(blocks.get, cid)) as DirectoryNode,
-    }))
+    })) {
       for (const { contentBytes } of await Promise.all(links.map(describeLink))) sizes.push(contentBytes)
+    }
     expect(sizes).toEqual(Array.from({ length: 100 }, () => 30))
     expect(blocks.reads).toBe(2)
   })

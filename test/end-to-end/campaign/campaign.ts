@@ -26,7 +26,11 @@ export interface CampaignOptions {
   readonly signal?: AbortSignal
 }
 
-/** Prints each step and the results. @throws an error when a step fails or a promise is broken; then it has kept the logs of the peers. */
+/**
+ * Prints each step and the results.
+ *
+ * @throws an error when a step fails or a promise is broken; then it has kept the logs of the peers.
+ */
 export async function runCampaign({ seed, steps, print, signal }: CampaignOptions): Promise<void> {
   const beginMs = performance.now()
   const plan = planOf(seed, steps)
@@ -97,13 +101,15 @@ class Campaign {
   }
 
   async carryOut(step: Step): Promise<void> {
-    if (step.kind === 'new-secret' && (await this.running[0]?.cluster())?.secretIsChanging)
+    if (step.kind === 'new-secret' && (await this.running[0]?.cluster())?.secretIsChanging) {
       return this.#print('  left out, because a peer that is off may not have the last secret')
+    }
     const isAboveFive = after(this.#planned, step).filter(({ hasVote }) => hasVote).length > MAX_VOTERS
     const isForced = isAboveFive && 'hasVote' in step && step.hasVote
     // Otherwise the cluster would choose five of the planned voters.
-    for (const { name, hasVote } of this.#planned)
+    for (const { name, hasVote } of this.#planned) {
       if (isForced && hasVote) await this.#command('peers', 'vote', name, 'on')
+    }
     if (step.kind === 'join') await this.#join(step)
     if (step.kind === 'join' && isForced) {
       await until(`${step.peer} is a member`, async () => (await this.#peer(step.peer).cluster()).relation === 'member')
@@ -117,12 +123,17 @@ class Campaign {
   }
 
   async #change(peer: TestPeer, step: Exclude<Step, { readonly kind: 'new-secret' }>): Promise<void> {
-    if (step.kind === 'start') await peer.start()
-    else if (step.kind === 'kill') await peer.kill()
-    else if (step.kind === 'stop') await stop(peer)
-    else if (step.kind === 'transfer') await this.#command('cluster', 'transfer', peer.name)
-    else if (step.kind === 'vote') await this.#command('peers', 'vote', peer.name, step.hasVote ? 'on' : 'off')
-    else if (step.kind === 'remove') {
+    if (step.kind === 'start') {
+      await peer.start()
+    } else if (step.kind === 'kill') {
+      await peer.kill()
+    } else if (step.kind === 'stop') {
+      await stop(peer)
+    } else if (step.kind === 'transfer') {
+      await this.#command('cluster', 'transfer', peer.name)
+    } else if (step.kind === 'vote') {
+      await this.#command('peers', 'vote', peer.name, step.hasVote ? 'on' : 'off')
+    } else if (step.kind === 'remove') {
       await this.#command('peers', 'rm', peer.name, '--force')
       await peer.stop()
     } else if (step.kind === 'leave') {
@@ -163,7 +174,11 @@ class Campaign {
     return peer
   }
 
-  /** Asks another running member each time. @returns the output. */
+  /**
+   * Asks another running member each time.
+   *
+   * @returns the output.
+   */
   async #command(...args: readonly string[]): Promise<string> {
     for (let attempt = 1; ; attempt += 1) {
       this.#turn += 1

@@ -213,8 +213,9 @@ class Campaign {
       const text = await call(this.#cluster.peer(1), 'POST', '/ipfs/verify')
       const results = Object.values(JSON.parse(text) as Record<string, { readonly error: string }>)
       const errors = results.map(({ error }) => error).filter((error) => error !== '')
-      if (results.length < PEERS || errors.length > 0)
+      if (results.length < PEERS || errors.length > 0) {
         throw new Error(`${results.length} results: ${errors.join('; ')}`)
+      }
     })
   }
 
@@ -231,8 +232,9 @@ class Campaign {
         const peers = await this.#reporting(folder)
         for (const peer of peers) {
           const missing = this.#missing(folder, peer)
-          if (missing.length > 0 && (await this.#reporting(folder)).includes(peer))
+          if (missing.length > 0 && (await this.#reporting(folder)).includes(peer)) {
             throw new Violation(`${peer.name} reports ${folder.name} as pinned, but lacks ${missing.join(' ')}`)
+          }
         }
         const statuses = Object.values(await this.#cluster.peer(1).statuses(folder.cid))
         const isSettled = statuses.every((status) => status === 'pinned' || status === 'remote')
@@ -242,14 +244,20 @@ class Campaign {
     this.checkNothingIsLost()
   }
 
-  /** Packs also contain deleted blocks. So the peers have to deliver the files too. @returns their number. */
+  /**
+   * Packs also contain deleted blocks. So the peers have to deliver the files too.
+   *
+   * @returns their number.
+   */
   async checkDownloads(): Promise<number> {
     const copies = join(this.#cluster.directory, 'copies')
     const folders = [...this.#folders.values()]
     await this.#cluster.peer(1).must('get', ...folders.map(({ cid }) => cid), '-o', `${copies}/`)
-    for (const { name, cid, files } of folders)
-      for (const [path, bytes] of files)
+    for (const { name, cid, files } of folders) {
+      for (const [path, bytes] of files) {
         if (!readFileSync(join(copies, cid, path)).equals(bytes)) throw new Violation(`${name}/${path} has changed`)
+      }
+    }
     return folders.reduce((sum, { files }) => sum + files.size, 0)
   }
 

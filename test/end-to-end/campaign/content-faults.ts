@@ -71,8 +71,9 @@ export async function killDuring(round: Round, victim: TestPeer, work: Promise<u
   }
   const watcher = watch(blocksDirectory(victim), (_event, name) => {
     changes += 1
-    if (changes === round.afterChanges)
+    if (changes === round.afterChanges) {
       killed.resolve(kill(`at change ${changes}, of ${name?.replace(/^\d+\.car/u, 'a pack')}`))
+    }
   })
   await Promise.race([work, killed.promise]).finally(() => watcher.close())
   return await (changes < round.afterChanges ? kill('after the operation') : killed.promise)

@@ -1,4 +1,7 @@
-/** Loaded into each process of a campaign. On SIGUSR2, collects the garbage and writes how much memory is left to `$MEMORY_DIRECTORY/PID`. */
+/**
+ * Loaded into each process of a campaign. On SIGUSR2, collects the garbage and writes how much memory is left to
+ * `$MEMORY_DIRECTORY/PID`.
+ */
 import { renameSync, writeFileSync } from 'node:fs'
 import process from 'node:process'
 import { setTimeout as sleep } from 'node:timers/promises'

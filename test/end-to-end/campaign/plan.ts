@@ -1,4 +1,7 @@
-/** What happens to a cluster in a campaign: random steps that depend only on the seed. A majority of the voters always runs. */
+/**
+ * What happens to a cluster in a campaign: random steps that depend only on the seed. A majority of the voters always
+ * runs.
+ */
 import { Random } from '../../simulator/random.ts'
 
 /** As many voters are always left. */
@@ -82,7 +85,9 @@ function possibleSteps(peers: readonly PlannedPeer[], newName: string, random: R
     const rest = after(peers, step)
     return canWrite(rest) && rest.filter((peer) => peer.hasVote).length >= MIN_VOTERS
   })
-  if (canStop) for (const kind of ['kill', 'stop', 'restart'] as const) steps.push({ kind, peer: name })
+  if (canStop) {
+    for (const kind of ['kill', 'stop', 'restart'] as const) steps.push({ kind, peer: name })
+  }
   if (canStop && release < RELEASES) steps.push({ kind: 'upgrade', peer: name, release: release + 1 })
   if (hasVote) steps.push({ kind: 'transfer', peer: name })
   // Until all members have the new secret, the cluster does not accept another one.

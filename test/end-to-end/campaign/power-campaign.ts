@@ -1,5 +1,6 @@
 /**
- * Cuts the power of real peers, and lets their syncs fail. Then the peers start again, alone and in any order, and collect garbage.
+ * Cuts the power of real peers, and lets their syncs fail. Then the peers start again, alone and in any order, and
+ * collect garbage.
  *
  * The judge checks after each step:
  *
@@ -33,7 +34,10 @@ export interface PowerCampaignOptions {
   readonly signal: AbortSignal
 }
 
-/** @returns a summary. @throws an error when a step fails or a promise is broken; then it has kept the logs of the peers. */
+/**
+ * @returns a summary.
+ * @throws an error when a step fails or a promise is broken; then it has kept the logs of the peers.
+ */
 export async function runPowerCampaign({ rounds, program, print, signal }: PowerCampaignOptions): Promise<string> {
   const beginMs = performance.now()
   const seconds = (): string => `${((performance.now() - beginMs) / 1000).toFixed(1)} s`
@@ -112,8 +116,9 @@ class Campaign {
         return await this.#duringLoad(others, random, () => cluster.cut(others))
       }
       case 'gc': {
-        for (const operation of ['add and wait', 'remove', 'remove', 'remove', 'add and wait'] as const)
+        for (const operation of ['add and wait', 'remove', 'remove', 'remove', 'add and wait'] as const) {
           await this.load.perform(operation, first, random, this.#signal)
+        }
         await afterChanges(first, 1 + random.int(6), Promise.all(victims.map((peer) => this.#collect(peer))))
         return await cluster.cut(victims)
       }
@@ -154,7 +159,10 @@ class Campaign {
     await load
   }
 
-  /** The survivors collect garbage. Without survivors, each peer does so alone, and all but the last lose their power again. */
+  /**
+   * The survivors collect garbage. Without survivors, each peer does so alone, and all but the last lose their power
+   * again.
+   */
   async #startAlone(random: Random): Promise<void> {
     const { peers } = this.#cluster
     const running = peers.filter(({ isReady }) => isReady)
@@ -170,7 +178,10 @@ class Campaign {
     }
   }
 
-  /** Starts the peers that are off, as a service manager does. Resolves when all peers vote, and all pins have their copies. */
+  /**
+   * Starts the peers that are off, as a service manager does. Resolves when all peers vote, and all pins have their
+   * copies.
+   */
   async #recover(): Promise<void> {
     const { peers } = this.#cluster
     await this.#repeat('the cluster recovers without a person', async () => {
@@ -182,7 +193,11 @@ class Campaign {
     })
   }
 
-  /** Garbage collection may fail, but it must not delete too much. @returns the result, for people. */
+  /**
+   * Garbage collection may fail, but it must not delete too much.
+   *
+   * @returns the result, for people.
+   */
   async #collect(peer: TestPeer): Promise<string> {
     const signal = AbortSignal.any([AbortSignal.timeout(PATIENCE_MS), this.#signal])
     try {

@@ -30,7 +30,10 @@ export class PowerCluster extends TestCluster {
     await this.allVoters(PEERS)
   }
 
-  /** Cuts the power of these machines at the same time. Afterwards their disks are mounted again, and their peers are off. */
+  /**
+   * Cuts the power of these machines at the same time. Afterwards their disks are mounted again, and their peers are
+   * off.
+   */
   async cut(peers: readonly TestPeer[]): Promise<void> {
     const paths = peers.map(({ name }) => this.directoryOf(name))
     if (paths.length === 0) return

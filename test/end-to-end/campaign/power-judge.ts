@@ -1,4 +1,7 @@
-/** Compares the disks and the responses of peers with what the cluster has acknowledged. The files come from the packs, not from Pinset. */
+/**
+ * Compares the disks and the responses of peers with what the cluster has acknowledged. The files come from the packs,
+ * not from Pinset.
+ */
 import { join } from 'node:path'
 
 import type { TestPeer } from '../harness.ts'
@@ -36,7 +39,9 @@ export class Judge {
     }
   }
 
-  /** A peer has the files of each pin that it reports as pinned, and serves nothing that it has confirmed as private. */
+  /**
+   * A peer has the files of each pin that it reports as pinned, and serves nothing that it has confirmed as private.
+   */
   async checkPeer(peer: TestPeer): Promise<void> {
     const reported = async (items: readonly Item[]): Promise<Item[]> => {
       const statuses = await this.#list<PinStatus>(peer, '/pins?local=true')
@@ -50,18 +55,24 @@ export class Judge {
       const domain = this.#load.domains.get(item)
       // Everybody gets an identity CID as a raw block, because it contains its own bytes.
       const format = item.cid.startsWith('bafkqa') ? '' : '?format=raw'
-      if ((await serves(peer, `/ipfs/${item.cid}${format}`)) || (domain && (await serves(peer, '/file-0', domain))))
+      if ((await serves(peer, `/ipfs/${item.cid}${format}`)) || (domain && (await serves(peer, '/file-0', domain)))) {
         throw new Violation(`${peer.name} has confirmed that ${nameOf(item)} is private, but serves it to everybody`)
+      }
     }
   }
 
-  /** The pinset of this peer has all acknowledged writes. @throws {Error} without a quorum. */
+  /**
+   * The pinset of this peer has all acknowledged writes.
+   *
+   * @throws {Error} without a quorum.
+   */
   async checkPinset(peer: TestPeer): Promise<void> {
     const pins = await this.#list<{ cid: string; visibility?: string }>(peer, '/allocations?consistency=linearizable')
     for (const item of this.#load.items) {
       const pin = pins.get(item.cid)
-      if (item.pin === (pin === undefined ? 'kept' : 'removed'))
+      if (item.pin === (pin === undefined ? 'kept' : 'removed')) {
         throw new Violation(`${nameOf(item)} was ${item.pin}, but the pinset of ${peer.name} differs`)
+      }
       if (item.pin !== 'kept' || item.visibility !== 'private') continue
       if (pin?.visibility !== 'private') throw new Violation(`${nameOf(item)} is public again on ${peer.name}`)
       item.privateOn.add(peer)
@@ -74,20 +85,24 @@ export class Judge {
     for (const item of this.#load.kept) {
       const status = statuses.get(item.cid)
       // The move of a busy item may still take effect, so its holders are not recorded.
-      if (!status || !this.#load.recordHolders(item.isBusy ? { ...item, holders: new Set() } : item, status))
+      if (!status || !this.#load.recordHolders(item.isBusy ? { ...item, holders: new Set() } : item, status)) {
         throw new Error(`${nameOf(item)} lacks copies: ${JSON.stringify(status?.peer_map)}`)
+      }
     }
   }
 
   /** Packs also contain deleted blocks. So the peers have to deliver the files too. */
   async checkDownloads(): Promise<void> {
-    for (const item of this.#load.kept)
-      for (const peer of item.holders)
+    for (const item of this.#load.kept) {
+      for (const peer of item.holders) {
         for (const [path, bytes] of item.files) {
           const response = await peer.fetch(`/ipfs/${item.cid}/${path}`)
-          if (!Buffer.from(await response.arrayBuffer()).equals(bytes))
+          if (!Buffer.from(await response.arrayBuffer()).equals(bytes)) {
             throw new Violation(`${peer.name} does not deliver ${path} of ${nameOf(item)}`)
+          }
         }
+      }
+    }
   }
 
   /** The lines of a response, by their CIDs. */

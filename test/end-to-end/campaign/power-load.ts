@@ -1,4 +1,7 @@
-/** The operations of a power-cut campaign, and what the cluster has promised in its responses. They use HTTP, because a command costs more CPU time. */
+/**
+ * The operations of a power-cut campaign, and what the cluster has promised in its responses. They use HTTP, because a
+ * command costs more CPU time.
+ */
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
@@ -67,7 +70,11 @@ export class Load {
     await Promise.all([random.fork(), random.fork(), random.fork()].map(work))
   }
 
-  /** Adds a folder instead if no item fits the operation. @throws {Error} without an acknowledgement. */
+  /**
+   * Adds a folder instead if no item fits the operation.
+   *
+   * @throws {Error} without an acknowledgement.
+   */
   async perform(operation: Operation, peer: TestPeer, random: Random, signal: AbortSignal): Promise<void> {
     const post = (path: string): Promise<string> => call(peer, 'POST', path, signal)
     const [item] = random.shuffle(this.items.filter((each) => !each.isBusy && fits(operation, each)))
@@ -101,15 +108,23 @@ export class Load {
       item.holders.clear()
       await call(peer, 'DELETE', `/pins/${item.cid}`, signal)
       Object.assign(item, { isBusy: false, pin: 'removed' })
-    } else await hide(item, peer, signal)
+    } else {
+      await hide(item, peer, signal)
+    }
     this.acknowledged += 1
   }
 
-  /** Records the holders. @returns true if all allocated peers report the pin as pinned. */
+  /**
+   * Records the holders.
+   *
+   * @returns true if all allocated peers report the pin as pinned.
+   */
   recordHolders(item: Item, { allocations, peer_map: statuses }: PinStatus): boolean {
     const allocated = Object.entries(statuses).filter(([id]) => allocations.length === 0 || allocations.includes(id))
     const names = allocated.flatMap(([, { peername, status }]) => (status === 'pinned' ? peername : []))
-    for (const peer of this.#peers) if (names.includes(peer.name)) item.holders.add(peer)
+    for (const peer of this.#peers) {
+      if (names.includes(peer.name)) item.holders.add(peer)
+    }
     return names.length === (allocations.length || this.#peers.length)
   }
 

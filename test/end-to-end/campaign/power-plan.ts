@@ -12,7 +12,8 @@ export const PEERS = 3
  * - `load`: while several operations run.
  * - `gc`: between the steps of a garbage collection.
  * - `in-turn`: first on the victims. The others go on with the load, and lose their power later.
- * - `log-sync`, `block-sync`: after a sync of the victims' logs or packs has failed, and the cluster has recovered from this.
+ * - `log-sync`, `block-sync`: after a sync of the victims' logs or packs has failed, and the cluster has recovered from
+ *   this.
  */
 export const MOMENTS = ['ack', 'load', 'gc', 'in-turn', 'log-sync', 'block-sync'] as const
 export type Moment = (typeof MOMENTS)[number]

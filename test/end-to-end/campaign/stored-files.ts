@@ -18,7 +18,9 @@ export class StoredFiles {
   constructor(...directories: readonly string[]) {
     for (const directory of directories) {
       try {
-        for (const { cid, bytes, isSound } of packedBlocks(directory)) if (isSound) this.#blocks.set(keyOf(cid), bytes)
+        for (const { cid, bytes, isSound } of packedBlocks(directory)) {
+          if (isSound) this.#blocks.set(keyOf(cid), bytes)
+        }
       } catch (error) {
         // The folder was wiped, or the node has just deleted a pack.
         if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
@@ -37,8 +39,9 @@ export class StoredFiles {
     const block = this.#blocks.get(keyOf(cid))
     if (block === undefined) return
     const node = cid.code === RAW ? undefined : decode(block)
-    if (node?.Data === undefined || !UnixFS.unmarshal(node.Data).isDirectory())
+    if (node?.Data === undefined || !UnixFS.unmarshal(node.Data).isDirectory()) {
       return yield [path, Buffer.concat([...this.#content(cid)])]
+    }
     for (const { Name = '', Hash } of node.Links) yield* this.#filesIn(Hash, path === '' ? Name : `${path}/${Name}`)
   }
 

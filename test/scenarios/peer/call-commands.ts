@@ -189,8 +189,9 @@ function pins(peer: ScenarioPeer): Promise<string> {
   return peer.ask(async (consensus) => {
     const view = await consensus.state()
     const names: string[] = []
-    for await (const { pin } of view.pins())
+    for await (const { pin } of view.pins()) {
       names.push(new TextDecoder().decode(pin.cid.multihash.digest).replaceAll('\0', ''))
+    }
     await view.close()
     return `(${names.join(' ')})`
   })

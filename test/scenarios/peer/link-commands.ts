@@ -61,8 +61,9 @@ export class LinkCommands {
       case 'journal': {
         const peer = this.#must(command, command.argument('peer'))
         const level = command.argument('level')
-        if (level !== 'debug' && level !== 'info' && level !== 'warn' && level !== 'error')
+        if (level !== 'debug' && level !== 'info' && level !== 'warn' && level !== 'error') {
           throw command.mistake(`no level ${level}`)
+        }
         peer.journal = level
         return ''
       }

@@ -81,8 +81,9 @@ export function membershipEntry(
 /**
  * Reads `pin x by=a/1 name=one mode=direct if=3 key=k1` or `unpin x by=a/2 …`.
  *
- * `owner=alice` names the owner, and `date=7` the creation time in Unix milliseconds. With both and the name, `unpin` removes only this request.
- * `new` always adds a request, and `name-since=3` only if nobody has written the name after this revision. `bytes=9` is the size.
+ * `owner=alice` names the owner, and `date=7` the creation time in Unix milliseconds. With both and the name, `unpin`
+ * removes only this request. `new` always adds a request, and `name-since=3` only if nobody has written the name after
+ * this revision. `bytes=9` is the size.
  *
  * Also reads `publish HOST name=site owner=alice replace` and `unpublish HOST`.
  */

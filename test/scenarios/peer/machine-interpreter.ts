@@ -1,16 +1,18 @@
 /**
- * Scenarios of the pinset machine: commands apply log entries, and print the outcomes and the state. They run the production code of `consensus` and
- * `storage`, with a disk in memory.
+ * Scenarios of the pinset machine: commands apply log entries, and print the outcomes and the state. They run the
+ * production code of `consensus` and `storage`, with a disk in memory.
  *
  * - `members a b:learner c@s2`, `pin …`, `unpin …`, `publish …`, `unpublish …`, `noop`: applies an entry.
  * - `entry` with one operation per indented line: applies one entry with all of them.
- * - `keys 40 from=1`: applies an entry in which a pins x 40 times. The serials and idempotency keys begin with 1. Prints only the last operation.
+ * - `keys 40 from=1`: applies an entry in which a pins x 40 times. The serials and idempotency keys begin with 1. Prints
+ *   only the last operation.
  * - `together` with one of these commands per indented line: applies several entries in one write.
  * - `clock 5m`: sets the clock of the leader. `term 2`: sets the term of the next entries.
- * - `pass 5m`: lets the clock run until this time, with one command per minute that changes no pin. Its serials begin with 1001. Prints only the state at the end.
+ * - `pass 5m`: lets the clock run until this time, with one command per minute that changes no pin. Its serials begin
+ *   with 1001. Prints only the state at the end.
  * - `rows [table]`: prints the state. `regroup`: applies all entries again, in groups of other sizes.
- * - `admit …`: prints the decision of the leader before it proposes a write. `decode …`: see wire-numbers.ts. `send`, `receive …`: see
- *   snapshot-words.ts.
+ * - `admit …`: prints the decision of the leader before it proposes a write. `decode …`: see wire-numbers.ts. `send`,
+ *   `receive …`: see snapshot-words.ts.
  */
 import { NO_MEMBERS, type StateStore } from '@pinset/interface'
 import type { Entry } from '@pinset/raft'
@@ -157,7 +159,9 @@ class MachineInterpreter implements Interpreter {
     const lines: string[] = []
     const snapshot = await this.#storage.state.snapshot()
     for await (const chunk of snapshot.rows()) {
-      for (const row of chunk) if (table === undefined || row.table === table) lines.push(describeRow(row))
+      for (const row of chunk) {
+        if (table === undefined || row.table === table) lines.push(describeRow(row))
+      }
     }
     await snapshot.close()
     return lines.length === 0 ? '(no rows)' : lines.join('\n')
@@ -178,7 +182,11 @@ class MachineInterpreter implements Interpreter {
   }
 }
 
-/** Applies the entries in one write. @returns what has become of them. */
+/**
+ * Applies the entries in one write.
+ *
+ * @returns what has become of them.
+ */
 async function applyTo(store: StateStore, entries: readonly Entry[]): Promise<readonly string[]> {
   const { decoded, stopped } = new EntryCodec(MACHINE).decodeEntries(entries)
   const state = new AppliedState(store)
@@ -201,7 +209,10 @@ function inner(command: Command): readonly Command[] {
   return command.lines().map((line) => new Command(command.file, command.line, line, []))
 }
 
-/** `admit members=(a b) versions=(2 1) needs=2`, or `admit key=k1 keys=999999 quiet=1m`. `quiet` is the time since the last command. */
+/**
+ * `admit members=(a b) versions=(2 1) needs=2`, or `admit key=k1 keys=999999 quiet=1m`. `quiet` is the time since the
+ * last command.
+ */
 async function admit(command: Command): Promise<string> {
   const versions = command.list('versions') ?? []
   const members = (command.list('members') ?? ['a']).map((word, at) => ({

@@ -26,7 +26,11 @@ export function nameOfCid(cid: CID): string {
   return new TextDecoder().decode(cid.multihash.digest).replaceAll('\0', '')
 }
 
-/** Reads a duration such as `1h2m3s4ms`, which may have a sign. @returns milliseconds. */
+/**
+ * Reads a duration such as `1h2m3s4ms`, which may have a sign.
+ *
+ * @returns milliseconds.
+ */
 export function parseDuration(text: string): number {
   const match = /^([+-])?((?:\d+(?:ms|h|m|s))+)$/.exec(text)
   if (match === null) throw new RangeError(`"${text}" is not a duration such as 1m30s`)

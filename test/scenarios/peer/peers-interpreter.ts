@@ -1,42 +1,56 @@
 /**
- * Scenarios of whole peers. They run the production code of consensus and storage. Commands control the time, the links and the disks. Each command
- * prints the events that happen while it runs. A call that still runs prints its result when it ends.
+ * Scenarios of whole peers. They run the production code of consensus and storage. Commands control the time, the links
+ * and the disks. Each command prints the events that happen while it runs. A call that still runs prints its result
+ * when it ends.
  *
  * Peers and time
- * - `cluster a b c [compact=N] [trailing=N] [move=60s]`: a creates a cluster, and the others join and up to five vote. `new d [storage=s]`: adds a stopped peer.
- * - `start a [join=b] [site=x] [turns-at-once]`, `stop a`. `crash a [keep=N] [log=N] [state=N]`: power cut; N unsynced batches survive.
+ *
+ * - `cluster a b c [compact=N] [trailing=N] [move=60s]`: a creates a cluster, and the others join and up to five vote.
+ *   `new d [storage=s]`: adds a stopped peer.
+ * - `start a [join=b] [site=x] [turns-at-once]`, `stop a`. `crash a [keep=N] [log=N] [state=N]`: power cut; N unsynced
+ *   batches survive.
  * - `recover a`: makes the stopped peer a the only member, in a new epoch.
- * - `run 500ms`: lets time pass. `settle`: waits until all running members agree. `elect`: waits until another peer becomes leader.
+ * - `run 500ms`: lets time pass. `settle`: waits until all running members agree. `elect`: waits until another peer
+ *   becomes leader.
  * - `pause a 5s`: stops the process for a while. `clock a 1h`: changes the clock of a peer.
  * - `status [a b]`, `describe a`: prints the state of peers.
  *
  * Calls
- * - `pin x at=b [name=] [if=] [key=] [as=r1]`, `unpin …`: sends a write to b. With `as=r1` the scenario continues, and `wait r1` waits for the
- *   result.
- * - `pin-many x at=a`: pins x1 to x9 with one command. Peers read so many rows in the background, so `hold-disk … reads` lets them wait.
- * - `fill 10 at=a [prefix=g]`: pins 10 CIDs one after the other. `on-pin y at=a`: pins y from within a listener, as soon as there is an event.
- * - `read x at=b [linearizable]`, `pins at=b`, `add d at=a`, `remove c at=a [force]`, `transfer b at=a`, `vote c on|off|auto at=a`,
- *   `away c on|off at=a`.
+ *
+ * - `pin x at=b [name=] [if=] [key=] [as=r1]`, `unpin …`: sends a write to b. With `as=r1` the scenario continues, and
+ *   `wait r1` waits for the result.
+ * - `pin-many x at=a`: pins x1 to x9 with one command. Peers read so many rows in the background, so `hold-disk … reads`
+ *   lets them wait.
+ * - `fill 10 at=a [prefix=g]`: pins 10 CIDs one after the other. `on-pin y at=a`: pins y from within a listener, as soon
+ *   as there is an event.
+ * - `read x at=b [linearizable]`, `pins at=b`, `add d at=a`, `remove c at=a [force]`, `transfer b at=a`, `vote c
+ *   on|off|auto at=a`, `away c on|off at=a`.
  *
  * Links
- * - `cut a>b`: loses all messages from a to b. `hold a>b`: lets them wait. `up a>b`: restores the link. `a-b` means both directions, `a` all links of
- *   a. `heal`: restores all links.
+ *
+ * - `cut a>b`: loses all messages from a to b. `hold a>b`: lets them wait. `up a>b`: restores the link. `a-b` means both
+ *   directions, `a` all links of a. `heal`: restores all links.
  * - `deliver a>b [N]`, `lose a>b [N]`: delivers or loses waiting messages. `links`: prints the links.
  * - `break a>b [unnoticed]`: ends a running snapshot stream. With `unnoticed`, the receiver does not notice this.
- * - `watch a>b disk=a events=a admission=a`: prints messages, writes to the log, events, and refused peers from now on. `unwatch …` ends this.
- *   `journal a warn`: prints log messages of this level and above.
+ * - `watch a>b disk=a events=a admission=a`: prints messages, writes to the log, events, and refused peers from now on.
+ *   `unwatch …` ends this. `journal a warn`: prints log messages of this level and above.
  *
  * Disks
- * - `hold-disk a [of=log] [writes|reads]`: lets syncs, writes or reads wait. `release-disk a [N] [of=log]`: lets them continue.
- * - `fail a write|sync N [ENOSPC]`: fails the N-th operation from now. `flip a 5`: changes a bit of entry 5. `tamper a x name=…`: changes a row, with
- *   a correct checksum.
- * - `wipe a [storage=s] [bound]`: replaces the database by an empty one. With `bound`, the new database already belongs to the cluster.
- * - `backup a`, `restore a [log]`: copies the disk, and restores the copy. `databases a`: prints the names of the databases.
+ *
+ * - `hold-disk a [of=log] [writes|reads]`: lets syncs, writes or reads wait. `release-disk a [N] [of=log]`: lets them
+ *   continue.
+ * - `fail a write|sync N [ENOSPC]`: fails the N-th operation from now. `flip a 5`: changes a bit of entry 5. `tamper a x
+ *   name=…`: changes a row, with a correct checksum.
+ * - `wipe a [storage=s] [bound]`: replaces the database by an empty one. With `bound`, the new database already belongs
+ *   to the cluster.
+ * - `backup a`, `restore a [log]`: copies the disk, and restores the copy. `databases a`: prints the names of the
+ *   databases.
  *
  * Dishonest peers
+ *
  * - `claim-membership x b`: x tells every peer that only x and b are members.
- * - `forge-append x b [term=N] [unpin=y] [membership]`: x sends a committed entry to b, as a leader does. Without `unpin`, no peer can read the
- *   entry.
+ * - `forge-append x b [term=N] [unpin=y] [membership]`: x sends a committed entry to b, as a leader does. Without
+ *   `unpin`, no peer can read the entry.
  */
 import { MAX_VOTERS } from '@pinset/interface'
 import { MemoryDisk } from '@pinset/storage/testing'

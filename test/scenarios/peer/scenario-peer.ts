@@ -1,4 +1,7 @@
-/** One peer of a scenario: the production code of consensus and storage, with a disk in memory. Commands start, stop and crash it. */
+/**
+ * One peer of a scenario: the production code of consensus and storage, with a disk in memory. Commands start, stop and
+ * crash it.
+ */
 import { OPERATION_VERSION, PinsetConsensus } from '@pinset/consensus'
 import type { ClusterStatus, Logger, PeerId } from '@pinset/interface'
 import { type Clock, type ReplicaLimits, encodeAdmissionRecord, foundCluster, recoverCluster } from '@pinset/replica'
@@ -140,8 +143,9 @@ export class ScenarioPeer implements Owner {
     const { peerId, disk } = this
     const world = this.#world
     const environment = watchedEnvironment(disk.mount(), (line) => {
-      if (this.isDiskWatched && !/^state|cluster\./.test(line))
+      if (this.isDiskWatched && !/^state|cluster\./.test(line)) {
         world.note(`${peerId} ${line.replace(/ serials<\d+/, '')}`)
+      }
     })
     this.#gates = []
     const storage = await openStorage(environment, { newStorageId: () => `${peerId}-new-${++this.#newDatabases}` })
@@ -205,7 +209,11 @@ export class ScenarioPeer implements Owner {
     await running.storage.close()
   }
 
-  /** Simulates a power cut. @param kept - how many unsynced batches of a database survive. */
+  /**
+   * Simulates a power cut.
+   *
+   * @param kept - how many unsynced batches of a database survive.
+   */
   crash(kept: (database: string) => number = () => 0): void {
     const { running } = this
     this.running = null

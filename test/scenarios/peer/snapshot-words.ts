@@ -2,8 +2,9 @@
  * Commands of machine scenarios that send a state to another peer.
  *
  * - `send`: encodes the current state into chunks. `receive` uses the last chunks.
- * - `receive [order=(0 1 1 m)] [without=2] [flip=1:20] [index=N] [term=N] [membership-index=N] [membership=(a b)]`: receives the chunks in this order
- *   (`m` is the chunk with the meta data), without one row, with one changed byte, or with other data in the offer.
+ * - `receive [order=(0 1 1 m)] [without=2] [flip=1:20] [index=N] [term=N] [membership-index=N] [membership=(a b)]`:
+ *   receives the chunks in this order (`m` is the chunk with the meta data), without one row, with one changed byte, or
+ *   with other data in the offer.
  */
 import type { Row, StateStore } from '@pinset/interface'
 import type { SnapshotMeta } from '@pinset/raft'

@@ -1,17 +1,21 @@
 /**
- * The commands of the storage scenarios. They use the production storage with a disk in memory that can crash, fail and lose data.
+ * The commands of the storage scenarios. They use the production storage with a disk in memory that can crash, fail and
+ * lose data.
  *
- * - `create [joins]` · `open` · `close` · `crash [keep=N] [log=N] [state-1=N]`: a peer with a new cluster, or one that will join. A start prints what is on disk.
- *   A crash keeps the first N unsynced batches of each database; by default, none.
+ * - `create [joins]` · `open` · `close` · `crash [keep=N] [log=N] [state-1=N]`: a peer with a new cluster, or one that
+ *   will join. A start prints what is on disk. A crash keeps the first N unsynced batches of each database; by default,
+ *   none.
  * - `write …`: one operation, or one in each indented line, in one write (storage-words.ts).
  * - `apply N [term=T] [sync] [row=name:value]` · `serials N [above=M]` · `bind cluster=c [epoch=N]`.
- * - `remember [needed]`: the cluster of this peer, and whether the cluster needs this peer to decide · `abandon` · `allow-replacement`.
+ * - `remember [needed]`: the cluster of this peer, and whether the cluster needs this peer to decide · `abandon` ·
+ *   `allow-replacement`.
  * - `receive [row=(a b)]` · `finish N [term=T]` · `abort` · `adopt`: a state from another peer.
- * - `fail write|sync N [ENOSPC]`: the N-th write or sync from now fails. `flip`, `remove`, `damage`, `forget` (restore a record
- *   from the copy): the disk damages or loses data. `backup`, `restore [log]`: copy the disk, and restore the copy.
+ * - `fail write|sync N [ENOSPC]`: the N-th write or sync from now fails. `flip`, `remove`, `damage`, `forget` (restore a
+ *   record from the copy): the disk damages or loses data. `backup`, `restore [log]`: copy the disk, and restore the
+ *   copy.
  * - `batches on`: from now on, every command prints its batches. `databases` · `entries` · `rows` · `records`.
- * - `sweep` with commands in indented lines: crash at each of their writes and syncs, with no or all unsynced batches on disk, and print what the
- *   next start finds.
+ * - `sweep` with commands in indented lines: crash at each of their writes and syncs, with no or all unsynced batches on
+ *   disk, and print what the next start finds.
  */
 import type { StateReceiver } from '@pinset/interface'
 import { createStorage, openStorage, type Storage } from '@pinset/storage'

@@ -1,7 +1,8 @@
 /**
  * Tests numbers that the production encoder never writes: `decode <message> <field>=<number>`.
  *
- * A message is encoded by the production code, one of its fields is replaced, and the production code decodes the result.
+ * A message is encoded by the production code, one of its fields is replaced, and the production code decodes the
+ * result.
  */
 import { EMPTY_STATE_META } from '@pinset/interface'
 import type { Message } from '@pinset/raft'

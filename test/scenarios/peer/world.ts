@@ -1,5 +1,6 @@
 /**
- * The time and the links of a scenario with whole peers. Time passes only during commands, and commands control each link.
+ * The time and the links of a scenario with whole peers. Time passes only during commands, and commands control each
+ * link.
  *
  * - One event runs at a time, in the order of their times. All promises settle before the next event.
  * - Events of a paused peer wait until the peer continues, and keep their order.
@@ -103,7 +104,11 @@ export class World {
     if (state !== 'held') this.let(from, to, Infinity, state === 'up')
   }
 
-  /** Delivers or loses waiting messages. @returns their number. */
+  /**
+   * Delivers or loses waiting messages.
+   *
+   * @returns their number.
+   */
   let(from: string, to: string, count: number, arrive: boolean): number {
     const parcels = this.#link(from, to).held.splice(0, Math.min(count, this.#link(from, to).held.length))
     for (const parcel of parcels) this.at(0, null, arrive ? parcel.arrive : parcel.lost)
@@ -142,7 +147,9 @@ export class World {
 
   #next(): Event | null {
     let first: Event | null = null
-    for (const event of this.#queue) if (first === null || before(event, first)) first = event
+    for (const event of this.#queue) {
+      if (first === null || before(event, first)) first = event
+    }
     return first
   }
 }

@@ -1,8 +1,8 @@
 /**
  * Several nodes, and the messages between them. Messages arrive only when the scenario says so.
  *
- * After every command, there are checks: each term has at most one leader, and all nodes have applied the same entries. An error is printed as
- * `VIOLATION`.
+ * After every command, there are checks: each term has at most one leader, and all nodes have applied the same entries.
+ * An error is printed as `VIOLATION`.
  */
 import { describeMessage, type Message, type NodeId, type SnapshotMeta } from '@pinset/raft'
 

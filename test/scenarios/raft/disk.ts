@@ -21,21 +21,26 @@ export class Disk implements DurableView {
 
   write(op: PersistOp, snapshots: ReadonlyMap<string, State>): void {
     if (op.hardState !== undefined) {
-      if (op.hardState.term < this.hardState.term)
+      if (op.hardState.term < this.hardState.term) {
         throw new Error(`term ${op.hardState.term} is written over ${this.hardState.term}`)
+      }
       this.hardState = op.hardState
     }
-    if (op.truncateFrom !== undefined && op.truncateFrom <= this.appliedIndex)
+    if (op.truncateFrom !== undefined && op.truncateFrom <= this.appliedIndex) {
       throw new Error(`entries from ${op.truncateFrom} are removed, ${this.appliedIndex} is applied`)
-    if (op.compact !== undefined && op.compact.index > this.appliedIndex)
+    }
+    if (op.compact !== undefined && op.compact.index > this.appliedIndex) {
       throw new Error(`the log is compacted to ${op.compact.index}, ${this.appliedIndex} is applied`)
-    if ((op.entries?.at(-1)?.term ?? 0) > this.hardState.term)
+    }
+    if ((op.entries?.at(-1)?.term ?? 0) > this.hardState.term) {
       throw new Error(`entries of term ${op.entries?.at(-1)?.term} are written in term ${this.hardState.term}`)
+    }
     this.log.carryOut(op)
     if (op.installSnapshot !== undefined) {
       const { snapshot } = op.installSnapshot
-      if (snapshot.index <= this.appliedIndex)
+      if (snapshot.index <= this.appliedIndex) {
         throw new Error(`a snapshot at ${snapshot.index} replaces a state at ${this.appliedIndex}`)
+      }
       this.state = new Map(snapshots.get(snapshot.id))
       this.appliedIndex = snapshot.index
     }
@@ -69,7 +74,9 @@ export class Disk implements DurableView {
   /** Lose the state after `index`, because it was not synced yet. */
   forgetState(index: Index): void {
     this.appliedIndex = Math.min(this.appliedIndex, index)
-    for (const applied of this.state.keys()) if (applied > index) this.state.delete(applied)
+    for (const applied of this.state.keys()) {
+      if (applied > index) this.state.delete(applied)
+    }
   }
 
   boot(): RaftBoot {

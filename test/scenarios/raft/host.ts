@@ -1,7 +1,8 @@
 /**
  * A Raft core with a simple host. The host carries out the effects at once, or waits until the scenario says so.
  *
- * All data between core and host is frozen, so a write to a shared object throws (P45). When a message is sent, it is compared with the disk.
+ * All data between core and host is frozen, so a write to a shared object throws (P45). When a message is sent, it is
+ * compared with the disk.
  */
 import {
   createRaft,
@@ -125,13 +126,15 @@ export class Host {
 
   reportApplied(): void {
     const { appliedIndex } = this.disk
-    if (this.raft !== null && appliedIndex > this.raft.status().appliedIndex)
+    if (this.raft !== null && appliedIndex > this.raft.status().appliedIndex) {
       this.step({ kind: 'applied', index: appliedIndex })
+    }
   }
 
   completeLoads(): void {
-    for (const { request, from, to, maxBytes } of this.loads.splice(0))
+    for (const { request, from, to, maxBytes } of this.loads.splice(0)) {
       this.step({ kind: 'entriesLoaded', request, entries: this.disk.log.read(from, to, maxBytes) })
+    }
   }
 
   print(line: string): void {
@@ -161,8 +164,9 @@ export class Host {
     this.#apply(ready)
     this.loads.push(...ready.loads)
     for (const { to } of ready.snapshotsNeeded) this.snapshotsNeeded.push(to)
-    for (const message of ready.send)
+    for (const message of ready.send) {
       if (message.kind === 'installSnapshot') this.sending.push({ to: message.to, snapshot: message.snapshot })
+    }
     if (ready.receive !== null) this.receiving = ready.receive.snapshot
     if (!this.held.has('writes')) this.persist()
     if (!this.held.has('applies')) this.reportApplied()

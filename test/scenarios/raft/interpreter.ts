@@ -1,7 +1,8 @@
 /**
  * The commands of the Raft scenarios.
  *
- * A command prints all effects of all cores. With `quietly`, it prints only changes of role and membership, applied entries, and errors.
+ * A command prints all effects of all cores. With `quietly`, it prints only changes of role and membership, applied
+ * entries, and errors.
  */
 import { describeEntry, describeMessage, describePersistOp, type Input, type Message, type NodeId } from '@pinset/raft'
 
@@ -194,7 +195,9 @@ class RaftWords {
   #tick(command: Command): void {
     const count = command.integer('count') ?? 1
     const hosts = this.#hosts(command)
-    for (let at = 0; at < count; at += 1) for (const host of hosts) host.step({ kind: 'tick' })
+    for (let at = 0; at < count; at += 1) {
+      for (const host of hosts) host.step({ kind: 'tick' })
+    }
   }
 
   #propose(command: Command): void {
@@ -278,7 +281,10 @@ class RaftWords {
 
   // ---- messages ----
 
-  /** Messages with these routes (`a->b`, `->b`, `a->`) and kinds. `count=` selects the oldest ones, or with `newest` the newest ones. */
+  /**
+   * Messages with these routes (`a->b`, `->b`, `a->`) and kinds. `count=` selects the oldest ones, or with `newest` the
+   * newest ones.
+   */
   #select(command: Command): readonly Message[] {
     const count = command.integer('count') ?? Infinity
     const isNewest = command.flag('newest')
@@ -346,8 +352,9 @@ class RaftWords {
   }
 
   #describe(command: Command, isShown: (line: string) => boolean): void {
-    for (const { id, raft } of this.#hosts(command))
+    for (const { id, raft } of this.#hosts(command)) {
       this.#print(raft === null ? [`${id} down`] : raft.describe().split('\n').filter(isShown))
+    }
   }
 
   /** What is on disk, and what is being written. */
@@ -355,10 +362,12 @@ class RaftWords {
     for (const { id, disk, writing } of this.#hosts(command)) {
       const { hardState, log, appliedIndex } = disk
       this.#cluster.print(`${id} term=${hardState.term} vote=${hardState.vote ?? '-'} applied=${appliedIndex}`)
-      if (log.base.index > 0)
+      if (log.base.index > 0) {
         this.#cluster.print(`  base ${log.base.term}/${log.base.index} membership@${log.base.membershipIndex}`)
-      for (const entry of log.read(log.base.index + 1, log.lastIndex, Infinity))
+      }
+      for (const entry of log.read(log.base.index + 1, log.lastIndex, Infinity)) {
         this.#cluster.print(`  ${describeEntry(entry)}`)
+      }
       for (const op of writing) this.#cluster.print(`  writing ${describePersistOp(op)}`)
     }
   }

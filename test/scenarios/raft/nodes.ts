@@ -27,8 +27,9 @@ const LIMITS = {
 /**
  * `add-nodes a b … voters=(…) learners=(…) log=(1 1 2) term= vote= applied= base=2/5 held=(writes …) empty down`.
  *
- * The log begins with the membership, except with `empty`. `log` lists the terms of the entries after it. Instead, indented lines can describe the
- * whole log. Without `voters`, all nodes are voters. Only the membership entry is applied, except with `applied`.
+ * The log begins with the membership, except with `empty`. `log` lists the terms of the entries after it. Instead,
+ * indented lines can describe the whole log. Without `voters`, all nodes are voters. Only the membership entry is
+ * applied, except with `applied`.
  */
 export function addNodes(cluster: Cluster, command: Command): void {
   const settings = {

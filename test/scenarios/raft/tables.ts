@@ -17,8 +17,8 @@ interface Case {
 }
 
 /**
- * Each line, for example `a=3 b=1 c=-`, says how many entries of the leader `a` are on the disk of each node. `a` is the first voter. Prints how
- * many are committed.
+ * Each line, for example `a=3 b=1 c=-`, says how many entries of the leader `a` are on the disk of each node. `a` is
+ * the first voter. Prints how many are committed.
  */
 export function commitTable(command: Command): string[] {
   const voters = command.list('voters') ?? []
@@ -39,7 +39,10 @@ export function commitTable(command: Command): string[] {
   })
 }
 
-/** Each line, for example `a=yes b=no c=-`, contains the responses to the candidate `a`, the first voter. Prints the result. */
+/**
+ * Each line, for example `a=yes b=no c=-`, contains the responses to the candidate `a`, the first voter. Prints the
+ * result.
+ */
 export function voteTable(command: Command): string[] {
   const voters = command.list('voters') ?? []
   const learners = command.list('learners') ?? []
@@ -146,7 +149,9 @@ class Bench {
   }
 
   #note(ready: Ready): void {
-    for (const op of ready.persist) for (const _ of op.entries ?? []) this.#seqs.push(op.seq)
+    for (const op of ready.persist) {
+      for (const _ of op.entries ?? []) this.#seqs.push(op.seq)
+    }
   }
 
   #take(): Ready {

@@ -1,5 +1,6 @@
 /**
- * Clients of the counters. The order of the committed log must explain all responses, and agree with real time. So the history is linearizable.
+ * Clients of the counters. The order of the committed log must explain all responses, and agree with real time. So the
+ * history is linearizable.
  *
  * - A response has the revision and the outcome of its command in the log. A read shows the values of its revision.
  * - A write, a linearizable read and the leader's `prepare` come after every response that was there before the call.
@@ -38,7 +39,11 @@ export class Clients {
     rhythms.repeat('operation', 'client', swarm.workload.operation / 4, (random) => this.#operate(random))
   }
 
-  /** Every member must serve a write and a read of all counters. @throws {Violation} */
+  /**
+   * Every member must serve a write and a read of all counters.
+   *
+   * @throws {Violation}
+   */
   async finish(): Promise<void> {
     const world = this.#world
     for (const peer of present(world)) {
@@ -55,8 +60,9 @@ export class Clients {
     }
     await settle(world, this.#calls)
     const id = this.#refused.find((each) => world.effects.has(each))
-    if (id !== undefined)
+    if (id !== undefined) {
       throw new Violation('acknowledged', `command ${id} has taken effect; its caller was told that it has not`)
+    }
   }
 
   #operate(random: Random): string | null {
@@ -129,6 +135,7 @@ export class Clients {
 }
 
 function checkFresh(what: string, revision: number, least: number): void {
-  if (revision < least)
+  if (revision < least) {
     throw new Violation('linearizability', `${what} has the revision ${revision}; earlier responses ask for ${least}`)
+  }
 }

@@ -1,4 +1,6 @@
-/** A few seeds of the second state machine, and broken machines that its model must find. `.ci/run` checks more seeds. */
+/**
+ * A few seeds of the second state machine, and broken machines that its model must find. `.ci/run` checks more seeds.
+ */
 import { describe, expect, it } from 'vitest'
 
 import { Coverage } from '../coverage.ts'
@@ -20,8 +22,9 @@ async function runSeeds(seeds: readonly number[], events: number): Promise<Cover
 function applying(times: number): typeof counterMachine {
   const apply: typeof counterMachine.apply = (command, context) => {
     let outcome: Outcome = []
-    for (let left = command.id % 10 === 0 ? times : 1; left > 0; left--)
+    for (let left = command.id % 10 === 0 ? times : 1; left > 0; left--) {
       outcome = counterMachine.apply(command, context)
+    }
     return outcome
   }
   return { ...counterMachine, apply }

@@ -1,4 +1,7 @@
-/** A second state machine, on a plain `Replica`: counters with compare-and-set. Unlike a pin, an addition shows if it is applied twice. */
+/**
+ * A second state machine, on a plain `Replica`: counters with compare-and-set. Unlike a pin, an addition shows if it is
+ * applied twice.
+ */
 import type { StateMachine, Table } from '@pinset/replica'
 
 export type Command = { readonly id: number; readonly names: readonly string[] } &

@@ -92,8 +92,9 @@ export class CounterWorld extends World {
     for (const command of this.#commands.next(entry)) {
       const { id, names } = command
       if (this.effects.has(id)) throw new Violation('exactly once', `command ${id} counts again at ${index}`)
-      if (command.kind === 'add' && (command.amount < 0 || command.seen === undefined))
+      if (command.kind === 'add' && (command.amount < 0 || command.seen === undefined)) {
         throw new Violation('counters', `command ${id} is at ${index}, but no leader has accepted it`)
+      }
       for (const name of names) {
         const before = this.versionAt(name, index)
         let { value } = before
@@ -109,6 +110,7 @@ export class CounterWorld extends World {
 
 /** @throws {Violation} */
 export function checkEqual(what: string, has: unknown, must: unknown): void {
-  if (!isDeepStrictEqual(has, must))
+  if (!isDeepStrictEqual(has, must)) {
     throw new Violation('counters', `${what}: ${JSON.stringify(has)}, but the log gives ${JSON.stringify(must)}`)
+  }
 }

@@ -3,7 +3,8 @@
  *
  * - Only members whose settings allow it have a vote.
  * - There are at most six voters, unless all votes are forced.
- * - The cluster takes no forced vote, and no vote whose loss could lower the number of tolerated failures, whichever voters are down.
+ * - The cluster takes no forced vote, and no vote whose loss could lower the number of tolerated failures, whichever
+ *   voters are down.
  */
 import type { Member } from '@pinset/interface'
 
@@ -11,7 +12,11 @@ import { Violation } from './violation.ts'
 
 const rule = 'automatic voters'
 
-/** Checks one committed membership. @param op - the operation of its entry. */
+/**
+ * Checks one committed membership.
+ *
+ * @param op - the operation of its entry.
+ */
 export function checkVoterChange(before: readonly Member[], after: readonly Member[], op: string): void {
   const [were, are] = [before.filter(isVoter), after.filter(isVoter)]
   const barred = are.find((voter) => !isEligible(voter))

@@ -1,4 +1,7 @@
-/** Tests the invariants about what a node believes about itself and others. Each must accept correct behaviour and find its violation. */
+/**
+ * Tests the invariants about what a node believes about itself and others. Each must accept correct behaviour and find
+ * its violation.
+ */
 import type { Message, Ready, RequestVote, TimeoutNow } from '@pinset/raft'
 import { describe, expect, it } from 'vitest'
 

@@ -1,5 +1,6 @@
 /**
- * Runs all invariants of one run. It checks each change of a node, and after every `sweepEvery` events it checks everything.
+ * Runs all invariants of one run. It checks each change of a node, and after every `sweepEvery` events it checks
+ * everything.
  *
  * The cost of a check depends on the size of the change. The checks see the core only through its status.
  */
@@ -56,7 +57,11 @@ interface Before {
 
 export interface CheckerInit {
   readonly node: (id: NodeId) => Observed
-  /** Decodes a membership entry. Empty data means a membership without voters. @throws when the data is not a membership. */
+  /**
+   * Decodes a membership entry. Empty data means a membership without voters.
+   *
+   * @throws when the data is not a membership.
+   */
   readonly membershipOf: (data: Uint8Array) => RaftMembership
   /** The proposal in an entry, if there is one. */
   readonly proposalOf: (entry: Entry) => Proposal | null
@@ -99,7 +104,8 @@ export class Checker {
           `${node.id} truncates from ${op.truncateFrom}, it has committed ${node.commitIndex}`,
         )
       }
-      // After several inputs in one turn, the term may have risen after the truncation. Then use the term from before the turn.
+      // After several inputs in one turn, the term may have risen after the truncation. Then use the term from before
+      // the turn.
       const term = single ? (op.hardState?.term ?? node.term) : node.term
       this.history.truncated(node.id, term, node.log, op.truncateFrom)
     }
@@ -330,7 +336,10 @@ export class Checker {
     return index > this.history.frontier ? -1 : this.history.termAt(index)
   }
 
-  /** The voters of the newest membership. While this membership may be uncommitted, also the voters of the previous one (thesis §4.2.2). */
+  /**
+   * The voters of the newest membership. While this membership may be uncommitted, also the voters of the previous one
+   * (thesis §4.2.2).
+   */
   #entitled(log: SimulatedLog, commitIndex: Index): readonly NodeId[] {
     const newest = log.membershipAt(log.lastIndex)
     const { voters } = this.#membershipOf(newest.data)

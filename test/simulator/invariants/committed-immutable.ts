@@ -1,5 +1,6 @@
 /**
- * A committed entry never changes (Raft §5.4). This invariant keeps a history of all committed entries and compares each node with it.
+ * A committed entry never changes (Raft §5.4). This invariant keeps a history of all committed entries and compares
+ * each node with it.
  *
  * Only a leader may commit new entries, and only up to an entry of its own term (§5.4.2).
  */
@@ -14,7 +15,10 @@ interface Committed {
   readonly entry: Entry
   /** The term of the first leader that committed the entry. */
   readonly by: Term
-  /** The lowest term in which the entry may have been committed. A slow leader can commit the entry later than the next leader does. */
+  /**
+   * The lowest term in which the entry may have been committed. A slow leader can commit the entry later than the next
+   * leader does.
+   */
   lowestTerm: Term
 }
 
@@ -102,7 +106,8 @@ export class CommittedImmutable {
   /**
    * Call this before a log removes its entries from this index on.
    *
-   * A node that has not yet reached the term of a commit was not counted for that commit. So an earlier leader may still replace the copy on this node.
+   * A node that has not yet reached the term of a commit was not counted for that commit. So an earlier leader may
+   * still replace the copy on this node.
    */
   truncated(node: NodeId, term: Term, log: LogView, from: Index): void {
     for (let index = from; index <= Math.min(log.lastIndex, this.frontier); index++) {

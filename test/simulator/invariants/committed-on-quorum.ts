@@ -1,7 +1,7 @@
 /**
- * A leader commits only entries that are on the disks of a majority of the voters in its newest membership. Later, there must never be a majority
- * without a committed entry, because it could elect a leader that does not have the entry. (Exactly half of an even number is allowed, if the newest
- * membership was removed again.)
+ * A leader commits only entries that are on the disks of a majority of the voters in its newest membership. Later,
+ * there must never be a majority without a committed entry, because it could elect a leader that does not have the
+ * entry. (Exactly half of an even number is allowed, if the newest membership was removed again.)
  *
  * A node that has lost acknowledged entries does not vote until it has them again, so it may count.
  */

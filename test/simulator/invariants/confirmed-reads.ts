@@ -1,6 +1,7 @@
 /**
- * A leader may answer a read only after a quorum of voters has answered messages that were sent after the read began (thesis §6.4). This check
- * ignores the round numbers in the messages. It is stricter than `fresh reads`, because it does not need another leader that commits something.
+ * A leader may answer a read only after a quorum of voters has answered messages that were sent after the read began
+ * (thesis §6.4). This check ignores the round numbers in the messages. It is stricter than `fresh reads`, because it
+ * does not need another leader that commits something.
  *
  * After a disk has failed, no new read may be answered, and later messages confirm nothing.
  */
@@ -80,8 +81,8 @@ export class ConfirmedReads {
 }
 
 /**
- * The voters that may have confirmed the reads of a Ready. After several inputs in one turn they are not known, unless the disk has failed in this
- * turn: then nothing of the turn is written, and a leader changes the voters at most once.
+ * The voters that may have confirmed the reads of a Ready. After several inputs in one turn they are not known, unless
+ * the disk has failed in this turn: then nothing of the turn is written, and a leader changes the voters at most once.
  *
  * @param before - the term at the beginning of the turn, and whether the turn had only one input.
  */

@@ -27,10 +27,11 @@ export function checkCounts(
       )
     }
     const bytes = sizes.reduce((sum: number, size) => sum + (size ?? 0), 0)
-    if (count.bytes !== bytes || count.unknownSizes !== sizes.filter((size) => size === undefined).length)
+    if (count.bytes !== bytes || count.unknownSizes !== sizes.filter((size) => size === undefined).length) {
       throw new Violation(
         'counted holders',
         `${peer} has the sizes [${sizes.join()}], the view says ${JSON.stringify(count)}`,
       )
+    }
   }
 }

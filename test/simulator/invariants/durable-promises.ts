@@ -1,6 +1,6 @@
 /**
- * Votes, requests for votes, acknowledgements and applied entries must be on disk first. Each is compared with the disk after the write that it has
- * to wait for.
+ * Votes, requests for votes, acknowledgements and applied entries must be on disk first. Each is compared with the disk
+ * after the write that it has to wait for.
  */
 import type { AppendEntries, Entry, HardState, Heartbeat, Index, Message, NodeId, Ready, Term } from '@pinset/raft'
 

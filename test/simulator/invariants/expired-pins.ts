@@ -1,6 +1,6 @@
 /**
- * Expiry removes a request only after its time, by the clocks of a majority of the voters. So it never removes a request that somebody has given more time,
- * and no request twice.
+ * Expiry removes a request only after its time, by the clocks of a majority of the voters. So it never removes a
+ * request that somebody has given more time, and no request twice.
  */
 import type { Pin } from '@pinset/interface'
 

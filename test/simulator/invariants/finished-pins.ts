@@ -1,4 +1,7 @@
-/** Once the faults have ended: every pin has enough allocated peers that are members, if there are enough members, and no pin is left whose time has long passed. */
+/**
+ * Once the faults have ended: every pin has enough allocated peers that are members, if there are enough members, and
+ * no pin is left whose time has long passed.
+ */
 import { type Member, type Pin } from '@pinset/interface'
 
 /** @returns what is missing, or null. */

@@ -1,4 +1,7 @@
-/** A linearizable read sees everything that any node had committed before the read began (thesis §6.4). It gets one response. */
+/**
+ * A linearizable read sees everything that any node had committed before the read began (thesis §6.4). It gets one
+ * response.
+ */
 import type { Index, NodeId } from '@pinset/raft'
 
 import { Violation } from './violation.ts'

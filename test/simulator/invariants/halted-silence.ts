@@ -1,8 +1,9 @@
 /**
- * A node whose disk has failed writes, applies and promises nothing more. Its last message may hand over its leadership.
+ * A node whose disk has failed writes, applies and promises nothing more. Its last message may hand over its
+ * leadership.
  *
- * Results from earlier in the same turn may still be reported, but only in the Ready that reports the halt: confirmed reads (`confirmed reads` checks
- * them), and the membership of a log whose last part is never written.
+ * Results from earlier in the same turn may still be reported, but only in the Ready that reports the halt: confirmed
+ * reads (`confirmed reads` checks them), and the membership of a log whose last part is never written.
  */
 import type { NodeId, Ready } from '@pinset/raft'
 

@@ -1,8 +1,9 @@
 /**
- * If a leader believes that another node has an entry, the entry must be on the disk of that node. The leader uses this to commit entries and to hand
- * over leadership.
+ * If a leader believes that another node has an entry, the entry must be on the disk of that node. The leader uses this
+ * to commit entries and to hand over leadership.
  *
- * Two exceptions: a node in a later term may have removed entries, and a node that has lost its log reports this itself.
+ * Two exceptions: a node in a later term may have removed entries, and a node that has lost its log reports this
+ * itself.
  */
 import type { Index, NodeId, Term, TimeoutNow } from '@pinset/raft'
 

@@ -1,6 +1,7 @@
 /**
- * A write of a leader task of the leader, such as expiry, is in the log only with the term in which the leader task ran. So only the leader of the present term
- * acts. Each of these writes has a condition. So it has no effect if somebody has changed the pin in the meantime.
+ * A write of a leader task of the leader, such as expiry, is in the log only with the term in which the leader task
+ * ran. So only the leader of the present term acts. Each of these writes has a condition. So it has no effect if
+ * somebody has changed the pin in the meantime.
  */
 import type { NodeId, Term } from '@pinset/raft'
 
@@ -39,7 +40,9 @@ export class LeaderTasks {
     }
   }
 
-  /** A user may ask the same peer to change the same pin, with the same condition. That write may go to the next leader. */
+  /**
+   * A user may ask the same peer to change the same pin, with the same condition. That write may go to the next leader.
+   */
   askedByUser(operation: LeaderTaskOperation): void {
     this.#askedByUsers.add(keyOf(operation))
   }

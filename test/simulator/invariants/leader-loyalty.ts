@@ -1,6 +1,7 @@
 /**
- * A node that has heard its leader within an election timeout, or is the leader, does not change its term because of a request for votes, except in a
- * handover (thesis §4.2.3). So a removed or isolated node cannot disturb a working leader.
+ * A node that has heard its leader within an election timeout, or is the leader, does not change its term because of a
+ * request for votes, except in a handover (thesis §4.2.3). So a removed or isolated node cannot disturb a working
+ * leader.
  */
 import type { NodeId, RequestVote, Role, Term } from '@pinset/raft'
 

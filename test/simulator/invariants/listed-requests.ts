@@ -3,7 +3,10 @@ import type { IndexedRequest, RequestSelection, StoredRequest } from '@pinset/in
 
 import { Violation } from './violation.ts'
 
-/** @param listed - from an index. @param all - the requests of all pins. */
+/**
+ * @param listed - from an index.
+ * @param all - the requests of all pins.
+ */
 export function checkListed(
   select: RequestSelection,
   listed: readonly IndexedRequest[],

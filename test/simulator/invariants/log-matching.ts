@@ -1,8 +1,8 @@
 /**
  * Entries with the same index and term are equal, and so are all entries before them (Raft §5.3).
  *
- * For each index and term, this invariant records the content, the term of the previous entry and the node that created the entry. Comparing each
- * appended and each sent entry with this record is enough to compare all logs.
+ * For each index and term, this invariant records the content, the term of the previous entry and the node that created
+ * the entry. Comparing each appended and each sent entry with this record is enough to compare all logs.
  */
 import type { AppendEntries, Entry, Index, NodeId, Term } from '@pinset/raft'
 

@@ -1,6 +1,6 @@
 /**
- * A database that has lost acknowledged data never sends a vote or an acknowledgement again (P18), because elections and commits rely on complete
- * logs.
+ * A database that has lost acknowledged data never sends a vote or an acknowledgement again (P18), because elections
+ * and commits rely on complete logs.
  */
 import type { Message } from '@pinset/raft'
 
@@ -24,7 +24,9 @@ export class LostDatabases {
   }
 }
 
-/** True if another node will rely on the data of the sender, or if the sender is a leader that relies on its own data. */
+/**
+ * True if another node will rely on the data of the sender, or if the sender is a leader that relies on its own data.
+ */
 function isPromise(message: Message): boolean {
   switch (message.kind) {
     case 'requestVote':

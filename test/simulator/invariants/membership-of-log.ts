@@ -1,8 +1,8 @@
 /**
  * A node always uses the newest membership in its log, committed or not (thesis §4.1).
  *
- * If the disk fails, the changes of the log in the same turn are never written. The membership that is reported with the halt belongs to this
- * unwritten log, of which only the end and the commit index are known.
+ * If the disk fails, the changes of the log in the same turn are never written. The membership that is reported with
+ * the halt belongs to this unwritten log, of which only the end and the commit index are known.
  */
 import type { EntryId, Index, NodeId, RaftMembership, Ready, Role } from '@pinset/raft'
 
@@ -16,7 +16,11 @@ export interface Followed {
 
 const text = ({ voters, learners }: RaftMembership): string => `[${voters.join(' ')}] and [${learners.join(' ')}]`
 
-/** Call this after each Ready. @param decode - reads the data of a membership entry. Its lists must be sorted. */
+/**
+ * Call this after each Ready.
+ *
+ * @param decode - reads the data of a membership entry. Its lists must be sorted.
+ */
 export function checkFollowed(
   { id, log, commitIndex }: { readonly id: NodeId; readonly log: LogView; readonly commitIndex: Index },
   { role, lastId }: { readonly role: Role; readonly lastId: EntryId },

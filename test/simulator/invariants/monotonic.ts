@@ -1,6 +1,7 @@
 /**
- * These values never decrease: the term, the commit index and the applied index of a running node, and the term and state on its disk, even after
- * restarts. The vote of a term never changes. After a start, the commit index and the applied index are not lower than on disk.
+ * These values never decrease: the term, the commit index and the applied index of a running node, and the term and
+ * state on its disk, even after restarts. The vote of a term never changes. After a start, the commit index and the
+ * applied index are not lower than on disk.
  */
 import type { HardState, Index, NodeId, Term } from '@pinset/raft'
 

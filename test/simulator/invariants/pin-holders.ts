@@ -1,6 +1,7 @@
 /**
- * A pin that only some peers hold has at least its minimum and at most its maximum of different allocated peers. All of them are members when the leader
- * chooses them. So neither a new allocation nor repinning leaves a pin with too few copies.
+ * A pin that only some peers hold has at least its minimum and at most its maximum of different allocated peers. All of
+ * them are members when the leader chooses them. So neither a new allocation nor repinning leaves a pin with too few
+ * copies.
  */
 import type { PeerId, Pin } from '@pinset/interface'
 

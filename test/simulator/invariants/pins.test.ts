@@ -1,4 +1,7 @@
-/** Tests the invariants about requests, allocated peers, expiry and repinning of pins. Each must accept correct behaviour and find its violation. */
+/**
+ * Tests the invariants about requests, allocated peers, expiry and repinning of pins. Each must accept correct
+ * behaviour and find its violation.
+ */
 import {
   DEFAULT_PIN_OPTIONS,
   EMPTY_STATE_META,

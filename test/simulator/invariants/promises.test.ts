@@ -1,4 +1,7 @@
-/** Tests the invariants about promises, answers and increasing numbers. Each must accept correct behaviour and find its violation. */
+/**
+ * Tests the invariants about promises, answers and increasing numbers. Each must accept correct behaviour and find its
+ * violation.
+ */
 import type { Heartbeat, Message, RaftMembership, Ready } from '@pinset/raft'
 import { describe, expect, it } from 'vitest'
 

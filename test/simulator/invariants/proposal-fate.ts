@@ -1,4 +1,7 @@
-/** Each proposal gets one response. `dropped` means that it certainly has no effect. `accepted` names its exact position in the log. */
+/**
+ * Each proposal gets one response. `dropped` means that it certainly has no effect. `accepted` names its exact position
+ * in the log.
+ */
 import type { EntryId, NodeId } from '@pinset/raft'
 
 import { Violation } from './violation.ts'

@@ -3,7 +3,9 @@ import type { Message, NodeId, Term } from '@pinset/raft'
 
 import { Violation } from './violation.ts'
 
-/** Allowed silence after the first election timeout, in election timeouts. A new voter needs one for its first response. */
+/**
+ * Allowed silence after the first election timeout, in election timeouts. A new voter needs one for its first response.
+ */
 const patience = 4
 
 export class QuorumContact {

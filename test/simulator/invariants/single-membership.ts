@@ -1,6 +1,7 @@
 /**
- * The membership changes one step at a time (thesis §4.1–4.2). No log has two uncommitted memberships. A leader proposes a new one only if the last
- * one and an entry of its own term are committed. A step changes at most one voter.
+ * The membership changes one step at a time (thesis §4.1–4.2). No log has two uncommitted memberships. A leader
+ * proposes a new one only if the last one and an entry of its own term are committed. A step changes at most one
+ * voter.
  */
 import type { Index, NodeId, RaftMembership, Term } from '@pinset/raft'
 

@@ -64,7 +64,10 @@ export function recount(all: Iterable<Wanted>, owner: string): Pick<OwnerUsage, 
   return usage
 }
 
-/** @param found - what a peer has. @throws {Violation} */
+/**
+ * @param found - what a peer has.
+ * @throws {Violation}
+ */
 export function checkWanted(who: string, cid: CID, wanted: Wanted, found: PinRecord | undefined): void {
   const compare = (rule: string, has: string, must: string): void => {
     if (has !== must) throw new Violation(rule, `${who} has ${has} for ${cid.toString()}; the log gives ${must}`)

@@ -1,6 +1,6 @@
 /**
- * Calls between peers, in virtual time. A call ends with a response, at its time limit, when its signal is aborted, or when the connection ends. In
- * the last three cases, nobody knows whether the other peer has handled the call.
+ * Calls between peers, in virtual time. A call ends with a response, at its time limit, when its signal is aborted, or
+ * when the connection ends. In the last three cases, nobody knows whether the other peer has handled the call.
  *
  * - Requests and answers are encoded and decoded, as on a real network.
  * - A peer answers member calls only to members of its own cluster and epoch.

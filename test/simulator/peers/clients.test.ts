@@ -1,4 +1,7 @@
-/** Each test breaks the cluster in one way, between the clients and the production code. The checks must find each mistake. */
+/**
+ * Each test breaks the cluster in one way, between the clients and the production code. The checks must find each
+ * mistake.
+ */
 import {
   CommitOutcomeUnknownError,
   NoLeaderError,
@@ -21,7 +24,11 @@ function alone(swarm: Swarm): Swarm {
   return { ...swarm, workload: { ...swarm.workload, operation: 0 } }
 }
 
-/** The rule that the first failing seed breaks. @param ignored - seeds that break this rule do not count. */
+/**
+ * The rule that the first failing seed breaks.
+ *
+ * @param ignored - seeds that break this rule do not count.
+ */
 async function finding(clients: ClientsInit, seeds: number, ignored?: string): Promise<string | null> {
   for (let seed = 1; seed <= seeds; seed++) {
     const { violation } = await simulatePeers(seed, { events, clients, adjust: alone })
@@ -54,7 +61,8 @@ describe('clients of a broken cluster', () => {
     const distort = replaced((definition) => ({
       find: (cids, options) => definition.find(cids, { ...options, consistency: 'local' }),
     }))
-    // Some stale reads are linearizable for their CID, and break only the order of revisions. This test needs a seed that breaks linearizability.
+    // Some stale reads are linearizable for their CID, and break only the order of revisions. This test needs a seed
+    // that breaks linearizability.
     expect(await finding({ distort, judge: 'histories', adjust: busy }, 30, 'revision order')).toBe('linearizability')
   })
 

@@ -2,8 +2,8 @@
  * Clients that read and write the same few CIDs through all running peers, and record what they see.
  *
  * - A client does one thing at a time. The seed alone decides what it does and when.
- * - A write with an idempotency key is repeated, through any peer, until it has a response, and sometimes long afterwards. A write without a key is
- *   sent once.
+ * - A write with an idempotency key is repeated, through any peer, until it has a response, and sometimes long
+ *   afterwards. A write without a key is sent once.
  * - Before the history of a CID becomes too long to check, the clients use a new CID instead.
  * - After the faults have ended, every client finishes its work, and every CID is read through every member.
  */
@@ -46,7 +46,11 @@ export interface ClientsInit {
   readonly distort?: Distort
   /** Settings that the seed does not choose. */
   readonly adjust?: (swarm: ClientSwarm) => ClientSwarm
-  /** What is held against what clients saw: their histories, the committed log, or both. @default 'both' */
+  /**
+   * What is held against what clients saw: their histories, the committed log, or both.
+   *
+   * @default 'both'
+   */
   readonly judge?: 'histories' | 'log' | 'both'
 }
 
@@ -94,7 +98,11 @@ export class Clients {
     this.#world.rhythms.repeat('operation', 'contend', this.#swarm.mean, (random) => this.#act(random))
   }
 
-  /** and then everything that must hold of what was seen. @throws {Violation} */
+  /**
+   * and then everything that must hold of what was seen.
+   *
+   * @throws {Violation}
+   */
   async finish(): Promise<void> {
     await this.#until(() => this.#clients.every(({ isBusy }) => !isBusy), 'calls of clients have not ended')
     let left = 0

@@ -1,4 +1,7 @@
-/** A second, simpler implementation of "a command takes effect only once". It finds the commands of the committed log that count. */
+/**
+ * A second, simpler implementation of "a command takes effect only once". It finds the commands of the committed log
+ * that count.
+ */
 import { type Membership, NO_MEMBERS } from '@pinset/interface'
 import type { Entry } from '@pinset/raft'
 import type { StateMachine } from '@pinset/replica'

@@ -1,8 +1,8 @@
 /**
  * Checks what a peer reports about itself.
  *
- * A peer may report a problem or halt only if its disk has failed or was damaged. While it is a running member, it must not answer that it has
- * stopped.
+ * A peer may report a problem or halt only if its disk has failed or was damaged. While it is a running member, it must
+ * not answer that it has stopped.
  */
 import { StoppedError, type LogFields } from '@pinset/interface'
 

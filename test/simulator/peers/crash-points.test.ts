@@ -1,4 +1,6 @@
-/** One peer crashes once in a short run: before or right after each write and sync of its disk. It must always recover. */
+/**
+ * One peer crashes once in a short run: before or right after each write and sync of its disk. It must always recover.
+ */
 import { describe, expect, it } from 'vitest'
 
 import type { Run } from '../run.ts'

@@ -1,5 +1,6 @@
 /**
- * Decides what goes wrong on the disk of one peer. It sees every batch before the write and before the sync, and every read.
+ * Decides what goes wrong on the disk of one peer. It sees every batch before the write and before the sync, and every
+ * read.
  *
  * - A crash during a write keeps everything that was written before, either with or without this write.
  * - After a failed write, the peer writes nothing more until it restarts. Then the disk works again.

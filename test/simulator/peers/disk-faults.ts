@@ -12,7 +12,10 @@ import type { World } from './world.ts'
 /** Time until a check finds damage that no read has found. */
 const checkedAfter = 10 * second
 
-/** The next write or sync fails, in any database or only in the state. The peer halts. This loses no promised data, so it may happen to all peers at once. */
+/**
+ * The next write or sync fails, in any database or only in the state. The peer halts. This loses no promised data, so
+ * it may happen to all peers at once.
+ */
 export function failWrite(world: World, peer: SimulatedPeer, random: Random): string | null {
   const failing = (random.chance(0.3) ? world.peers : [peer]).filter(
     ({ process, control }) => process !== null && control.fault === null,
@@ -26,7 +29,10 @@ export function failWrite(world: World, peer: SimulatedPeer, random: Random): st
     : `${failing.map(({ name }) => name).join(' ')}, the next ${phase} of the ${database}`
 }
 
-/** One of the next reads fails, in this run or at the next start. Only a failed read of the log can cost the peer its vote. */
+/**
+ * One of the next reads fails, in this run or at the next start. Only a failed read of the log can cost the peer its
+ * vote.
+ */
 export function failRead(world: World, operator: Operator, peer: SimulatedPeer, random: Random): string | null {
   const { process, control, name } = peer
   if (process === null || control.readFault !== null) {
@@ -49,7 +55,8 @@ export function failRead(world: World, operator: Operator, peer: SimulatedPeer, 
 }
 
 /**
- * The disk has space for only a few more bytes, until somebody frees some. This loses no promised data, so all disks may be full at the same time.
+ * The disk has space for only a few more bytes, until somebody frees some. This loses no promised data, so all disks
+ * may be full at the same time.
  */
 export function fillDisk(world: World, peer: SimulatedPeer, random: Random): string | null {
   const full = random.chance(0.3) ? world.peers : [peer]

@@ -19,7 +19,7 @@ const checkpoint = microtaskCheckpoint()
  *
  * @param stackDepth - of errors that are made meanwhile.
  *
- * A checkpoint inside the turn costs a tenth of a turn of the event loop, and is as exact.
+ *   A checkpoint inside the turn costs a tenth of a turn of the event loop, and is as exact.
  */
 export function repeatDrained(turn: () => boolean, stackDepth: number): Promise<void> {
   return new Promise((resolve, reject) => {

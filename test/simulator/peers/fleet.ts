@@ -5,7 +5,9 @@ import type { Swarm } from './swarm.ts'
 
 const SITES = [[''], ['even', 'odd'], ['x', 'y', 'z'], ['x', 'x', 'x', 'x', 'x', 'y', 'z', 'y']]
 
-/** Half of the clusters with five members get up to three more. Votes move soon, so that they move during the faults. */
+/**
+ * Half of the clusters with five members get up to three more. Votes move soon, so that they move during the faults.
+ */
 export function withFleet(swarm: Swarm, random: Random): Swarm {
   const limits = { ...swarm.limits, moveVoteAfterMs: random.pick([300, 1_000, 3_000]) }
   if (swarm.voters < 5 || random.chance(0.5)) return { ...swarm, limits }

@@ -1,8 +1,8 @@
 /**
  * Reads the whole pinset through views that stay open for a long time.
  *
- * A view must show exactly the pins of its revision, with their indexes and the usage of their owners. It must show the same pins again later, even if new entries or a snapshot
- * were applied, or the log was compacted.
+ * A view must show exactly the pins of its revision, with their indexes and the usage of their owners. It must show the
+ * same pins again later, even if new entries or a snapshot were applied, or the log was compacted.
  */
 import type { PinsetConsensus } from '@pinset/consensus'
 import type { IndexedRequest, OwnerUsage, PinsetView, RequestSelection } from '@pinset/interface'
@@ -48,14 +48,16 @@ export async function checkView(world: PinsetWorld, { name }: SimulatedPeer, vie
   world.guard(() => {
     world.followHistory()
     const same = (rule: string, has: unknown, must: unknown): void => {
-      if (!isDeepStrictEqual(has, must))
+      if (!isDeepStrictEqual(has, must)) {
         throw new Violation(rule, `${name} has ${JSON.stringify(has)} at ${revision}, not ${JSON.stringify(must)}`)
+      }
     }
     const { length } = world.pinset.wantedAt(revision)
     same('pinset', { listed: records.length, counted: view.count }, { listed: length, counted: length })
     const pins = records.map(({ pin }) => pin)
-    for (const [at, { cid }] of pins.entries())
+    for (const [at, { cid }] of pins.entries()) {
       checkWanted(name, cid, world.pinset.versionAt(cid, revision), records[at])
+    }
     checkCounts({ allocatedPeers: view.allocatedPeers, held: (peer) => view.held(peer) }, pins)
     for (const [at, select] of selections.entries()) checkListed(select, lists[at] ?? [], requests)
     const expired = new Set(

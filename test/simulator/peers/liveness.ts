@@ -17,10 +17,16 @@ import type { Calls } from './workload.ts'
 import type { World } from './world.ts'
 
 const rule = 'liveness'
-/** Long enough for calls with the longest time-out of a method, for admission and removal to be asked for again, and for snapshots. */
+/**
+ * Long enough for calls with the longest time-out of a method, for admission and removal to be asked for again, and for
+ * snapshots.
+ */
 const bound = 120 * second
 const looksEvery = 16
-/** Peers ask each other for the time every ten election timeouts. The first time takes twice as long, if the clock of the peer was slow before. */
+/**
+ * Peers ask each other for the time every ten election timeouts. The first time takes twice as long, if the clock of
+ * the peer was slow before.
+ */
 const comparisonTimeouts = 25
 
 export async function healAndWait(world: World, calls: Calls): Promise<void> {

@@ -1,4 +1,7 @@
-/** Decodes membership entries of the production code. Keeps the results, because the invariants read the same entries very often. */
+/**
+ * Decodes membership entries of the production code. Keeps the results, because the invariants read the same entries
+ * very often.
+ */
 import { OPERATION_VERSION } from '@pinset/consensus'
 import { type Member, type Membership, NO_MEMBERS } from '@pinset/interface'
 import type { Entry, NodeId, RaftMembership } from '@pinset/raft'
@@ -13,7 +16,11 @@ const none: RaftMembership = { voters: [], learners: [] }
 const known = new WeakMap<Uint8Array, RaftMembership>()
 const knownMembers = new WeakMap<Uint8Array, Membership>()
 
-/** Empty data means no membership. @throws when the bytes are not a membership. */
+/**
+ * Empty data means no membership.
+ *
+ * @throws when the bytes are not a membership.
+ */
 export function membershipOf(data: Uint8Array): RaftMembership {
   if (data.length === 0) {
     return none

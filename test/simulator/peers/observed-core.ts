@@ -1,8 +1,9 @@
 /**
- * Passes all calls between the driver and the core on, without a change. It counts the inputs and shows the output to the invariants.
+ * Passes all calls between the driver and the core on, without a change. It counts the inputs and shows the output to
+ * the invariants.
  *
- * It ignores a core whose process has ended. It reports a violation to the world, which ends the run. If it threw an error instead, the driver would
- * take it for an error of the core.
+ * It ignores a core whose process has ended. It reports a violation to the world, which ends the run. If it threw an
+ * error instead, the driver would take it for an error of the core.
  */
 import {
   createRaft,

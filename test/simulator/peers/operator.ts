@@ -1,10 +1,11 @@
 /**
- * Does what a careful operator does about broken disks: replaces them, one at a time, and only while the other peers can do without this one.
+ * Does what a careful operator does about broken disks: replaces them, one at a time, and only while the other peers
+ * can do without this one.
  *
- * - A disk may lose data only if every membership that may be in use has three voters, no other peer has a problem, and no removal is in progress. No
- *   cluster survives the loss of a majority of its disks.
- * - A peer that cannot recover gets an empty disk and joins again. So does a peer that was away while all members that it knows were replaced,
- *   and an invited peer if all peers in its invitation were removed.
+ * - A disk may lose data only if every membership that may be in use has three voters, no other peer has a problem, and
+ *   no removal is in progress. No cluster survives the loss of a majority of its disks.
+ * - A peer that cannot recover gets an empty disk and joins again. So does a peer that was away while all members that it
+ *   knows were replaced, and an invited peer if all peers in its invitation were removed.
  */
 import { isMember, membershipOf, membersOf } from './memberships.ts'
 import type { SimulatedPeer } from './peer.ts'

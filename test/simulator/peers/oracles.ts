@@ -4,7 +4,8 @@
  * - A view shows exactly the pins of its revision, which is at least the revision that the client asked for.
  * - The log contains every acknowledged write once, at the reported revision, and no write that was reported as not done.
  * - A repeated request gets the same answer again.
- * - The history of every CID is linearizable, and revisions follow real time across all CIDs. If the search takes too long, the check fails.
+ * - The history of every CID is linearizable, and revisions follow real time across all CIDs. If the search takes too
+ *   long, the check fails.
  */
 import type { CID } from 'multiformats/cid'
 

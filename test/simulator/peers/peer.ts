@@ -1,11 +1,13 @@
 /**
  * One simulated peer with its restarts: its disk, its present process, and what the invariants see of it.
  *
- * - The code of consensus and storage is the real one. Only the clock, the scheduler, the network, the disk and the randomness are simulated.
+ * - The code of consensus and storage is the real one. Only the clock, the scheduler, the network, the disk and the
+ *   randomness are simulated.
  * - At a restart, the disk contains what was synced, either with or without the last write.
  * - What the peer reports about itself is true (`complaints.ts`).
  * - After a restart, the peer shows at least the pins that its disk knew to be committed.
- * - A peer that has lost data comes back by itself, as a new member with another database. No other peer gives up its database.
+ * - A peer that has lost data comes back by itself, as a new member with another database. No other peer gives up its
+ *   database.
  */
 import type { PinsetConsensus } from '@pinset/consensus'
 import { CorruptError, type LogFields, type PeerId, type StateStore } from '@pinset/interface'
@@ -102,7 +104,11 @@ export class SimulatedPeer implements Observed {
     return this.states.at
   }
 
-  /** Make the databases. @param founding - the first entry, when the peer starts with a cluster. */
+  /**
+   * Make the databases.
+   *
+   * @param founding - the first entry, when the peer starts with a cluster.
+   */
   async create(founding: Founding | null): Promise<void> {
     this.control.rest()
     await createStorage(this.control.disk.mount(), {
@@ -137,7 +143,11 @@ export class SimulatedPeer implements Observed {
     })
   }
 
-  /** The process is gone at once. @param keep - how many of the unsynced batches of a database survive. */
+  /**
+   * The process is gone at once.
+   *
+   * @param keep - how many of the unsynced batches of a database survive.
+   */
   crash(keep: (database: string, unsynced: number) => number): void {
     if (this.process === null) {
       return
@@ -226,7 +236,9 @@ export class SimulatedPeer implements Observed {
     this.isLost = false
   }
 
-  /** Ask this peer's consensus; what a crash leaves open is answered as unknown. `Running` must be what this world runs. */
+  /**
+   * Ask this peer's consensus; what a crash leaves open is answered as unknown. `Running` must be what this world runs.
+   */
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the caller knows its world
   ask<Value, Running extends AnyReplica = PinsetConsensus>(
     call: (consensus: Running) => Promise<Value>,

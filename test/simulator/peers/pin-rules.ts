@@ -40,8 +40,9 @@ export class PinRules {
     const leaderTask = this.#leaderTasks.committed({ node, kind, cid: cid.toString(), ifModifiedIndex }, term)
     if (leaderTask === null) return
     if (kind !== 'unpin') return this.#world.count('pin moved')
-    for (const request of before.requests)
+    for (const request of before.requests) {
       if (!after.requests.includes(request)) checkExpired(request, leaderTask.passedMs)
+    }
     this.#world.count('pin expired')
   }
 }

@@ -1,5 +1,6 @@
 /**
- * A second, simpler implementation of the pinset. It applies the committed log, and compares the result with what the peers write.
+ * A second, simpler implementation of the pinset. It applies the committed log, and compares the result with what the
+ * peers write.
  *
  * - An operation takes effect only once in the log.
  * - A peer writes exactly the changes of the entries that it applies.
@@ -62,7 +63,11 @@ export class PinsetModel {
     this.#commands = new CommittedCommands({ ...commandCodec, version: OPERATION_VERSION }, count)
   }
 
-  /** The next committed entry. @returns what it has changed. */
+  /**
+   * The next committed entry.
+   *
+   * @returns what it has changed.
+   */
   apply(entry: Entry): readonly PinsetChange[] {
     this.#index = entry.index
     this.#changes = []
@@ -159,8 +164,9 @@ export class PinsetModel {
         if (isExactly(request.removal)) this.#unpin(operation, request.removal)
         return
       case 'pin-many':
-        for (const pin of request.pins.filter(isUnchanged))
+        for (const pin of request.pins.filter(isUnchanged)) {
           if (condition === null || condition === 0 || indexOf(pin) > 0) this.#pin(operation, pin, times)
+        }
         return
       case 'unpin-many':
         for (const removal of request.removals.filter(isUnchanged)) this.#unpin(operation, removal)
@@ -186,12 +192,17 @@ export class PinsetModel {
 
   #pinName(operation: Operation, pin: LoggedRequest): void {
     const name = pin.name === '' ? -1 : crc32(`${pin.owner}\0${pin.name}`) % 65_536
-    if ((this.#names.get(name) ?? 0) > (operation.ifNameUnchangedSince ?? Infinity))
+    if ((this.#names.get(name) ?? 0) > (operation.ifNameUnchangedSince ?? Infinity)) {
       this.#count('request: name has changed')
-    else if (this.#pin(operation, pin, new Map()) && name !== -1) this.#names.set(name, this.#index)
+    } else if (this.#pin(operation, pin, new Map()) && name !== -1) {
+      this.#names.set(name, this.#index)
+    }
   }
 
-  /** @param times - the creation time that this operation has given, by owner. @returns whether the pin has changed. */
+  /**
+   * @param times - the creation time that this operation has given, by owner.
+   * @returns whether the pin has changed.
+   */
   #pin(operation: Operation, pin: LoggedRequest, times: Map<string, number>): boolean {
     const { cid, owner } = pin
     const { timeMs } = operation
@@ -222,8 +233,9 @@ export class PinsetModel {
     if (needed !== undefined) {
       const other = CID.parse(needed.slice(0, needed.indexOf('-')))
       const { requests } = other.equals(cid) ? after : this.versionAt(other)
-      if (!requests.some((each) => idOf(each) === needed && each.owner === (owner ?? each.owner)))
+      if (!requests.some((each) => idOf(each) === needed && each.owner === (owner ?? each.owner))) {
         return this.#count('request: successor is gone')
+      }
     }
     if (after.requests.length > 0) this.#count('request: removed, and others stay')
     this.#write(operation, cid, after.requests.length === 0 ? after : { ...after, modifiedIndex: this.#index })

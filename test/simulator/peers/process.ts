@@ -1,8 +1,8 @@
 /**
  * One run of the process of a peer, with its clocks, timers and turns. It runs, is paused, or has ended.
  *
- * Everything from outside reaches the process through `when`. A process that has ended gets nothing. A paused process does nothing. Later it handles
- * what has arrived, in the order of each source.
+ * Everything from outside reaches the process through `when`. A process that has ended gets nothing. A paused process
+ * does nothing. Later it handles what has arrived, in the order of each source.
  */
 import type { Clock, Scheduler } from '@pinset/replica'
 

@@ -1,8 +1,8 @@
 /**
  * Checks the messages of a peer against what is on its disk.
  *
- * A message that waits for a write is checked against the disk right after this write. A peer sends only messages that its core has released and
- * whose writes are on disk.
+ * A message that waits for a write is checked against the disk right after this write. A peer sends only messages that
+ * its core has released and whose writes are on disk.
  */
 import type { HardState, Message, PersistOp, Ready } from '@pinset/raft'
 

@@ -1,4 +1,6 @@
-/** What each operation does to the requests for one CID, in plain steps. The functions return null if nothing changes. */
+/**
+ * What each operation does to the requests for one CID, in plain steps. The functions return null if nothing changes.
+ */
 import type { Membership, OwnerUsage, PeerId, StoredRequest } from '@pinset/interface'
 import { hash } from 'node:crypto'
 

@@ -35,7 +35,8 @@ export const required: readonly string[] = [
     'set-replication',
     'transfer',
   ].map((kind) => `operation: ${kind}`),
-  // A node is a candidate only for a moment, so faults rarely happen during that time. The simulator of Raft alone requires this change.
+  // A node is a candidate only for a moment, so faults rarely happen during that time. The simulator of Raft alone
+  // requires this change.
   ...requiredTransitions.filter((change) => change !== 'role: candidate → halted'),
   ...['none', 'uniform-size', 'uniform-assignment', 'isolate-one'].flatMap((mode) => [
     `partition ${mode}`,

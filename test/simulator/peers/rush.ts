@@ -1,8 +1,8 @@
 /**
  * The last test of a recovered cluster: each follower gets more writes than it may send to its leader at a time.
  *
- * The writes arrive while the first ones are still being sent, and no later write follows that could start the waiting ones. All must be done in half
- * of the time after which a call fails.
+ * The writes arrive while the first ones are still being sent, and no later write follows that could start the waiting
+ * ones. All must be done in half of the time after which a call fails.
  */
 import { Violation } from '../invariants/violation.ts'
 import type { SimulatedPeer } from './peer.ts'
@@ -17,7 +17,10 @@ const firstCid = 3_000_000
 /** Much less than the way to the leader and back takes: each write comes in a turn of its own. */
 const apart = 100
 
-/** Room for all at once: none is refused and tried again, and no follower falls behind the log, where it waits for the next snapshot. */
+/**
+ * Room for all at once: none is refused and tried again, and no follower falls behind the log, where it waits for the
+ * next snapshot.
+ */
 function isRoomy({ swarm }: World): boolean {
   const { maxPendingCalls = 0, maxQueuedOperations = 0, trailingEntries = 0, compactAfterEntries = 0 } = swarm.limits
   const { maxUncommittedBytes = Infinity } = swarm.raft

@@ -11,7 +11,10 @@ function eventsOf(seed: number): number {
 /** Limit of runs per hundred that end early because there is no leader for a long time. */
 const mostQuiet = 3
 
-/** @returns the counted events. @throws {Error} at the first violation, with the command that repeats it. */
+/**
+ * @returns the counted events.
+ * @throws {Error} at the first violation, with the command that repeats it.
+ */
 export async function runSeeds(first: number, last: number): Promise<Coverage> {
   const coverage = new Coverage()
   const quiet: number[] = []

@@ -1,7 +1,8 @@
 /**
  * Sends snapshots in virtual time, chunk by chunk. A transfer can break at any time.
  *
- * The next chunk is sent after the receiver has taken the last one. When a transfer ends, the two peers learn of it at different times.
+ * The next chunk is sent after the receiver has taken the last one. When a transfer ends, the two peers learn of it at
+ * different times.
  */
 import { PeerUnreachableError, type PeerId } from '@pinset/interface'
 import type { InstallSnapshot, SnapshotResponse, SnapshotSendResult, SnapshotSink } from '@pinset/raft'
@@ -26,7 +27,11 @@ export class SnapshotStreams {
     return this.#outgoing.size
   }
 
-  /** Break all streams to this peer, or all. @returns how many there were. */
+  /**
+   * Break all streams to this peer, or all.
+   *
+   * @returns how many there were.
+   */
   broken(peer: PeerId | null): number {
     const broken = [...this.#outgoing].filter(({ to }) => peer === null || to === peer)
     for (const { to, breakOff } of broken) {

@@ -1,8 +1,8 @@
 /**
  * The replicated state of one peer, over its restarts.
  *
- * At the same index, all peers have the same head and digest, and the committed log gives the same head. A restart keeps everything that was synced.
- * The applied index never goes back while a peer runs.
+ * At the same index, all peers have the same head and digest, and the committed log gives the same head. A restart
+ * keeps everything that was synced. The applied index never goes back while a peer runs.
  */
 import { type ClusterStatus, EMPTY_STATE_META, type StateMeta, type StateWrite } from '@pinset/interface'
 

@@ -1,8 +1,9 @@
 /**
- * A process that knows the secret of the cluster but is not a member. It can open connections and make the calls that are open to everybody.
+ * A process that knows the secret of the cluster but is not a member. It can open connections and make the calls that
+ * are open to everybody.
  *
- * It mostly contacts peers that know no leader. No member may accept it as a member, ask it anything (`calls.ts`), or accept Raft messages from it.
- * Otherwise it could vote or become leader.
+ * It mostly contacts peers that know no leader. No member may accept it as a member, ask it anything (`calls.ts`), or
+ * accept Raft messages from it. Otherwise it could vote or become leader.
  */
 import type { PeerId } from '@pinset/interface'
 

@@ -1,6 +1,6 @@
 /**
- * Chooses all settings of a run from its seed. Each setting may also be switched off, so that different faults meet. Times are in µs of virtual time,
- * except production settings, which have their unit in the name.
+ * Chooses all settings of a run from its seed. Each setting may also be switched off, so that different faults meet.
+ * Times are in µs of virtual time, except production settings, which have their unit in the name.
  */
 import type { RaftInit } from '@pinset/raft'
 import type { ReplicaLimits } from '@pinset/replica'
@@ -103,7 +103,10 @@ export interface Swarm {
   readonly heartbeatMs: number
   readonly raft: Omit<RaftInit, 'id' | 'random' | 'decodeMembership' | 'electionTicks' | 'heartbeatTicks'>
   readonly limits: Partial<ReplicaLimits>
-  /** Compare the digest after each step of applying. Otherwise only at each write, so that rows change many times before they are hashed. */
+  /**
+   * Compare the digest after each step of applying. Otherwise only at each write, so that rows change many times before
+   * they are hashed.
+   */
   readonly comparesOften: boolean
   /** See `AllocatorInit`. */
   readonly repinAfterMs: number

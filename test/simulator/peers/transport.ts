@@ -2,7 +2,8 @@
  * Carries Raft messages between peers and decides who may connect. Calls and snapshots have files of their own.
  *
  * - The core gets a message only if the real admission code has accepted the sender with its cluster and database.
- * - An accepted connection stays open until one of the two processes ends or changes its database, or the sender is a member with another database.
+ * - An accepted connection stays open until one of the two processes ends or changes its database, or the sender is a
+ *   member with another database.
  * - A message for an old database of a peer never reaches its new one, once the sender has contacted the new one.
  */
 import type { Dialer, MultiaddrText, PeerAddresses, PeerId, StreamIdentity } from '@pinset/interface'

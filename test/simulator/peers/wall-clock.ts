@@ -26,7 +26,10 @@ export class WallClock {
     return Math.floor(epochMs + this.#host.now / 1000 + this.#options().wallOffsetMs + this.#jumpMs)
   }
 
-  /** The latest time that another peer can have heard from this clock, even if the monotonic clock of that peer runs twice as fast. */
+  /**
+   * The latest time that another peer can have heard from this clock, even if the monotonic clock of that peer runs
+   * twice as fast.
+   */
   get latestMs(): number {
     return epochMs + (2 * this.#host.now) / 1000 + Math.max(0, this.#firstOffsetMs) + this.#latestJumpMs
   }

@@ -1,4 +1,7 @@
-/** Reports updates and unpins. Those of leader tasks, such as expiry and repinning, use the signal of the leadership, and no others do. */
+/**
+ * Reports updates and unpins. Those of leader tasks, such as expiry and repinning, use the signal of the leadership,
+ * and no others do.
+ */
 import { PinsetConsensus } from '@pinset/consensus'
 import type { Consensus, PinManyOptions, PinUpdate, UnpinWriteOptions, WriteOptions } from '@pinset/interface'
 import type { Term } from '@pinset/raft'
@@ -32,8 +35,9 @@ export class WatchedConsensus extends PinsetConsensus {
     updates: readonly PinUpdate[],
     options: PinManyOptions = {},
   ): ReturnType<Consensus['logUpdates']> {
-    for (const { cid } of updates)
+    for (const { cid } of updates) {
       this.#note('update-many', cid, { ...options, ifModifiedIndex: options.ifUnchangedSince })
+    }
     return super.logUpdates(updates, options)
   }
 

@@ -124,7 +124,10 @@ function removePeer(world: World, calls: Calls, random: Random): string | null {
   return `${leaves.name}${leaves === leader ? ', leader' : ''}${isForced ? ', forced' : ''}, ${peer.name}`
 }
 
-/** Let the leader move the pins of this peer to others, as `pinset peers rm` does it. Resolves after some seconds even if some pins are left. */
+/**
+ * Let the leader move the pins of this peer to others, as `pinset peers rm` does it. Resolves after some seconds even
+ * if some pins are left.
+ */
 async function movePinsAway({ consensus, transport, process }: SimulatedPeer, peerId: PeerId): Promise<void> {
   for (let attempt = 0; attempt < 10; attempt++) {
     const leader = consensus?.leader() ?? null

@@ -1,5 +1,6 @@
 /**
- * One run of the whole software: virtual time, the peers, the network, the invariants, and the number of events. A subclass adds the state machine.
+ * One run of the whole software: virtual time, the peers, the network, the invariants, and the number of events. A
+ * subclass adds the state machine.
  *
  * - Everything depends on the seed alone.
  * - An event is one input to one core, or one fault. At most half of the events are ticks.
@@ -116,7 +117,11 @@ export abstract class World extends Timeline implements NetworkHost<Parcel>, Pro
   /** The production code with the state machine of this world, for one process of a peer. */
   abstract createReplica(peer: SimulatedPeer, parts: ReplicaParts): CreatedReplica
 
-  /** A peer has written its state for the entries after `from`. @throws {Violation} */
+  /**
+   * A peer has written its state for the entries after `from`.
+   *
+   * @throws {Violation}
+   */
   abstract written(node: NodeId, from: Index, write: StateWrite): void
 
   /** The next entry of the committed log, for the model. */

@@ -60,7 +60,10 @@ function change(
   return index
 }
 
-/** Close connections of a minority of the voters, to the leader and to other nodes. Then open them, and wait only until all follow again. */
+/**
+ * Close connections of a minority of the voters, to the leader and to other nodes. Then open them, and wait only until
+ * all follow again.
+ */
 function flap(world: World, leader: SimulatedNode, random: Random): void {
   const followers = random.shuffle(world.nodes.filter((node) => node !== leader))
   for (const { id } of followers.slice(0, random.between(1, Math.floor(followers.length / 2)))) {

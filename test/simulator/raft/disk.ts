@@ -1,8 +1,8 @@
 /**
  * The disk of a node.
  *
- * Operations are written in order, each one completely or not at all. After a crash, the disk has all finished writes, and perhaps some of the
- * others.
+ * Operations are written in order, each one completely or not at all. After a crash, the disk has all finished writes,
+ * and perhaps some of the others.
  */
 import type { HardState, PersistOp, RaftBoot } from '@pinset/raft'
 
@@ -89,7 +89,11 @@ export class Disk implements DurableView {
     return this.#writing.length === 0 && this.#waiting.length === 0
   }
 
-  /** The write has succeeded. @returns the number up to which everything is durable. */
+  /**
+   * The write has succeeded.
+   *
+   * @returns the number up to which everything is durable.
+   */
   complete(events: DiskEvents): number {
     const ops = this.#writing
     this.#writing = []
@@ -115,7 +119,8 @@ export class Disk implements DurableView {
   }
 
   /**
-   * @param survivors - of all operations that wait, how many are there after all; by default any number, and often none.
+   * @param survivors - of all operations that wait, how many are there after all; by default any number, and often
+   *   none.
    * @returns how many were lost.
    */
   crash(random: Random, events: DiskEvents, survivors?: number): number {

@@ -1,4 +1,6 @@
-/** Data between host and core is shared, frozen or copied. So the simulator finds a core that changes data of its host. */
+/**
+ * Data between host and core is shared, frozen or copied. So the simulator finds a core that changes data of its host.
+ */
 import type { Entry, Input, Message } from '@pinset/raft'
 
 export type Sharing = 'shared' | 'frozen' | 'copied'

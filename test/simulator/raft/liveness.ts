@@ -1,8 +1,8 @@
 /**
  * At the end of a run, all faults stop and all nodes run. Then the cluster must recover within a time limit.
  *
- * It must have one leader, and all members must have the same log and state. New proposals and reads must succeed, and all earlier calls must have
- * a response.
+ * It must have one leader, and all members must have the same log and state. New proposals and reads must succeed, and
+ * all earlier calls must have a response.
  */
 import { Violation } from '../invariants/violation.ts'
 import { isMember, membershipOf } from './membership-data.ts'

@@ -1,4 +1,6 @@
-/** The state machine of a node. It applies entries, writes its state to disk from time to time, and asks for compaction. */
+/**
+ * The state machine of a node. It applies entries, writes its state to disk from time to time, and asks for compaction.
+ */
 import type { Entry, Ready } from '@pinset/raft'
 
 import { Violation } from '../invariants/violation.ts'

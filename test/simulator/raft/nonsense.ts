@@ -1,8 +1,8 @@
 /**
  * Sends messages that no correct node would send.
  *
- * Raft trusts its members: it cannot work if a member confirms entries that it does not have, or votes twice. So members here only repeat old
- * messages, refuse, or send invalid formats. Unknown nodes may send anything.
+ * Raft trusts its members: it cannot work if a member confirms entries that it does not have, or votes twice. So
+ * members here only repeat old messages, refuse, or send invalid formats. Unknown nodes may send anything.
  */
 import type { AppendEntries, Entry, Message, NodeId } from '@pinset/raft'
 

@@ -1,4 +1,7 @@
-/** The simulator finds the mistake in each of these cores. They are made from the production core, with changed inputs or outputs. */
+/**
+ * The simulator finds the mistake in each of these cores. They are made from the production core, with changed inputs
+ * or outputs.
+ */
 import type { Entry, Input, RaftBoot, Ready } from '@pinset/raft'
 import { describe, expect, it } from 'vitest'
 

@@ -8,7 +8,10 @@ function eventsOf(seed: number): number {
   return seed % 20 === 0 ? 20_000 : 2000 + (seed % 3) * 2000
 }
 
-/** @returns what has happened. @throws {Error} a violation. The message contains the command to repeat the run. */
+/**
+ * @returns what has happened.
+ * @throws {Error} a violation. The message contains the command to repeat the run.
+ */
 export function runSeeds(first: number, last: number): Coverage {
   const coverage = new Coverage()
   for (let seed = first; seed <= last; seed++) {

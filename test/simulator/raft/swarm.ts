@@ -1,6 +1,6 @@
 /**
- * Chooses the settings of a run from its seed: sizes, speeds and faults. Some kinds of faults are off, so each run has another combination. All
- * times are virtual, in µs.
+ * Chooses the settings of a run from its seed: sizes, speeds and faults. Some kinds of faults are off, so each run has
+ * another combination. All times are virtual, in µs.
  */
 import type { RaftInit } from '@pinset/raft'
 

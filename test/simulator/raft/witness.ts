@@ -61,7 +61,11 @@ export class Witness {
     this.#loyalty.asked(this.#node.id, request, before, after)
   }
 
-  /** The core has got this message. @param isFollowed - the sender is the leader that the node followed. */
+  /**
+   * The core has got this message.
+   *
+   * @param isFollowed - the sender is the leader that the node followed.
+   */
   heard(message: Message, isFollowed: boolean): void {
     const { checker, nonsense } = this.#world
     switch (message.kind) {

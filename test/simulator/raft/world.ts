@@ -1,7 +1,8 @@
 /**
  * A run of the simulator: time, nodes, network, invariants and the number of events.
  *
- * Everything comes from the seed. An event is an input of a node, or a fault. At most half of the counted events are ticks.
+ * Everything comes from the seed. An event is an input of a node, or a fault. At most half of the counted events are
+ * ticks.
  */
 import type { Entry, Index, Message, NodeId, UnreachableCause } from '@pinset/raft'
 

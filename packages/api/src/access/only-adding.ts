@@ -1,4 +1,7 @@
-/** What a token with the scope `add` may write. Whoever steals it must not be able to destroy or publish what its owner has pinned. */
+/**
+ * What a token with the scope `add` may write. Whoever steals it must not be able to destroy or publish what its owner
+ * has pinned.
+ */
 import type {
   AbortOptions,
   Committed,
@@ -32,9 +35,11 @@ export async function addRequest(
       record,
       (each) => each.name === name && each.createdMs === (createdMs ?? each.createdMs),
     )
-    // `isNew` protects a request that somebody adds meanwhile. Only the roots of one upload come with a date, which they must keep.
-    if (record === undefined || present === undefined || options.isNew === true)
+    // `isNew` protects a request that somebody adds meanwhile. Only the roots of one upload come with a date, which
+    // they must keep.
+    if (record === undefined || present === undefined || options.isNew === true) {
       return await pinOwn(owned, request, { isNew: createdMs === undefined, ...options })
+    }
     // A repeated call finds the request of the first one, so it needs no key.
     const condition = { ifModifiedIndex: options.ifModifiedIndex ?? record.modifiedIndex, idempotencyKey: undefined }
     const written = await pinOwn(owned, strengthened(present, request), { ...options, ...condition })

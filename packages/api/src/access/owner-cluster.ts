@@ -1,7 +1,9 @@
 /**
- * The cluster that handlers get for a user with the scope `pin` or `add`. It has only the pins of one owner, so a new route is safe by default.
+ * The cluster that handlers get for a user with the scope `pin` or `add`. It has only the pins of one owner, so a new
+ * route is safe by default.
  *
- * Each method is listed by hand. So a new method of `Cluster` does not compile until somebody has decided what an owner may do with it.
+ * Each method is listed by hand. So a new method of `Cluster` does not compile until somebody has decided what an owner
+ * may do with it.
  */
 import type { Cluster, ClusterPeers, ClusterPins, ClusterVersions, Domains, User } from '@pinset/interface'
 

@@ -1,8 +1,9 @@
 /**
  * The content that one owner may read: the DAGs of the owner's pins.
  *
- * Public pins of others are not readable, because the response would tell that the cluster pins them. Content of the IPFS network is not readable
- * either, because the peer would store it outside of every quota. The owner can pin such content first.
+ * Public pins of others are not readable, because the response would tell that the cluster pins them. Content of the
+ * IPFS network is not readable either, because the peer would store it outside of every quota. The owner can pin such
+ * content first.
  */
 import { type AbortOptions, type IpfsContent, NotFoundError, type Pin } from '@pinset/interface'
 import { bothVersionsOf } from '@pinset/model'
@@ -35,8 +36,11 @@ export function ownContent(owned: Owned, mayRead: boolean): IpfsContent {
     async *blocks(cids, options = {}) {
       const { pin } = options
       const isPin = (cid: CID): boolean => cid.toV1().equals(pin?.toV1())
-      if (pin === undefined) for (const cid of cids) await check(cid, options, true)
-      else await check(pin, options, cids.every(isPin))
+      if (pin === undefined) {
+        for (const cid of cids) await check(cid, options, true)
+      } else {
+        await check(pin, options, cids.every(isPin))
+      }
       yield* content.blocks(cids, { ...options, within: pin })
     },
     // These two tell only what a pin of the CID would tell too. `pinset add` needs `has` to send only new blocks.
@@ -48,7 +52,11 @@ export function ownContent(owned: Owned, mayRead: boolean): IpfsContent {
   }
 }
 
-/** Whether the owner has a pin of this CID. @param options.isOneBlock - only the first block is read, so a direct pin is enough. */
+/**
+ * Whether the owner has a pin of this CID.
+ *
+ * @param options.isOneBlock - only the first block is read, so a direct pin is enough.
+ */
 async function isReadable(
   owned: Owned,
   cid: CID,

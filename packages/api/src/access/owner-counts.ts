@@ -1,4 +1,7 @@
-/** Counts the pins of one owner by their status. The peers have counters only for the whole pinset, so this reads the status of each pin. */
+/**
+ * Counts the pins of one owner by their status. The peers have counters only for the whole pinset, so this reads the
+ * status of each pin.
+ */
 import type {
   AbortOptions,
   Cluster,
@@ -25,7 +28,10 @@ interface OwnCounts {
   readonly byPeer: ReadonlyMap<PeerId, PinCounts>
 }
 
-/** Callers that arrive during a count share the next one. So an owner has one count at a time, and each result is newer than its call. */
+/**
+ * Callers that arrive during a count share the next one. So an owner has one count at a time, and each result is newer
+ * than its call.
+ */
 interface Queue {
   last: Promise<unknown>
   waiting: Promise<OwnCounts> | null
@@ -79,8 +85,9 @@ async function count(infos: AsyncIterable<GlobalPinInfo>): Promise<OwnCounts> {
       if (silent.length === holders.length) copies.unreachable += 1
     }
     for (const { peerId } of silent) silentPeers.add(peerId)
-    for (const peer of peers)
+    for (const peer of peers) {
       if (peer.status !== 'cluster_error') byPeer.set(peer.peerId, plus(byPeer.get(peer.peerId), peer))
+    }
   }
   return { copies: { ...copies, silentPeers: [...silentPeers], isExact: true }, byPeer }
 }
@@ -90,7 +97,8 @@ function plus(before: PinCounts | undefined, { status, copy, progress }: PinInfo
   const counts: Mutable<PinCounts> = { arrivingBytes: 0, ...before, byStatus }
   if (copy?.state === 'damaged' || copy?.state === 'missing') counts[copy.state] = (counts[copy.state] ?? 0) + 1
   counts.arrivingBytes += progress?.bytes ?? 0
-  if (progress?.totalBytes !== undefined)
+  if (progress?.totalBytes !== undefined) {
     counts.arrivingTotalBytes = (counts.arrivingTotalBytes ?? 0) + progress.totalBytes
+  }
   return counts
 }

@@ -18,7 +18,9 @@ export async function* ownEvents(events: AsyncIterable<ClusterEvent>, owner: str
       const { requests = [], ...status } = event
       const own = requests.filter((request) => request.owner === owner)
       if (own.length > 0) yield { ...status, name: mergeRequests(own, { allocations: [] }).name }
-    } else yield event.kind === 'members' ? { ...event, members: withoutCounts(event.members) } : event
+    } else {
+      yield event.kind === 'members' ? { ...event, members: withoutCounts(event.members) } : event
+    }
   }
 }
 

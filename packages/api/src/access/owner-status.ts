@@ -8,7 +8,10 @@ import { findOwn, openOwnView, type Owned } from './owner-view.ts'
 /** Each page waits once for a member that does not respond. */
 const CIDS_IN_PAGE = 2048
 const INFOS_IN_BATCH = 128
-/** The list of all pins needs no request to the members for a complete pin. So it is quicker for an owner with this share of the pinset. */
+/**
+ * The list of all pins needs no request to the members for a complete pin. So it is quicker for an owner with this
+ * share of the pinset.
+ */
 const LARGE_SHARE = 0.25
 
 /** Like `Cluster.status`. */
@@ -32,8 +35,12 @@ export async function* ownStatuses(owned: Owned, filter: StatusFilter = {}): Asy
     const own = await narrowed(owned, batch, signal)
     for (const [at, { cid }] of batch.entries()) {
       const info = own[at] ?? (cids && unpinned(owned, cid, filter))
-      if (info !== undefined && (statuses === undefined || info.peers.some(({ status }) => statuses.includes(status))))
+      if (
+        info !== undefined &&
+        (statuses === undefined || info.peers.some(({ status }) => statuses.includes(status)))
+      ) {
         yield info
+      }
     }
   }
 }

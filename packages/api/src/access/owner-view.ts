@@ -100,7 +100,9 @@ async function* ownPins(
 }
 
 async function* ownRequests(requests: AsyncIterable<IndexedRequest>, owner: string): AsyncGenerator<IndexedRequest> {
-  for await (const request of requests) if (request.owner === owner) yield request
+  for await (const request of requests) {
+    if (request.owner === owner) yield request
+  }
 }
 
 /** The index of names has all owners. So the few requests of one owner are sorted in memory. */
@@ -110,13 +112,17 @@ async function* ownNames(
   fromName: string | undefined,
   options?: AbortOptions,
 ): AsyncGenerator<IndexedRequest> {
-  if ((await view.usage(owner)).pins > MAX_SORTED_REQUESTS)
+  if ((await view.usage(owner)).pins > MAX_SORTED_REQUESTS) {
     return yield* view.requests({ by: 'name', owner, fromName }, options)
+  }
   const named: { readonly request: IndexedRequest; readonly key: Buffer }[] = []
-  for await (const request of view.requests({ by: 'owner', owner }, options))
+  for await (const request of view.requests({ by: 'owner', owner }, options)) {
     if (request.name !== '') named.push({ request, key: Buffer.from(request.name) })
+  }
   const from = Buffer.from(fromName ?? '')
-  for (const { request, key } of named.sort((a, b) => a.key.compare(b.key))) if (key.compare(from) >= 0) yield request
+  for (const { request, key } of named.sort((a, b) => a.key.compare(b.key))) {
+    if (key.compare(from) >= 0) yield request
+  }
 }
 
 /** The number of CIDs that the owner pins. */
@@ -127,7 +133,10 @@ export async function countOwnPins(owned: Owned, { signal }: AbortOptions = {}):
   return count
 }
 
-/** @returns the owner. @throws {ForbiddenError} when the caller has asked for another one. */
+/**
+ * @returns the owner.
+ * @throws {ForbiddenError} when the caller has asked for another one.
+ */
 export function checkOwner({ owner }: Pick<Owned, 'owner'>, asked: string | undefined): string {
   if ((asked ?? owner) === owner) return owner
   throw new ForbiddenError('you may use only your own pins; leave out the owner, or ask an administrator')

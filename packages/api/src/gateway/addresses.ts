@@ -1,5 +1,6 @@
 /**
- * Finds the content that the address of a request names: `HOST/ipfs/CID/path`, `CID.ipfs.HOST/path`, or a path of a published domain.
+ * Finds the content that the address of a request names: `HOST/ipfs/CID/path`, `CID.ipfs.HOST/path`, or a path of a
+ * published domain.
  *
  * Browsers keep the data of each host name apart, so only the last two can run a web site without a sandbox.
  *
@@ -20,7 +21,9 @@ import { redirect, refusal } from './responses.ts'
 export interface Target extends Pick<ContentPath, 'cid' | 'names'> {
   /** `/ipfs/CID/path` or `/ipns/NAME/path`, with the path as it is written in the URL. */
   readonly url: string
-  /** `site`: a published domain, whose CID changes. `signed`: a link to the CID, whose `url` is `/signed/TITLE/path`. */
+  /**
+   * `site`: a published domain, whose CID changes. `signed`: a link to the CID, whose `url` is `/signed/TITLE/path`.
+   */
   readonly origin: 'path' | 'subdomain' | 'site' | 'signed'
   /** The domain or IPNS name that has led to the CID. */
   readonly name?: string
@@ -38,7 +41,11 @@ export const MAX_LABEL_CHARACTERS = 63
 const MAX_URI_PATH = 1024
 const TOO_LONG = `CID incompatible with DNS label length limit of ${MAX_LABEL_CHARACTERS}; use a gateway without subdomains`
 
-/** The target of a request to a published domain whose current version is `cid`. @throws {InvalidRequestError} for a malformed path. */
+/**
+ * The target of a request to a published domain whose current version is `cid`.
+ *
+ * @throws {InvalidRequestError} for a malformed path.
+ */
 export function siteTarget(cid: CID, requestUrl = '/'): Target {
   const [path = ''] = requestUrl.split('?', 1)
   return { cid, names: namesFrom(path.split('/')), url: `/ipfs/${cid.toString()}${path}`, origin: 'site' }
@@ -47,7 +54,8 @@ export function siteTarget(cid: CID, requestUrl = '/'): Target {
 /**
  * The target of a request to the public gateway, or a redirect or an error that needs no content.
  *
- * Only the header `Host` chooses the content, because it is part of the key of shared caches. `X-Forwarded-Host` changes only redirects.
+ * Only the header `Host` chooses the content, because it is part of the key of shared caches. `X-Forwarded-Host`
+ * changes only redirects.
  *
  * @param subdomainHosts - the names that have a subdomain for each CID, in lower case and without a port.
  * @throws {NotFoundError} when the address names no content.
@@ -58,10 +66,11 @@ export function locate(
 ): Target | ApiResponse<never> | 'link' {
   const hasSubdomains = (host: string): boolean => subdomainHosts.includes(host.replace(/:\d+$/u, ''))
   const [, label, parent = ''] = /^([^.]+)\.ipfs\.(.+)$/u.exec(headers.host?.toLowerCase() ?? '') ?? []
-  if (label !== undefined && hasSubdomains(parent))
+  if (label !== undefined && hasSubdomains(parent)) {
     return label.length > MAX_LABEL_CHARACTERS
       ? refusal(400, TOO_LONG)
       : { ...siteTarget(rootFrom(label), url), origin: 'subdomain' }
+  }
   if (url.startsWith('/signed/')) return 'link'
   if (!url.startsWith('/ipfs/')) throw new NotFoundError('nothing is published at this address')
 
@@ -107,7 +116,10 @@ export function rewriteSiteUrl({ url = '/', headers }: IncomingMessage): string 
   return cid === undefined ? url : `/ipfs/${cid}${url}`
 }
 
-/** The address of this content as a site of the API listener, if a browser has used the name `localhost`. Undefined for other clients. */
+/**
+ * The address of this content as a site of the API listener, if a browser has used the name `localhost`. Undefined for
+ * other clients.
+ */
 export function siteAddressOf({ host = '', accept = '' }: IncomingHttpHeaders, path: ContentPath): string | undefined {
   if (!/^localhost(?::\d+)?$/u.test(host) || !accept.includes('text/html')) return undefined
   const label = path.cid.toV1().toString()

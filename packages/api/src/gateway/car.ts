@@ -29,8 +29,8 @@ export interface CarResponse extends Pick<CarSelection, 'target'> {
 }
 
 /**
- * Resolves the path. Reads the other blocks only as fast as the caller takes the chunks. For a path that does not exist, the archive has the blocks that
- * prove this.
+ * Resolves the path. Reads the other blocks only as fast as the caller takes the chunks. For a path that does not
+ * exist, the archive has the blocks that prove this.
  *
  * @throws {InvalidRequestError} for a parameter with an unknown value.
  */
@@ -67,7 +67,9 @@ async function provePath(
   return { path, target: kind === 'missing' ? undefined : cid }
 }
 
-/** The query wins over the header. Of several CAR types in the header, the supported type with the highest quality wins. */
+/**
+ * The query wins over the header. Of several CAR types in the header, the supported type with the highest quality wins.
+ */
 function variantOf({ search, accept }: CarRequest): Pick<CarResponse, 'accepted'> & Record<'order' | 'dups', string> {
   const offers = mediaRangesOf(accept).flatMap(({ type, parameters }) => (type === CAR_TYPE ? [parameters] : []))
   const read = (offer: URLSearchParams | undefined, name: keyof typeof VARIANTS): string =>

@@ -16,13 +16,18 @@ export interface ContentPath {
   readonly names: readonly string[]
 }
 
-/** Reads `/ENDPOINT/CID/path` from the URL of a request. @throws {InvalidRequestError} */
+/**
+ * Reads `/ENDPOINT/CID/path` from the URL of a request.
+ *
+ * @throws {InvalidRequestError}
+ */
 export function contentPathFrom(requestUrl: string): ContentPath {
   const [url = ''] = requestUrl.split('?', 1)
   const [, , root = '', ...segments] = url.split('/')
   const names = namesFrom(segments)
-  if (names.some((name) => name === '.' || name === '..' || /[/\0]/u.test(name)))
+  if (names.some((name) => name === '.' || name === '..' || /[/\0]/u.test(name))) {
     throw new InvalidRequestError(`${JSON.stringify(url.slice(0, 80))} is not the path of a file or directory`)
+  }
   return { url, cid: rootFrom(decodeSegment(root)), path: names.join('/'), names }
 }
 
@@ -31,7 +36,11 @@ export function rootFrom(text: string): CID {
   return recentRoots.memo(text)
 }
 
-/** Decodes the segments of the path of a URL, and leaves out empty ones. @throws {InvalidRequestError} */
+/**
+ * Decodes the segments of the path of a URL, and leaves out empty ones.
+ *
+ * @throws {InvalidRequestError}
+ */
 export function namesFrom(segments: readonly string[]): string[] {
   return segments.filter((segment) => segment !== '').map(decodeSegment)
 }

@@ -1,4 +1,7 @@
-/** Only the rules decide about the status 410, before any search. So it does not tell whether the cluster has the content. */
+/**
+ * Only the rules decide about the status 410, before any search. So it does not tell whether the cluster has the
+ * content.
+ */
 import type { GetBlock } from '@pinset/dag'
 import { DeniedError, type Denylist } from '@pinset/interface'
 

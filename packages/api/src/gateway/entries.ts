@@ -4,7 +4,11 @@ import { createDescriber, readEntries, readNode, resolvePath } from '@pinset/uni
 
 import type { ContentPath } from './content-path.ts'
 
-/** A file is its own only entry. @throws {NotFoundError} when the path does not exist. */
+/**
+ * A file is its own only entry.
+ *
+ * @throws {NotFoundError} when the path does not exist.
+ */
 export async function* entriesAt(
   content: IpfsContent,
   { cid: root, names }: ContentPath,

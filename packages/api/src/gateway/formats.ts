@@ -1,4 +1,8 @@
-/** The formats that a client can ask for. @see https://specs.ipfs.tech/http-gateways/path-gateway/#accept-request-header */
+/**
+ * The formats that a client can ask for.
+ *
+ * @see https://specs.ipfs.tech/http-gateways/path-gateway/#accept-request-header
+ */
 import { CAR_TYPE } from '@pinset/interface'
 
 /** The media type for each value of the option `format`. */
@@ -24,7 +28,10 @@ export const CODEC_FORMATS: ReadonlyMap<number, readonly [Format, ...Format[]]> 
 
 const FORMAT_OF_TYPE = new Map(Object.entries(FORMAT_TYPES).map(([name, type]) => [type as string, name as Format]))
 
-/** The option `format` wins over the header `Accept`, because people copy addresses. An unknown value may belong to a web page, so it is ignored. */
+/**
+ * The option `format` wins over the header `Accept`, because people copy addresses. An unknown value may belong to a
+ * web page, so it is ignored.
+ */
 export function formatOf(query: URLSearchParams, accept = ''): Format | undefined {
   const named = query.get('format') ?? ''
   if (Object.hasOwn(FORMAT_TYPES, named)) return named as Format
@@ -34,7 +41,10 @@ export function formatOf(query: URLSearchParams, accept = ''): Format | undefine
     .find((format) => format !== undefined)
 }
 
-/** The types in the header `Accept` in lower case, the preferred type first. Types with `q=0` are left out (RFC 9110, section 12.5.1). */
+/**
+ * The types in the header `Accept` in lower case, the preferred type first. Types with `q=0` are left out (RFC 9110,
+ * section 12.5.1).
+ */
 export function mediaRangesOf(accept: string): { readonly type: string; readonly parameters: URLSearchParams }[] {
   const ranges = accept.toLowerCase().replaceAll(/[\s"]/gu, '').split(',')
   return ranges

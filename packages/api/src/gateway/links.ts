@@ -1,7 +1,8 @@
 /**
  * Makes and serves signed links, for the API and for the public gateway.
  *
- * `serve` gets the shared folder as its root. So no header, page or archive can tell anything about the folders above it.
+ * `serve` gets the shared folder as its root. So no header, page or archive can tell anything about the folders above
+ * it.
  */
 import { type GetBlock, RAW } from '@pinset/dag'
 import { type CONTENT, signedPath } from '@pinset/endpoints'
@@ -53,22 +54,32 @@ export function takeSignature(raw: IncomingMessage): string {
   return signature
 }
 
-/** Checks everything but the pin. Call `takeSignature` first. @throws {ForbiddenError} */
+/**
+ * Checks everything but the pin. Call `takeSignature` first.
+ *
+ * @throws {ForbiddenError}
+ */
 export function checkSignature(
   { users }: LinkCluster,
   signature: string,
   raw: IncomingMessage,
 ): SignedLink & { readonly signer: User } {
-  if (users.isLocalOnly)
+  if (users.isLocalOnly) {
     throw new ForbiddenError('this peer was removed from its cluster; ask for a link to another peer')
+  }
   const link = users.openLink(Buffer.from(signature, 'base64url'), readAddress(raw).title)
-  if (link === null || link.signer.scope === 'add')
+  if (link === null || link.signer.scope === 'add') {
     throw ended('is not complete, or its user may not share it any more')
+  }
   if (link.expireAtMs <= Date.now()) throw ended(`was valid until ${new Date(link.expireAtMs).toUTCString()}`)
   return link
 }
 
-/** Like `serve`, always in a sandbox. Call `takeSignature` first. @throws {ForbiddenError} when the link is wrong or has ended. */
+/**
+ * Like `serve`, always in a sandbox. Call `takeSignature` first.
+ *
+ * @throws {ForbiddenError} when the link is wrong or has ended.
+ */
 export async function serveLink(
   { raw, signal }: Pick<Call, 'raw' | 'signal'>,
   signature: string,

@@ -1,7 +1,9 @@
 /**
- * Keeps many requests together from stalling the peer, or from using up its heap. The limits of a stream apply only to one request.
+ * Keeps many requests together from stalling the peer, or from using up its heap. The limits of a stream apply only to
+ * one request.
  *
- * Decoded links need more than ten times the memory of their block, so even a large honest folder is expensive if a thousand visitors list it.
+ * Decoded links need more than ten times the memory of their block, so even a large honest folder is expensive if a
+ * thousand visitors list it.
  */
 import { type GetBlock, isLeaf, pause } from '@pinset/dag'
 import { OverloadedError } from '@pinset/interface'
@@ -16,9 +18,11 @@ const SMALL_BLOCK_BYTES = 8 << 10
 const MAX_BLOCKS_PER_STEP = 16
 
 /**
- * Wraps the reads of one request. Lets the event loop run before the caller decodes a large block, and after several small blocks.
+ * Wraps the reads of one request. Lets the event loop run before the caller decodes a large block, and after several
+ * small blocks.
  *
- * The result throws `OverloadedError` if the request reads more than a few links while the heap is larger than `maxHeapBytes`.
+ * The result throws `OverloadedError` if the request reads more than a few links while the heap is larger than
+ * `maxHeapBytes`.
  */
 export function withLoadLimit(getBlock: GetBlock, maxHeapBytes = MAX_HEAP_BYTES): GetBlock {
   let blocks = 0
@@ -29,8 +33,9 @@ export function withLoadLimit(getBlock: GetBlock, maxHeapBytes = MAX_HEAP_BYTES)
     if (block.byteLength > SMALL_BLOCK_BYTES || blocks % MAX_BLOCKS_PER_STEP === 0) await pause()
     if (isLeaf(cid, block)) return block
     linkBytes += block.byteLength
-    if (linkBytes > FREE_LINK_BYTES && getHeapStatistics().used_heap_size > maxHeapBytes)
+    if (linkBytes > FREE_LINK_BYTES && getHeapStatistics().used_heap_size > maxHeapBytes) {
       throw new OverloadedError('this peer is short of memory; repeat the request later')
+    }
     return block
   }
 }

@@ -1,4 +1,7 @@
-/** The web pages that the gateway writes itself. All their links are relative, so they also work in signed links and behind a proxy with a sub-path. */
+/**
+ * The web pages that the gateway writes itself. All their links are relative, so they also work in signed links and
+ * behind a proxy with a sub-path.
+ */
 import { CODECS, type GetBlock } from '@pinset/dag'
 import { DeniedError, type IpfsLink, NotFoundError } from '@pinset/interface'
 import { bytesText, countText, numberText } from '@pinset/model'
@@ -80,7 +83,9 @@ export function blockPage(cid: CID, block: Uint8Array, target: Target): Uint8Arr
   const codec = CODECS.get(cid.code)
   const rows: string[] = []
   try {
-    for (const row of fieldRows(codec?.decode(block), [])) if (rows.push(row) > MAX_ROWS) break
+    for (const row of fieldRows(codec?.decode(block), [])) {
+      if (rows.push(row) > MAX_ROWS) break
+    }
   } catch {
     rows.push('<tr><td colspan="2">The block does not match its codec.\n')
   }
@@ -92,7 +97,11 @@ export function blockPage(cid: CID, block: Uint8Array, target: Target): Uint8Arr
   )
 }
 
-/** An error for a person: a page for a browser, otherwise one line of text. No cache may keep it. @param accept - the header of the request. */
+/**
+ * An error for a person: a page for a browser, otherwise one line of text. No cache may keep it.
+ *
+ * @param accept - the header of the request.
+ */
 export function errorPage(
   status: number,
   message: string,
@@ -138,10 +147,15 @@ function* fieldRows(value: unknown, names: readonly string[]): Generator<string>
   if (value instanceof CID) {
     const path = names.map((name) => `${encodeURIComponent(name.toWellFormed())}/`).join('')
     yield row(`<a href="./${path}">${shortened(value.toString())}</a>`)
-  } else if (value instanceof Uint8Array) yield row(bytesText(value.length))
-  else if (typeof value !== 'object' || value === null) yield row(escaped(shortened(String(value))))
-  else if (names.length >= MAX_FIELD_DEPTH) yield row('…')
-  else for (const [name, field] of Object.entries(value)) yield* fieldRows(field, [...names, shortened(name)])
+  } else if (value instanceof Uint8Array) {
+    yield row(bytesText(value.length))
+  } else if (typeof value !== 'object' || value === null) {
+    yield row(escaped(shortened(String(value))))
+  } else if (names.length >= MAX_FIELD_DEPTH) {
+    yield row('…')
+  } else {
+    for (const [name, field] of Object.entries(value)) yield* fieldRows(field, [...names, shortened(name)])
+  }
 }
 
 function queryLink(text: string, options: Readonly<Record<string, string>>): string {

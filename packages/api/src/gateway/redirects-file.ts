@@ -1,5 +1,6 @@
 /**
- * The file `_redirects` of a web site. Its rules apply to paths that do not exist. A rule never makes the gateway fetch from another server.
+ * The file `_redirects` of a web site. Its rules apply to paths that do not exist. A rule never makes the gateway fetch
+ * from another server.
  *
  * @see https://specs.ipfs.tech/http-gateways/web-redirects-file/
  */
@@ -31,7 +32,9 @@ interface Rule {
   readonly status: number
 }
 
-/** Applies the `_redirects` in the directory `root` to a request. Undefined: there is no such file, or no rule matches. */
+/**
+ * Applies the `_redirects` in the directory `root` to a request. Undefined: there is no such file, or no rule matches.
+ */
 export async function applyRedirects(
   getBlock: GetBlock,
   root: CID,
@@ -70,12 +73,15 @@ function parseRule(line: string): Rule | string {
   const statuses = [...REDIRECT_STATUSES, ...PAGE_STATUSES]
   if (to === '' || rest.length > 0) return 'write FROM TO, or FROM TO STATUS'
   if (!statuses.includes(status)) return `the status must be one of ${statuses.join(', ')}, without "!"`
-  if (!from.startsWith('/') || from.slice(0, -1).includes('*'))
+  if (!from.startsWith('/') || from.slice(0, -1).includes('*')) {
     return 'FROM must begin with /, and may have * only at its end'
-  if (PAGE_STATUSES.includes(status) && !to.startsWith('/'))
+  }
+  if (PAGE_STATUSES.includes(status) && !to.startsWith('/')) {
     return `with the status ${status}, TO must be a path in this site`
-  if (!/^(?:\/|(?:https?|ipfs|ipns):\/\/)/u.test(to))
+  }
+  if (!/^(?:\/|(?:https?|ipfs|ipns):\/\/)/u.test(to)) {
     return 'TO must begin with /, http://, https://, ipfs:// or ipns://'
+  }
   return attempt(() => ({ from: namesFrom(from.split('/')), to, status })) ?? 'write % as %25'
 }
 

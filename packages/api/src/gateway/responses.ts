@@ -1,4 +1,7 @@
-/** The parts of HTTP that all responses of the gateway share: conditional requests, ranges, names of downloads, redirects and errors. */
+/**
+ * The parts of HTTP that all responses of the gateway share: conditional requests, ranges, names of downloads,
+ * redirects and errors.
+ */
 import type { GetBlock } from '@pinset/dag'
 import { type FileNode, readFile } from '@pinset/unixfs'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
@@ -41,10 +44,11 @@ export function bytesResponse(
   const isWhole = method !== 'GET' || status !== 200 || (request['if-range'] ?? given.etag) !== given.etag
   const size = file instanceof Uint8Array ? file.length : file.bytes
   const range = isWhole ? undefined : byteRangeOf(request.range, size)
-  if (range === 'unsatisfiable')
+  if (range === 'unsatisfiable') {
     return refusal(416, `the file has ${size} bytes, and the range begins after its end`, {
       'content-range': `bytes */${size}`,
     })
+  }
   const [start, end] = range === undefined ? [0, size] : [range.start, range.end + 1]
   const headers: Record<string, string> = { ...given, 'accept-ranges': 'bytes', 'content-length': String(end - start) }
   if (range !== undefined) headers['content-range'] = `bytes ${start}-${end - 1}/${size}`
@@ -54,7 +58,10 @@ export function bytesResponse(
   return { kind: 'bytes', ...head, chunks: readFile(getBlock, file, { start, end }) }
 }
 
-/** The header `Content-Disposition`. Old clients read the first name, which has only ASCII characters (RFC 6266, appendix D). */
+/**
+ * The header `Content-Disposition`. Old clients read the first name, which has only ASCII characters (RFC 6266,
+ * appendix D).
+ */
 export function disposition(type: 'inline' | 'attachment', name: string): ResponseHeaders {
   const ascii = name.replaceAll(/[^ -~]|["%\\]/gu, '_')
   const encoded = encodeURIComponent(name).replaceAll(/['()*]/gu, (each) => `%${each.charCodeAt(0).toString(16)}`)
@@ -72,7 +79,10 @@ export function refusal(status: number, message: string, headers: ResponseHeader
   return { kind: 'text', status, headers: plain, text: `${status}: ${message}\n` }
 }
 
-/** The first range that the header `Range` asks for, including `end`. Undefined means the whole file, also for a malformed header. */
+/**
+ * The first range that the header `Range` asks for, including `end`. Undefined means the whole file, also for a
+ * malformed header.
+ */
 function byteRangeOf(header: string | undefined, size: number): Range | 'unsatisfiable' | undefined {
   if (header === undefined || size === 0) return undefined
   const { type, code, ranges } = parseRange(size, header)

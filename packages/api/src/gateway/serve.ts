@@ -1,7 +1,8 @@
 /**
  * The gateway: turns a request for a CID and a path into a response. It reads only blocks that the CID links to.
  *
- * - A pinned web page may be hostile. Unless it has a host name of its own, it runs in a sandbox, in which some pages lack functions.
+ * - A pinned web page may be hostile. Unless it has a host name of its own, it runs in a sandbox, in which some pages
+ *   lack functions.
  * - Browsers must not guess types, so a picture or a text never runs as a page.
  *
  * @see https://specs.ipfs.tech/http-gateways/path-gateway/
@@ -55,9 +56,17 @@ const MAX_ROOTS = 32
 export interface Policy {
   /** Anybody may read the content, so shared caches may keep it. */
   readonly isPublic: boolean
-  /** With a larger heap, expensive requests get the status 503. @default half of the limit of Node.js, at most 1 GiB */
+  /**
+   * With a larger heap, expensive requests get the status 503.
+   *
+   * @default half of the limit of Node.js, at most 1 GiB
+   */
   readonly maxHeapBytes?: number | undefined
-  /** Gives the present rules. @default no rules */
+  /**
+   * Gives the present rules.
+   *
+   * @default no rules
+   */
   readonly denylist?: (() => Rules) | undefined
 }
 
@@ -80,7 +89,8 @@ interface Found extends Pick<WalkedPath, 'cid' | 'cids'> {
 }
 
 /**
- * Responds to a GET or HEAD request. If the response is a stream, the caller must begin to read it, because its end closes the reader.
+ * Responds to a GET or HEAD request. If the response is a stream, the caller must begin to read it, because its end
+ * closes the reader.
  *
  * @throws {NotFoundError} when `content` refuses the CID, or the path does not exist.
  * @throws an error with the code `ERR_IPFS` when the content is damaged, or does not arrive.
@@ -96,8 +106,9 @@ export async function serve(
   const query = new URLSearchParams(isSite ? '' : searchOf(raw.url))
   const format = isSite ? undefined : formatOf(query, raw.headers.accept)
   // The scope of such a service worker would be the content of all CIDs.
-  if (raw.headers['service-worker'] === 'script' && !hasOwnOrigin(target) && target.names.length === 0)
+  if (raw.headers['service-worker'] === 'script' && !hasOwnOrigin(target) && target.names.length === 0) {
     throw new InvalidRequestError('a service worker must be in a folder; add the folder that contains it')
+  }
   checkPath(denylist?.(), target)
   let reader: DagReader | undefined
   try {
@@ -110,15 +121,19 @@ export async function serve(
     reader = undefined
     return { ...response, chunks }
   } catch (error) {
-    if (offline && (error instanceof NotStoredError || error instanceof NotFoundError))
+    if (offline && (error instanceof NotStoredError || error instanceof NotFoundError)) {
       return refusal(412, 'this peer does not have the content; repeat the request without only-if-cached')
+    }
     throw finalError(error)
   } finally {
     reader?.[Symbol.dispose]()
   }
 }
 
-/** The blocks have matched their hashes. So the same request for malformed content fails again, and its status must say so. */
+/**
+ * The blocks have matched their hashes. So the same request for malformed content fails again, and its status must say
+ * so.
+ */
 function finalError(error: unknown): unknown {
   const isFinal = error instanceof UnixfsError || error instanceof DagLimitError
   return isFinal ? new InvalidRequestError(error.message, { cause: error }) : error
@@ -126,7 +141,8 @@ function finalError(error: unknown): unknown {
 
 async function respond(exchange: Exchange): Promise<ApiResponse<never>> {
   const { target, getBlock, format } = exchange
-  // For a missing path, the public gateway sends the blocks that prove it is missing. The API sends an error, or clients would save the proof as their archive.
+  // For a missing path, the public gateway sends the blocks that prove it is missing. The API sends an error, or
+  // clients would save the proof as their archive.
   if (format === 'car' && exchange.isPublic) return await car(exchange)
   const { kind, cid, cids } = await walkPath(getBlock, target.cid, target.names)
   const found = { cid, cids, name: target.names.at(-1) ?? target.title ?? '', status: 200 }
@@ -159,8 +175,9 @@ async function missing(exchange: Exchange, name: string): Promise<ApiResponse<ne
     if (index !== undefined) return await file(exchange, { ...found, name: 'index.html' }, index)
   }
   const error = noSuchName(name)
-  if (target.origin === 'site' && outcome === undefined && target.names.at(-1)?.includes('.') === false)
+  if (target.origin === 'site' && outcome === undefined && target.names.at(-1)?.includes('.') === false) {
     error.message += '; for such addresses, a single-page app needs the line "/* /index.html 200" in a file _redirects'
+  }
   throw error
 }
 
@@ -175,14 +192,16 @@ async function entry(exchange: Exchange, found: Found): Promise<ApiResponse<neve
     const node = await readNode(getBlock, found.cid)
     return node.kind === 'directory' ? await directory(exchange, found, node) : await file(exchange, found, node)
   }
-  if (formats === undefined || !formats.includes(format ?? formats[0]))
+  if (formats === undefined || !formats.includes(format ?? formats[0])) {
     return refusal(
       format === undefined ? 501 : 406,
       `the gateway does not convert blocks of the codec 0x${code.toString(16)}; get the block with ?format=raw`,
     )
+  }
   const isBrowser = format === undefined && raw.headers.accept?.includes('text/html') === true
-  if (!isBrowser || formats.length === 1 || target.origin === 'site' || isDownload(query))
+  if (!isBrowser || formats.length === 1 || target.origin === 'site' || isDownload(query)) {
     return await block(exchange, found, format ?? formats[0])
+  }
   if (!target.url.endsWith('/')) return addSlash(exchange)
   const headers = pageHeaders(exchange, found, 'DagIndex')
   const bytes = blockPage(found.cid, await getBlock(found.cid), target)
@@ -194,8 +213,9 @@ async function directory(exchange: Exchange, found: Found, node: DirectoryNode):
   if (!target.url.endsWith('/')) return addSlash(exchange)
   const index = await indexOf(exchange, found.cid, target.names)
   // The option `filename` names the folder, and not its page.
-  if (index !== undefined)
+  if (index !== undefined) {
     return await file({ ...exchange, query: new URLSearchParams() }, { ...found, name: 'index.html' }, index)
+  }
   const headers = pageHeaders(exchange, found, 'DirIndex')
   const chunks = directoryPage(getBlock, { cid: found.cid, node }, target, new URLSearchParams(searchOf(raw.url)))
   return notModified(raw.headers, headers) ?? { kind: 'bytes', headers, chunks }
@@ -218,8 +238,9 @@ async function file(exchange: Exchange, found: Found, node: FileOrLink): Promise
     node.kind === 'symlink' ? 'inode/symlink' : (typeOfName(name) ?? (await recentType(getBlock, node, found)))
   // For all types, because PDF files can send forms too.
   if (!hasOwnOrigin(target)) headers['content-security-policy'] = SANDBOX
-  if (isDownload(query) || query.has('filename'))
+  if (isDownload(query) || query.has('filename')) {
     Object.assign(headers, disposition(isDownload(query) ? 'attachment' : 'inline', name))
+  }
   // A rollback of a site makes the date older, so caches must not compare dates.
   const date = node.mtimeSeconds === undefined || isMutable(target) ? undefined : new Date(node.mtimeSeconds * 1000)
   if (date !== undefined && date.getTime() > 0) headers['last-modified'] = date.toUTCString()
@@ -309,7 +330,10 @@ function locationOf(exchange: Exchange, accepted: [string, string][] = []): Resp
   return { 'content-location': `${ownPath(exchange)}?${explicit.toString()}` }
 }
 
-/** Relative links in a page need an address that ends with a slash. Browsers follow the redirect; the message is for other clients. */
+/**
+ * Relative links in a page need an address that ends with a slash. Browsers follow the redirect; the message is for
+ * other clients.
+ */
 function addSlash(exchange: Exchange): ApiResponse<never> {
   const location = `${ownPath(exchange)}/${searchOf(exchange.raw.url)}`
   const headers = { location, 'cache-control': 'no-store', 'x-pinset-error': 'ERR_INVALID_REQUEST' }
@@ -317,7 +341,10 @@ function addSlash(exchange: Exchange): ApiResponse<never> {
   return { kind: 'text', status: 301, headers, text }
 }
 
-/** The path of the request, for a header. At the API it is relative, because a signature or the sub-path of a proxy may come before it. */
+/**
+ * The path of the request, for a header. At the API it is relative, because a signature or the sub-path of a proxy may
+ * come before it.
+ */
 function ownPath({ target, isPublic }: Exchange): string {
   // A browser would take a path that begins with two slashes or a backslash for another host.
   if (hasOwnOrigin(target)) return `/${belowRoot(target).replaceAll('\\', '%5C')}`.replace(/^\/+/u, '/')
@@ -353,8 +380,9 @@ async function* withStart(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uin
   const start: Uint8Array[] = []
   let bytes = 0
   for await (const chunk of chunks) {
-    if (bytes >= TAR_START_BYTES) yield chunk
-    else {
+    if (bytes >= TAR_START_BYTES) {
+      yield chunk
+    } else {
       start.push(chunk)
       bytes += chunk.length
       if (bytes >= TAR_START_BYTES) yield Buffer.concat(start.splice(0))

@@ -1,7 +1,9 @@
 /**
- * The commands of Kubo's RPC API that the IPFS proxy takes, with their options. Source: https://docs.ipfs.tech/reference/kubo/rpc/, Kubo 0.43.
+ * The commands of Kubo's RPC API that the IPFS proxy takes, with their options. Source:
+ * https://docs.ipfs.tech/reference/kubo/rpc/, Kubo 0.43.
  *
- * An option that is not in this table is refused. So are all commands that are not here, because they control the node or its machine.
+ * An option that is not in this table is refused. So are all commands that are not here, because they control the node
+ * or its machine.
  */
 import type { Options, Policy, RouteDefinition } from '@pinset/endpoints'
 import { bytes, DURATION, FLAG, number, post, TEXT, UNIXFS_OPTIONS, word } from '@pinset/endpoints'
@@ -13,16 +15,22 @@ export interface Command extends Policy {
   readonly query?: Options
   /** The long name for each short name. */
   readonly aliases?: Readonly<Record<string, string>>
-  /** Clients send these options, but they change nothing in Kubo's JSON response. Most of them select files or format the output on the client. */
+  /**
+   * Clients send these options, but they change nothing in Kubo's JSON response. Most of them select files or format
+   * the output on the client.
+   */
   readonly inert?: readonly string[]
   /**
-   * `kubo-rpc-client` 7 also puts its own settings into the URL, as `NAME` or `NAME=VALUE`. Kubo does not know them, and they ask for nothing:
-   * for example, `path` is also a part of the argument.
+   * `kubo-rpc-client` 7 also puts its own settings into the URL, as `NAME` or `NAME=VALUE`. Kubo does not know them,
+   * and they ask for nothing: for example, `path` is also a part of the argument.
    */
   readonly ofJsClient?: readonly string[]
   /** The reason why the option must be off. */
   readonly refused?: Readonly<Record<string, string>>
-  /** Most commands have a body: an upload, or the arguments after the first one, if they come from the standard input of `ipfs`. */
+  /**
+   * Most commands have a body: an upload, or the arguments after the first one, if they come from the standard input of
+   * `ipfs`.
+   */
   readonly hasNoBody?: true
   readonly takesSeveralPaths?: true
 }
@@ -238,7 +246,10 @@ export const KUBO_ROUTES: readonly RouteDefinition[] = [
   ...ADMIN_COMMANDS.map((name) => toRoute(name, { scope: 'admin', deadline: 'none' })),
 ]
 
-/** Creates the route of a command. The route declares no options, because `withKuboOptions` or Kubo parses them. The handlers return the JSON of Kubo themselves. */
+/**
+ * Creates the route of a command. The route declares no options, because `withKuboOptions` or Kubo parses them. The
+ * handlers return the JSON of Kubo themselves.
+ */
 export function toRoute(name: string, { query: _options, hasNoBody, ...policy }: Command): RouteDefinition {
   const body = hasNoBody ? {} : { body: 'upload' as const }
   return post(`${API_PATH}${name}`, { ...policy, ...body, summary: name, response: bytes('*/*') })

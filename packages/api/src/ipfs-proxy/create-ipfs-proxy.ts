@@ -1,5 +1,6 @@
 /**
- * The IPFS proxy: a Kubo RPC API whose pins are the pins of the cluster. So `ipfs --api /ip4/127.0.0.1/tcp/9095 pin add CID` pins in the cluster.
+ * The IPFS proxy: a Kubo RPC API whose pins are the pins of the cluster. So `ipfs --api /ip4/127.0.0.1/tcp/9095 pin add
+ * CID` pins in the cluster.
  */
 import { type IpfsRpc } from '@pinset/interface'
 import type { IncomingMessage } from 'node:http'
@@ -24,7 +25,10 @@ import { UPLOAD_HANDLERS } from './uploads.ts'
 
 const OTHER_COMMANDS = toRoute('*', { scope: 'list', hasNoBody: true })
 
-/** @param components.ipfs - a Kubo, for the commands that Pinset does not implement. Without it, they are refused with a reason. */
+/**
+ * @param components.ipfs - a Kubo, for the commands that Pinset does not implement. Without it, they are refused with a
+ *   reason.
+ */
 export function createIpfsProxy(
   components: ApiComponents & { readonly ipfs?: IpfsRpc | undefined },
   init?: ApiInit,

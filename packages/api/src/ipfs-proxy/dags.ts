@@ -1,4 +1,7 @@
-/** The commands that read DAGs of any codec: `block/get`, `block/stat`, `dag/get`, `dag/export`, `dag/resolve`, `dag/stat`, `refs` and `resolve`. */
+/**
+ * The commands that read DAGs of any codec: `block/get`, `block/stat`, `dag/get`, `dag/export`, `dag/resolve`,
+ * `dag/stat`, `refs` and `resolve`.
+ */
 import {
   type Block,
   blockLinks,
@@ -122,10 +125,11 @@ export async function* distinctBlocks(getBlock: GetBlock, root: CID): AsyncGener
 }
 
 function checkRemembered(blocks: number): void {
-  if (blocks > MAX_REMEMBERED_BLOCKS)
+  if (blocks > MAX_REMEMBERED_BLOCKS) {
     throw new DagLimitError(
       `this command can visit ${MAX_REMEMBERED_BLOCKS} different blocks; give a part of the content, or use \`pinset get --format car\``,
     )
+  }
 }
 
 interface Edge {
@@ -136,11 +140,15 @@ interface Edge {
   readonly depth: number
 }
 
-/** The links, depth first. Like Kubo, this fetches each block that it lists, and reports a failure as a last value with `Err`. */
+/**
+ * The links, depth first. Like Kubo, this fetches each block that it lists, and reports a failure as a last value with
+ * `Err`.
+ */
 async function* references({ paths, query, reader, formatCid }: Read<'refs'>): AsyncGenerator {
   const { edges = false, format = '<dst>', recursive = false, maxDepth: wantedDepth = -1, unique = false } = query
-  if (edges && format !== '<dst>')
+  if (edges && format !== '<dst>') {
     throw new InvalidRequestError('edges is a format of its own; leave out format or edges')
+  }
   const template = edges ? '<src> -> <dst>' : format
   const maxDepth = recursive ? (wantedDepth < 0 ? Infinity : wantedDepth) : 1
   const listEdges = createEdgeLister(reader.getBlock, maxDepth, unique)
@@ -158,13 +166,17 @@ async function* references({ paths, query, reader, formatCid }: Read<'refs'>): A
   }
 }
 
-/** All roots of one call share the limit for repeated links. With `isUnique`, they also share the blocks that were listed. */
+/**
+ * All roots of one call share the limit for repeated links. With `isUnique`, they also share the blocks that were
+ * listed.
+ */
 function createEdgeLister(
   getBlock: GetBlock,
   maxDepth: number,
   isUnique: boolean,
 ): (root: CID) => AsyncGenerator<Required<Edge>> {
-  // With `isUnique`: the least depth of each listed block. With a limit, a block nearer to the root has more levels below it.
+  // With `isUnique`: the least depth of each listed block. With a limit, a block nearer to the root has more levels
+  // below it.
   // The keys are the bytes of the whole CIDs, because the result of `cid.toString()` needs about 1.5 KiB of heap.
   const depths = new Map<string, number>()
   const skip = ({ cid, depth }: Edge): boolean =>
@@ -181,8 +193,9 @@ function createEdgeLister(
       }
       if (depth >= maxDepth) continue
       const links = namedLinks(cid, next.block)
-      if (!limit.allows(cid, links.length))
+      if (!limit.allows(cid, links.length)) {
         throw new DagLimitError('a few blocks repeat their links too often; add the option unique')
+      }
       walk.add(links.map((link) => ({ ...link, parent: cid, depth: depth + 1 })))
     }
   }

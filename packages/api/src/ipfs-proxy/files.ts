@@ -62,8 +62,9 @@ async function get({ paths: [path], query, reader }: Read<'get'>): Promise<ApiRe
   const length = root.kind === 'file' ? root.bytes : root.dagBytes
   const tar = (): AsyncIterable<Uint8Array> => writeTar(reader.getBlock, cid, names.at(-1) ?? rootText)
   if (!compress) return bytesResponse('application/x-tar', tar(), length)
-  if (!archive && root.kind !== 'file')
+  if (!archive && root.kind !== 'file') {
     throw new InvalidRequestError('only a file can be compressed without an archive; add the option archive')
+  }
   const plain = archive ? tar() : readFile(reader.getBlock, asFile(root))
   // The reader of the result gets the error.
   const bytes = pipeline(Readable.from(plain, { objectMode: false }), createGzip({ level }), () => {})
@@ -74,8 +75,9 @@ type ListedLink = { readonly Name: string } & Readonly<Record<string, string | n
 
 async function ls(read: Read<'ls'>): Promise<ApiResponse> {
   async function* lines(): AsyncGenerator {
-    for (const Hash of read.paths)
+    for (const Hash of read.paths) {
       for await (const link of listLinks(read, Hash)) yield { Objects: [{ Hash, Links: [link] }] }
+    }
   }
   if (read.query.stream === true) return valuesResponse(lines())
   const Objects: unknown[] = []
@@ -84,8 +86,9 @@ async function ls(read: Read<'ls'>): Promise<ApiResponse> {
     const links: { readonly link: ListedLink; readonly name: Buffer }[] = []
     for await (const link of listLinks(read, Hash)) {
       count += 1
-      if (count > MAX_SORTED_LINKS)
+      if (count > MAX_SORTED_LINKS) {
         throw new DagLimitError(`a sorted list can have ${MAX_SORTED_LINKS} entries; add the option stream`)
+      }
       links.push({ link, name: Buffer.from(link.Name) })
     }
     Objects.push({ Hash, Links: links.sort((a, b) => a.name.compare(b.name)).map(({ link }) => link) })
@@ -101,8 +104,9 @@ async function* listLinks(read: Read<'ls'>, path: string): AsyncGenerator<Listed
   const node = cid.code === DAG_PB ? decodeNode(cid, bytes) : undefined
   const describe = (links: readonly Link[]): Promise<ListedLink[]> =>
     Promise.all(links.map((link) => describeLink(read, link)))
-  if (node?.kind === 'directory')
+  if (node?.kind === 'directory') {
     for await (const links of readEntries(reader.getBlock, { cid, node })) yield* await describe(links)
+  }
   if (node?.kind !== 'file') return
   const parts = node.parts.map((part) => ({ name: Buffer.of(), cid: part.cid, dagBytes: part.bytes }))
   for (let at = 0; at < parts.length; at += GROUP_PARTS) yield* await describe(parts.slice(at, at + GROUP_PARTS))

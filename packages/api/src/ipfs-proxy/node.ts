@@ -1,4 +1,7 @@
-/** The commands `repo/stat` and `repo/gc` for all IPFS nodes of the cluster, and `id` and `version` if there is no Kubo to answer them. */
+/**
+ * The commands `repo/stat` and `repo/gc` for all IPFS nodes of the cluster, and `id` and `version` if there is no Kubo
+ * to answer them.
+ */
 import { type Cluster, InvalidRequestError, IpfsError } from '@pinset/interface'
 import { parseMultihash } from '@pinset/model'
 
@@ -7,10 +10,12 @@ import { type CommandHandlers, readSearch, valuesResponse } from './options.ts'
 
 export const NODE_HANDLERS: CommandHandlers<'id' | 'version' | 'repo/stat' | 'repo/gc'> = {
   async id(call) {
-    if ((call.query.peeridBase ?? 'b58mh') !== 'b58mh')
+    if ((call.query.peeridBase ?? 'b58mh') !== 'b58mh') {
       throw new InvalidRequestError('option peerid-base is not supported, except for b58mh')
-    if (readSearch(call).has('arg'))
+    }
+    if (readSearch(call).has('arg')) {
       throw new InvalidRequestError('the proxy tells only the id of its own IPFS node; leave out the argument')
+    }
     const { ipfs, ipfsError, version } = await call.cluster.id({ signal: call.signal })
     if (ipfs === null) throw new IpfsError(ipfsError)
     // The id of a node with an Ed25519 key contains this key.
@@ -42,6 +47,8 @@ export const NODE_HANDLERS: CommandHandlers<'id' | 'version' | 'repo/stat' | 're
 async function* deleted(cluster: Cluster, isSilent: boolean, signal: AbortSignal): AsyncGenerator {
   for (const { cids, peerName, error } of await cluster.collectGarbage({ signal })) {
     if (error !== '') yield { Error: `${peerName}: ${error}` }
-    if (!isSilent) for (const cid of cids) yield { Key: { '/': cid.toString() } }
+    if (!isSilent) {
+      for (const cid of cids) yield { Key: { '/': cid.toString() } }
+    }
   }
 }

@@ -1,4 +1,7 @@
-/** Reads the options and arguments of Kubo's commands. Kubo ignores an option that it does not know; the proxy refuses it. */
+/**
+ * Reads the options and arguments of Kubo's commands. Kubo ignores an option that it does not know; the proxy refuses
+ * it.
+ */
 import { listProperties, type Options } from '@pinset/endpoints'
 import { InvalidRequestError } from '@pinset/interface'
 
@@ -87,7 +90,8 @@ export function readSearch({ raw }: Pick<Call, 'raw'>): URLSearchParams {
 }
 
 /**
- * The arguments in the URL, and then those that `ipfs` has read from its standard input. It sends them as lines in a multipart body.
+ * The arguments in the URL, and then those that `ipfs` has read from its standard input. It sends them as lines in a
+ * multipart body.
  *
  * @throws {InvalidRequestError} for a malformed body, and for more than 1 MiB.
  */
@@ -96,13 +100,18 @@ export async function readArguments(call: BodyCall): Promise<readonly string[]> 
   const inUrl = readSearch(call).getAll('arg')
   if (!type.startsWith('multipart/')) return inUrl
   let text = ''
-  for await (const { body } of multipartParts(bodyChunks(call), boundaryOf(type), { maxParts: 1 }))
+  for await (const { body } of multipartParts(bodyChunks(call), boundaryOf(type), { maxParts: 1 })) {
     text = String(await readWhole(body, MAX_ARGUMENT_BYTES, 'the arguments have more than 1 MiB; use several commands'))
+  }
   const lines = text.split('\n').map((line) => line.trim())
   return [...inUrl, ...lines.filter((line) => line !== '')]
 }
 
-/** A response with one line for each value, as Kubo sends it. @param heartbeat - for a command that may be silent for a long time. */
+/**
+ * A response with one line for each value, as Kubo sends it.
+ *
+ * @param heartbeat - for a command that may be silent for a long time.
+ */
 export function valuesResponse(items: AsyncIterable<unknown>, { heartbeat = false } = {}): ApiResponse {
   return { kind: 'lines', headers: { 'x-chunked-output': '1' }, emptyStatus: 200, heartbeat, items }
 }

@@ -11,7 +11,10 @@ import { readSearch } from './options.ts'
 /** The node needs them to read the request, and to refuse web pages. It must not see the credentials of the cluster. */
 const BODY_HEADERS = ['content-type', 'content-length', 'content-disposition']
 const CLIENT_HEADERS = ['origin', 'referer', 'user-agent']
-/** They belong to the connection between the peer and the node. The node also does not know that its response needed a token. */
+/**
+ * They belong to the connection between the peer and the node. The node also does not know that its response needed a
+ * token.
+ */
 const DROPPED_HEADERS = new Set([
   'cache-control',
   'connection',
@@ -22,16 +25,17 @@ const DROPPED_HEADERS = new Set([
 ])
 
 /**
- * Sends the request as it is. Only plain paths pass, which the router and Kubo read alike. So a request cannot reach another command than the
- * one that was checked.
+ * Sends the request as it is. Only plain paths pass, which the router and Kubo read alike. So a request cannot reach
+ * another command than the one that was checked.
  *
  * @throws {InvalidRequestError} for any other path.
  * @throws {NotImplementedError} when there is no Kubo.
  */
 export async function passOn(kubo: IpfsRpc | undefined, call: BodyCall): Promise<ApiResponse> {
   const { url = '' } = call.raw
-  if (!/^(?:\/[a-z\d-]+)+(?:\?|$)/u.test(url))
+  if (!/^(?:\/[a-z\d-]+)+(?:\?|$)/u.test(url)) {
     throw new InvalidRequestError('this is not the path of a command; write arguments as ?arg=…')
+  }
   const command = url.slice(API_PATH.length)
   if (kubo === undefined) throw absentCommand(command.split('?')[0] ?? '')
   const headers = pick(call.headers, [...BODY_HEADERS, ...CLIENT_HEADERS])

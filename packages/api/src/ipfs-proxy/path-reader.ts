@@ -34,14 +34,19 @@ export class PathReader implements Disposable {
     try {
       return await this.#open.reader.getBlock(cid)
     } catch (cause) {
-      if (cause instanceof NotStoredError)
+      if (cause instanceof NotStoredError) {
         throw new NotStoredError(`block was not found locally (offline): ${cid.toString()}`, { cause })
+      }
       const isLate = this.#signal.aborted && (this.#signal.reason as Error).name === 'TimeoutError'
       throw isLate ? new IpfsError('context deadline exceeded', { cause }) : cause
     }
   })
 
-  /** Like `getBlock`. @returns `MISSING` for a block that an offline read does not find. */
+  /**
+   * Like `getBlock`.
+   *
+   * @returns `MISSING` for a block that an offline read does not find.
+   */
   readonly getStoredBlock: GetBlock = (cid) =>
     this.getBlock(cid).catch((error: unknown) =>
       error instanceof NotStoredError ? MISSING : Promise.reject(error as Error),
@@ -59,8 +64,9 @@ export class PathReader implements Disposable {
       this.#open = { root, offline, reader: await this.#content.open(root, { offline, signal: this.#signal }) }
     }
     const { kind, cid, cids } = await walkPath(this.getBlock, root, names)
-    if (kind === 'missing')
+    if (kind === 'missing') {
       throw new NotFoundError(`no link named ${JSON.stringify(names[cids.length - 1])} under ${cid.toString()}`)
+    }
     return { cid, remainder: names.slice(cids.indexOf(cid)) }
   }
 
@@ -90,11 +96,16 @@ interface ParsedPath {
 
 export const toAbsolutePath = (path: string): string => path.replace(/^(?:ipfs:\/\/|(?!\/))/u, '/ipfs/')
 
-/** Reads `CID/path`, which may begin with `/ipfs/`, `/ipld/` or `ipfs://`. @throws {InvalidRequestError} for all other paths. */
+/**
+ * Reads `CID/path`, which may begin with `/ipfs/`, `/ipld/` or `ipfs://`.
+ *
+ * @throws {InvalidRequestError} for all other paths.
+ */
 export function parsePath(path: string): ParsedPath {
   const [, namespace = '', root = '', ...names] = toAbsolutePath(path).split('/')
-  if ((namespace !== 'ipfs' && namespace !== 'ipld') || names.includes('..'))
+  if ((namespace !== 'ipfs' && namespace !== 'ipld') || names.includes('..')) {
     throw new InvalidRequestError('you may read only paths below a CID; give a path such as /ipfs/CID/photos')
+  }
   try {
     return { namespace, root: parseCid(root), rootText: root, names: names.filter((name) => name !== '') }
   } catch (cause) {

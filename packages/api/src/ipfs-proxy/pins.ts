@@ -26,8 +26,9 @@ export const PIN_HANDLERS: CommandHandlers<'pin/add' | 'pin/rm' | 'pin/update' |
     const cids = required(await cidsOf(call))
     for (const cid of cids) {
       const record = await recordOf(call, cid, owner)
-      if (call.query.recursive === false && record?.pin.mode === 'recursive')
+      if (call.query.recursive === false && record?.pin.mode === 'recursive') {
         throw new RefusedError(`${cid.toString()} is pinned recursively`)
+      }
       if (record === undefined) throw await notPinned(cluster, cid, call, 'not pinned or pinned indirectly')
       unpinnedOrThrow((await cluster.unpin(cid, { actor, owner, signal })).outcome, cid)
     }
@@ -38,26 +39,30 @@ export const PIN_HANDLERS: CommandHandlers<'pin/add' | 'pin/rm' | 'pin/update' |
   async 'pin/update'(call) {
     const cids = await cidsOf(call)
     const [from, to, ...more] = cids
-    if (from === undefined || to === undefined || more.length > 0)
+    if (from === undefined || to === undefined || more.length > 0) {
       throw new InvalidRequestError('pin/update takes two arguments: the path that is pinned, and the path to pin')
+    }
     const { cluster, actor, owner, signal } = call
     const { outcome } = await cluster.addVersion({ cid: to, owner, pinUpdate: from }, { actor, signal })
     const { request: next } = pinnedOrThrow(outcome, to)
     const isReplaced = call.query.unpin !== false && !from.equals(to)
     // The old content stays under its other names.
-    for (const old of isReplaced ? ((await recordOf(call, from, owner))?.requests ?? []) : [])
-      if (old.successor === undefined && [next.name, ''].includes(old.name))
+    for (const old of isReplaced ? ((await recordOf(call, from, owner))?.requests ?? []) : []) {
+      if (old.successor === undefined && [next.name, ''].includes(old.name)) {
         await cluster.rmRequest(requestIdOf(old), { successor: requestIdOf(next), actor, signal })
+      }
+    }
     return changed(call, cids)
   },
 
   async 'pin/ls'(call) {
     const { type = 'all', name, stream = false } = call.query
     const names = call.query.names === true || name !== undefined
-    if (type === 'indirect')
+    if (type === 'indirect') {
       throw new InvalidRequestError(
         'the pinset has no list of indirect pins; leave out the type, or ask for recursive or direct',
       )
+    }
     const listed: Listing = ({ pin, requests }) => {
       const request = requests.findLast((each) => each.successor === undefined && each.name.includes(name ?? ''))
       if (request === undefined || (type !== 'all' && pin.mode !== type)) return undefined
@@ -84,8 +89,9 @@ function required(cids: readonly CID[]): readonly CID[] {
 /** The CIDs of all arguments. */
 async function cidsOf(call: CommandCall): Promise<readonly CID[]> {
   const paths = (await readArguments(call)).map(toAbsolutePath)
-  if (call.query.offline === true && paths.some((path) => !/^\/ip(?:fs|ld)\/[^/]+\/*$/u.test(path)))
+  if (call.query.offline === true && paths.some((path) => !/^\/ip(?:fs|ld)\/[^/]+\/*$/u.test(path))) {
     throw new InvalidRequestError('option offline is not supported with a path below a CID; give the CID of the pin')
+  }
   return await Promise.all(paths.map((path) => cidAtPath(path, call)))
 }
 
@@ -100,8 +106,9 @@ async function keepPin(cid: CID, { mode, name }: Pick<Pin, 'mode' | 'name'>, cal
   const { cluster, actor, owner, signal } = call
   for (;;) {
     const record = await recordOf(call, cid, owner)
-    if (record?.pin.mode === 'recursive' && mode === 'direct')
+    if (record?.pin.mode === 'recursive' && mode === 'direct') {
       throw new RefusedError(`${cid.toString()} already pinned recursively`)
+    }
     const present = newestRequest(record, (request) => request.name === name)
     // Without its date, the request becomes the newest version.
     const base = present === undefined ? DEFAULT_PIN_OPTIONS : { ...present, createdMs: undefined, keep: 0 }
@@ -133,8 +140,9 @@ async function* pinsOf({ cluster, signal }: CommandCall, listed: Listing): Async
 type Pins = AsyncIterable<Pin> | Iterable<Pin>
 
 async function* lines(pins: Pins, names: boolean, format: FormatCid): AsyncGenerator {
-  for await (const pin of pins)
+  for await (const pin of pins) {
     yield { Cid: format(pin.cid), ...(names && pin.name !== '' ? { Name: pin.name } : {}), Type: pin.mode }
+  }
 }
 
 /** All pins in one JSON object. It is sent in pieces, because the pinset may be large. */

@@ -1,4 +1,7 @@
-/** Yields the progress of the files before and between the outputs of `add`, in the form that the command line of Kubo shows. */
+/**
+ * Yields the progress of the files before and between the outputs of `add`, in the form that the command line of Kubo
+ * shows.
+ */
 export async function* withProgress(
   add: (onProgress: (path: string, bytes: number) => void) => AsyncGenerator,
 ): AsyncGenerator {

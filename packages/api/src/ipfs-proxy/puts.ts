@@ -19,13 +19,17 @@ const OLD_FORMATS = new Map([
 const FETCH_LINKS_MS = 600_000
 const TOO_LARGE = `produced block is over ${MAX_BLOCK_BYTES} bytes: big blocks can't be exchanged with other peers`
 
-/** @param whole - the cluster with the pins of all owners. It stores the blocks, because the quota counts the body of the request already. */
+/**
+ * @param whole - the cluster with the pins of all owners. It stores the blocks, because the quota counts the body of
+ *   the request already.
+ */
 export function createPutHandlers(whole: Cluster): CommandHandlers<'block/put' | 'dag/put'> {
   return {
     'block/put'(call) {
       const { format, cidCodec: given = 'raw', mhtype = 'sha2-256', mhlen = -1 } = call.query
-      if (format !== undefined && given !== 'raw')
+      if (format !== undefined && given !== 'raw') {
         throw new InvalidRequestError('format is an old name of cid-codec; give only one')
+      }
       const codec = format === undefined ? given : (OLD_FORMATS.get(format) ?? format)
       const toBlock = (bytes: Uint8Array): Block => {
         const cid = cidOf(bytes, codec, mhtype, format === 'v0' ? 0 : 1)
@@ -64,8 +68,9 @@ async function* put(
       carHeader(isRoot ? [block.cid] : []),
       ...carSection(isRoot ? block : asImportable(block)),
     ])
-    for await (const { cid } of whole.createImportStream([{ path: '', content }], { format: 'car', signal }))
+    for await (const { cid } of whole.createImportStream([{ path: '', content }], { format: 'car', signal })) {
       await pinRoot({ cid, owner })
+    }
   }
   for await (const part of bodyParts(call, body)) {
     const block = toBlock(await readWhole(part.body, MAX_BLOCK_BYTES, TOO_LARGE))
@@ -78,7 +83,10 @@ async function* put(
   }
 }
 
-/** Kubo decodes each block of a CAR file, but `block/put` takes any bytes. Nodes find a block by its hash, whatever its codec was. */
+/**
+ * Kubo decodes each block of a CAR file, but `block/put` takes any bytes. Nodes find a block by its hash, whatever its
+ * codec was.
+ */
 function asImportable(block: Block): Block {
   try {
     codecOf(block.cid.code).decode(block.bytes)
@@ -88,7 +96,10 @@ function asImportable(block: Block): Block {
   }
 }
 
-/** Gets the blocks that a new block links to. A garbage collection may have deleted the new block, so it is not read from the node. */
+/**
+ * Gets the blocks that a new block links to. A garbage collection may have deleted the new block, so it is not read
+ * from the node.
+ */
 async function fetchLinks({ content }: Cluster, root: Block, signal: AbortSignal): Promise<void> {
   using reader = new PathReader(content, AbortSignal.any([signal, AbortSignal.timeout(FETCH_LINKS_MS)]))
   await reader.resolve(root.cid.toString())
@@ -98,8 +109,9 @@ async function fetchLinks({ content }: Cluster, root: Block, signal: AbortSignal
 
 function withDigestLength({ cid, bytes }: Block, length: number): CID {
   const multihash = multihashOf(cid.multihash.code, bytes, length)
-  if (multihash?.size !== length)
+  if (multihash?.size !== length) {
     throw new InvalidRequestError(`the hash function has no digest of ${length} bytes; leave out mhlen`)
+  }
   return CID.create(cid.version, cid.code, multihash)
 }
 

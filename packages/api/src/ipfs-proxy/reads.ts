@@ -1,4 +1,7 @@
-/** Runs the commands that read content. They use checked blocks, so a Kubo with a bad disk cannot send wrong bytes through the proxy. */
+/**
+ * Runs the commands that read content. They use checked blocks, so a Kubo with a bad disk cannot send wrong bytes
+ * through the proxy.
+ */
 import { InvalidRequestError, type IpfsRpc, messageOf } from '@pinset/interface'
 
 import type { ApiResponse } from '../endpoint.ts'
@@ -25,8 +28,9 @@ export function createReadHandlers(handlers: ReadHandlers, kubo: IpfsRpc | undef
   const run = async (name: Name, call: CommandCall): Promise<ApiResponse> => {
     const paths = await readArguments(call)
     if (paths.length === 0) throw new InvalidRequestError('argument "ipfs-path" is required')
-    if (paths.length > 1 && !('takesSeveralPaths' in READ_COMMANDS[name]))
+    if (paths.length > 1 && !('takesSeveralPaths' in READ_COMMANDS[name])) {
       throw new InvalidRequestError(`too many arguments: ${paths.length}, at most 1`)
+    }
     const foreign = findForeignNamespace(name, paths, call)
     if (foreign !== undefined) {
       if (kubo === undefined) throw absentPaths(foreign)
@@ -60,7 +64,11 @@ export function bytesResponse(
     : { kind: 'bytes', headers, chunks: content }
 }
 
-/** Whether only a Kubo can read one of the paths. @throws {ForbiddenError} for MFS, which has the private files of the node's operator. */
+/**
+ * Whether only a Kubo can read one of the paths.
+ *
+ * @throws {ForbiddenError} for MFS, which has the private files of the node's operator.
+ */
 function findForeignNamespace(name: Name, paths: readonly string[], call: CommandCall): 'IPNS' | 'MFS' | undefined {
   const { scope, onlyOwner } = call
   if (name === 'files/stat' && !paths.every((path) => path.startsWith('/ipfs/'))) {
@@ -71,7 +79,10 @@ function findForeignNamespace(name: Name, paths: readonly string[], call: Comman
   return onlyOwner === undefined && paths.some((path) => /^(?:\/ipns\/|ipns:\/\/)/u.test(path)) ? 'IPNS' : undefined
 }
 
-/** Closes the reader at the end of the response. As in Kubo, an error after the first bytes is in the trailer `X-Stream-Error`. */
+/**
+ * Closes the reader at the end of the response. As in Kubo, an error after the first bytes is in the trailer
+ * `X-Stream-Error`.
+ */
 function closeAfter(reader: PathReader, response: ApiResponse): ApiResponse {
   const trailers: Record<string, string> = {}
   async function* lines(items: AsyncIterable<unknown>): AsyncGenerator {

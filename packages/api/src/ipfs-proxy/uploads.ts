@@ -13,13 +13,17 @@ import { readAhead } from '../upload/read-ahead.ts'
 import { type CommandCall, type CommandHandlers, valuesResponse } from './options.ts'
 import { withProgress } from './progress.ts'
 
-/** Files without a name, such as the standard input of `ipfs`, get this path with a number. Their name in the response is their CID. */
+/**
+ * Files without a name, such as the standard input of `ipfs`, get this path with a number. Their name in the response
+ * is their CID.
+ */
 const UNNAMED = /^unnamed file \(\d+\)$/u
 
 export const UPLOAD_HANDLERS: CommandHandlers<'add' | 'dag/import'> = {
   add(call) {
-    if (call.query.pinName !== undefined && (call.query.pin === false || call.query.onlyHash === true))
+    if (call.query.pinName !== undefined && (call.query.pin === false || call.query.onlyHash === true)) {
       throw new InvalidRequestError('option pin-name needs a pin; leave out pin-name, or pin=false and only-hash')
+    }
     if (call.query.pin !== false && call.query.onlyHash !== true) checkCanPinFiles(call.cluster)
     const add = (onProgress?: AddOptions['onProgress']): AsyncGenerator => added(call, onProgress)
     return valuesResponse(call.query.progress === true ? withProgress(add) : add(), { heartbeat: true })
@@ -82,10 +86,12 @@ async function* added(call: CommandCall<'add'>, onProgress: AddOptions['onProgre
   const toEntries = wrapWithDirectory ? keepUnnamed : nameUnnamed
   const entries = addedFrom(call, { ...options, onProtected: pinRoot.onProtected }, toEntries)
   for await (const { path, cid, dagBytes, isRoot, emptyBytes } of asOneVersion(entries, name)) {
-    if (pin && isRoot && !onlyHash)
+    if (pin && isRoot && !onlyHash) {
       await pinRoot({ cid, owner: call.owner, name: name ?? (await nameFromPath(path, call)) }, emptyBytes)
-    if (query.silent !== true)
+    }
+    if (query.silent !== true) {
       yield { Name: UNNAMED.test(path) ? cid.toString() : path, Hash: call.formatCid(cid), Size: String(dagBytes) }
+    }
   }
   await pinRoot.finish()
 }
@@ -95,7 +101,8 @@ async function nameFromPath(path: string, { cluster, owner, signal }: CommandCal
   if (UNNAMED.test(path) || path === '') return ''
   const name = path.toWellFormed()
   await using view = await cluster.state({ consistency: 'linearizable', signal })
-  for await (const { request } of versionsIn(view, { owner, name }, { signal }))
+  for await (const { request } of versionsIn(view, { owner, name }, { signal })) {
     return request.source === '' && request.keep === 0 ? name : ''
+  }
   return name
 }

@@ -1,4 +1,7 @@
-/** Decides which caller a request counts against in the limits. Names of users have no colon, so they differ from the names of groups. */
+/**
+ * Decides which caller a request counts against in the limits. Names of users have no colon, so they differ from the
+ * names of groups.
+ */
 import { normalizeIP } from '@fastify/rate-limit'
 import { LOCAL_USER, type User } from '@pinset/interface'
 import { isLoopback } from '@pinset/model'
@@ -24,7 +27,10 @@ export function linkCaller(request: RequestHead, signer: User): Caller {
   return [`links: ${signer.name}`, `address: ${clientAddress(request)}, links: ${signer.name}`]
 }
 
-/** A visitor of the public gateway. A proxy on this machine that reports no address stands for all visitors, so it may use all slots. */
+/**
+ * A visitor of the public gateway. A proxy on this machine that reports no address stands for all visitors, so it may
+ * use all slots.
+ */
 export function visitorCaller(request: RequestHead): Caller {
   const address = clientAddress(request)
   return isLoopback(address) ? LOCAL_ADMINISTRATOR : [address]
@@ -33,7 +39,8 @@ export function visitorCaller(request: RequestHead): Caller {
 /**
  * The address of the client, as `networkOf` writes it.
  *
- * Only a proxy on this machine can report another address. It appends that address to `X-Forwarded-For`; the earlier entries come from the client.
+ * Only a proxy on this machine can report another address. It appends that address to `X-Forwarded-For`; the earlier
+ * entries come from the client.
  */
 export function clientAddress({ headers, socket }: RequestHead): string {
   const address = networkOf(socket.remoteAddress)
@@ -43,7 +50,10 @@ export function clientAddress({ headers, socket }: RequestHead): string {
   return isIP(reported) === 0 ? address : networkOf(reported)
 }
 
-/** An IPv4 address, or the first 64 bits of an IPv6 address, because one machine can use all addresses of such a network. */
+/**
+ * An IPv4 address, or the first 64 bits of an IPv6 address, because one machine can use all addresses of such a
+ * network.
+ */
 export function networkOf(address = ''): string {
   if (address === '::1' || !address.includes(':')) return address
   // A server that listens on IPv6 sees each IPv4 client in this form, and `normalizeIP` is slow.

@@ -1,8 +1,8 @@
 /**
  * Divides a limit between callers. Each limit for work that runs at the same time is one `Shares`.
  *
- * A caller gets a slot only while it has fewer slots than are free. So it gets at most half of the slots that the others have left,
- * and two callers cannot use up the limit either.
+ * A caller gets a slot only while it has fewer slots than are free. So it gets at most half of the slots that the
+ * others have left, and two callers cannot use up the limit either.
  */
 
 /**
@@ -43,7 +43,11 @@ export class Shares {
     this.#add(caller, -1)
   }
 
-  /** Describes the slots that block this caller, such as `8 lists of alice`. @param things - what the slots are for. */
+  /**
+   * Describes the slots that block this caller, such as `8 lists of alice`.
+   *
+   * @param things - what the slots are for.
+   */
   describe(caller: Caller, things: string): string {
     const name = caller.findLast((each) => this.#held.has(each))
     if (name === undefined || this.#used >= this.#max) return `${this.#used} ${things}`

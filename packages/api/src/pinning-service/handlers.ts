@@ -1,4 +1,7 @@
-/** Handlers of the Pinning Service API. Its requests are the pin requests of the caller's owner, without those that wait for a successor. */
+/**
+ * Handlers of the Pinning Service API. Its requests are the pin requests of the caller's owner, without those that wait
+ * for a successor.
+ */
 import { cidFromText, type PINNING_SERVICE, type RequestResult, type WantedPin } from '@pinset/endpoints'
 import {
   DEFAULT_PIN_OPTIONS,

@@ -1,7 +1,8 @@
 /**
  * Lists and counts requests. It reads an index, and only the pins of the response.
  *
- * A client asks for the next page with the time of the last request, in milliseconds. So a page never ends inside one millisecond.
+ * A client asks for the next page with the time of the last request, in milliseconds. So a page never ends inside one
+ * millisecond.
  */
 import type { PINNING_SERVICE, QueryOf, RequestStatus } from '@pinset/endpoints'
 import type { Cluster, IndexedRequest, PinsetView } from '@pinset/interface'
@@ -34,15 +35,18 @@ const READ_TOGETHER = 128
 const MAX_COUNTS = 1000
 
 /**
- * The client of Kubo reads all requests in pages of 10, and every page has the number of all requests that are left. This class remembers what is left
- * after a page, so that it does not count all of them again for the next page.
+ * The client of Kubo reads all requests in pages of 10, and every page has the number of all requests that are left.
+ * This class remembers what is left after a page, so that it does not count all of them again for the next page.
  */
 export class RequestLister {
   /** By everything on which the number depends, except the status of pins. */
   readonly #counts = new LRUCache<string, number>({ max: MAX_COUNTS })
   readonly #whole: Cluster
 
-  /** @param whole - with the pins of all owners. Its counters say at once whether any pin is unfinished, while those of an owner read each pin. */
+  /**
+   * @param whole - with the pins of all owners. Its counters say at once whether any pin is unfinished, while those of
+   *   an owner read each pin.
+   */
   constructor(whole: Cluster) {
     this.#whole = whole
   }
@@ -86,7 +90,9 @@ function nameFilter({ name, match = 'exact' }: Query): (name: string) => boolean
   return match.endsWith('partial') ? (other) => fold(other).includes(wanted) : (other) => fold(other) === wanted
 }
 
-/** The requests with the wanted time, name and CID, and also with the wanted status if the unfinished pins are known. */
+/**
+ * The requests with the wanted time, name and CID, and also with the wanted status if the unfinished pins are known.
+ */
 async function* byIndex(
   view: PinsetView,
   asked: Asked,
@@ -97,8 +103,9 @@ async function* byIndex(
   const hasName = nameFilter(query)
   /** The ids of the requests that wait for a successor. Their times spare most requests the hash of their id. */
   const replaced = new Set<string | number>()
-  for await (const request of view.requests({ by: 'successor' }, { signal }))
+  for await (const request of view.requests({ by: 'successor' }, { signal })) {
     if (request.owner === owner) replaced.add(request.createdMs).add(requestIdOf(request))
+  }
   for await (const request of await candidates(view, asked)) {
     const { createdMs } = request
     if (createdMs >= before || createdMs <= after || !hasName(request.name)) continue
@@ -118,8 +125,9 @@ async function candidates(
     const requests = records.flatMap((record) => record?.requests ?? [])
     return requests.filter((request) => request.owner === owner).toSorted((a, b) => b.createdMs - a.createdMs)
   }
-  if (name !== undefined && match === 'exact' && before === undefined)
+  if (name !== undefined && match === 'exact' && before === undefined) {
     return view.requests({ by: 'name', owner, name }, { signal })
+  }
   const beforeMs = before === undefined ? undefined : Math.ceil(before)
   const afterMs = after === undefined ? undefined : Math.floor(after)
   return view.requests({ by: 'owner', owner, beforeMs, afterMs }, { signal })
@@ -138,10 +146,11 @@ async function* byPin(
     const found = (await findRequests(view, some)).filter(({ request }) =>
       wanted.every(([name, value]) => request.metadata[name] === value),
     )
-    if (unfinished !== null)
+    if (unfinished !== null) {
       return found.flatMap(({ request, record }) =>
         status.includes(knownStatus(unfinished, record.pin)) ? request : [],
       )
+    }
     const requested = found.map(({ request }) => request)
     const pins = await pinsOf(cluster, requested, signal)
     return requested.filter(({ cid }) => {

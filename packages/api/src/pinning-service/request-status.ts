@@ -1,8 +1,8 @@
 /**
  * The status of requests, from the status of their pins on the peers.
  *
- * A request is pinned as soon as one peer has the whole content, because the other peers then copy it from there. So it also stays pinned while a new
- * or repaired peer fetches its copy.
+ * A request is pinned as soon as one peer has the whole content, because the other peers then copy it from there. So it
+ * also stays pinned while a new or repaired peer fetches its copy.
  */
 import type { RequestStatus } from '@pinset/endpoints'
 import type { Cluster, GlobalPinInfo, IndexedRequest, PeerId, Pin, PinInfo, PinStatus } from '@pinset/interface'
@@ -33,7 +33,10 @@ export function detailsOf(info: GlobalPinInfo): string {
   return `pinned on ${complete} of ${wanted} peers${problems.join('')}`
 }
 
-/** Addresses of the IPFS nodes that will hold the pin. Only a client on the same machine can use the loopback addresses, so they come last. */
+/**
+ * Addresses of the IPFS nodes that will hold the pin. Only a client on the same machine can use the loopback addresses,
+ * so they come last.
+ */
 export function delegatesOf(info: GlobalPinInfo): readonly string[] {
   const addresses = allocatedPeersOf(info).flatMap(({ ipfsAddresses }) =>
     ipfsAddresses
@@ -51,7 +54,9 @@ export async function pinsOf(
 ): Promise<ReadonlyMap<string, GlobalPinInfo>> {
   const cids = [...new Map(requests.map(({ cid }) => [cid.toString(), cid])).values()]
   const pins = new Map<string, GlobalPinInfo>()
-  if (cids.length > 0) for await (const info of cluster.statusAll({ cids, signal })) pins.set(info.cid.toString(), info)
+  if (cids.length > 0) {
+    for await (const info of cluster.statusAll({ cids, signal })) pins.set(info.cid.toString(), info)
+  }
   return pins
 }
 
@@ -75,9 +80,11 @@ export async function unfinishedPins(cluster: Cluster, signal: AbortSignal): Pro
   const { members } = cluster.clusterStatus()
   const silent = members.filter(({ peerId, allocatedPins }) => !responding.has(peerId) && allocatedPins !== 0)
   const statuses = new Map<string, RequestStatus>()
-  if (count > 0)
-    for await (const info of cluster.statusAll({ statuses: FETCHING_STATUSES, signal }))
+  if (count > 0) {
+    for await (const info of cluster.statusAll({ statuses: FETCHING_STATUSES, signal })) {
       statuses.set(info.cid.toString(), statusOf(info))
+    }
+  }
   return { statuses, silent: new Set(silent.map(({ peerId }) => peerId)) }
 }
 

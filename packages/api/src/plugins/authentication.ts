@@ -1,7 +1,8 @@
 /**
  * Decides who may use an endpoint.
  *
- * Clients send their token as `Authorization: Bearer TOKEN`, or as the password of basic authentication. A user may also have a real password.
+ * Clients send their token as `Authorization: Bearer TOKEN`, or as the password of basic authentication. A user may
+ * also have a real password.
  *
  * Without `requireLogin`, programs on this machine have `SCOPE_WITHOUT_TOKEN`. If they send a wrong token, it is
  * ignored, because clients of the Pinning Service API always send one.
@@ -78,8 +79,9 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
       request.isAnonymous = isShutOut(user, options) || (user === null && mustLogIn(request, options))
       request.caller = request.isAnonymous ? strangerCaller(request.raw) : userCaller(user)
       done()
-    } else if (scope === 'link') admitLink(request, options).then(admitted, done)
-    else {
+    } else if (scope === 'link') {
+      admitLink(request, options).then(admitted, done)
+    } else {
       const given = credentialsOf(request.headers)
       if (given === null) admitted(admitWithoutToken(request, scope, options))
       else admitToken(request, given, scope, options).then(admitted, done)

@@ -8,7 +8,10 @@ import { Shares } from '../limits/shares.ts'
 /** Their responses are small and come soon, and a load balancer must get them while the peer is busy. */
 const PROBES = new Set(['/health', '/ready'])
 
-/** Limits the requests that run at the same time, and each kind of stream. A request above the share of `request.caller` gets the status 503. */
+/**
+ * Limits the requests that run at the same time, and each kind of stream. A request above the share of `request.caller`
+ * gets the status 503.
+ */
 export const concurrencyLimits = fastifyPlugin<ApiSettings>(async (app, settings) => {
   const takeRequest = createLimit(settings.maxConcurrentRequests, 'busy with', 'requests')
   const takeStream = {
@@ -30,8 +33,9 @@ function createLimit(max: number, state: string, things: string): (reply: Fastif
   const shares = new Shares(max)
   return (reply) => {
     const { caller } = reply.request
-    if (!shares.allows(caller))
+    if (!shares.allows(caller)) {
       throw new OverloadedError(`this peer is ${state} ${shares.describe(caller, things)}; repeat the request later`)
+    }
     shares.take(caller)
     reply.onClose(() => shares.release(caller))
   }

@@ -1,8 +1,10 @@
 /**
  * Closes connections that keep the server waiting, so that silent clients cannot block the API.
  *
- * - A client has limited time to send headers (`headersTimeout` of Node.js). See also `lifetime.ts` and `slow-readers.ts`.
- * - The number of connections is limited. At the limit, the server accepts the new one, and closes a silent connection of the address that has the most.
+ * - A client has limited time to send headers (`headersTimeout` of Node.js). See also `lifetime.ts` and
+ *   `slow-readers.ts`.
+ * - The number of connections is limited. At the limit, the server accepts the new one, and closes a silent connection of
+ *   the address that has the most.
  * - A connection may have only a few unfinished requests. Browsers and proxies have one.
  */
 import type { FastifyReply } from 'fastify'
@@ -79,13 +81,20 @@ export const connections = fastifyPlugin<ApiSettings>(async (app, { maxConnectio
   })
 })
 
-/** The connection to close at the limit: the longest wait of the address that has the most connections which wait for their client. */
+/**
+ * The connection to close at the limit: the longest wait of the address that has the most connections which wait for
+ * their client.
+ */
 function chooseSilent(all: Iterable<Connection>): Socket | undefined {
   const waiting = [...all].filter((connection) => !connection.socket.destroyed && !waitsForServer(connection))
   let most: readonly Connection[] = []
-  for (const own of Map.groupBy(waiting, ({ address }) => address).values()) if (own.length > most.length) most = own
+  for (const own of Map.groupBy(waiting, ({ address }) => address).values()) {
+    if (own.length > most.length) most = own
+  }
   let [longest] = most
-  for (const each of most) if (each.idleSinceMs < (longest?.idleSinceMs ?? 0)) longest = each
+  for (const each of most) {
+    if (each.idleSinceMs < (longest?.idleSinceMs ?? 0)) longest = each
+  }
   return longest?.socket
 }
 
@@ -93,7 +102,10 @@ function waitsForServer({ handled }: Connection): boolean {
   return handled !== null && !handled.writableEnded
 }
 
-/** Reads and drops the rest of a refused request for `lingerMs`. If the connection closed at once, the client would not get the response. */
+/**
+ * Reads and drops the rest of a refused request for `lingerMs`. If the connection closed at once, the client would not
+ * get the response.
+ */
 export function discardRest(reply: FastifyReply, lingerMs: number): void {
   const request = reply.request.raw
   // Fastify closes the connection when a body is too large.
@@ -108,8 +120,9 @@ export function discardRest(reply: FastifyReply, lingerMs: number): void {
 }
 
 /**
- * Node.js has no option for this limit, and its event `request` cannot stop the parser. So this function wraps the undocumented callback
- * `parser.onIncoming`, whose result -1 does. If a release of Node.js changes the callback, `public-gateway.test.ts` fails.
+ * Node.js has no option for this limit, and its event `request` cannot stop the parser. So this function wraps the
+ * undocumented callback `parser.onIncoming`, whose result -1 does. If a release of Node.js changes the callback,
+ * `public-gateway.test.ts` fails.
  */
 function limitPipelining(socket: Socket, connection: Connection): void {
   type OnIncoming = (request: IncomingMessage, keepAlive: boolean) => number
@@ -124,7 +137,10 @@ function limitPipelining(socket: Socket, connection: Connection): void {
   }
 }
 
-/** Node.js 22 never closes a response that waits behind another one when its connection ends. Its request would stay in all limits for ever. */
+/**
+ * Node.js 22 never closes a response that waits behind another one when its connection ends. Its request would stay in
+ * all limits for ever.
+ */
 function closeWhileQueued(response: ServerResponse, socket: Socket): void {
   const close = (): void => {
     if (!response.closed) Object.assign(response.destroy(), { _closed: true }).emit('close')

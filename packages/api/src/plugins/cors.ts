@@ -1,4 +1,7 @@
-/** Lets the web pages of some origins use the API. They need a token like all others, because browsers send no stored password with these requests. */
+/**
+ * Lets the web pages of some origins use the API. They need a token like all others, because browsers send no stored
+ * password with these requests.
+ */
 import fastifyCors from '@fastify/cors'
 import { fastifyPlugin } from 'fastify-plugin'
 

@@ -2,8 +2,8 @@
  * Tells programs on this machine from others, and refuses requests of foreign web pages.
  *
  * - Browsers send some POST requests of other origins without asking. Such requests change nothing here.
- * - Pages of other origins cannot embed responses of the API as scripts or frames. Pinned web pages have an origin of their own, see
- *   `gateway/serve.ts`.
+ * - Pages of other origins cannot embed responses of the API as scripts or frames. Pinned web pages have an origin of
+ *   their own, see `gateway/serve.ts`.
  */
 import { isLoopback } from '@pinset/model'
 import { fastifyPlugin } from 'fastify-plugin'
@@ -15,7 +15,10 @@ import { isAllowedOrigin } from './cors.ts'
 
 const PROXY_HEADER = /^(?:forwarded|via|x-forwarded-.+|x-real-ip)$/u
 
-/** Protects against cross-site request forgery (CSRF) with the headers `Origin` and `Sec-Fetch-*`. Refused requests get the status 403. */
+/**
+ * Protects against cross-site request forgery (CSRF) with the headers `Origin` and `Sec-Fetch-*`. Refused requests get
+ * the status 403.
+ */
 export const fetchMetadata = fastifyPlugin<ApiSettings>(async (app, { corsOrigins }) => {
   app.addHook('onRequest', ({ method, headers, route }, _reply, done) => {
     if (isAllowedOrigin(headers.origin, corsOrigins)) return done()
@@ -28,18 +31,19 @@ export const fetchMetadata = fastifyPlugin<ApiSettings>(async (app, { corsOrigin
 type RequestHead = Pick<IncomingMessage, 'headers' | 'httpVersion'>
 
 /**
- * Whether a reverse proxy has sent the request, as far as the request shows it: by a header that only proxies add, or by another version than
- * HTTP/1.1: nginx uses HTTP/1.0 before version 1.29.7.
+ * Whether a reverse proxy has sent the request, as far as the request shows it: by a header that only proxies add, or
+ * by another version than HTTP/1.1: nginx uses HTTP/1.0 before version 1.29.7.
  *
- * Some proxies change nothing. Their requests look like those of any program, so they need the setting `api.requireLogin`.
+ * Some proxies change nothing. Their requests look like those of any program, so they need the setting
+ * `api.requireLogin`.
  */
 export function isProxied({ headers, httpVersion }: RequestHead): boolean {
   return httpVersion !== '1.1' || Object.keys(headers).some((name) => PROXY_HEADER.test(name))
 }
 
 /**
- * Whether a program on this machine has sent a request to a loopback address. If the request has a foreign name, a proxy may have passed it on, or a
- * web page on the Internet has made its name point to this machine (DNS rebinding).
+ * Whether a program on this machine has sent a request to a loopback address. If the request has a foreign name, a
+ * proxy may have passed it on, or a web page on the Internet has made its name point to this machine (DNS rebinding).
  *
  * @param hostNames - names of this machine in lower case, besides `localhost`.
  */
@@ -58,7 +62,10 @@ function isFromForeignPage({ host = '', origin }: IncomingHttpHeaders): boolean 
   return origin !== undefined && origin !== `http://${host}` && origin !== `https://${host}`
 }
 
-/** @throws {ForbiddenError} when a page of another origin wants to embed the response. Browsers tell this in `Sec-Fetch-*` headers. */
+/**
+ * @throws {ForbiddenError} when a page of another origin wants to embed the response. Browsers tell this in
+ *   `Sec-Fetch-*` headers.
+ */
 function checkFetchMetadata(headers: IncomingHttpHeaders): void {
   const { 'sec-fetch-site': site = 'none', 'sec-fetch-dest': destination } = headers
   if (site === 'none' || site === 'same-origin' || destination === 'document') return

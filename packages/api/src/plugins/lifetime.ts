@@ -1,7 +1,8 @@
 /**
  * Gives each request its abort signal, and aborts it when the client disconnects, the deadline passes or the API stops.
  *
- * Fastify's `handlerTimeout` would respond at once. Here the handler responds, because only it knows whether a write has taken effect.
+ * Fastify's `handlerTimeout` would respond at once. Here the handler responds, because only it knows whether a write
+ * has taken effect.
  */
 import { StoppedError } from '@pinset/interface'
 import type { FastifyReply, FastifyRequest } from 'fastify'
@@ -22,8 +23,9 @@ const STOPPING = 'this peer is stopping; repeat the request when it runs again'
 const LAST_RESPONSE_MS = 500
 
 /**
- * Also makes `app.close()` always end. It aborts event streams at once and other requests after `stopGraceMs`, then it closes all connections.
- * Meanwhile, new requests get the status 503. Endpoints that need no login, such as `/health`, still respond.
+ * Also makes `app.close()` always end. It aborts event streams at once and other requests after `stopGraceMs`, then it
+ * closes all connections. Meanwhile, new requests get the status 503. Endpoints that need no login, such as `/health`,
+ * still respond.
  */
 export const lifetime = fastifyPlugin<ApiSettings>(async (app, settings) => {
   const { deadlineMs, stopGraceMs } = settings
@@ -80,7 +82,9 @@ function startDeadline(reply: FastifyReply, { deadlineMs, findContentMs }: ApiSe
   reply.onClose(() => clearTimeout(timer))
 }
 
-/** Closes the connection if a body that is not an upload does not arrive in time. The response may have ended by then. */
+/**
+ * Closes the connection if a body that is not an upload does not arrive in time. The response may have ended by then.
+ */
 function limitBodyTime({ route, headers, raw }: FastifyRequest, limitMs: number): void {
   const hasBody = headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0
   if (!hasBody || route?.body === 'upload') return

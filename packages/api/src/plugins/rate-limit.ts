@@ -1,4 +1,7 @@
-/** Limits the requests of each caller and the wrong tokens of each address, in windows of ten seconds. `authentication` decides what counts. */
+/**
+ * Limits the requests of each caller and the wrong tokens of each address, in windows of ten seconds. `authentication`
+ * decides what counts.
+ */
 import fastifyRateLimit from '@fastify/rate-limit'
 import type { FastifyRequest } from 'fastify'
 import { fastifyPlugin } from 'fastify-plugin'
@@ -7,7 +10,11 @@ import type { ApiSettings } from '../api-init.ts'
 import { TooManyRequestsError } from '../failure.ts'
 import { clientAddress } from '../limits/callers.ts'
 
-/** Counts a request, or takes it back with `refund`. With `increment: false`, only checks the limit. @throws {TooManyRequestsError} */
+/**
+ * Counts a request, or takes it back with `refund`. With `increment: false`, only checks the limit.
+ *
+ * @throws {TooManyRequestsError}
+ */
 type Limit = (
   request: FastifyRequest,
   options?: { readonly refund?: true; readonly increment?: false },

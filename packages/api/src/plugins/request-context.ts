@@ -15,7 +15,10 @@ declare module 'fastify' {
     caller: Caller
   }
   interface FastifyReply {
-    /** Calls `listener` once, when the response has ended, the newest listener first. Unlike the hook `onResponse`, this includes a client that disconnects. */
+    /**
+     * Calls `listener` once, when the response has ended, the newest listener first. Unlike the hook `onResponse`, this
+     * includes a client that disconnects.
+     */
     onClose: (listener: () => void) => void
     closeListeners: (() => void)[]
   }
@@ -29,7 +32,8 @@ export const requestContext = fastifyPlugin(async (app) => {
   app.decorateRequest('route')
   app.decorateRequest('caller')
   app.decorateReply('closeListeners')
-  // One method for all replies. V8 puts a function that is assigned to a property into the old generation, and the whole request would follow it.
+  // One method for all replies. V8 puts a function that is assigned to a property into the old generation, and the
+  // whole request would follow it.
   app.decorateReply('onClose', function (listener) {
     if (this.raw.closed) listener()
     else this.closeListeners.push(listener)

@@ -11,7 +11,10 @@ declare module 'fastify' {
   }
 }
 
-/** Closes the connection of a client that reads nothing for `slowReaderMs`. A client that still sends its upload may read later. */
+/**
+ * Closes the connection of a client that reads nothing for `slowReaderMs`. A client that still sends its upload may
+ * read later.
+ */
 export const slowReaders = fastifyPlugin<ApiSettings>(async (app, { slowReaderMs }) => {
   /** The end of the response may still be in the buffer of the socket. */
   function watchEnd(this: ServerResponse): void {

@@ -1,8 +1,9 @@
 /**
- * Shares the event loop between visitors and the rest of the peer. Without it, a burst of requests delays the heartbeats of Raft.
+ * Shares the event loop between visitors and the rest of the peer. Without it, a burst of requests delays the
+ * heartbeats of Raft.
  *
- * Requests begin at once until the time slice of the pacer is over. The others wait in one queue for each address, and the queues take turns.
- * The limits for connections and pipelining also limit these queues.
+ * Requests begin at once until the time slice of the pacer is over. The others wait in one queue for each address, and
+ * the queues take turns. The limits for connections and pipelining also limit these queues.
  */
 import { isSliceOver, pause } from '@pinset/dag'
 import type { RequestListener } from 'node:http'

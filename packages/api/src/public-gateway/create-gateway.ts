@@ -1,5 +1,6 @@
 /**
- * The public gateway: a port for strangers. It has no API, and reads no tokens. It serves public names, public content and signed links.
+ * The public gateway: a port for strangers. It has no API, and reads no tokens. It serves public names, public content
+ * and signed links.
  *
  * Its connections and requests have their own limits, so visitors cannot use up those of the API.
  */
@@ -46,7 +47,10 @@ import { recordResponse, routingResponse } from './routing.ts'
 type Content = Pick<IpfsContent, 'open'>
 
 export interface GatewayComponents extends Omit<ApiComponents, 'cluster'>, Pick<Policy, 'denylist'> {
-  /** Must refuse all content that is not public, always with the same `NotFoundError`. `isSite`: the root is from `domains.resolve`. */
+  /**
+   * Must refuse all content that is not public, always with the same `NotFoundError`. `isSite`: the root is from
+   * `domains.resolve`.
+   */
   readonly content: {
     open(root: CID, options?: OpenOptions & { readonly isSite?: boolean }): Promise<DagReader>
   }
@@ -123,7 +127,10 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
   return appToApi(app, settings, 'api.gateway')
 }
 
-/** Only the header `Host` chooses a domain, because caches do not know other headers. At a domain, every path belongs to its site. */
+/**
+ * Only the header `Host` chooses a domain, because caches do not know other headers. At a domain, every path belongs to
+ * its site.
+ */
 async function respond(
   request: Parameters<typeof serve>[0],
   { content, domains, routing, links }: GatewayComponents,

@@ -1,5 +1,6 @@
 /**
- * Limits the large responses that are sent at the same time, because each one buffers some megabytes. Those above the share of their visitor wait in a queue.
+ * Limits the large responses that are sent at the same time, because each one buffers some megabytes. Those above the
+ * share of their visitor wait in a queue.
  *
  * Small responses never wait, so slow downloads do not block pages.
  */
@@ -24,11 +25,16 @@ export class DownloadLimit {
     this.#shares = new Shares(max)
   }
 
-  /** Resolves when the response may begin. Call the result once, when the response has ended. @throws the reason of `signal`. */
+  /**
+   * Resolves when the response may begin. Call the result once, when the response has ended.
+   *
+   * @throws the reason of `signal`.
+   */
   async acquire(caller: Caller, signal: AbortSignal): Promise<() => void> {
     if (this.#shares.allows(caller)) this.#shares.take(caller)
     else await this.#wait(caller, signal)
-    // Many visitors may disconnect together. Without the delay, all queued responses would begin and end in one turn of the event loop.
+    // Many visitors may disconnect together. Without the delay, all queued responses would begin and end in one turn of
+    // the event loop.
     return () => void setImmediate(() => this.#release(caller))
   }
 

@@ -15,7 +15,11 @@ export type NameAddress =
   | { readonly kind: 'redirect'; readonly location: string; readonly status?: 302 }
   | { readonly kind: 'routing' }
 
-/** Undefined for any other address. The rules for hosts are those of `locate`. @throws {InvalidRequestError} */
+/**
+ * Undefined for any other address. The rules for hosts are those of `locate`.
+ *
+ * @throws {InvalidRequestError}
+ */
 export function locateName(
   { url = '/', headers }: IncomingMessage,
   subdomainHosts: readonly string[],
@@ -43,8 +47,9 @@ export function locateName(
   const ownLabel = name.replaceAll('-', '--').replaceAll('.', '-')
   const isDownload = ['raw', 'car', 'tar'].includes(formatOf(query, headers.accept) ?? '')
   const fitsSubdomain = hasSubdomains(host) && ownLabel.length <= MAX_LABEL_CHARACTERS
-  if (fitsSubdomain && !isSubdomain && !isDownload)
+  if (fitsSubdomain && !isSubdomain && !isDownload) {
     return { kind: 'redirect', location: `${scheme}://${ownLabel}.ipns.${host}/${segments.join('/')}${searchOf(url)}` }
+  }
   const isPeerId = /^[1Q]/u.test(root) && name.startsWith('k')
   if (isPeerId && !isSubdomain) return { kind: 'redirect', status: 302, location: url.replace(root, name) }
   const origin = isSubdomain ? 'subdomain' : 'path'

@@ -1,5 +1,6 @@
 /**
- * Tells other nodes where the public content of this cluster is, and passes IPNS records on. No request starts a search outside.
+ * Tells other nodes where the public content of this cluster is, and passes IPNS records on. No request starts a search
+ * outside.
  *
  * @see https://specs.ipfs.tech/routing/http-routing-v1/
  */
@@ -66,7 +67,10 @@ export async function recordResponse(
   return notModified(raw.headers, headers) ?? { kind: 'buffer', status: 200, headers, bytes }
 }
 
-/** This gateway at the address that the visitor has used, and then the IPFS nodes. Only a direct visitor from a private network gets private addresses. */
+/**
+ * This gateway at the address that the visitor has used, and then the IPFS nodes. Only a direct visitor from a private
+ * network gets private addresses.
+ */
 async function listPeers({ headers, socket }: IncomingMessage, routing: PublicRouting): Promise<PeerRecord[]> {
   const { scheme, host } = visitedOrigin(headers)
   const url = URL.parse(`${scheme}://${host}`)

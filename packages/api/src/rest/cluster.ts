@@ -23,14 +23,16 @@ export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {
 
   async setReplication({ cluster, query, signal }) {
     const { min = query.max, max = min } = query
-    if (min === undefined || max === undefined)
+    if (min === undefined || max === undefined) {
       throw new InvalidRequestError('give the options min and max, such as min=2&max=3')
+    }
     return json({ min, max }, await cluster.setReplication({ min, max }, { signal }))
   },
 
   async setDefaultVisibility({ cluster, query: { visibility }, signal }) {
-    if (visibility === undefined)
+    if (visibility === undefined) {
       throw new InvalidRequestError('give the option visibility=public or visibility=private')
+    }
     return done(await cluster.setDefaultVisibility(visibility, { signal }))
   },
 
@@ -64,8 +66,9 @@ export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {
 
   async ready({ cluster, isAnonymous }) {
     const reason = await probeReadiness(cluster)
-    if (reason !== null)
+    if (reason !== null) {
       throw new NotReadyError(isAnonymous ? 'this peer is not ready; send a token to see why' : reason)
+    }
     return json({ ready: true })
   },
 

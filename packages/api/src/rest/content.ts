@@ -29,10 +29,11 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
     if (!isCar) boundaryOf(call.headers['content-type'])
     const addOptions = addOptionsFromQuery(isCar ? { ...query, format: 'car' } : query)
     const pinOptions = chosenOptions(call)
-    if (pinOptions.mode === 'direct')
+    if (pinOptions.mode === 'direct') {
       throw new InvalidRequestError(
         'option mode=direct is not supported here: files are always added with all of their blocks',
       )
+    }
     const noPin = query.noPin === true
     if (!noPin) {
       checkCanPinFiles(cluster)
@@ -68,8 +69,9 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
     const { cluster, headers, raw } = call
     const path = contentPathFrom(raw.url ?? '')
     const site = siteAddressOf(headers, path)
-    if (site !== undefined && formatOf(new URLSearchParams(searchOf(raw.url)), headers.accept) === undefined)
+    if (site !== undefined && formatOf(new URLSearchParams(searchOf(raw.url)), headers.accept) === undefined) {
       return redirect(301, `${site}${searchOf(raw.url)}`)
+    }
     const target = { ...path, origin: isSite(headers.host) ? 'subdomain' : 'path' } as const
     return await serve(call, target, cluster.content, { isPublic: false, denylist: () => cluster.denylist() })
   },
@@ -134,7 +136,8 @@ function addOptionsFromQuery(query: QueryOf<(typeof CONTENT)['add']['query']>): 
   const options = chosenUnixfsOptions(query)
   resolveOptions(options)
   if (query.format !== 'car') return options
-  if (options.wrapWithDirectory === true)
+  if (options.wrapWithDirectory === true) {
     throw new InvalidRequestError('a CAR file cannot be put into a directory; leave out wrap-with-directory')
+  }
   return { format: 'car' }
 }

@@ -10,9 +10,11 @@ export const DOMAIN_HANDLERS: Handlers<typeof DOMAINS> = {
     const { cluster, query, signal } = call
     const owner = selectedOwner(call, query.owner)
     const statuses = async function* (): AsyncGenerator<DomainStatus> {
-      for (const each of cluster.domains.list())
-        if ((owner ?? each.owner) === each.owner && (query.name ?? each.name) === each.name)
+      for (const each of cluster.domains.list()) {
+        if ((owner ?? each.owner) === each.owner && (query.name ?? each.name) === each.name) {
           yield await cluster.domains.status(each, { signal })
+        }
+      }
     }
     return lines(statuses())
   },

@@ -46,7 +46,9 @@ export const HEALTH_HANDLERS: Handlers<typeof HEALTH> = {
 
   async monitorNames({ cluster, signal }) {
     const tags = new Set(Object.keys(DEFAULT_TAGS))
-    for await (const info of cluster.peers({ signal })) for (const tag of Object.keys(info.tags)) tags.add(tag)
+    for await (const info of cluster.peers({ signal })) {
+      for (const tag of Object.keys(info.tags)) tags.add(tag)
+    }
     return json([...METRICS.keys(), ...[...tags].map((tag) => `${TAG}${tag}`)])
   },
 

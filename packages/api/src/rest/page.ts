@@ -32,8 +32,9 @@ const POLICY = [
 export const PAGE_HANDLERS: Handlers<typeof PAGE> = {
   async page(call) {
     const vary = { vary: 'accept' }
-    if (call.headers.accept?.includes('text/html') !== true)
+    if (call.headers.accept?.includes('text/html') !== true) {
       return { kind: 'text', headers: { ...vary, 'content-type': 'text/plain; charset=utf-8' }, text: OVERVIEW }
+    }
     return await fileResponse(call, 'index.html', {
       ...vary,
       'cache-control': 'no-cache',

@@ -28,8 +28,9 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
   unpinIpldPath: async (call) => unpin(await cidAt('ipld', call), call),
 
   async setVisibility({ cluster, params: { cid }, query: { visibility }, actor, signal }) {
-    if (visibility === undefined)
+    if (visibility === undefined) {
       throw new InvalidRequestError('give the option visibility=public or visibility=private')
+    }
     // Content is private only if all its requests are, so look again after the changes.
     for (;;) {
       const record = await findPin(cluster, cid, { consistency: 'linearizable', signal })
@@ -45,8 +46,9 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
   },
 
   pinMany(call) {
-    if (call.query.adopt === true && call.scope !== 'admin')
+    if (call.query.adopt === true && call.scope !== 'admin') {
       throw new ForbiddenError('only an administrator may take over the pins of the IPFS nodes; leave out --adopt')
+    }
     const options = chosenPinOptions(call.query, Date.now())
     call.cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...options })
     const items = pinList(call, options, ({ path, origins, visibility }) =>
@@ -64,15 +66,20 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
     const { filter = ['all'], limit } = call.query
     const isWanted = filter.includes('all') || filter.includes('pin')
     return listView(call, async function* (view) {
-      if (isWanted) for await (const pins of selectedPins(view, call.query, call, limit)) yield new Page(pins)
+      if (isWanted) {
+        for await (const pins of selectedPins(view, call.query, call, limit)) yield new Page(pins)
+      }
     })
   },
 
   async countPins(call) {
     await using view = await call.cluster.state(readOptions(call))
     let count = 0
-    if (selectsAll(call.query) && call.onlyOwner === undefined) ({ count } = view)
-    else for await (const pins of selectedPins(view, call.query, call)) count += pins.length
+    if (selectsAll(call.query) && call.onlyOwner === undefined) {
+      ;({ count } = view)
+    } else {
+      for await (const pins of selectedPins(view, call.query, call)) count += pins.length
+    }
     return json({ count }, view)
   },
 
@@ -122,7 +129,10 @@ function cidAt(namespace: 'ipfs' | 'ipns' | 'ipld', call: Call<'/*'>, query?: Pi
   return cidAtPath(`/${namespace}/${call.params['*']}`, call, isPrivate ? [] : query?.origins)
 }
 
-/** Finds the CID before anything is written to the log, because an IPNS name may change. The gateways among `origins` are asked first. */
+/**
+ * Finds the CID before anything is written to the log, because an IPNS name may change. The gateways among `origins`
+ * are asked first.
+ */
 export async function cidAtPath(
   given: string,
   { cluster, settings, signal }: Pick<Call, 'cluster' | 'settings' | 'signal'>,

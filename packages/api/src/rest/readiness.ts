@@ -13,7 +13,8 @@ const pendingChecks = new WeakMap<Cluster, Promise<string | null>>()
 /**
  * An upload may take hours. So a peer that cannot pin the files refuses them at the beginning.
  *
- * @throws {NotReadyError} when the peer must be restarted or replaced. Without a leader, it may have one before the upload ends.
+ * @throws {NotReadyError} when the peer must be restarted or replaced. Without a leader, it may have one before the
+ *   upload ends.
  */
 export function checkCanPinFiles(cluster: Pick<Cluster, 'clusterStatus'>): void {
   const reason = absenceText(cluster.clusterStatus())
@@ -44,8 +45,9 @@ async function checkReadiness(cluster: Cluster): Promise<string | null> {
 function whyNotReady(status: ClusterStatus): string | null {
   const reason = absenceText(status)
   if (reason !== null) return reason
-  if (status.relation === 'joining')
+  if (status.relation === 'joining') {
     return 'this peer is not a member yet. Its log says what it waits for. It needs a valid invitation, or `pinset peers add` on a member'
+  }
   return status.leader === null ? whyNoLeader(status) : null
 }
 

@@ -20,8 +20,9 @@ export const REQUEST_HANDLERS: Handlers<typeof REQUESTS> = {
 
   names(call) {
     const { search, cids, afterName, limit } = call.query
-    if (cids !== undefined && (search ?? afterName) !== undefined)
+    if (cids !== undefined && (search ?? afterName) !== undefined) {
       throw new InvalidRequestError('the option cids selects the names; leave out search and after-name')
+    }
     const after = afterName === undefined ? undefined : positionOf(afterName)
     return listView(call, async function* (view) {
       if (cids === undefined) yield* take(listNames(view, { search, after, signal: call.signal }), limit)
@@ -56,18 +57,31 @@ export const REQUEST_HANDLERS: Handlers<typeof REQUESTS> = {
   },
 }
 
-/** Reads `OWNER/NAME` or a CID. No owner has a slash in its name. @throws {InvalidRequestError} */
+/**
+ * Reads `OWNER/NAME` or a CID. No owner has a slash in its name.
+ *
+ * @throws {InvalidRequestError}
+ */
 function positionOf(text: string): NameFilter['after'] {
   const at = text.indexOf('/')
   return at === -1 ? { cid: cidFromText(text) } : { owner: text.slice(0, at), name: text.slice(at + 1) }
 }
 
-/** The owner whose requests a write makes. @param asked - the option `owner`. @throws {ForbiddenError} */
+/**
+ * The owner whose requests a write makes.
+ *
+ * @param asked - the option `owner`.
+ * @throws {ForbiddenError}
+ */
 function ownerOf(call: Caller, asked: string | undefined): string {
   return selectedOwner(call, asked) ?? call.owner
 }
 
-/** The owner whose requests a list or a removal selects. Undefined: all owners. @throws {ForbiddenError} */
+/**
+ * The owner whose requests a list or a removal selects. Undefined: all owners.
+ *
+ * @throws {ForbiddenError}
+ */
 export function selectedOwner({ onlyOwner }: Caller, asked: string | undefined): string | undefined {
   return onlyOwner === undefined ? asked : checkOwner({ owner: onlyOwner }, asked)
 }

@@ -42,7 +42,11 @@ export const STATUS_HANDLERS: Handlers<typeof STATUS> = {
   recoverAll: ({ cluster, query, signal }) => lines(recoverAll(cluster, { signal, local: query.local === true })),
 }
 
-/** The status of the pins that the filters select. @param onlyCids - empty: any CID. */
+/**
+ * The status of the pins that the filters select.
+ *
+ * @param onlyCids - empty: any CID.
+ */
 async function* statusOfSelected(
   cluster: Cluster,
   filters: Parameters<typeof selectedPins>[1],
@@ -62,14 +66,16 @@ async function* onMatchingPeers(
   statuses: readonly PinStatus[],
   infos: AsyncIterable<GlobalPinInfo>,
 ): AsyncGenerator<GlobalPinInfo> {
-  for await (const info of infos)
+  for await (const info of infos) {
     yield { ...info, peers: info.peers.filter(({ status }) => status === 'cluster_error' || statuses.includes(status)) }
+  }
 }
 
 async function* recoverAll(
   cluster: Cluster,
   options: { readonly signal: AbortSignal; readonly local: boolean },
 ): AsyncGenerator<GlobalPinInfo> {
-  for await (const info of cluster.statusAll({ ...options, statuses: FAILED }))
+  for await (const info of cluster.statusAll({ ...options, statuses: FAILED })) {
     yield await cluster.recover(info.cid, options)
+  }
 }

@@ -21,13 +21,16 @@ export const USAGE_HANDLERS: Handlers<typeof USAGE> = {
       const peers =
         by === 'peer' && call.onlyOwner === undefined ? await Array.fromAsync(cluster.peers({ signal })) : []
       await using view = await cluster.state(readOptions(call))
-      if (by === 'name') yield* byName(view, call)
-      else if (by === 'owner') yield* byOwner(view)
-      else
+      if (by === 'name') {
+        yield* byName(view, call)
+      } else if (by === 'owner') {
+        yield* byOwner(view)
+      } else {
         for (const line of await byPeer(view, cluster, call)) {
           const storage = peers.find(({ id }) => id === line.peerId)?.storage
           yield storage ? { ...line, diskBytes: storage.usedBytes, freeBytes: storage.freeBytes } : line
         }
+      }
     }
     return { kind: 'lines', items: sums(), heartbeat: true }
   },
@@ -65,17 +68,19 @@ async function* byName(view: PinsetView, { signal }: Caller): AsyncGenerator<Usa
 }
 
 async function* byOwner(view: PinsetView): AsyncGenerator<Usage> {
-  for await (const { owner, pins, bytes, unknownSizes, maxBytes } of view.usages())
+  for await (const { owner, pins, bytes, unknownSizes, maxBytes } of view.usages()) {
     yield { owner, pins, bytes, unknownSizes, ...(maxBytes !== null && { maxBytes }) }
+  }
 }
 
 async function byPeer(view: PinsetView, cluster: Cluster, caller: Caller): Promise<readonly Usage[]> {
   const { members } = cluster.clusterStatus()
-  if (caller.onlyOwner === undefined)
+  if (caller.onlyOwner === undefined) {
     return members.map(({ peerId, name }) => {
       const { allocated, everywhere, bytes, unknownSizes } = view.held(peerId)
       return { peerId, name, pins: allocated + everywhere, bytes, unknownSizes }
     })
+  }
   const lines = members.map(({ peerId, name }) => ({ peerId, name, ...emptySum() }))
   for await (const { pin } of view.pins({ signal: caller.signal })) {
     for (const line of lines.filter(({ peerId }) => isAllocatedTo(pin, peerId))) {

@@ -9,7 +9,10 @@ export function readOptions({ query: { minRevision, consistency }, signal }: Rea
   return { minRevision, consistency, signal }
 }
 
-/** A response with the lines that `list` reads from one view, and with the revision of this view. The end of the response closes the view. */
+/**
+ * A response with the lines that `list` reads from one view, and with the revision of this view. The end of the
+ * response closes the view.
+ */
 export async function listView<Item>(
   call: ReadCall,
   list: (view: PinsetView) => AsyncIterable<Item | Page<Item>> | Iterable<Item>,

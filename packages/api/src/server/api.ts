@@ -1,4 +1,7 @@
-/** The public types of a server. They must not import Fastify, because its types cannot be bundled into the package `pinset`. */
+/**
+ * The public types of a server. They must not import Fastify, because its types cannot be bundled into the package
+ * `pinset`.
+ */
 import type { Cluster, Logger, Startable } from '@pinset/interface'
 
 import type { FinishedRequest } from '../endpoint.ts'

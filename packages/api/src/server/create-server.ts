@@ -74,7 +74,8 @@ function createApp(definition: ApiDefinition, components: ApiComponents, setting
   const options = { ...settings, ...components }
   const handleError = errorHandler(definition, options)
   const app = fastify({
-    // Without a factory, Fastify opens a second server for `localhost`, and the plugins could not limit its connections.
+    // Without a factory, Fastify opens a second server for `localhost`, and the plugins could not limit its
+    // connections.
     serverFactory: (handler) => createNodeServer(handler, settings),
     routerOptions: {
       ignoreTrailingSlash: true,

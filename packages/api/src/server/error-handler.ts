@@ -10,7 +10,9 @@ import { discardRest } from '../plugins/connections.ts'
 import { DEFAULT_HEADERS } from '../plugins/request-context.ts'
 import { methodsOf } from './routes.ts'
 
-/** Creates the error handler. Fastify also calls it for a malformed URL, without any hook or decorator of the plugins. */
+/**
+ * Creates the error handler. Fastify also calls it for a malformed URL, without any hook or decorator of the plugins.
+ */
 export function errorHandler(
   definition: ApiDefinition,
   { logger, lingerMs, maxBodyBytes }: ApiSettings & { readonly logger: Logger },
@@ -19,10 +21,13 @@ export function errorHandler(
     const { method, url, headers } = request
     const failure = toFailure(fromFastify(error, url, maxBodyBytes), effectOf(request.route))
     const { code, message, modifiedIndex, retryAfterSeconds } = failure
-    if (failure.status === 500) logger.error('A request failed', { method, url, err: error })
+    if (failure.status === 500) {
+      logger.error('A request failed', { method, url, err: error })
+    }
     // Probes ask every few seconds.
-    else if (failure.status > 500 && !reply.raw.destroyed && request.route?.path !== '/ready')
+    else if (failure.status > 500 && !reply.raw.destroyed && request.route?.path !== '/ready') {
       logger.warn('A request could not be served', { method, url, status: failure.status, reason: message })
+    }
     if (!request.raw.complete) discardRest(reply, lingerMs)
 
     const shown = request.route?.scope === 'link' ? hideDetails(failure) : failure
@@ -34,11 +39,16 @@ export function errorHandler(
     if (headers.accept?.includes('text/html') === true) {
       const page = errorPage(status, shown.message, headers.accept)
       reply.headers(page.headers).send(page.text)
-    } else reply.type('application/json; charset=utf-8').send(JSON.stringify(json))
+    } else {
+      reply.type('application/json; charset=utf-8').send(JSON.stringify(json))
+    }
   }
 }
 
-/** Creates the handler for requests without a route. The status is 405 if the path has a route for another method, otherwise 404. */
+/**
+ * Creates the handler for requests without a route. The status is 405 if the path has a route for another method,
+ * otherwise 404.
+ */
 export function notFoundHandler({ endpoints }: ApiDefinition): (request: FastifyRequest, reply: FastifyReply) => never {
   const methods = [...new Set(endpoints.flatMap(({ route }) => methodsOf(route)))]
   return ({ method, url, server }, reply) => {
@@ -54,10 +64,12 @@ export function notFoundHandler({ endpoints }: ApiDefinition): (request: Fastify
 function fromFastify(error: unknown, url: string, maxBodyBytes: number): unknown {
   const { code, statusCode = 500 } = (error ?? {}) as { readonly code?: string; readonly statusCode?: number }
   if (code === 'FST_ERR_CTP_BODY_TOO_LARGE') return new TooLargeError(`the body is larger than ${maxBodyBytes} bytes`)
-  if (code === 'FST_ERR_BAD_URL')
+  if (code === 'FST_ERR_BAD_URL') {
     return new InvalidRequestError(`${JSON.stringify(url.slice(0, 80))} is not part of a URL; write % as %25`)
-  if (code === 'FST_ERR_CTP_INVALID_MEDIA_TYPE')
+  }
+  if (code === 'FST_ERR_CTP_INVALID_MEDIA_TYPE') {
     return new InvalidRequestError('the header Content-Type is malformed; write a type such as multipart/form-data')
+  }
   return statusCode < 500 ? new InvalidRequestError(messageOf(error), { cause: error }) : error
 }
 

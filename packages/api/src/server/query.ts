@@ -1,4 +1,7 @@
-/** Reads the query of a request as IPFS Cluster does: the first of several equal names counts, and an empty value means that the option is missing. */
+/**
+ * Reads the query of a request as IPFS Cluster does: the first of several equal names counts, and an empty value means
+ * that the option is missing.
+ */
 import type { Options, Parameter, RouteDefinition } from '@pinset/endpoints'
 import { InvalidRequestError, messageOf } from '@pinset/interface'
 
@@ -6,11 +9,15 @@ import type { Call } from '../endpoint.ts'
 
 const MAX_OPTIONS = 256
 
-/** @throws {InvalidRequestError} for an unknown option, unless they are ignored. If a filter or limit were ignored, the response would be wrong. */
+/**
+ * @throws {InvalidRequestError} for an unknown option, unless they are ignored. If a filter or limit were ignored, the
+ *   response would be wrong.
+ */
 export function parseQuery(text: string, route: RouteDefinition, ignoresUnknown: boolean): Call['query'] {
   if (text === '') return {}
-  if (text.split('&', MAX_OPTIONS + 1).length > MAX_OPTIONS)
+  if (text.split('&', MAX_OPTIONS + 1).length > MAX_OPTIONS) {
     throw new InvalidRequestError(`more than ${MAX_OPTIONS} options in the query`)
+  }
   const query: Record<string, unknown> = {}
   const metadata: [string, string][] = []
   const { query: known } = route

@@ -5,7 +5,10 @@ const JOINED_CHARACTERS = 16_384
 /** Limit of the text that is held back. Enough for the results of 400,000 files. */
 const HELD_CHARACTERS = 64 * 1024 * 1024
 
-/** A stream for `reply.send()`. It joins the texts of one turn of the event loop, because a write to a socket takes longer than most lines. */
+/**
+ * A stream for `reply.send()`. It joins the texts of one turn of the event loop, because a write to a socket takes
+ * longer than most lines.
+ */
 export class ResponseStream extends PassThrough {
   /** While this function returns true, texts are held back, up to 64 Mi characters. */
   isHeld = (): boolean => false
@@ -35,7 +38,10 @@ export class ResponseStream extends PassThrough {
     })
   }
 
-  /** Resolves when the client has read the buffered data, the stream is destroyed, or the signal is aborted. Never rejects. */
+  /**
+   * Resolves when the client has read the buffered data, the stream is destroyed, or the signal is aborted. Never
+   * rejects.
+   */
   async drained(signal: AbortSignal): Promise<void> {
     if (!this.writableNeedDrain || signal.aborted) return
     const { promise, resolve } = Promise.withResolvers<void>()

@@ -1,4 +1,6 @@
-/** Registers the endpoints of an API as Fastify routes. Their declarations in `@pinset/endpoints` validate the requests. */
+/**
+ * Registers the endpoints of an API as Fastify routes. Their declarations in `@pinset/endpoints` validate the requests.
+ */
 import { PATH_PARAMETERS, type RouteDefinition } from '@pinset/endpoints'
 import {
   type Cluster,
@@ -36,7 +38,8 @@ export const routes = fastifyPlugin<Options>(async (app, options) => {
   })
   const hasJsonBody = ({ route }: Endpoint): boolean => route.body !== null && route.body !== 'upload'
 
-  // Only uploads need their type. `curl -d` names a wrong type for JSON, and clients in Go send an empty header, which Fastify would refuse.
+  // Only uploads need their type. `curl -d` names a wrong type for JSON, and clients in Go send an empty header, which
+  // Fastify would refuse.
   app.addHook('onRequest', ({ route, headers }, _reply, done) => {
     const type = headers['content-type']
     if (type === '' || (type !== undefined && route?.body !== 'upload')) delete headers['content-type']
@@ -46,12 +49,16 @@ export const routes = fastifyPlugin<Options>(async (app, options) => {
   // Handlers read uploads as streams.
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', (_request, _payload, done) => done(null))
-  for (const endpoint of definition.endpoints) if (!hasJsonBody(endpoint)) app.route(toRoute(endpoint))
+  for (const endpoint of definition.endpoints) {
+    if (!hasJsonBody(endpoint)) app.route(toRoute(endpoint))
+  }
 
   app.register(async (json) => {
     json.removeAllContentTypeParsers()
     json.addContentTypeParser('*', { parseAs: 'string' }, async (_request: unknown, text: string) => parseJson(text))
-    for (const endpoint of definition.endpoints) if (hasJsonBody(endpoint)) json.route(toRoute(endpoint))
+    for (const endpoint of definition.endpoints) {
+      if (hasJsonBody(endpoint)) json.route(toRoute(endpoint))
+    }
   })
 })
 
@@ -94,8 +101,9 @@ function readCall(request: FastifyRequest, route: RouteDefinition, options: Opti
 
 function parseParams(texts: Readonly<Record<string, string>>): Call['params'] {
   const params: Record<string, unknown> = {}
-  for (const name of Object.keys(texts))
+  for (const name of Object.keys(texts)) {
     params[name] = PATH_PARAMETERS[name as keyof typeof PATH_PARAMETERS].read(texts[name] ?? '')
+  }
   return params
 }
 

@@ -2,14 +2,16 @@
  * Turns the result of a handler into a Fastify reply.
  *
  * - An error before the first item of a stream has its own HTTP status.
- * - A later error must not look like the end of the stream. The error is in the trailer X-Stream-Error and, for clients that ask for it, in the
- *   last line.
- * - A response without a known length needs HTTP/1.1. In HTTP/1.0, a broken connection looks like the end of the response.
- * - If a file is shorter or longer than its announced size, the connection is closed. Otherwise the browser would read the extra bytes as its next
+ * - A later error must not look like the end of the stream. The error is in the trailer X-Stream-Error and, for clients
+ *   that ask for it, in the last line.
+ * - A response without a known length needs HTTP/1.1. In HTTP/1.0, a broken connection looks like the end of the
  *   response.
+ * - If a file is shorter or longer than its announced size, the connection is closed. Otherwise the browser would read
+ *   the extra bytes as its next response.
  * - Streams have backpressure, and take turns in short time slices. The source is always closed.
  * - A chunk of bytes is written or copied before the next one is requested, so its source may reuse a buffer.
- * - Behind a proxy, the response to an upload begins after the upload, because nginx stops sending an upload when its response begins.
+ * - Behind a proxy, the response to an upload begins after the upload, because nginx stops sending an upload when its
+ *   response begins.
  */
 import { LARGE_BYTES, release, takeTurn, waitBriefly } from '@pinset/dag'
 import { CommitOutcomeUnknownError, InvalidRequestError, type Logger, messageOf, StoppedError } from '@pinset/interface'
@@ -87,8 +89,9 @@ async function collect(reply: FastifyReply, items: AsyncIterable<unknown>): Prom
   let isOver = await takeTurn()
   try {
     for await (const item of items) {
-      if (texts.length >= MAX_ARRAY_ITEMS)
+      if (texts.length >= MAX_ARRAY_ITEMS) {
         throw new RangeError(`more than ${MAX_ARRAY_ITEMS} items; repeat the request without stream-channels=false`)
+      }
       texts.push(serialize(reply, item))
       if (isOver()) isOver = await takeTurn()
     }
@@ -187,8 +190,9 @@ async function sendLines(
   void pump(reply, body, { iterator, first, write })
     .catch((error: unknown) => {
       const { status, message, code } = toFailure(error, effectOf(route))
-      if (!reply.raw.destroyed && !(error instanceof StoppedError))
+      if (!reply.raw.destroyed && !(error instanceof StoppedError)) {
         init.logger.warn('A response could not be completed', { url, reason: message })
+      }
       streamError = singleLine(message)
       body.append(framing.failure(JSON.stringify({ stream_error: { code: status, message, error: code } })))
     })
@@ -199,7 +203,9 @@ async function sendLines(
   return body
 }
 
-/** Sends this text whenever the stream was idle for `heartbeatMs`, because clients and proxies close idle connections. */
+/**
+ * Sends this text whenever the stream was idle for `heartbeatMs`, because clients and proxies close idle connections.
+ */
 function sendHeartbeats(reply: FastifyReply, body: ResponseStream, text: string, { heartbeatMs }: SendInit): void {
   const timer = setInterval(() => body.append(text), heartbeatMs)
   // Before the pipe, a listener for `data` would start the stream.
@@ -222,7 +228,8 @@ async function sendBytes(
     return reply.code(status).headers(headers).send()
   }
 
-  // Fastify sets the headers when it pipes this stream. The chunks bypass it, because a pipe does not tell when a write has ended.
+  // Fastify sets the headers when it pipes this stream. The chunks bypass it, because a pipe does not tell when a write
+  // has ended.
   const body = new PassThrough()
   const piped = new Promise<void>((resolve) => {
     reply.raw.once('pipe', () => resolve())

@@ -16,12 +16,20 @@ const MAX_AHEAD_BYTES = 1 << 20
 /** What the readers of a body need of a call. */
 export type BodyCall = Pick<Call, 'headers' | 'raw' | 'settings' | 'signal'>
 
-/** The parts of a multipart body. @throws {InvalidRequestError} for another content type. */
+/**
+ * The parts of a multipart body.
+ *
+ * @throws {InvalidRequestError} for another content type.
+ */
 export function bodyParts(call: BodyCall, chunks: AsyncIterable<Uint8Array> = bodyChunks(call)): AsyncGenerator<Part> {
   return multipartParts(chunks, boundaryOf(call.headers['content-type']), { maxParts: call.settings.maxUploadParts })
 }
 
-/** Joins the chunks of a small body or part. @throws {InvalidRequestError} with `tooLarge` for more than `maxBytes`. */
+/**
+ * Joins the chunks of a small body or part.
+ *
+ * @throws {InvalidRequestError} with `tooLarge` for more than `maxBytes`.
+ */
 export async function readWhole(
   chunks: AsyncIterable<Uint8Array>,
   maxBytes: number,
@@ -42,19 +50,24 @@ export async function* bodyChunks(call: BodyCall): AsyncGenerator<Uint8Array> {
   const { raw: stream, settings, signal } = call
   for (let bytes = 0; !stream.readableEnded;) {
     signal.throwIfAborted()
-    if (stream.errored !== null || stream.destroyed)
+    if (stream.errored !== null || stream.destroyed) {
       throw stream.errored ?? new InvalidRequestError('the upload ended early; repeat it')
+    }
     for (const chunk of await readChunks(call)) {
       signal.throwIfAborted()
       bytes += chunk.length
-      if (bytes > settings.maxUploadBytes)
+      if (bytes > settings.maxUploadBytes) {
         throw new TooLargeError(`the body is larger than ${settings.maxUploadBytes} bytes`)
+      }
       yield chunk
     }
   }
 }
 
-/** Reads all chunks that arrive in one turn of the event loop, because a timer and listeners for each chunk are slow. None if the stream has ended or failed. */
+/**
+ * Reads all chunks that arrive in one turn of the event loop, because a timer and listeners for each chunk are slow.
+ * None if the stream has ended or failed.
+ */
 function readChunks({ raw: stream, settings: { uploadIdleMs }, signal }: BodyCall): Promise<readonly Uint8Array[]> {
   const { promise, resolve, reject } = Promise.withResolvers<readonly Uint8Array[]>()
   const chunks: Uint8Array[] = []

@@ -50,8 +50,9 @@ function directoriesOf(path: string, itself: boolean): string[] {
 }
 
 function pathOf(written: string | undefined): string {
-  if (written === undefined)
+  if (written === undefined) {
     throw new InvalidRequestError('a part of the upload has no filename; send each file with its name')
+  }
   const path = written.replace(/^\/+/u, '').replace(/(?<!\/)\/+$/u, '')
   const hasWrongName = path.split('/').some((name) => name === '' || name === '.' || name === '..')
   if (!hasWrongName && !path.includes('\0') && Buffer.byteLength(path) <= MAX_PATH_BYTES) return path

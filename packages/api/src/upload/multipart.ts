@@ -1,8 +1,9 @@
 /**
  * Reads multipart/form-data as a stream of parts (RFC 7578, RFC 2046 §5.1).
  *
- * The parser is Dicer from @fastify/busboy. It gets the next chunk only when the reader needs it, so it holds at most one chunk. The class
- * `Busboy` would read ahead without a limit, and would silently skip each part that is not a field of a form.
+ * The parser is Dicer from `@fastify/busboy`. It gets the next chunk only when the reader needs it, so it holds at most
+ * one chunk. The class `Busboy` would read ahead without a limit, and would silently skip each part that is not a field
+ * of a form.
  *
  * - A part must be read before the next part. The rest of an unread part is skipped.
  * - An upload without its closing boundary is refused as incomplete.
@@ -67,7 +68,11 @@ export async function* multipartParts(
     queue.push(part)
   })
 
-  /** Parses the next chunk. @returns its size in bytes. */
+  /**
+   * Parses the next chunk.
+   *
+   * @returns its size in bytes.
+   */
   const feed = async (): Promise<number> => {
     const next = await chunks.next()
     if (next.done === true) throw new InvalidRequestError('the upload ended before its closing boundary; send it again')
@@ -101,8 +106,8 @@ export async function* multipartParts(
 }
 
 /**
- * Dicer drops a malformed header line and all text up to the next empty line, and reports nothing. That text may be the beginning of a file. This
- * patch uses private members, so the library has an exact version.
+ * Dicer drops a malformed header line and all text up to the next empty line, and reports nothing. That text may be the
+ * beginning of a file. This patch uses private members, so the library has an exact version.
  *
  * @throws {Error} when the patch does not fit. Without it, a file could be stored without its beginning.
  */

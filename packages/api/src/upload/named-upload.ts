@@ -10,7 +10,8 @@ export interface Uploaded extends AddedEntry {
 }
 
 /**
- * Lets only one file or folder become the next version of a name. Its roots come at the end, so a refused upload pins nothing.
+ * Lets only one file or folder become the next version of a name. Its roots come at the end, so a refused upload pins
+ * nothing.
  *
  * @param name - empty or undefined: the upload gets no pin with a given name, so everything passes.
  * @param isCar - one CAR file may have several roots, and does not show whether they are empty.
@@ -26,12 +27,15 @@ export async function* asOneVersion(
   for await (const entry of entries) {
     isEmpty &&= entry.contentBytes === 0
     const [first = entry] = roots
-    if (!entry.isRoot) yield entry
-    else if (first.path === entry.path) roots.push(entry)
-    else
+    if (!entry.isRoot) {
+      yield entry
+    } else if (first.path === entry.path) {
+      roots.push(entry)
+    } else {
       throw new InvalidRequestError(
         `nothing was pinned, because ${first.path} and ${entry.path} would both be versions of ${name}; put them into one folder with wrap-with-directory, or send each with its own name`,
       )
+    }
   }
   for (const root of roots) yield isEmpty ? { ...root, emptyBytes: root.dagBytes } : root
 }

@@ -16,7 +16,11 @@ export interface PartHead {
   readonly attributes: FileAttributes | undefined
 }
 
-/** The file, symbolic link or directory in a part. @throws {InvalidRequestError} when the target of a link is too long. */
+/**
+ * The file, symbolic link or directory in a part.
+ *
+ * @throws {InvalidRequestError} when the target of a link is too long.
+ */
 export async function entryOfPart(
   path: string,
   { type, attributes }: PartHead,

@@ -1,9 +1,10 @@
 /**
  * Pins a list in any format that `readList` knows.
  *
- * A wrong line is refused with its line number, and the list continues. After too many wrong lines the list ends, because the file is probably
- * not a list of pins. If the list replaces the pinset, it ends at the first wrong line, because the pin of that line must not be removed. Its last line
- * must have a line break, because otherwise the list may be cut off.
+ * A wrong line is refused with its line number, and the list continues. After too many wrong lines the list ends,
+ * because the file is probably not a list of pins. If the list replaces the pinset, it ends at the first wrong line,
+ * because the pin of that line must not be removed. Its last line must have a line break, because otherwise the list
+ * may be cut off.
  */
 import { isSliceOver, pause } from '@pinset/dag'
 import { type ListedPath, listedPinReader, type PINS } from '@pinset/endpoints'
@@ -53,12 +54,15 @@ export async function* pinList(
   }
   const refuseLine = (line: number, error: unknown): null => {
     signal.throwIfAborted()
-    if (replace === true && dryRun !== true)
+    if (replace === true && dryRun !== true) {
       throw new InvalidRequestError(`nothing was unpinned, because line ${line} is wrong: ${messageOf(error)}`)
+    }
     refuse(line, messageOf(error))
     return null
   }
-  /** @returns null if the line is skipped or refused. Only a path needs a promise, which would slow down other lines. */
+  /**
+   * @returns null if the line is skipped or refused. Only a path needs a promise, which would slow down other lines.
+   */
   const readLine = ({ text, line, isComplete }: Line): ListedPin | null | Promise<ListedPin | null> => {
     if (replace === true && !isComplete) {
       throw new InvalidRequestError(
@@ -72,10 +76,11 @@ export async function* pinList(
     }
     try {
       const request = read(text)
-      if (request !== null && 'path' in request)
+      if (request !== null && 'path' in request) {
         return resolve(request)
           .then((cid) => checkOwner({ ...request, cid }, onlyOwner))
           .catch((error: unknown) => refuseLine(line, error))
+      }
       if (request !== null) return checkOwner(request, onlyOwner)
       skipped += 1
       hasNews = true

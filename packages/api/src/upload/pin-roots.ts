@@ -12,13 +12,19 @@ type PinnedRoot = Pick<AddedRoot, 'allocations' | 'requestId' | 'version' | 'isU
 interface RootPinner extends AsyncDisposable {
   /** @param emptyBytes - see `VersionWriteOptions`. */
   (root: VersionRequest, emptyBytes?: number): Promise<PinnedRoot>
-  /** Applies the retention of the names. Call this after the last root, because the first root alone cannot replace an old version. */
+  /**
+   * Applies the retention of the names. Call this after the last root, because the first root alone cannot replace an
+   * old version.
+   */
   readonly finish: () => Promise<void>
   /** Pass this to `Cluster.createImportStream`, if roots may be pinned after the end of the stream. */
   readonly onProtected: (protection: AsyncDisposable) => void
 }
 
-/** Creates the function for one upload. The roots of a CAR file with a name get one date, so that they never replace each other. */
+/**
+ * Creates the function for one upload. The roots of a CAR file with a name get one date, so that they never replace
+ * each other.
+ */
 export function createRootPinner(call: Pick<Call, 'cluster' | 'actor' | 'defaultVisibility' | 'signal'>): RootPinner {
   const { cluster, actor, defaultVisibility, signal } = call
   const options = { actor, signal, isUpload: true }

@@ -1,6 +1,6 @@
 /**
- * Ends an upload as soon as the running uploads of its owner on this peer are larger than the rest of the quota. Garbage collection cannot delete
- * their blocks. The state machine checks the exact size later, when a root is pinned.
+ * Ends an upload as soon as the running uploads of its owner on this peer are larger than the rest of the quota.
+ * Garbage collection cannot delete their blocks. The state machine checks the exact size later, when a root is pinned.
  */
 import { type AbortOptions, type Cluster, QuotaExceededError } from '@pinset/interface'
 import { bytesText, ownerToName } from '@pinset/model'
@@ -13,7 +13,11 @@ const runningBytes = new Map<string, number>()
 
 /** Counts the bytes of one upload, until it is disposed of. */
 export interface QuotaMeter extends Disposable {
-  /** Passes on chunks. @throws {QuotaExceededError} when they are too many. */
+  /**
+   * Passes on chunks.
+   *
+   * @throws {QuotaExceededError} when they are too many.
+   */
   count(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array>
 }
 

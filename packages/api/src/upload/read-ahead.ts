@@ -1,7 +1,8 @@
 /**
  * Runs `source` to its end before the first item is passed on. Its error comes after its items.
  *
- * The roots of a CAR file may name stored content of any size. So a client that reads slowly must not prolong their temporary pin.
+ * The roots of a CAR file may name stored content of any size. So a client that reads slowly must not prolong their
+ * temporary pin.
  */
 export async function* readAhead<Item>(source: AsyncIterable<Item>): AsyncGenerator<Item> {
   const items: Item[] = []

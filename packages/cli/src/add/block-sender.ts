@@ -1,7 +1,8 @@
 /**
  * Sends the blocks that a peer lacks, and pins their root.
  *
- * If no proxy refuses it, all blocks go into one request, because a full disk or `pinset ipfs gc` spares them only while this request runs.
+ * If no proxy refuses it, all blocks go into one request, because a full disk or `pinset ipfs gc` spares them only
+ * while this request runs.
  */
 import type { AddedRoot, ClientAddOptions, PinsetClient } from '@pinset/client'
 import { type Block, carHeader, carSection, joinSmall, multihashKey, release } from '@pinset/dag'
@@ -92,7 +93,9 @@ export class BlockSender {
       blocks.map(({ cid }) => cid),
       this.signal,
     )
-    for (const [at, { bytes }] of blocks.entries()) if (has[at] === true) release(bytes)
+    for (const [at, { bytes }] of blocks.entries()) {
+      if (has[at] === true) release(bytes)
+    }
     return joinSmall(blocks.filter((_, at) => has[at] !== true).flatMap(carSection))
   }
 
@@ -131,7 +134,11 @@ export class BlockSender {
   }
 }
 
-/** Pins a DAG that the peer stores. @param sections - blocks of this DAG that the peer lacks, in the CAR format. */
+/**
+ * Pins a DAG that the peer stores.
+ *
+ * @param sections - blocks of this DAG that the peer lacks, in the CAR format.
+ */
 export async function pinRoot(
   client: PinsetClient,
   root: CID,

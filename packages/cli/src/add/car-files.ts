@@ -39,8 +39,9 @@ export async function uploadCarFiles(
   // One request has one name for its pins. If the names differ, each root gets its own request afterwards.
   const pinsLater = options.noPin !== true && paths.some((path) => optionsOf(path).pin?.name !== options.pin?.name)
   const added = await client.add(files, { ...options, ...(pinsLater && { noPin: true }), format: 'car' })
-  if (added.length === 0)
+  if (added.length === 0) {
     throw new CommandError('nothing was pinned, because no file names a root; add all parts with one command')
+  }
   noteUnlinked(context, added[0])
   const roots: AddedRoot[] = []
   for (const root of added) {
@@ -52,14 +53,16 @@ export async function uploadCarFiles(
 
 function noteUnlinked(context: Context, { droppedBlocks = 0, uncheckedBlocks = 0 }: Partial<AddedRoot> = {}): void {
   const advice = 'to keep everything, name all roots in the CAR file, or add the file itself without --format car'
-  if (droppedBlocks > 0)
+  if (droppedBlocks > 0) {
     context.note(
       `warning: ${countText(droppedBlocks, 'block is', 'blocks are')} not kept, because the roots of the CAR file do not contain ${droppedBlocks === 1 ? 'it' : 'them'}; ${advice}`,
     )
-  if (uncheckedBlocks > 0)
+  }
+  if (uncheckedBlocks > 0) {
     context.note(
       `the cluster keeps only blocks that a root links to, and could not check this for ${countText(uncheckedBlocks, 'block')}`,
     )
+  }
 }
 
 /** @throws {CommandError} when the file cannot be read. */

@@ -1,7 +1,9 @@
 /**
- * Refuses an upload that would become the newest version of something else. Retention would then remove the real versions.
+ * Refuses an upload that would become the newest version of something else. Retention would then remove the real
+ * versions.
  *
- * The peer checks the source again. Here, the person gets the refusal before the upload, and also for a folder that is sent as blocks.
+ * The peer checks the source again. Here, the person gets the refusal before the upload, and also for a folder that is
+ * sent as blocks.
  */
 import type { ListedRequest } from '@pinset/client'
 import { bytesText } from '@pinset/model'
@@ -53,8 +55,8 @@ export async function checkPlannedPins(
   planned: readonly PlannedPin[],
   flags: SafetyFlags,
 ): Promise<readonly ListedRequest[]> {
-  for (const [name, [first, second]] of Map.groupBy(planned, (pin) => pin.name))
-    if (name !== '' && second !== undefined && flags.newSource !== true)
+  for (const [name, [first, second]] of Map.groupBy(planned, (pin) => pin.name)) {
+    if (name !== '' && second !== undefined && flags.newSource !== true) {
       throw refusal(
         `nothing was added, because ${first?.paths[0]} and ${second.paths[0]} would both be versions of ${name}`,
         [
@@ -63,8 +65,11 @@ export async function checkPlannedPins(
           'if one replaces the other: add --new-source',
         ],
       )
-  if (flags.ifNewest !== undefined && planned.length > 1)
+    }
+  }
+  if (flags.ifNewest !== undefined && planned.length > 1) {
     throw new CommandError('--if-newest takes only one file or folder, because each name has another newest version')
+  }
   const versions: ListedRequest[] = []
   for (const pin of planned) {
     if (pin.name === '') continue

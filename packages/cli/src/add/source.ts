@@ -49,7 +49,11 @@ export type Omission = 'skipped' | 'vanished' | 'unreadable'
 /** Called for each entry that is not added, with a sentence for the user. */
 export type OnOmit = (why: Omission, text: string) => void
 
-/** Like `grep -r`, follows a symbolic link only if it is one of the paths. @throws {CommandError} when a path is wrong. */
+/**
+ * Like `grep -r`, follows a symbolic link only if it is one of the paths.
+ *
+ * @throws {CommandError} when a path is wrong.
+ */
 export function findPaths(paths: readonly string[]): Found[] {
   const names = new Set<string>()
   return paths.map((path) => {
@@ -76,7 +80,11 @@ export class Source {
     this.#options = options
   }
 
-  /** The entries of a directory, sorted by name. @throws {UnreadableError} at once. */
+  /**
+   * The entries of a directory, sorted by name.
+   *
+   * @throws {UnreadableError} at once.
+   */
   list(directory: Found, onOmit: OnOmit): Iterable<Found> {
     const names = reading(directory.source, (path) => fs.readdirSync(path, 'latin1')).sort()
     return this.#entries(directory, names, onOmit)
@@ -99,7 +107,11 @@ export class Source {
     return bytes
   }
 
-  /** The first `stats.size` bytes of a file. All pieces share one buffer. `onEnd` gets the state of the file after them. @throws {UnreadableError} */
+  /**
+   * The first `stats.size` bytes of a file. All pieces share one buffer. `onEnd` gets the state of the file after them.
+   *
+   * @throws {UnreadableError}
+   */
   *read(
     { source, stats }: Found,
     onBytes: (bytes: number) => void,
@@ -130,8 +142,9 @@ export class Source {
       try {
         stats = reading(source, (native) => fs.lstatSync(native))
       } catch (error) {
-        if (!this.#isExcluded(path, false))
+        if (!this.#isExcluded(path, false)) {
           reportFailure(error as UnreadableError, { source, parent: directory }, onOmit)
+        }
         continue
       }
       if (this.#isExcluded(path, stats.isDirectory())) continue
@@ -151,8 +164,9 @@ export class Source {
     const { exclude } = this.#options
     if (exclude.length === 0) return false
     if (this.#matcher !== undefined) this.#matched += 1
-    if (this.#matcher === undefined || this.#matched % MAX_MATCHED === 0)
+    if (this.#matcher === undefined || this.#matched % MAX_MATCHED === 0) {
       this.#matcher = ignore({ ignoreCase: false, allowRelativePaths: true }).add(exclude.join('\n'))
+    }
     return this.#matcher.ignores(toText(path.slice(path.indexOf('/') + 1)) + (isDirectory ? '/' : ''))
   }
 }
@@ -170,16 +184,20 @@ type Listed = Pick<Found, 'source' | 'parent'> & Partial<Pick<Found, 'stats'>>
 
 /** Reports an entry that could not be read, either as vanished or as unreadable. */
 export function reportFailure(error: UnreadableError, entry: Listed, onOmit: OnOmit): void {
-  if (isGone(error) && wasDeleted(entry))
+  if (isGone(error) && wasDeleted(entry)) {
     onOmit('vanished', `left out ${toText(entry.source)}: it was deleted meanwhile`)
-  else onOmit('unreadable', error.message)
+  } else {
+    onOmit('unreadable', error.message)
+  }
 }
 
 function isGone(error: unknown): boolean {
   return error instanceof UnreadableError && isErrno(error.cause, 'ENOENT', 'ENOTDIR')
 }
 
-/** Files also disappear when their disk is unmounted, or when the named folder is moved away. Those files are missing. */
+/**
+ * Files also disappear when their disk is unmounted, or when the named folder is moved away. Those files are missing.
+ */
 function wasDeleted({ parent, stats }: Listed): boolean {
   if (parent === undefined) return false
   const wasMountPoint = stats?.isDirectory() === true && stats.dev !== parent.stats.dev
@@ -203,7 +221,11 @@ export function targetOfLink({ source }: Found): Uint8Array {
   return reading(source, (path) => fs.readlinkSync(path, 'buffer'))
 }
 
-/** The same file, in its present state. @throws {UnreadableError} */
+/**
+ * The same file, in its present state.
+ *
+ * @throws {UnreadableError}
+ */
 export function refreshed(found: Found): Found {
   const stats = presentStats(found)
   if (!stats.isFile()) throw new UnreadableError(`cannot read ${toText(found.source)}: it is no longer a file`)
@@ -211,8 +233,8 @@ export function refreshed(found: Found): Found {
 }
 
 /**
- * How long another write could still give this file the same timestamps, in milliseconds. Git calls such a file "racily clean".
- * Infinity if the clock of its file system is ahead.
+ * How long another write could still give this file the same timestamps, in milliseconds. Git calls such a file "racily
+ * clean". Infinity if the clock of its file system is ahead.
  */
 export function racyMs({ mtimeMs, ctimeMs }: Stats): number {
   const tickMs = ctimeMs % 1000 === 0 ? COARSE_TICK_MS : TICK_MS

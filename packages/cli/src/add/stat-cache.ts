@@ -64,7 +64,10 @@ export class StatCache {
   readonly #visited = new Set<string>()
   #savedMs = performance.now()
 
-  /** @param directory - null: keep the cache only in memory. @param key - the source and the options. */
+  /**
+   * @param directory - null: keep the cache only in memory.
+   * @param key - the source and the options.
+   */
   constructor(directory: string | null, key: unknown) {
     this.#file = directory === null ? null : join(directory, hash('sha256', JSON.stringify([VERSION, key])))
     try {
@@ -90,7 +93,9 @@ export class StatCache {
 
   /** Forgets the directories that were not opened. Call this after a complete walk. */
   prune(): void {
-    for (const path of this.#lines.keys()) if (!this.#visited.has(path)) this.#lines.delete(path)
+    for (const path of this.#lines.keys()) {
+      if (!this.#visited.has(path)) this.#lines.delete(path)
+    }
   }
 
   /** Limits the work that a crash can lose. */
@@ -110,8 +115,9 @@ export class StatCache {
       const fd = fs.openSync(temporary, 'wx', 0o600)
       try {
         const lines = [...this.#lines.values()]
-        for (let at = 0; at < lines.length; at += LINES_PER_WRITE)
+        for (let at = 0; at < lines.length; at += LINES_PER_WRITE) {
           fs.writevSync(fd, lines.slice(at, at + LINES_PER_WRITE))
+        }
       } finally {
         fs.closeSync(fd)
       }
@@ -131,8 +137,9 @@ export class StatCache {
       start += line.length
 
       const text = line.subarray(CHECKSUM_CHARACTERS)
-      if (line.toString('latin1', 0, CHECKSUM_CHARACTERS) === checksumOf(text))
+      if (line.toString('latin1', 0, CHECKSUM_CHARACTERS) === checksumOf(text)) {
         this.#lines.set(JSON.parse(text.toString('latin1', 0, text.indexOf('\t'))) as string, line)
+      }
     }
   }
 }

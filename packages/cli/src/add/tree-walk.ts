@@ -33,7 +33,9 @@ export interface WalkEvents {
   readonly onChanged: (source: string) => void
   /** Bytes of files that were read or found in the cache. */
   readonly onBytes: (bytes: number) => void
-  /** @param state - `new`: the cache had another CID for this path, or none. Otherwise: whether the peer had its DAG. */
+  /**
+   * @param state - `new`: the cache had another CID for this path, or none. Otherwise: whether the peer had its DAG.
+   */
   readonly onEntry: (found: Found, entry: () => AddedEntry, state: 'new' | 'stored' | 'missing') => void
 }
 
@@ -61,7 +63,10 @@ export class TreeWalk {
     this.#init = init
   }
 
-  /** @param isWrapped - put the paths into a new directory. Otherwise there is one path. @returns undefined if no path can be read. */
+  /**
+   * @param isWrapped - put the paths into a new directory. Otherwise there is one path.
+   * @returns undefined if no path can be read.
+   */
   async build(paths: readonly Found[], isWrapped: boolean): Promise<Built | undefined> {
     const { cache, builder } = this.#init
     const top = cache.open('')
@@ -72,7 +77,11 @@ export class TreeWalk {
     return isWrapped && entries.length > 0 ? await builder.directory(entries) : entries[0]
   }
 
-  /** Makes the entries of the cache equal to those on the disk. @param isStored - the peer has all cached entries. */
+  /**
+   * Makes the entries of the cache equal to those on the disk.
+   *
+   * @param isStored - the peer has all cached entries.
+   */
   async #update(directory: CachedDirectory, children: Iterable<Found>, isStored: boolean): Promise<boolean> {
     const { onEntry, pause } = this.#init
     const { entries } = directory
@@ -134,7 +143,8 @@ export class TreeWalk {
       return entryOf(await builder.symlink(targetOfLink(first), attributesOf(first.stats)), stamp)
     }
     for (let found = first, reads = 1; ; reads += 1) {
-      // After this wait, every write changes the timestamps. So they show a change during the read, and any later change.
+      // After this wait, every write changes the timestamps. So they show a change during the read, and any later
+      // change.
       const waitMs = racyMs(found.stats)
       if (waitMs > 0 && waitMs < Infinity) await sleep(waitMs + 1, undefined, { signal })
       const stamp = stampOf(found.stats)

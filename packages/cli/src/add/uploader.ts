@@ -31,7 +31,9 @@ const MAX_NAMED = 10
 /** The longest time in which the command neither sends nor notices Ctrl-C. */
 const MAX_BUSY_MS = 10
 const RECONNECT_DELAYS_MS = [500, 2000, 5000]
-/** After each status 413, the parts of an upload get the next size. The last fits the default of nginx, which is 1 MiB. */
+/**
+ * After each status 413, the parts of an upload get the next size. The last fits the default of nginx, which is 1 MiB.
+ */
 const PART_BYTES = [32 << 20, 4 << 20, 256 << 10]
 /** One smaller file is read faster than its cache. */
 const MIN_CACHED_BYTES = 1 << 20
@@ -99,7 +101,10 @@ export class Uploader {
     this.#report = transferReporter(context, 'adding')
   }
 
-  /** Builds an empty file, or folders without a file, and sends nothing. Undefined if there is content, or something cannot be read. */
+  /**
+   * Builds an empty file, or folders without a file, and sends nothing. Undefined if there is content, or something
+   * cannot be read.
+   */
   async buildEmpty(paths: readonly Found[]): Promise<Built | undefined> {
     const builder = createBuilder(this.#init.unixfs, () => this.#pause(this.#context.signal))
     const onOmit: OnOmit = (why, text) => {
@@ -128,8 +133,9 @@ export class Uploader {
   /** @param optionsOf - the options of the pin. They depend on what could be read. */
   async upload(named: readonly Found[], optionsOf: Upload['optionsOf']): Promise<Uploaded> {
     const { io, progress, signal } = this.#context
-    if (progress.isShown)
+    if (progress.isShown) {
       this.#totalBytes ??= await this.#source.totalBytes(this.uploads.flat(), () => this.#pause(signal))
+    }
     const paths = named.filter(({ source, stats }) => {
       if (stats.isFile() || stats.isDirectory()) return true
       this.#note(`left out ${toText(source)}: it is ${stats.isSymbolicLink() ? 'a broken symbolic link' : NOT_A_FILE}`)
@@ -171,7 +177,9 @@ export class Uploader {
           incomplete += 1
           upload.sendsAll = incomplete > 1
           this.#note('the peer has lost some blocks; sending them again')
-        } else throw error
+        } else {
+          throw error
+        }
       }
     }
   }

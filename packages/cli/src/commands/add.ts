@@ -116,10 +116,11 @@ interface Added {
 async function add(context: Context, paths: readonly string[], flags: AddFlags): Promise<void> {
   const { names } = context
   const address = paths.find((path) => isContentAddress(path) && !existsSync(path))
-  if (address !== undefined)
+  if (address !== undefined) {
     throw new CommandError(
       `this is no file or folder; to pin it, use ${commandText('pin add', context.options.owner, address)}`,
     )
+  }
   const added: Added[] = []
   const total: Counts = { files: 0, bytes: 0, unreadable: 0, changed: 0 }
   const onInterrupt = (): void => context.note('stopped before everything was added; to finish, run the command again')
@@ -141,10 +142,12 @@ async function add(context: Context, paths: readonly string[], flags: AddFlags):
   // The response to an upload names all peers, also if the pin has no allocations.
   const [request] = flags.pin && flags.allocations ? await names.requests({ cid: first.root.cid }) : []
   if (request !== undefined) noteVainAllocations(context, flags, request)
-  if (flags.pin && flags.wait === undefined)
+  if (flags.pin && flags.wait === undefined) {
     for (const { root, name } of added) await waitForSecondCopy(context, { ...root, name }, flags.waitTimeout)
-  if (flags.pin && flags.wait === true) await waitForRoots(context, added, flags)
-  else if (isForPerson(context, flags)) {
+  }
+  if (flags.pin && flags.wait === true) {
+    await waitForRoots(context, added, flags)
+  } else if (isForPerson(context, flags)) {
     const verb = added.every(({ root }) => root.isUnchanged === true) ? 'checked' : 'added'
     const text = `${verb} ${total.files === 1 ? '1 file' : `${total.files} files`}, ${bytesText(total.bytes)}`
     const which = added.length === 1 ? [first.name || first.root.cid.toString()] : []
@@ -221,7 +224,10 @@ async function* uploads(
   }
 }
 
-/** Says which version the upload has made, and whether it is public. A new version inherits that, which is easy to forget. */
+/**
+ * Says which version the upload has made, and whether it is public. A new version inherits that, which is easy to
+ * forget.
+ */
 async function noteVersion(
   context: Context,
   root: AddedRoot,
@@ -284,8 +290,8 @@ async function waitForRoots(context: Context, added: readonly Added[], flags: Ad
 }
 
 /**
- * The name of the pin is the name of the file or folder, because people look for this name. File names may contain control characters, but names of
- * pins must not.
+ * The name of the pin is the name of the file or folder, because people look for this name. File names may contain
+ * control characters, but names of pins must not.
  */
 function nameOf(upload: readonly string[], flags: AddFlags): string {
   const [path = ''] = upload

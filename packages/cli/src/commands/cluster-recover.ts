@@ -18,10 +18,11 @@ export const RECOVER: Command = {
 }
 
 async function recover(context: Context, { yes = false }): Promise<void> {
-  if (context.options.api !== undefined)
+  if (context.options.api !== undefined) {
     throw new CommandError(
       'run this command on the machine of the peer that is left, and name its directory with --data',
     )
+  }
   const { recoverCluster } = await context.io.loadPeer()
   const recovered = await recoverCluster({
     directory: context.directory,
@@ -39,10 +40,11 @@ async function recover(context: Context, { yes = false }): Promise<void> {
     `2. Add other machines: \`pinset invite${data}\``,
     '3. If an old machine comes back, run `pinset up --force INVITATION` there with a new invitation.',
   ]
-  if (replication.min > 1)
+  if (replication.min > 1) {
     lines.push(
       `Until there are ${replication.min} peers, nothing new can be pinned. \`pinset cluster set replication 1\` changes that.`,
     )
+  }
   await context.print({ peerId, pins, lost }, lines.join('\n'))
 }
 

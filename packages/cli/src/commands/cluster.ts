@@ -118,8 +118,9 @@ async function newSecret(context: Context): Promise<void> {
 }
 
 function secretText({ secretIsChanging, members }: ClusterStatus): string {
-  if (!secretIsChanging)
+  if (!secretIsChanging) {
     return 'all peers have the new secret; the old one and all old invitations do not work any more'
+  }
   const who = visible(silentNames(members).join(' and ')) || 'some peers'
   return `the old secret still works, because ${who} did not get the new one yet; start ${who} again, or see \`pinset peers rm --help\``
 }

@@ -1,6 +1,7 @@
 /**
- * `pinset completion SHELL` prints a script for the shell. At each press of the Tab key, this script calls the hidden command `complete` with the
- * words before the cursor. The suggestions come from the definitions of the commands, and the names of pins and peers from the running peer.
+ * `pinset completion SHELL` prints a script for the shell. At each press of the Tab key, this script calls the hidden
+ * command `complete` with the words before the cursor. The suggestions come from the definitions of the commands, and
+ * the names of pins and peers from the running peer.
  */
 import { nameOf, nameToOwner, ownerToName } from '@pinset/model'
 import type { Command as Parser, Option } from 'commander'
@@ -71,8 +72,9 @@ export function createCompleteCommand(program: Parser): Command {
     async run(context, typed: readonly string[]) {
       const words = typed.map(unquoted)
       const current = words.pop() ?? ''
-      for (const { value, description } of await suggestions(context, readWords(program, words), current))
+      for (const { value, description } of await suggestions(context, readWords(program, words), current)) {
         if (value.startsWith(current)) await context.write(`${visible(value)}\t${visible(description)}\n`)
+      }
     },
   }
 }
@@ -96,10 +98,11 @@ async function suggestions(context: Context, line: Line, current: string): Promi
     const options = [command, ...parents].flatMap((each) => help.visibleOptions(each))
     return options.map(({ long, short, description }) => ({ value: long ?? short ?? '', description }))
   }
-  if (command.commands.length > 0)
+  if (command.commands.length > 0) {
     return help
       .visibleCommands(command)
       .map((each) => ({ value: each.name(), description: help.subcommandDescription(each) }))
+  }
   const last = command.registeredArguments.at(-1)
   const argument = command.registeredArguments[position] ?? (last?.variadic === true ? last : undefined)
   return argument ? await valuesOf(argument.argChoices, `<${argument.name()}>`, context, { ...target, current }) : []
@@ -149,8 +152,9 @@ async function valuesOf(
   { current, owner, ...target }: Line['target'] & { readonly current: string },
 ): Promise<readonly Suggestion[]> {
   if (choices !== undefined) return choices.map((value) => ({ value, description: '' }))
-  if (placeholder.endsWith('<setting>'))
+  if (placeholder.endsWith('<setting>')) {
     return (await import('@pinset/config')).ALL_SETTINGS.map(({ name, about }) => ({ value: name, description: about }))
+  }
   const isPeer = /<peers?>$/u.test(placeholder)
   if (!isPeer && !/<(?:pins?|old|owner|domain)\b[^>]*>$/u.test(placeholder)) return []
   const found = new Map<string, string>()
@@ -161,18 +165,22 @@ async function valuesOf(
       const { members } = await client.cluster({ signal })
       return members.map((member) => ({ value: nameOf(member), description: member.peerId }))
     }
-    if (placeholder.endsWith('<domain>'))
+    if (placeholder.endsWith('<domain>')) {
       return await Array.fromAsync(client.domains({ signal }), ({ domain, name }) => ({
         value: domain,
         description: name,
       }))
+    }
     const name = /^(.+)@\d*$/su.exec(current)?.[1]
-    if (name !== undefined)
-      for await (const request of client.requests({ name, owner, signal, limit: MAX_PINS }))
+    if (name !== undefined) {
+      for await (const request of client.requests({ name, owner, signal, limit: MAX_PINS })) {
         found.set(versionText(request), dateText(request.createdMs))
-    for await (const request of client.requests({ owner, signal, limit: MAX_PINS }))
+      }
+    }
+    for await (const request of client.requests({ owner, signal, limit: MAX_PINS })) {
       if (placeholder.endsWith('<owner>')) found.set(ownerToName(request.owner), '')
       else if (request.name !== '' && !found.has(request.name)) found.set(request.name, request.cid.toString())
+    }
   } catch {
     // No peer runs, or it is slow. Suggest what has arrived.
   }

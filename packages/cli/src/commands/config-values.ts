@@ -37,22 +37,25 @@ export async function config(
   text: string | null | undefined,
 ): Promise<void> {
   const { directory, io, options } = context
-  if (options.api !== undefined)
+  if (options.api !== undefined) {
     throw new CommandError(
       'the settings are in the data directory of the peer; name it with --data DIR, not with --api',
     )
+  }
   const file = await readConfigFile(join(directory, 'config.json'))
-  if (file === undefined)
+  if (file === undefined) {
     throw new CommandError(
       `there is no peer in ${directory}; create one with \`pinset init\`, or name its directory with --data DIR`,
     )
+  }
   // A service has other environment variables than this terminal.
   const running = findRunningPeer(directory)
   const env = running?.environment ?? io.env
   const setting = ALL_SETTINGS.find((each) => each.name === name)
   if (text !== undefined) {
-    if (setting === undefined)
+    if (setting === undefined) {
       throw new CommandError(name === undefined ? '--unset needs the name of a setting' : unknownSetting(name))
+    }
     return await change(context, { file, env, isRunning: running !== null }, setting, text)
   }
   const values = shownValues(file, env)
@@ -90,8 +93,9 @@ async function change(
 ): Promise<void> {
   const { name, values, example: sample, variable } = setting
   const value = text === null ? undefined : setting.fromText(text)
-  if (text !== null && !setting.accepts(value))
+  if (text !== null && !setting.accepts(value)) {
     throw new CommandError(`${name} must be ${values}; for example: \`pinset config ${name} ${quoted(sample)}\``)
+  }
   const changed = withSetting(file, setting, value)
   const now = shownValues(changed, env).find((each) => each.setting === setting)
   await writeConfigFile(changed)
@@ -102,8 +106,9 @@ async function change(
   } catch (error) {
     return context.note(`The peer cannot start with these settings yet: ${messageOf(error)}`)
   }
-  if (isRunning)
+  if (isRunning) {
     context.note(
       withDataOption('Restart the peer to use the new value; for a service, run `pinset up`.', context.options.data),
     )
+  }
 }

@@ -27,8 +27,9 @@ export const DENY: Command = {
       async run(context, texts: readonly string[], flags: Flags<typeof OPTIONS>) {
         const rules = await send(context, await readRules(context, texts, flags.file), false)
         await context.print({ rules }, `recorded ${countText(rules, 'rule')}; present pins stay`)
-        if (texts.some((text) => /^\/ip[fn]s\/[^/]+\/[^*]/u.test(withNamespace(text))))
+        if (texts.some((text) => /^\/ip[fn]s\/[^/]+\/[^*]/u.test(withNamespace(text)))) {
           context.note('a path blocks only this address; to block the content everywhere, deny its CID too')
+        }
       },
     },
     rm: {
@@ -90,13 +91,15 @@ async function readList(context: Context, path: string): Promise<readonly Pick<L
   const lines: Line[] = []
   let characters = 0
   const options = { maxCharacters: 2 << 20, isStrict: true, toError }
-  for await (const batch of readLineBatches(new ListFile(path, context).chunks(), options))
+  for await (const batch of readLineBatches(new ListFile(path, context).chunks(), options)) {
     for (const line of batch) {
       characters += line.text.length
-      if (line.line > LIST_LIMITS.maxLines || characters > LIST_LIMITS.maxCharacters)
+      if (line.line > LIST_LIMITS.maxLines || characters > LIST_LIMITS.maxCharacters) {
         throw toError('the list is too long')
+      }
       if (!line.text.startsWith('#')) lines.push(line)
     }
+  }
   // The second of two joined lists must not turn the first one into a header.
   const end = lines.findIndex(({ text }) => /^(?:---$|[!+]?\/(?:ip[fn]s)?\/)/u.test(text))
   const header = lines[end]?.text === '---' ? lines.splice(0, end + 1) : []

@@ -47,8 +47,9 @@ async function du(context: Context, { by }: { readonly by: UsageGroup }): Promis
   const seesDisks = (await client.me()).seesAllOwners
   const columns = by === 'peer' && seesDisks ? [...COLUMNS.peer, ...DISK_COLUMNS] : COLUMNS[by]
   await context.printTable(columns, usages)
-  if (by === 'peer')
+  if (by === 'peer') {
     return context.note(seesDisks ? `${SHARED} ON DISK counts each block once, and includes garbage.` : SHARED)
+  }
   const sum = (field: 'pins' | 'bytes' | 'unknownSizes'): number => usages.reduce((all, each) => all + each[field], 0)
   const total = sumText({ bytes: sum('bytes'), unknownSizes: sum('unknownSizes') })
   const next = seesDisks ? 'See the disks with `pinset du --by peer`.' : 'See your quota with `pinset users me`.'

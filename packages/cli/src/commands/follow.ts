@@ -76,8 +76,9 @@ export const UNFOLLOW: Command = {
 async function follow(context: Context, source: string | undefined, flags: Flags<typeof OPTIONS>): Promise<void> {
   const { name, every: everyMs, keep, keepRemoved: keepRemovedMs, maxBytes, tokenFile, reassign } = flags
   if (source === undefined && name === undefined) return await listFollows(context)
-  if (source === undefined || name === undefined)
+  if (source === undefined || name === undefined) {
     throw new CommandError('give a source and a name, such as `pinset follow /ipns/example.org --name docs`')
+  }
   const token = await tokenFrom(tokenFile, context.io)
   await context.client.addFollow({
     name,
@@ -106,7 +107,9 @@ async function listFollows(context: Context): Promise<void> {
   const follows = await Array.fromAsync(context.client.follows())
   if (context.json) return await context.printAll(follows, FOLLOW.write)
   await context.printTable(COLUMNS, follows, 'nothing is followed; see `pinset follow --help`')
-  for (const { name, problem } of follows) if (problem !== '') await context.print(null, visible(`${name}: ${problem}`))
+  for (const { name, problem } of follows) {
+    if (problem !== '') await context.print(null, visible(`${name}: ${problem}`))
+  }
 }
 
 function budget(text: string): number {

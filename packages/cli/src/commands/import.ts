@@ -57,11 +57,13 @@ export const IMPORT: Command = {
 async function importPins(context: Context, path: string | undefined, flags: ImportFlags): Promise<void> {
   const { from, tokenFile, replace = false, dryRun = false, wait = false, adopt = false, owner } = flags
   const { io, signal } = context
-  if (from === undefined && (tokenFile !== undefined || /^https?:\/\//u.test(path ?? '')))
+  if (from === undefined && (tokenFile !== undefined || /^https?:\/\//u.test(path ?? ''))) {
     throw new CommandError('to read a running service, write `pinset state import --from URL`')
+  }
   if (from !== undefined && path !== undefined) throw new CommandError('give either a file or --from')
-  if (from === undefined && (path ?? '-') === '-' && io.stdin.isTTY === true)
+  if (from === undefined && (path ?? '-') === '-' && io.stdin.isTTY === true) {
     throw new CommandError('name the file with the list, or send the list to standard input')
+  }
   const source =
     from === undefined
       ? undefined
@@ -114,8 +116,9 @@ async function importPins(context: Context, path: string | undefined, flags: Imp
     throw error
   }
   if (incomplete) throw incomplete
-  if (wait && pins.length === 0)
+  if (wait && pins.length === 0) {
     throw refusal('no pin was verified; check that this is the right list, or the token of the right account')
+  }
 }
 
 type Send = (how: PinListOptions) => AsyncIterable<PinListProgress>
@@ -144,10 +147,11 @@ async function recordList(
   context.note(differences + hint)
   // For example, the leader has reallocated a pin.
   const left = added + removed + changed - written.changed
-  if (left > 0)
+  if (left > 0) {
     context.note(
       `left out ${countText(left, 'pin')} that ${left === 1 ? 'has' : 'have'} changed meanwhile; run the command again`,
     )
+  }
 }
 
 /** Counts what the list would change. Nothing may change if one of its lines is wrong. */
@@ -161,14 +165,16 @@ async function compare(
   let last: PinListProgress | undefined
   for await (const report of reports) {
     const [wrong] = report.refused
-    if (wrong !== undefined)
+    if (wrong !== undefined) {
       throw new CommandError(`nothing has changed, because line ${wrong.line} is wrong: ${wrong.reason}`)
+    }
     last = report
     for (const { change, cid, name, owner } of report.changes ?? []) {
       counts[change] += 1
       const shown = { change, cid: cid.toString(), name, ...(owner === undefined ? {} : { owner }) }
-      if (dryRun)
+      if (dryRun) {
         await context.print(shown, visible([change, shown.cid, name, owner && `(${owner})`].filter(Boolean).join(' ')))
+      }
     }
     context.progress.show(`compared ${countText(report.recorded, 'pin')}${list.share}`)
   }
@@ -179,7 +185,12 @@ async function compare(
   return { added: counts['+'], removed: counts['-'], changed: counts['~'], revision }
 }
 
-/** Shows the progress. @returns the last report. @throws {CommandError} when a line was refused. */
+/**
+ * Shows the progress.
+ *
+ * @returns the last report.
+ * @throws {CommandError} when a line was refused.
+ */
 async function record(
   context: Context,
   list: ListFile,
@@ -193,16 +204,18 @@ async function record(
       if (context.json) await context.printJson(report)
       for (const { line, cid, reason } of report.refused) {
         refused += 1
-        if (!context.json && refused <= MOST_NAMED)
+        if (!context.json && refused <= MOST_NAMED) {
           context.note(`line ${line}: ${reason}${cid ? ` (${cid.toString()})` : ''}`)
+        }
       }
       last = report
       context.progress.show(`${result()}${list.share}`)
     }
   } catch (error) {
     context.progress.remove()
-    if (last.recorded > 0 || context.io.interrupt.aborted)
+    if (last.recorded > 0 || context.io.interrupt.aborted) {
       context.note(`${result()}, then stopped; to continue, run the same command again`)
+    }
     throw error
   }
   context.progress.remove()
@@ -220,7 +233,9 @@ function noteTotals(
   isForecast: boolean,
 ): void {
   if (skipped > 0) context.note(`left out ${countText(skipped, 'line')} with expired pins, indirect pins or shards`)
-  if (adoption !== undefined) for (const text of adoptionTexts(adoption, isForecast)) context.note(text)
+  if (adoption !== undefined) {
+    for (const text of adoptionTexts(adoption, isForecast)) context.note(text)
+  }
 }
 
 function* adoptionTexts(report: AdoptionReport, isForecast: boolean): Generator<string> {
@@ -233,8 +248,10 @@ function* adoptionTexts(report: AdoptionReport, isForecast: boolean): Generator<
     ...(unmeasured > 0 ? [`${copiesText(unmeasured)} of unknown size`] : []),
   ]
   yield copies === 0 ? `no content ${will} be copied` : `the peers ${will} fetch ${sizes.join(', and ')}`
-  if (surplus > 0)
+  if (surplus > 0) {
     yield `${copiesText(surplus)} ${surplus === 1 ? 'is' : 'are'} more than the pins need, and ${will} be removed when the others are verified`
-  if (absent > 0)
+  }
+  if (absent > 0) {
     yield `no peer has ${countText(absent, 'pin')} of the list; add the machines that have the content, or name their IPFS nodes with --origin`
+  }
 }

@@ -70,8 +70,9 @@ export async function createPeer(
     context.note(`The files that were there are now in ${movedAside}.`)
     if (existsSync(inIpfs)) context.note(`The old content is in ${inIpfs}.`)
     if (made.keepsContent) context.note('The content has stayed in place, so it is not copied again.')
-    if (replacedPeerId !== null)
+    if (replacedPeerId !== null) {
       context.note(`The old peer ${replacedPeerId} may still be a member; see \`pinset peers --help\`.`)
+    }
   }
   if (made.ipfsHint !== null) context.note(withDataOption(made.ipfsHint, options.data))
   return made
@@ -79,21 +80,25 @@ export async function createPeer(
 
 async function initMode({ join, wait = false, secret }: InitFlags, io: Io): Promise<InitMode> {
   if (!wait && secret === undefined) return await joinOrFound(join ?? (io.env['PINSET_JOIN'] || undefined), io)
-  if (join !== undefined)
+  if (join !== undefined) {
     throw new CommandError('use --join or --secret, not both; an invitation already contains the secret')
-  if (secret === undefined)
+  }
+  if (secret === undefined) {
     throw new CommandError('--wait needs --secret FILE: copy the file cluster.key from the data directory of a member')
+  }
   return { kind: 'wait', secret: await textFrom(secret, io, 'secret') }
 }
 
 export async function joinOrFound(invitation: string | undefined, io: Io): Promise<InitMode> {
-  if (invitation?.trim() === '')
+  if (invitation?.trim() === '') {
     throw new CommandError('the invitation is empty; run `pinset invite` on a peer of the cluster to print one')
+  }
   if (invitation !== undefined) return { kind: 'join', token: await invitationFrom(invitation.trim(), io) }
-  if (io.env['PINSET_PEERS'])
+  if (io.env['PINSET_PEERS']) {
     throw new CommandError(
       'PINSET_PEERS is set, so this peer must not create a cluster of its own; run only `pinset start`',
     )
+  }
   return { kind: 'found' }
 }
 

@@ -45,16 +45,18 @@ async function invite(context: Context, name = '', { expireIn, mayBeAway = false
   await context.print({ token }, token)
   // The guide sends the invitation to a file, and the person must still see the warning.
   if (io.stderr.isTTY !== true || context.json) return
-  if (io.stdout.isTTY === true)
+  if (io.stdout.isTTY === true) {
     context.note(
       'On the new machine, run `pinset up INVITATION` with this text. Keep the text secret: whoever has it can join.',
     )
+  }
   const addresses = status.members.flatMap((member) => member.addresses)
   const [, port] = /\/tcp\/(\d+)/u.exec(addresses[0] ?? '') ?? []
-  if (port !== undefined && addresses.every(isPrivateAddress))
+  if (port !== undefined && addresses.every(isPrivateAddress)) {
     context.note(
       `This invitation works only in the local network. For a machine outside, first forward TCP port ${port} on your router, and put the address of the router into \`cluster.announce\`. Or create the cluster on a machine that all others can reach.`,
     )
+  }
 }
 
 export const INVITATIONS: Command = {

@@ -25,8 +25,9 @@ export const IPFS: Command = {
 async function collectGarbage(context: Context, { local = false }): Promise<void> {
   const peers = await context.client.collectGarbage({ local })
   await context.print(GARBAGE.write(peers), resultsText(peers, garbageText))
-  if (peers.some(({ error }) => error !== ''))
+  if (peers.some(({ error }) => error !== '')) {
     throw refusal('some peers could not delete their garbage; solve the errors above, and run the command again')
+  }
 }
 
 function garbageText({ blocks, freedBytes }: PeerGarbage): string {

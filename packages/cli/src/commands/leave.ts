@@ -18,18 +18,20 @@ export const LEAVE: Command = {
 
 async function leave(context: Context, { force = false }): Promise<void> {
   const { directory, options, signal } = context
-  if (options.api !== undefined)
+  if (options.api !== undefined) {
     throw new CommandError(
       'run `pinset leave` on the machine of the peer, because it also stops the peer. On other machines, see `pinset peers rm --help`',
     )
+  }
   const client = context.connect({ data: directory })
   const { peerId, members, relation } = await client.cluster()
   if (relation === 'joining') throw new CommandError('this peer is in no cluster yet; to stop it, run `pinset down`')
   if (relation === 'member') {
-    if (members.length === 1)
+    if (members.length === 1) {
       throw new CommandError(
         'this is the only peer of its cluster, so its pins would be lost. To stop it, run `pinset down`',
       )
+    }
     const what = members.find((member) => member.peerId === peerId)?.name || peerId
     await removeWithReport(context, client, { peer: peerId, what, force })
   }

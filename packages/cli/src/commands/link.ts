@@ -36,8 +36,9 @@ async function link(context: Context, what: string, { expireIn }: { readonly exp
   const shown = url.endsWith('/') ? `everything in the folder ${name}` : `the file ${name}`
   context.note(`Whoever has this link can see ${shown} until ${dateText(expireAtMs)} UTC, and nothing else.`)
   if (request?.keep) context.note(`It ends earlier if newer versions replace ${versionText(request)}.`)
-  if (isLoopback(new URL(url).hostname))
+  if (isLoopback(new URL(url).hostname)) {
     context.note(
       'The link works only on this machine. To open the public gateway, run `pinset config api.gateway 0.0.0.0:9098`; behind a proxy, run `pinset config api.linkUrl https://HOST`. Then restart the peer, and make the link again.',
     )
+  }
 }

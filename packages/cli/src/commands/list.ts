@@ -77,8 +77,9 @@ async function* newestVersions(requests: AsyncIterable<ListedRequest>): AsyncGen
 async function listPins(context: Context, what: string | undefined, { filter = ['all'] }): Promise<void> {
   if (filter.length > 0 && !filter.includes('all') && !filter.includes('pin')) return
   if (what !== undefined) return await showPin(context, what)
-  if (context.options.owner !== undefined)
+  if (context.options.owner !== undefined) {
     throw new CommandError('`pinset pin ls` lists the CIDs of all owners; use `pinset ls --owner`')
+  }
   const { client } = context
   if (context.json) await context.printJsonLines(client.jsonLines.pins())
   else if (context.isTerminal) await printTable(context, client.pins())
@@ -162,5 +163,7 @@ async function showPin(context: Context, what: string): Promise<void> {
     ['ADDED', dateText(pin.timestampMs)],
     ['EXPIRES', expireAtMs === null ? 'never' : `${untilText(expireAtMs, Date.now())}, ${dateText(expireAtMs)}`],
   ]
-  for (const [title, text] of fields) if (text !== '') await context.write(`${title.padEnd(11)}  ${visible(text)}\n`)
+  for (const [title, text] of fields) {
+    if (text !== '') await context.write(`${title.padEnd(11)}  ${visible(text)}\n`)
+  }
 }

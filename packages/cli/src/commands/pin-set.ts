@@ -43,8 +43,9 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
     ...(flags.expiry ? {} : { expireAtMs: null }),
     ...(flags.keep === undefined ? {} : { keep: flags.keep }),
   }
-  if (Object.keys(change).length === 0)
+  if (Object.keys(change).length === 0) {
     throw new CommandError('add an option to change, such as --public, --private, --replication or --keep')
+  }
   const found = await names.findWhole(what, { isChange: true })
   const before = await requestsOf(names, found, flags)
   const changed: ListedRequest[] = []
@@ -75,15 +76,18 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
 
 /** A Kubo does not know private content. */
 async function noteKubo(context: Context): Promise<void> {
-  for await (const { ipfs } of context.client.peers())
-    if (ipfs?.servesEverybody === true)
+  for await (const { ipfs } of context.client.peers()) {
+    if (ipfs?.servesEverybody === true) {
       return context.note('warning: a peer with a Kubo gives its content to every IPFS node that can reach this Kubo')
+    }
+  }
 }
 
 async function requestsOf(names: PinNames, found: FoundPin, flags: SetFlags): Promise<readonly ListedRequest[]> {
   const { cid, request, versions, hasNumber } = found
-  if ((request === undefined || hasNumber) && (flags.keep !== undefined || flags.all === true))
+  if ((request === undefined || hasNumber) && (flags.keep !== undefined || flags.all === true)) {
     throw new CommandError(`${flags.all === true ? '--all' : '--keep'} needs a name, without a version`)
+  }
   if (request !== undefined) return flags.all === true ? versions : [request]
   const own = await names.ownRequests(cid)
   if (own.length > 0) return own

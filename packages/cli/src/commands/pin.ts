@@ -115,8 +115,9 @@ async function addPin(context: Context, what: string, flags: AddPinFlags): Promi
     if (request.name !== '' && flags.newVersion !== true) {
       const newestTwo = { name: request.name, owner: request.owner, limit: 2, minRevision: revision }
       const versions = await names.requests(newestTwo)
-      if (versions.length > 1 && versions[0]?.id === request.id && context.isTerminal)
+      if (versions.length > 1 && versions[0]?.id === request.id && context.isTerminal) {
         context.note(`${versionText(request)} is the newest version`)
+      }
       noteEndOfRetention(context, request, versions)
     }
   }

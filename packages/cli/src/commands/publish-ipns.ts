@@ -17,8 +17,9 @@ interface KeyFlags {
 }
 
 export async function publishIpns(context: Context, what: NewPublication, flags: KeyFlags): Promise<void> {
-  if (flags.exportKey !== undefined && existsSync(flags.exportKey))
+  if (flags.exportKey !== undefined && existsSync(flags.exportKey)) {
     throw new CommandError(`cannot save the key, because ${flags.exportKey} exists; give the path of a new file`)
+  }
   const privateKey = flags.key && (await bytesFrom(flags.key, context.io, 'key')).toString('base64')
   const { publication } = await context.client.addPublication({ ...what, privateKey })
   const next = publication.isList
@@ -31,10 +32,11 @@ export async function publishIpns(context: Context, what: NewPublication, flags:
   if (flags.exportKey !== undefined) await saveKey(context, publication, flags.exportKey)
   if (context.json) return
   const gateways = await Array.fromAsync(context.client.peers(), ({ gateway }) => gateway)
-  if (gateways.every((url) => url === undefined || isLoopback(new URL(url).hostname)))
+  if (gateways.every((url) => url === undefined || isLoopback(new URL(url).hostname))) {
     context.note(
       'Other machines cannot reach your public gateway without a proxy. To open it as http://HOST:9098, run `pinset config api.gateway 0.0.0.0:9098`, and restart the peer.',
     )
+  }
 }
 
 export async function unpublishIpns(context: Context, text: string, flags: KeyFlags): Promise<void> {

@@ -67,8 +67,9 @@ export const PUBLISH: Command = {
     }
     if (name === undefined) return await listPublished(context, flags)
     if (ipns === true || (key ?? exportKey) === undefined) return await publish(context, name, flags)
-    if (exportKey === undefined || (key ?? domain) !== undefined)
+    if (exportKey === undefined || (key ?? domain) !== undefined) {
       throw new CommandError('a key is for IPNS; add --ipns')
+    }
     await saveKey(context, await findPublication(context, name), exportKey)
   },
 }
@@ -82,15 +83,18 @@ export const UNPUBLISH: Command = {
   async run(context, text: string | undefined, flags: Flags<typeof END_OPTIONS>) {
     const { ipns, pinset, exportKey, deleteKey } = flags
     if ((text === undefined) !== (pinset === true)) throw new CommandError('give a domain, NAME --ipns, or --pinset')
-    if (text?.startsWith('/ipns/') === false && (ipns ?? exportKey ?? deleteKey) === undefined)
+    if (text?.startsWith('/ipns/') === false && (ipns ?? exportKey ?? deleteKey) === undefined) {
       await unpublish(context, text)
-    else await unpublishIpns(context, text ?? LIST_NAME, flags)
+    } else {
+      await unpublishIpns(context, text ?? LIST_NAME, flags)
+    }
   },
 }
 
 async function listPublished(context: Context, flags: PublishFlags): Promise<void> {
-  if ((flags.domain ?? flags.reassign ?? flags.key ?? flags.exportKey) !== undefined)
+  if ((flags.domain ?? flags.reassign ?? flags.key ?? flags.exportKey) !== undefined) {
     throw new CommandError('name what to publish, such as `pinset publish site --domain www.example.org`')
+  }
   const { client, options } = context
   const domains = flags.ipns === true ? [] : await Array.fromAsync(client.domains({ owner: options.owner }))
   const publications = await listPublications(context)
@@ -106,21 +110,24 @@ async function publish(context: Context, text: string, flags: PublishFlags): Pro
   const { client, options } = context
   const { request, hasNumber } = await context.names.findVersions(text, { isChange: true })
   const { name, owner, cid } = request
-  if (hasNumber)
+  if (hasNumber) {
     throw new CommandError(
       `a domain follows the newest version, so leave out the number; to serve an old version, run ${commandText('rollback', options.owner, text)}`,
     )
-  if (hosts.length === 0 && flags.ipns !== true)
+  }
+  if (hosts.length === 0 && flags.ipns !== true) {
     throw new CommandError(
       'add a host name, such as --domain www.example.org, or --domain site.localhost to try it, or --ipns',
     )
+  }
   const entries = client.list(cid, { signal: AbortSignal.timeout(CHECK_WAIT_MS) })
   const { secrets, warning } = await checkSite(cid, entries)
   // Nobody can take back what a visitor has read.
-  if (secrets.length > 0 && force !== true)
+  if (secrets.length > 0 && force !== true) {
     throw new CommandError(
       `${name} contains ${secrets.join(' and ')}, which may have secrets; publish only the folder of your build, or add it again with --exclude, or use --force`,
     )
+  }
   const published: DomainStatus[] = []
   if (flags.ipns === true) await publishIpns(context, { name, owner }, flags)
   try {
@@ -130,8 +137,9 @@ async function publish(context: Context, text: string, flags: PublishFlags): Pro
       await context.print(DOMAIN.write(domain), visible(domainsText(domain)))
     }
   } finally {
-    if ((published.length > 0 || flags.ipns === true) && !context.json)
+    if ((published.length > 0 || flags.ipns === true) && !context.json) {
       context.note(`${name} is public: everybody can read all files of this version and of later versions`)
+    }
   }
   if (warning !== '') context.note(`warning: ${name} ${warning}`)
   if (context.json || hosts.length === 0) return
@@ -144,12 +152,14 @@ function nextSteps(published: readonly DomainStatus[], peers: readonly PeerInfo[
     .flatMap(({ id, name, gateway }) => (gateway === undefined ? [] : { name: name || id, url: new URL(gateway) }))
     .sort((a, b) => a.name.localeCompare(b.name))
   const [first] = gateways
-  if (first === undefined)
+  if (first === undefined) {
     return ['No peer has a public gateway. Run `pinset config api.gateway 127.0.0.1:9098` on a peer, and restart it.']
+  }
   const hosts = published.map(({ domain }) => domain)
   const real = hosts.filter((host) => !host.endsWith('.localhost'))
-  if (real.length === 0)
+  if (real.length === 0) {
     return someOf(gateways.map(({ name, url }) => `On ${name}, open http://${hosts[0]}${url.port && `:${url.port}`}/`))
+  }
   const isLocal = ({ url }: typeof first): boolean => isLoopback(url.hostname)
   return [
     'These peers serve it:',

@@ -1,4 +1,6 @@
-/** `pinset rm`, and the same as `pinset pin rm`. They remove requests. The content stays while another request wants it. */
+/**
+ * `pinset rm`, and the same as `pinset pin rm`. They remove requests. The content stays while another request wants it.
+ */
 import type { IpfsPath, ListedRequest, PinsetClient } from '@pinset/client'
 import type { Pin } from '@pinset/interface'
 import { attempt, countText, visibilityOf } from '@pinset/model'
@@ -78,13 +80,16 @@ class Remover {
       try {
         for await (const each of this.#remove(removal, successor)) removed.push(each)
       } catch (error) {
-        if (removed.length > 0)
+        if (removed.length > 0) {
           this.#context.note(`removed ${countText(removed.length, 'pin')}; stopped at ${labelOf(removal)}`)
+        }
         throw error
       }
     }
     const staying = keep === undefined && successor === undefined ? new Set() : await this.#waitForRelease(removed)
-    for (const each of removed) if (!staying.has(each)) await this.#report(each)
+    for (const each of removed) {
+      if (!staying.has(each)) await this.#report(each)
+    }
     const requests = removed.flatMap((each) => each.requests)
     await noteDomains(this.#context, requests)
   }
@@ -92,9 +97,11 @@ class Remover {
   /** Finds all pins before one is removed, so that a wrong name changes nothing. Returns each request once. */
   async #findAll(wanted: readonly string[]): Promise<readonly Removal[]> {
     const found = new Map<string, Removal>()
-    for (const text of wanted)
-      for (const removal of await this.#find(text, wanted.length > 1))
+    for (const text of wanted) {
+      for (const removal of await this.#find(text, wanted.length > 1)) {
         found.set(removal.kind === 'request' ? removal.request.id : labelOf(removal), removal)
+      }
+    }
     const removals = [...found.values()].filter(
       (each) => each.kind !== 'request' || found.get(each.request.cid.toString())?.kind !== 'content',
     )
@@ -111,12 +118,14 @@ class Remover {
     }
     const { request, ...found } = await this.#names.find(text, FIND)
     const { cid, path, hasNumber } = found
-    if (path !== '')
+    if (path !== '') {
       throw new CommandError(
         `nothing was removed, because a pin can only be removed as a whole. Add the folder again without ${path}; older versions still have it`,
       )
-    if (keep !== undefined && (request === undefined || hasNumber))
+    }
+    if (keep !== undefined && (request === undefined || hasNumber)) {
       throw new CommandError('nothing was removed, because --keep needs a name, without a version')
+    }
     if (request !== undefined) return this.#versionsOf({ ...found, request })
     const { owner } = this.#context.options
     const requests = await (all ? this.#names.requests({ cid, owner }) : this.#names.ownRequests(cid))
@@ -169,13 +178,16 @@ class Remover {
     }
     const old = await this.#client.prune(removal.name, { owner: options.owner, keep: this.#flags.keep })
     const left = removal.versions - old.length
-    if (left > (this.#flags.keep ?? 1))
+    if (left > (this.#flags.keep ?? 1)) {
       this.#context.note(
         `${left} versions of ${removal.name} stay, because a version does not replace others if it is partial, has the same date, or has weaker options; see ${commandText('versions', options.owner, removal.name)}`,
       )
-    else if (old.length === 0) this.#context.note(`${removal.name} has no older versions to remove`)
-    for (const request of old.toSorted((a, b) => a.version - b.version))
+    } else if (old.length === 0) {
+      this.#context.note(`${removal.name} has no older versions to remove`)
+    }
+    for (const request of old.toSorted((a, b) => a.version - b.version)) {
       yield { pin: requestToPin(request), requests: [request], revision: 0 }
+    }
   }
 
   /** @returns the pins that still wait for their successor. */
@@ -188,7 +200,9 @@ class Remover {
         ({ id, successor }) => successor !== null && (requests.length === 0 || requests.some((own) => own.id === id)),
       )
     for (; ; await sleep(RELEASE_PAUSE_MS, undefined, { signal: this.#context.signal })) {
-      for (const each of staying) if (!(await isWaiting(each))) staying.delete(each)
+      for (const each of staying) {
+        if (!(await isWaiting(each))) staying.delete(each)
+      }
       if (staying.size === 0) return staying
       if (performance.now() > untilMs) break
       if (wait) this.#context.progress.show('waiting until the new version is verified')
@@ -205,9 +219,9 @@ class Remover {
     context.progress.remove()
     const rest = await this.#names.requests({ cid: pin.cid, minRevision: revision })
     // At this moment, the status still shows peers that have the pin.
-    if (context.isTerminal && flags.status && (flags.wait !== true || rest.length > 0))
+    if (context.isTerminal && flags.status && (flags.wait !== true || rest.length > 0)) {
       for (const request of requests.length > 0 ? requests : [pin]) context.note(await this.#undoText(request, rest))
-    else {
+    } else {
       const wait = flags.wait === true && rest.length === 0
       await waitAndPrint(context, { ...flags, wait }, { pin, revision, target: 'unpinned' })
     }

@@ -24,10 +24,11 @@ export async function restoreCluster(
 ): Promise<void> {
   const { directory, io, options } = context
   const refuse = (reason: string): Error => new CommandError(`nothing has changed: ${reason}. ${PINS_ONLY}`)
-  if (Object.keys(others).length > 0)
+  if (Object.keys(others).length > 0) {
     throw refuse(
       'a whole backup takes only the options --force and --dry-run; name the peer later with `pinset config`',
     )
+  }
   if (dryRun) {
     let pins = 0
     for await (const { length } of backupToLines(context, file.chunks())) pins += length
@@ -35,10 +36,11 @@ export async function restoreCluster(
   }
   const { hasPeer, initPeer } = await io.loadPeer()
   if (namedApi(options, io.env)) throw refuse('restore a backup on the new machine itself, without --api or PINSET_API')
-  if (findRunningPeer(directory) !== null || (!force && (await hasPeer(directory))))
+  if (findRunningPeer(directory) !== null || (!force && (await hasPeer(directory)))) {
     throw refuse(
       `a backup makes a new cluster, but ${directory} contains a peer. To replace this peer, stop it with \`pinset down\`, and add --force`,
     )
+  }
   const mode = { kind: 'found', backup: file.chunks() } as const
   const { peerId, movedAside } = await initPeer({ directory, env: io.env, mode, force }).catch(explainDamage)
   const aside = movedAside === null ? '' : ` The files that were there are now in ${movedAside}.`
@@ -49,8 +51,9 @@ export async function restoreCluster(
 /** The pins of a backup, in the format of IPFS Cluster. */
 export async function* backupToLines({ io }: Context, file: AsyncIterable<Uint8Array>): AsyncGenerator<string[]> {
   try {
-    for await (const requests of (await io.loadPeer()).readBackupPins(file))
+    for await (const requests of (await io.loadPeer()).readBackupPins(file)) {
       yield requests.map((request) => JSON.stringify(EXPORTED_REQUEST.write(request)))
+    }
   } catch (error) {
     explainDamage(error)
   }

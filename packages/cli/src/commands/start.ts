@@ -35,8 +35,9 @@ export const START: Command = {
     'pinset start --peers nas,office,attic --prepared-secret secret',
   ],
   async run(context, flags: StartFlags) {
-    if (context.options.api !== undefined)
+    if (context.options.api !== undefined) {
       throw new CommandError('this command takes no --api; run `pinset config api.listen HOST:PORT` first')
+    }
     await runPeer(context, await bootstrapFrom(flags, context.io))
   },
 }
@@ -79,16 +80,21 @@ export async function bootstrapFrom(flags: StartFlags, io: Io): Promise<Bootstra
   const secret = file === undefined ? PINSET_SECRET || undefined : await textFrom(file, io, 'secret')
   if (peers === undefined && secret === undefined) return undefined
   // With `pinset up`, a forgotten list would create a second cluster.
-  if (peers === undefined)
+  if (peers === undefined) {
     throw new CommandError('a prepared secret needs the list of machines; add --peers, or set PINSET_PEERS')
-  if (secret === undefined)
+  }
+  if (secret === undefined) {
     throw new CommandError(
       '--peers needs a secret. Run `openssl rand -hex 32 > secret` once, copy the file to all machines, and add --prepared-secret secret',
     )
+  }
   return { peers: peers.split(/[\s,]+/u).filter((entry) => entry !== ''), secret }
 }
 
-/** Tells systemd that the peer is ready, so that `systemctl start` waits for this moment. Needs `Type=notify` in the unit file. */
+/**
+ * Tells systemd that the peer is ready, so that `systemctl start` waits for this moment. Needs `Type=notify` in the
+ * unit file.
+ */
 async function notifyReady(env: Readonly<Record<string, string | undefined>>, logger: Logger): Promise<void> {
   if (!env['NOTIFY_SOCKET']) return
   // Node.js has no datagram sockets with a path, so a program of systemd sends the message.

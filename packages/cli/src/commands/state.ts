@@ -47,8 +47,9 @@ async function exportState(context: Context, path: string | undefined, { pinsOnl
   const { io, signal } = context
   const found = path === undefined ? null : await stat(path).catch(() => null)
   if (found?.isDirectory() === true) throw new CommandError(`${path} is a folder; name a file`)
-  if (path === undefined && !pinsOnly && io.stdout.isTTY === true)
+  if (path === undefined && !pinsOnly && io.stdout.isTTY === true) {
     throw new CommandError('name a file for the backup, or add --pins-only to print the pins')
+  }
   const directory = stoppedPeer(context.options, io.env)
   const salvaged = directory === null ? null : (await io.loadPeer()).salvageBackup({ directory, signal })
   let amount = countText(0, 'pin')
@@ -68,7 +69,9 @@ async function exportState(context: Context, path: string | undefined, { pinsOnl
       context.note('the output is not complete; do not use it')
       throw error
     }
-  } else await writeFileOnce(chunks, path, { replace: true, isBackup: !pinsOnly })
+  } else {
+    await writeFileOnce(chunks, path, { replace: true, isBackup: !pinsOnly })
+  }
   context.progress.remove()
   const where = path === undefined ? '' : ` to ${path}`
   const source = directory === null ? '' : `; the peer in ${directory} is stopped, so others may know newer pins`
@@ -86,7 +89,10 @@ async function* joinLines(batches: AsyncIterable<readonly string[]>, report: Rep
   if (count > 0) yield Buffer.from('\n')
 }
 
-/** A proxy may end a broken response as if it were complete. The checksum of gzip shows this now, and not only at the restore. */
+/**
+ * A proxy may end a broken response as if it were complete. The checksum of gzip shows this now, and not only at the
+ * restore.
+ */
 async function* checkComplete(backup: AsyncIterable<Uint8Array>, report: Report): AsyncGenerator<Uint8Array> {
   const gunzip = createGunzip().resume()
   const failure = finished(gunzip).catch((error: unknown) => error)
@@ -99,6 +105,7 @@ async function* checkComplete(backup: AsyncIterable<Uint8Array>, report: Report)
     yield chunk
   }
   gunzip.end()
-  if (await failure)
+  if (await failure) {
     throw new CommandError('the backup is incomplete; see the log of the peer, and run the command again')
+  }
 }

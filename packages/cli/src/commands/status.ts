@@ -49,14 +49,19 @@ async function status(context: Context, wanted: readonly string[], flags: Status
   const { client, names } = context
   const { local = false } = flags
   const { members = [], follows = [], publications = [] } = context.json || local ? {} : await checkMember(client)
-  for (const follow of follows) if (follow.problem !== '') context.note(followText(follow, dateText))
-  for (const each of publications) if (each.problem !== '') context.note(publicationText(each))
+  for (const follow of follows) {
+    if (follow.problem !== '') context.note(followText(follow, dateText))
+  }
+  for (const each of publications) {
+    if (each.problem !== '') context.note(publicationText(each))
+  }
   if (flags.wait === true) await waitForAll(context, flags.waitTimeout)
   const found = []
   for (const text of wanted) found.push(await names.findWhole(text))
   const cids = found.map(({ cid }) => cid)
-  if (cids.length === 0 && context.options.owner !== undefined)
+  if (cids.length === 0 && context.options.owner !== undefined) {
     throw new CommandError('--owner needs the name of a pin; `pinset ls --owner` lists the names')
+  }
   if (cids.length > 0 && flags.filter === undefined) {
     for (const { cid, request } of found) {
       const info = await client.status(cid, { local })

@@ -62,8 +62,9 @@ async function up(context: Context, given: string | undefined, flags: UpFlags): 
   const { directory, io, signal } = context
   const invitation = given ?? (io.env['PINSET_JOIN'] || undefined)
   const bootstrap = await bootstrapFrom(flags, io)
-  if (bootstrap !== undefined && invitation !== undefined)
+  if (bootstrap !== undefined && invitation !== undefined) {
     throw new CommandError('give an invitation or --peers, not both')
+  }
   const { peers, preparedSecret = '' } = flags
   const startOptions = peers === undefined ? [] : ['--peers', peers, '--prepared-secret', resolve(preparedSecret)]
   const services = flags.foreground === true ? [] : listServices(directory, startOptions)
@@ -75,8 +76,9 @@ async function up(context: Context, given: string | undefined, flags: UpFlags): 
   }
   let service = services.find(isInstalled)
   await checkServiceOptions(context, flags, service)
-  if (service !== undefined && (await runsAsWanted(context, service))) await prepare()
-  else {
+  if (service !== undefined && (await runsAsWanted(context, service))) {
+    await prepare()
+  } else {
     service = await chooseService(services, signal)
     await prepare()
     await startService(context, service)
@@ -93,27 +95,31 @@ async function checkServiceOptions(
   installed?: Service,
 ): Promise<void> {
   const { SUDO_USER, PINSET_PATH } = io.env
-  if (SUDO_USER && process.getuid?.() === 0 && !(options.data ?? PINSET_PATH) && !existsSync(directory))
+  if (SUDO_USER && process.getuid?.() === 0 && !(options.data ?? PINSET_PATH) && !existsSync(directory)) {
     throw new CommandError(
       'run this command without sudo; it asks for the right itself. For a peer of root, add --data',
     )
+  }
   const { effectiveConfig, readConfigFile, settingVariables } = await import('@pinset/config')
   const unattended = ['PINSET_PEERS', 'PINSET_SECRET', 'PINSET_SECRET_FILE'].filter((name) => io.env[name])
   const [variable] = [...Object.keys(settingVariables(io.env)), ...unattended]
-  if (variable !== undefined)
+  if (variable !== undefined) {
     throw new CommandError(`a service does not get ${variable}; use an option or config.json, or add --foreground`)
+  }
   // Wrong settings must not stop a peer that runs.
   const settings = flags.force === true ? undefined : await readConfigFile(join(directory, 'config.json'))
   if (settings !== undefined) effectiveConfig(settings, {})
   if (flags.preparedSecret === '-') throw new CommandError('a service reads the secret at each start; name a file')
   // The file on Windows has UTF-16.
   const definition = installed && readFileSync(installed.file, 'latin1').replaceAll('\0', '')
-  if (flags.peers === undefined && definition?.includes('--prepared-secret') === true)
+  if (flags.peers === undefined && definition?.includes('--prepared-secret') === true) {
     throw new CommandError('the service was installed with --peers and --prepared-secret; give these options again')
+  }
 }
 
 async function runsAsWanted({ directory, signal }: Context, service: Service): Promise<boolean> {
-  // A peer deletes this file when it has joined. Until then it may get a new invitation, which it reads only at its start.
+  // A peer deletes this file when it has joined. Until then it may get a new invitation, which it reads only at its
+  // start.
   if (findRunningPeer(directory) === null || existsSync(join(directory, 'invitation'))) return false
   const modifiedMs = (name: string): number => statSync(join(directory, name), { throwIfNoEntry: false })?.mtimeMs ?? 0
   if (modifiedMs('config.json') > modifiedMs('run.json')) return false
@@ -127,12 +133,15 @@ async function preparePeer(
 ): Promise<void> {
   const { directory, io, options } = context
   const stays = flags.force !== true && (await (await io.loadPeer()).hasPeer(directory))
-  if (stays && (flags.name ?? flags.tag ?? flags.listen ?? flags.ipfs ?? options.api) !== undefined)
+  if (stays && (flags.name ?? flags.tag ?? flags.listen ?? flags.ipfs ?? options.api) !== undefined) {
     context.note(withDataOption('The peer exists, and keeps its settings; `pinset config` changes them.', options.data))
-  if (stays && invitation !== undefined && !isInvitationThere(invitation))
+  }
+  if (stays && invitation !== undefined && !isInvitationThere(invitation)) {
     return context.note('The file with the invitation is missing, so the peer stays as it is.')
-  if (flags.force === true && findRunningPeer(directory) !== null)
+  }
+  if (flags.force === true && findRunningPeer(directory) !== null) {
     throw new CommandError('the old peer still runs; stop it with `pinset down` first')
+  }
   const mode = bootstrap === undefined ? await joinOrFound(invitation, io) : ({ kind: 'list', ...bootstrap } as const)
   const { isNew } = await createPeer(context, { ...flags, mode, ifMissing: stays })
   if (isNew) context.note(`Created ${mode.kind === 'found' ? 'a new cluster' : 'a peer'} in ${directory}.`)
@@ -196,12 +205,15 @@ async function printNextStep(context: Context, service: Service): Promise<void> 
   // A peer restarts its API when it has created a cluster.
   const { members = [] } = await client.cluster().catch(() => ({ members: undefined }))
   let next = `The cluster has ${members.length} machines. Next, keep a folder on them: \`pinset add FOLDER\``
-  if (members.length === 0) next = 'Next, run the same command on the other listed machines.'
-  else if (members.length < 3)
+  if (members.length === 0) {
+    next = 'Next, run the same command on the other listed machines.'
+  } else if (members.length < 3) {
     next = 'Next, add a machine: run `pinset invite` here, and `pinset up INVITATION` there. With three, one may fail.'
-  if (members.length === 2)
+  }
+  if (members.length === 2) {
     next +=
       '\nIf you stay with two, run `pinset peers vote NAME off` for the one that is off more often. Otherwise, changes need both.'
+  }
   const text = [
     `Pinset runs as the service ${service.name}, and starts with this machine.`,
     `Web page: ${client.url}`,

@@ -133,30 +133,36 @@ async function addUser(context: Context, name: string, flags: AddFlags): Promise
 }
 
 async function setQuota(context: Context, name: string, flags: QuotaFlags): Promise<void> {
-  if (flags.maxBytes === undefined && flags.maxPins === undefined)
+  if (flags.maxBytes === undefined && flags.maxPins === undefined) {
     throw new CommandError(`say what to change, for example: \`pinset users set ${quoted(name)} --max-bytes 10GB\``)
+  }
   const user = await context.client.setQuota(name, quotaOf(flags))
   await context.print(USER.write(user), visible(ownerUsageText(user)))
-  if (user.pins > (user.maxPins ?? Infinity) || user.bytes > (user.maxBytes ?? Infinity))
+  if (user.pins > (user.maxPins ?? Infinity) || user.bytes > (user.maxBytes ?? Infinity)) {
     context.note('This is more than the quota. The pins stay, but new ones are refused.')
+  }
 }
 
 async function removeUser(context: Context, name: string): Promise<void> {
   const { client } = context
   const user = await tryFindUser(context, name)
   const others = []
-  if (user?.owner === name)
-    for await (const other of client.users()) if (other.owner === name && other.name !== name) others.push(other.name)
+  if (user?.owner === name) {
+    for await (const other of client.users()) {
+      if (other.owner === name && other.name !== name) others.push(other.name)
+    }
+  }
   await client.rmUser(name)
   await context.print({ removed: name }, visible(`removed ${name}`))
   if (user?.owner === name && user.pins > 0) {
     const list = `pinset ls --owner ${quoted(name)}`
     context.note(`The pins of ${name} stay, and a new user with this name gets them. \`${list}\` lists them.`)
   }
-  if (others.length > 0)
+  if (others.length > 0) {
     context.note(
       `These users still have access to the pins of ${name}: ${someOf(others).join(', ')}. \`pinset users ls\` shows them.`,
     )
+  }
 }
 
 /** Only for notes, so a failure does not matter. */

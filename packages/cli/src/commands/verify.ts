@@ -23,8 +23,9 @@ export const VERIFY: Command = {
 async function verifyPinset(context: Context): Promise<void> {
   const agreement = await context.client.verify()
   await context.print(PINSET_AGREEMENT.write(agreement), agreementText(agreement))
-  if (agreement.members.some(({ pinset }) => pinset !== 'same'))
+  if (agreement.members.some(({ pinset }) => pinset !== 'same')) {
     throw refusal('not all peers have the same pins; `pinset cluster status` shows more')
+  }
 }
 
 const DEVIATIONS = {
@@ -49,14 +50,17 @@ async function verifyContent(context: Context, pins: readonly string[]): Promise
   const peers = await client.verifyContent(cids)
   context.progress.remove()
   await context.print(VERIFICATION.write(peers), resultsText(peers, contentText))
-  if (peers.some(({ lost }) => lost.length > 0))
+  if (peers.some(({ lost }) => lost.length > 0)) {
     throw refusal(
       'some content is damaged and no other peer has it; add the same files again with `pinset add`. `pinset status --filter error` lists the pins',
     )
-  if (peers.some(({ missing }) => missing > 0))
+  }
+  if (peers.some(({ missing }) => missing > 0)) {
     throw refusal('some peers have lost pins, and fetch them again; `pinset status` shows the progress')
-  if (peers.some(({ error }) => error !== ''))
+  }
+  if (peers.some(({ error }) => error !== '')) {
     throw refusal('some peers could not check their content; the lines above show the reasons')
+  }
 }
 
 function contentText({ blocks, repaired, lost, missing }: PeerVerification): string {

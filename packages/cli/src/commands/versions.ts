@@ -27,8 +27,9 @@ export const VERSIONS: Command = {
 async function listVersions(context: Context, text: string, flags: ReadFlags): Promise<void> {
   const { names } = context
   const found = await names.findVersions(text, { takesPath: true })
-  if (found.path !== '')
+  if (found.path !== '') {
     return await (await import('../files/history.ts')).listChanges(context, found, flags.blockTimeout)
+  }
   const { request, versions } = found
   const oldestFirst = versions.toReversed()
   if (context.json) return await context.printAll(oldestFirst, LISTED_REQUEST.write)

@@ -28,12 +28,16 @@ async function watch(context: Context): Promise<void> {
     }
     if (event.kind === 'begin') {
       if (state === 'lost') context.note('connected again')
-      if (state !== 'new' && !event.isResumed)
+      if (state !== 'new' && !event.isResumed) {
         context.note('what happened in the meantime is not shown; `pinset pin ls` lists the pins')
+      }
       state = 'connected'
     }
-    if (context.json) await context.printJson(EVENT.write(event))
-    else for (const text of texts.of(event)) await context.write(`${timeText()} ${visible(text)}\n`)
+    if (context.json) {
+      await context.printJson(EVENT.write(event))
+    } else {
+      for (const text of texts.of(event)) await context.write(`${timeText()} ${visible(text)}\n`)
+    }
   }
   context.io.interrupt.throwIfAborted()
 }

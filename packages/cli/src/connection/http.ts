@@ -6,7 +6,10 @@ import { type ClientRequest, type IncomingMessage, request as httpRequest } from
 import type { Socket } from 'node:net'
 
 const CONNECT_TIMEOUT_MS = 10_000
-/** The HTTP parser copies what it needs at once, so all sockets can read into one buffer. New buffers would double the CPU time of a download. */
+/**
+ * The HTTP parser copies what it needs at once, so all sockets can read into one buffer. New buffers would double the
+ * CPU time of a download.
+ */
 const onread = {
   buffer: Buffer.allocUnsafeSlow(256 << 10),
   callback(this: Socket, bytes: number, received: Uint8Array): boolean {
@@ -25,17 +28,20 @@ export const fetchOverHttp: Fetch = async (url, { method, headers, body, signal 
   signal?.addEventListener('abort', abort)
   request.once('close', () => signal?.removeEventListener('abort', abort))
   request.on('timeout', () => {
-    if (request.socket?.connecting === true)
+    if (request.socket?.connecting === true) {
       request.destroy(Object.assign(new Error('no connection'), { code: 'ERR_CONNECT_TIMEOUT' }))
+    }
   })
   const responded = once(request, 'response') as Promise<[IncomingMessage]>
   // The server may respond and close the connection before it has read the whole body.
   request.on('error', () => {})
-  if (body === undefined || typeof body === 'string') request.end(body)
-  else
+  if (body === undefined || typeof body === 'string') {
+    request.end(body)
+  } else {
     send(body instanceof Blob ? body.stream() : body, request).catch((error: unknown) =>
       request.destroy(error as Error),
     )
+  }
 
   /** Throws the reason of the signal, such as a time limit, and not only an `AbortError`. */
   const withReason = async <Value>(result: Promise<Value>): Promise<Value> =>
@@ -71,7 +77,8 @@ export const fetchOverHttp: Fetch = async (url, { method, headers, body, signal 
 async function send(body: AsyncIterable<Uint8Array>, request: ClientRequest): Promise<void> {
   const closed = new AbortController()
   request.once('close', () => closed.abort())
-  for await (const chunk of body)
+  for await (const chunk of body) {
     if (!request.write(chunk, () => release(chunk))) await once(request, 'drain', { signal: closed.signal })
+  }
   request.end()
 }

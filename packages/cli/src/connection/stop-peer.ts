@@ -1,7 +1,9 @@
 /**
- * Stops `pinset start` from another process, with a request file in the data directory. The peer deletes the file, and stops.
+ * Stops `pinset start` from another process, with a request file in the data directory. The peer deletes the file, and
+ * stops.
  *
- * A signal would not do: on Windows it kills at once, and after a crash another program may have the process id in `run.json`.
+ * A signal would not do: on Windows it kills at once, and after a crash another program may have the process id in
+ * `run.json`.
  */
 import { describeErrno } from '@pinset/config'
 import { existsSync } from 'node:fs'
@@ -33,8 +35,9 @@ export async function stopPeer(directory: string, { signal }: { readonly signal:
     .then(() => writeFile(request, '', { flag: 'wx' }))
     .catch((error: unknown) => Promise.reject(failure(describeErrno(error))))
   try {
-    for (const endMs = performance.now() + ACCEPT_MS; isAlive(pid); await sleep(COMMAND_POLL_MS, null, { signal }))
+    for (const endMs = performance.now() + ACCEPT_MS; isAlive(pid); await sleep(COMMAND_POLL_MS, null, { signal })) {
       if (performance.now() > endMs && existsSync(request)) throw failure('it does not respond')
+    }
     return true
   } finally {
     await rm(request, { force: true })

@@ -1,5 +1,6 @@
 /**
- * Finds the peer for a command: `--api`, then `--data`, then `PINSET_API`, then `PINSET_PATH`, then the default directory.
+ * Finds the peer for a command: `--api`, then `--data`, then `PINSET_API`, then `PINSET_PATH`, then the default
+ * directory.
  *
  * If none of them names a peer, the command uses port 9094 of this machine, as `ipfs-cluster-ctl` does.
  *
@@ -101,7 +102,10 @@ export interface StoppedStore {
   readonly blocks: string
 }
 
-/** The blocks in the data directory of a peer that does not run. The options may also name its folder `ipfs` or `ipfs/blocks`. */
+/**
+ * The blocks in the data directory of a peer that does not run. The options may also name its folder `ipfs` or
+ * `ipfs/blocks`.
+ */
 export async function stoppedStore(options: TargetOptions, env: Environment): Promise<StoppedStore | null> {
   if (namedApi(options, env)) return null
   const directory = dataDirectoryOf(options, env)
@@ -118,7 +122,10 @@ export async function findStore(directory: string): Promise<StoppedStore | null>
 
 export const NOT_JOINED = 'this peer is not in a cluster yet; its log shows why'
 
-/** @throws {CommandError} when this peer is not in a cluster, or not any more. Its lists of members and pins would be wrong. */
+/**
+ * @throws {CommandError} when this peer is not in a cluster, or not any more. Its lists of members and pins would be
+ *   wrong.
+ */
 export async function checkMember(client: PinsetClient): Promise<ClusterStatus> {
   const status = await client.cluster()
   if (status.relation === 'member') return status
@@ -132,12 +139,17 @@ function apiUrl(text: string): string {
     /^\/(?:ip[46]|dns[46]?)\/([^/]+)\/tcp\/(\d+)(?:\/(https?))?\/?$/u.exec(text) ?? []
   let url = /^https?:\/\//u.test(text) ? text : `http://${text}`
   if (host !== undefined) url = `${scheme}://${host.includes(':') ? `[${host}]` : host}:${port}`
-  if (!URL.canParse(url))
+  if (!URL.canParse(url)) {
     throw new CommandError(`${JSON.stringify(text)} is not the address of an API; write it like http://127.0.0.1:9094`)
+  }
   return url
 }
 
-/** The file `run.json` in this directory, if its peer runs. @throws {CommandError} when the file cannot be read. */
+/**
+ * The file `run.json` in this directory, if its peer runs.
+ *
+ * @throws {CommandError} when the file cannot be read.
+ */
 export function findRunningPeer(directory: string): RunFile | null {
   const run = readRunFile(directory)
   // After a power cut, or on the disk of another machine, the process id may belong to another program.
@@ -150,8 +162,9 @@ function readRunFile(directory: string): RunFile | null {
   const text = tryReadFileSync(path)
   if (text === undefined) return null
   const run = attempt(() => JSON.parse(text) as RunFile | null)
-  if (!run || !Number.isSafeInteger(run.pid) || run.pid <= 0 || typeof run.api !== 'string')
+  if (!run || !Number.isSafeInteger(run.pid) || run.pid <= 0 || typeof run.api !== 'string') {
     throw new CommandError(`${path} is damaged; if no peer runs there, delete it`)
+  }
   return isAlive(run.pid) ? run : null
 }
 

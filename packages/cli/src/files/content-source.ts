@@ -64,8 +64,9 @@ export async function stoppedSource(context: Context, { directory, blocks }: Sto
   }
   const requests: PinFinder['requests'] = async function* ({ name, owner } = {}) {
     const all = await allRequests()
-    if (all === null)
+    if (all === null) {
       throw new CommandError(`${directory} has no names of pins; use a CID. \`pinset ls\` finds the CIDs on this disk`)
+    }
     yield* all.filter((each) => (name ?? each.name) === each.name && (owner ?? each.owner) === each.owner)
   }
   return {

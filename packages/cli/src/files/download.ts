@@ -52,8 +52,9 @@ interface Content {
 export async function get(context: Context, wanted: readonly string[], flags: GetFlags): Promise<void> {
   const { output = '', format } = flags
   const isFolder = output === '' || output.endsWith('/') || output.endsWith(sep)
-  if (wanted.length > 1 && !isFolder)
+  if (wanted.length > 1 && !isFolder) {
     throw new CommandError(`to write all of them into one folder, add a slash: -o ${quoted(`${output}/`)}`)
+  }
   if (output === '-') throw new CommandError('`pinset get` writes files; to print one, use `pinset cat`')
   await withSource(context, flags, async (source) => {
     const found = new Map<string, Content>()
@@ -61,13 +62,15 @@ export async function get(context: Context, wanted: readonly string[], flags: Ge
     const hint = wanted.length > 1 ? '`pinset ls` lists the names. Write the target after -o' : undefined
     for (const what of wanted) {
       const content = await findContent(context, source, what, hint)
-      if (isFolder && checkName(Buffer.from(content.name)) !== undefined)
+      if (isFolder && checkName(Buffer.from(content.name)) !== undefined) {
         throw new CommandError(`${JSON.stringify(what)} is no name for a file; give a name with -o`)
+      }
       const target = isFolder ? join(output, format === 'car' ? `${content.name}.car` : content.name) : output
-      if (found.has(target))
+      if (found.has(target)) {
         throw new CommandError(
           `two of them would be written to ${target}; get each of them alone, with its own --output`,
         )
+      }
       found.set(target, content)
     }
     // If this fails, the download says why.
@@ -79,10 +82,12 @@ export async function get(context: Context, wanted: readonly string[], flags: Ge
       if (error instanceof UnreadableError) advice = `. ${source.advice}`
       context.note(`not saved: ${path}: ${error.message}`)
     }
-    for (const [target, content] of found)
+    for (const [target, content] of found) {
       await download(context, content, target, { ...flags, maxLosses: source.maxLosses, onFailure })
-    if (failures > 0)
+    }
+    if (failures > 0) {
       throw new CommandError(`${failures === 1 ? '1 entry was' : `${failures} entries were`} not saved${advice}`)
+    }
   })
 }
 
@@ -124,8 +129,9 @@ export async function cat(context: Context, what: string, flags: ReadFlags): Pro
     const { cid, getBlock } = await findContent(context, source, what)
     const node = await readNode(getBlock, cid)
     if (node.kind === 'directory') throw new CommandError('this is a directory; give the path of a file in it')
-    if (node.kind === 'symlink')
+    if (node.kind === 'symlink') {
       throw new CommandError(`this is a symbolic link to ${node.target.toString()}; give the path of a file`)
+    }
     for await (const chunk of readFile(getBlock, node)) await context.write(chunk, () => release(chunk))
   })
 }
@@ -137,11 +143,12 @@ export async function* storedLinks(context: Context, source: ContentSource, what
   const groups =
     node.kind === 'directory' ? readEntries(getBlock, { cid, node }) : [[{ name: Buffer.from(name), cid, dagBytes: 0 }]]
   const describe = createDescriber(getBlock)
-  for await (const links of groups)
+  for await (const links of groups) {
     for (const link of links) {
       const unknown: IpfsLink = { name: link.name.toString(), cid: link.cid, kind: 'unknown', contentBytes: 0 }
       yield await describe(link).catch(() => unknown)
     }
+  }
 }
 
 /** Lists the pins of a stopped peer. Without a pinset, lists the roots of its blocks. */

@@ -35,20 +35,25 @@ const COLUMNS: readonly Column<Change>[] = [
 export async function listChanges(context: Context, found: FoundPin, blockTimeoutMs: number): Promise<void> {
   using source = runningSource(context.client, blockTimeoutMs)
   const changes = await Array.fromAsync(readChanges(source, found))
-  if (changes.length === 0)
+  if (changes.length === 0) {
     throw new CommandError(`no version has ${JSON.stringify(found.path)}; \`pinset ls NAME\` lists the files`)
-  if (context.json)
+  }
+  if (context.json) {
     await context.printAll(changes, ({ version: { version, createdMs }, ...rest }) => ({
       version,
       created: timeToText(createdMs),
       ...rest,
     }))
-  else await context.printTable(COLUMNS, changes)
-  if (changes.some(({ change }) => change === 'unreadable'))
+  } else {
+    await context.printTable(COLUMNS, changes)
+  }
+  if (changes.some(({ change }) => change === 'unreadable')) {
     throw new CommandError(`some versions cannot be read. ${source.advice}`)
+  }
   const last = changes.findLast(({ cid }) => cid !== undefined)?.version
-  if (last !== undefined && context.isTerminal)
+  if (last !== undefined && context.isTerminal) {
     context.note(`to get a version: ${commandText('get', context.options.owner, `${versionText(last)}/${found.path}`)}`)
+  }
 }
 
 /** If the error says that the path is missing, adds the newest version that has it. */
@@ -103,6 +108,8 @@ async function findEntry(source: ContentSource, version: ListedRequest, path: st
 
 /** A new date alone also changes the CID. */
 async function hasOtherContent(before: Entry, after: Entry): Promise<boolean> {
-  for await (const { kind } of diffTrees(before, after)) if (kind !== 'attributes') return true
+  for await (const { kind } of diffTrees(before, after)) {
+    if (kind !== 'attributes') return true
+  }
   return false
 }

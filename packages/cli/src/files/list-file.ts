@@ -30,7 +30,10 @@ export class ListFile implements AsyncDisposable {
     this.#context = context
   }
 
-  /** @param options.again - the list will be read more than once. So read a copy, because a pipe has its content only once, and a file may change. */
+  /**
+   * @param options.again - the list will be read more than once. So read a copy, because a pipe has its content only
+   *   once, and a file may change.
+   */
   async open({ again }: { readonly again: boolean }): Promise<void> {
     const { signal } = this.#context
     const fail = (cause: unknown): Promise<never> => Promise.reject(cannotRead(this.#path, cause))
@@ -41,7 +44,10 @@ export class ListFile implements AsyncDisposable {
     })
   }
 
-  /** Call this after `open`. A crash may leave a backup that is empty or has only zeros; then the name of the file decides. */
+  /**
+   * Call this after `open`. A crash may leave a backup that is empty or has only zeros; then the name of the file
+   * decides.
+   */
   async isBackup(): Promise<boolean> {
     const chunks = this.chunks()
     const first = await chunks.next()
@@ -54,7 +60,11 @@ export class ListFile implements AsyncDisposable {
     return byte === BACKUP_SIGNATURE.charCodeAt(0) || (byte === 0 && this.#path.endsWith('.backup'))
   }
 
-  /** Call this instead of `open`. The peer would not wait for a source that asks for a pause. @returns why the end of the list is missing. */
+  /**
+   * Call this instead of `open`. The peer would not wait for a source that asks for a pause.
+   *
+   * @returns why the end of the list is missing.
+   */
   async download(chunks: AsyncIterable<Uint8Array>): Promise<SourceError | undefined> {
     await using file = await open(await this.#useCopy(), 'a')
     try {
@@ -81,7 +91,10 @@ export class ListFile implements AsyncDisposable {
     if (this.#temporary !== null) await rm(this.#temporary, { recursive: true, force: true })
   }
 
-  /** How much of the file was read: `, 40% of the list`. Empty for standard input, and at the end, because reading is ahead of the pins. */
+  /**
+   * How much of the file was read: `, 40% of the list`. Empty for standard input, and at the end, because reading is
+   * ahead of the pins.
+   */
   get share(): string {
     if (this.#file === null || this.#file.bytesRead >= this.#bytes) return ''
     return `, ${Math.floor((this.#file.bytesRead / this.#bytes) * 100)}% of the list`

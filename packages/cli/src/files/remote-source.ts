@@ -1,4 +1,7 @@
-/** The sources of `pinset state import --from` and `import-blocks`. The command reads them, so the peer needs no token and no way to reach them. */
+/**
+ * The sources of `pinset state import --from` and `import-blocks`. The command reads them, so the peer needs no token
+ * and no way to reach them.
+ */
 import { bytesText, countText, numberText } from '@pinset/model'
 import { copyContent, type Destination, openSource, type PinToCopy, type Source } from '@pinset/sources'
 
@@ -9,7 +12,11 @@ import { someOf } from '../options/names.ts'
 import { tokenFrom } from '../options/secrets.ts'
 
 export interface RemoteSource extends Source {
-  /** Copies the content of recorded pins. @returns an error if the source lacks some of it. */
+  /**
+   * Copies the content of recorded pins.
+   *
+   * @returns an error if the source lacks some of it.
+   */
   copy(pins: readonly PinToCopy[]): Promise<Error | undefined>
 }
 
@@ -31,10 +38,11 @@ export async function importBlocks(context: Context, from: string): Promise<void
   const remote = /^https?:\/\//u.test(from) ? await openSource(from, { signal }) : undefined
   const getBlock: Source['getBlock'] = disk ? async (cid) => (await disk.get(cid)) ?? Buffer.of() : remote?.getBlock
   const title = remote?.title ?? from
-  if (getBlock === undefined)
+  if (getBlock === undefined) {
     throw new CommandError(
       `cannot read blocks in ${title}; name the data directory of an old peer, and check that you may read it. For the disk of a Kubo, run \`ipfs daemon --offline\` on a copy, and name the URL of its API`,
     )
+  }
   const pins = await Array.fromAsync(client.pins(), ({ cid, mode }) => ({ cid, mode }))
   if (pins.length === 0) throw refusal('the cluster has no pins; first restore a backup with `pinset state import`')
   const failure = await copy(context, { title, getBlock }, pins, 'run the command again with the disk of another peer')

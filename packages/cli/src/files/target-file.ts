@@ -1,4 +1,6 @@
-/** The files that `unpack` writes or compares. The calls are synchronous, which is several times faster for small files. */
+/**
+ * The files that `unpack` writes or compares. The calls are synchronous, which is several times faster for small files.
+ */
 import { MAX_BLOCK_BYTES } from '@pinset/dag'
 import type { FileNode, PlacedPart, UnixfsNode } from '@pinset/unixfs'
 import { hash } from 'node:crypto'
@@ -6,7 +8,10 @@ import fs from 'node:fs'
 
 const { O_CREAT, O_NOFOLLOW, O_RDONLY, O_RDWR } = fs.constants
 
-/** `compare`: the file has its name already, and is only read. Otherwise a hidden file is written, which may be left from an earlier run. */
+/**
+ * `compare`: the file has its name already, and is only read. Otherwise a hidden file is written, which may be left
+ * from an earlier run.
+ */
 type Use = 'compare' | 'create' | 'replace'
 
 /** A file whose parts arrive in any order. */

@@ -47,7 +47,9 @@ const MAX_BATCHES = 3
 /** The first block of an entry is rarely larger. */
 const USUAL_BLOCK_BYTES = 256 << 10
 const SLASH = Buffer.from('/')
-/** On Windows, such names lead to other folders, to hidden streams or to devices, or other programs cannot open them. */
+/**
+ * On Windows, such names lead to other folders, to hidden streams or to devices, or other programs cannot open them.
+ */
 const NOT_ON_WINDOWS = /[\\:*?"<>|\p{Cc}\uFFFD]|[. ]$|^(?:con|prn|aux|nul|(?:com|lpt)[1-9¹²³]) *(?:\.|$)/iu
 const DIFFERS = 'it exists already, with other content; use --force to replace it'
 /** These errors concern one entry. Others, such as a full disk, end the command. */
@@ -108,11 +110,17 @@ interface Task {
   /** @returns true if the block is not needed any more. */
   readonly trySkip?: () => boolean
   readonly run: (block: Uint8Array) => void
-  /** Called after an error. @returns false if the entry was reported before. */
+  /**
+   * Called after an error.
+   *
+   * @returns false if the entry was reported before.
+   */
   readonly giveUp?: (error: unknown) => boolean
 }
 
-/** @throws {CommandError} when the disk is full, or at the `ExpansionLimit`. Errors of the source are thrown unchanged. */
+/**
+ * @throws {CommandError} when the disk is full, or at the `ExpansionLimit`. Errors of the source are thrown unchanged.
+ */
 export async function unpack(getBlock: GetBlock, root: CID, target: string, options: UnpackOptions): Promise<Unpacked> {
   try {
     checkParent(target)
@@ -131,7 +139,10 @@ export function checkName(name: Buffer): string | undefined {
   return NOT_ON_WINDOWS.test(name.toString()) ? 'Windows does not allow its name' : undefined
 }
 
-/** Many disks take `a` and `A`, or two Unicode forms, for one name. So each existing file belongs to one entry, which no other entry replaces. */
+/**
+ * Many disks take `a` and `A`, or two Unicode forms, for one name. So each existing file belongs to one entry, which no
+ * other entry replaces.
+ */
 function claimName({ path, unclaimed }: Place): void {
   const name = path.subarray(path.lastIndexOf(SLASH) + 1)
   if (unclaimed === undefined || unclaimed.delete(name.toString('latin1'))) return
@@ -226,10 +237,11 @@ class Unpacker {
   }
 
   #addEntries(folder: Place, cid: CID, node: DirectoryNode): void {
-    if (this.#options.isLimited && !this.#limit.allows(cid, node))
+    if (this.#options.isLimited && !this.#limit.allows(cid, node)) {
       throw new CommandError(
         'stopped, because a few blocks repeat the same folders very often, which can fill a disk. If you trust this content, run the command again with --no-limit',
       )
+    }
     for (const shard of node.shards) {
       const run = (block: Uint8Array): void => this.#addEntries(folder, shard.cid, decodeShard(shard.cid, block))
       this.#stack.push({ path: folder.path, cid: shard.cid, bytes: 0, run })
@@ -246,8 +258,9 @@ class Unpacker {
     const { target } = node
     if (target.length === 0 || target.includes(0)) throw new EntryError('it is a link without a valid target')
     // Node.js looks at the target, and Windows would log in to that machine as this user.
-    if (process.platform === 'win32' && /^[\\/][\\/?]/u.test(target.toString()))
+    if (process.platform === 'win32' && /^[\\/][\\/?]/u.test(target.toString())) {
       throw new EntryError('it is a link to another machine or to a device')
+    }
     if (found?.isSymbolicLink() === true && readlinkSync(path, 'buffer').equals(target)) return this.#count(0, true)
     if (found !== undefined) this.#remove(path)
     symlinkSync(target, path)
@@ -287,8 +300,9 @@ class Unpacker {
 
   /** Compares or writes the content of one block, and queues its parts. */
   #fill(file: TargetFile, node: FileNode, start: number): void {
-    if (file.use !== 'compare') file.write(node.data, start)
-    else if (!file.read(start, node.data.byteLength).equals(node.data)) {
+    if (file.use !== 'compare') {
+      file.write(node.data, start)
+    } else if (!file.read(start, node.data.byteLength).equals(node.data)) {
       this.#close(file)
       return this.#replaceFile(file.path, file.node)
     }

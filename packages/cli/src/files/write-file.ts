@@ -46,8 +46,9 @@ export async function writeFileOnce(
 
 /** @throws {CommandError} when the folder of the target is missing. */
 export function checkParent(target: string): void {
-  if (lstatSync(dirname(target), { throwIfNoEntry: false }) === undefined)
+  if (lstatSync(dirname(target), { throwIfNoEntry: false }) === undefined) {
     throw new CommandError(`there is no folder ${dirname(target)}; create it first`)
+  }
 }
 
 function checkTarget(target: string, replace: boolean): void {

@@ -21,14 +21,21 @@ export function parsing<Value>(parse: (text: string) => Value, advice = ''): (te
   }
 }
 
-/** Reads a duration such as `90s`. A number without a unit means seconds, as in `ipfs-cluster-ctl`. @returns milliseconds. */
+/**
+ * Reads a duration such as `90s`. A number without a unit means seconds, as in `ipfs-cluster-ctl`.
+ *
+ * @returns milliseconds.
+ */
 export const duration = parsing((text) => {
   const milliseconds = parseDuration(/^\d+(?:\.\d+)?$/u.test(text) ? `${text}s` : text)
   if (milliseconds <= 0) throw new InvalidArgumentError('it must be more than 0')
   return milliseconds
 })
 
-/** How long a pin or an invitation is valid, in milliseconds. It needs a unit: whoever writes `30` may mean days, and the pin would be gone after 30 seconds. */
+/**
+ * How long a pin or an invitation is valid, in milliseconds. It needs a unit: whoever writes `30` may mean days, and
+ * the pin would be gone after 30 seconds.
+ */
 export function lifetime(text: string): number {
   if (/^\d+(?:\.\d+)?$/u.test(text)) throw new InvalidArgumentError(`it needs a unit, such as ${text}d or ${text}h`)
   const milliseconds = duration(text)
@@ -42,7 +49,9 @@ export const content = parsing((text) => {
     const path = parseContentAddress(text)?.path
     if (path === undefined) throw new InvalidArgumentError('the URL of content looks like https://HOST/ipfs/CID')
     parseContent(path)
-  } else if (splitPath(text).path === '') parseContent(text)
+  } else if (splitPath(text).path === '') {
+    parseContent(text)
+  }
   return text
 }, '. To add files or folders, use `pinset add`')
 
@@ -51,7 +60,11 @@ export function integer(text: string): number {
   return Number(text)
 }
 
-/** A number of peers. @returns −1 for `all`, and null for a wrong text. */
+/**
+ * A number of peers.
+ *
+ * @returns −1 for `all`, and null for a wrong text.
+ */
 function parseFactor(text: string): number | null {
   const factor = text === 'all' ? -1 : Number(text)
   return /^(?:all|-?\d{1,9})$/u.test(text) && factor >= -1 ? factor : null
@@ -102,7 +115,11 @@ export function peerAddress(text: string): string {
   )
 }
 
-/** A number of versions. @returns 0 for `all`. */
+/**
+ * A number of versions.
+ *
+ * @returns 0 for `all`.
+ */
 export function versionCount(text: string): number {
   if (text === 'all') return 0
   if (/^[1-9]\d{0,5}$/u.test(text)) return Number(text)

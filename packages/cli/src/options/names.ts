@@ -10,7 +10,11 @@ import { CommandError } from '../command-error.ts'
 const MAX_CANDIDATES = 10
 const IPNS_PATH = /^(?:ipns:\/\/|\/ipns\/)(.+)$/u
 
-/** Reads a CID, or a path such as `CID/album`, `/ipfs/CID/album` or `/ipns/NAME`. @throws {InvalidRequestError} */
+/**
+ * Reads a CID, or a path such as `CID/album`, `/ipfs/CID/album` or `/ipns/NAME`.
+ *
+ * @throws {InvalidRequestError}
+ */
 export function parseContent(text: string): CID | IpfsPath {
   const name = IPNS_PATH.exec(text)?.[1]
   if (name !== undefined) return `/ipns/${name}`
@@ -27,10 +31,11 @@ export async function findPeer(client: PinsetClient, text: string): Promise<Peer
   const names = members.map(({ name }) => name).sort()
   const named = members.filter(({ name }) => name === text && text !== '')
   const [first, ...others] = named
-  if (first === undefined)
+  if (first === undefined) {
     throw new CommandError(
       `no peer is named ${JSON.stringify(text)}, and it is not a peer id; the peers are ${names.join(', ')}`,
     )
+  }
   if (others.length === 0) return first.peerId
   throw new CommandError(`${named.length} peers match ${JSON.stringify(text)}; use the peer id instead`, {
     details: someOf(

@@ -1,4 +1,7 @@
-/** Finds the pin for a text that a person has typed. `findPin` of the client has the rules; this module adds notes and advice for the command line. */
+/**
+ * Finds the pin for a text that a person has typed. `findPin` of the client has the rules; this module adds notes and
+ * advice for the command line.
+ */
 import type { FoundPin, IpfsPath, ListedRequest, NameSource, RequestFilters } from '@pinset/client'
 import { findPin, splitPath, UnknownNameError } from '@pinset/client'
 import { attempt, otherVersionOf, ownerToName } from '@pinset/model'
@@ -74,8 +77,9 @@ export class PinNames {
       const { name } = problem
       if (problem.kind === 'owner') throw ownedByOthers(JSON.stringify(name), problem.requests, isChange)
       const list = commandText('versions', owner, name)
-      if (problem.kind === 'version')
+      if (problem.kind === 'version') {
         throw new CommandError(`${name} has no version ${problem.version}; ${list} lists its versions`)
+      }
       const cid = await this.#findBeginning(name)
       if (cid === undefined) throw notFound(name, options)
       return { ...(await findPin(source, cid)), path: splitPath(text).path }
@@ -142,8 +146,9 @@ export class PinNames {
     const start = text.replace(/…$/u, '')
     if (start.length < LEAST_CID_CHARACTERS || !/^\w+$/u.test(start)) return undefined
     const found = new Map<string, CID>()
-    for await (const { cid } of this.#finder.pins())
+    for await (const { cid } of this.#finder.pins()) {
       if (cid.toString().startsWith(start)) found.set(cid.toString(), cid)
+    }
     if (found.size <= 1) return [...found.values()][0]
     throw new CommandError(`${found.size} CIDs begin with ${start}; use the whole CID`, {
       details: someOf([...found.keys()]),

@@ -12,12 +12,15 @@ export const TOKEN_FILE_OPTION = {
   '--token-file <file>': 'file with the token of the source, or with NAME:PASSWORD; - is standard input',
 } as const
 
-/** Other users of this machine can read a command line. So the invitation may also come from a file or standard input. */
+/**
+ * Other users of this machine can read a command line. So the invitation may also come from a file or standard input.
+ */
 export async function invitationFrom(text: string, io: Io): Promise<string> {
-  if (!isInvitationThere(text))
+  if (!isInvitationThere(text)) {
     throw new CommandError(
       'this is no invitation, and there is no such file; copy the whole line that `pinset invite` prints on a machine of the cluster',
     )
+  }
   return text.startsWith('pinset1') ? text : await textFrom(text, io, 'invitation')
 }
 
@@ -38,17 +41,19 @@ export function isInvitationThere(text: string): boolean {
 
 /** The error does not name the file, because people give the token itself by mistake. */
 export async function tokenFrom(file: string | undefined, io: Io): Promise<string | undefined> {
-  if (file !== undefined && file !== '-' && !existsSync(file))
+  if (file !== undefined && file !== '-' && !existsSync(file)) {
     throw new CommandError('there is no such --token-file; give the path of a file that contains the token')
+  }
   return file && (await textFrom(file, io, 'token'))
 }
 
 /** Reads standard input. A password may begin or end with a space, so this removes only the final line break. */
 export async function passwordFrom(io: Io): Promise<string> {
-  if (io.stdin.isTTY === true)
+  if (io.stdin.isTTY === true) {
     throw new CommandError(
       'the terminal would show the password; read it from a file or a pipe: `--password-stdin < FILE`',
     )
+  }
   return (await bytesFrom('-', io, 'password')).toString().replace(/\r?\n$/u, '')
 }
 

@@ -44,8 +44,9 @@ export function usageMessage(text: string, program: Command, argv: readonly stri
   const path = commandWords(program, argv)
   const unknown = /^unknown command '(.*?)'/su.exec(message)?.[1] ?? ''
   if (path === 'pinset' && ADVICE.has(unknown)) return `unknown command '${unknown}'; use ${ADVICE.get(unknown)}`
-  if (path === 'pinset pin' && isContentAddress(unknown))
+  if (path === 'pinset pin' && isContentAddress(unknown)) {
     return `to pin it, use ${commandText('pin add', undefined, unknown)}`
+  }
   if (/^unknown option '-[^-'].+'$/u.test(message)) return `${message}; if this is a name, write -- before it`
   const needsHelp =
     /^(?:unknown|missing|too many)|argument missing$/u.test(message) && !message.includes('(Did you mean')

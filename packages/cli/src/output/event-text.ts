@@ -36,8 +36,9 @@ export class EventTexts {
       case 'status':
         return this.#statusText(event)
       case 'missed':
-        if (this.#begun.has(event.peerId))
+        if (this.#begun.has(event.peerId)) {
           return [`some changes on ${this.#nameOf(event.peerId)} are not shown; see \`pinset status\``]
+        }
         this.#begun.add(event.peerId)
         return []
       case 'members':
@@ -69,8 +70,9 @@ export class EventTexts {
   #memberTexts(members: readonly MemberStatus[]): readonly string[] {
     const before = this.#members
     this.#members = new Map(members.map((member) => [member.peerId, member]))
-    if (before.size === 0)
+    if (before.size === 0) {
       return members.filter(({ reachable }) => !reachable).map((member) => `${nameOf(member)} does not answer`)
+    }
     const left = [...before.values()].filter(({ peerId }) => !this.#members.has(peerId))
     return [
       ...left.map((member) => `${nameOf(member)} was removed from the cluster`),

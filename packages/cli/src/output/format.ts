@@ -24,8 +24,8 @@ import {
 type NamedPeer = Parameters<typeof nameOf>[0]
 
 /**
- * Makes text from other people, such as names, safe for a terminal. Control characters, line separators and characters that change the writing
- * direction become escape sequences.
+ * Makes text from other people, such as names, safe for a terminal. Control characters, line separators and characters
+ * that change the writing direction become escape sequences.
  */
 export function visible(text: string): string {
   return text.replaceAll(/[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu, (character) => {
@@ -138,7 +138,11 @@ export function versionText({ name, version, cid }: Pick<ListedRequest, 'name' |
   return name === '' ? cid.toString() : `${name}@${version}`
 }
 
-/** A request in a sentence, such as `photos@3 of alice`. @param reader - the owner that needs no mention. */
+/**
+ * A request in a sentence, such as `photos@3 of alice`.
+ *
+ * @param reader - the owner that needs no mention.
+ */
 export function requestText(request: ListedRequest, reader: string): string {
   const text = request.name === '' ? 'a pin without a name' : versionText(request)
   return request.owner === reader ? text : `${text} of ${ownerToName(request.owner)}`
@@ -151,7 +155,9 @@ export function commandText(command: string, owner: string | undefined, ...names
   return `\`${['pinset', command, ...option, ...endOfOptions, ...names.map(quoted)].join(' ')}\``
 }
 
-/** Adds `--data` to the commands in a message that are meant for this machine. Without it, they would use another peer. */
+/**
+ * Adds `--data` to the commands in a message that are meant for this machine. Without it, they would use another peer.
+ */
 export function withDataOption(message: string, data: string | undefined): string {
   if (data === undefined) return message
   const local =
@@ -190,7 +196,10 @@ export function clusterText(status: ClusterStatus): string {
   )
 }
 
-/** Whether a peer counts when the cluster decides, with the settings that an operator has changed: `no vote, may be away`. */
+/**
+ * Whether a peer counts when the cluster decides, with the settings that an operator has changed: `no vote, may be
+ * away`.
+ */
 export function voteText({ suffrage, wanted, vote, mayBeAway }: MemberStatus): string {
   const role = suffrage === 'voter' ? 'voter' : wanted === 'voter' ? 'catching up' : 'no vote'
   return `${role}${vote === 'auto' ? '' : ' (forced)'}${mayBeAway ? ', may be away' : ''}`

@@ -1,6 +1,6 @@
 /**
- * The log of a peer on standard error: JSON lines, or on a terminal one short line for each entry. The journal of systemd also gets all details, and a
- * terminal if `PINSET_LOG` is set.
+ * The log of a peer on standard error: JSON lines, or on a terminal one short line for each entry. The journal of
+ * systemd also gets all details, and a terminal if `PINSET_LOG` is set.
  */
 import { type LogFields, type Logger, PinsetError } from '@pinset/interface'
 import { fstatSync } from 'node:fs'
@@ -26,10 +26,13 @@ const SYSLOG_PRIORITIES: Readonly<Record<string, string>> = { DEBUG: '<7>', INFO
 /** @throws {CommandError} when `PINSET_LOG` is not a log level. */
 export function createLogger(io: Io): Logger {
   const level = io.env['PINSET_LOG'] || 'info'
-  if (!LEVELS.includes(level))
+  if (!LEVELS.includes(level)) {
     throw new CommandError(`PINSET_LOG=${level} is not a log level; use ${LEVELS.join(', ')}`)
+  }
   const stream = streamFor(io)
-  /** Text from others, such as the name of a peer, must not control the terminal, and must not look like another entry. */
+  /**
+   * Text from others, such as the name of a peer, must not control the terminal, and must not look like another entry.
+   */
   const shown = (value: unknown): unknown => {
     if (value instanceof PinsetError) return shown(value.message)
     if (Array.isArray(value)) return value.map(shown)
@@ -53,7 +56,7 @@ export function createLogger(io: Io): Logger {
 }
 
 function streamFor({ stderr, env }: Io): DestinationStream {
-  if (stderr.isTTY === true)
+  if (stderr.isTTY === true) {
     return PinoPretty({
       destination: stderr,
       colorize: env['NO_COLOR'] === undefined,
@@ -63,6 +66,7 @@ function streamFor({ stderr, env }: Io): DestinationStream {
         ? { singleLine: true }
         : { hideObject: true, messageFormat: (entry, key) => indented(shortEntry(entry, key), stderr) }),
     })
+  }
   if (!isJournal({ stderr, env })) return stderr
   return PinoPretty({
     destination: stderr,

@@ -1,8 +1,9 @@
 /**
  * Shows progress in the last line of a terminal.
  *
- * The line is removed before any other output, and drawn again below it. It never fills the window, because terminals treat the right margin
- * differently. The cursor waits at the beginning of the line, so that the `^C` of the terminal overwrites the line.
+ * The line is removed before any other output, and drawn again below it. It never fills the window, because terminals
+ * treat the right margin differently. The cursor waits at the beginning of the line, so that the `^C` of the terminal
+ * overwrites the line.
  */
 import type { Io } from '../io.ts'
 import { visible } from './format.ts'

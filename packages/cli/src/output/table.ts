@@ -30,7 +30,10 @@ export function cut(text: string, width: number): string {
   return `${kept}…`
 }
 
-/** Breaks lines between words. A command in backquotes stays whole, so that it can be copied. Other programs get the text as it is. */
+/**
+ * Breaks lines between words. A command in backquotes stays whole, so that it can be copied. Other programs get the
+ * text as it is.
+ */
 export function wrapped(text: string, { isTTY, columns }: Window): string {
   if (isTTY !== true) return text
   const windowWidth = columns || 80
@@ -46,7 +49,10 @@ export function wrapped(text: string, { isTTY, columns }: Window): string {
   })
 }
 
-/** The lines of a table. A terminal gets a title line, and lines that fit its window. Other programs get the whole fields with tabs between them. */
+/**
+ * The lines of a table. A terminal gets a title line, and lines that fit its window. Other programs get the whole
+ * fields with tabs between them.
+ */
 export function tableLines<Row>(possible: readonly Column<Row>[], rows: readonly Row[], output: Window): string[] {
   const columns = possible.filter(({ cell, usual }) => usual === undefined || rows.some((row) => cell(row) !== usual))
   const texts = rows.map((row) => columns.map(({ cell }) => visible(cell(row))))

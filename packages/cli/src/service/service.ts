@@ -1,4 +1,7 @@
-/** A service is data: one file, and the command lines that tell a service manager about it. This module writes the file and runs the lines. */
+/**
+ * A service is data: one file, and the command lines that tell a service manager about it. This module writes the file
+ * and runs the lines.
+ */
 import childProcess from 'node:child_process'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir, userInfo } from 'node:os'

@@ -12,7 +12,9 @@ import { removeService, type Service, succeeds } from './service.ts'
 import { systemdServices } from './systemd.ts'
 import { windowsService } from './windows.ts'
 
-/** The possible services, the best first; only the installed service, if there is one. Empty without a service manager. */
+/**
+ * The possible services, the best first; only the installed service, if there is one. Empty without a service manager.
+ */
 export function listServices(directory: string, startOptions: readonly string[] = []): readonly Service[] {
   const { platform, execPath, argv } = process
   if (platform !== 'darwin' && platform !== 'win32' && !existsSync('/run/systemd/system')) return []
@@ -39,20 +41,27 @@ export function isInstalled({ file }: Service): boolean {
 
 /** The first service that this user may install or remove. */
 export async function chooseService(services: readonly Service[], signal: AbortSignal): Promise<Service> {
-  for (const service of services) if (await succeeds(service.checkRights, signal)) return service
+  for (const service of services) {
+    if (await succeeds(service.checkRights, signal)) return service
+  }
   const isNew = !services.some(isInstalled)
   const details = [
     process.platform === 'win32'
       ? 'Open the terminal with "Run as administrator", and run the command again.'
       : 'Run the command in a terminal, as a user who may use sudo.',
   ]
-  if (isNew && process.platform === 'linux')
+  if (isNew && process.platform === 'linux') {
     details.push(`Or ask an administrator to run \`loginctl enable-linger ${userInfo().username}\`.`)
+  }
   if (isNew) details.push('Or add --foreground to run the peer in this terminal.')
   throw new CommandError(`you have no right to ${isNew ? 'install a' : 'change the'} service`, { details })
 }
 
-/** Removes the service, and stops the peer. @returns false if there was neither. */
+/**
+ * Removes the service, and stops the peer.
+ *
+ * @returns false if there was neither.
+ */
 export async function takeDown(directory: string, signal: AbortSignal): Promise<boolean> {
   const installed = listServices(directory).filter(isInstalled)
   if (installed.length > 0) await removeService(await chooseService(installed, signal), signal)

@@ -14,10 +14,11 @@ import { wrapped } from '../output/table.ts'
 export async function confirm(context: Context, question: string, { yes }: { readonly yes: boolean }): Promise<void> {
   if (yes) return
   const { stdin, stderr } = context.io
-  if (stdin.isTTY !== true)
+  if (stdin.isTTY !== true) {
     throw new CommandError(
       `nothing has changed, because this command has to ask first: ${question}? To say yes, add --yes`,
     )
+  }
   const terminal = createInterface({ input: stdin, output: stderr })
   try {
     const asked = terminal.question(`${wrapped(`${question}? [y/N]`, stderr)} `, { signal: context.signal })

@@ -13,8 +13,9 @@ const MOST_NOTES = 3
 
 /** If all peers keep the pin, there is nothing to choose. */
 export function noteVainAllocations(context: Context, flags: PinFlags, pin: Pick<Pin, 'allocations'>): void {
-  if (flags.allocations !== undefined && pin.allocations.length === 0)
+  if (flags.allocations !== undefined && pin.allocations.length === 0) {
     context.note('all peers keep this pin, so --allocations has no effect; to choose some peers, add --replication')
+  }
 }
 
 /** Users expect that a pin by CID is public. */
@@ -30,15 +31,20 @@ export function notePrivate(context: Context, flags: PinFlags, { cid, visibility
 
 /** @param before - includes the request as it was, unless it is new. */
 export function noteNewExpiry(context: Context, before: readonly ListedRequest[], request: ListedRequest): void {
-  if (request.expireAtMs === null || !before.some(({ id, expireAtMs }) => id === request.id && expireAtMs === null))
+  if (request.expireAtMs === null || !before.some(({ id, expireAtMs }) => id === request.id && expireAtMs === null)) {
     return
+  }
   const undo = commandText('pin set --no-expiry', context.options.owner, versionText(request))
   context.note(
     `${versionText(request)} was permanent, and now expires at ${dateText(request.expireAtMs)} UTC; to keep it: ${undo}`,
   )
 }
 
-/** A plain pin inherits nothing. @param versions - of the same name, the newest first. */
+/**
+ * A plain pin inherits nothing.
+ *
+ * @param versions - of the same name, the newest first.
+ */
 export function noteEndOfRetention(context: Context, request: ListedRequest, versions: readonly ListedRequest[]): void {
   const [newest, before] = versions
   if (newest?.id !== request.id || request.keep !== 0 || before === undefined || before.keep === 0) return
@@ -47,7 +53,11 @@ export function noteEndOfRetention(context: Context, request: ListedRequest, ver
   )
 }
 
-/** The strongest request for a CID counts. Names the requests that overrule an option of this command. @param all - the requests for the same CID. */
+/**
+ * The strongest request for a CID counts. Names the requests that overrule an option of this command.
+ *
+ * @param all - the requests for the same CID.
+ */
 export function noteStronger(
   context: Context,
   flags: PinFlags,
@@ -88,7 +98,11 @@ export async function noteDomains(context: Context, names: readonly OwnedName[])
   }
 }
 
-/** For example `www.example.org serves site@3`. @param others - more domains of the same name. */
+/**
+ * For example `www.example.org serves site@3`.
+ *
+ * @param others - more domains of the same name.
+ */
 export function domainsText(first: DomainStatus, others: readonly DomainStatus[] = []): string {
   const { name, served, problem } = first
   const subject = `${someOf([first, ...others].map(({ domain }) => domain)).join(', ')} ${others.length === 0 ? 'serves' : 'serve'}`

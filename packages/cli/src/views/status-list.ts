@@ -60,7 +60,8 @@ const REMOVING: ReadonlySet<string> = new Set(['unpinned', 'unpin_queued', 'unpi
  * Sorted by name, with a summary at the end. Pins without a name come last.
  *
  * @param options.nothing - the message if there is no pin.
- * @param options.removing - also show pins that were removed from the pinset, but not yet from all peers. There may be thousands.
+ * @param options.removing - also show pins that were removed from the pinset, but not yet from all peers. There may be
+ *   thousands.
  */
 export async function printStatusList(
   context: Context,
@@ -97,13 +98,15 @@ export async function printStatus(context: Context, info: GlobalPinInfo): Promis
   const others = info.peers.filter((peer) => !concerned.includes(peer)).map(nameOf)
   if (others.length > 0) context.note(`not needed on ${others.sort().join(', ')}`)
   // Usually all peers have the same problem.
-  for (const [error, peers] of Map.groupBy(rows, (peer) => (peer.status === 'cluster_error' ? '' : peer.error)))
+  for (const [error, peers] of Map.groupBy(rows, (peer) => (peer.status === 'cluster_error' ? '' : peer.error))) {
     if (error !== '') context.note(`${peers.map(nameOf).join(', ')}: ${error}`)
+  }
   if (disksText(copies) !== '') context.note(disksText(copies))
-  if (!copies.isReachable && info.peers.some(({ copy }) => copy?.state === 'damaged'))
+  if (!copies.isReachable && info.peers.some(({ copy }) => copy?.state === 'damaged')) {
     context.note(
       'no peer that answers has a complete copy; if this does not change, add the same files again with `pinset add`',
     )
+  }
 }
 
 /** For example `12.3 MB, checked 2026-05-01 12:00:00`. */

@@ -22,7 +22,9 @@ export async function printStatusSummary(context: Context, members: readonly Mem
   context.note(summary(counts, members, problems.length))
 }
 
-/** Failed pins come first. Pins that only lack the copy of a silent peer are left out, because these may be all pins. */
+/**
+ * Failed pins come first. Pins that only lack the copy of a silent peer are left out, because these may be all pins.
+ */
 export async function findProblemPins(
   client: PinsetClient,
   failed: readonly PinStatus[],

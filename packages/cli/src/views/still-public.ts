@@ -13,7 +13,11 @@ interface Labelled {
   readonly label: string
 }
 
-/** Call this after the write. @returns a sentence for each of these pins whose content is public. */
+/**
+ * Call this after the write.
+ *
+ * @returns a sentence for each of these pins whose content is public.
+ */
 export async function findStillPublic<Pin extends Labelled>(
   context: Context,
   pins: readonly Pin[],
@@ -21,12 +25,14 @@ export async function findStillPublic<Pin extends Labelled>(
   const reasons = new Map<Pin, string>()
   for (const pin of pins) {
     const found = await context.client.visibility(pin.cid, { consistency: 'linearizable' })
-    if (found.uncheckedPeers !== undefined)
+    if (found.uncheckedPeers !== undefined) {
       context.note(
         `warning: ${found.uncheckedPeers.join(', ')} could not be asked whether a public folder contains ${pin.label}; repeat this command later`,
       )
-    if (found.visibility === 'public')
+    }
+    if (found.visibility === 'public') {
       reasons.set(pin, `${pin.label} is still public, because ${await reasonText(context, found)}`)
+    }
   }
   return reasons
 }

@@ -1,4 +1,7 @@
-/** The one placement function, for new pins, repairs, removals and other factors. The result depends only on the arguments, and not on their order. */
+/**
+ * The one placement function, for new pins, repairs, removals and other factors. The result depends only on the
+ * arguments, and not on their order.
+ */
 import type { AllocationRequest } from '@pinset/consensus'
 import { type PeerId, RefusedError } from '@pinset/interface'
 import { bytesText, countNodes, nameOf } from '@pinset/model'
@@ -12,13 +15,18 @@ export interface Candidate {
   readonly ipfsPeerId?: string | undefined
   /** Properties that the operator has given to this peer, such as `site: berlin`. */
   readonly tags: Readonly<Record<string, string>>
-  /** Without the bytes that the peer still has to fetch. Null: not known yet. The average of the others is used then. */
+  /**
+   * Without the bytes that the peer still has to fetch. Null: not known yet. The average of the others is used then.
+   */
   readonly freeBytes: number | null
   /** The used and the free space together. Missing: not known. */
   readonly capacityBytes?: number | undefined
   /** Why this peer cannot get new pins now, for people, such as `no response for 3 min`. Null: it can. */
   readonly problem: string | null
-  /** The copies of this peer do not count any more. A short problem is no loss: a peer can restart and keep its pins, and get those for which it is named. */
+  /**
+   * The copies of this peer do not count any more. A short problem is no loss: a peer can restart and keep its pins,
+   * and get those for which it is named.
+   */
   readonly isLost: boolean
 }
 
@@ -27,11 +35,11 @@ const LARGE_SHARE = 0.01
 /**
  * Returns `min` to `max` peers, sorted by peer id. 1 ≤ `min` ≤ `max`.
  *
- * Peers are added only if the current allocations have fewer than `min` copies, or if the user has named them. A current allocation is dropped
- * only if there are more than `max`. `preferences` says which peers are chosen.
+ * Peers are added only if the current allocations have fewer than `min` copies, or if the user has named them. A
+ * current allocation is dropped only if there are more than `max`. `preferences` says which peers are chosen.
  *
- * A peer without room for the pin is chosen only to reach `min`, because it may have most of the blocks from other pins.
- * A peer whose whole space is too small is never chosen.
+ * A peer without room for the pin is chosen only to reach `min`, because it may have most of the blocks from other
+ * pins. A peer whose whole space is too small is never chosen.
  *
  * @throws {RefusedError} when fewer than `min` peers can hold the pin.
  */
@@ -107,8 +115,9 @@ function isBefore(a: readonly number[], b: readonly number[]): boolean {
 }
 
 /**
- * Weighted rendezvous hashing: the chance of a peer to have the highest score for a CID is proportional to its free space. If a peer joins or leaves,
- * the scores of the others stay the same. For a large pin, only the free space counts.
+ * Weighted rendezvous hashing: the chance of a peer to have the highest score for a CID is proportional to its free
+ * space. If a peer joins or leaves, the scores of the others stay the same. For a large pin, only the free space
+ * counts.
  */
 function score({ cid, bytes = 0 }: AllocationRequest, fit: readonly Candidate[]): Map<Candidate, number> {
   const known = fit.flatMap(({ freeBytes }) => freeBytes ?? [])
@@ -118,7 +127,10 @@ function score({ cid, bytes = 0 }: AllocationRequest, fit: readonly Candidate[])
   return new Map(fit.map((each) => [each, (each.freeBytes ?? average) / draw(each)]))
 }
 
-/** A hash of both ids, between 0 and 1. FNV-1a and the last step of MurmurHash3, because SHA-256 takes ten times as long. */
+/**
+ * A hash of both ids, between 0 and 1. FNV-1a and the last step of MurmurHash3, because SHA-256 takes ten times as
+ * long.
+ */
 function fractionOf({ bytes }: CID, peerId: PeerId): number {
   let hash = 0x811c9dc5
   for (let at = 0; at < bytes.length; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193)

@@ -1,7 +1,8 @@
 /**
  * Runs on the leader: allocates pins to peers, and reallocates them when a peer is gone, leaves, or is stuck.
  *
- * The former peers keep the content until the new ones have it (see `hand-over.ts`), so a change of the allocations never costs a copy.
+ * The former peers keep the content until the new ones have it (see `hand-over.ts`), so a change of the allocations
+ * never costs a copy.
  */
 import { type AllocationRequest, pinsetPages } from '@pinset/consensus'
 import { Worker } from '@pinset/dag'
@@ -36,7 +37,10 @@ export interface AllocatorComponents extends CandidatesComponents {
 }
 
 export interface AllocatorInit {
-  /** A peer that is out of reach, or stuck on a pin, for longer counts as lost. Its pins are reallocated where too few copies are left. */
+  /**
+   * A peer that is out of reach, or stuck on a pin, for longer counts as lost. Its pins are reallocated where too few
+   * copies are left.
+   */
   readonly repinAfterMs: number
 }
 
@@ -49,7 +53,10 @@ const RETRY_MS = 60_000
 const SURVEY_MS = 30_000
 /** A request to leave is valid for this time. The peer that removes the other repeats it. */
 const LEAVING_MS = 30_000
-/** The write was not recorded in time, for example because users write so much. To repeat it is safe, because it has a condition. */
+/**
+ * The write was not recorded in time, for example because users write so much. To repeat it is safe, because it has a
+ * condition.
+ */
 const TEMPORARY_ERRORS = [OverloadedError, NoLeaderError, CommitOutcomeUnknownError]
 const RECENT_MS = 100
 const NO_CANDIDATES = { candidates: [] as readonly Candidate[], membershipIndex: 0, untilMs: 0 }
@@ -59,7 +66,10 @@ const PAGE_PINS = 256
 /** A peer whose pins must be reallocated. */
 interface LostPeer {
   readonly peerId: PeerId
-  /** True: the peer leaves or was removed, so all of its pins are reallocated. False: only the pins that have too few copies left. */
+  /**
+   * True: the peer leaves or was removed, so all of its pins are reallocated. False: only the pins that have too few
+   * copies left.
+   */
   readonly leaves: boolean
 }
 
@@ -127,7 +137,9 @@ export class Allocator {
     if (this.#leadership === signal) this.#leadership = null
   }
 
-  /** Move the pins of this peer to others, because it will be removed. Call this again and again until no pins are left. */
+  /**
+   * Move the pins of this peer to others, because it will be removed. Call this again and again until no pins are left.
+   */
   async leave(peerId: PeerId): Promise<PinsLeft> {
     const { clock, consensus } = this.#components
     if (!this.#isLeaving(peerId)) this.#attempts.delete(peerId)
@@ -176,7 +188,9 @@ export class Allocator {
     const candidates = this.#recentCandidates()
     const peers = move === null ? allocate(request, candidates) : reallocate(request, candidates, move)
     if (request.bytes === undefined) return peers
-    for (const peerId of peers) if (!asked.present.includes(peerId)) this.#members.reserve(peerId, request.bytes)
+    for (const peerId of peers) {
+      if (!asked.present.includes(peerId)) this.#members.reserve(peerId, request.bytes)
+    }
     this.#recent = NO_CANDIDATES
     return peers
   }
@@ -211,13 +225,18 @@ export class Allocator {
     return replaced.length === 0 ? peers : [...new Set(peers.map(findSuccessor))]
   }
 
-  /** The old record of this peer is removed, and the new one is about to be added. Its pins must not go to other peers in between. */
+  /**
+   * The old record of this peer is removed, and the new one is about to be added. Its pins must not go to other peers
+   * in between.
+   */
   #isExpected(peer: PeerId): boolean {
     const { consensus, clock } = this.#components
     const [successor] = this.#withSuccessors([peer])
-    if (!consensus.peers().membership.returning.some(({ peerId }) => peerId === successor))
+    if (!consensus.peers().membership.returning.some(({ peerId }) => peerId === successor)) {
       this.#expectedMs.delete(peer)
-    else if (!this.#expectedMs.has(peer)) this.#expectedMs.set(peer, clock.nowMs())
+    } else if (!this.#expectedMs.has(peer)) {
+      this.#expectedMs.set(peer, clock.nowMs())
+    }
     return clock.nowMs() - (this.#expectedMs.get(peer) ?? -Infinity) < this.#repinAfterMs
   }
 
@@ -233,8 +252,9 @@ export class Allocator {
   async #replacePeers(signal: AbortSignal): Promise<void> {
     const { clock } = this.#components
     const lost = await this.#lostPeers()
-    for (const known of this.#attempts.keys())
+    for (const known of this.#attempts.keys()) {
       if (!lost.some(({ peerId }) => peerId === known)) this.#attempts.delete(known)
+    }
     for (const { peerId, leaves } of lost) {
       const last = this.#attempts.get(peerId)
       const healthy = this.#candidates().filter(({ problem }) => problem === null).length
@@ -330,8 +350,9 @@ export class Allocator {
       await delay(clock, clock.nowMs() - sinceMs, signal)
     }
     if (moved > 0) logger.info('Pins were reallocated', { pins: moved, ...(peerId && { formerPeer: peerId }) })
-    if (problem !== '')
+    if (problem !== '') {
       logger.warn('Some pins need other peers, but could not be reallocated', { pins: failures, problem })
+    }
     return { failures, problem }
   }
 
@@ -341,8 +362,8 @@ export class Allocator {
   }
 
   /**
-   * After a restore or a recovery, there may be fewer members than a pin needs. Then each of them takes the place of a former member. The other
-   * former members stay in the allocations, so that the pin is found again when a peer joins.
+   * After a restore or a recovery, there may be fewer members than a pin needs. Then each of them takes the place of a
+   * former member. The other former members stay in the allocations, so that the pin is found again when a peer joins.
    */
   #choose(pin: Pin, move: Move): { readonly allocations: readonly PeerId[]; readonly problem: string } {
     const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations: present } = pin

@@ -36,7 +36,9 @@ export class Candidates {
   /** Empty while this peer does not lead. */
   #followed = new Map<PeerId, Followed>()
 
-  /** @param maxIdleMs - a peer may be silent for this time, for example to restart. It is asked three times as often. */
+  /**
+   * @param maxIdleMs - a peer may be silent for this time, for example to restart. It is asked three times as often.
+   */
   constructor(components: CandidatesComponents, { maxIdleMs }: { readonly maxIdleMs: number }) {
     this.#components = components
     this.#maxIdleMs = maxIdleMs
@@ -60,7 +62,10 @@ export class Candidates {
     followed.clear()
   }
 
-  /** False in the first moments of a leadership: some members have neither answered nor failed to answer within a second. */
+  /**
+   * False in the first moments of a leadership: some members have neither answered nor failed to answer within a
+   * second.
+   */
   get isReady(): boolean {
     const nowMs = this.#components.clock.nowMs()
     return this.#components.consensus.peers().membership.members.every(({ peerId }) => {
@@ -69,7 +74,10 @@ export class Candidates {
     })
   }
 
-  /** These bytes are not free any more. The member needs some time to learn of the pin, so its next report may not know them. */
+  /**
+   * These bytes are not free any more. The member needs some time to learn of the pin, so its next report may not know
+   * them.
+   */
   reserve(peerId: PeerId, bytes: number): void {
     const reserved = this.#followed.get(peerId)?.reserved
     const second = Math.ceil((this.#components.clock.nowMs() + this.#maxIdleMs / 3) / 1000)
@@ -109,8 +117,8 @@ export class Candidates {
   }
 
   /**
-   * How long the content of this peer has been out of reach, because the peer or its IPFS node does not answer. 0: it is within reach. A peer that
-   * has not answered this leader yet counts from the beginning of the leadership.
+   * How long the content of this peer has been out of reach, because the peer or its IPFS node does not answer. 0: it
+   * is within reach. A peer that has not answered this leader yet counts from the beginning of the leadership.
    */
   goneMs(peerId: PeerId, nowMs: number): number {
     const report = this.#report(peerId)
@@ -151,7 +159,9 @@ export class Candidates {
 
   #space(peerId: PeerId, report: Report | undefined): Pick<Candidate, 'freeBytes' | 'capacityBytes'> {
     const reserved = this.#followed.get(peerId)?.reserved ?? new Map<number, number>()
-    for (const second of reserved.keys()) if (second * 1000 <= (report?.askedMs ?? 0)) reserved.delete(second)
+    for (const second of reserved.keys()) {
+      if (second * 1000 <= (report?.askedMs ?? 0)) reserved.delete(second)
+    }
     if (!report?.response?.storage) return { freeBytes: null }
     const { storage, queuedBytes } = report.response
     const comingBytes = [...reserved.values()].reduce((sum, bytes) => sum + bytes, queuedBytes)
@@ -162,7 +172,7 @@ export class Candidates {
   }
 }
 
-/** The free space of a disk includes the reserve that content must not use.  */
+/** The free space of a disk includes the reserve that content must not use. */
 function isFull({ usedBytes, freeBytes, limit }: IpfsStorage): boolean {
   return freeBytes < Math.max(limit === undefined ? MIN_FREE_BYTES : 1, MIN_FREE_SHARE * (usedBytes + freeBytes))
 }

@@ -84,7 +84,10 @@ function nullIfUnreachable(error: unknown): null {
   throw error
 }
 
-/** The peer keeps its copy of a pin until the new peers have the content. Others may not have found yet what was just added there. */
+/**
+ * The peer keeps its copy of a pin until the new peers have the content. Others may not have found yet what was just
+ * added there.
+ */
 function waitingCopies({ addedPins, pins }: PeerResponse): number {
   return addedPins + countStatuses(pins, UNPINNING_STATUSES)
 }
@@ -125,7 +128,10 @@ function isMadeAfter({ modifiedIndex, createdIndex = modifiedIndex }: PinRecord,
   return index !== null && createdIndex > index
 }
 
-/** Pins that no other peer has. They include pins that are allocated to other peers, because this peer may have uploaded or held them. */
+/**
+ * Pins that no other peer has. They include pins that are allocated to other peers, because this peer may have uploaded
+ * or held them.
+ */
 async function* pinsWithoutOtherCopy(
   components: StatusComponents,
   peerId: PeerId,
@@ -133,11 +139,14 @@ async function* pinsWithoutOtherCopy(
 ): AsyncGenerator<CID> {
   const listings = [{ infos: listStatuses(components, { statuses: FETCHING_STATUSES, signal }), isAllocated: false }]
   // The other peers may not look for the content of pins that this peer has to hold.
-  if (await holdsPins(components.consensus, peerId))
+  if (await holdsPins(components.consensus, peerId)) {
     listings.push({ infos: listStatuses(components, { signal }), isAllocated: true })
-  for (const { infos, isAllocated } of listings)
-    for await (const info of infos)
+  }
+  for (const { infos, isAllocated } of listings) {
+    for await (const info of infos) {
       if (info.allocations.includes(peerId) === isAllocated && !isOnOther(info, peerId)) yield info.cid
+    }
+  }
 }
 
 async function holdsPins(consensus: Pick<Consensus, 'state'>, peerId: PeerId): Promise<boolean> {

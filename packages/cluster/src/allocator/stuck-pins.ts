@@ -15,7 +15,10 @@ import { MAX_UNFINISHED, splitList, STATUS, UNFINISHED } from '../rpc/methods.ts
 
 export const STUCK_STATUSES = ['pinning', 'pin_error'] as const
 const MAX_PINS = 100_000
-/** The failures of a pin are forgotten when no peer was stuck on it for this time. Until then, it does not return to these peers. */
+/**
+ * The failures of a pin are forgotten when no peer was stuck on it for this time. Until then, it does not return to
+ * these peers.
+ */
 const FORGET_MS = 3_600_000
 
 export interface StuckPinsComponents {

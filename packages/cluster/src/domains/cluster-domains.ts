@@ -56,10 +56,11 @@ export function clusterDomains(components: DomainsComponents): Domains {
       const domain = { domain: parseDomain(given.domain), owner, name }
       if (name === '') throw new InvalidRequestError('only a name can be published; give the option name')
       await versionsToPublish(consensus, domain, options)
-      if (!consensus.domains().has(domain.domain) && consensus.domains().size >= DOMAIN_LIMITS.maxDomains)
+      if (!consensus.domains().has(domain.domain) && consensus.domains().size >= DOMAIN_LIMITS.maxDomains) {
         throw new RefusedError(
           `the cluster has the maximum of ${countText(DOMAIN_LIMITS.maxDomains, 'domain')}; remove one with \`pinset unpublish\``,
         )
+      }
       // The domain comes first, so that a refused call makes nothing public.
       const written = await consensus.logDomainChange({ kind: 'publish', domain, replace }, options)
       if (written.outcome.kind === 'refused') throw inUse(domain.domain, consensus.domains().get(domain.domain))
@@ -73,16 +74,21 @@ export function clusterDomains(components: DomainsComponents): Domains {
       const found = consensus.domains().get(host)
       const domain = found && (await status(found))
       const written = domain && (await consensus.logDomainChange({ kind: 'unpublish', domain: host }, options))
-      if (domain === undefined || written?.outcome.kind !== 'done')
+      if (domain === undefined || written?.outcome.kind !== 'done') {
         throw new NotFoundError(
           `${host} is not published as a domain; see \`pinset publish\`, and add --ipns for an IPNS name`,
         )
+      }
       return { domain, revision: written.revision }
     },
   }
 }
 
-/** Makes the `versionsToPublish` public. @returns the revision of the last change. */
+/**
+ * Makes the `versionsToPublish` public.
+ *
+ * @returns the revision of the last change.
+ */
 export async function makePublic(
   components: DomainsComponents,
   name: OwnedName,
@@ -99,8 +105,9 @@ export async function makePublic(
 }
 
 /**
- * The versions that still have to become public: the newest whole version, which is served, and the newest version, from which the next one inherits.
- * A version without a visibility counts, because the next version would get the default of the cluster.
+ * The versions that still have to become public: the newest whole version, which is served, and the newest version,
+ * from which the next one inherits. A version without a visibility counts, because the next version would get the
+ * default of the cluster.
  */
 export async function versionsToPublish(
   consensus: Pick<Consensus, 'state'>,

@@ -11,7 +11,8 @@ const EXAMPLE = 'give a host name such as www.example.org'
 /**
  * The form in which a domain is stored: lower case, Punycode, and no dot at the end.
  *
- * @throws {InvalidRequestError} when the text is not a host name, or the public gateway uses that host name for something else.
+ * @throws {InvalidRequestError} when the text is not a host name, or the public gateway uses that host name for
+ *   something else.
  * @see https://url.spec.whatwg.org/#concept-domain-to-ascii
  */
 export function parseDomain(text: string): string {
@@ -24,8 +25,9 @@ export function parseDomain(text: string): string {
   const host = text.replace(/^[a-z]+:\/\//iu, '').replace(/[/?#].*$/su, '')
   const withoutPort = host.replace(/:\d*$/u, '')
   const domain = domainToASCII(withoutPort).replace(/\.$/u, '')
-  if (isIP(host) !== 0 || isIP(domain) !== 0 || host.startsWith('['))
+  if (isIP(host) !== 0 || isIP(domain) !== 0 || host.startsWith('[')) {
     throw refusal('it is an IP address; to try a site without DNS, use a name such as site.localhost')
+  }
   const labels = domain.split('.')
   if (labels[0] === '*') throw refusal('Pinset has no wildcards; publish the name under each host name')
   // `domainToASCII` also accepts percent signs, backslashes and tabs.
@@ -33,12 +35,14 @@ export function parseDomain(text: string): string {
     /[%\\\s]/u.test(host) ||
     domain.length > DOMAIN_LIMITS.maxDomainBytes ||
     !labels.every((each) => LABEL.test(each))
-  )
+  ) {
     throw refusal(`${EXAMPLE}, with letters, digits and hyphens`)
+  }
   if (withoutPort !== text) throw refusal(`give only the host name, ${domain}`)
   if (domain === 'localhost') throw refusal('it is the address of the gateway; use a name such as site.localhost')
-  if ((labels[1] === 'ipfs' || labels[1] === 'ipns') && labels.length > 2)
+  if ((labels[1] === 'ipfs' || labels[1] === 'ipns') && labels.length > 2) {
     throw refusal('the gateway uses host names like CID.ipfs.example.org for CIDs; choose another one')
+  }
   return domain
 }
 

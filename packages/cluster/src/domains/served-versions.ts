@@ -68,7 +68,11 @@ export class ServedVersions {
     return this.#started
   }
 
-  /** Call this before the first `choose`. @returns the functions that stop following. */
+  /**
+   * Call this before the first `choose`.
+   *
+   * @returns the functions that stop following.
+   */
   followPinset(): readonly (() => void)[] {
     const { consensus } = this.#components
     const { events } = consensus
@@ -76,9 +80,13 @@ export class ServedVersions {
     return [
       events.on('pin:apply', ({ changes }) => {
         if (this.#names.size === 0) return
-        for (const change of changes)
-          for (const requests of [change.before?.requests, change.kind === 'pin' ? change.requests : undefined])
-            for (const request of requests ?? []) if (request.name !== '') forget(this.#names.peek(keyOf(request)))
+        for (const change of changes) {
+          for (const requests of [change.before?.requests, change.kind === 'pin' ? change.requests : undefined]) {
+            for (const request of requests ?? []) {
+              if (request.name !== '') forget(this.#names.peek(keyOf(request)))
+            }
+          }
+        }
       }),
       events.on('snapshot:install', () => this.#names.forEach(forget)),
     ]
@@ -130,8 +138,9 @@ export class ServedVersions {
   async #readVersions({ owner, name }: OwnedName): Promise<readonly ListedRequest[]> {
     await using view = await this.#components.consensus.state()
     const versions: ListedRequest[] = []
-    for await (const version of listRequests(view, { owner, name }))
+    for await (const version of listRequests(view, { owner, name })) {
       if ((versions.length === 0 || isWhole(version)) && versions.push(version) === MAX_CIDS_PER_REQUEST) break
+    }
     return versions
   }
 
@@ -195,8 +204,9 @@ function msUntilExpiry(version: ListedRequest | undefined): number {
 /** @param usable - the newest version that could be served if it had copies. */
 function problemOf(...[newest, usable, chosen]: readonly (ListedRequest | undefined)[]): string {
   if (newest === undefined) return 'the name has no version; add one and publish it again, or unpublish the domain'
-  if (usable !== undefined && visibilityOf(usable) === 'private')
+  if (usable !== undefined && visibilityOf(usable) === 'private') {
     return `version ${usable.version} is private; publish the name again to make it public`
+  }
   if (chosen !== usable) return `version ${usable?.version} does not have enough verified copies yet`
   if (chosen === newest) return ''
   if (msUntilExpiry(newest) <= 0) return `version ${newest.version} has expired; add a new version`

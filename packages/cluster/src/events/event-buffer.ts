@@ -1,7 +1,8 @@
 /**
  * The latest events in memory, for any number of readers. They all read the same objects, so a reader costs little.
  *
- * The oldest events leave the buffer when it is full, or when they are old and it has many. A reader that still needs one of them gets a `RevisionGoneError`.
+ * The oldest events leave the buffer when it is full, or when they are old and it has many. A reader that still needs
+ * one of them gets a `RevisionGoneError`.
  */
 import { type AbortOptions, type ClusterEvent, RevisionGoneError } from '@pinset/interface'
 import { addAbortListener } from 'node:events'
@@ -19,7 +20,10 @@ interface Batch {
   readonly addedMs: number
 }
 
-/** A reader that has lost its connection is back within this time. Without a limit, steady work would slowly fill the whole buffer. */
+/**
+ * A reader that has lost its connection is back within this time. Without a limit, steady work would slowly fill the
+ * whole buffer.
+ */
 const MAX_AGE_MS = 5 * 60_000
 /** About 450 pins. So a program can ask a quiet cluster for its changes once a day. */
 const ALWAYS_KEPT_BYTES = 1 << 20
@@ -89,10 +93,11 @@ export class EventBuffer {
     { signal }: AbortOptions = {},
   ): AsyncGenerator<ClusterEvent> {
     if (this.#closed !== null) throw this.#closed
-    if (revision < this.#completeFrom)
+    if (revision < this.#completeFrom) {
       throw new RevisionGoneError(
         `this peer does not know all changes since revision ${revision} any more: list the pins again, and follow from the revision of the list`,
       )
+    }
     return this.#read(revision, present, signal)
   }
 
@@ -110,12 +115,16 @@ export class EventBuffer {
         next += 1
         const events = batch.events.map(unpack)
         batch.events = events
-        for (const event of events) if (isNew || ('revision' in event && event.revision > revision)) yield event
-      } else if (next === this.#end) await this.#more(signal)
-      else
+        for (const event of events) {
+          if (isNew || ('revision' in event && event.revision > revision)) yield event
+        }
+      } else if (next === this.#end) {
+        await this.#more(signal)
+      } else {
         throw new RevisionGoneError(
           'events are missing, because this reader is too slow or this peer has received the whole pinset anew: list the pins again, and follow from the revision of the list',
         )
+      }
     }
   }
 

@@ -27,9 +27,17 @@ export interface EventFeedComponents extends FollowComponents {
 }
 
 export interface EventFeedInit {
-  /** Memory for the latest events. A pin needs about 2.3 kB. @default 32 MiB */
+  /**
+   * Memory for the latest events. A pin needs about 2.3 kB.
+   *
+   * @default 32 MiB
+   */
   readonly maxBytes?: number
-  /** The pause between two requests to a member. @default 500 */
+  /**
+   * The pause between two requests to a member.
+   *
+   * @default 500
+   */
   readonly pauseMs?: number
 }
 

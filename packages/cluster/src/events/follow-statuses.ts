@@ -1,4 +1,7 @@
-/** Asks all members for which pins their status has changed. Members do not send this by themselves, so it costs nothing while nobody reads. */
+/**
+ * Asks all members for which pins their status has changed. Members do not send this by themselves, so it costs nothing
+ * while nobody reads.
+ */
 import { Worker } from '@pinset/dag'
 import type { ClusterEvent, Consensus, Logger, PeerId, PinRecord, Rpc } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
@@ -47,9 +50,12 @@ export function followStatuses({ consensus, rpc, logger }: FollowComponents, opt
   }
   const followAll = (): void => {
     const members = consensus.peers().membership.members.map(({ peerId }) => peerId)
-    for (const [peerId, worker] of followed)
+    for (const [peerId, worker] of followed) {
       if (!members.includes(peerId) && followed.delete(peerId)) void worker.stop()
-    for (const peerId of members) if (!followed.has(peerId)) follow(peerId)
+    }
+    for (const peerId of members) {
+      if (!followed.has(peerId)) follow(peerId)
+    }
   }
   signal.addEventListener('abort', consensus.events.on('membership:change', followAll))
   followAll()

@@ -1,6 +1,7 @@
 /**
- * Keeps the events of new pins small while nobody reads them. Such an event has about twenty objects, and each one that outlives its request is dear
- * for the garbage collector. New pins mostly have the same options, so they share an earlier event as their model.
+ * Keeps the events of new pins small while nobody reads them. Such an event has about twenty objects, and each one that
+ * outlives its request is dear for the garbage collector. New pins mostly have the same options, so they share an
+ * earlier event as their model.
  */
 import type { ClusterEvent, Pin, PinsetChange, StoredRequest } from '@pinset/interface'
 import { cidFromBytes, cidKey, haveSameOptions, mergeRequests } from '@pinset/model'

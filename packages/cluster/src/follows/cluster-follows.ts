@@ -40,7 +40,10 @@ export type FollowsComponents = PublicListComponents & LeaderJobsComponents
 export class ClusterFollows implements Follows, Startable {
   readonly #components: FollowsComponents
   readonly #jobs: LeaderJobs
-  /** A job has the same signal in all its rounds. So a new job, after a change of the follow or the leader, gets a new follower. */
+  /**
+   * A job has the same signal in all its rounds. So a new job, after a change of the follow or the leader, gets a new
+   * follower.
+   */
   readonly #followers = new WeakMap<AbortSignal, PublicListFollower>()
 
   constructor(components: FollowsComponents, self: PeerId) {
@@ -84,12 +87,14 @@ export class ClusterFollows implements Follows, Startable {
     checkFollow(given)
     const newest = await findNewest(consensus, name, signal)
     const present = consensus.follows().get(name)
-    if (present === undefined && consensus.follows().size >= FOLLOW_LIMITS.maxFollows)
+    if (present === undefined && consensus.follows().size >= FOLLOW_LIMITS.maxFollows) {
       throw new RefusedError(
         `the cluster has the maximum of ${FOLLOW_LIMITS.maxFollows} follows; end one with \`pinset unfollow\``,
       )
-    if (present !== undefined && present.source !== source && !replace)
+    }
+    if (present !== undefined && present.source !== source && !replace) {
       throw new RefusedError(`${name} follows ${withoutQuery(present.source)}; choose another name, or add --reassign`)
+    }
     const before = present ?? DEFAULTS
     const { everyMs = before.everyMs, keep = before.keep, keepRemovedMs = before.keepRemovedMs } = given
     // A token must never go to another source.
@@ -97,15 +102,17 @@ export class ClusterFollows implements Follows, Startable {
     const { token = same?.token ?? '', origins = same?.origins ?? [] } = given
     // A volunteer can change the budget while the source is down.
     let isPublicList = same?.isPublicList === true && !replace
-    if (!followsName(given)) await openSource(source, { token, signal })
-    else if (!isPublicList) {
+    if (!followsName(given)) {
+      await openSource(source, { token, signal })
+    } else if (!isPublicList) {
       const value = await resolveSource(this.#components, { source, origins }, signal)
       isPublicList = value.isPublicList
       const isForeign = newest !== undefined && newest.source !== withoutQuery(source)
-      if (isForeign && !replace)
+      if (isForeign && !replace) {
         throw new RefusedError(
           `${name} has other versions, which ${value.cid.toString()} would replace; choose another name, or add --reassign`,
         )
+      }
     }
     checkOptions(given, isPublicList)
     const maxBytes = isPublicList ? (given.maxBytes ?? before.maxBytes) : 0
@@ -119,8 +126,9 @@ export class ClusterFollows implements Follows, Startable {
     checkText('the name', name, FOLLOW_LIMITS.maxNameBytes)
     const { consensus } = this.#components
     const follow = consensus.follows().get(name)
-    if (options.removePins && follow && followsName(follow) && !follow.isPublicList)
+    if (options.removePins && follow && followsName(follow) && !follow.isPublicList) {
       refuse(`${name} follows no list; leave out --remove-pins, and remove its versions like any others`)
+    }
     const written = await consensus.logFollowChange({ kind: 'remove', name }, options)
     // Also without a follow, so that a repeated call finishes this.
     const revision = options.removePins ? await removePins(consensus, name, options) : undefined
@@ -130,7 +138,9 @@ export class ClusterFollows implements Follows, Startable {
     throw new NotFoundError(`there is no follow ${JSON.stringify(name)}; \`pinset follow\` lists the follows`)
   }
 
-  /** A poll may have stopped the last leader, which could not report this. So a new leader leaves time for `unfollow`. */
+  /**
+   * A poll may have stopped the last leader, which could not report this. So a new leader leaves time for `unfollow`.
+   */
   #takeOverMs(name: string): number {
     const { everyMs } = this.#components.consensus.follows().get(name) ?? DEFAULTS
     return Math.min(Math.max(everyMs, MIN_TAKE_OVER_MS), MAX_TAKE_OVER_MS)
@@ -159,8 +169,11 @@ export class ClusterFollows implements Follows, Startable {
         this.#followers.set(signal, follower)
         problem = await follower.poll(follow)
         pauseMs = follower.pauseMs
-      } else if (followsName(follow)) problem = await pollName(this.#components, follow, signal)
-      else problem = await new ListPoll(this.#components, follow, signal).run()
+      } else if (followsName(follow)) {
+        problem = await pollName(this.#components, follow, signal)
+      } else {
+        problem = await new ListPoll(this.#components, follow, signal).run()
+      }
       lastSuccessMs = Date.now()
     } catch (error) {
       signal.throwIfAborted()
@@ -182,16 +195,20 @@ function checkFollow(follow: NewFollow): void {
   checkText('the source', source, REQUEST_LIMITS.maxSourceBytes)
   checkText('the token', token, FOLLOW_LIMITS.maxTokenBytes)
   if (/^\.*$|\//u.test(name)) refuse('a follow needs a name without a slash, such as --name site')
-  if ([everyMs, keepRemovedMs || MIN_MS].some((ms) => ms < MIN_MS || ms > MAX_MS))
+  if ([everyMs, keepRemovedMs || MIN_MS].some((ms) => ms < MIN_MS || ms > MAX_MS)) {
     refuse('a time must be from 1s to 3650d')
+  }
   if (/^\w+:\/\/[^/]*@/u.test(source)) refuse('the URL must not contain a password; use --token-file')
   if (parseContentAddress(source)?.namespace === 'ipfs') refuse('a CID never changes; pin it with `pinset pin add`')
-  if (!followsName(follow) && !source.includes('://'))
+  if (!followsName(follow) && !source.includes('://')) {
     refuse(`${JSON.stringify(source)} is not a source; write /ipns/NAME, or a URL`)
-  if (followsName(follow) ? token !== '' : origins.length > 0)
+  }
+  if (followsName(follow) ? token !== '' : origins.length > 0) {
     refuse('a name takes no token, and only a name takes --origin')
-  if (origins.length > FOLLOW_LIMITS.maxOrigins || origins.some((each) => !parseGateway(each) || !URL.canParse(each)))
+  }
+  if (origins.length > FOLLOW_LIMITS.maxOrigins || origins.some((each) => !parseGateway(each) || !URL.canParse(each))) {
     refuse(`give at most ${FOLLOW_LIMITS.maxOrigins} origins, each as https://HOST`)
+  }
   if (name === LIST_NAME) refuse(`${LIST_NAME} is the name of this cluster's own list; choose another name`)
 }
 
@@ -199,11 +216,13 @@ function checkFollow(follow: NewFollow): void {
 function checkOptions(follow: NewFollow, isPublicList: boolean): void {
   const isList = isPublicList || !followsName(follow)
   if (isList && follow.keep !== undefined) refuse('this source is a list, so use --keep-removed instead of --keep')
-  if (!isList && follow.keepRemovedMs !== undefined)
+  if (!isList && follow.keepRemovedMs !== undefined) {
     refuse('this source is no list, so use --keep instead of --keep-removed')
+  }
   if (!isPublicList && follow.maxBytes) refuse('only a list from `pinset publish --pinset` takes --max-bytes')
-  if (follow.maxBytes && follow.keepRemovedMs !== undefined)
+  if (follow.maxBytes && follow.keepRemovedMs !== undefined) {
     refuse('with --max-bytes, a removed pin goes at once; leave out --keep-removed')
+  }
 }
 
 function refuse(why: string): never {

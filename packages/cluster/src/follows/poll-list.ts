@@ -77,7 +77,10 @@ export class ListPoll {
     this.#signal = signal
   }
 
-  /** @returns a problem with the content of some pins, or an empty text. @throws {SourceError} before anything gets an expiry. */
+  /**
+   * @returns a problem with the content of some pins, or an empty text.
+   * @throws {SourceError} before anything gets an expiry.
+   */
   async run(): Promise<string> {
     const source = await openSource(this.#follow.source, { token: this.#follow.token, signal: this.#signal })
     await this.#record(this.#findChanges(source))
@@ -91,8 +94,9 @@ export class ListPoll {
   }
 
   async #record(requests: AsyncIterable<PinRequest>): Promise<void> {
-    for await (const { refused } of this.#components.cluster.pinMany(requests, { signal: this.#signal }))
+    for await (const { refused } of this.#components.cluster.pinMany(requests, { signal: this.#signal })) {
       for (const { request, reason } of refused) this.#refusal ??= `${request.cid.toString()}: ${reason}`
+    }
   }
 
   async *#findChanges(source: Source): AsyncGenerator<PinRequest> {
@@ -163,7 +167,10 @@ export class ListPoll {
     }
   }
 
-  /** The old versions of a name get no expiry while a listed version lacks its content. All pins without a name count as one name. */
+  /**
+   * The old versions of a name get no expiry while a listed version lacks its content. All pins without a name count as
+   * one name.
+   */
   async *#findRemoved(): AsyncGenerator<PinRequest> {
     const { consensus } = this.#components
     const signal = this.#signal
@@ -176,8 +183,9 @@ export class ListPoll {
     const own = view.requests({ by: 'owner', owner: followOwner(this.#follow) }, { signal })
     for await (const batch of inBatches(own, MAX_CIDS_ASKED)) {
       const removed = batch.filter((request) => !isListed(request) && !incomplete.has(request.name))
-      for (const { request } of await findRequests(view, removed))
+      for (const { request } of await findRequests(view, removed)) {
         if (request.expireAtMs === null) yield { ...request, expireAtMs }
+      }
     }
   }
 
@@ -212,15 +220,22 @@ export async function cancelExpiries(
   const owner = followOwner({ name })
   await using view = await consensus.state({ signal })
   async function* kept(): AsyncGenerator<PinRequest> {
-    for await (const { requests } of view.pins({ select: { by: 'owner', owner }, signal }))
-      for (const each of requests)
+    for await (const { requests } of view.pins({ select: { by: 'owner', owner }, signal })) {
+      for (const each of requests) {
         if (each.owner === owner && each.expireAtMs !== null) yield { ...each, expireAtMs: null }
+      }
+    }
   }
-  for await (const { refused } of cluster.pinMany(kept(), { signal }))
+  for await (const { refused } of cluster.pinMany(kept(), { signal })) {
     if (refused[0] !== undefined) throw new RefusedError(`some pins of ${owner} still expire: ${refused[0].reason}`)
+  }
 }
 
-/** Removes the pins of a follow, and its copy of a public list. @returns the last revision. Undefined: there was nothing. */
+/**
+ * Removes the pins of a follow, and its copy of a public list.
+ *
+ * @returns the last revision. Undefined: there was nothing.
+ */
 export async function removePins(
   consensus: Consensus,
   name: string,
@@ -229,17 +244,22 @@ export async function removePins(
   await using view = await consensus.state({ consistency: 'linearizable', signal })
   const owner = followOwner({ name })
   let last: Written | undefined
-  for await (const records of inBatches(view.pins({ select: { by: 'owner', owner }, signal }), MAX_REMOVALS))
+  for await (const records of inBatches(view.pins({ select: { by: 'owner', owner }, signal }), MAX_REMOVALS)) {
     last = await consensus.logUnpins(
       records.map(({ pin }) => pin.cid),
       { owner, signal },
     )
-  for await (const { id, metadata } of listRequests(view, { owner: '', name, signal }))
+  }
+  for await (const { id, metadata } of listRequests(view, { owner: '', name, signal })) {
     if (LIST_ROOT_KEY in metadata) last = await consensus.logUnpins([id], { signal })
+  }
   return last?.revision
 }
 
-/** A present request changes only if it has returned to the list, has become recursive or private, or needs a new origin. */
+/**
+ * A present request changes only if it has returned to the list, has become recursive or private, or needs a new
+ * origin.
+ */
 export function findChange(
   listed: PinRequest,
   record: PinRecord | undefined,

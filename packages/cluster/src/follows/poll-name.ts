@@ -1,4 +1,7 @@
-/** One poll of a followed name. A new value becomes the next version, and retention removes old versions once it is verified. */
+/**
+ * One poll of a followed name. A new value becomes the next version, and retention removes old versions once it is
+ * verified.
+ */
 import { isEmptyContent } from '@pinset/dag'
 import {
   type Cluster,
@@ -33,7 +36,11 @@ interface Value {
   readonly isPublicList: boolean
 }
 
-/** Writes nothing if the name has the same value and the same records. @returns a problem with the content, or an empty text. */
+/**
+ * Writes nothing if the name has the same value and the same records.
+ *
+ * @returns a problem with the content, or an empty text.
+ */
 export async function pollName(components: NameComponents, follow: StoredFollow, signal: AbortSignal): Promise<string> {
   const { cluster, consensus, privateContent } = components
   const { name, keep } = follow
@@ -44,10 +51,11 @@ export async function pollName(components: NameComponents, follow: StoredFollow,
   const isSame = newest?.cid.equals(cid) === true && newest.keep === keep && newest.source === source
   const hasNewRecord = checkRecords(follow, records, cid.equals(newest?.cid))
   // Only a public pin is fetched from outside. But the owner of the name must not publish private content.
-  if (!isSame && (await privateContent.check([cid], { signal })).some(isHidden))
+  if (!isSame && (await privateContent.check([cid], { signal })).some(isHidden)) {
     throw new RefusedError(
       `${cid.toString()} is private here, or a peer with private pins is off; if everybody may read it, run \`pinset pin add --public ${cid.toString()}\``,
     )
+  }
   // The records come first, so that no later leader goes back to an older value.
   if (records.length > 0 && (hasNewRecord || !isSame)) await acceptRecords(consensus, follow, records, signal)
   if (isSame) return lackingText((await cluster.retry([cid], { dryRun: true, signal })).length)
@@ -67,7 +75,11 @@ export async function pollName(components: NameComponents, follow: StoredFollow,
   throw new RefusedError(`${cid.toString()} was not pinned: ${reason}`)
 }
 
-/** From now on, the cluster refuses older records, and passes these on. @throws {RefusedError} when the follow has changed. */
+/**
+ * From now on, the cluster refuses older records, and passes these on.
+ *
+ * @throws {RefusedError} when the follow has changed.
+ */
 export async function acceptRecords(
   consensus: Consensus,
   follow: StoredFollow,
@@ -93,7 +105,11 @@ export function lackingText(count: number): string {
   return count === 0 ? '' : `the content of ${countText(count, 'pin')} has not arrived yet; \`pinset status\` shows why`
 }
 
-/** The present value of a name. @throws {SourceError} also when it is an empty file or folder, which must replace no version. */
+/**
+ * The present value of a name.
+ *
+ * @throws {SourceError} also when it is an empty file or folder, which must replace no version.
+ */
 export async function resolveSource(
   { cluster, ipfs }: NameComponents,
   follow: Pick<StoredFollow, 'source' | 'origins'>,
@@ -104,8 +120,9 @@ export async function resolveSource(
   const resolved = await ipfs.resolveName(path, options)
   const list = parseListPath(resolved.path)
   const cid = list ?? (await cluster.content.resolve(resolved.path, options))
-  if (isEmptyContent(cid))
+  if (isEmptyContent(cid)) {
     throw new SourceError(`${path} points to an empty file or folder; ask its owner to publish the content again`)
+  }
   return { cid, records: resolved.records, origins: options.origins, isPublicList: list !== undefined }
 }
 
@@ -124,18 +141,25 @@ export function withoutQuery(source: string): string {
   return source.startsWith('/') ? source : source.replace(/[?#].*/su, '')
 }
 
-/** @returns whether a key has a newer record now. @throws {SourceError} when a record is older than the accepted one. */
+/**
+ * @returns whether a key has a newer record now.
+ * @throws {SourceError} when a record is older than the accepted one.
+ */
 export function checkRecords(follow: StoredFollow, records: readonly NameRecord[], hasSameValue: boolean): boolean {
   let hasNewRecord = false
   for (const { name, sequence, expiresMs } of records) {
     const known = follow.records.find((each) => each.name === name)
-    if (known === undefined || sequence > BigInt(known.sequence)) hasNewRecord = true
-    else if (sequence < BigInt(known.sequence) || (expiresMs < known.expiresMs && !hasSameValue))
+    if (known === undefined || sequence > BigInt(known.sequence)) {
+      hasNewRecord = true
+    } else if (sequence < BigInt(known.sequence) || (expiresMs < known.expiresMs && !hasSameValue)) {
       throw new SourceError(
         `the record of ${name} with the sequence number ${sequence} is older than the last one (${known.sequence}); to accept it, unfollow and follow again`,
       )
+    }
     // Kubo renews a record without a new sequence number.
-    else hasNewRecord ||= expiresMs > known.expiresMs
+    else {
+      hasNewRecord ||= expiresMs > known.expiresMs
+    }
   }
   return hasNewRecord
 }

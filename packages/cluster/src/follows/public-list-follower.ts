@@ -1,5 +1,6 @@
 /**
- * Follows the public list of another cluster. The first poll compares the whole list with the pinset, and later polls only its changes.
+ * Follows the public list of another cluster. The first poll compares the whole list with the pinset, and later polls
+ * only its changes.
  *
  * A poll stores the list, accepts its sequence number, records its pins, and then passes its record on.
  * So no crash lets an older list remove pins, and the next follower finds all pins of the record.
@@ -70,7 +71,10 @@ export class PublicListFollower {
     return Math.max(0, this.#nextPollMs - performance.now())
   }
 
-  /** @param follow - with its present records. @returns a problem with the content, or an empty text. */
+  /**
+   * @param follow - with its present records.
+   * @returns a problem with the content, or an empty text.
+   */
   async poll(follow: StoredFollow): Promise<string> {
     const { consensus, ipfs } = this.#components
     const signal = this.#signal
@@ -118,7 +122,11 @@ export class PublicListFollower {
     return (await view.usage(followOwner(this.#follow))).unknownSizes
   }
 
-  /** Makes the list the newest version. @returns the changes of the pins, and the state after them. */
+  /**
+   * Makes the list the newest version.
+   *
+   * @returns the changes of the pins, and the state after them.
+   */
   async #store(root: CID, newest: ListVersion | undefined): Promise<{ wanted: ListChanges; applied: Applied }> {
     const { cluster, consensus } = this.#components
     const { maxBytes: budget, source } = this.#follow
@@ -137,8 +145,9 @@ export class PublicListFollower {
     this.#applied = undefined
     let share = before?.share
     let wanted: ListChanges | undefined
-    if (before?.denylist === denylist && before.root.equals(base?.root))
+    if (before?.denylist === denylist && before.root.equals(base?.root)) {
       wanted = await (share?.update(changes) ?? changes)
+    }
     if (wanted === undefined) {
       const all = base === undefined ? changes : await diffLists(undefined, { root, get: stored.getBlock })
       share = budget === 0 ? undefined : new Share(consensus.status().clusterId ?? '', budget)
@@ -176,8 +185,9 @@ export class PublicListFollower {
   async #addUnlisted(wanted: ListChanges): Promise<ListChanges> {
     const signal = this.#signal
     await using view = await this.#components.consensus.state({ signal })
-    for await (const { cid } of view.requests({ by: 'owner', owner: followOwner(this.#follow) }, { signal }))
+    for await (const { cid } of view.requests({ by: 'owner', owner: followOwner(this.#follow) }, { signal })) {
       if (!wanted.has(cidText(cid))) wanted.set(cidText(cid), null)
+    }
     return wanted
   }
 
@@ -187,14 +197,16 @@ export class PublicListFollower {
     const signal = this.#signal
     // A budget needs the room before the new pins come.
     const evicted = this.#follow.maxBytes === 0 ? [] : [...wanted.keys()].filter((name) => wanted.get(name) === null)
-    for await (const names of inBatches(evicted, MAX_REMOVALS))
+    for await (const names of inBatches(evicted, MAX_REMOVALS)) {
       await consensus.logUnpins(
         names.map((name) => parseCid(name)),
         { owner: followOwner(this.#follow), signal },
       )
+    }
     let refusal: string | undefined
-    for await (const { refused } of cluster.pinMany(this.#findWrites(wanted), { signal }))
+    for await (const { refused } of cluster.pinMany(this.#findWrites(wanted), { signal })) {
       for (const { request, reason } of refused) refusal ??= `${request.cid.toString()}: ${reason}`
+    }
     return refusal
   }
 
@@ -211,11 +223,13 @@ export class PublicListFollower {
         const record = records[at]
         const isListed = batch[at]?.[1] !== null
         if (isListed && consensus.denylist().denies(cid)) continue
-        if (isListed)
+        if (isListed) {
           yield* findChange({ ...DEFAULT_PIN_OPTIONS, cid, owner, origins }, record, record?.pin.bytes === undefined)
-        else if (expireAtMs !== null)
-          for (const request of record?.requests ?? [])
+        } else if (expireAtMs !== null) {
+          for (const request of record?.requests ?? []) {
             if (request.owner === owner && request.expireAtMs === null) yield { ...request, expireAtMs }
+          }
+        }
       }
     }
   }

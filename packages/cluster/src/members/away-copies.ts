@@ -1,8 +1,9 @@
 /**
- * Remembers which pins each member that may be away had verified when it was last seen. People want to know this; nothing may rely on it.
+ * Remembers which pins each member that may be away had verified when it was last seen. People want to know this;
+ * nothing may rely on it.
  *
- * One entry for each member covers the whole pinset: the member had all of its pins at a revision, except for a few. A pin that has changed since
- * then does not count, because it may have had other peers or another mode.
+ * One entry for each member covers the whole pinset: the member had all of its pins at a revision, except for a few. A
+ * pin that has changed since then does not count, because it may have had other peers or another mode.
  */
 import { Worker } from '@pinset/dag'
 import type { AwayPeer, Consensus, Member, PinRecord, Startable } from '@pinset/interface'

@@ -1,4 +1,7 @@
-/** Keeps the reports of all members fresh on every peer, and lets the members know when this peer has another IPFS node, or goes away. */
+/**
+ * Keeps the reports of all members fresh on every peer, and lets the members know when this peer has another IPFS node,
+ * or goes away.
+ */
 import { Worker } from '@pinset/dag'
 import type { Consensus, Logger, Member, PeerId, Startable } from '@pinset/interface'
 import { countStatuses } from '@pinset/model'
@@ -21,7 +24,9 @@ export interface FollowMembersComponents {
   readonly logger: Logger
 }
 
-/** Each member has its own request, so a slow or absent member neither delays nor repeats the requests to the others. */
+/**
+ * Each member has its own request, so a slow or absent member neither delays nor repeats the requests to the others.
+ */
 export function followMembers(components: FollowMembersComponents, self: PeerId): Startable {
   const { consensus, reports, links, tunnels, watch, logger } = components
   const others = (): readonly Member[] => consensus.peers().membership.members.filter(({ peerId }) => peerId !== self)
@@ -52,7 +57,9 @@ export function followMembers(components: FollowMembersComponents, self: PeerId)
       reports.onReport(({ peerId }, { failures }) => failures > 0 && told.delete(peerId)),
       consensus.events.on('membership:change', () => {
         reports.forgetRemoved()
-        for (const peerId of told.keys()) if (reports.get(peerId).response === null) told.delete(peerId)
+        for (const peerId of told.keys()) {
+          if (reports.get(peerId).response === null) told.delete(peerId)
+        }
         worker.wake()
       }),
     ]

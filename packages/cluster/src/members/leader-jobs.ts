@@ -33,7 +33,11 @@ export interface LeaderJobsComponents {
 interface LeaderJobsInit {
   readonly self: PeerId
   readonly table: 'follows' | 'publications'
-  /** One round of one job. @returns the pause before its next round. */
+  /**
+   * One round of one job.
+   *
+   * @returns the pause before its next round.
+   */
   readonly run: (name: string, signal: AbortSignal) => Promise<number>
   /** The pause before the first round of a job that an earlier leader may have run. Without it, there is no pause. */
   readonly takeOverMs?: (name: string) => number
@@ -63,9 +67,12 @@ export class LeaderJobs implements Startable {
       known = consensus[table]()
       const leader = consensus.leader()
       await this.#setJobs(leader === self ? known : new Map())
-      for (const name of this.#results.keys()) if (!known.has(name)) this.#results.delete(name)
-      if (known.size > 0 && leader !== null && leader !== self)
+      for (const name of this.#results.keys()) {
+        if (!known.has(name)) this.#results.delete(name)
+      }
+      if (known.size > 0 && leader !== null && leader !== self) {
         for (const each of await rpc.call(leader, results, null, { signal })) this.report(each)
+      }
       return ROUND_MS
     })
   }

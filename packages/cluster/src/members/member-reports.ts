@@ -1,7 +1,8 @@
 /**
  * The one store of what the members have told about themselves: the last report of each member, with its age.
  *
- * It has no timer. Each reader says how old a report may be. Code that releases something uses `ask`, which never answers from the store.
+ * It has no timer. Each reader says how old a report may be. Code that releases something uses `ask`, which never
+ * answers from the store.
  */
 import type { AbortOptions, Consensus, IpfsIdentity, Member, PeerId, Rpc } from '@pinset/interface'
 import type { Clock } from '@pinset/replica'
@@ -73,7 +74,10 @@ export class MemberReports {
     return () => this.#listeners.delete(listener)
   }
 
-  /** Asks the member now, and stores its response. A failure is not stored, because the caller may have allowed little time. */
+  /**
+   * Asks the member now, and stores its response. A failure is not stored, because the caller may have allowed little
+   * time.
+   */
   async ask(
     member: Pick<Member, 'peerId' | 'name'>,
     { timeoutMs = Infinity, withLinks = false, askBack = false, signal }: AskOptions = {},
@@ -107,8 +111,9 @@ export class MemberReports {
       // An aborted signal says nothing about the member.
       const result = await this.ask(member, options).catch(() => null)
       this.#refreshing.delete(peerId)
-      if (result?.response === null)
+      if (result?.response === null) {
         this.#update(peerId, { failures: this.get(peerId).failures + 1, failedMs: clock.nowMs() })
+      }
     }
     return run()
   }
@@ -116,7 +121,9 @@ export class MemberReports {
   /** Call this when the membership has changed. A removed peer may come back with another IPFS node. */
   forgetRemoved(): void {
     const members = new Set(this.#members().map(({ peerId }) => peerId))
-    for (const peerId of this.#reports.keys()) if (!members.has(peerId)) this.#reports.delete(peerId)
+    for (const peerId of this.#reports.keys()) {
+      if (!members.has(peerId)) this.#reports.delete(peerId)
+    }
   }
 
   #update(peerId: PeerId, change: Partial<Report>): void {

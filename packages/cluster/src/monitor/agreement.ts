@@ -1,8 +1,8 @@
 /**
  * Finds out whether all members have the same pinset.
  *
- * Members apply the log at different speeds, so their checksums are compared at the newest revision that all of them know. They remember the checksums
- * of some older revisions.
+ * Members apply the log at different speeds, so their checksums are compared at the newest revision that all of them
+ * know. They remember the checksums of some older revisions.
  */
 import type { AbortOptions, Consensus, PeerId, PinsetAgreement, Rpc } from '@pinset/interface'
 import { CONSENSUS_METHODS } from '@pinset/replica'
@@ -26,9 +26,11 @@ export async function compareMembers(
   for (;;) {
     const responses = await askMembers(rpc, members, CONSENSUS_METHODS.checkpoints, null, { signal })
     const checksums = new Map<PeerId, Checksums>()
-    for (const { peerId, response } of responses)
-      if (response !== null)
+    for (const { peerId, response } of responses) {
+      if (response !== null) {
         checksums.set(peerId, new Map(response.checkpoints.map((each) => [each.index, textOf(each)])))
+      }
+    }
     const known = [...checksums.values()]
     const revision = newestCommon(known, known.length)
     if (revision === 0 && performance.now() < deadlineMs) {

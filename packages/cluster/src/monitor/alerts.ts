@@ -35,19 +35,25 @@ export class Alerts {
   observe({ members, peerId: self }: ClusterStatus, nowMs: number): void {
     for (const member of members) {
       const { peerId, reachable } = member
-      if (!reachable && peerId !== self && this.#responding.has(peerId) && !isSpare(member))
+      if (!reachable && peerId !== self && this.#responding.has(peerId) && !isSpare(member)) {
         this.add({ peerId, triggeredMs: nowMs })
+      }
     }
     this.#responding = new Set(members.filter(({ reachable }) => reachable).map(({ peerId }) => peerId))
   }
 
-  /** Adds an alert when a member begins to have damaged or missing copies, and one for each reason why its node does not work. */
+  /**
+   * Adds an alert when a member begins to have damaged or missing copies, and one for each reason why its node does not
+   * work.
+   */
   observeProblems(present: readonly Problem[], nowMs: number): void {
     // The text about damage changes with the number of copies.
     const problems = new Map(
       present.map(({ key, ...each }) => [key ?? (each.kind === 'copies' ? each.peerId : each.message), each]),
     )
-    for (const [key, problem] of problems) if (!this.#problems.has(key)) this.add({ ...problem, triggeredMs: nowMs })
+    for (const [key, problem] of problems) {
+      if (!this.#problems.has(key)) this.add({ ...problem, triggeredMs: nowMs })
+    }
     this.#problems = new Set(problems.keys())
   }
 
@@ -68,8 +74,9 @@ export function findIpfsProblems(states: readonly NodeState[]): readonly Problem
   for (const state of states) {
     const { peerId, ipfsError } = state
     const [name, damage] = [nameOf(state), damageText(state.pins)]
-    if (ipfsError !== '')
+    if (ipfsError !== '') {
       problems.push({ peerId, kind: 'ipfs', message: `the IPFS node of ${name} does not work: ${ipfsError}` })
+    }
     if (damage === '') continue
     const message = `${name} has ${damage}; check its disk, and see \`pinset status --filter error\``
     problems.push({ peerId, kind: 'copies', message })
@@ -87,10 +94,12 @@ export function findJobProblems(
 ): readonly Problem[] {
   const timeText = (timeMs: number): string => new Date(timeMs).toISOString()
   const problems: Problem[] = []
-  for (const each of follows.filter(({ problem }) => problem !== ''))
+  for (const each of follows.filter(({ problem }) => problem !== '')) {
     problems.push({ peerId, kind: 'follow', key: `follow ${each.name}`, message: followText(each, timeText) })
-  for (const each of publications.filter(({ problem }) => problem !== ''))
+  }
+  for (const each of publications.filter(({ problem }) => problem !== '')) {
     problems.push({ peerId, kind: 'ipns', key: each.ipnsName, message: publicationText(each) })
+  }
   return problems
 }
 

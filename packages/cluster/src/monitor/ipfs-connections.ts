@@ -1,5 +1,6 @@
 /**
- * Finds pairs of members whose IPFS nodes both run, but cannot connect. Each peer checks its own node, and learns the results of the other members.
+ * Finds pairs of members whose IPFS nodes both run, but cannot connect. Each peer checks its own node, and learns the
+ * results of the other members.
  *
  * A member that does not respond, or whose IPFS node is down, is a different problem and is not reported here.
  */
@@ -64,14 +65,21 @@ export class IpfsConnections {
     return () => this.#listeners.delete(listener)
   }
 
-  /** Updates the list of disconnected pairs. @param reports - of all other members that respond. */
+  /**
+   * Updates the list of disconnected pairs.
+   *
+   * @param reports - of all other members that respond.
+   */
   async check(reports: MemberReports['current'], signal: AbortSignal): Promise<void> {
     const others = reports.flatMap(({ ipfs, ...report }) => (ipfs === null ? [] : { ...report, ipfs }))
     const pairs = await this.#ownPairs(others, signal)
-    for (const [at, one] of others.entries())
-      for (const other of others.slice(at + 1))
-        if (one.ipfsDisconnected.includes(other.peerId) || other.ipfsDisconnected.includes(one.peerId))
+    for (const [at, one] of others.entries()) {
+      for (const other of others.slice(at + 1)) {
+        if (one.ipfsDisconnected.includes(other.peerId) || other.ipfsDisconnected.includes(one.peerId)) {
           pairs.push([one, other])
+        }
+      }
+    }
     const known = new Set(this.#disconnections.map(({ peerIds }) => peerIds.toSorted().join()))
     this.#disconnections = pairs.map((pair) => ({ peerIds: pair.map(({ peerId }) => peerId), message: explain(pair) }))
     for (const [at, { peerIds, message }] of this.#disconnections.entries()) {
@@ -107,8 +115,9 @@ function explain(pair: Pair): string {
   const nodes = pair.toSorted((one, other) => nameOf(one).localeCompare(nameOf(other)))
   const problem = `the IPFS nodes of ${nodes.map(nameOf).join(' and ')} cannot connect, so they cannot exchange content`
   const clusterPorts = nodes.map((node) => portText(node, node.addresses)).join(' or ')
-  if (nodes.every(({ ipfs }) => ipfs.directAddresses === undefined))
+  if (nodes.every(({ ipfs }) => ipfs.directAddresses === undefined)) {
     return `${problem}; allow several connections at a time from the other machine to ${clusterPorts}`
+  }
   const ipfsPorts = nodes.map((node) => portText(node, node.ipfs.addresses)).join(' or ')
   return (
     `${problem}; check that both have the same swarm key, or none. A Kubo on another host or with address filters ` +

@@ -1,6 +1,6 @@
 /**
- * Tells the IPFS node of this peer which nodes belong to members, and where it reaches them. So it can fetch content from them, and send private
- * content to them. Each member has one node, which counts only as long as the member does.
+ * Tells the IPFS node of this peer which nodes belong to members, and where it reaches them. So it can fetch content
+ * from them, and send private content to them. Each member has one node, which counts only as long as the member does.
  */
 import { Worker } from '@pinset/dag'
 import type { Consensus, IpfsConnector, IpfsSibling, Logger, PeerId, Startable } from '@pinset/interface'

@@ -1,4 +1,7 @@
-/** Checks regularly whether the IPFS node of this peer answers, whether it has lost blocks, and how much it stores, so that no caller has to wait to find out. */
+/**
+ * Checks regularly whether the IPFS node of this peer answers, whether it has lost blocks, and how much it stores, so
+ * that no caller has to wait to find out.
+ */
 import { Worker } from '@pinset/dag'
 import {
   type AbortOptions,
@@ -12,11 +15,23 @@ import {
 } from '@pinset/interface'
 
 export interface IpfsWatchInit {
-  /** The pause between two checks. @default 5000 */
+  /**
+   * The pause between two checks.
+   *
+   * @default 5000
+   */
   readonly intervalMs?: number
-  /** Time limit for a response of the node. @default 5000 */
+  /**
+   * Time limit for a response of the node.
+   *
+   * @default 5000
+   */
   readonly responseTimeoutMs?: number
-  /** How long the last known storage counts when the node does not tell it any more. @default 30000 */
+  /**
+   * How long the last known storage counts when the node does not tell it any more.
+   *
+   * @default 30000
+   */
   readonly storageMs?: number
 }
 

@@ -1,7 +1,9 @@
 /**
- * Remembers how far the log was when this peer last heard from each member. A member cannot have fetched a pin that came later.
+ * Remembers how far the log was when this peer last heard from each member. A member cannot have fetched a pin that
+ * came later.
  *
- * A file keeps this for silent members across restarts. Without the file, a member counts as seen at the start of this peer.
+ * A file keeps this for silent members across restarts. Without the file, a member counts as seen at the start of this
+ * peer.
  */
 import { Worker } from '@pinset/dag'
 import type { AbortOptions, Consensus, Dialer, PeerId, Rpc, Startable } from '@pinset/interface'
@@ -66,7 +68,8 @@ export async function followLastSeen(components: LastSeenComponents): Promise<St
 /**
  * How far the log was when any other member last heard from this one. Null: not known.
  *
- * A majority of the voters must respond. Then one of them was running whenever there was a leader that could send entries to this member.
+ * A majority of the voters must respond. Then one of them was running whenever there was a leader that could send
+ * entries to this member.
  */
 export async function askLastSeen(
   { consensus, rpc }: { readonly consensus: Pick<Consensus, 'peers'>; readonly rpc: Pick<Rpc, 'call'> },

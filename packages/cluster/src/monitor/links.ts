@@ -42,8 +42,9 @@ function linksOf({ members, peerId: self }: ClusterStatus, source: LinkSource): 
         continue
       }
       const [ofA, ofB] = [reachable ? reports.get(a) : undefined, isOtherReachable ? reports.get(b) : undefined]
-      if (ofA !== undefined || ofB !== undefined)
+      if (ofA !== undefined || ofB !== undefined) {
         links.push(linkOf(peerIds, [...entriesAbout(b, ofA), ...entriesAbout(a, ofB)]))
+      }
     }
   }
   return links
@@ -62,8 +63,8 @@ function linkOf(peerIds: MemberLink['peerIds'], entries: LinkReport): MemberLink
 }
 
 /**
- * The largest number of members that may fail, whichever they are, so that a voter still reaches a majority: directly, or through one member.
- * A member without a vote counts too, because it may be the only relay.
+ * The largest number of members that may fail, whichever they are, so that a voter still reaches a majority: directly,
+ * or through one member. A member without a vote counts too, because it may be the only relay.
  */
 function toleratedFailures(neighbours: Neighbours, voters: readonly PeerId[], quorumSize: number): number {
   const spare = Math.max(0, voters.length - quorumSize)

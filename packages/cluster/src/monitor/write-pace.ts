@@ -1,14 +1,18 @@
 /**
- * Measures how fast the pinset changes, and tells the work after a commit when to run. Writes come first, but no work is left out.
+ * Measures how fast the pinset changes, and tells the work after a commit when to run. Writes come first, but no work
+ * is left out.
  *
  * - After a lone change, the work begins at once.
- * - In a *stream* of changes, it gathers into batches, and uses a small part of the time.
- * - In a *burst*, it waits for the end, unless somebody waits for it, or the IPFS node may collect garbage.
+ * - In a _stream_ of changes, it gathers into batches, and uses a small part of the time.
+ * - In a _burst_, it waits for the end, unless somebody waits for it, or the IPFS node may collect garbage.
  */
 
 /** While the pinset changes, each step uses at most this part of the time. */
 const BUSY_SHARE = 0.1
-/** The pinset counts as changing for this time after an event. An import has few events, so each change adds to the time. */
+/**
+ * The pinset counts as changing for this time after an event. An import has few events, so each change adds to the
+ * time.
+ */
 const BUSY_MS = 20
 const BUSY_MS_PER_CHANGE = 0.5
 const MAX_BUSY_MS = 1_000
@@ -20,8 +24,8 @@ const BURST_CHANGES = 50
 /** A longer burst counts as a stream. This time is saved up again between bursts. */
 const MAX_PUT_OFF_MS = 30_000
 /**
- * Lists alone use that time up this slowly, so an import may put work off for an hour. Work beside an import comes in small batches, which
- * made a peer write 30 KB to its disk for each pin.
+ * Lists alone use that time up this slowly, so an import may put work off for an hour. Work beside an import comes in
+ * small batches, which made a peer write 30 KB to its disk for each pin.
  */
 const LIST_WEIGHT = 1 / 120
 const HURRY_MS = 2_000
@@ -46,7 +50,11 @@ export class WritePace {
     this.#nowMs = nowMs
   }
 
-  /** Call this for each event, with the number of its changes. @param isList - all of them are new pins from lists. */
+  /**
+   * Call this for each event, with the number of its changes.
+   *
+   * @param isList - all of them are new pins from lists.
+   */
   count(changes: number, isList = false): void {
     const nowMs = this.#nowMs()
     const decay = this.#decay()
@@ -66,7 +74,9 @@ export class WritePace {
   hurry(): void {
     const wasPutOff = this.putOffMs() > 0
     this.#hurryUntilMs = this.#nowMs() + HURRY_MS
-    if (wasPutOff) for (const listener of this.#listeners) listener()
+    if (wasPutOff) {
+      for (const listener of this.#listeners) listener()
+    }
   }
 
   /** Like `hurry`, until the result is disposed of. */

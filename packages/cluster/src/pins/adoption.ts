@@ -1,11 +1,13 @@
 /**
- * The take-over of pins that the IPFS nodes of the members have already. An import does three steps for each group of pins:
+ * The take-over of pins that the IPFS nodes of the members have already. An import does three steps for each group of
+ * pins:
  *
  * 1. It asks all members which pins their nodes have. These peers get the allocations.
  * 2. It records the pins.
  * 3. It lets the members adopt the unnamed pins of their Kubos. See `adopted-pins.ts`.
  *
- * If an import stops between two steps, no Kubo loses a pin. A repeated import does all steps again, also for pins that are recorded.
+ * If an import stops between two steps, no Kubo loses a pin. A repeated import does all steps again, also for pins that
+ * are recorded.
  */
 import { blockLinks } from '@pinset/dag'
 import {
@@ -71,7 +73,10 @@ export interface AdoptionComponents {
   readonly rpc: Pick<Rpc, 'call'>
 }
 
-/** The steps on the peer that reads the list. Each throws an `IpfsError` when a member or its IPFS node does not respond. */
+/**
+ * The steps on the peer that reads the list. Each throws an `IpfsError` when a member or its IPFS node does not
+ * respond.
+ */
 export class Adoption {
   readonly #components: AdoptionComponents
 
@@ -101,7 +106,8 @@ export class Adoption {
   }
 
   /**
-   * A request for each shard that a Kubo has pinned, with as many copies as there are. Their index is the last, so a repeated import still finds the rest.
+   * A request for each shard that a Kubo has pinned, with as many copies as there are. Their index is the last, so a
+   * repeated import still finds the rest.
    *
    * @returns undefined if no member has pinned the content or its index.
    */
@@ -124,7 +130,11 @@ export class Adoption {
     )
   }
 
-  /** Step 3. @param minRevision - the pinset has the requests at this revision. */
+  /**
+   * Step 3.
+   *
+   * @param minRevision - the pinset has the requests at this revision.
+   */
   async adopt(surveyed: readonly Surveyed[], minRevision: number, options: AbortOptions): Promise<AdoptionReport> {
     const adopted = await Promise.all(
       this.#members.map((member) => {
@@ -199,8 +209,9 @@ export class Adoption {
   ): Promise<readonly Item[]> {
     const items: Item[] = []
     try {
-      for (const part of splitList(all))
+      for (const part of splitList(all)) {
         items.push(...(await this.#components.rpc.call(member.peerId, method, requestOf(part), { signal })))
+      }
     } catch (cause) {
       signal?.throwIfAborted()
       throw new IpfsError(
@@ -212,7 +223,11 @@ export class Adoption {
   }
 }
 
-/** Responds to the peer that reads the list. @returns the functions that stop this. */
+/**
+ * Responds to the peer that reads the list.
+ *
+ * @returns the functions that stop this.
+ */
 export function handleAdoption(components: {
   readonly ipfs: Pick<IpfsConnector, 'findPins' | 'open' | 'sizes' | 'stat'>
   readonly rpc: Pick<Rpc, 'handle'>

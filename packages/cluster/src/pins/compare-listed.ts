@@ -1,4 +1,7 @@
-/** Decides what one line of a list changes. A line that changes nothing is not written, so a repeated list writes nothing. */
+/**
+ * Decides what one line of a list changes. A line that changes nothing is not written, so a repeated list writes
+ * nothing.
+ */
 import type { ListedPin, PinRecord, PinRequest, ReplicationFactors, StoredRequest } from '@pinset/interface'
 import { pinOptionsKey, visibilityOf } from '@pinset/model'
 
@@ -52,8 +55,9 @@ export function compareListed(
   }
   if (present === undefined) return { matches: [], wanted }
   // A line without a date was not written by an export, so it knows nothing of versions.
-  if (createdMs === undefined)
+  if (createdMs === undefined) {
     wanted = { ...present, ...wanted, createdMs: present.createdMs, successor: wanted.successor }
+  }
   if (context.keepsOrigins && wanted.origins.length === 0) wanted = { ...wanted, origins: present.origins }
   const isSame = listed.pinUpdate === null && haveSameFields(wanted, present, context.defaults)
   return { matches: [present], wanted: isSame ? null : wanted }
@@ -64,13 +68,17 @@ function compareBare(listed: ListedPin, requests: readonly StoredRequest[], cont
   const matches = requests.filter(({ owner }) => owner === (context.onlyOwner ?? owner))
   const own = requests.filter(({ owner }) => owner === (listed.owner ?? ''))
   const staying = own.filter(({ successor }) => successor === undefined)
-  if (staying.some(({ mode, expireAtMs }) => mode === 'recursive' && expireAtMs === null))
+  if (staying.some(({ mode, expireAtMs }) => mode === 'recursive' && expireAtMs === null)) {
     return { matches, wanted: null }
+  }
   const present = newest(staying)
   return { matches, wanted: present ? { ...present, mode: 'recursive', expireAtMs: null, pinUpdate: null } : listed }
 }
 
-/** A new request with a date in the future would stay the newest version, whatever is added later. So it gets the time of the leader. */
+/**
+ * A new request with a date in the future would stay the newest version, whatever is added later. So it gets the time
+ * of the leader.
+ */
 function possibleDate({ createdMs }: ListedPin, named: readonly StoredRequest[], startMs: number): number | undefined {
   if (createdMs === undefined) return undefined
   if (createdMs <= startMs + CLOCK_TOLERANCE_MS) return Math.max(createdMs, OLDEST_DATE_MS)

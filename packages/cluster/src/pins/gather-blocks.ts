@@ -1,4 +1,7 @@
-/** A load balancer spreads the requests of one upload over several peers. The peer that gets the root collects the other blocks. */
+/**
+ * A load balancer spreads the requests of one upload over several peers. The peer that gets the root collects the other
+ * blocks.
+ */
 import { carSection, CidSet, findEmptyBlock, readableLinks } from '@pinset/dag'
 import type { AbortOptions } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
@@ -30,7 +33,9 @@ export async function* gatherBlocks(
     if (!missing.every((_, at) => responses.some(({ response }) => response?.[at]))) return
     const blocks = await Promise.all(incomplete.map(async (cid) => ({ cid, bytes: await reader.getBlock(cid) })))
     for (const block of blocks) {
-      for (const link of readableLinks(block.cid, block.bytes)) if (seen.add(link)) pending.push(link)
+      for (const link of readableLinks(block.cid, block.bytes)) {
+        if (seen.add(link)) pending.push(link)
+      }
       if (missing.includes(block.cid)) yield* carSection(block)
     }
   }

@@ -93,8 +93,8 @@ export class ListWriter<Request extends ListedPin> {
   }
 
   /**
-   * Takes over the shards of recorded content. They become requests whose successor is the whole content. They get this successor only after their
-   * adoption, because a peer adopts no pin that has left the pinset.
+   * Takes over the shards of recorded content. They become requests whose successor is the whole content. They get this
+   * successor only after their adoption, because a peer adopts no pin that has left the pinset.
    */
   async *adoptShards(whole: Request): AsyncGenerator<GroupResult<Request>, void> {
     const { adoption, consensus } = this.#components
@@ -123,7 +123,8 @@ export class ListWriter<Request extends ListedPin> {
     let whole: (readonly StoredRequest[])[] = []
     let parts: (readonly StoredRequest[])[] = []
     for await (const record of view.pins({ signal, ...(owner !== undefined && { select: { by: 'owner', owner } }) })) {
-      // A list skips lines that have expired by the clock of this peer. That clock may be wrong, so only expiry removes such requests.
+      // A list skips lines that have expired by the clock of this peer. That clock may be wrong, so only expiry removes
+      // such requests.
       const unlisted = replacement
         .unlisted(record, this.#ownRevisions.has(record.modifiedIndex))
         .filter(({ expireAtMs }) => expireAtMs === null || expireAtMs > Date.now())
@@ -180,7 +181,10 @@ export class ListWriter<Request extends ListedPin> {
     return { changes, revision }
   }
 
-  /** With `unchangedSince`, the log refuses pins that somebody else has changed. If somebody has removed a pin meanwhile, it is pinned again. */
+  /**
+   * With `unchangedSince`, the log refuses pins that somebody else has changed. If somebody has removed a pin
+   * meanwhile, it is pinned again.
+   */
   async #write(changes: Change<Request>[][], compared: GroupResult<Request>): Promise<GroupResult<Request>> {
     const { unchangedSince } = this.#options
     const refused = [...compared.refused]

@@ -1,7 +1,8 @@
 /**
  * Refuses new pins before the log has used up the disk, because the removal of a pin needs a log entry too.
  *
- * Content leaves 64 MiB free, and new pins may use the first part of it. A minority of full disks does not stop the cluster.
+ * Content leaves 64 MiB free, and new pins may use the first part of it. A minority of full disks does not stop the
+ * cluster.
  */
 import { type AbortOptions, type Consensus, type Member, NoSpaceError, type PeerId } from '@pinset/interface'
 import { bytesText, nameOf } from '@pinset/model'

@@ -30,7 +30,8 @@ interface Present {
 }
 
 /**
- * Like `Consensus.logPin`. The first attempt trusts the pinset of this peer, and has a condition in case this peer is behind.
+ * Like `Consensus.logPin`. The first attempt trusts the pinset of this peer, and has a condition in case this peer is
+ * behind.
  *
  * @param isUnknown - the CID is probably new. Then nothing is read before the first attempt.
  */
@@ -42,9 +43,11 @@ export async function logPinAgain(
 ): Promise<Committed<PinOutcome>> {
   const { signal } = options
   if (hasFactors(request) && !mayReplace(request, options)) return await log.logPin(request, options)
-  // A write can have only one condition, and an idempotency key would store a conflict as its result. So read the newest state first.
-  if ((options.idempotencyKey ?? options.ifModifiedIndex ?? options.ifNameUnchangedSince) !== undefined)
+  // A write can have only one condition, and an idempotency key would store a conflict as its result. So read the
+  // newest state first.
+  if ((options.idempotencyKey ?? options.ifModifiedIndex ?? options.ifNameUnchangedSince) !== undefined) {
     return await readAndWrite(log, request, options, { consistency: 'linearizable', signal })
+  }
   const known: Present = isUnknown ? {} : await read(log, request, options, { signal })
   const ifModifiedIndex = known.record?.modifiedIndex ?? 0
   const first = await (known.record === undefined
@@ -54,7 +57,9 @@ export async function logPinAgain(
   return await readAndWrite(log, request, options, { minRevision: first.revision, signal })
 }
 
-/** A request without replication factors gets those of `same`, or else those of all requests of its owner for this CID. */
+/**
+ * A request without replication factors gets those of `same`, or else those of all requests of its owner for this CID.
+ */
 export function withPresentCopies<Request extends PinRequest>(request: Request, { record, same }: Present): Request {
   const present = hasFactors(request) ? undefined : (same ?? ownedBy(record, request.owner ?? '')?.pin)
   if (present === undefined) return request
@@ -95,8 +100,9 @@ async function read(log: Log, request: PinRequest, options: PinWriteOptions, rea
   const same = newestRequest(record, (each) => each.owner === owner && each.name === name)
   if (same === undefined || !mayReplace(request, options)) return { record, same }
   await using view = await log.state({ signal })
-  for await (const newest of view.requests({ by: 'name', owner, name }, { signal }))
+  for await (const newest of view.requests({ by: 'name', owner, name }, { signal })) {
     return { record, same, newest: { request: newest, revision: view.revision } }
+  }
   return { record, same }
 }
 
@@ -111,8 +117,9 @@ async function write(
   const { same, newest } = present
   // The log refuses to make a recursive request direct.
   const isRefused = given.mode === 'direct' && same?.mode === 'recursive'
-  if (same === undefined || newest === undefined || newest.request.cid.equals(given.cid) || isRefused)
+  if (same === undefined || newest === undefined || newest.request.cid.equals(given.cid) || isRefused) {
     return await log.logPin(request, writing)
+  }
   // The date of a request never changes, so an old version becomes the newest one as a new request.
   const { visibility = same.visibility } = request
   const createdMs = newest.request.createdMs + 1

@@ -1,4 +1,7 @@
-/** Divides a list of requests into groups. A group becomes one operation, or several if it changes more than one request of a CID. */
+/**
+ * Divides a list of requests into groups. A group becomes one operation, or several if it changes more than one request
+ * of a CID.
+ */
 import { InvalidRequestError, type ListedPin, PIN_MANY_LIMITS, type PinRequest } from '@pinset/interface'
 import { cidKey, haveSameOptions } from '@pinset/model'
 
@@ -16,7 +19,10 @@ const REQUEST_FIELDS = ['owner', 'keep', 'source', 'isPartial', 'successor'] as 
 /** Requests that are compared with the pinset together, and refused requests between them. */
 export class Group<Request extends ListedPin> {
   readonly taken: Request[] = []
-  /** By `cidKey`, in the order of the list. Of two requests with the same owner, name and date, only the later one is here. */
+  /**
+   * By `cidKey`, in the order of the list. Of two requests with the same owner, name and date, only the later one is
+   * here.
+   */
   readonly byCid = new Map<string, Request[]>()
   readonly refused: { readonly request: Request; readonly reason: string }[] = []
   #bytes = 0
@@ -85,8 +91,9 @@ async function* fillGroups<Request extends ListedPin>(
 ): AsyncGenerator<Group<Request>, void> {
   let group = new Group<Request>()
   for await (const request of requests) {
-    if (request.successor !== undefined && postponed && postponed.length < MAX_POSTPONED) postponed.push(request)
-    else if (!group.add(request)) {
+    if (request.successor !== undefined && postponed && postponed.length < MAX_POSTPONED) {
+      postponed.push(request)
+    } else if (!group.add(request)) {
       yield group
       group = new Group()
       group.add(request)
@@ -95,7 +102,10 @@ async function* fillGroups<Request extends ListedPin>(
   if (!group.isEmpty) yield group
 }
 
-/** An operation names each CID only once. So the first items of all lists form one round, the second items the next, and so on. */
+/**
+ * An operation names each CID only once. So the first items of all lists form one round, the second items the next, and
+ * so on.
+ */
 export function* roundsOf<Item>(lists: readonly (readonly Item[])[]): Generator<readonly Item[]> {
   let left = lists
   for (let at = 0; ; at += 1) {

@@ -17,7 +17,11 @@ interface UnderWay<Request extends ListedPin> {
   readonly result: Promise<GroupResult<Request>>
 }
 
-/** See `Cluster.pinMany`. @param adoption - takes over the pins of the IPFS nodes. */
+/**
+ * See `Cluster.pinMany`.
+ *
+ * @param adoption - takes over the pins of the IPFS nodes.
+ */
 export async function* pinMany<Request extends ListedPin>(
   consensus: ListConsensus,
   requests: AsyncIterable<Request>,
@@ -57,7 +61,8 @@ export async function* pinMany<Request extends ListedPin>(
   }
   try {
     for await (const group of groupsOf(replacement?.read(requests) ?? requests)) {
-      // Operations that run at the same time may be applied in any order. But the requests for one CID must keep their order, and a successor must exist.
+      // Operations that run at the same time may be applied in any order. But the requests for one CID must keep their
+      // order, and a successor must exist.
       const hasSuccessors = group.taken[0]?.successor !== undefined
       const isBefore = ({ cids }: UnderWay<Request>): boolean => hasSuccessors || haveCommonKey(cids, group.byCid)
       yield* waitWhile(() => underWay.length >= MAX_OPERATIONS_UNDER_WAY || underWay.some(isBefore))
@@ -71,17 +76,22 @@ export async function* pinMany<Request extends ListedPin>(
   }
   yield* waitWhile(() => underWay.length > 0)
   if (failures.length > 0) throw failures[0]
-  for (const whole of sharded) for await (const result of writer.adoptShards(whole)) yield report(result)
+  for (const whole of sharded) {
+    for await (const result of writer.adoptShards(whole)) yield report(result)
+  }
   if (replacement === undefined) return
-  if (refusals > 0)
+  if (refusals > 0) {
     throw new InvalidRequestError(
       `nothing was unpinned, because ${countText(refusals, 'pin')} of the list could not be recorded; see the reasons, then repeat the request`,
     )
+  }
   if (replacement.isEmpty) throw new InvalidRequestError('the list has no pins, so nothing was unpinned')
   for await (const result of writer.removeOthers(replacement)) yield report(result)
 }
 
 function haveCommonKey(a: ReadonlyMap<string, unknown>, b: ReadonlyMap<string, unknown>): boolean {
-  for (const key of a.keys()) if (b.has(key)) return true
+  for (const key of a.keys()) {
+    if (b.has(key)) return true
+  }
   return false
 }

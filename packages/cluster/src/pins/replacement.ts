@@ -1,4 +1,7 @@
-/** Finds the requests that a list with `replace` removes: those that are not in the list, and that nobody has written meanwhile. */
+/**
+ * Finds the requests that a list with `replace` removes: those that are not in the list, and that nobody has written
+ * meanwhile.
+ */
 import {
   InvalidRequestError,
   type ListedPin,
@@ -15,7 +18,10 @@ export class Replacement {
   readonly #unchangedSince: number
   readonly #onlyOwner: string | undefined
   readonly #listed = new Set<string>()
-  /** The old requests of the pins that the list has changed. The revision of such a pin does not show which requests are new. */
+  /**
+   * The old requests of the pins that the list has changed. The revision of such a pin does not show which requests are
+   * new.
+   */
   readonly #old = new Set<string>()
 
   constructor(unchangedSince: number, onlyOwner: string | undefined) {
@@ -32,8 +38,9 @@ export class Replacement {
     for await (const request of requests) {
       const key = keyOf(request)
       if (this.#listed.has(key)) continue
-      if (this.#listed.size >= MAX_LISTED)
+      if (this.#listed.size >= MAX_LISTED) {
         throw new InvalidRequestError(`the list has more than ${MAX_LISTED} pins; import it without --replace`)
+      }
       this.#listed.add(key)
       yield request
     }
@@ -46,7 +53,9 @@ export class Replacement {
 
   /** Call this before the list changes a pin. */
   willChange({ requests, modifiedIndex }: PinRecord): void {
-    if (modifiedIndex <= this.#unchangedSince) for (const request of requests) this.#old.add(keyOf(request))
+    if (modifiedIndex <= this.#unchangedSince) {
+      for (const request of requests) this.#old.add(keyOf(request))
+    }
   }
 
   /** @param isOwnChange - the list has made the last change of this pin. */

@@ -13,7 +13,10 @@ import { originToMultiaddr, parseGateway } from '@pinset/sources'
 import { parseAnyMultiaddr, parsePeerId } from '@pinset/transport'
 import type { CID } from 'multiformats/cid'
 
-/** @returns the request, with multiaddrs for its URLs. @throws {InvalidRequestError} with the option and its limit. */
+/**
+ * @returns the request, with multiaddrs for its URLs.
+ * @throws {InvalidRequestError} with the option and its limit.
+ */
 export function validatePinRequest<Request extends PinRequest>(request: Request): Request {
   checkCid(request.cid)
   checkPinOptions(request)
@@ -27,8 +30,9 @@ export function validatePinRequest<Request extends PinRequest>(request: Request)
 /** @throws {InvalidRequestError} when no pin can have this CID. */
 export function checkCid({ multihash }: CID): void {
   const { maxDigestBytes } = PIN_LIMITS
-  if (multihash.size > maxDigestBytes)
+  if (multihash.size > maxDigestBytes) {
     refuse(`the hash or the data in the CID is longer than ${maxDigestBytes} bytes; use a CID with sha2-256`)
+  }
 }
 
 /** @throws {InvalidRequestError} with the option and its limit. */
@@ -36,8 +40,9 @@ export function checkPinOptions(request: PinOptions): void {
   checkReplication({ min: request.replicationFactorMin, max: request.replicationFactorMax })
   checkText('the name', request.name, PIN_LIMITS.maxNameBytes)
   const metadata = Object.entries(request.metadata)
-  if (metadata.length > PIN_LIMITS.maxMetadataEntries)
+  if (metadata.length > PIN_LIMITS.maxMetadataEntries) {
     refuse(`there are more than ${PIN_LIMITS.maxMetadataEntries} metadata entries`)
+  }
   for (const [key, value] of metadata) {
     if (key === '') refuse('a metadata key is empty')
     checkText(`the metadata key ${JSON.stringify(key)}`, key, PIN_LIMITS.maxMetadataKeyBytes)
@@ -45,8 +50,9 @@ export function checkPinOptions(request: PinOptions): void {
   }
   if (request.origins.length > PIN_LIMITS.maxOrigins) refuse(`there are more than ${PIN_LIMITS.maxOrigins} origins`)
   for (const origin of request.origins) checkOrigin(origin)
-  if (request.userAllocations.length > PIN_LIMITS.maxUserAllocations)
+  if (request.userAllocations.length > PIN_LIMITS.maxUserAllocations) {
     refuse(`there are more than ${PIN_LIMITS.maxUserAllocations} allocations`)
+  }
   for (const peerId of request.userAllocations) parsePeerId(peerId)
   if (request.expireAtMs !== null) checkExpiry('the pin', request.expireAtMs, Date.now())
   if (request.pinUpdate !== null) checkCid(request.pinUpdate)
@@ -63,38 +69,49 @@ function checkOrigin(origin: string): string {
   if (parseGateway(origin) !== undefined && !origin.includes('/p2p/')) return origin
   // The other parts of a URL may have a secret.
   const host = URL.parse(origin)?.host
-  if (host)
+  if (host) {
     refuse(`write the origin at ${host.slice(0, 80)} as https://HOST or http://HOST, without a path or a password`)
+  }
   parseAnyMultiaddr(origin)
   return origin
 }
 
-/** 0 means the default of the cluster, which only the leader knows for certain. @throws {InvalidRequestError} */
+/**
+ * 0 means the default of the cluster, which only the leader knows for certain.
+ *
+ * @throws {InvalidRequestError}
+ */
 export function checkReplication({ min, max }: ReplicationFactors): void {
   const most = PIN_LIMITS.maxReplicationFactor
   const wrong = [min, max].find((factor) => !Number.isInteger(factor) || factor < -1 || factor > most)
   if (wrong !== undefined) refuse(`the replication factor ${wrong} must be from 1 to ${most}, or -1 for all peers`)
   if (min === 0 || max === 0) return
-  if ((min === -1) !== (max === -1))
+  if ((min === -1) !== (max === -1)) {
     refuse(`the replication factors ${min} and ${max} do not fit: for all peers, both must be -1`)
+  }
   if (min > max) refuse(`the replication factors do not fit: the smallest (${min}) is more than the largest (${max})`)
 }
 
 /** Clients cannot read years with more than four digits. */
 const LATEST_EXPIRY_MS = Date.UTC(9999, 11, 31)
 
-/** @param what - expires then. @throws {InvalidRequestError} */
+/**
+ * @param what - expires then.
+ * @throws {InvalidRequestError}
+ */
 export function checkExpiry(what: string, expireAtMs: number, nowMs: number): void {
-  if (expireAtMs > LATEST_EXPIRY_MS)
+  if (expireAtMs > LATEST_EXPIRY_MS) {
     refuse(`${what} would expire after the year 9999; to keep it, leave out the expiry`)
+  }
   const text = (timeMs: number): string => `${new Date(timeMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`
-  if (!(expireAtMs > nowMs))
+  if (!(expireAtMs > nowMs)) {
     refuse(`${what} would expire at ${text(expireAtMs)}, which is not in the future: this peer has ${text(nowMs)}`)
+  }
 }
 
 /**
- * Terminals interpret control characters and line separators, so they would be dangerous for everybody who lists the pinset. Half a surrogate pair is
- * not valid text.
+ * Terminals interpret control characters and line separators, so they would be dangerous for everybody who lists the
+ * pinset. Half a surrogate pair is not valid text.
  */
 const UNPRINTABLE = /[\p{Cc}\p{Cs}\u2028\u2029]/u
 

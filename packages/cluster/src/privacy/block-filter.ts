@@ -1,8 +1,8 @@
 /**
  * A Bloom filter of everything that may be private: all blocks that the IPFS nodes know, and changed private pins.
  *
- * The filter only counts while the lists of these nodes are valid, and the nodes accept no upload meanwhile. So this peer asks for lists only
- * during a stream of pins.
+ * The filter only counts while the lists of these nodes are valid, and the nodes accept no upload meanwhile. So this
+ * peer asks for lists only during a stream of pins.
  */
 import { Worker } from '@pinset/dag'
 import { BLOCK_LIST_LIMITS, type Logger, type PeerId, type Rpc } from '@pinset/interface'
@@ -24,7 +24,10 @@ export class BlockFilter {
   readonly #rpc: Pick<Rpc, 'call'>
   readonly #bits = new Uint8Array(2 ** (INDEX_BITS - 3))
   readonly #positions = new Map<PeerId, string>()
-  /** When the last complete lists were asked for. `invalidate` replaces it, so a renewal that runs meanwhile changes the old object. */
+  /**
+   * When the last complete lists were asked for. `invalidate` replaces it, so a renewal that runs meanwhile changes the
+   * old object.
+   */
   #asked = { monotonicMs: -Infinity, unixMs: 0 }
   #window = { untilMs: 0, lookups: 0 }
 
@@ -83,8 +86,9 @@ export class BlockFilter {
   }
 
   #add(checksum: number): void {
-    for (const index of toIndexes(checksum))
+    for (const index of toIndexes(checksum)) {
       this.#bits[index >>> 3] = (this.#bits[index >>> 3] ?? 0) | (1 << (index & 7))
+    }
   }
 
   #hasBit(index: number): boolean {

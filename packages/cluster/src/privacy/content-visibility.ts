@@ -1,4 +1,6 @@
-/** Finds out whether the content of a CID is public. Only the members that hold a public folder know what it contains. */
+/**
+ * Finds out whether the content of a CID is public. Only the members that hold a public folder know what it contains.
+ */
 import type { ClusterVisibility, Consensus, PeerId, Rpc } from '@pinset/interface'
 import { bothVersionsOf, nameOf, visibilityOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'

@@ -1,5 +1,6 @@
 /**
- * Asks the other members for a public pin above a block. Only a member that stores or has served the parent of a block knows this.
+ * Asks the other members for a public pin above a block. Only a member that stores or has served the parent of a block
+ * knows this.
  *
  * Strangers choose the CIDs. So each member gets one call at a time, and fewer than 1,000 CIDs in a second.
  */
@@ -36,7 +37,9 @@ export class MemberSearch {
     this.#components = components
   }
 
-  /** One result for each other reachable member. None rejects. A member may be behind, so the caller must check its pin. */
+  /**
+   * One result for each other reachable member. None rejects. A member may be behind, so the caller must check its pin.
+   */
   ask(cid: CID): readonly Promise<Search>[] {
     const { members, peerId: self } = this.#components.consensus.status()
     return members.flatMap(({ peerId, reachable }) => (reachable && peerId !== self ? this.#enqueue(peerId, cid) : []))

@@ -1,6 +1,7 @@
 /**
  * Finds out whether a CID belongs to private content: an inner block of a private pin, a removed private pin, or
- * content that was added without a pin. Only the IPFS nodes know inner blocks, so the members are asked, unless the `BlockFilter` lacks the CID.
+ * content that was added without a pin. Only the IPFS nodes know inner blocks, so the members are asked, unless the
+ * `BlockFilter` lacks the CID.
  *
  * A CID is undecided while a silent member may have the only copy of a private pin.
  */
@@ -225,7 +226,11 @@ export class PrivateContent implements Startable {
     return known.map((each) => (each === 'private' ? 'undecided' : each))
   }
 
-  /** Undefined for a Kubo. @throws when the node does not work. */
+  /**
+   * Undefined for a Kubo.
+   *
+   * @throws when the node does not work.
+   */
   get #node(): PrivateContentComponents['access'] {
     const { access, watch } = this.#components
     if (watch.error !== null) throw new Error(watch.error)

@@ -1,8 +1,10 @@
 /**
- * Finds the public pin above a block if the IPFS node cannot: Kubo has no index for this, and the built-in node indexes only its stored blocks.
+ * Finds the public pin above a block if the IPFS node cannot: Kubo has no index for this, and the built-in node indexes
+ * only its stored blocks.
  *
- * It knows the links of the blocks that the gateway has served, so a client can fetch a DAG block by block. With Kubo, a limited walk of the public pins adds the
- * links for clients that begin inside of a pin. A result only says that the pin contains the block. The caller checks that the pin is still public.
+ * It knows the links of the blocks that the gateway has served, so a client can fetch a DAG block by block. With Kubo,
+ * a limited walk of the public pins adds the links for clients that begin inside of a pin. A result only says that the
+ * pin contains the block. The caller checks that the pin is still public.
  */
 import { dagKey, LinkCache, pause, RAW, readableLinks, waitBriefly } from '@pinset/dag'
 import { type Consensus, type IpfsContent, LIST_NAME, type Pin } from '@pinset/interface'
@@ -65,7 +67,10 @@ export class PublicBlocks {
     return this.#wasWhole && !this.#isOutdated && !this.isWalking
   }
 
-  /** A recursive pin that contains this CID, and was public. The codec must match, because the same bytes may have other links under another codec. */
+  /**
+   * A recursive pin that contains this CID, and was public. The codec must match, because the same bytes may have other
+   * links under another codec.
+   */
   pinsAbove(cid: CID): readonly CID[] {
     const pin = this.#pins.get(dagKey(cid))
     return pin === undefined ? [] : [pin]
@@ -86,14 +91,20 @@ export class PublicBlocks {
     this.#pins = new LinkCache()
   }
 
-  /** Call this for a new or changed pin. Strangers cannot change pins, so its walk does not wait for the end of the pause. */
+  /**
+   * Call this for a new or changed pin. Strangers cannot change pins, so its walk does not wait for the end of the
+   * pause.
+   */
   addPin(pin: Pin): void {
     if (!isWalked(pin)) return
     this.outdate()
     if (this.#changed.push(pin.cid) > MAX_CHANGED_PINS) this.#changed.shift()
   }
 
-  /** Starts a walk if one is due. Resolves when it has ended, or after two seconds. The walk does not depend on the CID that a visitor wants. */
+  /**
+   * Starts a walk if one is due. Resolves when it has ended, or after two seconds. The walk does not depend on the CID
+   * that a visitor wants.
+   */
   async refresh(): Promise<void> {
     const { signal } = this.#stopped
     await this.#waiting
@@ -123,9 +134,11 @@ export class PublicBlocks {
     if (includesAll) {
       await using view = await consensus.state({ signal })
       const followed = [...consensus.follows().values()].flatMap(({ name, isPublicList }) => (isPublicList ? name : []))
-      for (const name of [LIST_NAME, ...followed])
-        for await (const { record } of take(versionsIn(view, { owner: '', name }, { signal }), 1))
+      for (const name of [LIST_NAME, ...followed]) {
+        for await (const { record } of take(versionsIn(view, { owner: '', name }, { signal }), 1)) {
           if (isWalked(record.pin)) lists.push(record.pin.cid)
+        }
+      }
       hasAllPins = view.count <= this.#limits.maxPins
       for await (const { pin } of hasAllPins ? view.pins({ signal }) : []) {
         work.pins += 1
@@ -138,7 +151,11 @@ export class PublicBlocks {
     this.#wasWhole = (await this.#walkBlocks(roots, work, signal)) && hasAllPins
   }
 
-  /** Reads stored blocks one at a time, breadth first, so that one large pin does not use up the limits. @returns whether it has read all. */
+  /**
+   * Reads stored blocks one at a time, breadth first, so that one large pin does not use up the limits.
+   *
+   * @returns whether it has read all.
+   */
   async #walkBlocks(roots: readonly CID[], work: Work, signal: AbortSignal): Promise<boolean> {
     const { consensus, content } = this.#components
     const { maxBlocks, maxBytes, maxLinks } = this.#limits

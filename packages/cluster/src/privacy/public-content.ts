@@ -1,8 +1,8 @@
 /**
  * The content that everybody may read: public pins, and the blocks in them.
  *
- * The pinset of this peer decides. The IPFS node and other members only name the pins that contain a block. A refusal does not
- * read the block, and asks nobody outside of the cluster.
+ * The pinset of this peer decides. The IPFS node and other members only name the pins that contain a block. A refusal
+ * does not read the block, and asks nobody outside of the cluster.
  */
 import { IDENTITY, MAX_INLINE_BYTES, RAW, waitBriefly } from '@pinset/dag'
 import {
@@ -53,8 +53,9 @@ const MAX_NODE_LOOKUPS = 4
 /** How long a search waits for the revision of the peer that asks. */
 const BEHIND_MS = 1_000
 /**
- * The empty block. Clients read it to test a gateway (https://specs.ipfs.tech/http-gateways/trustless-gateway/#dedicated-probe-paths).
- * Without a pin, other identity CIDs are only served as one block, because a stranger can put any page into them, and links to any block.
+ * The empty block. Clients read it to test a gateway
+ * (https://specs.ipfs.tech/http-gateways/trustless-gateway/#dedicated-probe-paths). Without a pin, other identity CIDs
+ * are only served as one block, because a stranger can put any page into them, and links to any block.
  */
 const PROBE = parseCid('bafkqaaa')
 
@@ -68,7 +69,10 @@ export class PublicContent implements Startable {
   #hasCaughtUp = false
   #isAbsent = false
   #denyChanges = 0
-  /** The grant for each CID. Each change that may take a right away replaces the cache, so a lookup that runs meanwhile fills the old one. */
+  /**
+   * The grant for each CID. Each change that may take a right away replaces the cache, so a lookup that runs meanwhile
+   * fills the old one.
+   */
   #cache = new LRUCache<string, Grant>(CACHE_LIMIT)
 
   constructor(components: PublicContentComponents, limits?: Partial<WalkLimits>) {
@@ -90,7 +94,11 @@ export class PublicContent implements Startable {
     this.#ends.push(
       consensus.events.on('pin:apply', ({ changes }) => {
         if (changes.some((each) => each.kind !== 'pin' || !each.isNew)) invalidate()
-        if (access === undefined) for (const each of changes) if (each.kind === 'pin') this.#blocks.addPin(each.pin)
+        if (access === undefined) {
+          for (const each of changes) {
+            if (each.kind === 'pin') this.#blocks.addPin(each.pin)
+          }
+        }
       }),
       consensus.events.on('snapshot:install', invalidate),
       consensus.events.on('denylist:change', () => {
@@ -119,10 +127,13 @@ export class PublicContent implements Startable {
   /**
    * Like `IpfsContent.open`. The reader fails as soon as `root` is no longer public.
    *
+   * @param options.isSite - also open `root` before this peer has caught up, because `Domains.resolve` has already
+   *   waited for that.
    * @throws {NotFoundError} the same error for private, removed and unknown CIDs.
-   * @throws {NoLeaderError} for every CID, until this peer has caught up after its start, and after its removal. A pin may have become private.
-   * @throws {OverloadedError} instead of each `NotFoundError`, while a member searches the public pins of a Kubo, or is busy.
-   * @param options.isSite - also open `root` before this peer has caught up, because `Domains.resolve` has already waited for that.
+   * @throws {NoLeaderError} for every CID, until this peer has caught up after its start, and after its removal. A pin
+   *   may have become private.
+   * @throws {OverloadedError} instead of each `NotFoundError`, while a member searches the public pins of a Kubo, or is
+   *   busy.
    */
   async open(root: CID, options: PublicOpenOptions = {}): Promise<DagReader> {
     let cache = this.#cache
@@ -149,7 +160,11 @@ export class PublicContent implements Startable {
     }
   }
 
-  /** A recursive public pin that contains this CID, as far as the IPFS node of this peer shows it. @throws {Error} when this is not certain. */
+  /**
+   * A recursive public pin that contains this CID, as far as the IPFS node of this peer shows it.
+   *
+   * @throws {Error} when this is not certain.
+   */
   async parentOf(cid: CID, options: AbortOptions): Promise<CID | undefined> {
     const { roots } = this.#components
     const isNodeCurrent = this.#hasCaughtUp && (roots === undefined || (await roots.flush()))
@@ -168,8 +183,9 @@ export class PublicContent implements Startable {
   /** @param before - the grant of a running read. Its links may have left the cache of `PublicBlocks`. */
   async #grantOf(cid: CID, options: PublicOpenOptions, before?: Grant): Promise<Grant> {
     const { signal, isSite, isOneBlock = false } = options
-    if (!(this.#hasCaughtUp || isSite === true) || this.#isAbsent || this.#components.removal?.isRemoved === true)
+    if (!(this.#hasCaughtUp || isSite === true) || this.#isAbsent || this.#components.removal?.isRemoved === true) {
       throw new NoLeaderError('this peer is not up to date; use another peer')
+    }
     if (cid.equals(PROBE) || (isOneBlock && isInlined(cid))) return { cid, mode: 'direct' }
     const earlier = before?.mode === 'recursive' ? [before.cid] : []
     const known = await this.#findGrant(cid, (each) => this.#findKnownPin(each, { signal }, earlier), { signal })
@@ -203,7 +219,11 @@ export class PublicContent implements Startable {
     return asRaw && { ...asRaw, mode: 'direct' }
   }
 
-  /** The first pin that any member finds, so a slow member delays only refusals. @param searches - gets the results. */
+  /**
+   * The first pin that any member finds, so a slow member delays only refusals.
+   *
+   * @param searches - gets the results.
+   */
   async #searchEverywhere(cid: CID, searches: Search[], options: AbortOptions): Promise<CID | undefined> {
     const found = Promise.withResolvers<CID>()
     const all = [this.#searchHere(cid, options), ...this.#members.ask(cid)].map(async (searching) => {
@@ -224,7 +244,11 @@ export class PublicContent implements Startable {
     return { isBusy: this.#blocks.isWalking, pin: await this.#findKnownPin(cid, options) }
   }
 
-  /** A recursive public pin that contains this CID. @param earlier - pins that are known to contain it. */
+  /**
+   * A recursive public pin that contains this CID.
+   *
+   * @param earlier - pins that are known to contain it.
+   */
   async #findKnownPin(cid: CID, options: AbortOptions, earlier: readonly CID[] = []): Promise<CID | undefined> {
     const { access } = this.#components
     const remembered = await this.#findRecursive([...this.#blocks.pinsAbove(cid), ...earlier], options)

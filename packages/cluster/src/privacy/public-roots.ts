@@ -4,7 +4,8 @@
  * The node gets the whole pinset after each start, but only when this peer has caught up: a pin may have become
  * private while the peer was away.
  *
- * A public pin that the node learns late is only private for longer. So new public pins follow the `WritePace`, and do not slow down writes.
+ * A public pin that the node learns late is only private for longer. So new public pins follow the `WritePace`, and do
+ * not slow down writes.
  */
 import { type PinsetPage, pinsetPages } from '@pinset/consensus'
 import { waitBriefly, Worker } from '@pinset/dag'
@@ -100,7 +101,11 @@ export class PublicRoots implements Startable {
     return this.#instance !== undefined && this.#instance === store?.instance && this.#pages === 'none'
   }
 
-  /** Sends the pins that wait, also to a node that has just restarted. @returns false if the node still lacks some after three seconds. */
+  /**
+   * Sends the pins that wait, also to a node that has just restarted.
+   *
+   * @returns false if the node still lacks some after three seconds.
+   */
   async flush(): Promise<boolean> {
     const { pace, watch } = this.#components
     if ((await watch.check()).error !== '') return false
@@ -109,14 +114,21 @@ export class PublicRoots implements Startable {
     return await waitBriefly(this.#flushed.promise, FLUSH_MS)
   }
 
-  /** Waits briefly for the changes that are on their way to the node. Unlike `flush`, it hurries nothing, so strangers may cause it. */
+  /**
+   * Waits briefly for the changes that are on their way to the node. Unlike `flush`, it hurries nothing, so strangers
+   * may cause it.
+   */
   async settle(): Promise<void> {
     if (this.#components.pace.putOffMs() > 0) return
     this.#sender.wake()
     await waitBriefly(this.#flushed.promise, SETTLE_MS)
   }
 
-  /** Waits briefly until the node has the deny rules of this moment. @returns false if it lacks them. */
+  /**
+   * Waits briefly until the node has the deny rules of this moment.
+   *
+   * @returns false if it lacks them.
+   */
   async hasDenyRules(): Promise<boolean> {
     const { rows } = this.#components.consensus.denylist()
     if (rows.size === 0 || rows === this.#denyRows) return true
@@ -176,7 +188,11 @@ export class PublicRoots implements Startable {
     this.#listAgain()
   }
 
-  /** Sends the urgent changes, and one batch of public pins if it is due. @returns when to call this again, in milliseconds. */
+  /**
+   * Sends the urgent changes, and one batch of public pins if it is due.
+   *
+   * @returns when to call this again, in milliseconds.
+   */
   async #send(signal: AbortSignal): Promise<number> {
     const { access, pace, watch } = this.#components
     const instance = watch.store?.instance
@@ -272,7 +288,9 @@ function decideReads(
   })
 }
 
-/** The node never hears of an undecided pin. It would forget what it knows about the CID, and the decision needs that. */
+/**
+ * The node never hears of an undecided pin. It would forget what it knows about the CID, and the decision needs that.
+ */
 function isDecided({ visibility }: Pin): boolean {
   return visibility !== 'undecided'
 }

@@ -1,5 +1,6 @@
 /**
- * On the leader: keeps the public list equal to the public pins. It reads the whole pinset once, and then only the changed pins.
+ * On the leader: keeps the public list equal to the public pins. It reads the whole pinset once, and then only the
+ * changed pins.
  *
  * A pin has a size only after a peer has hashed all its blocks. So the size shows that a pin is verified.
  */
@@ -25,12 +26,18 @@ import { type ListVersion, ListVersions, type ListVersionsComponents } from './l
 
 /** After more changes, the whole pinset is read again. */
 const MAX_CHANGED = 200_000
-/** Each version that has not expired adds this to the pause before the next one. So a busy cluster makes one version a minute. */
+/**
+ * Each version that has not expired adds this to the pause before the next one. So a busy cluster makes one version a
+ * minute.
+ */
 const PAUSE_MS_PER_VERSION = 1_000
 /** The pause is at least this many times as long as the last update, up to `MAX_REST_MS`. */
 const REST_FACTOR = 10
 const MAX_REST_MS = 120_000
-/** An extra pause during a stream of pins, because each new version slows the stream down. Followers poll half as often by default. */
+/**
+ * An extra pause during a stream of pins, because each new version slows the stream down. Followers poll half as often
+ * by default.
+ */
 const STREAM_PAUSE_MS = 300_000
 const RETRY_MS = 10_000
 const ROUND_MS = 500
@@ -62,11 +69,19 @@ export class ListBuilder implements Startable {
     }
     /** The list is built again if somebody removes it, or hides it behind another version. */
     const onChange = (change: PinsetChange): void => {
-      if (change.kind === 'unpin' && change.cid.equals(this.#version?.index)) forget()
-      else if (change.kind === 'unpin') note(change.cid)
-      else if (change.pin.name === LIST_NAME && !(LIST_ROOT_KEY in change.pin.metadata) && change.owners?.includes(''))
+      if (change.kind === 'unpin' && change.cid.equals(this.#version?.index)) {
         forget()
-      else if (this.#listedBytes(change.before) !== this.#listedBytes(change)) note(change.pin.cid)
+      } else if (change.kind === 'unpin') {
+        note(change.cid)
+      } else if (
+        change.pin.name === LIST_NAME &&
+        !(LIST_ROOT_KEY in change.pin.metadata) &&
+        change.owners?.includes('')
+      ) {
+        forget()
+      } else if (this.#listedBytes(change.before) !== this.#listedBytes(change)) {
+        note(change.pin.cid)
+      }
     }
     const subscribe = (): (() => void)[] => [
       consensus.events.on('size:apply', ({ cids }) => cids.forEach(note)),

@@ -1,8 +1,10 @@
 /**
- * The public list as blocks: a sharded UnixFS folder with one entry for each pin, named by its CID. The same pins always give the same blocks.
+ * The public list as blocks: a sharded UnixFS folder with one entry for each pin, named by its CID. The same pins
+ * always give the same blocks.
  *
- * A pin of this folder would keep all content too. So a second tree, the *index*, links to the blocks of the folder as raw blocks.
- * The index of a leaf shard is the raw CID of its block. The index of any other block is a folder with its raw CID and the indexes of its children.
+ * A pin of this folder would keep all content too. So a second tree, the _index_, links to the blocks of the folder as
+ * raw blocks. The index of a leaf shard is the raw CID of its block. The index of any other block is a folder with its
+ * raw CID and the indexes of its children.
  */
 import { CidSet, DAG_PB, type GetBlock, hasherOf, isSliceOver, pause, RAW } from '@pinset/dag'
 import { LIST_FOLDER, PIN_LIMITS, SourceError } from '@pinset/interface'
@@ -67,8 +69,9 @@ async function updateShard(
   const slots = index === undefined ? new Map<number, Indexed | Entry>() : await readSlots(blocks.get, index, depth)
   for (const [position, group] of Map.groupBy(changes, ({ hash }) => hash.charCodeAt(depth))) {
     let slot = slots.get(position)
-    if (slot !== undefined && 'index' in slot) slot = await updateShard(blocks, slot.index.cid, group, depth + 1)
-    else {
+    if (slot !== undefined && 'index' in slot) {
+      slot = await updateShard(blocks, slot.index.cid, group, depth + 1)
+    } else {
       const old = slot
       const unchanged = old === undefined || group.some(({ name }) => name === old.name) ? [] : [old]
       const entries = [...unchanged, ...group.filter(({ bytes }) => bytes !== null)]
@@ -174,7 +177,9 @@ export async function diffLists(
     read.blocks += after?.shards.length ?? 0
     checkSize(read, maxBytes)
     if (after?.entries.some(({ cid }) => cid.multihash.size > PIN_LIMITS.maxDigestBytes)) throw malformedList()
-    for (const { cid } of before?.entries ?? []) if (!changes.has(cidText(cid))) changes.set(cidText(cid), null)
+    for (const { cid } of before?.entries ?? []) {
+      if (!changes.has(cidText(cid))) changes.set(cidText(cid), null)
+    }
     for (const { cid, dagBytes } of after?.entries ?? []) changes.set(cidText(cid), Math.max(0, dagBytes))
     const oldShards = new Map(before?.shards.map(({ name, cid }) => [name.toString(), cid]))
     for (const { name, cid } of after?.shards ?? []) {

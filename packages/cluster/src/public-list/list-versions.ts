@@ -1,7 +1,9 @@
 /**
- * Keeps a public list as the versions of a name, for its cluster and for each follower. A version pins the index of the list.
+ * Keeps a public list as the versions of a name, for its cluster and for each follower. A version pins the index of the
+ * list.
  *
- * Old versions expire. Retention would hash the whole list at each change, and take it away from those who still read it.
+ * Old versions expire. Retention would hash the whole list at each change, and take it away from those who still read
+ * it.
  */
 import { carHeader, carSection, joinSmall } from '@pinset/dag'
 import {
@@ -74,7 +76,11 @@ export class ListVersions {
     return (await this.#components.cluster.content.has([index], { signal: this.#signal }))[0] === true
   }
 
-  /** Writes nothing to the log if the list stays the same. @throws {SourceError} when the result is too large, or has another root. */
+  /**
+   * Writes nothing to the log if the list stays the same.
+   *
+   * @throws {SourceError} when the result is too large, or has another root.
+   */
   async add({
     base,
     changes,
@@ -136,21 +142,26 @@ export class ListVersions {
       },
       { isUpload: true, signal },
     )
-    if (outcome.kind !== 'pinned')
+    if (outcome.kind !== 'pinned') {
       throw new RefusedError(`the list was not pinned: ${'reason' in outcome ? outcome.reason : outcome.kind}`)
+    }
   }
 
-  /** Gives the old versions an expiry. The oldest go at once if the newer ones have added more than `maxBytes`, so a source cannot fill the disk. */
+  /**
+   * Gives the old versions an expiry. The oldest go at once if the newer ones have added more than `maxBytes`, so a
+   * source cannot fill the disk.
+   */
   async #retire(maxBytes: number): Promise<void> {
     const { cluster } = this.#components
     const signal = this.#signal
     const versions = (await this.list()).filter(({ metadata }) => LIST_ROOT_KEY in metadata)
     let newerBytes = 0
     for (const [at, request] of versions.entries()) {
-      if (newerBytes > maxBytes || at >= MAX_VERSIONS)
+      if (newerBytes > maxBytes || at >= MAX_VERSIONS) {
         await cluster.unpin(request.cid, { requestId: requestIdOf(request), signal })
-      else if (at > 0 && request.expireAtMs === null)
+      } else if (at > 0 && request.expireAtMs === null) {
         await cluster.pin({ ...request, expireAtMs: Date.now() + OLD_VERSION_MS }, { signal })
+      }
       newerBytes += Number(request.metadata[NEW_BYTES_KEY] ?? 0)
     }
   }

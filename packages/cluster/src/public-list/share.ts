@@ -1,8 +1,9 @@
 /**
  * The part of a list that fits into the budget of one follower.
  *
- * Rendezvous hashing (Thaler and Ravishankar, 1998) gives each follower its own random order of the pins. In this order, the follower takes each pin that still fits.
- * So followers cover the list evenly, and a change of the list moves few pins.
+ * Rendezvous hashing (Thaler and Ravishankar, 1998) gives each follower its own random order of the pins. In this
+ * order, the follower takes each pin that still fits. So followers cover the list evenly, and a change of the list
+ * moves few pins.
  */
 import { isSliceOver, pause } from '@pinset/dag'
 import { hash } from 'node:crypto'

@@ -50,7 +50,10 @@ export function createPublicRouting(
   }
 }
 
-/** The key or domain of a follow. Undefined unless it follows a whole name: a follow of `/ipns/NAME/docs` cannot serve the rest of NAME. */
+/**
+ * The key or domain of a follow. Undefined unless it follows a whole name: a follow of `/ipns/NAME/docs` cannot serve
+ * the rest of NAME.
+ */
 function findFollowedName(follow: Follow): string | undefined {
   if (!followedNames.has(follow)) {
     const { path, root = '' } = parseContentAddress(follow.source) ?? {}

@@ -1,5 +1,6 @@
 /**
- * Signs IPNS records and sends them. A record leaves a peer only after its commit, so no later leader signs a lower sequence number.
+ * Signs IPNS records and sends them. A record leaves a peer only after its commit, so no later leader signs a lower
+ * sequence number.
  *
  * One worker signs, and a job for each name sends. So a slow DHT does not delay the records at the public gateway.
  */
@@ -76,7 +77,8 @@ export class Publisher implements Startable {
   }
 
   /**
-   * Commits a new record if the present one has another value, is a day old, or has no higher sequence number than `above`.
+   * Commits a new record if the present one has another value, is a day old, or has no higher sequence number than
+   * `above`.
    *
    * @returns the publication with its committed record. Undefined: no version may be published now.
    */
@@ -100,13 +102,19 @@ export class Publisher implements Startable {
     return consensus.publications().get(ipnsName)
   }
 
-  /** After a restore or a recovery, the epoch is its time. So it is above the sequence numbers of the records that were lost. */
+  /**
+   * After a restore or a recovery, the epoch is its time. So it is above the sequence numbers of the records that were
+   * lost.
+   */
   #findEpoch(): bigint {
     this.#epoch ||= BigInt(this.#components.consensus.status().epoch)
     return this.#epoch
   }
 
-  /** The version that a domain would serve, unless the signed version is newer. A new leader may lack a copy of the signed version. */
+  /**
+   * The version that a domain would serve, unless the signed version is newer. A new leader may lack a copy of the
+   * signed version.
+   */
   async #chooseValue(publication: StoredPublication): Promise<string | undefined> {
     const { served } = this.#components
     const [newest] = await served.candidates(publication)
@@ -139,7 +147,12 @@ export class Publisher implements Startable {
     }
   }
 
-  /** Sends the record. @returns whether it was read back. @throws {Error} with a problem that needs a person. */
+  /**
+   * Sends the record.
+   *
+   * @returns whether it was read back.
+   * @throws {Error} with a problem that needs a person.
+   */
   async #exchange(publication: StoredPublication, signal: AbortSignal): Promise<boolean> {
     const { consensus, ipfs, logger, served } = this.#components
     const { ipnsName: name } = publication
@@ -155,8 +168,9 @@ export class Publisher implements Startable {
     if (found.sequence >= record.sequence) {
       logger.warn('Another node has published with the key of an IPNS name; remove the key there', { ipnsName: name })
       await this.sign(name, { signal }, found.sequence)
-    } else if (ageMs(signed) > CACHED_MS)
+    } else if (ageMs(signed) > CACHED_MS) {
       throw new RefusedError('the network keeps an older record; check the settings ipfs.routing and ipfs.dht')
+    }
     return false
   }
 }

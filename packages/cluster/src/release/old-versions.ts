@@ -1,5 +1,6 @@
 /**
- * Removes a request when its successor is verified. The successor is a part of the request, so every leader finds the work.
+ * Removes a request when its successor is verified. The successor is a part of the request, so every leader finds the
+ * work.
  *
  * A removal takes effect only if the successor still exists. So two requests never replace each other.
  */
@@ -50,7 +51,11 @@ type Seen = ReadonlyMap<PinRequestId, number>
 /** The requests that wait, by their successor. */
 type Waiting = ReadonlyMap<PinRequestId, readonly IndexedRequest[]>
 
-/** One round. @returns the successors that are not verified yet. */
+/**
+ * One round.
+ *
+ * @returns the successors that are not verified yet.
+ */
 async function releaseVerified(components: OldVersionsComponents, before: Seen, signal: AbortSignal): Promise<Seen> {
   const { consensus, logger } = components
   const waiting = await waitingRequests(consensus, signal)
@@ -68,8 +73,9 @@ async function releaseVerified(components: OldVersionsComponents, before: Seen, 
     for (const successor of successors.filter((_, at) => verdicts[at]?.kind === 'verified')) {
       const sinceMs = (): number => seen.get(successor.id) ?? Date.now()
       const others = await otherRoots(consensus, successor.request, signal)
-      if ((await verifyCopies(components, others, { sinceMs, signal })).some(({ kind }) => kind !== 'verified'))
+      if ((await verifyCopies(components, others, { sinceMs, signal })).some(({ kind }) => kind !== 'verified')) {
         continue
+      }
       const removed = await removeReplaced(consensus, successor, waiting, signal)
       if (removed === 0) continue
       seen.delete(successor.id)
@@ -86,7 +92,9 @@ async function waitingRequests(consensus: Pick<Consensus, 'state'>, signal: Abor
   return Map.groupBy(requests, ({ successor = '' }) => successor)
 }
 
-/** The roots of one upload have the same name and date. They are one version, so they replace an old one only together. */
+/**
+ * The roots of one upload have the same name and date. They are one version, so they replace an old one only together.
+ */
 async function otherRoots(
   consensus: Pick<Consensus, 'state'>,
   { cid, owner, name, createdMs }: IndexedRequest,
@@ -120,7 +128,8 @@ async function keepAll(
 }
 
 /**
- * Removes the requests whose chain of successors leads to `verified`. It removes the oldest first, so a new leader still finds the rest of the chain.
+ * Removes the requests whose chain of successors leads to `verified`. It removes the oldest first, so a new leader
+ * still finds the rest of the chain.
  *
  * @returns the number of removed requests.
  */

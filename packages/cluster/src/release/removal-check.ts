@@ -1,4 +1,7 @@
-/** Before a peer is removed: walks through the pins that are still allocated to it, and waits for verified copies on other peers. */
+/**
+ * Before a peer is removed: walks through the pins that are still allocated to it, and waits for verified copies on
+ * other peers.
+ */
 import { pinsetPages } from '@pinset/consensus'
 import type { Consensus, PeerId, Pin, PinRecord } from '@pinset/interface'
 import { cidKey, FETCHING_STATUSES, hasCopy, isAllocatedTo } from '@pinset/model'
@@ -67,7 +70,8 @@ export class RemovalCheck {
   /**
    * The pins of which the peer has a complete or damaged copy.
    *
-   * @param unfinished - if its IPFS node does not work, complete pins have the status `pin_error` too. So only this list tells what it lacks.
+   * @param unfinished - if its IPFS node does not work, complete pins have the status `pin_error` too. So only this
+   *   list tells what it lacks.
    */
   async #held(pins: readonly Pin[], unfinished: readonly CID[], signal?: AbortSignal): Promise<readonly Pin[]> {
     const keys = new Set(unfinished.map(cidKey))

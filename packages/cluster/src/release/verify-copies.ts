@@ -19,18 +19,28 @@ export interface VerifyCopiesOptions extends AbortOptions {
   readonly sinceMs: (pin: Pin) => number
   /** The copies of this peer do not count. */
   readonly without?: PeerId
-  /** Needs at most this many copies. @default the minimum of each pin */
+  /**
+   * Needs at most this many copies.
+   *
+   * @default the minimum of each pin
+   */
   readonly maxCopies?: number
 }
 
 export interface Verdict {
-  /** `verified`: enough peers have hashed all bytes recently. `checking`: they are doing this now. `lacking`: too few have a copy. */
+  /**
+   * `verified`: enough peers have hashed all bytes recently. `checking`: they are doing this now. `lacking`: too few
+   * have a copy.
+   */
   readonly kind: 'verified' | 'checking' | 'lacking'
   /** The IPFS nodes that report a complete copy. Peers that share a node have one copy together. */
   readonly nodes: ReadonlySet<string>
 }
 
-/** Asks the allocated peers of each pin. A peer that does not respond has no copy. Ask again later if a pin is not verified. */
+/**
+ * Asks the allocated peers of each pin. A peer that does not respond has no copy. Ask again later if a pin is not
+ * verified.
+ */
 export async function verifyCopies(
   { consensus, rpc }: VerifyCopiesComponents,
   pins: readonly Pin[],
@@ -80,9 +90,11 @@ async function copiesOf(
     [...Map.groupBy(asked, ({ peerId }) => peerId)].map(async ([peerId, share]) => {
       for (const page of splitList(share)) {
         const responses = await ask(peerId, page)
-        for (const [row, { pin }] of page.entries())
-          if (responses[row]?.status === 'pinned')
+        for (const [row, { pin }] of page.entries()) {
+          if (responses[row]?.status === 'pinned') {
             copies.push({ pin, peerId, ipfsPeerId: responses[row].ipfsPeerId || 'unknown' })
+          }
+        }
       }
     }),
   )

@@ -10,7 +10,10 @@ export interface MemberResponse<Reply> {
   readonly error: string
 }
 
-/** Asks these members the same request in parallel. Returns one response for each member, in the same order. Throws only when the signal is aborted. */
+/**
+ * Asks these members the same request in parallel. Returns one response for each member, in the same order. Throws only
+ * when the signal is aborted.
+ */
 export async function askMembers<Request, Reply>(
   rpc: Pick<Rpc, 'call'>,
   members: readonly Member[],

@@ -118,10 +118,16 @@ const peerResponse = z.object({
   revision: count,
   /** The free space on the disk of the log. Null: not known. */
   logFreeBytes: count.nullable(),
-  /** The members that this peer hears, and the nodes to which its IPFS node is connected. Empty unless the request has `withLinks`. */
+  /**
+   * The members that this peer hears, and the nodes to which its IPFS node is connected. Empty unless the request has
+   * `withLinks`.
+   */
   linkedMembers: list(peerId, MAX_ADDRESSES),
   ipfsNeighbours: list(text, MAX_NEIGHBOURS_LISTED),
-  /** Only of a member that may be away: it has a complete copy of each of its pins at `revision`, except for `lackingPins`. */
+  /**
+   * Only of a member that may be away: it has a complete copy of each of its pins at `revision`, except for
+   * `lackingPins`.
+   */
   hasOtherPins: z.boolean(),
   lackingPins: cids,
 })
@@ -150,7 +156,10 @@ const infos = batch(pinInfo)
 /** One response for each CID of the request, in the same order. */
 export const STATUS = declareCall('tracker.status', cids, infos)
 
-/** Does the same as `STATUS`, but `pinned` means that the bytes were read and hashed within `maxAgeMs`. See `PinTracker.check`. */
+/**
+ * Does the same as `STATUS`, but `pinned` means that the bytes were read and hashed within `maxAgeMs`. See
+ * `PinTracker.check`.
+ */
 export const CHECK = declareCall('tracker.check', batch(z.object({ cid, maxAgeMs: count })), infos, {
   timeoutMs: 15_000,
 })
@@ -183,7 +192,10 @@ export const RECOVER = declareCall('tracker.recover', cid, z.null())
 /** See `PinTracker.retry`. */
 export const RETRY = declareCall('tracker.retry', z.object({ cids, dryRun: z.boolean() }), batch(z.boolean()))
 
-/** CIDs that the member still has to pin or unpin, in order. A list with fewer than `MAX_UNFINISHED` CIDs is the last one. */
+/**
+ * CIDs that the member still has to pin or unpin, in order. A list with fewer than `MAX_UNFINISHED` CIDs is the last
+ * one.
+ */
 export const UNFINISHED = declareCall(
   'tracker.unfinished',
   z.object({ statuses: list(status, PIN_STATUSES.length), after: cid.nullable() }),

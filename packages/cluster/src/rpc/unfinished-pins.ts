@@ -20,7 +20,11 @@ export class UnfinishedPins {
     return this.take(last)
   }
 
-  /** Reads a page if none is left. @returns up to which CID the list is known. Null: it is known to the end. */
+  /**
+   * Reads a page if none is left.
+   *
+   * @returns up to which CID the list is known. Null: it is known to the end.
+   */
   async known(): Promise<CID | null> {
     if (this.#held.length === 0 && !this.#isWhole) await this.#read()
     return this.#isWhole ? null : this.#lastRead

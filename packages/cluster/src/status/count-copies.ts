@@ -1,7 +1,9 @@
 /**
- * Counts the pins that lack copies, for summaries. While every pin is complete, and every allocated peer responds with a node of its own, it reads no pin.
+ * Counts the pins that lack copies, for summaries. While every pin is complete, and every allocated peer responds with
+ * a node of its own, it reads no pin.
  *
- * A pin has no copy in two cases: all its allocated peers that respond are still fetching it, or none of its allocated peers responds.
+ * A pin has no copy in two cases: all its allocated peers that respond are still fetching it, or none of its allocated
+ * peers responds.
  */
 import type { AbortOptions, CopyCounts, Member, PeerId, PinsetView } from '@pinset/interface'
 import { cidKey, countCopies, countNodes, FETCHING_STATUSES, isAllocatedTo } from '@pinset/model'
@@ -9,7 +11,10 @@ import { cidKey, countCopies, countNodes, FETCHING_STATUSES, isAllocatedTo } fro
 import type { PeerResponse } from '../rpc/methods.ts'
 import { listStatuses, type StatusComponents } from './pin-status.ts'
 
-/** The web page asks about once a second while something changes. These limits keep one response below half a second of work. */
+/**
+ * The web page asks about once a second while something changes. These limits keep one response below half a second of
+ * work.
+ */
 const LIMITS = { maxUnfinishedPins: 1000, maxScannedPins: 20_000 }
 
 type Counts = { -readonly [Name in keyof CopyCounts]: CopyCounts[Name] }
@@ -68,7 +73,10 @@ export async function summarizeCopies(
   return withCounters(counts, view, reports)
 }
 
-/** The pinset has no index by allocation, so this reads it until it has seen every pin that is allocated to a silent peer. */
+/**
+ * The pinset has no index by allocation, so this reads it until it has seen every pin that is allocated to a silent
+ * peer.
+ */
 async function countOnSilent(
   view: PinsetView,
   members: readonly Member[],
@@ -81,8 +89,9 @@ async function countOnSilent(
     view.held(peerId).allocated + (mayBeAway ? 0 : view.held(peerId).everywhere)
   const silentPeers = silent.flatMap((member) => (heldBy(member) > 0 ? member.peerId : []))
   const counts = { total: view.count, silentPeers, unfinished: 0, failed: 0, isExact: true }
-  if (silent.length === members.length)
+  if (silent.length === members.length) {
     return { ...counts, incomplete: view.count, withoutCopy: view.count, unreachable: view.count }
+  }
   const allocated = view.allocatedPeers.filter(isSilent).map((peerId) => view.held(peerId).allocated)
   let unseen = allocated.reduce((sum, count) => sum + count, 0)
   let affected = 0
@@ -99,7 +108,10 @@ async function countOnSilent(
   return { ...counts, incomplete, withoutCopy: unreachable, unreachable, isExact: unseen === 0 }
 }
 
-/** The counters of a peer also know the pins beyond the limits, and the pins that it has not seen or compared with its IPFS node yet. */
+/**
+ * The counters of a peer also know the pins beyond the limits, and the pins that it has not seen or compared with its
+ * IPFS node yet.
+ */
 function withCounters(counts: Counts, view: PinsetView, reports: ReadonlyMap<PeerId, PeerResponse>): CopyCounts {
   for (const [peerId, { pins, revision }] of reports) {
     const { allocated, everywhere } = view.held(peerId)

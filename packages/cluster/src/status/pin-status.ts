@@ -2,10 +2,11 @@
  * The status of pins on every peer.
  *
  * - It reads the pinset in pages, so memory does not grow with the pinset.
- * - Each member lists its unfinished pins. All its other pins are complete, so it is asked only about the unfinished ones.
+ * - Each member lists its unfinished pins. All its other pins are complete, so it is asked only about the unfinished
+ *   ones.
  * - Members know how many pins have each status. If no pin has a wanted status, nothing else is read.
- * - A member that does not answer gets the status `cluster_error`. The same listing does not ask this member again. A member that may be away
- *   is listed in `away` instead, and in both places if the allocations name it.
+ * - A member that does not answer gets the status `cluster_error`. The same listing does not ask this member again. A
+ *   member that may be away is listed in `away` instead, and in both places if the allocations name it.
  */
 import { pinsetPages } from '@pinset/consensus'
 import type {
@@ -66,7 +67,10 @@ interface Page {
   readonly members?: ReadonlyMap<PeerId, MemberPage>
 }
 
-/** The status of pins on these members, or on all members. A CID in the filter has a status even if it is not in the pinset. */
+/**
+ * The status of pins on these members, or on all members. A CID in the filter has a status even if it is not in the
+ * pinset.
+ */
 export function listStatuses(
   components: StatusComponents,
   filter: Omit<StatusFilter, 'local'> = {},
@@ -101,16 +105,18 @@ class Listing {
   async *#pages(): AsyncGenerator<Page> {
     const { cids, statuses } = this.#filter
     if (cids !== undefined) return yield* this.#lookUp(cids)
-    if (statuses?.every((status) => UNFINISHED_STATUSES.includes(status)) === true)
+    if (statuses?.every((status) => UNFINISHED_STATUSES.includes(status)) === true) {
       return yield* this.#unfinished(statuses)
+    }
     const infos = await this.#askForReports()
     const isPresent = (status: PinStatus): boolean =>
       status === 'cluster_error'
         ? this.#failed.size > 0
         : [...infos.values()].some(({ pins }) => (pins.byStatus[status] ?? 0) > 0)
     const present = statuses?.filter(isPresent)
-    if (present?.every((status) => UNFINISHED_STATUSES.includes(status)) === true)
+    if (present?.every((status) => UNFINISHED_STATUSES.includes(status)) === true) {
       return yield* this.#unfinished(present)
+    }
     yield* this.#wholePinset(infos)
     for await (const { subjects } of this.#unfinished(UNPINNING_STATUSES)) {
       const gone = subjects.filter(({ record }) => record === undefined)
@@ -218,7 +224,9 @@ class Listing {
   async #askForReports(): Promise<ReadonlyMap<PeerId, PeerResponse>> {
     const options = { timeoutMs: this.#filter.peerTimeoutMs, signal: this.#filter.signal }
     const responses = await Promise.all(this.#members.map((member) => this.#components.reports.ask(member, options)))
-    for (const { peerId, response, error } of responses) if (response === null) this.#failed.set(peerId, error)
+    for (const { peerId, response, error } of responses) {
+      if (response === null) this.#failed.set(peerId, error)
+    }
     return new Map(responses.flatMap(({ peerId, response }) => (response === null ? [] : [[peerId, response]])))
   }
 
@@ -240,8 +248,9 @@ function completeResponse(
   peerId: PeerId,
   { info: { revision, ipfs }, unfinished }: MemberPage,
 ): PinInfoResponse | undefined {
-  if (record === undefined || record.modifiedIndex > revision || unfinished.has(cidKey(record.pin.cid)))
+  if (record === undefined || record.modifiedIndex > revision || unfinished.has(cidKey(record.pin.cid))) {
     return undefined
+  }
   return {
     ...(isAllocatedTo(record.pin, peerId) ? { status: 'pinned', copy: { state: 'complete' } } : { status: 'remote' }),
     timestampMs: record.pin.timestampMs,

@@ -1,6 +1,6 @@
 /**
- * The running attempts to fetch single pins. Each queue has its own slots. An attempt that has had its time gives way to
- * the next row of its queue, and continues later. So slow or missing content never delays other pins.
+ * The running attempts to fetch single pins. Each queue has its own slots. An attempt that has had its time gives way
+ * to the next row of its queue, and continues later. So slow or missing content never delays other pins.
  */
 import {
   type CompleteCopy,
@@ -54,12 +54,18 @@ export class Attempts {
     return this.#running
   }
 
-  /** Starts attempts in all free slots, and makes room for waiting rows. @returns the time until this is due again. */
+  /**
+   * Starts attempts in all free slots, and makes room for waiting rows.
+   *
+   * @returns the time until this is due again.
+   */
   async fillSlots(signal: AbortSignal): Promise<number> {
     const { table } = this.#context
     for (const queue of FETCH_QUEUES) {
       const free = this.#context.settings.concurrency - this.#inSlots(queue).length
-      if (free > 0) for (const row of await table.take(queue, free)) this.#start(row, queue, signal)
+      if (free > 0) {
+        for (const row of await table.take(queue, free)) this.#start(row, queue, signal)
+      }
       await this.#makeRoom(queue)
     }
     return Math.min(...FETCH_QUEUES.map((queue) => Math.max(table.waitMs(queue), this.#untilFreeMs(queue))))
@@ -98,8 +104,9 @@ export class Attempts {
       table.waitMs(queue) > 0 ||
       this.#inSlots(queue).length < this.#context.settings.concurrency ||
       this.#untilFreeMs(queue) > 0
-    )
+    ) {
       return
+    }
     const waiting = await table.countDue(queue, this.#context.settings.concurrency)
     const overdue = this.#inSlots(queue).filter(({ untilMs }) => untilMs <= performance.now())
     for (const attempt of overdue.sort((a, b) => a.untilMs - b.untilMs).slice(0, waiting)) {

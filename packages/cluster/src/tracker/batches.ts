@@ -8,7 +8,10 @@ import { BATCH_ROWS, type Job, type JobContext, type Step } from './jobs.ts'
 /** Includes `unpin_queued`, because a pin can move to other peers before this peer has pinned its stored content. */
 const UNFINISHED: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error', 'unpin_queued']
 
-/** Runs one batch of the queues `new` and `unpin`. The pins come first, because they may need blocks of the removed pins. */
+/**
+ * Runs one batch of the queues `new` and `unpin`. The pins come first, because they may need blocks of the removed
+ * pins.
+ */
 export async function pinAndUnpin(context: JobContext, signal: AbortSignal): Promise<void> {
   const { jobs, table } = context
   const [pins, unpins] = await Promise.all([
@@ -42,14 +45,19 @@ async function pinStored(
   const copies = new Map(found.map((copy, at) => [allowed[at], copy]))
   return batch.map((job) => {
     // The node keeps all blocks of this pin until the peer has caught up.
-    if (job.pin.mode === 'direct' && job.row.mode === 'recursive' && !jobs.hasCaughtUp)
+    if (job.pin.mode === 'direct' && job.row.mode === 'recursive' && !jobs.hasCaughtUp) {
       return { dueMs: table.nowMs + 1_000 }
+    }
     const copy = copies.get(job)
     return copy === undefined ? { queue: 'ask' } : jobs.complete(job, copy)
   })
 }
 
-/** Removes the pins of these rows from the node. @returns the change for each row. */
+/**
+ * Removes the pins of these rows from the node.
+ *
+ * @returns the change for each row.
+ */
 export async function unpin(
   { ipfs, jobs, logger }: JobContext,
   rows: readonly Row[],
@@ -58,8 +66,9 @@ export async function unpin(
   const cids = rows.map(({ cid }) => cid)
   try {
     const results = await ipfs.unpin(cids, { signal })
-    for (const cid of cids.filter((_, at) => results[at] === 'kept' && jobs.mayName('kept')))
+    for (const cid of cids.filter((_, at) => results[at] === 'kept' && jobs.mayName('kept'))) {
       logger.warn(`This peer does not need ${cid.toString()} any more, but ${keptByKubo(cid)}`)
+    }
     return rows.map((row, at) => (results[at] instanceof Error ? jobs.fail(row, results[at]) : null))
   } catch (error) {
     signal.throwIfAborted()
@@ -88,9 +97,9 @@ export async function fetchSmall({ ipfs, jobs, settings }: JobContext, signal: A
 }
 
 /**
- * Pins the stored content of all waiting rows, unless it exceeds a quota or the storage limit. Call this before a garbage
- * collection. `WantedRoots` alone is not enough: the node learns the links inside an identity CID only from this call,
- * and a pin costs a Kubo less than leases for all its blocks.
+ * Pins the stored content of all waiting rows, unless it exceeds a quota or the storage limit. Call this before a
+ * garbage collection. `WantedRoots` alone is not enough: the node learns the links inside an identity CID only from
+ * this call, and a pin costs a Kubo less than leases for all its blocks.
  */
 export async function pinWaiting({ consensus, ipfs, quotas, table }: JobContext, signal: AbortSignal): Promise<void> {
   for (let after: CID | null = null; ;) {

@@ -41,7 +41,10 @@ export type Damage = 'none' | 'damaged' | 'missing'
 export interface RowFields extends CompleteCopy {
   /** Null: nothing is left to do. */
   readonly queue: Queue | null
-  /** When the row is due, on the clock of the table. The lowest value runs first. New work has its time with a minus sign, so the newest runs first. */
+  /**
+   * When the row is due, on the clock of the table. The lowest value runs first. New work has its time with a minus
+   * sign, so the newest runs first.
+   */
   readonly dueMs: number
   /** While the row waits for a search: when to ask the members and origins again, on the same clock. */
   readonly askMs: number
@@ -49,7 +52,10 @@ export interface RowFields extends CompleteCopy {
   readonly sinceMs: number
   /** The number of failed attempts. */
   readonly attempts: number
-  /** How often an attempt was ended early. Each turn is longer than the one before, or a huge pin would never be complete. */
+  /**
+   * How often an attempt was ended early. Each turn is longer than the one before, or a huge pin would never be
+   * complete.
+   */
   readonly turns: number
   /** The reason for the last failure, for people and for programs. Empty and null: no failure. */
   readonly error: string

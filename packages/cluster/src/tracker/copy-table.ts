@@ -1,8 +1,9 @@
 /**
- * The table of copies: one row for each CID that this peer keeps, fetches or gives up. Queues, counts and lists are queries.
+ * The table of copies: one row for each CID that this peer keeps, fetches or gives up. Queues, counts and lists are
+ * queries.
  *
- * A step takes due rows, and gives them back with its results. Meanwhile no other step gets them, so the calls to the IPFS
- * node for one CID keep their order.
+ * A step takes due rows, and gives them back with its results. Meanwhile no other step gets them, so the calls to the
+ * IPFS node for one CID keep their order.
  *
  * The table is a cache. If it is lost, the tracker compares the whole pinset with the IPFS node again.
  */
@@ -70,8 +71,8 @@ const OF_KEYS = 'FROM copies WHERE cid IN (SELECT unhex(value) FROM json_each(?1
 const DUE = 'FROM copies WHERE queue = ?1 AND takenFrom IS NULL AND dueMs <= ?2 ORDER BY dueMs LIMIT ?3'
 const SEARCHED = `FROM copies INDEXED BY searched WHERE ${IS_SEARCHED}`
 /**
- * The parameters: keys and sizes as JSON, the queue, `dueMs`, the time, `search` and `damage`. An empty text keeps the value of the row.
- * Sorted rows take half the time, here and in the later steps.
+ * The parameters: keys and sizes as JSON, the queue, `dueMs`, the time, `search` and `damage`. An empty text keeps the
+ * value of the row. Sorted rows take half the time, here and in the later steps.
  */
 const BEGIN_WORK = `
   INSERT INTO copies (cid, queue, dueMs, sinceMs, changedMs, pinBytes, search, damage)
@@ -88,7 +89,9 @@ const COUNTS = `SELECT json_object('status', status, 'damage', damage, 'rows', r
   FROM counts WHERE rows > 0`
 const FILE = 'copies.sqlite'
 const PAGE_ROWS = 256
-/** SQLite keeps each page that a statement changes in memory, to undo it. In a large table, that is 8 KB for each row. */
+/**
+ * SQLite keeps each page that a statement changes in memory, to undo it. In a large table, that is 8 KB for each row.
+ */
 const ROWS_PER_STATEMENT = 2048
 /** Urgent work ranks as if it began this much later. */
 const URGENT_MS = 2 ** 40
@@ -200,7 +203,11 @@ export class CopyTable {
 
   // ---- writes: they never fail, but call `onFailure` ----
 
-  /** Later work runs before earlier work. Each CID may come only once. @param revision - the new value of `revision`, written together with the rows. */
+  /**
+   * Later work runs before earlier work. Each CID may come only once.
+   *
+   * @param revision - the new value of `revision`, written together with the rows.
+   */
   async begin(works: readonly NewWork[], revision = this.revision): Promise<void> {
     if (works.length === 0 && revision === this.revision) return
     const statements: Statement[] = []
@@ -221,8 +228,9 @@ export class CopyTable {
       for (const [key] of items) keys.add(key)
       // In the order of their keys, the parts change different pages.
       items.sort(([a], [b]) => (a < b ? -1 : Number(a > b)))
-      for (const part of splitList(items, ROWS_PER_STATEMENT))
+      for (const part of splitList(items, ROWS_PER_STATEMENT)) {
         statements.push([BEGIN_WORK, JSON.stringify(part), queue, dueMs, Date.now(), search, damage])
+      }
     }
     this.revision = revision
     const taken = await this.#write<StoredRow>(...statements, [`SELECT ${ROW} FROM copies WHERE takenFrom NOT NULL`])
@@ -237,7 +245,9 @@ export class CopyTable {
     return (await this.#write<StoredRow>([sql, queue, this.nowMs, limit])).map(this.#withCid)
   }
 
-  /** Gives taken rows back. A change counts only if its row is still in the same queue, and its work has not begun anew. */
+  /**
+   * Gives taken rows back. A change counts only if its row is still in the same queue, and its work has not begun anew.
+   */
   async finish(results: readonly (readonly [Row, RowChange])[]): Promise<void> {
     const release =
       'UPDATE copies SET takenFrom = NULL WHERE id IN (SELECT value FROM json_each(?)) AND takenFrom NOT NULL'
@@ -245,7 +255,9 @@ export class CopyTable {
     await this.#write(...changeStatements(results, ['takenFrom = NULL']), [release, ids])
   }
 
-  /** The searched rows whose members and origins are to be asked again. They are not taken, because an attempt may run. */
+  /**
+   * The searched rows whose members and origins are to be asked again. They are not taken, because an attempt may run.
+   */
   async dueAsks(limit: number): Promise<readonly Row[]> {
     return (await this.#select(`${SEARCHED} AND askMs <= ? ORDER BY askMs LIMIT ?`, this.nowMs, limit)).map(
       this.#withCid,
@@ -315,7 +327,11 @@ export function rowKey({ bytes }: CID): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('hex')
 }
 
-/** One statement for each set of changed columns. @param more - further assignments. */
+/**
+ * One statement for each set of changed columns.
+ *
+ * @param more - further assignments.
+ */
 function changeStatements(results: readonly (readonly [Row, RowChange])[], more: readonly string[]): Statement[] {
   const changed = results.filter(([, change]) => change === null || Object.keys(change).length > 0)
   const groups = Map.groupBy(changed, ([, change]) => change && Object.keys(change).join())
@@ -324,8 +340,9 @@ function changeStatements(results: readonly (readonly [Row, RowChange])[], more:
     const json = JSON.stringify(
       group.map(([{ id, serial, queue }, change]) => [id, serial, queue, ...Object.values(change ?? {})]),
     )
-    if (columns === null)
+    if (columns === null) {
       return [`DELETE FROM copies WHERE id IN (SELECT copies.id FROM json_each(?), copies WHERE ${isSameWork})`, json]
+    }
     const assignments = [...columns.split(',').map((name, at) => `${name} = value ->> ${at + 3}`), ...more]
     return [`UPDATE copies SET ${assignments.join()} FROM json_each(?) WHERE ${isSameWork}`, json]
   })

@@ -20,7 +20,9 @@ export function countStatuses(
 ): PinCounts {
   const byStatus = new Map<PinStatus, number>([['remote', remote]])
   const add = (status: PinStatus, rows: number): void => void byStatus.set(status, (byStatus.get(status) ?? 0) + rows)
-  for (const { status, rows } of counts) if (status !== 'pinned') add(status, rows)
+  for (const { status, rows } of counts) {
+    if (status !== 'pinned') add(status, rows)
+  }
   const finished = Math.max(
     0,
     held - sum(counts, 'rows', ({ status }) => status.startsWith('pin') && status !== 'pinned'),

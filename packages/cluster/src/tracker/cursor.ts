@@ -16,7 +16,10 @@ interface CursorContext extends JobContext {
   readonly isUploaded: (cid: CID) => boolean
 }
 
-/** A burst ends the wait for the table at this number of changed pins. At twice the number, the cursor drops them, and searches the pinset later. */
+/**
+ * A burst ends the wait for the table at this number of changed pins. At twice the number, the cursor drops them, and
+ * searches the pinset later.
+ */
 const MAX_PUT_OFF_PINS = 50_000
 
 export class Cursor {
@@ -24,7 +27,10 @@ export class Cursor {
   readonly #writer: Worker
   readonly #searcher: Worker
   readonly #unsubscribe: (() => void)[] = []
-  /** The work that the table lacks, by its key. It holds no pins or CIDs, because they are dear for the garbage collector. */
+  /**
+   * The work that the table lacks, by its key. It holds no pins or CIDs, because they are dear for the garbage
+   * collector.
+   */
   #works = new Map<string, NewWork>()
   /** The revision of the last event in `#works`. */
   #receivedRevision = 0
@@ -81,7 +87,9 @@ export class Cursor {
     return isMissed || modifiedIndex > this.#revision
   }
 
-  /** Writes the changes of all events. Every later request to the table sees them, also without waiting for this call. */
+  /**
+   * Writes the changes of all events. Every later request to the table sees them, also without waiting for this call.
+   */
   async flush(revision = this.#receivedRevision): Promise<void> {
     const { jobs, table } = this.#context
     const works = this.#takeWorks()
@@ -141,7 +149,11 @@ export class Cursor {
     return works
   }
 
-  /** Searches for the changes after `#revision`. @param upTo - Infinity if the pinset has to tell the end. */
+  /**
+   * Searches for the changes after `#revision`.
+   *
+   * @param upTo - Infinity if the pinset has to tell the end.
+   */
   #miss(upTo: number): void {
     this.#missed = { after: this.#missed?.after ?? this.#revision, upTo: Math.max(upTo, this.#missed?.upTo ?? 0) }
     this.#takeWorks()

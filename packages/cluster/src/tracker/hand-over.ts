@@ -45,9 +45,11 @@ async function decide(context: JobContext, batch: readonly Job[], signal: AbortS
     // If an allocated peer uses the IPFS node of this peer, the copy on this node belongs to that peer.
     if (verdict?.nodes.has(identity.id) === true) continue
     const isUnchanged = records[at]?.modifiedIndex === job.record.modifiedIndex
-    if (verdict?.kind === 'verified' && isUnchanged) released.push(job)
-    else
+    if (verdict?.kind === 'verified' && isUnchanged) {
+      released.push(job)
+    } else {
       changes.set(job, { ...jobs.retry(job.row), ...(copy ?? { error: INCOMPLETE, errorCode: 'ERR_INCOMPLETE_DAG' }) })
+    }
   }
   const rows = released.map(({ row }) => row)
   const results = rows.length === 0 ? [] : await unpin(context, rows, signal)
@@ -55,7 +57,11 @@ async function decide(context: JobContext, batch: readonly Job[], signal: AbortS
   return batch.map((job) => changes.get(job) ?? null)
 }
 
-/** Pins what the node stores of these pins. @returns the jobs for which the node has a pin of this cluster. */
+/**
+ * Pins what the node stores of these pins.
+ *
+ * @returns the jobs for which the node has a pin of this cluster.
+ */
 async function keepStored(
   { ipfs }: JobContext,
   batch: readonly Job[],
@@ -76,20 +82,24 @@ async function keepStored(
     { signal },
   )
   const held = new Map<Job, Held>()
-  for (const [at, root] of roots.entries())
+  for (const [at, root] of roots.entries()) {
     if (root.state !== 'missing' && root.isOwn) held.set(lacking[at] as Job, null)
+  }
   for (const [at, copy] of copies.entries()) {
     const job = batch[at] as Job
     if (copy.state === 'missing' || !copy.isOwn) continue
-    if (copy.state === 'damaged') held.set(job, null)
+    if (copy.state === 'damaged') {
+      held.set(job, null)
+    }
     // A Kubo does not know an earlier check.
-    else
+    else {
       held.set(
         job,
         copy.checkedMs === 0
           ? {}
           : { mode: job.pin.mode, bytes: copy.bytes, checkedMs: copy.checkedMs, damage: 'none' },
       )
+    }
   }
   return held
 }

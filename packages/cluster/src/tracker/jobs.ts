@@ -24,7 +24,10 @@ export interface Job {
   readonly pin: Pin
 }
 
-/** @returns the change for each job, in order. @param revision - of the pinset that has these pins. */
+/**
+ * @param revision - of the pinset that has these pins.
+ * @returns the change for each job, in order.
+ */
 export type Step = (jobs: readonly Job[], revision: number) => Promise<readonly RowChange[]>
 
 /** What every step needs. */
@@ -36,14 +39,18 @@ export interface JobContext extends TrackerContext {
 /** The limit for the rows of one step. */
 export const BATCH_ROWS = 512
 
-/** A Kubo reads all blocks to measure a pin. So larger copies have a queue of their own, and do not delay the others. */
+/**
+ * A Kubo reads all blocks to measure a pin. So larger copies have a queue of their own, and do not delay the others.
+ */
 const LARGE_BYTES = 100e6
 /** In one hour, the log names at most so many pins of each kind. */
 const MAX_NAMED = 10
 const HOUR_MS = 3_600_000
 
 export class Jobs {
-  /** An old pinset lacks pins. So nothing is removed from the IPFS node before this peer has caught up with the cluster. */
+  /**
+   * An old pinset lacks pins. So nothing is removed from the IPFS node before this peer has caught up with the cluster.
+   */
   hasCaughtUp = false
   readonly #context: TrackerContext
   readonly #onResult: (cid: CID) => void
@@ -110,7 +117,9 @@ export class Jobs {
     } finally {
       const later = signal.aborted ? {} : { dueMs: table.nowMs + Math.min(this.#context.settings.retryDelayMs, 1_000) }
       await table.finish(rows.map((row) => [row, changes.has(row) ? (changes.get(row) ?? null) : later]))
-      for (const [row, change] of changes) if (changesStatus(row, change)) this.#onResult(row.cid)
+      for (const [row, change] of changes) {
+        if (changesStatus(row, change)) this.#onResult(row.cid)
+      }
     }
   }
 
@@ -141,9 +150,11 @@ export class Jobs {
     const { logger } = this.#context
     const text = messageOf(error)
     const failed = `Cannot ${beganIn(row) === 'new' ? 'pin' : 'unpin'} ${row.cid.toString()}`
-    if (row.attempts === 0 && this.mayName('failed'))
+    if (row.attempts === 0 && this.mayName('failed')) {
       logger.warn(`${failed} yet; \`pinset status --filter error\` shows all failures`, { error: text })
-    else logger.debug(failed, { attempts: row.attempts + 1, error: text })
+    } else {
+      logger.debug(failed, { attempts: row.attempts + 1, error: text })
+    }
     return { ...this.retry(row), error: text, errorCode, sinceMs: Date.now() }
   }
 
@@ -155,7 +166,11 @@ export class Jobs {
     return this.#named[kind] <= MAX_NAMED
   }
 
-  /** The node has no complete copy of these pins. A copy that was complete shows its damage until it is repaired. @returns the number of losses that were not known. */
+  /**
+   * The node has no complete copy of these pins. A copy that was complete shows its damage until it is repaired.
+   *
+   * @returns the number of losses that were not known.
+   */
   async lost(losses: readonly { readonly cid: CID; readonly state: 'damaged' | 'missing' }[]): Promise<number> {
     if (losses.length === 0) return 0
     const { table } = this.#context
@@ -173,7 +188,9 @@ export class Jobs {
     return works.length
   }
 
-  /** The turn of this peer to write a size. The leader is the first of all peers, because its writes need no forwarding. */
+  /**
+   * The turn of this peer to write a size. The leader is the first of all peers, because its writes need no forwarding.
+   */
   #sizeDueMs({ allocations }: Pin): number {
     const { consensus, table } = this.#context
     const { sizeTurnMs } = this.#context.settings

@@ -42,12 +42,14 @@ export function describePin(facts: Facts, context: StatusContext): PinInfoRespon
   const work = row?.status === 'pinned' ? undefined : row
   const timestampMs = work?.sinceMs ?? pin?.timestampMs ?? Date.now()
   const response = { timestampMs, error: '', attemptCount: work?.attempts ?? 0, ipfsPeerId: '', ipfsAddresses: [] }
-  if (context.problem !== null && (row !== undefined || isWanted))
+  if (context.problem !== null && (row !== undefined || isWanted)) {
     return { ...response, status: isWanted ? 'pin_error' : 'unpin_error', error: context.problem }
+  }
   if (work === undefined) {
     if (!isWanted) return { ...response, status: row ? 'unpin_queued' : pin === undefined ? 'unpinned' : 'remote' }
-    if (isNew || row?.mode !== pin?.mode || row === undefined)
+    if (isNew || row?.mode !== pin?.mode || row === undefined) {
       return { ...response, status: 'pin_queued', copy: { state: 'fetching' } }
+    }
     return { ...response, status: 'pinned', copy: complete(row) }
   }
   const copy = copyDuring(work)
@@ -60,7 +62,11 @@ export function describePin(facts: Facts, context: StatusContext): PinInfoRespon
   }
 }
 
-/** Corrects the status of a copy that the IPFS node has not confirmed. @param state - undefined if the node did not respond. */
+/**
+ * Corrects the status of a copy that the IPFS node has not confirmed.
+ *
+ * @param state - undefined if the node did not respond.
+ */
 export function withoutCopy(
   { copy: _copy, ...response }: PinInfoResponse,
   state: 'damaged' | 'missing' | undefined,
@@ -100,8 +106,9 @@ function describeError(
     if (attempt.searched !== '' || isSilent) [error, errorCode] = [nothingCame(attempt.searched), 'ERR_NOT_ARRIVED']
   }
   // If this peer cannot reach the content of a member, that is a more likely reason than a wrong CID.
-  if (errorCode === 'ERR_NOT_ARRIVED')
+  if (errorCode === 'ERR_NOT_ARRIVED') {
     error = disconnection ?? (damage === 'none' ? `${error} ${CHECK_THE_CID}` : NO_SOURCE)
+  }
   if (queue !== 'unpin' && damage !== 'none') error = [DAMAGE_TEXTS[damage], error].filter(Boolean).join('. ')
   return { error, ...(errorCode !== null && { errorCode }) }
 }

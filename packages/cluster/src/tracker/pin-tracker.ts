@@ -46,7 +46,8 @@ interface Subject {
 
 /**
  * Makes the IPFS node follow the pinset: it queues pins and unpins, retries failures, and reconciles the node with the
- * pinset. A slow or broken node never delays consensus. Methods that read the table throw before the start and after the stop.
+ * pinset. A slow or broken node never delays consensus. Methods that read the table throw before the start and after
+ * the stop.
  */
 export class PinTracker implements Startable {
   readonly uploads: Uploads
@@ -129,7 +130,10 @@ export class PinTracker implements Startable {
     await table.close()
   }
 
-  /** The status of these CIDs on this peer. `record` comes from the pinset, and is undefined if the pinset does not have the CID. */
+  /**
+   * The status of these CIDs on this peer. `record` comes from the pinset, and is undefined if the pinset does not have
+   * the CID.
+   */
   async statuses(subjects: readonly Subject[]): Promise<readonly PinInfoResponse[]> {
     const responses = await this.#recorded(subjects)
     if (this.#parts.reconciler.isCompared) return responses
@@ -149,8 +153,9 @@ export class PinTracker implements Startable {
   }
 
   /**
-   * Does the same as `statuses`, but a pin is `pinned` only if its bytes were read and hashed lately. For other complete
-   * copies, it starts such a check and waits two seconds. Their status is `pinning` until the check has passed.
+   * Does the same as `statuses`, but a pin is `pinned` only if its bytes were read and hashed lately. For other
+   * complete copies, it starts such a check and waits two seconds. Their status is `pinning` until the check has
+   * passed.
    */
   async check(subjects: readonly Subject[], signal: AbortSignal): Promise<readonly PinInfoResponse[]> {
     await this.#parts.watch.health()
@@ -191,7 +196,10 @@ export class PinTracker implements Startable {
     return countQueuedBytes(this.#parts.table.lastCounts, this.#parts.attempts.running.values())
   }
 
-  /** Those of the CIDs whose content nobody ever had, as far as this peer can tell. See `Search`. None if the IPFS node does not work. */
+  /**
+   * Those of the CIDs whose content nobody ever had, as far as this peer can tell. See `Search`. None if the IPFS node
+   * does not work.
+   */
   async neverFound(cids: readonly CID[]): Promise<readonly CID[]> {
     const { consensus, cursor, watch } = this.#parts
     if (watch.error !== null) return []
@@ -203,7 +211,10 @@ export class PinTracker implements Startable {
     return cids.filter((_, at) => areKnown[at] === true && rows[at]?.search === 'not-found')
   }
 
-  /** The CIDs whose whole content this peer has verified. Unlike the status `pinned`, this stays true while a pin gets new requests. */
+  /**
+   * The CIDs whose whole content this peer has verified. Unlike the status `pinned`, this stays true while a pin gets
+   * new requests.
+   */
   async complete(cids: readonly CID[]): Promise<readonly CID[]> {
     const rows = await this.#parts.table.find(cids)
     return cids.filter((_, at) => rows[at]?.mode === 'recursive')
@@ -219,7 +230,10 @@ export class PinTracker implements Startable {
     return this.#changed.since(number)
   }
 
-  /** The tracker may have missed changes of the pinset. It still searches for them or for lost copies, or has stopped by itself. */
+  /**
+   * The tracker may have missed changes of the pinset. It still searches for them or for lost copies, or has stopped by
+   * itself.
+   */
   get isBehind(): boolean {
     const { cursor, reconciler, table, watch } = this.#parts
     // A broken node is never compared, and its peer must stay removable.
@@ -227,15 +241,18 @@ export class PinTracker implements Startable {
     return table.failure !== null || cursor.isBehind || isComparing
   }
 
-  /** True if the tracker has stopped because its table has failed. When the disk accepts writes again, create a new tracker. */
+  /**
+   * True if the tracker has stopped because its table has failed. When the disk accepts writes again, create a new
+   * tracker.
+   */
   get hasFailedWrite(): boolean {
     const { failure } = this.#parts.table
     return failure !== null && failure.code !== 'ERR_SQLITE'
   }
 
   /**
-   * Adopts the unnamed pins of a Kubo that are in the pinset at `minRevision` or later, with the same mode. Otherwise the tracker would
-   * remove them at once. Copies that are not allocated to this peer are handed over.
+   * Adopts the unnamed pins of a Kubo that are in the pinset at `minRevision` or later, with the same mode. Otherwise
+   * the tracker would remove them at once. Copies that are not allocated to this peer are handed over.
    *
    * @returns the CIDs of these pins, also of those that were adopted before.
    */
@@ -253,7 +270,9 @@ export class PinTracker implements Startable {
     return adopted
   }
 
-  /** Retries the work for this CID now, or reads and repairs its complete copy. Waits up to two seconds for that check. */
+  /**
+   * Retries the work for this CID now, or reads and repairs its complete copy. Waits up to two seconds for that check.
+   */
   async recover(cid: CID): Promise<void> {
     const { consensus, jobs, table, verifier } = this.#parts
     const [row] = await this.#table.find([cid])
@@ -262,7 +281,11 @@ export class PinTracker implements Startable {
     if (record !== undefined && row !== undefined && row.mode !== null) await verifier.checkNow(record.pin)
   }
 
-  /** Begins the work again for those of the pins that lack a verified copy here, unless `dryRun` is set. @returns whether each CID has one. */
+  /**
+   * Begins the work again for those of the pins that lack a verified copy here, unless `dryRun` is set.
+   *
+   * @returns whether each CID has one.
+   */
   async retry(cids: readonly CID[], dryRun: boolean, signal: AbortSignal): Promise<readonly boolean[]> {
     const { consensus, jobs, table } = this.#parts
     const arePinned = (await this.#table.find(cids)).map((row) => row?.status === 'pinned')
@@ -284,7 +307,10 @@ export class PinTracker implements Startable {
     return await this.#parts.verifier.verifyAll(cids, signal)
   }
 
-  /** Runs a garbage collection once it is safe, and gives it the wanted roots. Until its end, no burst puts off the pins that protect stored content. */
+  /**
+   * Runs a garbage collection once it is safe, and gives it the wanted roots. Until its end, no burst puts off the pins
+   * that protect stored content.
+   */
   async guardCollection<Result>(
     collect: (options: CollectGarbageOptions) => Promise<Result>,
     signal: AbortSignal,

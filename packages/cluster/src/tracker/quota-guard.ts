@@ -1,8 +1,10 @@
 /**
- * Keeps pins of unknown size within the byte quotas of their owners. The state machine can refuse only a pin of known size.
+ * Keeps pins of unknown size within the byte quotas of their owners. The state machine can refuse only a pin of known
+ * size.
  *
- * The guard counts what this peer has fetched for such pins, until the pinset has their sizes. It never trusts the size that
- * content declares. It never stops a pin that has a size, or that was complete here: a quota must not cost a copy.
+ * The guard counts what this peer has fetched for such pins, until the pinset has their sizes. It never trusts the size
+ * that content declares. It never stops a pin that has a size, or that was complete here: a quota must not cost a
+ * copy.
  */
 import {
   type CompleteCopy,
@@ -81,7 +83,11 @@ export class QuotaGuard {
     return admitted
   }
 
-  /** Runs `fetch` while an owner of the pin has room. @throws {QuotaExceededError} Then the node has no new pin. */
+  /**
+   * Runs `fetch` while an owner of the pin has room.
+   *
+   * @throws {QuotaExceededError} Then the node has no new pin.
+   */
   async fetch(record: PinRecord, signal: AbortSignal, fetch: Fetch): Promise<CompleteCopy> {
     const { ipfs } = this.#context
     const { pin } = record
@@ -156,7 +162,11 @@ export class QuotaGuard {
     if (!(await this.#decide(cid, arrived))) throw new QuotaExceededError(OVER_QUOTA)
   }
 
-  /** Records what has arrived. @returns true if an owner has room for it. */
+  /**
+   * Records what has arrived.
+   *
+   * @returns true if an owner has room for it.
+   */
   async #decide(cid: CID, arrived: Arrived | null): Promise<boolean> {
     return await this.#inTurn(async () => {
       const key = cidKey(cid)
@@ -164,11 +174,15 @@ export class QuotaGuard {
       const owners = payersOf((await view.find([cid]))[0])
       const free = await freeBytesOf(view, owners)
       const known = this.#charges.get(key)
-      if (owners.length === 0 || [...free.values()].includes(Infinity)) this.#charges.delete(key)
-      else if (arrived?.state === 'measured') this.#charges.set(key, { cid, owners, ...arrived })
-      // Each attempt counts its bytes from 0.
-      else if (arrived !== null && arrived.bytes > (known?.bytes ?? 0))
+      if (owners.length === 0 || [...free.values()].includes(Infinity)) {
+        this.#charges.delete(key)
+      } else if (arrived?.state === 'measured') {
         this.#charges.set(key, { cid, owners, ...arrived })
+      }
+      // Each attempt counts its bytes from 0.
+      else if (arrived !== null && arrived.bytes > (known?.bytes ?? 0)) {
+        this.#charges.set(key, { cid, owners, ...arrived })
+      }
       if (!this.#fits(cid, owners, free) || this.#charges.size > this.#pruneAt) await this.#prune(view)
       const fits = this.#fits(cid, owners, free)
       const charge = this.#charges.get(key)
@@ -185,9 +199,11 @@ export class QuotaGuard {
     const isComplete = own !== undefined && own.state !== 'partial'
     const hasRoom = (owner: string): boolean => {
       let bytes = own?.bytes ?? 0
-      for (const other of this.#charges.values())
-        if (other !== own && (!isComplete || other.state === 'kept') && other.owners.includes(owner))
+      for (const other of this.#charges.values()) {
+        if (other !== own && (!isComplete || other.state === 'kept') && other.owners.includes(owner)) {
           bytes += other.bytes
+        }
+      }
       return bytes <= (free.get(owner) ?? Infinity)
     }
     return owners.length === 0 || owners.some(hasRoom)

@@ -1,8 +1,10 @@
 /**
- * Finds differences between the pinset and the IPFS node. It reads everything in pages, so memory does not grow with the pinset.
+ * Finds differences between the pinset and the IPFS node. It reads everything in pages, so memory does not grow with
+ * the pinset.
  *
- * After a start of the peer or the node, the node may have lost pins or blocks. Then the comparison runs at once and without pauses, pins the stored
- * content again, also that of unapplied entries, and finally allows garbage collection. Other comparisons work at most a tenth of the time.
+ * After a start of the peer or the node, the node may have lost pins or blocks. Then the comparison runs at once and
+ * without pauses, pins the stored content again, also that of unapplied entries, and finally allows garbage collection.
+ * Other comparisons work at most a tenth of the time.
  */
 import { pinsetPages } from '@pinset/consensus'
 import { Worker } from '@pinset/dag'
@@ -85,15 +87,20 @@ export class Reconciler {
     return this.#node?.state === 'reconciled'
   }
 
-  /** Resolves when garbage collection is safe. @throws {IpfsError} when the node does not work, or after a minute. */
+  /**
+   * Resolves when garbage collection is safe.
+   *
+   * @throws {IpfsError} when the node does not work, or after a minute.
+   */
   async reconciled(signal: AbortSignal): Promise<void> {
     const { consensus, cursor, stopping, table, watch } = this.#context
     const { error } = await watch.check()
     if (error !== '') throw new IpfsError(error)
-    if ((await consensus.unapplied()).pins() === null)
+    if ((await consensus.unapplied()).pins() === null) {
       throw new IpfsError(
         'This peer cannot read its log, so it deletes nothing. `pinset cluster status` says what to do.',
       )
+    }
     // Without rows for the newest pins, only a comparison finds their stored content.
     if (this.#node?.state === 'reconciled' && (table.failure !== null || cursor.isBehind)) {
       this.#node = { ...this.#node, state: 'compared' }
@@ -152,7 +159,8 @@ export class Reconciler {
     const node = this.#node
     if (node === null) return
     const isUrgent = node.state !== 'reconciled'
-    // An old pinset lacks pins. But a peer with a full disk may never catch up, so the pins that it had before are enough.
+    // An old pinset lacks pins. But a peer with a full disk may never catch up, so the pins that it had before are
+    // enough.
     // The state is written later than the table, so some of them may be only in the log.
     const { revision } = await consensus.find([], { signal })
     const known = Math.max(revision, (await consensus.unapplied()).lastIndex)
@@ -180,7 +188,11 @@ export class Reconciler {
     if (found > 0) logger.info(`Correcting ${countText(found, 'pin')} of the IPFS node that did not match the pinset`)
   }
 
-  /** Pins the stored content that unapplied entries want. @returns false if an entry cannot be read. */
+  /**
+   * Pins the stored content that unapplied entries want.
+   *
+   * @returns false if an entry cannot be read.
+   */
   async #restoreUnapplied(signal: AbortSignal): Promise<boolean> {
     const { consensus, ipfs } = this.#context
     const all = (await consensus.unapplied()).pins()
@@ -200,7 +212,11 @@ export class Reconciler {
     return true
   }
 
-  /** Finds copies that are missing or damaged on the IPFS node. @returns their number. */
+  /**
+   * Finds copies that are missing or damaged on the IPFS node.
+   *
+   * @returns their number.
+   */
   async #comparePage(
     records: readonly PinRecord[],
     { isUrgent, signal }: { readonly isUrgent: boolean; readonly signal: AbortSignal },
@@ -237,7 +253,11 @@ export class Reconciler {
     return works.length + (await jobs.lost(losses))
   }
 
-  /** Finds the pins of this cluster on the IPFS node that do not belong to this peer. @returns their number. */
+  /**
+   * Finds the pins of this cluster on the IPFS node that do not belong to this peer.
+   *
+   * @returns their number.
+   */
   async #findSurplus(cids: readonly CID[], signal: AbortSignal): Promise<number> {
     const { consensus, jobs, table } = this.#context
     const { records } = await consensus.find(cids, { signal })

@@ -1,7 +1,8 @@
 /**
  * The scrub: reads each copy again when its last check is too old, slowly and one at a time.
  *
- * It needs no position of its own. The table has the time of the last check of each copy, so it resumes after a restart.
+ * It needs no position of its own. The table has the time of the last check of each copy, so it resumes after a
+ * restart.
  */
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -21,7 +22,10 @@ const REPAIR_MS = 5_000
 const PIN_BYTES = 64 << 10
 
 export class Scrubber {
-  /** The oldest check of a complete copy when the last round began, in Unix milliseconds. Null: no copy, or no round yet. */
+  /**
+   * The oldest check of a complete copy when the last round began, in Unix milliseconds. Null: no copy, or no round
+   * yet.
+   */
   oldestCheckMs: number | null = null
   readonly #context: ScrubberContext
 
@@ -29,7 +33,11 @@ export class Scrubber {
     this.#context = context
   }
 
-  /** Checks all copies that are due. @returns the pause before the next round. */
+  /**
+   * Checks all copies that are due.
+   *
+   * @returns the pause before the next round.
+   */
   async round(settings: ScrubSettings, signal: AbortSignal): Promise<number> {
     const { logger, table } = this.#context
     let oldestMs = Infinity

@@ -12,7 +12,9 @@ import { BATCH_ROWS, type Job, type JobContext } from './jobs.ts'
 
 const positions = field.list(field.int(), BATCH_ROWS)
 
-/** The positions of the CIDs whose first blocks the IPFS node of a member has. `small` has those that a batch can fetch. */
+/**
+ * The positions of the CIDs whose first blocks the IPFS node of a member has. `small` has those that a batch can fetch.
+ */
 export const HAS_ROOTS = declareCall(
   'tracker.has-roots',
   field.list(field.jsonCid, BATCH_ROWS),
@@ -26,7 +28,10 @@ interface Source {
 }
 
 const SMALL_BYTES = 64 << 10
-/** A member that lacks a block rarely gets it without a change of the pin, or a restart. Both end the pause. So the pauses grow fast. */
+/**
+ * A member that lacks a block rarely gets it without a change of the pin, or a restart. Both end the pause. So the
+ * pauses grow fast.
+ */
 const MEMBER_PAUSE_FACTOR = 4
 /** An origin gives no sign when it is back, so it is asked more often than members. */
 const MAX_ORIGIN_PAUSE_MS = 30_000
@@ -43,7 +48,11 @@ export class Sources {
     this.#context = context
   }
 
-  /** Responds to other members. @returns a function that ends this. */
+  /**
+   * Responds to other members.
+   *
+   * @returns a function that ends this.
+   */
   handleRequests(): () => void {
     const { ipfs, rpc, watch } = this.#context
     return rpc.handle(HAS_ROOTS, async (cids, { signal }) => {
@@ -56,7 +65,10 @@ export class Sources {
     })
   }
 
-  /** Runs one batch of the queue `ask`. It leaves out the origins, because a dial may take long. The first search dials them. */
+  /**
+   * Runs one batch of the queue `ask`. It leaves out the origins, because a dial may take long. The first search dials
+   * them.
+   */
   async askFirst(signal: AbortSignal): Promise<void> {
     const { ipfs, jobs } = this.#context
     await jobs.runDue('ask', signal, async (batch) => {
@@ -71,7 +83,11 @@ export class Sources {
     })
   }
 
-  /** Asks about one batch of the pins that wait for a search. @returns the keys of the rows that have a source now. */
+  /**
+   * Asks about one batch of the pins that wait for a search.
+   *
+   * @returns the keys of the rows that have a source now.
+   */
   async askAgain(signal: AbortSignal): Promise<readonly string[]> {
     const { consensus, ipfs, table } = this.#context
     const rows = await table.dueAsks(BATCH_ROWS)
@@ -101,7 +117,9 @@ export class Sources {
   async probeSilent(signal: AbortSignal): Promise<void> {
     const { rpc, table } = this.#context
     const members = this.#others()
-    for (const peerId of this.#silent) if (!members.includes(peerId)) this.#silent.delete(peerId)
+    for (const peerId of this.#silent) {
+      if (!members.includes(peerId)) this.#silent.delete(peerId)
+    }
     if (table.waitMs('ask-again') === Infinity) return
     const probe = (peerId: PeerId): Promise<void> =>
       rpc.call(peerId, HAS_ROOTS, [], { signal }).then(() => this.#heard(peerId))
@@ -130,8 +148,9 @@ export class Sources {
     return batch.map((job, at) => {
       const { row, pin } = job
       const source = sources[at]
-      if (source === undefined)
+      if (source === undefined) {
         return { askMs: this.nextAskMs(row, pin), ...(isCertain && row.search === 'new' && { search: 'not-found' }) }
+      }
       const dueMs = Math.min(row.dueMs, this.#context.table.nowMs)
       return { queue: batched.has(job) ? 'small' : 'found', dueMs, source: source.node, search: 'unknown' }
     })
@@ -147,8 +166,12 @@ export class Sources {
     const ask = async (peerId: PeerId): Promise<void> => {
       const { ipfsId: node, small, large } = await this.#context.rpc.call(peerId, HAS_ROOTS, cids, { signal })
       this.#heard(peerId)
-      for (const at of small) if (at < cids.length) sources[at] ??= { node, isSmall: true }
-      for (const at of large) if (at < cids.length) sources[at] ??= { node, isSmall: false }
+      for (const at of small) {
+        if (at < cids.length) sources[at] ??= { node, isSmall: true }
+      }
+      for (const at of large) {
+        if (at < cids.length) sources[at] ??= { node, isSmall: false }
+      }
       if (!sources.includes(undefined)) allFound.resolve(null)
     }
     const asks = this.#others().map((peerId) => ask(peerId).catch(() => this.#silent.add(peerId)))

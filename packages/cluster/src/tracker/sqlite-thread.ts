@@ -1,8 +1,8 @@
 /**
  * An SQLite database in a thread of its own, so that neither its CPU time nor a slow disk delays Raft.
  *
- * Requests run in their order, so each one sees all earlier ones. Commits are rare, and no request waits for a sync. After a crash, the
- * database has lost its last requests, but never a part of one.
+ * Requests run in their order, so each one sees all earlier ones. Commits are rare, and no request waits for a sync.
+ * After a crash, the database has lost its last requests, but never a part of one.
  */
 import { Worker } from 'node:worker_threads'
 
@@ -16,12 +16,18 @@ export type Statement = readonly [sql: string, ...parameters: readonly (string |
 export interface SqliteInit {
   readonly path: string
   readonly schema: string
-  /** Called once, when a request or a commit has failed. All changes since the last commit are undone. Only read from then on. */
+  /**
+   * Called once, when a request or a commit has failed. All changes since the last commit are undone. Only read from
+   * then on.
+   */
   readonly onFailure: (error: SqliteError) => void
 }
 
 const SQLITE_CORRUPT = 11
-/** https://sqlite.org/rescode.html. SQLite has no checksums, so damage can also look like a wrong statement (1) or value (19, 20). */
+/**
+ * https://sqlite.org/rescode.html. SQLite has no checksums, so damage can also look like a wrong statement (1) or value
+ * (19, 20).
+ */
 const CODES = new Map<number, SqliteError['code']>([
   [1, 'ERR_CORRUPT'],
   [8, 'EIO'],
@@ -73,7 +79,12 @@ export class SqliteThread {
     this.#init = init
   }
 
-  /** Runs the statements as one request. @returns for each statement its parsed rows. @throws {SqliteError} */
+  /**
+   * Runs the statements as one request.
+   *
+   * @returns for each statement its parsed rows.
+   * @throws {SqliteError}
+   */
   async run<Results extends readonly unknown[][]>(...statements: readonly Statement[]): Promise<Results> {
     this.#thread ??= this.#startThread()
     const { worker, pending, idleTimer } = this.#thread
@@ -92,7 +103,11 @@ export class SqliteThread {
     await this.#exited
   }
 
-  /** Call this for a row that makes no sense. The database then counts as failed. @returns the error to throw. */
+  /**
+   * Call this for a row that makes no sense. The database then counts as failed.
+   *
+   * @returns the error to throw.
+   */
   reportDamage(message: string): SqliteError {
     return this.#fail({ message, errcode: SQLITE_CORRUPT })
   }

@@ -1,8 +1,8 @@
 /**
  * Ends the leases of uploads.
  *
- * A lease lasts as long as its request. Then it lasts until the table has a copy of each root that the pinset wants. A pin
- * that the IPFS node has already is not enough, because its removal may be under way.
+ * A lease lasts as long as its request. Then it lasts until the table has a copy of each root that the pinset wants. A
+ * pin that the IPFS node has already is not enough, because its removal may be under way.
  */
 import { Worker } from '@pinset/dag'
 import { CommitOutcomeUnknownError, type Lease, type PinRecord } from '@pinset/interface'
@@ -87,8 +87,8 @@ export class Uploads {
   /**
    * Takes over the lease of an upload.
    *
-   * @returns a function for the end of the request. If the pinset wants none of the roots, it resolves after the end of the lease,
-   * except in a stream of changes. It never rejects.
+   * @returns a function for the end of the request. If the pinset wants none of the roots, it resolves after the end of
+   *   the lease, except in a stream of changes. It never rejects.
    */
   begin(lease: Lease): () => Promise<void> {
     for (const root of lease.roots) count(this.#roots, root, 1)
@@ -157,8 +157,9 @@ export class Uploads {
           return false
         }
         const isOnItsWay = row !== undefined && row.attempts === 0 && ON_ITS_WAY.has(row.queue)
-        if (ended.isFresh && !isOnItsWay)
+        if (ended.isFresh && !isOnItsWay) {
           works.set(cidKey(cid), { cid, queue: jobs.firstQueue(record), isUrgent: true })
+        }
         return true
       })
       ended.isFresh = false

@@ -1,5 +1,6 @@
 /**
- * Lets the IPFS node read and repair copies, and records the results. Hand-overs, `pinset retry`, `pinset verify --content` and the scrub all use it.
+ * Lets the IPFS node read and repair copies, and records the results. Hand-overs, `pinset retry`, `pinset verify
+ * --content` and the scrub all use it.
  */
 import { waitBriefly } from '@pinset/dag'
 import {
@@ -96,7 +97,9 @@ export class Verifier {
       sum.blocks += result.blocks
       sum.repaired += result.repaired
       if (result.copy.state === 'missing') sum.missing += 1
-      for (const block of result.lost) if (lost.size < MAX_DAMAGED_LISTED) lost.set(cidKey(block), block)
+      for (const block of result.lost) {
+        if (lost.size < MAX_DAMAGED_LISTED) lost.set(cidKey(block), block)
+      }
     }
     return { ...sum, lost: [...lost.values()] }
   }
@@ -110,7 +113,8 @@ export class Verifier {
     const nowMs = performance.now()
     this.#passed.delete(keyOf(pin))
     if (copy.state === 'complete') {
-      // The check of a huge copy takes longer than `freshMs`. It counts for as long as it took, unless it was slow on purpose.
+      // The check of a huge copy takes longer than `freshMs`. It counts for as long as it took, unless it was slow on
+      // purpose.
       const isFull = options.maxBytesPerSecond === undefined
       const leftMs = Math.max(copy.checkedMs + settings.freshMs - Date.now(), isFull ? nowMs - startMs : 0)
       const untilMs = nowMs + Math.min(leftMs, settings.freshMs + nowMs - startMs)
@@ -118,8 +122,9 @@ export class Verifier {
       if (this.#passed.size > MAX_CHECKS) this.#passed.delete(this.#passed.keys().next().value as string)
     }
     if (repaired > 0) logger.warn('Damaged blocks were repaired; check the disk', { cid: pin.cid.toString(), repaired })
-    if (lost.length > 0)
+    if (lost.length > 0) {
       logger.error('No peer has sent the damaged blocks of a pin', { cid: pin.cid.toString(), lost: lost.length })
+    }
     await this.#record(pin, copy)
     return result
   }
@@ -157,7 +162,9 @@ export class Verifier {
     const { consensus, table } = this.#context
     for await (const rows of only.length > 0 ? [await table.find(only)] : table.pages()) {
       const cids = rows.flatMap((row) => (row && (row.mode !== null || row.damage !== 'none') ? row.cid : []))
-      for (const record of (await consensus.find(cids, { signal })).records) if (record !== undefined) yield record.pin
+      for (const record of (await consensus.find(cids, { signal })).records) {
+        if (record !== undefined) yield record.pin
+      }
     }
   }
 }

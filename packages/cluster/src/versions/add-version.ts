@@ -38,7 +38,10 @@ import { correctOneDate, isInFuture } from './future-dates.ts'
 import type { VersionComponents } from './request-store.ts'
 import { cancelRemovals, noVersion, prune } from './retention.ts'
 
-/** After this many versions, counting stops at the next version with a stored number. So a long history does not slow down uploads. */
+/**
+ * After this many versions, counting stops at the next version with a stored number. So a long history does not slow
+ * down uploads.
+ */
 const VERSIONS_TO_COUNT = 200
 
 /** See `ClusterVersions.rollback`. */
@@ -66,7 +69,11 @@ interface Wanted {
   readonly needsPin?: boolean
 }
 
-/** See `ClusterVersions.addVersion`. @param wanted - called for each attempt. */
+/**
+ * See `ClusterVersions.addVersion`.
+ *
+ * @param wanted - called for each attempt.
+ */
 export async function writeVersion(
   components: VersionComponents,
   options: VersionWriteOptions,
@@ -77,18 +84,21 @@ export async function writeVersion(
     const read = await readName(components, wanted, options)
     const { given, record, newest, revision } = read
     const modifiedIndex = record?.modifiedIndex ?? 0
-    if ((options.ifModifiedIndex ?? modifiedIndex) !== modifiedIndex)
+    if ((options.ifModifiedIndex ?? modifiedIndex) !== modifiedIndex) {
       return { outcome: { kind: 'conflict', modifiedIndex }, revision }
+    }
     // If the newest version has this CID, the call may be a repetition.
     const isExpected = [given.ifNewest, given.cid].some((cid) => String(cid) === String(newest?.cid ?? null))
-    if (given.ifNewest !== undefined && !isExpected)
+    if (given.ifNewest !== undefined && !isExpected) {
       return { outcome: { kind: 'not-newest', newest: newest?.cid ?? null }, revision }
+    }
 
     checkSameContent(read, options)
     const { request, isNew } = decide(read, options)
     const followsFuture = isNew && read.name !== '' && newest !== undefined && isInFuture(components, newest)
-    if (followsFuture && options.ifModifiedIndex === undefined && (await correctOneDate(components, read, options)))
+    if (followsFuture && options.ifModifiedIndex === undefined && (await correctOneDate(components, read, options))) {
       continue
+    }
     if (newest !== undefined) await cancelRemovals(components, newest, request.keep ?? 0, options)
     const isPrivate = visibilityOf(ownedBy(record, read.owner)?.pin ?? {}) === 'private'
     const usual = (isPrivate ? undefined : options.defaultVisibility) ?? components.consensus.status().visibility
@@ -141,13 +151,15 @@ async function readName(
   const ownOld = (fits: (request: StoredRequest) => boolean): StoredRequest | undefined =>
     newestRequest(old, (request) => request.owner === owner && fits(request))
   const updated = ownOld(({ name }) => name === given.name) ?? ownOld(({ name }) => name !== '') ?? ownOld(() => true)
-  if (pinUpdate !== null && updated === undefined)
+  if (pinUpdate !== null && updated === undefined) {
     throw new NotFoundError(`${pinUpdate.toString()} is not pinned, so it cannot be updated; pin the new CID instead`)
+  }
   const name = given.name || (updated?.name ?? '')
   const read = { given, needsPin, owner, name, revision: view.revision, record, updated }
   if (name === '') {
-    if (given.ifNewest !== undefined || given.keep)
+    if (given.ifNewest !== undefined || given.keep) {
       throw new InvalidRequestError('only a name has versions; give a name, or leave out if-newest and keep')
+    }
     return { ...read, newest: newestRequest(record, (each) => each.owner === owner && each.name === ''), number: 0 }
   }
   let newest: StoredRequest | undefined
@@ -164,16 +176,18 @@ async function readName(
 function checkSameContent({ given, name, newest, newestPin }: ReadName, { emptyBytes }: VersionWriteOptions): void {
   if (name === '' || newest === undefined) return
   const { source, keep } = newest
-  if (source !== '' && given.source && given.source !== source && given.isNewSource !== true)
+  if (source !== '' && given.source && given.source !== source && given.isNewSource !== true) {
     throw new RefusedError(
       `${name} comes from ${source}, and this is ${given.source}; choose another name, or add the option new-source`,
     )
+  }
   // Clients of IPFS Cluster and Kubo cannot allow it. Their names have no source and no retention.
   if (emptyBytes === undefined || (source === '' && keep === 0)) return
-  if (!given.cid.equals(newest.cid) && (newestPin?.bytes ?? Infinity) > emptyBytes)
+  if (!given.cid.equals(newest.cid) && (newestPin?.bytes ?? Infinity) > emptyBytes) {
     throw new RefusedError(
       `the upload is empty, and the newest version of ${name} is not; check that its disk is mounted, or use \`pinset add --allow-empty\` or the option allow-empty of POST /add`,
     )
+  }
 }
 
 /** The request to write: a new version, or the newest version with the given options. */
@@ -183,8 +197,9 @@ function decide(
 ): { readonly request: PinRequest; readonly isNew: boolean } {
   const { ifNewest: _condition, isNewSource: _checked, ...wanted } = given
   const { cid, bytes, isPartial = false, keep = newest?.keep ?? 0, source, ...options } = wanted
-  if (onlyAdds && newest !== undefined && keep !== newest.keep)
+  if (onlyAdds && newest !== undefined && keep !== newest.keep) {
     throw new RefusedError('this token can only add, so it cannot change how many versions stay; leave out --keep')
+  }
   const parent = updated ?? newest
   const next: PinRequest = {
     ...withOptions({ ...DEFAULT_PIN_OPTIONS, ...inherited(parent) }, options),
@@ -210,7 +225,10 @@ function decide(
   return { request: { ...next, ...order, version: name === '' ? 0 : nextVersionNumber(number) }, isNew: true }
 }
 
-/** A request without a visibility is public only because its content came from outside. This says nothing about the next version. */
+/**
+ * A request without a visibility is public only because its content came from outside. This says nothing about the next
+ * version.
+ */
 function inherited(parent: StoredRequest | undefined): Partial<PinRequest> {
   // Nobody has chosen the options of a public list for other content.
   if (parent === undefined || LIST_ROOT_KEY in parent.metadata) return {}
@@ -219,7 +237,10 @@ function inherited(parent: StoredRequest | undefined): Partial<PinRequest> {
   return { replicationFactorMin, replicationFactorMax, mode, userAllocations, metadata, origins, visibility }
 }
 
-/** Applies the `keep` of the newest version to its name. Never rejects, because the version is already written. After a failure, the next version prunes again. */
+/**
+ * Applies the `keep` of the newest version to its name. Never rejects, because the version is already written. After a
+ * failure, the next version prunes again.
+ */
 export async function applyRetention(
   components: VersionComponents,
   { owner, name, keep }: StoredRequest,

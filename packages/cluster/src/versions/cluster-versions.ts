@@ -44,8 +44,9 @@ export function clusterVersions(components: VersionComponents): ClusterVersions 
     async changeRequest(id, given, options = {}) {
       if (given.keep !== undefined) {
         const found = await findRequest(components, id, options)
-        if (found !== undefined && (await asVersion(components, found, options)).isNewest)
+        if (found !== undefined && (await asVersion(components, found, options)).isNewest) {
           await cancelRemovals(components, found.request, given.keep, options)
+        }
       }
       const change = (present: StoredRequest): PinRequest => withOptions(present, given)
       const changed = await rewriteRequest(components, id, change, options)
@@ -90,17 +91,19 @@ export async function unpinAfter(
   const requests = old?.requests.filter((request) => requestId === undefined || requestIdOf(request) === requestId)
   if (old === undefined || !requests?.length) return { outcome: { kind: 'not-pinned' }, revision }
   const { modifiedIndex } = old
-  if ((ifModifiedIndex ?? modifiedIndex) !== modifiedIndex)
+  if ((ifModifiedIndex ?? modifiedIndex) !== modifiedIndex) {
     return { outcome: { kind: 'conflict', modifiedIndex }, revision }
+  }
   const pairs = requests.map((request) => {
     const chosen =
       newestRequest(next, (each) => each.owner === request.owner && each.name === request.name) ??
       newestRequest(next, (each) => each.owner === request.owner) ??
       newestRequest(next, () => true)
-    if (chosen === undefined)
+    if (chosen === undefined) {
       throw new RefusedError(
         `${cid.toString()} stays, because its successor is not pinned; pin ${successor.toString()} first`,
       )
+    }
     checkSuccessor(request, chosen)
     return [requestIdOf(request), requestIdOf(chosen)] as const
   })
@@ -111,12 +114,14 @@ export async function unpinAfter(
 function checkSuccessor(old: StoredRequest, next: StoredRequest): void {
   if (requestIdOf(old) === requestIdOf(next)) throw new InvalidRequestError('a request cannot be its own successor')
   const stays = `${old.cid.toString()} stays, because`
-  if (next.mode === 'direct' && old.mode === 'recursive')
+  if (next.mode === 'direct' && old.mode === 'recursive') {
     throw new RefusedError(
       `${stays} the cluster keeps only the first block of its successor; pin ${next.cid.toString()} recursively first`,
     )
-  if (next.isPartial)
+  }
+  if (next.isPartial) {
     throw new RefusedError(`${stays} its successor lacks some files; add the folder again when all files are readable`)
+  }
 }
 
 function checkName(name: string): void {

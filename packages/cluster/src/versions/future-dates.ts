@@ -1,5 +1,6 @@
 /**
- * Corrects versions that a wrong clock has dated in the future. Dates give the order of versions, so all later versions would get such dates too.
+ * Corrects versions that a wrong clock has dated in the future. Dates give the order of versions, so all later versions
+ * would get such dates too.
  *
  * The date is part of the id of a request. So a version gets a new request first, and then loses the old one.
  */
@@ -17,7 +18,10 @@ export function isInFuture({ consensus }: VersionComponents, { createdMs }: Pick
   return createdMs > consensus.time().latestMs + TOLERANCE_MS
 }
 
-/** Gives the present date to the oldest version with a future date. The order stays. Returns false if this is not possible, for example because of a quota. */
+/**
+ * Gives the present date to the oldest version with a future date. The order stays. Returns false if this is not
+ * possible, for example because of a quota.
+ */
 export async function correctOneDate(
   components: VersionComponents,
   { owner, name }: OwnedName,

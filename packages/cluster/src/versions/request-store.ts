@@ -43,7 +43,8 @@ interface Rewritten extends FoundRequest {
 }
 
 /**
- * Replaces a request by `change(request)`, and starts again if somebody else was faster. It never brings a removed request back.
+ * Replaces a request by `change(request)`, and starts again if somebody else was faster. It never brings a removed
+ * request back.
  *
  * @returns undefined if the request is gone, or if `change` has returned undefined.
  * @throws {RefusedError}
@@ -65,12 +66,16 @@ export async function rewriteRequest(
       { actor, signal, ifModifiedIndex: record.modifiedIndex },
     )
     if (outcome.kind === 'refused') throw new RefusedError(`${next.cid.toString()} was not changed: ${outcome.reason}`)
-    if (outcome.kind === 'pinned')
+    if (outcome.kind === 'pinned') {
       return { request: outcome.request, record: { ...record, pin: outcome.pin }, revision }
+    }
   }
 }
 
-/** Sets or removes the successor. This adds no data, so it skips the checks of `Cluster.pin`, and works on a disk that is nearly full. */
+/**
+ * Sets or removes the successor. This adds no data, so it skips the checks of `Cluster.pin`, and works on a disk that
+ * is nearly full.
+ */
 export function setSuccessor(
   consensus: Pick<Consensus, 'find' | 'logPin'>,
   id: string,

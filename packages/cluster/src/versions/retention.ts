@@ -39,14 +39,15 @@ export async function* prune(
       yield version
     }
   }
-  for await (const batch of inBatches(replacements(versions(), keep), MAX_CONCURRENT_WRITES))
+  for await (const batch of inBatches(replacements(versions(), keep), MAX_CONCURRENT_WRITES)) {
     yield* (await Promise.all(batch.map(mark))).flat()
+  }
   if (count === 0) throw noVersion(name)
 }
 
 /**
- * Call this before the newest version gets a new `keep`. If more versions stay then, those that wait for a later version lose their
- * successor. So a person can undo a wrong `keep` while the versions are still there.
+ * Call this before the newest version gets a new `keep`. If more versions stay then, those that wait for a later
+ * version lose their successor. So a person can undo a wrong `keep` while the versions are still there.
  */
 export async function cancelRemovals(
   { consensus }: VersionComponents,
@@ -59,8 +60,9 @@ export async function cancelRemovals(
   await using view = await consensus.state({ consistency: 'linearizable', signal })
   const newer = new Set<string>()
   for await (const { id, successor } of listRequests(view, { owner, name, signal })) {
-    if (successor !== null && newer.has(successor))
+    if (successor !== null && newer.has(successor)) {
       await setSuccessor(consensus, id, undefined, { actor, signal, onlyIf: (now) => now.successor === successor })
+    }
     if (newer.size < MAX_SUCCESSORS) newer.add(id)
   }
 }
@@ -76,7 +78,11 @@ interface Replacement {
   readonly successor: ListedRequest
 }
 
-/** Versions with the same date count as one, because nobody knows their order. @param versions - the newest first. */
+/**
+ * Versions with the same date count as one, because nobody knows their order.
+ *
+ * @param versions - the newest first.
+ */
 async function* replacements(versions: AsyncIterable<ListedRequest>, keep: number): AsyncGenerator<Replacement> {
   /** The complete versions that stay, by date. */
   const kept: ListedRequest[] = []

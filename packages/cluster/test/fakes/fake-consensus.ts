@@ -75,7 +75,11 @@ export class FakeConsensus implements Consensus {
     return [...this.#listeners.values()].reduce((sum, listeners) => sum + listeners.size, 0)
   }
 
-  /** Changes the pinset without an event, as if the event was lost. @param requests - by default, one of the administrators. */
+  /**
+   * Changes the pinset without an event, as if the event was lost.
+   *
+   * @param requests - by default, one of the administrators.
+   */
   putSilently(pin: Pin, requests: readonly StoredRequest[] = [requestOf(pin)]): void {
     this.#revision += 1
     this.#pins.set(pin.cid.toString(), { pin, requests, modifiedIndex: this.#revision })
@@ -173,15 +177,17 @@ export class FakeConsensus implements Consensus {
     const { wanted, refused } = this.#unlessChanged(pins, options)
     for (const pin of wanted) await this.logPin(pin)
     // One operation has one index.
-    for (const key of wanted.map(({ cid }) => cid.toString()))
+    for (const key of wanted.map(({ cid }) => cid.toString())) {
       this.#pins.set(key, { ...(this.#pins.get(key) as PinRecord), modifiedIndex: this.#revision })
+    }
     return { outcome: { kind: 'pinned-many', refused }, revision: this.#revision }
   }
 
   async logUnpin(cid: CID, options: UnpinWriteOptions = {}): Promise<Committed<UnpinOutcome>> {
     const { owner, requestId, ifRequestExists: needed } = options
-    if (needed !== undefined && !requestWithId(this.#pins.get(String(cidOfRequestId(needed))), needed))
+    if (needed !== undefined && !requestWithId(this.#pins.get(String(cidOfRequestId(needed))), needed)) {
       return { outcome: { kind: 'refused', reason: 'the other request is gone' }, revision: this.#revision }
+    }
     const row = this.#row(cid)
     const removed = selectedBy({ cid, owner, requestId }, row)
     if (row === undefined || removed.length === 0) return { outcome: { kind: 'not-pinned' }, revision: this.#revision }

@@ -43,8 +43,9 @@ export function viewOf(
     find: async (cids) => cids.map((cid) => byCid.get(cid.toString())),
     async *requests(select) {
       const all = records.flatMap(({ requests }) => requests).sort((a, b) => b.createdMs - a.createdMs)
-      for (const { cid, owner, name, createdMs, successor } of selectedRequests(all, select))
+      for (const { cid, owner, name, createdMs, successor } of selectedRequests(all, select)) {
         yield { cid, owner, name, createdMs, ...(select.by === 'successor' && { successor }) }
+      }
     },
     usage,
     async *usages() {
@@ -73,15 +74,17 @@ function isSelected({ pin, requests }: PinRecord, select: PinSelection | undefin
 /** @param all - the newest first. */
 function selectedRequests(all: readonly IndexedRequest[], select: RequestSelection): readonly IndexedRequest[] {
   const order = (a = '', b = ''): number => Number(a > b) - Number(a < b)
-  if (select.by === 'successor')
+  if (select.by === 'successor') {
     return all
       .filter(({ successor }) => successor !== undefined && successor === (select.successor ?? successor))
       .sort((a, b) => order(a.successor, b.successor))
+  }
   const owned = all.filter(({ owner }) => owner === (select.owner ?? owner))
-  if (select.by === 'name')
+  if (select.by === 'name') {
     return owned
       .filter(({ name }) => name !== '' && name === (select.name ?? name))
       .sort((a, b) => order(a.name, b.name) || order(a.owner, b.owner))
+  }
   return owned.filter(
     ({ createdMs }) => createdMs < (select.beforeMs ?? Infinity) && createdMs > (select.afterMs ?? -1),
   )

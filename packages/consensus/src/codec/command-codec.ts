@@ -28,8 +28,8 @@ export const commandCodec = createCodec(
 export type PinsetCommand = ValueOf<typeof commandCodec>
 
 /**
- * The operation version of each request that version 1 did not have. The cluster refuses the request until all members know that version. There is no
- * such request yet; `docs/decisions/formats.md` says how to add one.
+ * The operation version of each request that version 1 did not have. The cluster refuses the request until all members
+ * know that version. There is no such request yet; `docs/decisions/formats.md` says how to add one.
  */
 export const ADDED_IN_VERSION: Readonly<Partial<Record<PinsetRequest['kind'], number>>> = Object.freeze({})
 
@@ -82,8 +82,8 @@ function checkMany(cids: readonly CID[]): void {
 }
 
 /**
- * SHA-256 of the client's request, without what the leader adds. Only the peer that received the request computes it: another release, or a decoded
- * copy of the request, could give another one.
+ * SHA-256 of the client's request, without what the leader adds. Only the peer that received the request computes it:
+ * another release, or a decoded copy of the request, could give another one.
  */
 function computeFingerprint(command: Pick<PinsetCommand, 'request' | 'ifModifiedIndex' | 'isNew'>): Uint8Array {
   const head = JSON.stringify([command.ifModifiedIndex, command.isNew])

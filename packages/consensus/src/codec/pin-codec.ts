@@ -1,4 +1,7 @@
-/** Encoding of pin requests and of the outcomes of operations. Equal requests have equal bytes: metadata is in the order of its keys. */
+/**
+ * Encoding of pin requests and of the outcomes of operations. Equal requests have equal bytes: metadata is in the order
+ * of its keys.
+ */
 import {
   InvalidRequestError,
   type PeerId,
@@ -25,7 +28,10 @@ import { followChange } from './follow-codec.ts'
 import { publicationChange } from './publication-codec.ts'
 import { userChange } from './user-codec.ts'
 
-/** A request in a command. With `createdMs` 0, the machine chooses the time. Until the leader has chosen the allocations, they are the holders. */
+/**
+ * A request in a command. With `createdMs` 0, the machine chooses the time. Until the leader has chosen the
+ * allocations, they are the holders.
+ */
 export interface LoggedRequest extends Omit<StoredRequest, 'bytes'> {
   readonly allocations: readonly PeerId[]
   readonly bytes?: number | undefined
@@ -109,12 +115,13 @@ const pinList = z
       if (length !== 0 && length !== cids.length) field.refuse(context, `${length} for ${cids.length} CIDs`, column)
     }
     const count = runs.reduce((sum, run) => sum + run, 0)
-    if (runs.length !== options.length || count !== cids.length)
+    if (runs.length !== options.length || count !== cids.length) {
       field.refuse(
         context,
         `${runs.length} for ${options.length} options, and ${count} for ${cids.length} CIDs`,
         'runs',
       )
+    }
   })
 
 function bitsOf(allocations: readonly PeerId[], allocatedPeers: readonly PeerId[]): Uint8Array {
@@ -147,8 +154,9 @@ const manyPins = field.mapped(pinList, {
     const runs: number[] = []
     for (const [at, pin] of pins.entries()) {
       const before = pins[at - 1]
-      if (before !== undefined && haveSameRequestOptions(before, pin)) runs[runs.length - 1] = (runs.at(-1) ?? 0) + 1
-      else {
+      if (before !== undefined && haveSameRequestOptions(before, pin)) {
+        runs[runs.length - 1] = (runs.at(-1) ?? 0) + 1
+      } else {
         options.push(pin)
         runs.push(1)
       }

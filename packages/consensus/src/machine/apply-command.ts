@@ -29,7 +29,9 @@ export const NAMES: Table<number> = {
   ...createCodec('name row', pb.NameRow, field.single('modifiedIndex', logField.index)),
 }
 
-/** A row for each name would have to be deleted with its last version. A fixed number of shared rows needs no such care. */
+/**
+ * A row for each name would have to be deleted with its last version. A fixed number of shared rows needs no such care.
+ */
 function nameKey({ owner, name }: Pick<StoredRequest, 'owner' | 'name'>): Uint8Array {
   const sum = crc32(`${owner}\0${name}`)
   return Uint8Array.of(sum >>> 8, sum)
@@ -98,6 +100,8 @@ function changeMany(
     }
   } else if (request.kind === 'unpin-many') {
     for (const removal of request.removals.filter(mayChange)) pins.remove(removal)
-  } else for (const update of request.updates.filter(mayChange)) pins.update(update)
+  } else {
+    for (const update of request.updates.filter(mayChange)) pins.update(update)
+  }
   return { kind: 'pinned-many', refused: refusals }
 }

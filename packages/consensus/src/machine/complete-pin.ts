@@ -1,4 +1,7 @@
-/** Completes the request for a pin on the leader, before the pin is in the log. So every peer stores the same allocations and the same options. */
+/**
+ * Completes the request for a pin on the leader, before the pin is in the log. So every peer stores the same
+ * allocations and the same options.
+ */
 import {
   InvalidRequestError,
   NotFoundError,
@@ -54,7 +57,9 @@ export function completePins<Result>(
   const complete = (find: CompletionContext['find']): Result =>
     then(requests.map((request) => completePin(request, { nowMs: context.timeMs, defaults, find, allocate })))
   const keys: Uint8Array[] = []
-  for (const request of requests) for (const { bytes } of pinsToRead(request, defaults)) keys.push(bytes)
+  for (const request of requests) {
+    for (const { bytes } of pinsToRead(request, defaults)) keys.push(bytes)
+  }
   if (keys.length === 0) return complete(() => undefined)
   return context.get(PINS, keys).then((rows) => {
     const present = new Map(rows.map((row, at) => [bytesKey(keys[at] as Uint8Array), row && recordOfRow(row)]))
@@ -78,8 +83,9 @@ export function completePin(request: LoggedRequest, context: CompletionContext):
   const { nowMs, defaults, find, allocate } = context
   const { pinUpdate, owner } = request
   const updated = pinUpdate === null ? undefined : ownedBy(find(pinUpdate), owner)?.pin
-  if (pinUpdate !== null && updated === undefined)
+  if (pinUpdate !== null && updated === undefined) {
     throw new NotFoundError(`${pinUpdate.toString()} is not pinned, so it cannot be updated; pin the new CID instead`)
+  }
   checkExpiry(request, find(request.cid), nowMs)
   const factors = factorsOf(request, defaults)
   const { min: replicationFactorMin, max: replicationFactorMax } = factors
@@ -99,8 +105,9 @@ export function completePin(request: LoggedRequest, context: CompletionContext):
 
 /** The clock of a client may be wrong. A request that only gets other options may have an old time. */
 function checkExpiry({ expireAtMs }: LoggedRequest, present: PinRecord | undefined, nowMs: number): void {
-  if (expireAtMs === null || expireAtMs > nowMs || present?.requests.some((each) => each.expireAtMs === expireAtMs))
+  if (expireAtMs === null || expireAtMs > nowMs || present?.requests.some((each) => each.expireAtMs === expireAtMs)) {
     return
+  }
   throw new InvalidRequestError(
     `the pin would be removed at once: by the clocks of the cluster, ${new Date(expireAtMs).toISOString()} has passed. Check the clock of your machine`,
   )
@@ -115,9 +122,11 @@ function factorsOf(
   if (replicationFactorMin !== 0) min = replicationFactorMin
   if (replicationFactorMax !== 0) max = replicationFactorMax
   const fits = (min === -1) === (max === -1) && min <= max
-  if (!fits && replicationFactorMin === 0) min = max
-  else if (!fits && replicationFactorMax === 0) max = min
-  else if (!fits) {
+  if (!fits && replicationFactorMin === 0) {
+    min = max
+  } else if (!fits && replicationFactorMax === 0) {
+    max = min
+  } else if (!fits) {
     throw new InvalidRequestError(
       `the replication factors ${min} to ${max} do not fit: give two numbers from 1, the smaller one first, or -1 for all peers`,
     )

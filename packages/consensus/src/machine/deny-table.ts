@@ -23,10 +23,12 @@ export function readDenylist(state: Pick<PrepareContext, 'all'>): Denylist {
 
 /** @throws {RefusedError} */
 export function checkRoomForRules({ rows }: Denylist, rules: readonly DenyRule[]): void {
-  if ([...rows.values()].reduce((sum, { length }) => sum + length, 0) >= LIMITS.maxCharacters)
+  if ([...rows.values()].reduce((sum, { length }) => sum + length, 0) >= LIMITS.maxCharacters) {
     throw new RefusedError(`the deny rules fill ${LIMITS.maxCharacters / 1e6} MB; remove some with \`pinset deny rm\``)
-  if (listHashKinds([...rows.keys(), ...rules.map(({ row }) => row)]).length > LIMITS.maxHashKinds)
+  }
+  if (listHashKinds([...rows.keys(), ...rules.map(({ row }) => row)]).length > LIMITS.maxHashKinds) {
     throw new RefusedError(`the deny rules may use only ${LIMITS.maxHashKinds} hash functions; use sha2-256`)
+  }
 }
 
 export function changeDenyRules(rows: Rows, rules: readonly DenyRule[], remove: boolean): UserOutcome {

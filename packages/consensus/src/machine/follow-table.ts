@@ -13,11 +13,15 @@ export const FOLLOWS: Table<StoredFollow> = { name: 'follow', inMemory: true, ..
 export function changeFollow({ rows, index }: ApplyContext, change: FollowChange): UserOutcome {
   const { name } = change
   const present = rows.get(FOLLOWS, name)
-  if (change.kind === 'add') rows.set(FOLLOWS, name, { ...change, revision: index, records: present?.records ?? [] })
-  else if (change.kind === 'accept' && present?.revision === change.revision)
+  if (change.kind === 'add') {
+    rows.set(FOLLOWS, name, { ...change, revision: index, records: present?.records ?? [] })
+  } else if (change.kind === 'accept' && present?.revision === change.revision) {
     rows.set(FOLLOWS, name, { ...present, records: change.records })
-  else if (change.kind === 'remove' && present !== undefined) rows.set(FOLLOWS, name, undefined)
-  else return refused(REFUSALS.unknownFollow)
+  } else if (change.kind === 'remove' && present !== undefined) {
+    rows.set(FOLLOWS, name, undefined)
+  } else {
+    return refused(REFUSALS.unknownFollow)
+  }
   // The sizes in a list may be wrong. The quota counts the bytes that arrive.
   const maxBytes = rows.get(FOLLOWS, name)?.maxBytes ?? 0
   if (maxBytes !== (present?.maxBytes ?? 0)) setQuota(rows, followOwner(change), { maxBytes: maxBytes || null })

@@ -1,12 +1,13 @@
 /**
  * The idempotency keys that were used, and the outcomes of their requests.
  *
- * A used key stays until it is too old by its own time. So a used key is never new again, except when committed time goes back. Expired keys are
- * deleted in the order of their first use, a few with each command.
+ * A used key stays until it is too old by its own time. So a used key is never new again, except when committed time
+ * goes back. Expired keys are deleted in the order of their first use, a few with each command.
  *
- * Committed time is the time that leaders write into the log, so it is the same on every peer. The clocks of two leaders differ a little, so it
- * ignores entries that are up to a minute behind. It goes back only when an entry is further behind: then a wrong clock was corrected. Keys age by
- * a minute at most between two commands. So they do not expire early because of a wrong clock.
+ * Committed time is the time that leaders write into the log, so it is the same on every peer. The clocks of two
+ * leaders differ a little, so it ignores entries that are up to a minute behind. It goes back only when an entry is
+ * further behind: then a wrong clock was corrected. Keys age by a minute at most between two commands. So they do not
+ * expire early because of a wrong clock.
  */
 import { CorruptError, OverloadedError } from '@pinset/interface'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
@@ -52,7 +53,8 @@ export function readQueue(row: ExpiryQueue | undefined): ExpiryQueue {
 }
 
 /**
- * Only commands move committed time and delete keys. So a full table accepts a key when an old one is due, or when time has stood still.
+ * Only commands move committed time and delete keys. So a full table accepts a key when an old one is due, or when time
+ * has stood still.
  *
  * @throws {OverloadedError}
  */
@@ -83,7 +85,10 @@ export function passTime(rows: Rows, entryMs: number): void {
   }
 }
 
-/** The outcome of a request that must not be applied because of its key, with `revision` if it has finished before. Null: the key is new. */
+/**
+ * The outcome of a request that must not be applied because of its key, with `revision` if it has finished before.
+ * Null: the key is new.
+ */
 export function lookUpKey(
   rows: Rows,
   { key, fingerprint }: Idempotency,

@@ -18,8 +18,9 @@ import { TOTALS } from './totals.ts'
 import { USERS } from './user-table.ts'
 
 /**
- * A program's own rule for pins. It runs on the leader before the log, for each new or changed pin request. So give the same rule to every peer.
- * It runs again when a client repeats a request, even one that has succeeded. One refused pin makes its whole list fail.
+ * A program's own rule for pins. It runs on the leader before the log, for each new or changed pin request. So give the
+ * same rule to every peer. It runs again when a client repeats a request, even one that has succeeded. One refused pin
+ * makes its whole list fail.
  *
  * @returns the reason to refuse the request, which the caller gets in a `RefusedError`. Undefined: accept it.
  */
@@ -56,7 +57,9 @@ export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMa
     keys: ({ request }) => listCids(request).map((cid) => [PINS, cid.bytes]),
     prepare: (command, context) => prepareCommand(command, context, options),
     apply(command, context) {
-      if (command.request.kind === 'update-many') for (const { cid } of command.request.updates) options.onSize?.(cid)
+      if (command.request.kind === 'update-many') {
+        for (const { cid } of command.request.updates) options.onSize?.(cid)
+      }
       return applyCommand(command, context, onChange)
     },
   }
@@ -73,7 +76,9 @@ function prepareCommand(
   if (request.kind === 'deny' && !request.remove) checkRoomForRules(denylist, request.rules)
   if (request.kind !== 'pin' && request.kind !== 'pin-many') return command
   const given = request.kind === 'pin' ? [request.pin] : request.pins
-  if (admit !== undefined) for (const pin of given) checkAdmitted(admit(pin), request.kind === 'pin' ? null : pin.cid)
+  if (admit !== undefined) {
+    for (const pin of given) checkAdmitted(admit(pin), request.kind === 'pin' ? null : pin.cid)
+  }
   const isAnyDenied = given.some(({ cid }) => denylist.denies(cid))
   return completePins(given, context, allocate, (pins) => ({
     ...command,
@@ -82,7 +87,10 @@ function prepareCommand(
   }))
 }
 
-/** @param cid - names the pin in a list. @throws {RefusedError} {TypeError} */
+/**
+ * @param cid - names the pin in a list.
+ * @throws {RefusedError} {TypeError}
+ */
 function checkAdmitted(reason: unknown, cid: CID | null): void {
   if (reason === undefined) return
   if (typeof reason !== 'string') throw new TypeError('`admit` must return a text or undefined, and cannot be async')

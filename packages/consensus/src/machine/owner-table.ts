@@ -37,7 +37,10 @@ const MAX_AHEAD_MS = 10_000
 /** By owner. The empty owner stands for the administrators. */
 export const OWNERS: Table<OwnerRow> = { name: 'owner', encodeLater: true, ...ownerRow }
 
-/** @param value - undefined: there is no row. @throws {CorruptError} */
+/**
+ * @param value - undefined: there is no row.
+ * @throws {CorruptError}
+ */
 export function decodeUsage(key: Uint8Array, value: Uint8Array | undefined): OwnerUsage {
   const { pins, bytes, unknownSizes, maxPins, maxBytes } = value === undefined ? UNUSED : ownerRow.decode(value)
   return { owner: Buffer.from(key).toString(), pins, bytes, unknownSizes, maxPins, maxBytes }
@@ -48,7 +51,11 @@ export function setQuota(rows: Rows, owner: string, { maxPins, maxBytes }: Quota
   if (maxBytes !== undefined) rows.set(OWNERS, owner, { ...readOwner(rows, owner), maxBytes })
 }
 
-/** The creation time for the next request of this owner. @param nowMs - the clock of the leader. */
+/**
+ * The creation time for the next request of this owner.
+ *
+ * @param nowMs - the clock of the leader.
+ */
 export function nextCreatedMs(rows: Rows, owner: string, nowMs: number): number {
   const row = readOwner(rows, owner)
   const lastCreatedMs = Math.min(Math.max(nowMs, row.lastCreatedMs + 1), nowMs + MAX_AHEAD_MS)

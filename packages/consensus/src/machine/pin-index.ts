@@ -1,6 +1,6 @@
 /**
- * Indexes of the requests: by due time, name, owner and successor. Each peer computes them from the pins, so they are not
- * part of the digest and of snapshots.
+ * Indexes of the requests: by due time, name, owner and successor. Each peer computes them from the pins, so they are
+ * not part of the digest and of snapshots.
  *
  * There is no index by allocation. One more key costs 9 µs on each peer, and every pin would need several.
  */
@@ -30,9 +30,11 @@ function keyOf(...parts: readonly (string | number | Uint8Array)[]): Uint8Array 
   const key = Buffer.allocUnsafe(parts.reduce<number>((sum, part) => sum + lengthOf(part), 0))
   let at = 0
   for (const part of parts) {
-    if (typeof part === 'string') at += key.write(`${part}\0`, at)
-    else if (typeof part === 'number') at = key.writeDoubleBE(part, at)
-    else {
+    if (typeof part === 'string') {
+      at += key.write(`${part}\0`, at)
+    } else if (typeof part === 'number') {
+      at = key.writeDoubleBE(part, at)
+    } else {
       key.set(part, at)
       at += part.length
     }
@@ -41,8 +43,9 @@ function keyOf(...parts: readonly (string | number | Uint8Array)[]): Uint8Array 
 }
 
 export function requestRangeOf(select: RequestSelection): IndexRange {
-  if (select.by === 'successor')
+  if (select.by === 'successor') {
     return { index: 'successor', prefix: select.successor === undefined ? keyOf() : keyOf(select.successor) }
+  }
   if (select.by === 'name') {
     const { name, owner, fromName } = select
     return {

@@ -20,7 +20,10 @@ export function recordOfRow(row: PinRow): PinRecord {
   return createdIndex === undefined ? record : { ...record, createdIndex }
 }
 
-/** The request that `given` replaces: the one with its creation time, or without a time the newest one with its owner and name. */
+/**
+ * The request that `given` replaces: the one with its creation time, or without a time the newest one with its owner
+ * and name.
+ */
 export function replacedBy(given: LoggedRequest, row: PinRow | undefined): StoredRequest | undefined {
   const named = row?.requests.filter(({ owner, name }) => owner === given.owner && name === given.name) ?? []
   if (given.createdMs !== 0) return named.find(({ createdMs }) => createdMs === given.createdMs)
@@ -53,7 +56,10 @@ export function requestToStore(
   }
 }
 
-/** If only other owners have published the CID, the request gets no visibility. That counts as public too, but later versions do not inherit it. */
+/**
+ * If only other owners have published the CID, the request gets no visibility. That counts as public too, but later
+ * versions do not inherit it.
+ */
 function visibilityFor(owner: string, row: PinRow): StoredRequest['visibility'] {
   const own = row.requests.filter((request) => request.owner === owner)
   const { visibility } = mergeRequests(own.length > 0 ? own : row.requests, row)
@@ -124,7 +130,10 @@ export function isUndecided({ visibility }: StoredRequest): boolean {
   return visibility === 'undecided'
 }
 
-/** The highest replication factor, ignoring "all peers". The row keeps this many allocations, for the time after a request for all peers is removed. */
+/**
+ * The highest replication factor, ignoring "all peers". The row keeps this many allocations, for the time after a
+ * request for all peers is removed.
+ */
 function mostPeers(requests: readonly StoredRequest[]): number {
   return requests.reduce((most, { replicationFactorMax }) => Math.max(most, replicationFactorMax), 0)
 }

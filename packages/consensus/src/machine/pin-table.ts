@@ -95,8 +95,9 @@ export class PinWriter {
     const request = requestToStore(given, replaced?.createdMs ?? this.#creationTime(given, row), row, replaced)
     const before = row && recordOfRow(row)
     const next = this.#withIndexes(row, withRequest(row, request, replaced, given))
-    if (row !== undefined && !isUpload && isSame(replaced, request) && isSamePlace(row, next))
+    if (row !== undefined && !isUpload && isSame(replaced, request) && isSamePlace(row, next)) {
       return pinned(before as PinRecord, request, false)
+    }
     const after = recordOfRow(next)
     // One request alone always fits, because it has fitted into a command.
     const reason =
@@ -159,7 +160,11 @@ export class PinWriter {
     return createdIndex === modifiedIndex ? next : { ...next, createdIndex }
   }
 
-  /** Whether the request that `ifRequestExists` names exists after the removal. @param next - the row of the removal's CID afterwards. */
+  /**
+   * Whether the request that `ifRequestExists` names exists after the removal.
+   *
+   * @param next - the row of the removal's CID afterwards.
+   */
   #stays({ cid, owner, ifRequestExists: requestId }: Removal, next: PinRow | undefined): boolean {
     if (requestId === undefined) return true
     const other = cidOfRequestId(requestId) as CID

@@ -16,9 +16,12 @@ export function changePublication({ rows, index }: ApplyContext, change: Publica
   if (change.kind === 'add') {
     if (present && (present.owner !== change.owner || present.name !== change.name)) return refused(REFUSALS.keyInUse)
     rows.set(PUBLICATIONS, ipnsName, { ...UNSIGNED, ...present, ...change, revision: index })
-  } else if (change.kind === 'sign' && present?.sequence === change.ifSequence)
+  } else if (change.kind === 'sign' && present?.sequence === change.ifSequence) {
     rows.set(PUBLICATIONS, ipnsName, { ...present, ...change })
-  else if (change.kind === 'remove' && present !== undefined) rows.set(PUBLICATIONS, ipnsName, undefined)
-  else return refused(REFUSALS.unknownPublication)
+  } else if (change.kind === 'remove' && present !== undefined) {
+    rows.set(PUBLICATIONS, ipnsName, undefined)
+  } else {
+    return refused(REFUSALS.unknownPublication)
+  }
   return { kind: 'done' }
 }

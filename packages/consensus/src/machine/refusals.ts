@@ -1,6 +1,9 @@
 import { QUOTA_REFUSALS } from '@pinset/interface'
 
-/** Why a command is refused. The rows of idempotency keys contain these texts, so a change needs a new `OPERATION_VERSION`. */
+/**
+ * Why a command is refused. The rows of idempotency keys contain these texts, so a change needs a new
+ * `OPERATION_VERSION`.
+ */
 export const REFUSALS = Object.freeze({
   recursiveToDirect: 'the pin is recursive and cannot become direct; unpin it first',
   keyOfAnotherRequest: 'the idempotency key was used for another request; make a new key for each request',

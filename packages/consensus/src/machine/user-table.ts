@@ -18,14 +18,16 @@ export const USERS: Table<StoredUser> = { name: 'user', inMemory: true, sync: tr
 
 /** @param nowMs - the clock of the leader. */
 export function changeUsers(rows: Rows, change: UserChange, nowMs: number): UserOutcome {
-  if (change.kind === 'set-quota') setQuota(rows, change.owner, change.quota)
-  else if (change.kind === 'rm-user') {
+  if (change.kind === 'set-quota') {
+    setQuota(rows, change.owner, change.quota)
+  } else if (change.kind === 'rm-user') {
     if (rows.get(USERS, change.name) === undefined) return refused(REFUSALS.unknownUser)
     rows.set(USERS, change.name, undefined)
   } else {
     const { user, quota, expired } = change
-    for (const name of [user.name, ...expired])
+    for (const name of [user.name, ...expired]) {
       if ((rows.get(USERS, name)?.expireAtMs ?? Infinity) <= nowMs) rows.set(USERS, name, undefined)
+    }
     if (rows.get(USERS, user.name) !== undefined) return refused(REFUSALS.userExists)
     rows.set(USERS, user.name, user)
     setQuota(rows, user.owner, quota)

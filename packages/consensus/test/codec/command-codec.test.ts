@@ -80,7 +80,9 @@ const selector = fc.record({
   requestId: optional(requestId),
   ifRequestExists: optional(requestId),
 })
-/** In a list, the allocations of a pin are a sorted set. Half of the pins have the options of the first, except for one. */
+/**
+ * In a list, the allocations of a pin are a sorted set. Half of the pins have the options of the first, except for one.
+ */
 const pins = fc
   .tuple(
     fc.array(pin, { minLength: 1, maxLength: 2 }),
@@ -115,7 +117,9 @@ describe('commandCodec', () => {
     fc.assert(
       fc.property(command.map(encode), edits, fc.boolean(), (bytes, changes, cut) => {
         const mutated = cut ? bytes.slice(0, (changes[0]?.[0] ?? 0) % bytes.length) : bytes.slice()
-        for (const [at, value] of changes) if (mutated.length > 0) mutated[at % mutated.length] = value
+        for (const [at, value] of changes) {
+          if (mutated.length > 0) mutated[at % mutated.length] = value
+        }
         const said = verdict(() => encode(decode(mutated)))
         expect(said).toMatch(DECODED_OR_REFUSED)
         if (said !== 'decoded') refused += 1

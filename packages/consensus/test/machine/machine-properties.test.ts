@@ -1,4 +1,6 @@
-/** What must hold for every log: the same state however it is grouped, a digest of exactly its rows, every request once. */
+/**
+ * What must hold for every log: the same state however it is grouped, a digest of exactly its rows, every request once.
+ */
 import {
   EMPTY_STATE_META,
   type PeerId,
@@ -116,10 +118,12 @@ function operationOf(plan: OperationPlan, timeMs: number): Operation {
   const { owner, bytes, allocatedPeers: allocations } = plan
   const cids = [cidOf(cid), cidOf(cid + 1)]
   const selector = plan.isNew ? { owner } : {}
-  if (plan.update && key === null)
+  if (plan.update && key === null) {
     return { ...at, request: { kind: 'update-many', updates: cids.map((cid) => ({ cid, bytes, allocations })) } }
-  if (plan.unpin && plan.many && key === null)
+  }
+  if (plan.unpin && plan.many && key === null) {
     return { ...at, request: { kind: 'unpin-many', removals: cids.map((cid) => ({ cid, ...selector })) } }
+  }
   if (plan.unpin) return unpinOp(cid, at, selector)
   const options = {
     name: plan.name,
@@ -240,12 +244,14 @@ describe('machine: every log', () => {
           modifiedIndex,
         })
         for (const change of history) {
-          if (change.kind === 'pin')
+          if (change.kind === 'pin') {
             pins.set(
               change.pin.cid.toString(),
               asEvent({ pin: change.pin, requests: change.requests ?? [], modifiedIndex: change.revision }),
             )
-          else if (pins.delete(change.cid.toString())) unpinned += 1
+          } else if (pins.delete(change.cid.toString())) {
+            unpinned += 1
+          }
         }
         const rows = machine.store.ordered().filter(({ table }) => table === 'pin')
         const stored = rows.map(({ value }) => asEvent(decodePinRecord(value)))

@@ -1,6 +1,6 @@
 /**
- * Peers in one process: the production consensus and storage over disks in memory that crash, and a network that can be cut.
- * Time is real and fast.
+ * Peers in one process: the production consensus and storage over disks in memory that crash, and a network that can be
+ * cut. Time is real and fast.
  */
 import {
   type ClusterStatus,

@@ -1,4 +1,8 @@
-/** Waits for work that goes on in the background, but at most `limitMs`. @returns true if the work has ended. */
+/**
+ * Waits for work that goes on in the background, but at most `limitMs`.
+ *
+ * @returns true if the work has ended.
+ */
 export async function waitBriefly(work: Promise<unknown>, limitMs: number): Promise<boolean> {
   const late = Promise.withResolvers<boolean>()
   // After a stall of this process, the responses that have arrived are read first.

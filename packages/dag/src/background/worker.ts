@@ -12,19 +12,40 @@ export interface WorkerInit {
   /** Completes "Cannot …" in the log, such as "record the sizes of pins". */
   readonly task: string
   readonly logger: Readonly<Record<'debug' | 'warn', (message: string, fields: { readonly err: unknown }) => void>>
-  /** How a round that has thrown is logged. @default 'debug' */
+  /**
+   * How a round that has thrown is logged.
+   *
+   * @default 'debug'
+   */
   readonly logLevel?: 'debug' | 'warn'
   /** Called at the start, to listen to the events that wake the worker. `stop` calls the functions that it returns. */
   readonly subscribe?: () => readonly (() => void)[]
   /** The simulator has its own clock. */
   readonly clock?: typeof SYSTEM_CLOCK
-  /** The pause before the first round. @default 0 */
+  /**
+   * The pause before the first round.
+   *
+   * @default 0
+   */
   readonly firstAfterMs?: number
-  /** The pause after a round that has thrown. `wake` ends it early. @default 1000 */
+  /**
+   * The pause after a round that has thrown. `wake` ends it early.
+   *
+   * @default 1000
+   */
   readonly retryMs?: number
-  /** The largest part of the time that rounds may take, from 0 to 1. Asked after each round. `wake` cannot shorten this rest. @default 1 */
+  /**
+   * The largest part of the time that rounds may take, from 0 to 1. Asked after each round. `wake` cannot shorten this
+   * rest.
+   *
+   * @default 1
+   */
   readonly share?: () => number
-  /** The shortest rest after a round, in which work gathers for the next one. Asked after each round. @default 0 */
+  /**
+   * The shortest rest after a round, in which work gathers for the next one. Asked after each round.
+   *
+   * @default 0
+   */
   readonly minRestMs?: () => number
 }
 

@@ -42,7 +42,7 @@ export async function readCar(chunks: AsyncIterable<Uint8Array>): Promise<Car> {
  * The sections of several files, after any header, are a valid file again.
  *
  * @param toError - makes the error for a refused file, from a text that follows the name of the file. Errors of
- * `chunks` pass unchanged.
+ *   `chunks` pass unchanged.
  */
 export async function splitCar(chunks: AsyncIterable<Uint8Array>, toError: (text: string) => Error): Promise<SplitCar> {
   const source = new CarSource(chunks)

@@ -22,7 +22,11 @@ export const OTHER_CODECS: readonly LinkReader[] = [
   { code: 0x85, name: 'dag-jose', links: joseLinks },
 ]
 
-/** A signature links to its payload. The links of an encrypted block cannot be read. @see https://ipld.io/specs/codecs/dag-jose/spec/ */
+/**
+ * A signature links to its payload. The links of an encrypted block cannot be read.
+ *
+ * @see https://ipld.io/specs/codecs/dag-jose/spec/
+ */
 function joseLinks(bytes: Uint8Array): CID[] {
   const { payload, link } = dagCbor.decode(bytes) as { readonly payload?: Uint8Array; readonly link?: unknown }
   if (link instanceof CID) return [link as CID]
@@ -31,7 +35,11 @@ function joseLinks(bytes: Uint8Array): CID[] {
   return [cidFromBytes(payload)]
 }
 
-/** A block is an object of Git with its header, not compressed. @see https://git-scm.com/book/en/v2/Git-Internals-Git-Objects */
+/**
+ * A block is an object of Git with its header, not compressed.
+ *
+ * @see https://git-scm.com/book/en/v2/Git-Internals-Git-Objects
+ */
 function gitLinks(bytes: Uint8Array): CID[] {
   const object = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const [header = '', type] = /^(blob|tree|commit|tag) \d+\0/.exec(object.toString('latin1', 0, 32)) ?? []

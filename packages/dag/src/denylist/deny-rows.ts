@@ -1,4 +1,7 @@
-/** Matches content against deny rules. A row is one text with a line break before each rule, so half a million rules need no object each. */
+/**
+ * Matches content against deny rules. A row is one text with a line break before each rule, so half a million rules
+ * need no object each.
+ */
 import { cidText, MAX_ENCODED_BYTES, multihashText, parseCid } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
@@ -19,7 +22,10 @@ const EMPTY = new Set(
   ].map((text) => toSubject('ipfs', parseCid(text))),
 )
 
-/** Implements `Denylist`. As in Kubo, the last plain rule that matches decides. Double hashes count only if there is none. */
+/**
+ * Implements `Denylist`. As in Kubo, the last plain rule that matches decides. Double hashes count only if there is
+ * none.
+ */
 export class DenyRows {
   readonly rows: ReadonlyMap<string, string>
   /** Most requests pass the same few blocks. */
@@ -39,14 +45,17 @@ export class DenyRows {
   }
 
   *rules(): Generator<string> {
-    for (const row of this.rows.values()) for (const line of row.split('\n').slice(1)) yield splitDenyLine(line).text
+    for (const row of this.rows.values()) {
+      for (const line of row.split('\n').slice(1)) yield splitDenyLine(line).text
+    }
   }
 
   /** A path without a rule of its own follows the nearest folder above it. */
   #deniesPath(namespace: string, root: CID | string, names: readonly string[]): boolean {
     let verdict = this.#matches(namespace, root, names.join('/'))
-    for (let depth = Math.min(names.length - 1, MAX_FOLDER_DEPTH); depth >= 0; depth -= 1)
+    for (let depth = Math.min(names.length - 1, MAX_FOLDER_DEPTH); depth >= 0; depth -= 1) {
       verdict ??= this.#matches(namespace, root, names.slice(0, depth).join('/'))
+    }
     return verdict === true
   }
 
@@ -72,12 +81,17 @@ export class DenyRows {
     const legacy = typeof root === 'string' ? root : cidText(root.toV1())
     const modern = typeof root === 'string' ? `/ipns/${root}` : multihashText(root.multihash)
     let verdict: boolean | undefined
-    for (const text of [`${legacy}/${path}`, path === '' ? modern : `${modern}/${path}`])
+    for (const text of [`${legacy}/${path}`, path === '' ? modern : `${modern}/${path}`]) {
       for (const kind of this.#hashKinds) verdict ??= this.#lookUp(kind, `//${hashText(kind, text)}`, (rest) => !rest)
+    }
     return verdict
   }
 
-  /** Whether the last rule that fits denies. Undefined: none fits. @param fits - gets the id after the subject. */
+  /**
+   * Whether the last rule that fits denies. Undefined: none fits.
+   *
+   * @param fits - gets the id after the subject.
+   */
   #lookUp(kind: string, subject: string, fits: (rest: string) => boolean): boolean | undefined {
     const row = this.rows.get(rowKey(kind, subject)) ?? ''
     if (!row.includes(subject)) return undefined

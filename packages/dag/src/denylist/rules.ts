@@ -1,5 +1,6 @@
 /**
- * Turns the rules of IPIP-383 into the lines that peers store. Equal rules have the same id, and all rules about one subject are in the same row.
+ * Turns the rules of IPIP-383 into the lines that peers store. Equal rules have the same id, and all rules about one
+ * subject are in the same row.
  *
  * @see https://specs.ipfs.tech/compact-denylist-format/
  */
@@ -22,7 +23,10 @@ const MAX_RULE_BYTES = 2048
 const MAX_BATCH_BYTES = 24_000
 const DOMAIN = /^[\w-]*\.[\w.-]*$/u
 
-/** @param text - without hints. @throws {Error} when it is no rule. */
+/**
+ * @param text - without hints.
+ * @throws {Error} when it is no rule.
+ */
 export function parseDenyRule(text: string): DenyRule {
   try {
     if (Buffer.byteLength(text) > MAX_RULE_BYTES) throw new Error(`it has more than ${MAX_RULE_BYTES} bytes`)
@@ -40,7 +44,9 @@ export function splitDenyLine(line: string): { id: string; text: string; isExcep
   return { id, text, isException: /^[!+]/u.test(text) }
 }
 
-/** Sorts the rules by row, so that a long list writes each row about once. The rules about one subject keep their order. */
+/**
+ * Sorts the rules by row, so that a long list writes each row about once. The rules about one subject keep their order.
+ */
 export function* batchDenyRules(rules: readonly DenyRule[]): Generator<readonly DenyRule[]> {
   const batch: DenyRule[] = []
   let bytes = 0

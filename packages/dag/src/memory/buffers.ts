@@ -1,7 +1,9 @@
 /**
- * Reuses the memory of large blocks. A copy into new memory takes about ten times as long, and dead buffers would wait for the garbage collector.
+ * Reuses the memory of large blocks. A copy into new memory takes about ten times as long, and dead buffers would wait
+ * for the garbage collector.
  *
- * A buffer has one owner. Whoever passes it on, or a part of it, must not use it any more. The last owner may release it.
+ * A buffer has one owner. Whoever passes it on, or a part of it, must not use it any more. The last owner may release
+ * it.
  */
 
 /** Smaller buffers are cheap, and each write has a fixed cost. So they are not reused, and are joined for a write. */
@@ -27,9 +29,11 @@ export function allocate(bytes: number): Buffer {
 }
 
 /**
- * Gives the memory of `allocate` back. All its views become empty, so they never show the bytes of the next owner. Does nothing for other memory.
+ * Gives the memory of `allocate` back. All its views become empty, so they never show the bytes of the next owner. Does
+ * nothing for other memory.
  *
- * A pending write still reads the memory, so call this only in the callback of the write. It is always safe not to call it.
+ * A pending write still reads the memory, so call this only in the callback of the write. It is always safe not to call
+ * it.
  */
 export function release({ buffer }: Uint8Array): void {
   if (!owned.delete(buffer)) return
@@ -74,7 +78,10 @@ export function joinSmall(pieces: Iterable<Uint8Array>): Uint8Array[] {
   return joined
 }
 
-/** Frees each chunk when the next one is requested. For the body of an HTTP message, where Node.js makes a new buffer for each chunk. */
+/**
+ * Frees each chunk when the next one is requested. For the body of an HTTP message, where Node.js makes a new buffer
+ * for each chunk.
+ */
 export async function* freeAfterUse(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   for await (const chunk of chunks) {
     yield chunk

@@ -14,19 +14,23 @@ const MAX_IDLE_CPU_SHARE = 0.08
 /** By then, the block cache is empty. */
 const IDLE_CHECKS = 8
 const MIN_GROWTH_BYTES = 8 << 20
-/** The collection stops the thread for about 2 ms for each MiB, which must stay far below an election timeout. V8 shrinks a larger heap by itself, later. */
+/**
+ * The collection stops the thread for about 2 ms for each MiB, which must stay far below an election timeout. V8
+ * shrinks a larger heap by itself, later.
+ */
 const MAX_HEAP_BYTES = 96 << 20
 
 /**
- * Keeps the young generation at its present size of 8 MB, except while many objects outlive it, as in an import of pins. By default it grows to
- * 128 MB in any peer. It shrinks again when the peer is idle.
+ * Keeps the young generation at its present size of 8 MB, except while many objects outlive it, as in an import of
+ * pins. By default it grows to 128 MB in any peer. It shrinks again when the peer is idle.
  *
  * Call this after the modules are loaded: after a change of the flags, Node.js compiles its own modules again.
  */
 export function tunePeerHeap(): void {
   // More threads for a small generation only cost CPU time: 15 % of an import.
   setFlagsFromString('--no-parallel-scavenge')
-  // Requests that wait for their commit survive a collection. V8 would then put all later requests into the old generation, 4 KB for each.
+  // Requests that wait for their commit survive a collection. V8 would then put all later requests into the old
+  // generation, 4 KB for each.
   setFlagsFromString('--no-allocation-site-pretenuring')
   // Collect garbage when the old generation has doubled, as Go does. By default it grows to four times its live data.
   setFlagsFromString('--heap-growing-percent=100')
@@ -56,7 +60,10 @@ export function tuneIpfsNodeHeap(): void {
   shrinkWhenIdle()
 }
 
-/** Gives memory back to the system: whenever this process has grown and was idle for 40 s, it runs one garbage collection that also shrinks the heap. */
+/**
+ * Gives memory back to the system: whenever this process has grown and was idle for 40 s, it runs one garbage
+ * collection that also shrinks the heap.
+ */
 function shrinkWhenIdle(): void {
   let collect: NodeJS.GCFunction | undefined
   let usage = process.cpuUsage()

@@ -2,7 +2,10 @@
 import { cidFromText } from '@pinset/endpoints'
 import { attempt, parseContentAddress } from '@pinset/model'
 
-/** @returns a CID, or a path such as `/ipfs/CID/album`. Null if the text is something else, such as the beginning of a name. */
+/**
+ * @returns a CID, or a path such as `/ipfs/CID/album`. Null if the text is something else, such as the beginning of a
+ *   name.
+ */
 export function ipfsAddressIn(text: string): string | null {
   const { namespace, root = text.trim(), path = `/ipfs/${root}` } = parseContentAddress(text.trim()) ?? {}
   if (namespace === 'ipns') return path

@@ -53,8 +53,9 @@ async function filesOf(entry: FileSystemEntry, path: string): Promise<readonly C
       return [{ path, file }]
     }
     const found = []
-    for (const child of await childrenOf(entry as FileSystemDirectoryEntry))
+    for (const child of await childrenOf(entry as FileSystemDirectoryEntry)) {
       found.push(await filesOf(child, `${path}/${child.name}`))
+    }
     return [{ path, file: 'folder' }, ...found.flat()]
   } catch {
     return [{ path, file: 'unreadable' }]

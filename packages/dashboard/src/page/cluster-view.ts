@@ -52,7 +52,8 @@ export class ClusterView {
   }
 
   async #readInfos(signal: AbortSignal): Promise<void> {
-    for await (const peer of client.peers({ signal }))
+    for await (const peer of client.peers({ signal })) {
       this.peers.value = new Map([...this.peers.value, [peer.id, peer]])
+    }
   }
 }

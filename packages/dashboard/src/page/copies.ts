@@ -32,8 +32,9 @@ const LOST = 'The IPFS node has lost this pin. The machine gets it again by itse
 const BY_URGENCY: readonly Mark[] = ['failed', 'arriving', 'waiting', 'off', 'unknown', 'done']
 
 export function copiesOf(members: readonly MemberStatus[], pin: Allocated, info: GlobalPinInfo | undefined): Copies {
-  if (info === undefined)
+  if (info === undefined) {
     return { mark: 'unknown', share: null, text: '', complete: 0, isDamaged: false, checkedMs: null }
+  }
   const counted = countCopies(info)
   const { complete, wanted, away, known, onlyOn } = counted
   const copies = members.map((member) => copyOn(member, pin, info)).filter(({ mark }) => mark !== 'elsewhere')
@@ -96,8 +97,9 @@ function plain(mark: Mark, text: string, reason = ''): Copy {
 
 function arriving({ progress, error }: PinInfo): Copy {
   const { bytes = 0, totalBytes = 0 } = progress ?? {}
-  if (totalBytes === 0)
+  if (totalBytes === 0) {
     return plain('arriving', bytes === 0 ? 'Looking for the content' : `${bytesText(bytes)} so far`, error)
+  }
   const share = Math.min(1, bytes / totalBytes)
   return { mark: 'arriving', share, text: `${Math.floor(share * 100)} % of ${bytesText(totalBytes)}`, reason: error }
 }

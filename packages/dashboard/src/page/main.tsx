@@ -20,7 +20,8 @@ addEventListener('beforeunload', (event) => {
   if (uploads.all.value.some(({ state }) => state !== 'failed')) event.preventDefault()
 })
 
-// Closing the message completes a pending removal; see `Removals`. A busy browser may skip `pagehide`, and phones skip `beforeunload`.
+// Closing the message completes a pending removal; see `Removals`. A busy browser may skip `pagehide`, and phones skip
+// `beforeunload`.
 for (const event of ['beforeunload', 'pagehide']) addEventListener(event, () => notices.close())
 
 // A hidden page does not need news, and browsers allow only six connections to a server. A new login begins anew.

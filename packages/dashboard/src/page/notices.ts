@@ -24,7 +24,11 @@ class Notices {
     this.resume()
   }
 
-  /** Shows the message when the work is done, or else the reason of its failure. @returns false if it has failed. */
+  /**
+   * Shows the message when the work is done, or else the reason of its failure.
+   *
+   * @returns false if it has failed.
+   */
   async report(work: Promise<unknown>, message: string): Promise<boolean> {
     try {
       await work

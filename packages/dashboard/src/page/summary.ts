@@ -73,10 +73,12 @@ const ELECTION: Summary = {
 /** Why nothing can be written. Null: everything can. */
 export function blocked(status: ClusterStatus): Summary | null {
   const { relation, isLeftBehind, haltedReason, members, quorum } = status
-  if (relation === 'joining')
+  if (relation === 'joining') {
     return problem('This machine is not in a cluster yet', 'The log of its peer says what it waits for.')
-  if (relation === 'removed' || isLeftBehind)
+  }
+  if (relation === 'removed' || isLeftBehind) {
     return problem('This machine is not in the cluster any more', fullSentence(absenceText(status) ?? ''))
+  }
   if (haltedReason !== null) return problem('This machine has stopped taking part', haltedReason)
   if (quorum.reachable >= quorum.size) return null
   const voters = members.filter(({ suffrage }) => suffrage === 'voter')
@@ -113,14 +115,16 @@ function silent({ members }: ClusterStatus, peers: Known['peers']): Summary | nu
     const info = peers.get(member.peerId)
     if (info === undefined) return CONNECTING
     const name = nameOf(member)
-    if (info.pins === null)
+    if (info.pins === null) {
       return {
         tone: 'busy',
         title: `Waiting for ${name}`,
         detail: 'After a start, a machine needs a few seconds. If this takes longer, look at its log.',
       }
-    if (info.ipfs === null)
+    }
+    if (info.ipfs === null) {
       return { tone: 'warning', title: `The IPFS node of ${name} does not answer`, detail: info.ipfsError }
+    }
   }
   return null
 }

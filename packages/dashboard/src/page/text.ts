@@ -58,7 +58,10 @@ export function titleOf({ name, cid }: { readonly name: string; readonly cid: Pi
   return name === '' ? shortId(cid.toString()) : readable(name)
 }
 
-/** Marks the characters of a name that cannot be shown, or that could hide its real extension by changing the direction of the text. */
+/**
+ * Marks the characters of a name that cannot be shown, or that could hide its real extension by changing the direction
+ * of the text.
+ */
 export function readable(name: string): string {
   return name.toWellFormed().replaceAll(/[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, '\ufffd') || '\ufffd'
 }

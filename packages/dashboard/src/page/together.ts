@@ -2,9 +2,10 @@
 const MAX_TASK_MS = 30_000
 
 /**
- * @param task - gets a signal that ends it after 30 seconds. Its errors are ignored: the page shows what it knows, and `ClusterView` notices a lost
- *   connection.
- * @returns a function that runs the task after this time, once for all calls until then. The task never runs twice at a time.
+ * @param task - gets a signal that ends it after 30 seconds. Its errors are ignored: the page shows what it knows, and
+ *   `ClusterView` notices a lost connection.
+ * @returns a function that runs the task after this time, once for all calls until then. The task never runs twice at a
+ *   time.
  */
 export function together(delayMs: number, task: (signal: AbortSignal) => Promise<void>): () => void {
   let isPlanned = false

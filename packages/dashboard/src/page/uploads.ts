@@ -75,12 +75,14 @@ export class Uploads {
     const files = chosen.files.filter((file) => !missing.has(file))
     try {
       const root = await this.#send(upload, files)
-      if (missing.size > 0)
+      if (missing.size > 0) {
         return fail(missingText(missing, `Everything else is in a partial version of “${chosen.name}”. `))
+      }
       this.remove(upload)
       this.#onAdded(chosen.name, root)
     } catch (error) {
-      // An upload fails without a reason if the browser cannot read a file, or if a file has changed since the person chose it. Then send the others.
+      // An upload fails without a reason if the browser cannot read a file, or if a file has changed since the person
+      // chose it. Then send the others.
       const unreadable = await unreadableOf(files)
       if (controller.signal.aborted) return
       if (unreadable.length === 0) return fail(reasonOf(error))
@@ -104,7 +106,9 @@ export class Uploads {
     const { signal } = controller
     const options = { pin: { name: chosen.name, isPartial: missing.size > 0 }, preserveMtime: true, signal }
     let root: AddedRoot | undefined
-    for await (const entry of uploader.add(entries, options)) if (entry.requestId !== undefined) root = entry
+    for await (const entry of uploader.add(entries, options)) {
+      if (entry.requestId !== undefined) root = entry
+    }
     if (root === undefined) throw new Error('the response of the peer ended early; try again')
     return root
   }
@@ -137,8 +141,9 @@ function fetchWithProgress(onProgress: (sentBytes: number) => void): Fetch {
     new Promise((resolve, reject) => {
       const request = new XMLHttpRequest()
       request.open(method, url)
-      for (const [name, value] of Object.entries({ ...headers, ...session.authorization() }))
+      for (const [name, value] of Object.entries({ ...headers, ...session.authorization() })) {
         request.setRequestHeader(name, value)
+      }
       request.upload.addEventListener('progress', ({ loaded }) => onProgress(loaded))
       request.addEventListener('error', () => reject(new TypeError('the connection was lost')))
       request.addEventListener('abort', () => reject(new DOMException('the upload was cancelled', 'AbortError')))

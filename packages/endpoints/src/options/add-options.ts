@@ -1,4 +1,7 @@
-/** Options of `POST /add`. IPFS Cluster has the same options, except `profile` and those that only newer versions of Kubo have. */
+/**
+ * Options of `POST /add`. IPFS Cluster has the same options, except `profile` and those that only newer versions of
+ * Kubo have.
+ */
 import { type AddOptions, HASH_NAMES, PROFILE_NAMES, type UnixfsOptions } from '@pinset/interface'
 
 import { createPicker } from '../declare.ts'

@@ -82,12 +82,14 @@ const pickPlainOptions = createPicker(PLAIN_OPTIONS)
  * Only the options that the query names.
  *
  * @param nowMs - the time from which `expire-in` counts.
- * @throws {InvalidRequestError} when the pin would expire at once, or the metadata is reserved. The cluster checks the other limits.
+ * @throws {InvalidRequestError} when the pin would expire at once, or the metadata is reserved. The cluster checks the
+ *   other limits.
  */
 export function chosenPinOptions(query: QueryOf<typeof PIN_OPTIONS>, nowMs: number): Partial<PinOptions> {
   const { replication, expireInMs } = query
-  if (expireInMs !== undefined && expireInMs < 1000)
+  if (expireInMs !== undefined && expireInMs < 1000) {
     throw new InvalidRequestError('option expire-in is invalid: it takes a duration of at least 1s')
+  }
   return {
     ...(expireInMs !== undefined && { expireAtMs: nowMs + expireInMs }),
     ...pickPlainOptions(query),

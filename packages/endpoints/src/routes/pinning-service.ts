@@ -1,5 +1,6 @@
 /**
- * The endpoints of the IPFS Pinning Service API 1.0.0 (https://ipfs.github.io/pinning-services-api-spec). `ipfs pin remote` uses them.
+ * The endpoints of the IPFS Pinning Service API 1.0.0 (https://ipfs.github.io/pinning-services-api-spec). `ipfs pin
+ * remote` uses them.
  */
 import { InvalidRequestError } from '@pinset/interface'
 import * as z from 'zod/mini'
@@ -40,7 +41,9 @@ const RESULT = format(
   }),
 )
 
-/** One page of requests: `PinResults` in the specification. `count` is the number of all requests that fit the query. */
+/**
+ * One page of requests: `PinResults` in the specification. `count` is the number of all requests that fit the query.
+ */
 const PAGE = format(z.object({ count: integer, results: z.array(RESULT.schema) }))
 
 const RFC3339 = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,3})(\d*))?(Z|[+-]\d\d:\d\d)$/u
@@ -52,8 +55,9 @@ const MILLISECONDS = parsedText(
     // A client that does not escape "+" in the URL sends a space.
     const [, seconds = '', milliseconds = '', rest = '', zone = ''] = RFC3339.exec(given.replace(' ', '+')) ?? []
     const timeMs = Date.parse(`${seconds}${zone}`)
-    if (Number.isNaN(timeMs))
+    if (Number.isNaN(timeMs)) {
       throw new InvalidRequestError(`${JSON.stringify(given.slice(0, 80))} is not a time such as 2030-01-31T12:00:00Z`)
+    }
     return Math.max(0, timeMs + Number(milliseconds.padEnd(3, '0')) + (/[1-9]/u.test(rest) ? 0.5 : 0))
   },
   (timeMs) => new Date(timeMs).toISOString(),

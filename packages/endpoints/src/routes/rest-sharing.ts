@@ -1,4 +1,7 @@
-/** The endpoints for IPNS names, follows and deny rules. IPFS Cluster does not have them. Keys are only in bodies, because proxies log URLs. */
+/**
+ * The endpoints for IPNS names, follows and deny rules. IPFS Cluster does not have them. Keys are only in bodies,
+ * because proxies log URLs.
+ */
 import type { NewFollow, NewPublication } from '@pinset/interface'
 import * as z from 'zod/mini'
 

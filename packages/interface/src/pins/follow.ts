@@ -3,19 +3,43 @@ import type { AbortOptions, Written } from '../options.ts'
 
 /** What a follow reads, and what it keeps. */
 export interface Follow {
-  /** A name becomes the versions of this name. The pins of a list keep their own names, and get the owner `follow:NAME`. */
+  /**
+   * A name becomes the versions of this name. The pins of a list keep their own names, and get the owner `follow:NAME`.
+   */
   readonly name: string
-  /** A name, such as `/ipns/example.org` or `https://HOST/ipns/KEY`. Any other URL is a list: a Pinset, an IPFS Cluster, a Kubo, a pinning service or a file. */
+  /**
+   * A name, such as `/ipns/example.org` or `https://HOST/ipns/KEY`. Any other URL is a list: a Pinset, an IPFS Cluster,
+   * a Kubo, a pinning service or a file.
+   */
   readonly source: string
-  /** The pause between two polls. @default 10 minutes */
+  /**
+   * The pause between two polls.
+   *
+   * @default 10 minutes
+   */
   readonly everyMs: number
-  /** For a name: how many versions stay. 0: all. @default 1 */
+  /**
+   * For a name: how many versions stay. 0: all.
+   *
+   * @default 1
+   */
   readonly keep: number
-  /** For a list: how long a pin stays after it has left the list. 0: for ever. @default 30 days */
+  /**
+   * For a list: how long a pin stays after it has left the list. 0: for ever.
+   *
+   * @default 30 days
+   */
   readonly keepRemovedMs: number
-  /** The source is a name that points to the public list of a Pinset. Then the list becomes versions, and its entries become pins. */
+  /**
+   * The source is a name that points to the public list of a Pinset. Then the list becomes versions, and its entries
+   * become pins.
+   */
   readonly isPublicList: boolean
-  /** For a public list: keep only a share of this size. A pin that leaves the share goes at once. 0: keep all. @default 0 */
+  /**
+   * For a public list: keep only a share of this size. A pin that leaves the share goes at once. 0: keep all.
+   *
+   * @default 0
+   */
   readonly maxBytes: number
   /** For a name: the URLs of more gateways with its records and its content. */
   readonly origins: readonly string[]
@@ -36,7 +60,10 @@ export interface NewFollow extends Pick<Follow, 'name' | 'source'> {
 
 /** A follow, and the result of its polls. `source` has no query, because a query may contain a secret. */
 export interface FollowStatus extends Follow {
-  /** The end of the last poll that has read the whole source, in Unix milliseconds. Null: none, or all peers have restarted since. */
+  /**
+   * The end of the last poll that has read the whole source, in Unix milliseconds. Null: none, or all peers have
+   * restarted since.
+   */
   readonly lastSuccessMs: number | null
   /** What went wrong in the last poll. Empty: nothing. */
   readonly problem: string
@@ -69,13 +96,19 @@ export interface Follows {
   /** Sorted by name. Reads only memory; the results of the polls are up to two seconds behind the leader. */
   list(): readonly FollowStatus[]
   /**
-   * Checks the source, and follows it. The first poll begins at once. For the same name and source, the call changes only the given options.
+   * Checks the source, and follows it. The first poll begins at once. For the same name and source, the call changes
+   * only the given options.
    *
    * @throws {SourceError} {NotFoundError} when the source cannot be read now.
    * @throws {RefusedError} when the name is in use, or there are too many follows.
    */
   add(follow: NewFollow, options?: AbortOptions): Promise<Written>
-  /** Ends a follow. Its pins stay, also those that have left its list. `removePins` removes the pins of a list, also in a later call. @throws {NotFoundError} */
+  /**
+   * Ends a follow. Its pins stay, also those that have left its list. `removePins` removes the pins of a list, also in
+   * a later call.
+   *
+   * @throws {NotFoundError}
+   */
   remove(name: string, options?: AbortOptions & { readonly removePins?: boolean | undefined }): Promise<Written>
 }
 

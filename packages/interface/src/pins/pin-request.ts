@@ -6,10 +6,16 @@ import type { PeerId } from '../peer.ts'
 import type { Pin, PinOptions } from './pin.ts'
 import type { SizeSum } from './usage.ts'
 
-/** The CID of a request, a hyphen, and 16 hexadecimal digits. `requestIdOf` computes it, so it survives an export and import. */
+/**
+ * The CID of a request, a hyphen, and 16 hexadecimal digits. `requestIdOf` computes it, so it survives an export and
+ * import.
+ */
 export type PinRequestId = string
 
-/** Asks the cluster to keep a CID. The requests of one owner and name are the *versions* of this name, in the order of `createdMs`. */
+/**
+ * Asks the cluster to keep a CID. The requests of one owner and name are the _versions_ of this name, in the order of
+ * `createdMs`.
+ */
 export interface PinRequest extends PinOptions {
   readonly cid: CID
   /** The name of a user. Missing or empty: the administrators. */
@@ -29,8 +35,9 @@ export interface PinRequest extends PinOptions {
   /** Sets `Pin.bytes`. Quotas count it, so it must not come from a user. */
   readonly bytes?: number | undefined
   /**
-   * Peers whose IPFS nodes have the content. Without `bytes`, they get the allocations of a new pin. With `bytes`, the request
-   * is an upload, and these peers have an older version: the allocator only prefers them. Unlike `userAllocations`, this is not stored.
+   * Peers whose IPFS nodes have the content. Without `bytes`, they get the allocations of a new pin. With `bytes`, the
+   * request is an upload, and these peers have an older version: the allocator only prefers them. Unlike
+   * `userAllocations`, this is not stored.
    */
   readonly holders?: readonly PeerId[] | undefined
 }
@@ -40,8 +47,9 @@ export interface StoredRequest extends PinRequest {
   /** Empty: the administrators. */
   readonly owner: string
   /**
-   * Unix milliseconds. Never changes: a new request replaces a version with a future date. The cluster gives each request of an owner a later millisecond than the one before. Equal times come from imported dates, from one
-   * list of pins, or from more than 1,000 requests per second for a long time.
+   * Unix milliseconds. Never changes: a new request replaces a version with a future date. The cluster gives each
+   * request of an owner a later millisecond than the one before. Equal times come from imported dates, from one list of
+   * pins, or from more than 1,000 requests per second for a long time.
    */
   readonly createdMs: number
   /** The number among the versions of its name, from 1. 0: the request has no name. */
@@ -66,22 +74,31 @@ export interface PinRecord {
   readonly requests: readonly StoredRequest[]
   /** The log index of the entry that last wrote this pin. `ifModifiedIndex` is compared with it. */
   readonly modifiedIndex: number
-  /** The log index of the entry that made this pin, if it is not `modifiedIndex`. Views of one owner may leave it out. */
+  /**
+   * The log index of the entry that made this pin, if it is not `modifiedIndex`. Views of one owner may leave it out.
+   */
   readonly createdIndex?: number | undefined
 }
 
 /** The options for recording one pin request. */
 export interface PinWriteOptions extends WriteOptions {
-  /** Add a request, even if the owner has one with this name and CID. `createdMs` is then the earliest time that it may get. */
+  /**
+   * Add a request, even if the owner has one with this name and CID. `createdMs` is then the earliest time that it may
+   * get.
+   */
   readonly isNew?: boolean | undefined
   /**
-   * Write only if `logPin` has written no request of this owner and name after this revision. Names share 65,536 counters, so the outcome `conflict` may
-   * have another cause: read the name at the `modifiedIndex` of the conflict, and decide again.
+   * Write only if `logPin` has written no request of this owner and name after this revision. Names share 65,536
+   * counters, so the outcome `conflict` may have another cause: read the name at the `modifiedIndex` of the conflict,
+   * and decide again.
    */
   readonly ifNameUnchangedSince?: number | undefined
   /** The content was just uploaded to this peer, which may have the only copy. The write always counts as a change. */
   readonly isUpload?: boolean
-  /** The request before it was completed from the pinset. `idempotencyKey` belongs to this request, because a repetition may be completed differently. */
+  /**
+   * The request before it was completed from the pinset. `idempotencyKey` belongs to this request, because a repetition
+   * may be completed differently.
+   */
   readonly original?: PinRequest | undefined
 }
 
@@ -98,14 +115,16 @@ export interface UnpinWriteOptions extends WriteOptions {
 /** The options of the removal of one pin. */
 export interface UnpinOptions extends UnpinWriteOptions {
   /**
-   * A pinned CID that replaces this pin. The call returns at once, but the old requests stay in the pinset until enough peers
-   * have verified all bytes of the successor. If the successor is removed before that, the old requests stay.
+   * A pinned CID that replaces this pin. The call returns at once, but the old requests stay in the pinset until enough
+   * peers have verified all bytes of the successor. If the successor is removed before that, the old requests stay.
    * Repeating such a call is safe, so `idempotencyKey` is ignored.
    */
   readonly successor?: CID | undefined
 }
 
-/** What an index knows of a request. These fields identify it. `successor` is only there in a selection by successor. */
+/**
+ * What an index knows of a request. These fields identify it. `successor` is only there in a selection by successor.
+ */
 export type IndexedRequest = Pick<StoredRequest, 'cid' | 'owner' | 'name' | 'createdMs' | 'successor'>
 
 /** Selects requests through an index. */
@@ -117,7 +136,10 @@ export type RequestSelection =
       readonly beforeMs?: number | undefined
       readonly afterMs?: number | undefined
     }
-  /** Requests that have a name. Sorted by name, then by owner, then the newest first. Without `name`, the whole index is read, also for one owner. */
+  /**
+   * Requests that have a name. Sorted by name, then by owner, then the newest first. Without `name`, the whole index is
+   * read, also for one owner.
+   */
   | {
       readonly by: 'name'
       readonly name?: string | undefined

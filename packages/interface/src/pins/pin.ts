@@ -20,9 +20,15 @@ export interface PinOptions {
   /** Unix time in milliseconds after which the pin may be removed. Null: never. */
   readonly expireAtMs: number | null
   readonly metadata: Readonly<Record<string, string>>
-  /** An older version that the owner pins, or null. The new pin gets its allocated peers. `addVersion` also copies its options. */
+  /**
+   * An older version that the owner pins, or null. The new pin gets its allocated peers. `addVersion` also copies its
+   * options.
+   */
   readonly pinUpdate: CID | null
-  /** Addresses of IPFS nodes that have the content, each with a `/p2p/` part, and of gateways. A URL such as `https://HOST` is stored as a multiaddr. */
+  /**
+   * Addresses of IPFS nodes that have the content, each with a `/p2p/` part, and of gateways. A URL such as
+   * `https://HOST` is stored as a multiaddr.
+   */
   readonly origins: readonly MultiaddrText[]
   /**
    * Missing in a request: an existing pin keeps its visibility. A new pin is private if its content was added to the
@@ -32,8 +38,8 @@ export interface PinOptions {
 }
 
 /**
- * A CID in the replicated pinset. It stays while any request wants it, and has the strongest of their options. The name and the metadata are those of
- * the last written request that has some.
+ * A CID in the replicated pinset. It stays while any request wants it, and has the strongest of their options. The name
+ * and the metadata are those of the last written request that has some.
  */
 export interface Pin extends PinOptions {
   readonly cid: CID
@@ -85,7 +91,10 @@ export const PIN_LIMITS = Object.freeze({
   maxCidBytes: 149,
 })
 
-/** Limits for one operation that records many pins. With these limits, each peer needs only a few milliseconds to apply it. */
+/**
+ * Limits for one operation that records many pins. With these limits, each peer needs only a few milliseconds to apply
+ * it.
+ */
 export const PIN_MANY_LIMITS = Object.freeze({
   maxPins: 500,
   /** CIDs, names and options together. Neighbours with the same options need them only once. */

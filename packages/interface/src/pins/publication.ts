@@ -1,4 +1,7 @@
-/** A publication makes the cluster sign the IPNS records of one key. They point to the newest complete public version of a name. */
+/**
+ * A publication makes the cluster sign the IPNS records of one key. They point to the newest complete public version of
+ * a name.
+ */
 import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions, WriteOptions, Written } from '../options.ts'
@@ -40,7 +43,11 @@ export interface NewPublication {
   readonly name?: string | undefined
   readonly owner?: string | undefined
   readonly isList?: boolean | undefined
-  /** The file of `ipfs key export`, in base64. @default the present key of the name, or a new key */
+  /**
+   * The file of `ipfs key export`, in base64.
+   *
+   * @default the present key of the name, or a new key
+   */
   readonly privateKey?: string | undefined
 }
 
@@ -55,7 +62,10 @@ export interface StoredPublication extends Publication {
 
 type SignedFields = Pick<StoredPublication, 'ipnsName' | 'value' | 'sequence' | 'record' | 'expiresMs'>
 
-/** The argument of `Consensus.logPublicationChange`. `add` is refused if the key publishes another name, and `sign` unless the sequence number is `ifSequence`. */
+/**
+ * The argument of `Consensus.logPublicationChange`. `add` is refused if the key publishes another name, and `sign`
+ * unless the sequence number is `ifSequence`.
+ */
 export type PublicationChange =
   | ({ readonly kind: 'add' } & Pick<StoredPublication, 'ipnsName' | 'owner' | 'name' | 'isList' | 'privateKey'>)
   | ({ readonly kind: 'sign'; readonly ifSequence: string } & SignedFields)
@@ -71,23 +81,40 @@ export interface Publications {
   /** Sorted by name. Reads only memory. */
   list(): readonly PublicationStatus[]
   /**
-   * Publishes a name, and makes its newest version public, as `Domains.publish` does. A repeated call sends the record again.
+   * Publishes a name, and makes its newest version public, as `Domains.publish` does. A repeated call sends the record
+   * again.
    *
    * @throws {NotFoundError} when the name has no version.
    * @throws {RefusedError} when the key publishes another name, or there are too many publications.
    */
   add(publication: NewPublication, options?: Pick<WriteOptions, 'actor' | 'signal'>): Promise<PublicationResult>
-  /** The file for `ipfs key import`, in base64. @throws {NotFoundError} */
+  /**
+   * The file for `ipfs key import`, in base64.
+   *
+   * @throws {NotFoundError}
+   */
   exportKey(ipnsName: string, options?: AbortOptions): Promise<string>
-  /** Ends a publication and deletes its key. The versions stay. @throws {RefusedError} without `deleteKey`. @throws {NotFoundError} */
+  /**
+   * Ends a publication and deletes its key. The versions stay.
+   *
+   * @throws {RefusedError} without `deleteKey`.
+   * @throws {NotFoundError}
+   */
   remove(ipnsName: string, options?: AbortOptions & { readonly deleteKey?: boolean | undefined }): Promise<Written>
 }
 
 /** What the public gateway knows about names and nodes. No call asks anybody outside of the cluster. */
 export interface PublicRouting {
-  /** The content of a published or followed name. The caller must check that it is public. @param name - `k51…`, or a domain in lower case. */
+  /**
+   * The content of a published or followed name. The caller must check that it is public.
+   *
+   * @param name - `k51…`, or a domain in lower case.
+   */
   resolve(name: string, options?: AbortOptions): Promise<{ readonly cid: CID; readonly isList: boolean } | undefined>
-  /** The signed record of a published or followed key. Undefined if it has expired or is denied, or its name has no public version. */
+  /**
+   * The signed record of a published or followed key. Undefined if it has expired or is denied, or its name has no
+   * public version.
+   */
   findRecord(ipnsName: string): Promise<Uint8Array | undefined>
   /** For the header `Pinset-Poll`: when the follow of this key polls. Undefined: the key is not followed. */
   findSchedule(ipnsName: string): string | undefined

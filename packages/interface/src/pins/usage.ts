@@ -3,7 +3,10 @@ import type { PeerId } from '../peer.ts'
 
 /** The size of some pins together. */
 export interface SizeSum {
-  /** The size of one copy of each CID. Blocks that several CIDs share count for each of them, so the disks may need less. */
+  /**
+   * The size of one copy of each CID. Blocks that several CIDs share count for each of them, so the disks may need
+   * less.
+   */
   readonly bytes: number
   /** CIDs whose size is not known, because no peer has had all their blocks yet. `bytes` leaves them out. */
   readonly unknownSizes: number
@@ -26,7 +29,10 @@ export interface Usage extends SizeSum {
   readonly pins: number
   /** By owner: the quota in bytes, if there is one. */
   readonly maxBytes?: number
-  /** By peer: all that its IPFS node stores, also garbage. Missing if the peer does not respond, or the caller sees only one owner. */
+  /**
+   * By peer: all that its IPFS node stores, also garbage. Missing if the peer does not respond, or the caller sees only
+   * one owner.
+   */
   readonly diskBytes?: number
   /** By peer: what its IPFS node can still store. Missing as `diskBytes`. */
   readonly freeBytes?: number

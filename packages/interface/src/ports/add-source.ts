@@ -3,7 +3,9 @@ import type { AddEntry } from './ipfs-connector.ts'
 
 /** A file, symbolic link or directory to add. Directories come before what they contain. */
 export interface AddSourceEntry extends Omit<AddEntry, 'content'> {
-  /** Missing for a directory. A string is stored as UTF-8. A browser reads streams to their end before it sends them. */
+  /**
+   * Missing for a directory. A string is stored as UTF-8. A browser reads streams to their end before it sends them.
+   */
   readonly content?: string | Uint8Array | Blob | Iterable<Uint8Array> | AsyncIterable<Uint8Array>
 }
 
@@ -11,8 +13,6 @@ export interface AddSourceEntry extends Omit<AddEntry, 'content'> {
  * The files and directories of one upload. Entries and their content are read only as fast as they are stored.
  *
  * @example
- * ```ts
- * const source: AddSource = [{ path: 'album' }, { path: 'album/note.txt', content: 'hello' }]
- * ```
+ *   const source: AddSource = [{ path: 'album' }, { path: 'album/note.txt', content: 'hello' }]
  */
 export type AddSource = Iterable<AddSourceEntry> | AsyncIterable<AddSourceEntry>

@@ -19,7 +19,8 @@ export interface Admission {
   /** Whether this peer knows the other peer as a member. Only members may call RPC methods with the policy `member`. */
   isMember(peer: PeerId): boolean
   /**
-   * Called when this peer does not belong to a cluster, and `by` opens a Raft or snapshot stream to it. This peer should ask `by` who the members are.
+   * Called when this peer does not belong to a cluster, and `by` opens a Raft or snapshot stream to it. This peer
+   * should ask `by` who the members are.
    */
   contacted(by: PeerId): void
   /** Called when `by` reports that another process uses a copy of this peer's data directory. */
@@ -42,12 +43,16 @@ export interface Dialer {
   /** Sets the secrets with which peers can connect. Connections of peers that are not members end. */
   setSecrets(secrets: readonly Uint8Array[]): void
   /**
-   * Milliseconds since the last Raft message of this peer. Peers send several per election timeout. Null: not connected. Other calls do not count,
-   * because a halted peer still serves them. A peer with many relayed connections sends less often; this extra time does not count.
+   * Milliseconds since the last Raft message of this peer. Peers send several per election timeout. Null: not
+   * connected. Other calls do not count, because a halted peer still serves them. A peer with many relayed connections
+   * sends less often; this extra time does not count.
    */
   sinceHeardMs(peer: PeerId): number | null
   /** By peer, the newest reports of this peer and of the connected members. Missing in a network without relays. */
   linkReports?(): ReadonlyMap<PeerId, LinkReport>
-  /** Addresses where other peers reach this peer, each with `/p2p/<peerId>`. Loopback addresses only if there are no others. */
+  /**
+   * Addresses where other peers reach this peer, each with `/p2p/<peerId>`. Loopback addresses only if there are no
+   * others.
+   */
   listenAddresses(): readonly MultiaddrText[]
 }

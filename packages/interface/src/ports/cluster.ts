@@ -44,7 +44,9 @@ export interface PeerInfo {
   readonly storage: IpfsStorage | null
   /** Properties that the operator has given to this peer, such as `site: berlin`. */
   readonly tags: Readonly<Record<string, string>>
-  /** The URL of the public gateway, such as `http://127.0.0.1:9098`. Missing if it is off, or the peer did not respond. */
+  /**
+   * The URL of the public gateway, such as `http://127.0.0.1:9098`. Missing if it is off, or the peer did not respond.
+   */
   readonly gateway?: string
   /** Null if the peer did not respond. */
   readonly pins: PinCounts | null
@@ -78,7 +80,10 @@ export interface Alert {
   readonly triggeredMs: number
   /** Only for an `IpfsDisconnection`, and with `kind`. */
   readonly message?: string
-  /** `copies`: the member has damaged or missing copies. `ipfs`: its IPFS node does not work, or another member uses it too. `follow`: a source fails. `ipns`: a publication fails. */
+  /**
+   * `copies`: the member has damaged or missing copies. `ipfs`: its IPFS node does not work, or another member uses it
+   * too. `follow`: a source fails. `ipns`: a publication fails.
+   */
   readonly kind?: 'copies' | 'ipfs' | 'follow' | 'ipns'
 }
 
@@ -131,8 +136,8 @@ export interface PinsetAgreement {
     readonly peerId: PeerId
     readonly peerName: string
     /**
-     * `same`: as most members. `different`: other pins at the same revision. `behind`: the peer has not applied the log up to this revision.
-     * `unreachable`: the peer does not respond.
+     * `same`: as most members. `different`: other pins at the same revision. `behind`: the peer has not applied the log
+     * up to this revision. `unreachable`: the peer does not respond.
      */
     readonly pinset: 'same' | 'different' | 'behind' | 'unreachable'
   }[]
@@ -153,15 +158,15 @@ export interface PinListOptions extends Pick<WriteOptions, 'actor' | 'signal'> {
   /** Refuse to change pins that somebody has changed after this revision. */
   readonly unchangedSince?: number | undefined
   /**
-   * Remove the requests that are not in the list, unless somebody has changed their pin meanwhile. If a request of the list is refused, remove nothing.
-   * If a request comes twice, only the first one counts.
+   * Remove the requests that are not in the list, unless somebody has changed their pin meanwhile. If a request of the
+   * list is refused, remove nothing. If a request comes twice, only the first one counts.
    */
   readonly replace?: boolean | undefined
   /** Only report what would change. */
   readonly dryRun?: boolean | undefined
   /**
-   * Allocate each pin to the members whose IPFS nodes have pinned it, and take over these pins if they have no name. Then the cluster removes them
-   * like its own. All members and their nodes must respond.
+   * Allocate each pin to the members whose IPFS nodes have pinned it, and take over these pins if they have no name.
+   * Then the cluster removes them like its own. All members and their nodes must respond.
    */
   readonly adopt?: boolean | undefined
   /** Report the accepted pins. */
@@ -201,7 +206,10 @@ export interface PinManyProgress<Request extends ListedPin = ListedPin> {
   readonly recorded: number
   /** How many of them the list has changed. The others were already as in the list. */
   readonly changed: number
-  /** A read with this `minRevision` sees these pins. With `dryRun`: use this as `unchangedSince` when you record the list. */
+  /**
+   * A read with this `minRevision` sees these pins. With `dryRun`: use this as `unchangedSince` when you record the
+   * list.
+   */
   readonly revision: number
   /** Requests that were refused since the last report. */
   readonly refused: readonly { readonly request: Request; readonly reason: string }[]
@@ -218,7 +226,10 @@ export interface PinListProgress extends Pick<
   PinManyProgress,
   'recorded' | 'changed' | 'revision' | 'changes' | 'pins' | 'adoption'
 > {
-  /** Number of all lines so far that need no pin: their pin has expired, is indirect, or belongs to a shard of IPFS Cluster. */
+  /**
+   * Number of all lines so far that need no pin: their pin has expired, is indirect, or belongs to a shard of IPFS
+   * Cluster.
+   */
   readonly skipped: number
   /** `cid` is missing if the line has no CID. */
   readonly refused: readonly { readonly line: number; readonly cid?: CID; readonly reason: string }[]
@@ -239,7 +250,9 @@ export interface StatusFilter extends PinStatusOptions {
   readonly cids?: readonly CID[]
 }
 
-/** What a peer has received and sent over one protocol since its start. It does not contain what encryption and TCP add. */
+/**
+ * What a peer has received and sent over one protocol since its start. It does not contain what encryption and TCP add.
+ */
 export interface Traffic {
   readonly receivedBytes: number
   readonly sentBytes: number
@@ -256,7 +269,11 @@ export interface ClusterPeers extends Pick<Consensus, 'changeMember'> {
   peers(options?: AbortOptions): AsyncIterable<PeerInfo>
   /** The connections of all members. */
   links(options?: AbortOptions): Promise<readonly PeerLinks[]>
-  /** Asks the peer at this address who it is. It need not be a member. @throws {PeerUnreachableError} with the reason. */
+  /**
+   * Asks the peer at this address who it is. It need not be a member.
+   *
+   * @throws {PeerUnreachableError} with the reason.
+   */
   identify(address: MultiaddrText, options?: AbortOptions): Promise<PeerIdentity>
   /**
    * Adds the running peer at this address, such as `/ip4/10.0.0.2/tcp/9096/p2p/12D3KooW…`, and describes it.
@@ -265,15 +282,20 @@ export interface ClusterPeers extends Pick<Consensus, 'changeMember'> {
    */
   addPeer(address: MultiaddrText, options?: AbortOptions): Promise<PeerInfo>
   /**
-   * Removes a peer, after other peers have got its pins and their content. With `force`, it does not wait for that. Ends when the peer is removed.
+   * Removes a peer, after other peers have got its pins and their content. With `force`, it does not wait for that.
+   * Ends when the peer is removed.
    *
    * @throws {RefusedError} when too few of the other voters would be left to write, or too few peers to hold some pins.
    */
   rmPeer(peerId: PeerId, options?: RemoveOptions): AsyncIterable<RemovalProgress>
-  /** Plans to give pins to the peers that a new allocation would choose. Unless `dryRun` is true, resolves when the new allocations are committed. */
+  /**
+   * Plans to give pins to the peers that a new allocation would choose. Unless `dryRun` is true, resolves when the new
+   * allocations are committed.
+   */
   rebalance(options: AbortOptions & { readonly dryRun: boolean }): Promise<RebalancePlan>
   /**
-   * Lets this voter lead, or the one with the newest log if `to` is null. Returns the new leader, if this peer knows it.
+   * Lets this voter lead, or the one with the newest log if `to` is null. Returns the new leader, if this peer knows
+   * it.
    *
    * @throws {RefusedError} when that peer cannot lead now.
    */
@@ -290,29 +312,33 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
   setReplication(factors: ReplicationFactors, options?: AbortOptions): Promise<Written>
   /** Sets whether added content is private or public, unless its upload says so. Existing pins do not change. */
   setDefaultVisibility(visibility: Visibility, options?: AbortOptions): Promise<Written>
-  /** Throws the errors that `pin` would throw for these options, to find them before an upload. @throws {InvalidRequestError} {RefusedError} */
+  /**
+   * Throws the errors that `pin` would throw for these options, to find them before an upload.
+   *
+   * @throws {InvalidRequestError} {RefusedError}
+   */
   checkPinOptions(options: PinOptions): void
   /**
-   * Records a pin request, as `Consensus.logPin` does. Resolves when a majority has the pin on disk. The peers fetch the
-   * content afterwards.
+   * Records a pin request, as `Consensus.logPin` does. Resolves when a majority has the pin on disk. The peers fetch
+   * the content afterwards.
    *
    * Check `outcome.kind`: only `pinned` means that the CID is pinned as requested.
    *
-   * @throws the same errors as `Consensus.logPin`.
    * @example
-   * ```ts
-   * const { outcome } = await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid, name: 'photos' })
-   * if (outcome.kind !== 'pinned') throw new Error(`not pinned: ${outcome.kind}`)
-   * ```
+   *   const { outcome } = await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid, name: 'photos' })
+   *   if (outcome.kind !== 'pinned') throw new Error(`not pinned: ${outcome.kind}`)
+   *
+   * @throws the same errors as `Consensus.logPin`.
    */
   pin(request: PinRequest, options?: PinWriteOptions): Promise<Committed<PinOutcome>>
   /**
-   * Pins many CIDs, with much less work than single calls. Neighbours with equal options become one operation. If a pin cannot be recorded, it is
-   * refused and the others are recorded. Each request changes the one with its CID, owner, name and date, or is added. Without a date, or with a new
-   * date in the future, it changes the newest one. Dates before 1970 become the oldest date. Nothing is written for a request that is already as listed.
+   * Pins many CIDs, with much less work than single calls. Neighbours with equal options become one operation. If a pin
+   * cannot be recorded, it is refused and the others are recorded. Each request changes the one with its CID, owner,
+   * name and date, or is added. Without a date, or with a new date in the future, it changes the newest one. Dates
+   * before 1970 become the oldest date. Nothing is written for a request that is already as listed.
    *
-   * The requests are read only as fast as they are recorded. If reading or recording fails, the last report has the number of recorded pins, and then
-   * the error is thrown. It is safe to repeat the whole list.
+   * The requests are read only as fast as they are recorded. If reading or recording fails, the last report has the
+   * number of recorded pins, and then the error is thrown. It is safe to repeat the whole list.
    *
    * @throws the same errors as `Consensus.logPin`.
    */
@@ -337,7 +363,8 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
   /** Lets the members retry a failed pin now, and verify a complete copy. Waits up to two seconds for the result. */
   recover(cid: CID, options?: AbortOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
   /**
-   * Lets the members look for the missing content of these pins now, for example after an upload of their blocks. With `dryRun`, it only asks.
+   * Lets the members look for the missing content of these pins now, for example after an upload of their blocks. With
+   * `dryRun`, it only asks.
    *
    * @returns the CIDs of which no responding member has a verified copy yet.
    */
@@ -348,23 +375,25 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
 
   /**
    * Returns a stream that imports content into the IPFS node of this peer while the caller reads it. Does not pin the
-   * content: pass the CID of the root to `pin` before the stream ends. Afterwards, garbage collection may delete content without a pin.
-   * To import and pin in one call, use `add` of the client.
+   * content: pass the CID of the root to `pin` before the stream ends. Afterwards, garbage collection may delete
+   * content without a pin. To import and pin in one call, use `add` of the client.
+   *
+   * @example
+   *   for await (const { cid } of cluster.createImportStream([{ path: 'hello.txt', content: 'hello' }]))
+   *     await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid })
    *
    * @throws {NoSpaceError} when the disk is full.
    * @throws {IpfsError} when the IPFS node fails.
-   * @example
-   * ```ts
-   * for await (const { cid } of cluster.createImportStream([{ path: 'hello.txt', content: 'hello' }]))
-   *   await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid })
-   * ```
    */
   createImportStream(entries: AddSource, options?: ImportOptions): AsyncIterable<AddedEntry>
   /** Reads content through the IPFS node of this peer, which fetches missing blocks. */
   readonly content: IpfsContent
   /** Deletes unpinned content on every IPFS node. If a node fails, its error is in the list. May take hours. */
   collectGarbage(options?: AbortOptions & { readonly local?: boolean }): Promise<readonly PeerGarbage[]>
-  /** Checks the content of these pins, or of all pins, on every IPFS node. Damaged content is fetched again. May take hours. */
+  /**
+   * Checks the content of these pins, or of all pins, on every IPFS node. Damaged content is fetched again. May take
+   * hours.
+   */
   verifyContent(cids: readonly CID[], options?: AbortOptions): Promise<readonly PeerVerification[]>
   /** Asks all members whether they have the same pinset. */
   verify(options?: AbortOptions): Promise<PinsetAgreement>
@@ -372,7 +401,10 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
   copies(options?: AbortOptions): Promise<CopyCounts>
 }
 
-/** A peer of a running cluster. All methods check their arguments and throw `InvalidRequestError` before they propose anything. */
+/**
+ * A peer of a running cluster. All methods check their arguments and throw `InvalidRequestError` before they propose
+ * anything.
+ */
 export interface Cluster extends ClusterDenylist, ClusterPeers, ClusterPins, ClusterVersions, ClusterVisibility {
   readonly invitations: Invitations
   readonly users: Users
@@ -386,7 +418,8 @@ export interface Cluster extends ClusterDenylist, ClusterPeers, ClusterPins, Clu
   /** What this peer has exchanged with the others, by the names of the libp2p protocols. */
   traffic(): Readonly<Record<string, Traffic>>
   /**
-   * Gives the cluster a new secret, for example because a machine was stolen. Old invitations do not work any more as soon as all members have it.
+   * Gives the cluster a new secret, for example because a machine was stolen. Old invitations do not work any more as
+   * soon as all members have it.
    *
    * @throws {RefusedError} when the last change is not complete, because a member is away.
    */
@@ -400,16 +433,20 @@ export interface Cluster extends ClusterDenylist, ClusterPeers, ClusterPins, Clu
   /**
    * Follows everything that happens in the cluster, until the signal is aborted.
    *
-   * To have all pins at any time, list them first, with `state` on any peer. Then call this with `after` = the revision of the list, on the same or
-   * another peer. No change is missing, and none comes twice.
+   * To have all pins at any time, list them first, with `state` on any peer. Then call this with `after` = the revision
+   * of the list, on the same or another peer. No change is missing, and none comes twice.
    *
-   * @throws {RevisionGoneError} when this peer does not know all changes since `after` any more, or when the caller reads too slowly. List the pins again.
+   * @throws {RevisionGoneError} when this peer does not know all changes since `after` any more, or when the caller
+   *   reads too slowly. List the pins again.
    * @throws {RevisionTimeoutError} when this peer did not reach `after` in time.
    * @throws {StoppedError} when this peer stops.
    */
   watch(options?: WatchOptions): AsyncIterable<ClusterEvent>
   /** Resolves when the peer has a leader and has applied all committed entries. */
   ready(options?: AbortOptions): Promise<void>
-  /** Afterwards, reads see every acknowledged write. Gives up after two seconds, and at once without a quorum. Never rejects. */
+  /**
+   * Afterwards, reads see every acknowledged write. Gives up after two seconds, and at once without a quorum. Never
+   * rejects.
+   */
   catchUp(options?: AbortOptions): Promise<void>
 }

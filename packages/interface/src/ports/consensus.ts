@@ -57,7 +57,10 @@ export type PinOutcome =
   | ConflictOutcome
   | ExpiredOutcome
 
-/** What a committed unpin operation did. Only `unpinned` has changed the pinset; `pin` has the options of the removed requests. */
+/**
+ * What a committed unpin operation did. Only `unpinned` has changed the pinset; `pin` has the options of the removed
+ * requests.
+ */
 export type UnpinOutcome =
   | { readonly kind: 'unpinned'; readonly pin: Pin }
   | { readonly kind: 'not-pinned' }
@@ -80,14 +83,22 @@ export interface FoundPins {
 
 /** Narrows a list of pins. */
 export type PinSelection =
-  /** Pins that this peer has to hold, without the pins that all peers hold. Reads the whole pinset: 5 µs for each pin. */
+  /**
+   * Pins that this peer has to hold, without the pins that all peers hold. Reads the whole pinset: 5 µs for each pin.
+   */
   | { readonly by: 'allocation'; readonly peerId: PeerId }
-  /** Pins that may contain this ASCII text, in small or capital letters. Leaves out most others, and reads the whole pinset. */
+  /**
+   * Pins that may contain this ASCII text, in small or capital letters. Leaves out most others, and reads the whole
+   * pinset.
+   */
   | { readonly by: 'text'; readonly text: string }
   /** Pins that have a request with this name, or of this owner. Uses an index. */
   | { readonly by: 'name'; readonly name: string }
   | { readonly by: 'owner'; readonly owner: string }
-  /** Pins that have a request which expires before this time, the earliest first. Uses an index too. `after` has no effect. */
+  /**
+   * Pins that have a request which expires before this time, the earliest first. Uses an index too. `after` has no
+   * effect.
+   */
   | { readonly by: 'due'; readonly beforeMs: number }
   /** Pins that have a request with the visibility `undecided`. Uses an index. */
   | { readonly by: 'undecided' }
@@ -135,7 +146,10 @@ export interface PinsetView extends AsyncDisposable {
 
 /** The events of `Consensus.events`, by name. */
 export interface ConsensusEvents extends ReplicaEvents {
-  /** Every change of one batch of log entries, in order. Listeners may miss events, so they also have to compare with the pinset. */
+  /**
+   * Every change of one batch of log entries, in order. Listeners may miss events, so they also have to compare with
+   * the pinset.
+   */
   'pin:apply': { readonly revision: number; readonly changes: readonly PinsetChange[] }
   /** These pins may have got their sizes. */
   'size:apply': { readonly cids: readonly CID[] }
@@ -150,8 +164,9 @@ export interface Consensus extends Replication {
   /**
    * Records a pin request. Resolves when it is applied on this peer.
    *
-   * With `createdMs`, it replaces exactly that request. Without, it changes the options of the owner's newest request with this name and CID, and
-   * cancels its successor. If there is no such request, it adds one. A quota gives the outcome `refused`.
+   * With `createdMs`, it replaces exactly that request. Without, it changes the options of the owner's newest request
+   * with this name and CID, and cancels its successor. If there is no such request, it adds one. A quota gives the
+   * outcome `refused`.
    *
    * @param request - already validated. The leader adds allocations and time.
    * @param options.signal - ends the waiting, not the operation, which may still be committed.
@@ -159,12 +174,14 @@ export interface Consensus extends Replication {
    * @throws {OverloadedError} when too many writes wait, here or on the leader. Nothing was proposed.
    * @throws {InvalidRequestError} when the pin cannot be recorded. Nothing was proposed.
    * @throws {RefusedError} when this peer was removed. Nothing was proposed.
-   * @throws {CommitOutcomeUnknownError} when the pin was proposed, but the result is unknown. Repeat the call with the same idempotency key.
+   * @throws {CommitOutcomeUnknownError} when the pin was proposed, but the result is unknown. Repeat the call with the
+   *   same idempotency key.
    */
   logPin(request: PinRequest, options?: PinWriteOptions): Promise<Committed<PinOutcome>>
   /**
-   * Records many requests for different CIDs as one operation, with much less work than single calls. If a request is invalid, throws the same
-   * errors as `logPin`, and records none. Requests that the state refuses, for example for a quota, are listed in `refused`; the others are recorded.
+   * Records many requests for different CIDs as one operation, with much less work than single calls. If a request is
+   * invalid, throws the same errors as `logPin`, and records none. Requests that the state refuses, for example for a
+   * quota, are listed in `refused`; the others are recorded.
    *
    * @param pins - within `PIN_MANY_LIMITS`.
    */
@@ -172,14 +189,17 @@ export interface Consensus extends Replication {
   /** Removes requests for a CID. The pin ends with its last request. Throws the same errors as `logPin`. */
   logUnpin(cid: CID, options?: UnpinWriteOptions): Promise<Committed<UnpinOutcome>>
   /**
-   * Removes single requests, or all requests for a CID, as one operation. Ignores what does not exist. A CID may come only once, and 100 ids fit.
-   * Has the same limits as `logPins`, and throws the same errors.
+   * Removes single requests, or all requests for a CID, as one operation. Ignores what does not exist. A CID may come
+   * only once, and 100 ids fit. Has the same limits as `logPins`, and throws the same errors.
    */
   logUnpins(
     removed: readonly (CID | PinRequestId)[],
     options?: PinManyOptions & Pick<UnpinWriteOptions, 'owner'>,
   ): Promise<Committed<PinManyOutcome | RefusedOutcome>>
-  /** Records sizes and new allocations. Ignores CIDs that are not pinned. Has the same limits as `logPins`, and throws the same errors. */
+  /**
+   * Records sizes and new allocations. Ignores CIDs that are not pinned. Has the same limits as `logPins`, and throws
+   * the same errors.
+   */
   logUpdates(
     updates: readonly PinUpdate[],
     options?: PinManyOptions,
@@ -197,22 +217,30 @@ export interface Consensus extends Replication {
   /**
    * Adds, replaces or removes a domain. Resolves when the change is applied on this peer.
    *
-   * @returns the outcome `refused` if the domain serves another name and may not be replaced, or the domain to remove does not exist.
+   * @returns the outcome `refused` if the domain serves another name and may not be replaced, or the domain to remove
+   *   does not exist.
    * @throws {NoLeaderError} {CommitOutcomeUnknownError} as `logPin`.
    */
   logDomainChange(change: DomainChange, options?: AbortOptions): Promise<Committed<UserOutcome>>
   /** The domains in the applied state, by host name. Reads only memory. */
   domains(): ReadonlyMap<string, Domain>
-  /** Adds, changes or removes a follow, like `logDomainChange`. @returns the outcome `refused` if the follow to change does not exist. */
+  /**
+   * Adds, changes or removes a follow, like `logDomainChange`.
+   *
+   * @returns the outcome `refused` if the follow to change does not exist.
+   */
   logFollowChange(change: FollowChange, options?: AbortOptions): Promise<Committed<UserOutcome>>
   /** The follows in the applied state, by name, with their tokens. Reads only memory. A change replaces the map. */
   follows(): ReadonlyMap<string, StoredFollow>
   /** Adds, changes or removes a publication, like `logFollowChange`. */
   logPublicationChange(change: PublicationChange, options?: AbortOptions): Promise<Committed<UserOutcome>>
-  /** The publications in the applied state, by IPNS name, with their keys. Reads only memory. A change replaces the map. */
+  /**
+   * The publications in the applied state, by IPNS name, with their keys. Reads only memory. A change replaces the map.
+   */
   publications(): ReadonlyMap<string, StoredPublication>
   /**
-   * Adds or removes deny rules. Many rules need several operations, so repeat the call after an error. Throws the errors of `logPin` too.
+   * Adds or removes deny rules. Many rules need several operations, so repeat the call after an error. Throws the
+   * errors of `logPin` too.
    *
    * @throws {InvalidRequestError} when a rule is malformed. Nothing has changed.
    * @throws {NotFoundError} when none of the rules to remove exists.
@@ -223,21 +251,27 @@ export interface Consensus extends Replication {
   denylist(): Denylist
   /** Empty if the applied state has no private pin. Undecided pins do not count. Reads only memory. */
   privatePins(): readonly PrivatePinCount[]
-  /** The changes that this peer may have lost from its state in a crash. Needs no quorum. Only the first call reads the log. */
+  /**
+   * The changes that this peer may have lost from its state in a crash. Needs no quorum. Only the first call reads the
+   * log.
+   */
   unapplied(): Promise<UnappliedEntries>
-  /** Reads the pins of these CIDs at one revision, as new as the options require. @throws the same errors as `state`. */
+  /**
+   * Reads the pins of these CIDs at one revision, as new as the options require.
+   *
+   * @throws the same errors as `state`.
+   */
   find(cids: readonly CID[], options?: ReadOptions): Promise<FoundPins>
   /**
    * Opens a view of the whole pinset at one revision, as new as the options require. The caller must close it.
    *
+   * @example
+   *   await using view = await cluster.state()
+   *   for await (const { pin } of view.pins()) console.log(pin.name)
+   *
    * @throws {RevisionTimeoutError} when this peer did not reach the revision in time.
    * @throws {NoLeaderError} when the read is `linearizable` and no leader has confirmed it in time.
    * @throws {OverloadedError} when too many views are open.
-   * @example
-   * ```ts
-   * await using view = await cluster.state()
-   * for await (const { pin } of view.pins()) console.log(pin.name)
-   * ```
    */
   state(options?: ReadOptions): Promise<PinsetView>
 }

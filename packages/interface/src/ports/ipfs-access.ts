@@ -28,13 +28,18 @@ export interface BlockList {
   readonly checksums: readonly number[]
   /** The next page begins after this position. */
   readonly position: string
-  /** No block is left. For `validMs`, the node stores only the blocks of pins: uploads and reads from other nodes wait. */
+  /**
+   * No block is left. For `validMs`, the node stores only the blocks of pins: uploads and reads from other nodes wait.
+   */
   readonly isComplete: boolean
 }
 
 /** Only the built-in node has this port. It forgets the public pins when it restarts. */
 export interface IpfsAccess {
-  /** @param part - `first` and `next` are pages of the whole pinset. `first` makes the node forget all public pins and deny rules. */
+  /**
+   * @param part - `first` and `next` are pages of the whole pinset. `first` makes the node forget all public pins and
+   *   deny rules.
+   */
   setRoots(roots: readonly IpfsRoot[], part: 'first' | 'next' | 'changes', options?: AbortOptions): Promise<void>
   /** Replaces these rows of `Denylist.rows`. An empty text removes a row. */
   setDenyRows(rows: readonly (readonly [key: string, text: string])[], options?: AbortOptions): Promise<void>

@@ -11,7 +11,10 @@ export interface IpfsIdentity {
   readonly id: string
   /** Addresses where other IPFS nodes reach this node, each with a `/p2p/` part. */
   readonly addresses: readonly MultiaddrText[]
-  /** Other nodes also dial these addresses, because a tunnel may be unable to reach this node. Missing: tunnels always reach it. */
+  /**
+   * Other nodes also dial these addresses, because a tunnel may be unable to reach this node. Missing: tunnels always
+   * reach it.
+   */
   readonly directAddresses?: readonly MultiaddrText[]
   /** The node keeps nothing private, as a Kubo does. People need to know this. */
   readonly servesEverybody?: true
@@ -53,7 +56,11 @@ export interface AddEntry {
   readonly attributes?: FileAttributes | undefined
 }
 
-/** The content type of a CAR file. @see https://ipld.io/specs/transport/car/ */
+/**
+ * The content type of a CAR file.
+ *
+ * @see https://ipld.io/specs/transport/car/
+ */
 export const CAR_TYPE = 'application/vnd.ipld.car'
 
 /** The blocks that an upload has sent to the IPFS node. */
@@ -66,18 +73,33 @@ export interface ImportStats {
 export interface FileAttributes {
   /** When the file was changed. Stored in whole seconds. */
   readonly mtimeMs: number
-  /** The fraction of this second, from 0 to 999 999 999. @default 0 */
+  /**
+   * The fraction of this second, from 0 to 999 999 999.
+   *
+   * @default 0
+   */
   readonly mtimeNanoseconds?: number | undefined
-  /** The permissions, such as 0o600. Stored as given, like Kubo. Without them, readers use 0o644 for a file and 0o755 for a directory. */
+  /**
+   * The permissions, such as 0o600. Stored as given, like Kubo. Without them, readers use 0o644 for a file and 0o755
+   * for a directory.
+   */
   readonly mode?: number | undefined
 }
 
 /** Hash functions that all IPFS nodes know. */
 export const HASH_NAMES = ['sha2-256', 'sha2-512', 'sha3-256', 'sha3-512', 'blake2b-256', 'blake3'] as const
-/** The multicodec name of a hash function. @see https://github.com/multiformats/multicodec */
+/**
+ * The multicodec name of a hash function.
+ *
+ * @see https://github.com/multiformats/multicodec
+ */
 export type HashName = (typeof HASH_NAMES)[number]
 
-/** The sets of defaults for new CIDs. @see https://specs.ipfs.tech/ipips/ipip-0499/ */
+/**
+ * The sets of defaults for new CIDs.
+ *
+ * @see https://specs.ipfs.tech/ipips/ipip-0499/
+ */
 export const PROFILE_NAMES = ['unixfs-v0-2015', 'unixfs-v1-2025'] as const
 /** The name of a set of defaults for new CIDs. */
 export type ProfileName = (typeof PROFILE_NAMES)[number]
@@ -89,7 +111,8 @@ export type ProfileName = (typeof PROFILE_NAMES)[number]
  */
 export interface UnixfsOptions {
   /**
-   * Gives the CIDs of a Kubo with this profile. Other options override it. `unixfs-v1-2025` has CIDs of version 1, raw leaves of 1 MiB, and 1 024 links.
+   * Gives the CIDs of a Kubo with this profile. Other options override it. `unixfs-v1-2025` has CIDs of version 1, raw
+   * leaves of 1 MiB, and 1 024 links.
    *
    * @default the values of `unixfs-v0-2015`, but `hash` and `cidVersion` change the defaults of `cidVersion` and `rawLeaves`
    */
@@ -98,36 +121,78 @@ export interface UnixfsOptions {
   readonly cidVersion?: 0 | 1 | undefined
   /** @default true if `cidVersion` is 1 and no dates or permissions are stored */
   readonly rawLeaves?: boolean | undefined
-  /** How files are cut into blocks: `size-N`, `rabin-MIN-AVG-MAX`, `rabin-AVG` or `buzhash`. @default 'size-262144' */
+  /**
+   * How files are cut into blocks: `size-N`, `rabin-MIN-AVG-MAX`, `rabin-AVG` or `buzhash`.
+   *
+   * @default 'size-262144'
+   */
   readonly chunker?: string | undefined
-  /** The tree of the blocks of a file. `trickle` is for reading from the beginning to the end. @default 'balanced' */
+  /**
+   * The tree of the blocks of a file. `trickle` is for reading from the beginning to the end.
+   *
+   * @default 'balanced'
+   */
   readonly layout?: 'balanced' | 'trickle' | undefined
-  /** The hash function of the CIDs. All except `sha2-256` need `cidVersion` 1, which is then the default. @default 'sha2-256' */
+  /**
+   * The hash function of the CIDs. All except `sha2-256` need `cidVersion` 1, which is then the default.
+   *
+   * @default 'sha2-256'
+   */
   readonly hash?: HashName | undefined
-  /** The most links in one block of a file, from 2 to 65 536. @default 174 */
+  /**
+   * The most links in one block of a file, from 2 to 65 536.
+   *
+   * @default 174
+   */
   readonly maxFileLinks?: number | undefined
-  /** A directory with more entries is sharded. So is any directory of more than 256 KiB. @default 0: no limit */
+  /**
+   * A directory with more entries is sharded. So is any directory of more than 256 KiB.
+   *
+   * @default 0: no limit
+   */
   readonly maxDirectoryLinks?: number | undefined
-  /** The most links in one block of a sharded directory: a power of 2 from 8 to 1 024. @default 256 */
+  /**
+   * The most links in one block of a sharded directory: a power of 2 from 8 to 1 024.
+   *
+   * @default 256
+   */
   readonly maxHamtFanout?: number | undefined
-  /** Store the dates of files and directories. The same file with another date then has another CID. Excludes `rawLeaves`. @default false */
+  /**
+   * Store the dates of files and directories. The same file with another date then has another CID. Excludes
+   * `rawLeaves`.
+   *
+   * @default false
+   */
   readonly preserveMtime?: boolean | undefined
-  /** Store the permissions of files and directories. Excludes `rawLeaves`. @default false */
+  /**
+   * Store the permissions of files and directories. Excludes `rawLeaves`.
+   *
+   * @default false
+   */
   readonly preserveMode?: boolean | undefined
 }
 
 /** How the entries of an upload become content. */
 export interface AddOptions extends UnixfsOptions, AbortOptions {
   /**
-   * `car`: each file is an archive of blocks with any number of roots. All blocks are stored first, and then each root must be complete, with blocks
-   * of this upload or of earlier ones. The options about CIDs and directories apply only to `unixfs`.
+   * `car`: each file is an archive of blocks with any number of roots. All blocks are stored first, and then each root
+   * must be complete, with blocks of this upload or of earlier ones. The options about CIDs and directories apply only
+   * to `unixfs`.
    *
    * @default 'unixfs'
    */
   readonly format?: 'unixfs' | 'car' | undefined
-  /** Put everything into one new directory. @default false */
+  /**
+   * Put everything into one new directory.
+   *
+   * @default false
+   */
   readonly wrapWithDirectory?: boolean | undefined
-  /** False: leave out directories without entries, except roots. @default true */
+  /**
+   * False: leave out directories without entries, except roots.
+   *
+   * @default true
+   */
   readonly emptyDirectories?: boolean | undefined
   /** Gets the stream of all blocks on its way to the IPFS node, and passes it on. It may throw to end the upload. */
   readonly meter?: (chunks: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>
@@ -139,11 +204,17 @@ export interface AddOptions extends UnixfsOptions, AbortOptions {
 
 /** The options of `Cluster.createImportStream`. */
 export interface ImportOptions extends AddOptions {
-  /** Gets the protection of the content from garbage collection. Dispose of it after the last pin. By default, the stream does so at its end. */
+  /**
+   * Gets the protection of the content from garbage collection. Dispose of it after the last pin. By default, the
+   * stream does so at its end.
+   */
   readonly onProtected?: (protection: AsyncDisposable) => void
 }
 
-/** Protects the content of one upload from garbage collection. Call one of its two methods. A restart of the built-in node ends its leases. */
+/**
+ * Protects the content of one upload from garbage collection. Call one of its two methods. A restart of the built-in
+ * node ends its leases.
+ */
 export interface Lease {
   readonly roots: readonly CID[]
   /** Never rejects. If the node fails, this is like `abandon`. */
@@ -168,29 +239,50 @@ export interface AddedEntry {
   readonly contentBytes: number
   /** Bytes of all blocks of the entry. For the root of an archive: of all blocks of the upload. */
   readonly dagBytes: number
-  /** For the root of an archive: the blocks of the upload that none of its roots links to. No pin of the upload keeps them. */
+  /**
+   * For the root of an archive: the blocks of the upload that none of its roots links to. No pin of the upload keeps
+   * them.
+   */
   readonly droppedBlocks?: number
-  /** Instead of `droppedBlocks`, if the DAG continues outside of the upload, or is very large: the blocks for which this is not known. */
+  /**
+   * Instead of `droppedBlocks`, if the DAG continues outside of the upload, or is very large: the blocks for which this
+   * is not known.
+   */
   readonly uncheckedBlocks?: number
 }
 
 /** The options of `IpfsContent.open`. The signal ends all reads of the `DagReader`. */
 export interface OpenOptions extends AbortOptions {
-  /** Read only blocks that the IPFS node stores, and never ask other nodes. @default false */
+  /**
+   * Read only blocks that the IPFS node stores, and never ask other nodes.
+   *
+   * @default false
+   */
   readonly offline?: boolean | undefined
-  /** The built-in node asks only the nodes of members. @default false */
+  /**
+   * The built-in node asks only the nodes of members.
+   *
+   * @default false
+   */
   readonly onlyMembers?: boolean | undefined
-  /** The caller sends only the block of the root, unchanged. @default false */
+  /**
+   * The caller sends only the block of the root, unchanged.
+   *
+   * @default false
+   */
   readonly isOneBlock?: boolean | undefined
 }
 
-/** Reads the blocks of one DAG for one request. Dispose of it after the last read; this ends the reads that are pending. */
+/**
+ * Reads the blocks of one DAG for one request. Dispose of it after the last read; this ends the reads that are pending.
+ */
 export interface DagReader extends Disposable {
   /**
-   * The bytes of a block, with a checked hash. Do not change them, because other readers share them. Calls in the same turn of the event loop
-   * become one request to the IPFS node. The caller limits its concurrent calls.
+   * The bytes of a block, with a checked hash. Do not change them, because other readers share them. Calls in the same
+   * turn of the event loop become one request to the IPFS node. The caller limits its concurrent calls.
    *
-   * @param cid - the root, or a link in a block of this reader. The reader does not check this, so never pass a CID from a client.
+   * @param cid - the root, or a link in a block of this reader. The reader does not check this, so never pass a CID
+   *   from a client.
    * @throws {NotStoredError} with `offline`, at once, when the node does not store the block.
    * @throws {IpfsError} when the block is damaged, or does not arrive in time.
    */
@@ -203,7 +295,10 @@ export interface BlocksOptions extends AbortOptions {
   readonly pin?: CID | undefined
   /** The idle timeout for blocks that have to come from other nodes. */
   readonly waitMs?: number | undefined
-  /** The caller checks the hashes. So the peer may skip this check, and send a damaged block as it is. Ask for such a block again without this option. */
+  /**
+   * The caller checks the hashes. So the peer may skip this check, and send a damaged block as it is. Ask for such a
+   * block again without this option.
+   */
   readonly unchecked?: boolean | undefined
   /** Only blocks of the DAG of this CID are read. Other blocks look like missing ones. */
   readonly within?: CID | undefined
@@ -214,7 +309,11 @@ export const MAX_BLOCKS_ASKED = 128
 
 /** The options of `IpfsContent.has`. */
 export interface HasOptions extends AbortOptions {
-  /** Ask only for the block of each CID, and not for the blocks that it links to. @default false */
+  /**
+   * Ask only for the block of each CID, and not for the blocks that it links to.
+   *
+   * @default false
+   */
   readonly blocks?: boolean | undefined
 }
 
@@ -251,7 +350,10 @@ export const CHECK_THE_CID = 'Check the CID, or name a node that has the content
 /** The error of a pin begins with this text if the peer has no space for it. */
 export const DOES_NOT_FIT = 'The pin does not fit on this peer.'
 
-/** The error of a pin of unknown size that no owner has room for. It names no owner, because all owners of the CID see it. */
+/**
+ * The error of a pin of unknown size that no owner has room for. It names no owner, because all owners of the CID see
+ * it.
+ */
 export const OVER_QUOTA =
   'The pin does not fit into the quota of its owner. Remove pins, or ask an administrator for a larger quota. Then the pin continues by itself.'
 
@@ -266,7 +368,11 @@ export interface IpfsStorage {
 
 /** Reads content, checks its hashes, and fetches missing blocks from other nodes. */
 export interface IpfsContent {
-  /** Checks that the caller may read the DAG of `root`. Reads no block yet. @throws {NotFoundError} when the caller may not read it. */
+  /**
+   * Checks that the caller may read the DAG of `root`. Reads no block yet.
+   *
+   * @throws {NotFoundError} when the caller may not read it.
+   */
   open(root: CID, options?: OpenOptions): Promise<DagReader>
   /**
    * One frame for each CID, in order: a length of four bytes (big-endian), and the block. The frame of a missing or
@@ -278,7 +384,11 @@ export interface IpfsContent {
    * nothing. Garbage collection may delete unpinned blocks right afterwards.
    */
   has(cids: readonly CID[], options?: HasOptions): Promise<readonly boolean[]>
-  /** The CID at a path such as `/ipfs/CID/album` or `/ipns/NAME`. @throws {NotFoundError} when the path does not exist. */
+  /**
+   * The CID at a path such as `/ipfs/CID/album` or `/ipns/NAME`.
+   *
+   * @throws {NotFoundError} when the path does not exist.
+   */
   resolve(path: string, options?: ResolveOptions): Promise<CID>
 }
 
@@ -286,9 +396,17 @@ export interface IpfsContent {
 export interface ResolveOptions extends AbortOptions {
   /** Gateways to ask first, as HTTP or HTTPS URLs. */
   readonly origins?: readonly string[] | undefined
-  /** Whether they may have plain HTTP or a private address. @default false */
+  /**
+   * Whether they may have plain HTTP or a private address.
+   *
+   * @default false
+   */
   readonly allowsPrivate?: boolean | undefined
-  /** Ask nobody else for IPNS records. @default false */
+  /**
+   * Ask nobody else for IPNS records.
+   *
+   * @default false
+   */
   readonly onlyOrigins?: boolean | undefined
   /** Gets the header `Pinset-Poll` of the first gateway. */
   readonly onSchedule?: ((schedule: string) => void) | undefined
@@ -331,24 +449,37 @@ export interface ResolvedName {
 
 /** Direct access to the RPC API of a Kubo, for its clients. */
 export interface IpfsRpc {
-  /** Sends the request as it is. Has no time limit. @throws {IpfsError} when the node does not respond. */
+  /**
+   * Sends the request as it is. Has no time limit.
+   *
+   * @throws {IpfsError} when the node does not respond.
+   */
   call(request: IpfsCall): Promise<IpfsResponse>
 }
 
 /**
  * Controls one IPFS node, which may also have other users.
  *
- * Every call ends when its signal is aborted, and with an error when the node is silent for too long. Every call may throw `StoppedError`, and
- * `IpfsError` if the node fails, is unreachable or cannot find the content. The message says what to do.
+ * Every call ends when its signal is aborted, and with an error when the node is silent for too long. Every call may
+ * throw `StoppedError`, and `IpfsError` if the node fails, is unreachable or cannot find the content. The message says
+ * what to do.
  */
 export interface IpfsConnector extends IpfsContent, IpfsCopies {
   /** Ends all calls. */
   stop(): Promise<void>
   /** The id and the addresses of the node. This also shows whether the node runs. */
   id(options?: AbortOptions): Promise<IpfsIdentity>
-  /** Cheap enough for every health check. @throws {IpfsError} also when the folder of the blocks is gone, or its disk does not work. */
+  /**
+   * Cheap enough for every health check.
+   *
+   * @throws {IpfsError} also when the folder of the blocks is gone, or its disk does not work.
+   */
   state(options?: AbortOptions): Promise<IpfsState>
-  /** The pin of each CID, in order, whoever has made it. Reads no block. @throws {IpfsError} when a Kubo is too old to tell the names of pins. */
+  /**
+   * The pin of each CID, in order, whoever has made it. Reads no block.
+   *
+   * @throws {IpfsError} when a Kubo is too old to tell the names of pins.
+   */
   findPins(cids: readonly CID[], options?: AbortOptions): Promise<readonly (IpfsPin | undefined)[]>
 
   /**
@@ -366,7 +497,8 @@ export interface IpfsConnector extends IpfsContent, IpfsCopies {
    * Follows the IPNS keys and DNSLink domains of a path such as `/ipns/NAME/album`. Reads no block, and has no cache.
    *
    * @throws {NotFoundError} when a key has no record, or a domain has no link.
-   * @throws {SourceError} when no server responds, the records are expired or wrongly signed, a value is empty, or the names form a loop.
+   * @throws {SourceError} when no server responds, the records are expired or wrongly signed, a value is empty, or the
+   *   names form a loop.
    */
   resolveName(path: string, options?: ResolveOptions): Promise<ResolvedName>
   /**

@@ -14,7 +14,10 @@ export type WantedPin = Pick<Pin, 'cid' | 'mode' | 'name'>
 export interface PinToMake extends WantedPin {
   /** The result of an earlier check in this mode. If a Kubo still has the pin, its blocks are not read again. */
   readonly verified?: CompleteCopy | undefined
-  /** Turn a recursive pin of this cluster into a direct one. Without this, it stays recursive. The first block is protected meanwhile. */
+  /**
+   * Turn a recursive pin of this cluster into a direct one. Without this, it stays recursive. The first block is
+   * protected meanwhile.
+   */
   readonly mayWeaken?: boolean | undefined
 }
 
@@ -38,7 +41,10 @@ export interface FetchOptions extends AbortOptions {
   readonly sources?: readonly string[] | undefined
   /** Called while blocks arrive, with the totals of the call so far. */
   readonly onProgress?: (progress: PinProgress) => void
-  /** Called with a sentence for people about the search for nodes that have the content. With Kubo, it tells only why gateways have failed. */
+  /**
+   * Called with a sentence for people about the search for nodes that have the content. With Kubo, it tells only why
+   * gateways have failed.
+   */
   readonly onSearch?: (found: string) => void
 }
 
@@ -48,11 +54,13 @@ export type Fetched = CompleteCopy | NoSpaceError | NotArrivedError | IpfsError
 /**
  * The content of one pin on the node.
  *
- * - `complete`: the node has the pin, and no damage is known. `checkedMs` is 0 if the blocks of a Kubo were not checked yet.
+ * - `complete`: the node has the pin, and no damage is known. `checkedMs` is 0 if the blocks of a Kubo were not checked
+ *   yet.
  * - `damaged`: the node has the pin, but a block is missing or does not match its hash.
  * - `missing`: the node has no pin, or only a direct one for a recursive pin.
  *
- * `isOwn`: this cluster has made or adopted the pin. Other pins belong to people who use the same Kubo, and are never removed.
+ * `isOwn`: this cluster has made or adopted the pin. Other pins belong to people who use the same Kubo, and are never
+ * removed.
  */
 export type IpfsCopy =
   | ({ readonly state: 'complete'; readonly isOwn: boolean } & CompleteCopy)
@@ -93,7 +101,8 @@ export interface IpfsVerification {
 }
 
 /**
- * Keeps pins on the node. A method with a list takes up to `MAX_CIDS_ASKED` items, and returns one result for each, in order.
+ * Keeps pins on the node. A method with a list takes up to `MAX_CIDS_ASKED` items, and returns one result for each, in
+ * order.
  *
  * Calls for one CID take effect in their order. After its signal is aborted, a call begins no further change.
  */
@@ -101,7 +110,8 @@ export interface IpfsCopies {
   /** What is known about these pins. Reads at most the first block of each. */
   copies(pins: readonly WantedPin[], options?: AbortOptions): Promise<readonly IpfsCopy[]>
   /**
-   * Pins the content that the node stores completely, within its storage limit. Fetches nothing. An existing pin keeps its owner.
+   * Pins the content that the node stores completely, within its storage limit. Fetches nothing. An existing pin keeps
+   * its owner.
    *
    * Every new pin waits for this call. So a Kubo reads only a few megabytes to check a DAG, unless `isThorough` is set.
    *
@@ -119,36 +129,53 @@ export interface IpfsCopies {
    * @throws only when the node fails or the signal is aborted. Some pins may have been made.
    */
   fetch(pins: readonly FetchedPin[], options?: FetchOptions): Promise<readonly Fetched[]>
-  /** Removes the pins that this cluster has made or adopted. @returns `kept` where a Kubo has a pin of somebody else, and an error where it refuses. */
+  /**
+   * Removes the pins that this cluster has made or adopted.
+   *
+   * @returns `kept` where a Kubo has a pin of somebody else, and an error where it refuses.
+   */
   unpin(cids: readonly CID[], options?: AbortOptions): Promise<readonly ('unpinned' | 'kept' | IpfsError)[]>
   /** The CIDs of all pins that this cluster has made or adopted, in pages and in any order. Leases are no pins. */
   ownPins(options?: AbortOptions): AsyncIterable<readonly CID[]>
-  /** Takes over the pins of a Kubo that have this mode and no name, durably. @returns true for these, also if they were adopted before. */
+  /**
+   * Takes over the pins of a Kubo that have this mode and no name, durably.
+   *
+   * @returns true for these, also if they were adopted before.
+   */
   adopt(pins: readonly Omit<WantedPin, 'name'>[], options?: AbortOptions): Promise<readonly boolean[]>
 
   /**
-   * An estimate of the bytes of each DAG, from the index or from its first block. Nothing proves this number. Asks no other node.
+   * An estimate of the bytes of each DAG, from the index or from its first block. Nothing proves this number. Asks no
+   * other node.
    *
    * @returns undefined if the node lacks the first block. Infinity if the size is not known.
    */
   stat(cids: readonly CID[], options?: AbortOptions): Promise<readonly (number | undefined)[]>
-  /** Connects to the origins, and asks them whether they have the first blocks. Takes at most two seconds; a slower dial goes on for the next call. */
+  /**
+   * Connects to the origins, and asks them whether they have the first blocks. Takes at most two seconds; a slower dial
+   * goes on for the next call.
+   */
   askOrigins(
     pins: readonly Pick<Pin, 'cid' | 'origins' | 'visibility'>[],
     options?: AbortOptions,
   ): Promise<readonly boolean[]>
   /**
-   * The size of stored content in bytes. Each block counts once, as in `ipfs dag stat`. Fetches nothing. A Kubo reads all blocks for this.
+   * The size of stored content in bytes. Each block counts once, as in `ipfs dag stat`. Fetches nothing. A Kubo reads
+   * all blocks for this.
    *
    * @returns undefined for content that is not complete on the node.
    */
   sizes(pins: readonly Omit<WantedPin, 'name'>[], options?: AbortOptions): Promise<readonly (number | undefined)[]>
   /** Like `sizes`, but also for incomplete content: the bytes of the blocks that the node has. */
   storedBytes(pins: readonly Omit<WantedPin, 'name'>[], options?: AbortOptions): Promise<readonly number[]>
-  /** Reads and hashes the blocks of a pin, follows their links, and fetches damaged and missing blocks from other nodes. May take hours. */
+  /**
+   * Reads and hashes the blocks of a pin, follows their links, and fetches damaged and missing blocks from other nodes.
+   * May take hours.
+   */
   verify(pin: WantedPin, options: VerifyOptions): Promise<IpfsVerification & { readonly copy: IpfsCopy }>
   /**
-   * Says that the node has all pins that it should have. Before this, the built-in node collects no garbage, and abandoned leases stay.
+   * Says that the node has all pins that it should have. Before this, the built-in node collects no garbage, and
+   * abandoned leases stay.
    *
    * @throws {IpfsError} when the built-in node has restarted since it had this `instance`.
    */
@@ -157,7 +184,9 @@ export interface IpfsCopies {
   readonly ownCollections?: OwnCollections | undefined
 }
 
-/** The roots that a garbage collection must keep although the node has no pin for them, with all stored blocks below. */
+/**
+ * The roots that a garbage collection must keep although the node has no pin for them, with all stored blocks below.
+ */
 export interface WantedRoots {
   /**
    * The built-in node asks this about the blocks of each step, just before it deletes them.
@@ -175,7 +204,10 @@ export interface CollectGarbageOptions extends AbortOptions {
   readonly wanted?: WantedRoots | undefined
 }
 
-/** The garbage collections that the built-in node wants by itself. Each one waits until the peer has pinned the stored content that has to stay. */
+/**
+ * The garbage collections that the built-in node wants by itself. Each one waits until the peer has pinned the stored
+ * content that has to stay.
+ */
 export interface OwnCollections {
   /** Resolves when a collection waits. */
   next(options: { readonly signal: AbortSignal }): Promise<void>

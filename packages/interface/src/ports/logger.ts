@@ -7,9 +7,7 @@ export type LogFields = Readonly<Record<string, unknown>>
  * Receives the log messages of a peer. A message is a sentence with fields; an error is in the field `err`.
  *
  * @example
- * ```ts
- * await startPeer({ directory, logger: console })
- * ```
+ *   await startPeer({ directory, logger: console })
  */
 export interface Logger {
   /** A detail that helps to find a bug. */

@@ -14,7 +14,9 @@ export interface KnownCluster {
   readonly epoch: number
   /** The addresses of the other members. */
   readonly addresses: readonly string[]
-  /** Whether the other voters can add this peer again with a new database. False if they have no majority without it. */
+  /**
+   * Whether the other voters can add this peer again with a new database. False if they have no majority without it.
+   */
   readonly canRejoin: boolean
 }
 
@@ -26,26 +28,36 @@ export interface PeerDatabase {
   /** The cluster that this peer must join again, because its old database is not used any more. Null: none. */
   readonly rejoin: KnownCluster | null
   /**
-   * Record the cluster of this database. Resolves once the record is on disk. A second call for the same cluster and epoch replaces the admission.
+   * Record the cluster of this database. Resolves once the record is on disk. A second call for the same cluster and
+   * epoch replaces the admission.
    *
    * @throws {RefusedError} the database belongs to another cluster or epoch.
    */
   bind(cluster: { readonly clusterId: string; readonly epoch: number; readonly admission: Uint8Array }): Promise<void>
-  /** Reserve `count` numbers above `above` that were never reserved before. Returns the first one, once the reservation is on disk. */
+  /**
+   * Reserve `count` numbers above `above` that were never reserved before. Returns the first one, once the reservation
+   * is on disk.
+   */
   reserveSerials(reservation: { readonly count: number; readonly above: number }): Promise<number>
   /** Begin to receive a new state. The present one stays in use. Deletes what an earlier receiver has written. */
   receiveState(): Promise<StateReceiver>
-  /** Use the received state, and delete the old one once its snapshots are closed. Call this after the log has recorded the switch. */
+  /**
+   * Use the received state, and delete the old one once its snapshots are closed. Call this after the log has recorded
+   * the switch.
+   */
   adoptState(): Promise<void>
   /** Store this outside the database, in case the database is lost. Resolves once it is on disk. */
   rememberCluster(cluster: KnownCluster): Promise<void>
-  /** Never use this database again, except to read it. Returns where to ask for a new one. Null: the cluster cannot add this peer again, and nothing has changed. */
+  /**
+   * Never use this database again, except to read it. Returns where to ask for a new one. Null: the cluster cannot add
+   * this peer again, and nothing has changed.
+   */
   abandon(): Promise<KnownCluster | null>
   /** A leader can replace the abandoned database, so the next start creates a new one. */
   allowReplacement(): Promise<void>
   /**
-   * Set the listener for the first failed write, or the first read that finds damage. It is called at once if this has already happened. Nothing is
-   * written afterwards. After a `DataLossError`, the database must never be used again.
+   * Set the listener for the first failed write, or the first read that finds damage. It is called at once if this has
+   * already happened. Nothing is written afterwards. After a `DataLossError`, the database must never be used again.
    */
   onFailure(listener: (failure: Error) => void): void
   /** Waits for the writes that are under way, and closes all snapshots. Further calls do nothing. */

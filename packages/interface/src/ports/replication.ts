@@ -55,11 +55,14 @@ export interface ClusterStatus {
   readonly pending: boolean
   readonly members: readonly MemberStatus[]
   /**
-   * Numbers of voters: needed for a decision, and reachable now. `tolerates` is the number of members that may fail, whichever they are. In the status
-   * of `Cluster`, it also counts members that relay for others.
+   * Numbers of voters: needed for a decision, and reachable now. `tolerates` is the number of members that may fail,
+   * whichever they are. In the status of `Cluster`, it also counts members that relay for others.
    */
   readonly quorum: { readonly size: number; readonly reachable: number; readonly tolerates: number }
-  /** One for each pair of members, unless this peer hears neither of the two. Missing if this peer is alone, or not a member. */
+  /**
+   * One for each pair of members, unless this peer hears neither of the two. Missing if this peer is alone, or not a
+   * member.
+   */
   readonly links?: readonly MemberLink[]
   /** For pins without factors of their own. */
   readonly replication: ReplicationFactors
@@ -118,8 +121,8 @@ export interface BackupStatus {
 }
 
 /**
- * Work that exactly one peer has to do. Runs on the leader. `signal` is aborted when this peer stops to lead in this term. A leader task that throws is
- * started again after a pause.
+ * Work that exactly one peer has to do. Runs on the leader. `signal` is aborted when this peer stops to lead in this
+ * term. A leader task that throws is started again after a pause.
  */
 export type LeaderTask = (leading: { readonly term: number; readonly signal: AbortSignal }) => Promise<void>
 
@@ -135,15 +138,19 @@ export interface ReplicaEvents {
   'snapshot:install': { readonly revision: number }
   'status:change': ClusterStatus
   /**
-   * The database of this peer must not be used again, because it has lost data that this peer had confirmed, and a leader can replace it. Restart
-   * the peer. It then joins the cluster with a new database.
+   * The database of this peer must not be used again, because it has lost data that this peer had confirmed, and a
+   * leader can replace it. Restart the peer. It then joins the cluster with a new database.
    */
   'database:abandon': { readonly reason: string }
 }
 
 /** Typed events. Listeners are called synchronously, after the new state is readable. They must not throw. */
 export interface Emitter<Events> {
-  /** Adds a listener. @returns a function that removes the listener. */
+  /**
+   * Adds a listener.
+   *
+   * @returns a function that removes the listener.
+   */
   on<Name extends keyof Events>(name: Name, listener: (event: Events[Name]) => void): () => void
 }
 
@@ -152,7 +159,8 @@ export interface Replication extends Startable {
   readonly events: Emitter<ReplicaEvents>
 
   /**
-   * Adds the peer at this address as a learner. It may become a voter when it has caught up. It is safe to repeat the call.
+   * Adds the peer at this address as a learner. It may become a voter when it has caught up. It is safe to repeat the
+   * call.
    *
    * @throws {PeerUnreachableError} when no peer responds at the address.
    * @throws {InvalidRequestError} when another peer responds at the address.
@@ -164,20 +172,22 @@ export interface Replication extends Startable {
    * Removes a peer from the membership. Resolves when this is committed.
    *
    * @throws {NotFoundError} when the peer is not a member.
-   * @throws {RefusedError} when the peer is the last voter, or too few of the other voters are reachable. Nothing was proposed.
+   * @throws {RefusedError} when the peer is the last voter, or too few of the other voters are reachable. Nothing was
+   *   proposed.
    * @throws {NoLeaderError} {CommitOutcomeUnknownError} as any other write.
    */
   rmPeer(peerId: PeerId, options?: RemoveOptions): Promise<Written>
   /**
-   * Changes the settings of a member. Resolves when this is committed. A member loses its vote at once, and gets a vote when it has caught up.
+   * Changes the settings of a member. Resolves when this is committed. A member loses its vote at once, and gets a vote
+   * when it has caught up.
    *
    * @throws the same errors as `rmPeer`.
    */
   changeMember(peerId: PeerId, settings: MemberSettingsChange, options?: AbortOptions): Promise<Written>
 
   /**
-   * Changes a setting that all members share. Resolves when the change is applied on this peer. Other replication factors do not change existing
-   * pins.
+   * Changes a setting that all members share. Resolves when the change is applied on this peer. Other replication
+   * factors do not change existing pins.
    *
    * @throws {NotFoundError} when there is no such invitation.
    * @throws {RefusedError} when there are too many invitations, or the last change of the secret is not finished.
@@ -189,22 +199,33 @@ export interface Replication extends Startable {
   settings(): Omit<Membership, 'members'>
 
   /**
-   * On the leader: lets this voter lead, or the one with the newest log if `to` is null. Returns the new leader, if it is known.
+   * On the leader: lets this voter lead, or the one with the newest log if `to` is null. Returns the new leader, if it
+   * is known.
    *
    * @throws {RefusedError} when that peer cannot lead now.
    */
   transferLeadership(to: PeerId | null): Promise<PeerId | null>
-  /** Runs this leader task whenever this peer leads. Writes of a leader task must use its signal. Then only the leader of the current term makes them. */
+  /**
+   * Runs this leader task whenever this peer leads. Writes of a leader task must use its signal. Then only the leader
+   * of the current term makes them.
+   */
   whileLeading(leaderTask: LeaderTask): void
   /** The leader that this peer knows. Null: none, for example during an election. */
   leader(): PeerId | null
-  /** Resolves when this peer is a member, knows a leader, and has applied all entries that were committed at the time of the call. */
+  /**
+   * Resolves when this peer is a member, knows a leader, and has applied all entries that were committed at the time of
+   * the call.
+   */
   ready(options?: AbortOptions): Promise<void>
-  /** The newest membership in the log of this peer. It may not be committed yet. It contains the secret, so show `status()` to people instead. */
+  /**
+   * The newest membership in the log of this peer. It may not be committed yet. It contains the secret, so show
+   * `status()` to people instead.
+   */
   peers(): MembershipAt
   /**
-   * Limits for the present time, in Unix milliseconds, from the clocks of the voters. A recent jump of this peer's clock widens them. Code that deletes
-   * something by its date uses `passedMs`. Both are infinite until a majority have sent their time.
+   * Limits for the present time, in Unix milliseconds, from the clocks of the voters. A recent jump of this peer's
+   * clock widens them. Code that deletes something by its date uses `passedMs`. Both are infinite until a majority have
+   * sent their time.
    */
   time(): { readonly passedMs: number; readonly latestMs: number }
   /** The role, the log indexes and the quorum, as this peer sees them. Reads only memory. */

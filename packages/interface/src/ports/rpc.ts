@@ -40,14 +40,15 @@ export type RpcHandler<Request, Response> = (request: Request, context: RpcConte
 /**
  * Calls methods of other peers, and handles their calls.
  *
- * If a handler throws an error of this package, the caller gets an error of the same class, otherwise a `RemoteError`. After a
- * `PeerUnreachableError`, the handler may have run or not.
+ * If a handler throws an error of this package, the caller gets an error of the same class, otherwise a `RemoteError`.
+ * After a `PeerUnreachableError`, the handler may have run or not.
  */
 export interface Rpc {
   /**
    * Calls a method of a peer, which may be this peer. Waits at most `method.timeoutMs`.
    *
-   * @throws {PeerUnreachableError} when there is no connection, or it ends before the response. At once for a member that is known to be gone.
+   * @throws {PeerUnreachableError} when there is no connection, or it ends before the response. At once for a member
+   *   that is known to be gone.
    */
   call<Request, Response>(
     peer: PeerId,
@@ -62,6 +63,10 @@ export interface Rpc {
     request: Request,
     options?: AbortOptions,
   ): Promise<Response>
-  /** Registers the handler of a method. Each name may have only one handler. @returns a function that removes the handler. */
+  /**
+   * Registers the handler of a method. Each name may have only one handler.
+   *
+   * @returns a function that removes the handler.
+   */
   handle<Request, Response>(method: RpcMethod<Request, Response>, handler: RpcHandler<Request, Response>): () => void
 }

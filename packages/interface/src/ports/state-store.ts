@@ -1,7 +1,9 @@
 /**
- * The replicated state on disk, as rows of bytes. A state machine defines the content of the rows, and `storage` writes them to disk.
+ * The replicated state on disk, as rows of bytes. A state machine defines the content of the rows, and `storage` writes
+ * them to disk.
  *
- * Rows are sorted by the name of their table, then by the bytes of their keys. All rows are part of the state digest and of snapshots.
+ * Rows are sorted by the name of their table, then by the bytes of their keys. All rows are part of the state digest
+ * and of snapshots.
  */
 import type { AbortOptions } from '../options.ts'
 
@@ -26,7 +28,10 @@ export interface Row extends RowKey {
 /** The limit for the value of a row. It fits into one chunk of a snapshot. */
 export const MAX_ROW_BYTES = 192 * 1024
 
-/** An entry of a secondary index. It has no value. Each peer computes indexes from the rows, so they are not part of the state digest and of snapshots. */
+/**
+ * An entry of a secondary index. It has no value. Each peer computes indexes from the rows, so they are not part of the
+ * state digest and of snapshots.
+ */
 export interface IndexKey {
   readonly index: string
   /** At most `MAX_KEY_BYTES`. */
@@ -56,9 +61,14 @@ export interface StateMeta {
   /** The membership at `appliedIndex`, encoded as in its log entry. Empty: none. */
   readonly membership: Uint8Array
   readonly membershipIndex: number
-  /** The time of the last entry, as its leader knew it, in Unix milliseconds. It can go back when another peer leads. */
+  /**
+   * The time of the last entry, as its leader knew it, in Unix milliseconds. It can go back when another peer leads.
+   */
   readonly committedTimeMs: number
-  /** The version of the newest operation that was applied. A peer that does not support this version must not open the state. */
+  /**
+   * The version of the newest operation that was applied. A peer that does not support this version must not open the
+   * state.
+   */
   readonly operationVersion: number
 }
 
@@ -111,9 +121,14 @@ export interface StateStore {
   get(key: RowKey): Uint8Array | undefined
   /** The values of these rows at the time of the call, in the order of the keys. Undefined: no such row. */
   getMany(keys: readonly RowKey[]): Promise<readonly (Uint8Array | undefined)[]>
-  /** Writes one atomic batch. With `sync`, this batch and all earlier ones are safely on disk when the promise resolves. */
+  /**
+   * Writes one atomic batch. With `sync`, this batch and all earlier ones are safely on disk when the promise resolves.
+   */
   write(write: StateWrite, options: { readonly sync: boolean }): Promise<void>
-  /** Opens a view with all writes that have begun, also failed ones: a peer with a full disk stays readable. The caller must close it. */
+  /**
+   * Opens a view with all writes that have begun, also failed ones: a peer with a full disk stays readable. The caller
+   * must close it.
+   */
   snapshot(): Promise<StateSnapshot>
 }
 

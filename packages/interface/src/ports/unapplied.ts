@@ -16,15 +16,18 @@ export type EntrySubject =
   | { readonly kind: 'denylist' }
 
 /**
- * The entries that were in the log at the start of a peer, but not applied. After a power cut, the peer may have confirmed them already. So it must
- * delete nothing that they want, and give out nothing that they forbid.
+ * The entries that were in the log at the start of a peer, but not applied. After a power cut, the peer may have
+ * confirmed them already. So it must delete nothing that they want, and give out nothing that they forbid.
  *
  * There are none once a leader has committed or replaced them.
  */
 export interface UnappliedEntries {
   /** The index of the last entry that the log had. The pinset and these entries together reach this revision. */
   readonly lastIndex: number
-  /** The CIDs that the entries pin or move to other peers. Without a `mode`, the pin keeps its mode. Null: the log is damaged, or an entry cannot be read. */
+  /**
+   * The CIDs that the entries pin or move to other peers. Without a `mode`, the pin keeps its mode. Null: the log is
+   * damaged, or an entry cannot be read.
+   */
   pins(): readonly { readonly cid: CID; readonly mode: PinMode | undefined }[] | null
   /** True for every subject if an entry cannot be read. */
   mayChange(subject: EntrySubject): boolean

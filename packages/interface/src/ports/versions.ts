@@ -21,7 +21,10 @@ export interface ListedRequest extends Omit<StoredRequest, 'successor' | 'bytes'
   readonly allocations: readonly PeerId[]
 }
 
-/** One name of one owner, with the fields of its newest version. All requests without a name for one CID count as one name. */
+/**
+ * One name of one owner, with the fields of its newest version. All requests without a name for one CID count as one
+ * name.
+ */
 export interface ListedName extends Pick<
   ListedRequest,
   'name' | 'owner' | 'id' | 'cid' | 'createdMs' | 'isPartial' | 'bytes' | 'allocations'
@@ -34,7 +37,11 @@ export interface ListedName extends Pick<
 
 /** The options of a request that IPFS Cluster does not have. */
 export interface VersionOptions {
-  /** Empty: the administrators. Only an administrator may name another owner. @default the owner of the caller */
+  /**
+   * Empty: the administrators. Only an administrator may name another owner.
+   *
+   * @default the owner of the caller
+   */
   readonly owner?: string | undefined
   /** See `StoredRequest.keep`. Later versions inherit it. */
   readonly keep?: number | undefined
@@ -64,9 +71,15 @@ export interface VersionWriteOptions extends Pick<
   readonly onlyAdds?: boolean | undefined
   /** See `User.visibility`. It never publishes a private pin of the owner. */
   readonly defaultVisibility?: Visibility | undefined
-  /** The content has no data, and its blocks have this size. It is refused as the next version of a larger folder with a source or a retention. */
+  /**
+   * The content has no data, and its blocks have this size. It is refused as the next version of a larger folder with a
+   * source or a retention.
+   */
   readonly emptyBytes?: number | undefined
-  /** For a version that may get more roots. The write removes no old versions; call `retain` when the version is whole. It never rejects. */
+  /**
+   * For a version that may get more roots. The write removes no old versions; call `retain` when the version is whole.
+   * It never rejects.
+   */
   readonly deferRetention?: ((retain: () => Promise<void>) => void) | undefined
 }
 
@@ -104,7 +117,10 @@ export interface RequestResult extends Written {
   readonly request: ListedRequest
 }
 
-/** Names and versions. All methods are right on a peer that lags behind, and throw the same errors as `Consensus.logPin`. */
+/**
+ * Names and versions. All methods are right on a peer that lags behind, and throw the same errors as
+ * `Consensus.logPin`.
+ */
 export interface ClusterVersions {
   /**
    * Makes a CID the newest version of its name. The version inherits every option that is not given, except the expiry:
@@ -114,13 +130,12 @@ export interface ClusterVersions {
    * options always make a new version, because the call never weakens a request. Without a name, the owner's newest
    * unnamed request for this CID counts as the newest version.
    *
+   * @example
+   *   const { outcome } = await cluster.addVersion({ cid, name: 'site', keep: 5 })
+   *   if (outcome.kind === 'pinned') console.log(`site@${outcome.version}`)
+   *
    * @throws {NotFoundError} when the owner has no request for `pinUpdate`.
    * @throws {RefusedError} when the version may replace others by mistake: see `isNewSource` and `emptyBytes`.
-   * @example
-   * ```ts
-   * const { outcome } = await cluster.addVersion({ cid, name: 'site', keep: 5 })
-   * if (outcome.kind === 'pinned') console.log(`site@${outcome.version}`)
-   * ```
    */
   addVersion(request: VersionRequest, options?: VersionWriteOptions): Promise<Committed<VersionOutcome>>
   /**
@@ -143,9 +158,17 @@ export interface ClusterVersions {
     target: OwnedName & { readonly keep: number; readonly dryRun?: boolean | undefined },
     options?: Pick<WriteOptions, 'actor' | 'signal'>,
   ): AsyncIterable<ListedRequest>
-  /** Changes the given options. A new `keep` of the newest version also prunes its name. @throws {NotFoundError} {RefusedError} */
+  /**
+   * Changes the given options. A new `keep` of the newest version also prunes its name.
+   *
+   * @throws {NotFoundError} {RefusedError}
+   */
   changeRequest(id: string, change: RequestChange, options?: RequestWriteOptions): Promise<RequestResult>
-  /** Removes a request: at once, or when the request `successor` is verified. @throws {NotFoundError} {RefusedError} */
+  /**
+   * Removes a request: at once, or when the request `successor` is verified.
+   *
+   * @throws {NotFoundError} {RefusedError}
+   */
   rmRequest(
     id: string,
     options?: RequestWriteOptions & { readonly successor?: string | undefined },

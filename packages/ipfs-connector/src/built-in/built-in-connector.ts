@@ -62,8 +62,8 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   }
 
   /**
-   * Another built-in node is reached only through its tunnel, so that the rate limit and the removal of a member apply. A Kubo may be unable to
-   * use tunnels, so its own addresses are a fallback.
+   * Another built-in node is reached only through its tunnel, so that the rate limit and the removal of a member apply.
+   * A Kubo may be unable to use tunnels, so its own addresses are a fallback.
    */
   readonly setSiblings: IpfsConnector['setSiblings'] = async (nodes, options) => {
     const siblings = nodes.map(
@@ -166,10 +166,11 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
       .replace(/^(?!\/)/u, '/ipfs/')
       .split('/')
       .filter((name) => name !== '')
-    if (namespace !== 'ipfs' && namespace !== 'ipld')
+    if (namespace !== 'ipfs' && namespace !== 'ipld') {
       throw new NotImplementedError(
         'the built-in IPFS node has no MFS; give a path that begins with /ipfs/, or let the peer use a Kubo (the setting ipfs.api)',
       )
+    }
     return await this.walk(names, options)
   }
 
@@ -178,7 +179,10 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
       this.#client.readBlocks({ cids, waitMs, offline, onlyMembers, checksHashes }, { idleTimeoutMs, signal })
   }
 
-  /** An abandoned lease ends after a fixed time, also before `reconciled`. This is safe, because the node deletes nothing until then. */
+  /**
+   * An abandoned lease ends after a fixed time, also before `reconciled`. This is safe, because the node deletes
+   * nothing until then.
+   */
   async #import({ sections, roots, signal }: Upload): Promise<Imported> {
     const { stallMs, abandonedMs } = this.limits
     const request = { lease: randomUUID() }

@@ -1,7 +1,8 @@
 /**
  * Calls the built-in node. All calls without blocks share one socket, so the node gets them in their order.
  *
- * A call with blocks has a socket for itself, so a slow reader delays nobody. Closing this socket cancels the call. Otherwise it is used again.
+ * A call with blocks has a socket for itself, so a slow reader delays nobody. Closing this socket cancels the call.
+ * Otherwise it is used again.
  */
 import { type AbortOptions, type CollectGarbageOptions, IpfsError } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
@@ -111,7 +112,11 @@ export class CallClient {
     }
   }
 
-  /** Asks for the next chunk of `car` only when the last one is sent. @param roots - read after the last chunk. */
+  /**
+   * Asks for the next chunk of `car` only when the last one is sent.
+   *
+   * @param roots - read after the last chunk.
+   */
   async importBlocks(
     request: CallRequest<'importBlocks'>,
     { car, roots }: { readonly car: AsyncIterable<Uint8Array>; readonly roots: () => readonly CID[] },
@@ -166,10 +171,12 @@ export class CallClient {
 
   #connect(): FrameSocket {
     if (this.#isClosed) throw stopped()
-    // On Windows, another user can take the name of the pipe while the node is down. This check runs before the first write.
+    // On Windows, another user can take the name of the pipe while the node is down. This check runs before the first
+    // write.
     const checkOwner = (): void => {
-      if (this.#init.node?.isListening === false)
+      if (this.#init.node?.isListening === false) {
         socket.close(Object.assign(new Error('the IPFS node does not listen'), { code: 'ECONNREFUSED' }))
+      }
     }
     // The time limit of a call keeps the process alive. An idle connection does not.
     const socket = new FrameSocket((onread) => connect({ path: this.#init.api, onread }, checkOwner).unref())
@@ -212,7 +219,12 @@ export class CallClient {
 interface BlocksCall extends Disposable {
   readonly socket: FrameSocket
   readonly idleTimeout: IdleTimeout
-  /** Takes the last frame. @returns the result. @throws the error of the node. */
+  /**
+   * Takes the last frame.
+   *
+   * @returns the result.
+   * @throws the error of the node.
+   */
   readonly finish: (frame: CallMessage | Buffer) => unknown
 }
 

@@ -1,4 +1,7 @@
-/** The calls of the built-in node, declared once for the node and for its adapter. The port explains those that have a method with the same name. */
+/**
+ * The calls of the built-in node, declared once for the node and for its adapter. The port explains those that have a
+ * method with the same name.
+ */
 import type {
   BlockList,
   CompleteCopy,
@@ -31,8 +34,8 @@ export interface NodePin {
 }
 
 /**
- * `owner` is the id of the cluster. A data directory may join another cluster. That cluster does not see the old pins, so it does not remove
- * them. It takes over the ones that it makes again.
+ * `owner` is the id of the cluster. A data directory may join another cluster. That cluster does not see the old pins,
+ * so it does not remove them. It takes over the ones that it makes again.
  */
 type Owned<Request> = Request & { readonly owner: string }
 type Cids = { readonly cids: readonly CID[] }
@@ -67,11 +70,16 @@ export interface NodeCalls {
   collectGarbage(request: object): IpfsGarbage
 
   has(request: Cids & { readonly blocks: boolean }): readonly boolean[]
-  /** Sends a block stream as data. Without `checksHashes`, the node does not hash stored blocks, because the caller does. */
+  /**
+   * Sends a block stream as data. Without `checksHashes`, the node does not hash stored blocks, because the caller
+   * does.
+   */
   readBlocks(
     request: Cids & { readonly waitMs: number } & Readonly<Record<'offline' | 'onlyMembers' | 'checksHashes', boolean>>,
   ): void
-  /** Gets a CAR file as data, and then its roots. If there are roots, the node keeps their DAGs under the id `lease`. */
+  /**
+   * Gets a CAR file as data, and then its roots. If there are roots, the node keeps their DAGs under the id `lease`.
+   */
   importBlocks(request: { readonly lease: string }): ImportStats
   release(request: { readonly lease: string }): void
 

@@ -1,8 +1,10 @@
 /**
- * One connection between a peer and its built-in node. It needs only what a Windows named pipe has: no half-close, and no passing of descriptors.
+ * One connection between a peer and its built-in node. It needs only what a Windows named pipe has: no half-close, and
+ * no passing of descriptors.
  *
- * A **frame** is a header of four bytes (big-endian) and a payload. The highest bit of the header is set for data, and the others are the length.
- * All other frames are messages. Data is never parsed here, so the bytes of an upload cannot become a call.
+ * A **frame** is a header of four bytes (big-endian) and a payload. The highest bit of the header is set for data, and
+ * the others are the length. All other frames are messages. Data is never parsed here, so the bytes of an upload cannot
+ * become a call.
  */
 import { release } from '@pinset/dag'
 import { IpfsError, messageOf } from '@pinset/interface'
@@ -24,7 +26,10 @@ export class FrameSocket {
   readonly closed: AbortSignal
   readonly #closing = new AbortController()
   readonly #socket: Socket
-  /** Received bytes that nobody has taken yet. The socket is paused until they are used up, so it does not overwrite them. */
+  /**
+   * Received bytes that nobody has taken yet. The socket is paused until they are used up, so it does not overwrite
+   * them.
+   */
   #chunk: Buffer = NO_BYTES
   #wake: (() => void) | undefined
   /** The rest of the data frame that is being read. */
@@ -73,7 +78,10 @@ export class FrameSocket {
     return piece
   }
 
-  /** Reads until the other side closes the connection. Closing it here could destroy an error that the other side has not read yet. */
+  /**
+   * Reads until the other side closes the connection. Closing it here could destroy an error that the other side has
+   * not read yet.
+   */
   async discard(): Promise<never> {
     for (;;) {
       this.#chunk = NO_BYTES
@@ -126,8 +134,9 @@ export class FrameSocket {
     if (this.#chunk.length === 0 && length > 0) await this.#fill()
     if (this.#chunk.length >= length) return this.#take(length)
     const bytes = Buffer.allocUnsafe(length)
-    for (let at = 0; at < length; at += this.#take(length - at).copy(bytes, at))
+    for (let at = 0; at < length; at += this.#take(length - at).copy(bytes, at)) {
       if (this.#chunk.length === 0) await this.#fill()
+    }
     return bytes
   }
 

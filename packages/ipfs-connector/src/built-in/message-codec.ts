@@ -1,5 +1,6 @@
 /**
- * Turns messages into JSON, and back. CIDs, errors and `Infinity` become objects with a key that begins with `$`. `undefined` becomes null.
+ * Turns messages into JSON, and back. CIDs, errors and `Infinity` become objects with a key that begins with `$`.
+ * `undefined` becomes null.
  *
  * A CID travels as its bytes, because the text of a CID of version 0 takes longer to write than the rest of a pin.
  */

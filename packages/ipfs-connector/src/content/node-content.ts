@@ -70,7 +70,9 @@ export abstract class NodeContent {
     yield* writeBlockStream(cids, await this.#members.reader(options.within, cids, read), sourceOptions)
   }
 
-  /** Most readers find all their blocks in the cache, so the connection to the node is prepared only at the first miss. */
+  /**
+   * Most readers find all their blocks in the cache, so the connection to the node is prepared only at the first miss.
+   */
   async open(root: CID, options: OpenOptions = {}): Promise<DagReader> {
     options.signal?.throwIfAborted()
     let node: DagReader | undefined
@@ -126,10 +128,11 @@ export abstract class NodeContent {
     const onDamaged = ({ multihash }: CID): void => void damaged.add(multihashKey(multihash))
     const unreadable = (cid: CID): Error => {
       const block = cid.toString()
-      if (damaged.has(multihashKey(cid.multihash)))
+      if (damaged.has(multihashKey(cid.multihash))) {
         return new IpfsError(
           `Block ${block} is damaged in the IPFS node of this peer. Use another peer, and run \`pinset verify --content\` to repair it.`,
         )
+      }
       if (offline) return new NotStoredError(`this peer does not store block ${block}; ask a peer that has a copy`)
       return new IpfsError(`Block ${block} did not arrive in ${this.limits.stallMs / 1000} s. ${NOT_FOUND}`)
     }

@@ -2,7 +2,8 @@
  * Turns the entries of an upload into blocks for an adapter.
  *
  * - The node gets only finished blocks, so the import settings of a Kubo never change a CID.
- * - Each upload has its own lease. So the end of one upload never exposes another upload with the same content to garbage collection.
+ * - Each upload has its own lease. So the end of one upload never exposes another upload with the same content to garbage
+ *   collection.
  */
 import { type Block, carSection, joinSmall, LARGE_BYTES, splitCar, UnlinkedBlocks } from '@pinset/dag'
 import {
@@ -37,7 +38,11 @@ export interface Imported extends ImportStats {
   readonly lease: Lease | undefined
 }
 
-/** Stores the blocks, and leases the DAGs of the roots. Fetches nothing. @throws {IncompleteDagError} */
+/**
+ * Stores the blocks, and leases the DAGs of the roots. Fetches nothing.
+ *
+ * @throws {IncompleteDagError}
+ */
 export type ImportBlocks = (upload: Upload) => Promise<Imported>
 
 type Store = (blocks: Omit<Upload, 'signal'>) => Promise<Imported>
@@ -76,7 +81,9 @@ export async function* addContent(
   }
 }
 
-/** Once the node has all blocks, it leases them even if the caller has left. So the call goes on, to release this lease. */
+/**
+ * Once the node has all blocks, it leases them even if the caller has left. So the call goes on, to release this lease.
+ */
 export async function importAndLease(
   importBlocks: ImportBlocks,
   upload: Upload,
@@ -112,8 +119,9 @@ async function* addCars(
       if (content === undefined) throw new InvalidRequestError(`${path} is not a file; give the CAR files in it`)
       const car = await splitCar(content, (problem) => new InvalidRequestError(`${path || 'the upload'} ${problem}`))
       for (const cid of car.roots) roots.set(cid.toString(), roots.get(cid.toString()) ?? { path, cid })
-      if (roots.size > MAX_CAR_ROOTS)
+      if (roots.size > MAX_CAR_ROOTS) {
         throw new InvalidRequestError(`the upload has more than ${MAX_CAR_ROOTS} roots; split it`)
+      }
       // A file without a path is the whole upload. Without a root, it only stores blocks for a later upload.
       yield* path === '' && roots.size === 0 ? car.sections : unlinked.read(car.sections)
     }

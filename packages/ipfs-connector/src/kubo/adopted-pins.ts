@@ -1,6 +1,6 @@
 /**
- * The pins without a name that this cluster has taken over on the Kubo of this peer. Kubo cannot rename a pin without removing it first, so this peer
- * keeps a list on its disk.
+ * The pins without a name that this cluster has taken over on the Kubo of this peer. Kubo cannot rename a pin without
+ * removing it first, so this peer keeps a list on its disk.
  *
  * - An entry counts only for one cluster and one Kubo, and only while the pin has no name.
  * - If the list is lost, the pins stay on the Kubo.
@@ -82,8 +82,9 @@ export class AdoptedPins {
     const store = await this.#open({ create: false })
     if (store === undefined) return
     const gt = await this.#prefix({ signal })
-    for await (const chunk of store.range({ gt, lt: Buffer.concat([gt, Uint8Array.of(0xff)]), signal }))
+    for await (const chunk of store.range({ gt, lt: Buffer.concat([gt, Uint8Array.of(0xff)]), signal })) {
       yield chunk.map(({ key }) => cidFromBytes(key.subarray(PREFIX_BYTES)))
+    }
   }
 
   /** One attempt runs at a time. After a failure, the next call tries again. */

@@ -139,7 +139,10 @@ export class KuboBlocks {
     }
   }
 
-  /** The bytes of a stored block, or of the distinct blocks of its DAG. Undefined if a block is missing, corrupt or unusable. */
+  /**
+   * The bytes of a stored block, or of the distinct blocks of its DAG. Undefined if a block is missing, corrupt or
+   * unusable.
+   */
   async size(cid: CID, mode: PinMode, signal: AbortSignal | undefined): Promise<number | undefined> {
     if (mode === 'direct') {
       const block = await this.read(cid, signal)

@@ -1,4 +1,7 @@
-/** The adapter for a Kubo, which may also have other users. Kubo has no batches, so most methods make one call of its RPC API for each item. */
+/**
+ * The adapter for a Kubo, which may also have other users. Kubo has no batches, so most methods make one call of its
+ * RPC API for each item.
+ */
 import {
   type AbortOptions,
   type CollectGarbageOptions,
@@ -243,8 +246,9 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   async resolve(path: string, options: ResolveOptions = {}): Promise<CID> {
     if (/^\/?ipns[:/]/u.test(path)) return await this.resolve((await this.resolveName(path, options)).path, options)
     const { origins = [], signal } = options
-    if (origins.length > 0 && path.startsWith('/ipfs/'))
+    if (origins.length > 0 && path.startsWith('/ipfs/')) {
       return await this.walk(path.split('/').filter(Boolean).slice(1), options)
+    }
     const call = { query: { arg: path }, idleTimeoutMs: this.limits.stallMs, idleHint: NOT_FOUND, signal }
     const { Path } = await this.#rpc.value<{ readonly Path: string }>('resolve', call)
     const [, , cid = '', ...rest] = Path.split('/')

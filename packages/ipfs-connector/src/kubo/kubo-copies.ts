@@ -1,4 +1,7 @@
-/** The copies on a Kubo. Its pins say nothing about its blocks, so a copy is complete only after this peer has read and hashed it. */
+/**
+ * The copies on a Kubo. Its pins say nothing about its blocks, so a copy is complete only after this peer has read and
+ * hashed it.
+ */
 import { findEmptyBlock, IDENTITY } from '@pinset/dag'
 import {
   type AbortOptions,
@@ -49,7 +52,10 @@ export class KuboCopies {
   /** The latest damaged blocks, so that retries do not count them again. */
   readonly #reported = new Set<string>()
   #damagedBlocks = 0
-  /** Complete copies, the smallest first. If Kubo loses the pin or the first block of one, it may have lost the others too. */
+  /**
+   * Complete copies, the smallest first. If Kubo loses the pin or the first block of one, it may have lost the others
+   * too.
+   */
   #canaries: { readonly cid: CID; readonly bytes: number }[] = []
   #instance = 0
 
@@ -69,7 +75,11 @@ export class KuboCopies {
     this.#damagedBlocks = 0
   }
 
-  /** Fetches, pins and verifies one pin of `IpfsCopies.fetch`. @throws {NotArrivedError} */
+  /**
+   * Fetches, pins and verifies one pin of `IpfsCopies.fetch`.
+   *
+   * @throws {NotArrivedError}
+   */
   async fetch(pin: FetchedPin, options: KuboPinOptions): Promise<CompleteCopy> {
     const { cid, verified } = pin
     const { onProgress, signal } = options
@@ -164,7 +174,11 @@ export class KuboCopies {
     return copy
   }
 
-  /** Kubo cannot turn a recursive pin into a direct one in one call. @returns true if the recursive pin was removed. */
+  /**
+   * Kubo cannot turn a recursive pin into a direct one in one call.
+   *
+   * @returns true if the recursive pin was removed.
+   */
   async #weaken({ cid, mode, name }: PinToMake, present: IpfsPin | undefined, signal?: AbortSignal): Promise<boolean> {
     if (mode !== 'direct' || present?.mode !== 'recursive' || !present.isOwn) return false
     const isStored = typeof (await this.#blocks.read(cid, signal)) !== 'string'
@@ -215,8 +229,9 @@ export class KuboCopies {
     if (this.#reported.size < MAX_DAMAGED_LISTED) this.#reported.add(cid)
     this.#damagedBlocks += 1
     const count = this.#damagedBlocks
-    if (Number.isInteger(Math.log2(count)))
+    if (Number.isInteger(Math.log2(count))) {
       this.#components.logger.error('A block of Kubo is damaged or missing; check its disk', { cid, count })
+    }
   }
 
   /** Each health check reads a canary, so a small one is best. But an empty block is never missing. */

@@ -16,7 +16,11 @@ export function findGateways({
   return visibilityOf({ visibility }) === 'private' ? [] : origins.flatMap((origin) => parseGateway(origin) ?? [])
 }
 
-/** Asks one gateway after another. The caller pins the blocks. @returns why the gateways have failed; empty after a success. */
+/**
+ * Asks one gateway after another. The caller pins the blocks.
+ *
+ * @returns why the gateways have failed; empty after a success.
+ */
 export async function importFromGateways(
   components: KuboCopiesComponents,
   gateways: GatewayClient,
@@ -50,7 +54,11 @@ export async function importFromGateways(
       const stored = await blocks.read(cid, signal)
       const bytes = typeof stored === 'string' ? await gateways.block(gateway, cid, signal) : stored
       if (bytes !== stored) yield { cid, bytes }
-      if (isDag) for (const link of await blocks.links(cid, bytes, signal)) if (seen.add(link)) waiting.push(link)
+      if (isDag) {
+        for (const link of await blocks.links(cid, bytes, signal)) {
+          if (seen.add(link)) waiting.push(link)
+        }
+      }
     }
   }
   const failures: string[] = []

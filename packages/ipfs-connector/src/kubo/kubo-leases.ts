@@ -1,8 +1,8 @@
 /**
  * The leases on a Kubo. They are pins, so they outlast this process, and somebody has to remove the abandoned ones.
  *
- * A lease that this connector does not use may belong to another peer on the same Kubo, or its roots may still wait for their pins. So it stays
- * for a while, and until the pins are reconciled.
+ * A lease that this connector does not use may belong to another peer on the same Kubo, or its roots may still wait for
+ * their pins. So it stays for a while, and until the pins are reconciled.
  */
 import type { Lease, Logger } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'

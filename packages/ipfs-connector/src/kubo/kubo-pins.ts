@@ -1,9 +1,12 @@
 /**
  * The pins of the IPFS node. Other people and programs may have pins there, too.
  *
- * - The name of each pin of this cluster begins with `pinset-` and the id of the cluster. Only these pins and adopted pins are ever removed.
- * - A CID that is pinned recursively is never pinned again, because Kubo removes the old pin before it checks that it has all blocks.
- * - The node always finishes a removal, even if its caller stops waiting. So pinning waits for this, and then checks whether the CID is pinned.
+ * - The name of each pin of this cluster begins with `pinset-` and the id of the cluster. Only these pins and adopted
+ *   pins are ever removed.
+ * - A CID that is pinned recursively is never pinned again, because Kubo removes the old pin before it checks that it has
+ *   all blocks.
+ * - The node always finishes a removal, even if its caller stops waiting. So pinning waits for this, and then checks
+ *   whether the CID is pinned.
  */
 import {
   type AbortOptions,
@@ -42,7 +45,10 @@ interface Lookup {
 }
 
 interface LookUpOptions extends AbortOptions {
-  /** Also find the pins of refused CIDs, in the list of all pins. Otherwise they count as missing, because nobody can read them. */
+  /**
+   * Also find the pins of refused CIDs, in the list of all pins. Otherwise they count as missing, because nobody can
+   * read them.
+   */
   readonly findsRefused?: boolean
 }
 
@@ -56,7 +62,11 @@ export interface KuboPinsInit {
 /** The options of `KuboPins.pin`. */
 export interface KuboPinOptions extends AbortOptions {
   readonly onProgress?: FetchOptions['onProgress']
-  /** Fail if the first block is not stored. Kubo still fetches the blocks below it. @default false */
+  /**
+   * Fail if the first block is not stored. Kubo still fetches the blocks below it.
+   *
+   * @default false
+   */
   readonly offline?: boolean
   /** Gets the errors of the connections to the origins, for the message of a pin that does not arrive. */
   readonly originErrors?: readonly string[]
@@ -96,7 +106,12 @@ export class KuboPins {
     return pins.map((pin, at) => pin && { mode: pin.mode, isOwn: isOwn(pin, at), isAdoptable: pin.name === '' })
   }
 
-  /** Pins a CID, but does not check its blocks. @returns true if the node had the pin already. @throws {NotArrivedError} */
+  /**
+   * Pins a CID, but does not check its blocks.
+   *
+   * @returns true if the node had the pin already.
+   * @throws {NotArrivedError}
+   */
   async pin(pin: FetchedPin, options: KuboPinOptions): Promise<boolean> {
     const { cid, mode, oldVersion = null } = pin
     const ownName = this.#ownName(pin.name)
@@ -153,7 +168,11 @@ export class KuboPins {
     return areAdopted
   }
 
-  /** See `IpfsCopies.ownPins`. @param onLease - called with the wrapper of each lease of this cluster. */
+  /**
+   * See `IpfsCopies.ownPins`.
+   *
+   * @param onLease - called with the wrapper of each lease of this cluster.
+   */
   async *ownPins(onLease: (wrapper: CID) => void, options: AbortOptions): AsyncGenerator<readonly CID[]> {
     if (this.#init.clusterId() === null) return
     const leaseName = this.leaseName()
@@ -187,8 +206,9 @@ export class KuboPins {
     let isPinned = false
     // The response is read to its end, so that its connection can be used again.
     for await (const { Pins, Progress = 0, Bytes = 0 } of lines) {
-      if (Pins !== undefined) isPinned = true
-      else if (Progress !== blocks) {
+      if (Pins !== undefined) {
+        isPinned = true
+      } else if (Progress !== blocks) {
         blocks = Progress
         sinceMs = performance.now()
         onProgress?.({ blocks, bytes: Bytes })
@@ -211,8 +231,8 @@ export class KuboPins {
   }
 
   /**
-   * Pins a new version of pinned content. This skips everything that both versions have, however large it is. The new pin gets the name of the old one,
-   * so the old one must be a pin of this cluster.
+   * Pins a new version of pinned content. This skips everything that both versions have, however large it is. The new
+   * pin gets the name of the old one, so the old one must be a pin of this cluster.
    *
    * @returns false if `pin/add` has to do it. It reads all blocks, but reports its progress.
    */
@@ -243,13 +263,19 @@ export class KuboPins {
     )
     for (const mode of MODES) await Promise.all(parts.map((part) => this.#lookUpPart(mode, part, options)))
     const refused = responses.filter(({ isRefused }) => isRefused && options.findsRefused)
-    for (const mode of refused.length > 0 ? MODES : [])
-      for await (const { Cid, Name: name = '' } of this.#pinList(mode, options))
-        for (const response of refused) if (response.arg === Cid) response.pin ??= { mode, name }
+    for (const mode of refused.length > 0 ? MODES : []) {
+      for await (const { Cid, Name: name = '' } of this.#pinList(mode, options)) {
+        for (const response of refused) {
+          if (response.arg === Cid) response.pin ??= { mode, name }
+        }
+      }
+    }
     return responses.map(({ pin }) => pin)
   }
 
-  /** The node lists the pins in the order of the request. At the first CID that is not pinned, it stops with an error. */
+  /**
+   * The node lists the pins in the order of the request. At the first CID that is not pinned, it stops with an error.
+   */
   async #lookUpPart(mode: PinMode, responses: readonly Lookup[], options: AbortOptions): Promise<void> {
     let open = responses.filter(({ pin }) => pin === undefined)
     while (open.length > 0) {
@@ -261,7 +287,8 @@ export class KuboPins {
           if (response !== undefined) response.pin = { mode, name: Name }
           count += 1
         }
-        // A proxy may have dropped the error after some pins. Then the next request begins with the CID that has caused it.
+        // A proxy may have dropped the error after some pins. Then the next request begins with the CID that has caused
+        // it.
         if (count === 0) throw this.#rpc.incomplete('pin/ls')
       } catch (err) {
         // A CID on a denylist fails the request before its first pin.

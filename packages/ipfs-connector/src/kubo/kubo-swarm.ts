@@ -36,7 +36,11 @@ export class KuboSwarm {
     return [...new Set((Peers ?? []).map(({ Peer }) => Peer))].slice(0, MAX_NEIGHBOURS_LISTED)
   }
 
-  /** Does not wait for the connections. @returns a list that receives their errors later. */
+  /**
+   * Does not wait for the connections.
+   *
+   * @returns a list that receives their errors later.
+   */
   dialOrigins(origins: readonly MultiaddrText[]): string[] {
     const errors: string[] = []
     for (const origin of origins.filter((each) => parseGateway(each) === undefined)) {
@@ -64,9 +68,11 @@ export class KuboSwarm {
   }
 
   /**
-   * Compares with the list of the node, because the node forgets it when it restarts. While nothing changes, this costs two calls.
+   * Compares with the list of the node, because the node forgets it when it restarts. While nothing changes, this costs
+   * two calls.
    *
-   * A Kubo may be unable to use tunnels: it may run on another host, or filter loopback addresses. So the nodes' own addresses are a fallback.
+   * A Kubo may be unable to use tunnels: it may run on another host, or filter loopback addresses. So the nodes' own
+   * addresses are a fallback.
    */
   async setSiblings(nodes: readonly IpfsSibling[], options: AbortOptions = {}): Promise<void> {
     const { signal } = options
@@ -87,7 +93,9 @@ export class KuboSwarm {
       ),
     ])
     // Connect now. The node itself would wait 5 seconds, and up to 10 minutes if the other node was away.
-    for (const [id, arg] of siblings) if (!neighbours.includes(id)) this.#connect(arg, options).catch(() => {})
+    for (const [id, arg] of siblings) {
+      if (!neighbours.includes(id)) this.#connect(arg, options).catch(() => {})
+    }
     const failed = results.find((result) => result.status === 'rejected')
     if (failed !== undefined) throw failed.reason
   }

@@ -1,7 +1,8 @@
 /**
  * Sends blocks to a Kubo, and protects their roots with a lease.
  *
- * The lease is a pin on a new *wrapper* block that links to the roots. Nobody else has this block, so a pin of the same content keeps its name.
+ * The lease is a pin on a new _wrapper_ block that links to the roots. Nobody else has this block, so a pin of the same
+ * content keeps its name.
  */
 import { type Block, carHeader, carSection, cidOf, RAW } from '@pinset/dag'
 import {
@@ -42,8 +43,9 @@ interface ImportLine {
 }
 
 /**
- * With `pin-roots`, Kubo delays garbage collection until it has pinned the wrapper. But it would wait for a missing block without a limit. So a DAG
- * that may be incomplete is checked first. If a collection takes its blocks meanwhile, the upload fails.
+ * With `pin-roots`, Kubo delays garbage collection until it has pinned the wrapper. But it would wait for a missing
+ * block without a limit. So a DAG that may be incomplete is checked first. If a collection takes its blocks meanwhile,
+ * the upload fails.
  *
  * @throws {IncompleteDagError}
  */
@@ -79,7 +81,10 @@ export async function importToKubo(components: KuboUploadsComponents, upload: Up
   return { blocks: stats.blocks - wrappers.length, blockBytes, lease: wrapper && leases.add(wrapper, upload.roots()) }
 }
 
-/** Runs `work` while a lease protects the first block of a CID, but not its links. Another pin must keep this block until then. */
+/**
+ * Runs `work` while a lease protects the first block of a CID, but not its links. Another pin must keep this block
+ * until then.
+ */
 export async function protectBlock(
   components: KuboUploadsComponents,
   cid: CID,
@@ -104,7 +109,11 @@ export async function protectBlock(
   await lease?.release()
 }
 
-/** Without `offline`, Kubo would wait for a missing block. @throws {IncompleteDagError} */
+/**
+ * Without `offline`, Kubo would wait for a missing block.
+ *
+ * @throws {IncompleteDagError}
+ */
 async function callOffline(
   rpc: RpcClient,
   command: string,

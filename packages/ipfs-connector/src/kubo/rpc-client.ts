@@ -1,9 +1,9 @@
 /**
  * Calls Kubo's RPC API: `POST /api/v0/<command>`, over HTTP or a Unix socket.
  *
- * This uses undici and not `fetch`, because Kubo reports an error after the first line of a response in an HTTP trailer. A proxy such as
- * nginx drops trailers. So callers also check that a streamed response is complete, and throw `incomplete` if it is not. `repo/gc` and
- * the list of all pins have no end marker and are not checked.
+ * This uses undici and not `fetch`, because Kubo reports an error after the first line of a response in an HTTP
+ * trailer. A proxy such as nginx drops trailers. So callers also check that a streamed response is complete, and throw
+ * `incomplete` if it is not. `repo/gc` and the list of all pins have no end marker and are not checked.
  */
 import { type IpfsResponse, type IpfsCall, InvalidRequestError, IpfsError, NotFoundError } from '@pinset/interface'
 import { attempt, hidePassword, readLines } from '@pinset/model'
@@ -26,9 +26,17 @@ export interface RpcCall {
   /** `arg` may be a list. */
   readonly query?: Readonly<Record<string, QueryValue>>
   readonly body?: { readonly contentType: string; readonly bytes: AsyncIterable<Uint8Array> }
-  /** The call fails after this time if the node neither sends nor receives anything. @default that of the client */
+  /**
+   * The call fails after this time if the node neither sends nor receives anything.
+   *
+   * @default that of the client
+   */
   readonly idleTimeoutMs?: number
-  /** The idle timeout after the whole body is sent. @default idleTimeoutMs */
+  /**
+   * The idle timeout after the whole body is sent.
+   *
+   * @default idleTimeoutMs
+   */
   readonly idleAfterBodyMs?: number
   /** A possible reason for an idle timeout, added to the error message. */
   readonly idleHint?: string
@@ -226,7 +234,10 @@ export class RpcClient {
   }
 }
 
-/** @returns undefined for the path of a Unix socket. @throws {InvalidRequestError} */
+/**
+ * @returns undefined for the path of a Unix socket.
+ * @throws {InvalidRequestError}
+ */
 function parseApi(api: string): URL | undefined {
   const [, host, port] = /^\/(?:ip4|ip6|dns[46]?)\/([^/]+)\/tcp\/(\d+)/.exec(api) ?? []
   if (host !== undefined) {
@@ -241,7 +252,11 @@ function parseApi(api: string): URL | undefined {
   )
 }
 
-/** The header for an `AuthSecret` of Kubo. @see https://github.com/ipfs/kubo/blob/master/docs/config.md#apiauthorizations-authsecret */
+/**
+ * The header for an `AuthSecret` of Kubo.
+ *
+ * @see https://github.com/ipfs/kubo/blob/master/docs/config.md#apiauthorizations-authsecret
+ */
 function authorizationOf(secret: string): string {
   const [, scheme = 'bearer', value = secret] = /^(bearer|basic):(.*)$/su.exec(secret) ?? []
   if (scheme === 'bearer') return `Bearer ${value}`
@@ -254,19 +269,22 @@ function singleValues(headers: NodeJS.Dict<string | string[]>): Record<string, s
 
 function toSearch(query: Readonly<Record<string, QueryValue>>): string {
   const search = new URLSearchParams()
-  for (const [name, value] of Object.entries(query))
+  for (const [name, value] of Object.entries(query)) {
     for (const each of Array.isArray(value) ? (value as readonly string[]) : [value]) search.append(name, String(each))
+  }
   return search.toString()
 }
 
 /** The node sends only a message, no error code. */
 function toError(message: string): Error {
   const [, missing] = /no link named (".*") under /.exec(message) ?? []
-  if (missing !== undefined)
+  if (missing !== undefined) {
     return new NotFoundError(`there is nothing at this path: no file or folder is named ${missing}`)
+  }
   if (/LookupBySegment/.test(message)) return new NotFoundError(`there is nothing at this path: ${message}`)
-  if (/is a directory/.test(message))
+  if (/is a directory/.test(message)) {
     return new InvalidRequestError('this is a directory; give the path of a file in it')
+  }
   if (/no space left/.test(message)) return diskFull()
   return new KuboError(`The IPFS node says: ${message}`)
 }

@@ -66,7 +66,11 @@ export class StorageLimit {
     }
   }
 
-  /** Passes the entries on. @throws {NoSpaceError} while they are read, when their bytes exceed the free space. */
+  /**
+   * Passes the entries on.
+   *
+   * @throws {NoSpaceError} while they are read, when their bytes exceed the free space.
+   */
   async *upload(entries: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
     const before = await this.#measure()
     const storage = (): Promise<IpfsStorage> => this.#storage()
@@ -78,8 +82,9 @@ export class StorageLimit {
         yield chunk
       }
     }
-    for await (const entry of entries)
+    for await (const entry of entries) {
       yield entry.content === undefined ? entry : { ...entry, content: counted(entry.content) }
+    }
   }
 
   /** Resolves when the pin has to stop. A pin that declares more than the free space leaves half of it to others. */

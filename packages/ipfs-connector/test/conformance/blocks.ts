@@ -17,7 +17,11 @@ export const parent = (...children: readonly Pick<Block, 'cid'>[]): Block =>
 
 export const pinOf = ({ cid }: Pick<Block, 'cid'>, mode: PinMode = 'recursive'): WantedPin => ({ cid, mode, name: '' })
 
-/** Fetches and pins one CID. @throws the error of the pin. */
+/**
+ * Fetches and pins one CID.
+ *
+ * @throws the error of the pin.
+ */
 export async function fetchPin(
   ipfs: IpfsConnector,
   cid: CID,

@@ -1,4 +1,7 @@
-/** How every `IpfsConnector` with a real IPFS node must handle content. Nobody else may use the nodes during these tests. */
+/**
+ * How every `IpfsConnector` with a real IPFS node must handle content. Nobody else may use the nodes during these
+ * tests.
+ */
 import {
   type AddedEntry,
   type AddEntry,

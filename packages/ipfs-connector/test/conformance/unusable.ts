@@ -45,8 +45,9 @@ export async function expectAllResults(ipfs: IpfsConnector, unusable: CID): Prom
   expect(await ipfs.has(cids, { blocks: true })).toEqual([true, expect.any(Boolean), true])
   expect(await ipfs.sizes(pins)).toEqual([100, undefined, 100])
   expect(await ipfs.askOrigins(pins.map(({ cid }) => ({ cid, origins: [] })))).toEqual([false, false, false])
-  for (const isThorough of [false, true])
+  for (const isThorough of [false, true]) {
     expect(await ipfs.pinStored(pins, { isThorough })).toMatchObject([copy, undefined, copy])
+  }
   expect(await ipfs.fetch(pins)).toMatchObject([copy, { code: 'ERR_IPFS' }, copy])
   expect(await ipfs.copies(pins)).toMatchObject([complete, { state: 'missing' }, complete])
   expect(await ipfs.findPins(cids)).toMatchObject([{ isOwn: true }, undefined, { isOwn: true }])

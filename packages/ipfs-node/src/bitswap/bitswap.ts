@@ -21,7 +21,10 @@ import { type BlockSource, type Search, type Session, Wants } from './wants.ts'
 const MAX_MESSAGE_BYTES = 4 << 20
 /** Other implementations open a new stream for each message. */
 const MAX_STREAMS = 1024
-/** Small blocks in flight for all sessions together, in addition to the slots of each session. Kubo ignores all but 1024 requests of a node. */
+/**
+ * Small blocks in flight for all sessions together, in addition to the slots of each session. Kubo ignores all but 1024
+ * requests of a node.
+ */
 const EXTRA_SLOTS = 256
 const CONNECTION_EVENTS = ['connection:open', 'connection:close'] as const
 
@@ -82,7 +85,10 @@ export class Bitswap {
     this.#peers.clear()
   }
 
-  /** Reads a block from this node, or gets it from other nodes. Waits until a node sends the block or the signal is aborted. */
+  /**
+   * Reads a block from this node, or gets it from other nodes. Waits until a node sends the block or the signal is
+   * aborted.
+   */
   async get(cid: CID, options: GetOptions): Promise<Uint8Array> {
     const { limit, smallBlocks } = options.session
     if (this.#freeExtraSlots === 0 || !smallBlocks.has(cid)) return await limit(() => this.#get(cid, options))
@@ -164,8 +170,9 @@ export class Bitswap {
     const name = connection.remotePeer.toString()
     this.addPeer(connection.remotePeer) // the protocol `identify` may take longer than the first request
     try {
-      for await (const frame of lengthPrefixed.decode(stream, { maxDataLength: MAX_MESSAGE_BYTES }))
+      for await (const frame of lengthPrefixed.decode(stream, { maxDataLength: MAX_MESSAGE_BYTES })) {
         this.#handle(name, bitswapMessage.decode(frame.subarray()))
+      }
       await stream.close()
     } catch (err) {
       this.#components.logger.debug('A message of an IPFS node cannot be read.', { ipfsPeer: name, err })

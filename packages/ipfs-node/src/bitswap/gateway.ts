@@ -15,10 +15,16 @@ const MAX_REQUESTS = 8
 const BLOCK_TIMEOUT_MS = 300_000
 /** Fewer bytes than this count as silence. So `Wants` moves the requests of a very slow gateway to another source. */
 const PROGRESS_BYTES = 64 << 10
-/** A CAR response must bring `MIN_CAR_BYTES` of new blocks in each `CAR_INTERVAL_MS`. Otherwise single blocks from all sources are as fast. */
+/**
+ * A CAR response must bring `MIN_CAR_BYTES` of new blocks in each `CAR_INTERVAL_MS`. Otherwise single blocks from all
+ * sources are as fast.
+ */
 const MIN_CAR_BYTES = 1 << 20
 const CAR_INTERVAL_MS = 5_000
-/** A CAR response ends when the stored blocks in it exceed the new blocks by this much, as for a new version of a large folder. */
+/**
+ * A CAR response ends when the stored blocks in it exceed the new blocks by this much, as for a new version of a large
+ * folder.
+ */
 const MAX_WASTED_BYTES = 4 << 20
 
 export interface GatewayEvents {
@@ -67,8 +73,9 @@ export class Gateway implements BlockSource {
       clearTimeout(timer)
       if (this.#requests.get(key) !== controller) return
       this.#requests.delete(key)
-      if (!(result instanceof Uint8Array)) this.#events.onPresence(cid, result ?? undefined)
-      else {
+      if (!(result instanceof Uint8Array)) {
+        this.#events.onPresence(cid, result ?? undefined)
+      } else {
         this.heardAtMs = performance.now()
         this.#events.onUse()
         this.#events.onBlock(cid, result)
@@ -82,7 +89,8 @@ export class Gateway implements BlockSource {
   }
 
   /**
-   * Stores the blocks of a DAG from one CAR response. Accepts only blocks that an earlier block links to. May end before the DAG is complete.
+   * Stores the blocks of a DAG from one CAR response. Accepts only blocks that an earlier block links to. May end
+   * before the DAG is complete.
    *
    * @throws {Error} if the response is too slow, broken or malformed, or a block cannot be stored.
    */

@@ -1,5 +1,6 @@
 /**
- * The gateways that this node uses now. Like a connected node, a gateway is asked for the blocks of all fetches that may ask outsiders.
+ * The gateways that this node uses now. Like a connected node, a gateway is asked for the blocks of all fetches that
+ * may ask outsiders.
  *
  * A gateway is forgotten when it has sent no block for `UNUSED_MS`.
  */
@@ -46,7 +47,12 @@ export class Gateways {
     this.#components = components
   }
 
-  /** Starts to use a gateway. Only a new one is probed. @returns its URL. @throws {Error} if it cannot be reached, or may not be asked now. */
+  /**
+   * Starts to use a gateway. Only a new one is probed.
+   *
+   * @returns its URL.
+   * @throws {Error} if it cannot be reached, or may not be asked now.
+   */
   async connect(multiaddr: string, signal: AbortSignal = this.#stopped.signal): Promise<string> {
     const { wants, sources } = this.#components
     const address = parseGateway(multiaddr)
@@ -67,7 +73,8 @@ export class Gateways {
   }
 
   /**
-   * Fetches a DAG as a CAR file, which needs one round trip. The caller fetches the blocks that are still missing afterwards.
+   * Fetches a DAG as a CAR file, which needs one round trip. The caller fetches the blocks that are still missing
+   * afterwards.
    *
    * @param sources - the nodes and gateways that have the root. No other gateway is asked.
    */

@@ -1,8 +1,8 @@
 /**
  * A connected IPFS node: sends our requests to it, and the blocks that it requests.
  *
- * - At most `MAX_READS` blocks are read for a peer at the same time. At most `MAX_QUEUED_BYTES` and `MAX_PRESENCES` answers wait to be sent. So a
- *   slow peer needs little memory.
+ * - At most `MAX_READS` blocks are read for a peer at the same time. At most `MAX_QUEUED_BYTES` and `MAX_PRESENCES`
+ *   answers wait to be sent. So a slow peer needs little memory.
  * - Messages use the newest connection. After a change of address, older connections are dead but still open.
  * - If a requested block is missing, it is sent when it arrives. At most `MAX_MISSING` such requests are remembered.
  * - For an outsider, a private block looks like a missing block.
@@ -40,7 +40,10 @@ const OPEN_TIMEOUT_MS = 30_000
 /** Long enough to send 1 MiB over a slow line. */
 const SEND_TIMEOUT_MS = 300_000
 
-/** Protobuf writes these tags before `blocks` of a message, and before `prefix` and `data` of a block: number of the field × 8 + 2. */
+/**
+ * Protobuf writes these tags before `blocks` of a message, and before `prefix` and `data` of a block: number of the
+ * field × 8 + 2.
+ */
 const TAG_BLOCK = 26
 const TAG_PREFIX = 10
 const TAG_DATA = 18
@@ -100,7 +103,11 @@ export class RemotePeer {
     this.#askedAtMs = undefined
   }
 
-  /** Call this at the start, and when a connection opens or closes. @returns true if earlier messages may be lost, and can be sent again. */
+  /**
+   * Call this at the start, and when a connection opens or closes.
+   *
+   * @returns true if earlier messages may be lost, and can be sent again.
+   */
   useNewestConnection(): boolean {
     const newest = this.#components.libp2p.getConnections(this.id).findLast(({ status }) => status === 'open')
     if (newest === this.#connection) return false
@@ -133,9 +140,11 @@ export class RemotePeer {
     for (const { cid, isCancelled, kind, sendDontHave } of entries) {
       const key = blockKey(cid)
       this.#missing.delete(key)
-      if (isCancelled) this.#requests.delete(key)
-      else if (this.#requests.size < MAX_REQUESTS)
+      if (isCancelled) {
+        this.#requests.delete(key)
+      } else if (this.#requests.size < MAX_REQUESTS) {
         this.#requests.set(key, { cid, wantsBlock: kind === WANT_BLOCK, sendDontHave })
+      }
     }
     this.#serve()
   }
@@ -153,7 +162,9 @@ export class RemotePeer {
 
   /** Serves the waiting requests that are allowed now. */
   offerAll(): void {
-    for (const { cid } of this.#missing.values()) if (this.#components.store.size(cid) !== undefined) this.offer(cid)
+    for (const { cid } of this.#missing.values()) {
+      if (this.#components.store.size(cid) !== undefined) this.offer(cid)
+    }
   }
 
   close(): void {

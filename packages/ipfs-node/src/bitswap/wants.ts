@@ -1,11 +1,14 @@
 /**
  * Gets blocks from connected IPFS nodes.
  *
- * A session (one pin, one download) remembers the peers that have its content. Each block is requested from the least busy of them. If none of them
- * has the block, all connected peers are asked whether they have it, and then the routing servers.
+ * A session (one pin, one download) remembers the peers that have its content. Each block is requested from the least
+ * busy of them. If none of them has the block, all connected peers are asked whether they have it, and then the routing
+ * servers.
  *
- * - A block is requested from one peer at a time. The request moves if this peer does not have the block, or is silent while another peer has it.
- * - A request is repeated only if it seems lost. A slow line does not cause that, as long as a block arrives every two minutes.
+ * - A block is requested from one peer at a time. The request moves if this peer does not have the block, or is silent
+ *   while another peer has it.
+ * - A request is repeated only if it seems lost. A slow line does not cause that, as long as a block arrives every two
+ *   minutes.
  * - At most `MAX_PENDING` blocks are requested from a peer at the same time. The other requests wait here.
  * - Outsiders and routing servers hear of a block only if `Access.mayAskOutsiders` allows it.
  * - When the last caller stops waiting for a block, all requests for it are cancelled.
@@ -18,7 +21,10 @@ import type { Access } from '../access.ts'
 import { blockKey } from './keys.ts'
 import { type RemotePeer, WANT_BLOCK, WANT_HAVE } from './remote-peer.ts'
 
-/** Blocks of any size that a session has in flight. This limits its memory. Links with false sizes can add the extra slots of `Bitswap`. */
+/**
+ * Blocks of any size that a session has in flight. This limits its memory. Links with false sizes can add the extra
+ * slots of `Bitswap`.
+ */
 const SESSION_SLOTS = 32
 
 /** One pin or download. */
@@ -67,7 +73,11 @@ interface Want {
 /** Gets every answer of every peer. */
 type Listener = (peer: string, key: string, has: boolean) => void
 
-/** Finds other nodes that have a block, and connects to them. Never called for private content. @returns the result as a sentence for people. */
+/**
+ * Finds other nodes that have a block, and connects to them. Never called for private content.
+ *
+ * @returns the result as a sentence for people.
+ */
 export type Search = (cid: CID, signal: AbortSignal) => Promise<string>
 
 export type WantsAccess = Pick<Access, 'addUndecided' | 'isMember' | 'mayAskOutsiders'>
@@ -81,9 +91,15 @@ const MAX_PENDING = 256
 const SILENT_MS = 3_000
 /** After this time without a byte from the asked peer, the request counts as lost. */
 const LOST_MS = 12_000
-/** A request also counts as lost if the peer sends no block for this time, or sends blocks that were requested this much later. */
+/**
+ * A request also counts as lost if the peer sends no block for this time, or sends blocks that were requested this much
+ * later.
+ */
 const LATE_MS = 120_000
-/** After this time without a byte, a peer counts as dead. Every peer is asked repeatedly, and has to answer even if it has no block. */
+/**
+ * After this time without a byte, a peer counts as dead. Every peer is asked repeatedly, and has to answer even if it
+ * has no block.
+ */
 const DEAD_MS = 30_000
 const QUERY_AGAIN_MS = 10_000
 /** Connected peers that work well have answered by then. */
@@ -167,7 +183,9 @@ export class Wants {
     }
     if (asked.size > 0) await raceSignal(answered.promise, signal).catch(() => {})
     this.#listeners.delete(listener)
-    for (const [key, cid] of asked) if (answers.get(key) !== true && !this.#wants.has(key)) peer.cancel(cid)
+    for (const [key, cid] of asked) {
+      if (answers.get(key) !== true && !this.#wants.has(key)) peer.cancel(cid)
+    }
     return allowed.filter((cid) => answers.get(blockKey(cid)))
   }
 
@@ -178,8 +196,9 @@ export class Wants {
     if (want === undefined || !this.#mayAsk(peer, want)) return
     want.session.havers.add(peer)
     const sender = this.#peers.get(peer)
-    if (sender !== undefined && want.asked?.peer === peer)
+    if (sender !== undefined && want.asked?.peer === peer) {
       sender.lastBlock = { atMs: performance.now(), askedAtMs: want.asked.atMs }
+    }
     this.#resolve(key, want, bytes, peer)
   }
 
@@ -235,7 +254,9 @@ export class Wants {
 
   /** Call this when more nodes may be asked. */
   askAgain(): void {
-    for (const want of this.#wants.values()) if (want.asked === undefined) this.#ask(want, performance.now())
+    for (const want of this.#wants.values()) {
+      if (want.asked === undefined) this.#ask(want, performance.now())
+    }
   }
 
   disconnected(peer: string): void {
@@ -279,8 +300,11 @@ export class Wants {
       want.asked = { peer: name, atMs: nowMs }
       peer.pending += 1
       peer.want(want.cid, WANT_BLOCK)
-    } else if (isSomebodyBusy) this.#waiting.add(want)
-    else this.#query(want, nowMs)
+    } else if (isSomebodyBusy) {
+      this.#waiting.add(want)
+    } else {
+      this.#query(want, nowMs)
+    }
   }
 
   #query(want: Want, nowMs: number): void {
@@ -311,7 +335,9 @@ export class Wants {
       else if (want.session.pin === undefined) this.#access.addUndecided(want.cid)
       else want.session.searched = ONLY_MEMBERS
     }
-    for (const [name, peer] of this.#peers) if (peer.unansweredMs >= DEAD_MS) this.#onDead(name)
+    for (const [name, peer] of this.#peers) {
+      if (peer.unansweredMs >= DEAD_MS) this.#onDead(name)
+    }
     if (this.#wants.size > 0) return
     clearInterval(this.#timer)
     this.#timer = undefined
@@ -360,6 +386,8 @@ export class Wants {
     const asked = new Set(want.queried.keys())
     if (want.asked !== undefined) asked.add(want.asked.peer)
     this.#release(want)
-    for (const peer of asked) if (peer !== sender) this.#peers.get(peer)?.cancel(want.cid)
+    for (const peer of asked) {
+      if (peer !== sender) this.#peers.get(peer)?.cancel(want.cid)
+    }
   }
 }

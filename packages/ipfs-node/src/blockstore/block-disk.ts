@@ -16,7 +16,10 @@ import type { Database } from './database.ts'
 import { endOf, type Location, packBytes, PackFiles } from './pack-files.ts'
 
 export const MAX_PACK_BYTES = 32 << 20
-/** A small store gets smaller packs. Otherwise its old and new blocks share one pack, and each collection moves them all. */
+/**
+ * A small store gets smaller packs. Otherwise its old and new blocks share one pack, and each collection moves them
+ * all.
+ */
 const MIN_PACKS = 16
 const SMALL_PACK_BYTES = 2 << 20
 /** Compaction needs only this much free space, or the size of one block. */
@@ -73,7 +76,9 @@ export class BlockDisk {
     await this.#oneAtATime(async () => {
       const known = new Map(this.index.packs().map((pack) => [pack.id, pack]))
       const present = new Set(await this.#files.list())
-      for (const pack of known.values()) if (!present.has(pack.id)) await this.#lose(pack, 0)
+      for (const pack of known.values()) {
+        if (!present.has(pack.id)) await this.#lose(pack, 0)
+      }
       const unread: number[] = []
       for (const id of present) {
         if (id === this.#files.current?.id) continue
@@ -83,10 +88,11 @@ export class BlockDisk {
         if (pack === undefined || bytes > pack.syncedBytes) unread.push(id)
       }
       if (unread.length > 1) this.#logger.info('Rebuilding the index of the blocks', { packs: unread.length })
-      for (const id of unread)
+      for (const id of unread) {
         await this.#scan(id).catch((err: unknown) => {
           this.#logger.error('A file with blocks cannot be read; check the disk', { file: `${id}.car`, err })
         })
+      }
     })
   }
 
@@ -101,8 +107,9 @@ export class BlockDisk {
       const written = new Map<string, Location>()
       // Garbage collection may delete a block while the others are written.
       for (let absent = this.absent(blocks); absent.length > 0;) {
-        for (const [at, location] of (await this.#append(absent)).entries())
+        for (const [at, location] of (await this.#append(absent)).entries()) {
           written.set(multihashKey((absent[at] as Block).cid.multihash), location)
+        }
         absent = this.absent(blocks.filter(({ cid }) => !written.has(multihashKey(cid.multihash))))
       }
       const ids = this.#db.batch(() => {
@@ -148,7 +155,8 @@ export class BlockDisk {
    *
    * It stops at a damaged block, because the next read may succeed. So the pack stays until this block is repaired.
    *
-   * @param isApart - the blocks get a pack of their own. They may be the next garbage, and new blocks beside them would have to move then.
+   * @param isApart - the blocks get a pack of their own. They may be the next garbage, and new blocks beside them would
+   *   have to move then.
    * @returns true if the pack is deleted.
    */
   async compact(pack: number, signal: AbortSignal, isApart = false): Promise<boolean> {
@@ -279,8 +287,9 @@ export class BlockDisk {
 /** Removes the rows for one step of compaction from the end of the list. */
 function takeStep(rows: StoredRow[]): StoredRow[] {
   let count = 0
-  for (let bytes = 0; bytes < MOVE_BYTES && count < Math.min(rows.length, MOVE_BLOCKS); count += 1)
+  for (let bytes = 0; bytes < MOVE_BYTES && count < Math.min(rows.length, MOVE_BLOCKS); count += 1) {
     bytes += rows.at(-1 - count)?.length ?? 0
+  }
   return rows.splice(rows.length - count)
 }
 

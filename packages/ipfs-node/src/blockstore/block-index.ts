@@ -136,7 +136,11 @@ export class BlockIndex {
     return id
   }
 
-  /** Records the result of a read. @returns true if the state has changed. Ignores a block that has moved. */
+  /**
+   * Records the result of a read.
+   *
+   * @returns true if the state has changed. Ignores a block that has moved.
+   */
   setDamaged({ multihash, pack, start }: StoredRow, isDamaged: boolean): boolean {
     const rows = this.#rows(multihash).filter(
       (row) => row.pack === pack && row.start === start && row.isDamaged !== Number(isDamaged),
@@ -145,7 +149,11 @@ export class BlockIndex {
     return rows.length > 0
   }
 
-  /** Records that a block and all blocks below it were read. @returns false, and records nothing, if the DAG is incomplete. */
+  /**
+   * Records that a block and all blocks below it were read.
+   *
+   * @returns false, and records nothing, if the DAG is incomplete.
+   */
   setChecked(cid: CID, checkedMs: number): boolean {
     const row = this.find(cid)
     if (row?.pending !== 0) return false
@@ -161,7 +169,11 @@ export class BlockIndex {
     this.#db.run(sql, this.#db.nowMs(), id)
   }
 
-  /** Deletes the links of a block. @returns the ids of its former children. */
+  /**
+   * Deletes the links of a block.
+   *
+   * @returns the ids of its former children.
+   */
   unlink(row: BlockRow): number[] {
     const sql = 'SELECT id, pending FROM links JOIN blocks ON id = child WHERE parent = ?'
     const children = row.codec === RAW ? [] : this.#db.all<Pick<BlockRow, 'id' | 'pending'>>(sql, row.id)
@@ -171,14 +183,20 @@ export class BlockIndex {
     return children.map(({ id }) => id)
   }
 
-  /** Deletes a row that has no links and no parents. @returns true if no other row needs its bytes. */
+  /**
+   * Deletes a row that has no links and no parents.
+   *
+   * @returns true if no other row needs its bytes.
+   */
   delete(row: BlockRow): boolean {
     this.#db.run('DELETE FROM blocks WHERE id = ?', row.id)
     if (!isStored(row) || row.pack === INLINE.pack) return false
     // A row with another codec needs the bytes, even if it was only linked so far.
     const { pack, start, length, isDamaged } = row
     const others = this.#rows(row.multihash)
-    for (const other of others) if (!isStored(other)) this.#change(other, { pack, start, length, isDamaged })
+    for (const other of others) {
+      if (!isStored(other)) this.#change(other, { pack, start, length, isDamaged })
+    }
     if (others.length > 0) return false
     this.#account(row, undefined)
     return true
@@ -192,8 +210,9 @@ export class BlockIndex {
     if (count === undefined) return [root]
     if (count === 0) return []
     const found: CID[] = []
-    for (const row of this.#walk([this.find(root) as BlockRow], ({ pending }) => pending > 0))
+    for (const row of this.#walk([this.find(root) as BlockRow], ({ pending }) => pending > 0)) {
       if (!isUsable(row) && found.push(cidOfRow(row)) === limit) break
+    }
     return found
   }
 
@@ -229,7 +248,10 @@ export class BlockIndex {
     this.#db.run(sql, pack, bytes)
   }
 
-  /** Records that a pack has grown from `start` to `bytes`. Earlier bytes that the index does not know are from a failed commit, and are dead. */
+  /**
+   * Records that a pack has grown from `start` to `bytes`. Earlier bytes that the index does not know are from a failed
+   * commit, and are dead.
+   */
   extendPack(pack: number, start: number, bytes: number): void {
     const sql = `INSERT INTO packs (id, deadBytes, bytes) VALUES (?, ?, ?)
       ON CONFLICT DO UPDATE SET deadBytes = deadBytes + max(0, excluded.deadBytes - bytes), bytes = excluded.bytes`
@@ -264,7 +286,11 @@ export class BlockIndex {
     else this.#db.run('UPDATE packs SET deadBytes = deadBytes + ? WHERE id = ?', to.length, to.pack)
   }
 
-  /** A pack has only its first `bytes` bytes now. @returns the number of lost blocks. */
+  /**
+   * A pack has only its first `bytes` bytes now.
+   *
+   * @returns the number of lost blocks.
+   */
   truncatePack(pack: number, bytes: number): number {
     const lost = this.after(pack, bytes)
     for (const stored of lost) {
@@ -307,8 +333,9 @@ export class BlockIndex {
     let incomplete = 0
     for (const link of links) {
       const { id, pending } = this.reserve(link)
-      if (this.#db.run('INSERT OR IGNORE INTO links VALUES (?, ?)', parent, id).changes > 0 && pending > 0)
+      if (this.#db.run('INSERT OR IGNORE INTO links VALUES (?, ?)', parent, id).changes > 0 && pending > 0) {
         incomplete += 1
+      }
     }
     return incomplete
   }

@@ -31,9 +31,14 @@ const LOOK_AGAIN_BYTES = 16 << 20
 /** The disk is almost full if it has less free space than one of these. Alerts and the web page use the same limits. */
 const ALMOST_FULL_BYTES = 1e9
 const ALMOST_FULL_SHARE = 0.05
-/** A collection that needs space frees this share of the store in addition, because each collection reads the whole index. */
+/**
+ * A collection that needs space frees this share of the store in addition, because each collection reads the whole
+ * index.
+ */
 const SPARE_SHARE = 0.01
-/** Compaction moves a whole pack. So a write that does not fit frees at least a tenth of a pack, or of a smaller store. */
+/**
+ * Compaction moves a whole pack. So a write that does not fit frees at least a tenth of a pack, or of a smaller store.
+ */
 const SPARE_PACK_SHARE = 0.1
 /** After a shorter upload, the times at which its blocks arrived are good enough for their leases. */
 const LONG_TRANSFER_MS = 60_000
@@ -44,9 +49,17 @@ export interface BlockStoreInit {
   /** Created if it is missing. Its parent must exist. */
   readonly directory: string
   readonly logger: Logger
-  /** The most bytes that the blocks may use. @default no limit */
+  /**
+   * The most bytes that the blocks may use.
+   *
+   * @default no limit
+   */
   readonly maxBytes?: number | undefined
-  /** Space on the disk that blocks must not use. @default 64 MiB */
+  /**
+   * Space on the disk that blocks must not use.
+   *
+   * @default 64 MiB
+   */
   readonly reservedBytes?: number
   /** Called for every stored block. Its buffer may be reused after the call. */
   readonly onPut?: (block: Block) => void
@@ -138,7 +151,11 @@ export class BlockStore {
     this.db.close()
   }
 
-  /** Notices deleted files. Cheap enough for every health check. @throws {NodeError} when the directory is gone. */
+  /**
+   * Notices deleted files. Cheap enough for every health check.
+   *
+   * @throws {NodeError} when the directory is gone.
+   */
   async check(): Promise<void> {
     this.db.checkPath()
     await this.disk.checkPacks()
@@ -166,7 +183,9 @@ export class BlockStore {
     return undefined
   }
 
-  /** As `get`, for a reader that checks the hash itself. If the hash is wrong, it calls `get`, which records the damage. */
+  /**
+   * As `get`, for a reader that checks the hash itself. If the hash is wrong, it calls `get`, which records the damage.
+   */
   async readUnchecked(cid: CID, into?: Uint8Array): Promise<Uint8Array | undefined> {
     const location = this.index.location(cid.multihash.bytes)
     if (location === undefined || cid.multihash.code === IDENTITY) return await this.get(cid)
@@ -260,7 +279,9 @@ export class BlockStore {
     try {
       this.db.batch(() => {
         const ids = roots.length > 0 ? roots.map((cid) => this.index.find(cid)?.id) : held
-        for (const id of ids) if (typeof id === 'number') this.index.renewLease(id)
+        for (const id of ids) {
+          if (typeof id === 'number') this.index.renewLease(id)
+        }
       })
     } catch (err) {
       this.#init.logger.debug('The blocks of a transfer keep their old leases', { err })
@@ -283,14 +304,16 @@ export class BlockStore {
   #reportDamage(cid: CID, { pack }: StoredRow): void {
     this.damagedBlocks += 1
     const count = this.damagedBlocks
-    if (Number.isInteger(Math.log2(count)))
+    if (Number.isInteger(Math.log2(count))) {
       this.#init.logger.error('A block is damaged; check the disk', { cid: cid.toString(), file: `${pack}.car`, count })
+    }
   }
 
   async #put(transfer: TransferState, cid: CID, bytes: Uint8Array): Promise<void> {
     throwIfFailed(transfer)
-    if (bytes.byteLength > MAX_BLOCK_BYTES)
+    if (bytes.byteLength > MAX_BLOCK_BYTES) {
       throw new NodeError(`block ${cid.toString()} is over 2MiB: big blocks can't be exchanged with other peers`)
+    }
     this.#batch ??= this.#nextBatch()
     const batch = this.#batch
     batch.blocks.push({ cid, bytes, transfer })
@@ -320,7 +343,10 @@ export class BlockStore {
     return batch
   }
 
-  /** If the batch does not fit, the largest growing transfer fails. Its blocks become garbage, which makes space for the rest. */
+  /**
+   * If the batch does not fit, the largest growing transfer fails. Its blocks become garbage, which makes space for the
+   * rest.
+   */
   async #write(batch: Batch): Promise<void> {
     const { freeUpSpace = async () => false } = this.#init
     for (;;) {
@@ -366,7 +392,9 @@ export class BlockStore {
     }
     try {
       await this.disk.write(blocks, (ids) => {
-        for (const [at, { transfer }] of blocks.entries()) if (!transfer.hasRoot) transfer.held.add(ids[at] as number)
+        for (const [at, { transfer }] of blocks.entries()) {
+          if (!transfer.hasRoot) transfer.held.add(ids[at] as number)
+        }
       })
     } catch (err) {
       // A quota can refuse the write although the disk has free bytes.
@@ -380,10 +408,11 @@ export class BlockStore {
 
   async #noSpace(): Promise<NoSpaceError> {
     const { maxBytes = Infinity, reservedBytes = RESERVED_BYTES } = this.#init
-    if (maxBytes - this.index.usage().bytes <= (await this.#diskBytes()) - reservedBytes)
+    if (maxBytes - this.index.usage().bytes <= (await this.#diskBytes()) - reservedBytes) {
       return new NoSpaceError(
         `The IPFS node would exceed the storage limit of ${bytesText(maxBytes)} (the setting ipfs.storageMax). Raise the limit, or remove pins.`,
       )
+    }
     return diskFull()
   }
 

@@ -1,11 +1,13 @@
 /**
- * Deletes the blocks that no pin and no transfer needs, oldest first. It works on the index, and reads only the blocks that it moves.
+ * Deletes the blocks that no pin and no transfer needs, oldest first. It works on the index, and reads only the blocks
+ * that it moves.
  *
- * A block without a parent, a pin and a transfer has only its **lease**, which begins at its `leasedMs` and keeps the blocks below it too.
- * So a shared block stays until its youngest lease ends. Each step decides and deletes in one transaction, so pins and uploads can
- * run between the steps, and a crash loses nothing.
+ * A block without a parent, a pin and a transfer has only its **lease**, which begins at its `leasedMs` and keeps the
+ * blocks below it too. So a shared block stays until its youngest lease ends. Each step decides and deletes in one
+ * transaction, so pins and uploads can run between the steps, and a crash loses nothing.
  *
- * The node has no pin for content that is incomplete or was just pinned. So it asks the peer about each block before it deletes it.
+ * The node has no pin for content that is incomplete or was just pinned. So it asks the peer about each block before it
+ * deletes it.
  */
 import { RAW } from '@pinset/dag'
 import { PIN_LIMITS, type PinMode, type WantedRoots } from '@pinset/interface'
@@ -21,11 +23,23 @@ export interface CollectOptions {
   readonly signal: AbortSignal
   /** @default only pins and transfers keep blocks */
   readonly findWanted?: WantedRoots['find'] | undefined
-  /** Leases that began at this time or earlier end. @default all leases end */
+  /**
+   * Leases that began at this time or earlier end.
+   *
+   * @default all leases end
+   */
   readonly expiredMs?: number
-  /** More leases end, oldest first, until the packs are this much smaller. @default 0 */
+  /**
+   * More leases end, oldest first, until the packs are this much smaller.
+   *
+   * @default 0
+   */
   readonly neededBytes?: number
-  /** `neededBytes` ends no lease that began after this time. @default no limit */
+  /**
+   * `neededBytes` ends no lease that began after this time.
+   *
+   * @default no limit
+   */
   readonly protectedMs?: number
   /** Called whenever the disk has got more free space. */
   readonly onFreed?: () => void
@@ -118,8 +132,9 @@ export async function* collectGarbage(
       yield* step.deleted
     }
     for (const pack of listPacks().sort((a, b) => countLiveBytes(a) - countLiveBytes(b))) {
-      if (lackingBytes <= 0 && countLiveBytes(pack) > FEW_BYTES && pack.deadBytes < pack.bytes * MIN_DEAD_SHARE)
+      if (lackingBytes <= 0 && countLiveBytes(pack) > FEW_BYTES && pack.deadBytes < pack.bytes * MIN_DEAD_SHARE) {
         continue
+      }
       hasChanged = true
       // The last pack that is needed usually has the rest of the oldest leases.
       const isApart = lackingBytes > 0 && lackingBytes <= pack.deadBytes
@@ -127,7 +142,9 @@ export async function* collectGarbage(
       if (await disk.compact(pack.id, signal, isApart).catch((err: unknown) => void failures.push(err))) {
         lackingBytes -= pack.deadBytes
         onFreed?.()
-      } else stuck.add(pack.id)
+      } else {
+        stuck.add(pack.id)
+      }
       signal.throwIfAborted()
     }
   } while (hasChanged && lackingBytes > 0 && stuck.size > 0)

@@ -2,8 +2,8 @@
  * The SQLite database of the block store.
  *
  * It is only a cache: the pack files have the blocks, and the cluster has the pins. So commits are not synced, and a
- * damaged database is deleted. Hashes are random keys, so each new block changes another page. Work on many blocks therefore uses
- * `batch`, which writes each page once a second.
+ * damaged database is deleted. Hashes are random keys, so each new block changes another page. Work on many blocks
+ * therefore uses `batch`, which writes each page once a second.
  */
 import { syncFile } from '@pinset/disk'
 import { randomBytes } from 'node:crypto'
@@ -123,8 +123,9 @@ export class Database {
     try {
       this.#db = this.#withBallast(() => this.#open())
     } catch (cause) {
-      if (codeOf(cause) === SQLITE.busy)
+      if (codeOf(cause) === SQLITE.busy) {
         throw new NodeError(`another process uses ${dirname(directory)}; stop it first`, { cause })
+      }
       if (!isCorrupt(cause) && cause !== OTHER_FORMAT) throw cause
       this.#delete()
       this.#db = this.#open()
@@ -144,12 +145,18 @@ export class Database {
     this.#db.close()
   }
 
-  /** The clock of leases: how long this index has been open, over all starts. So a wrong date cannot make a block look older than it is. */
+  /**
+   * The clock of leases: how long this index has been open, over all starts. So a wrong date cannot make a block look
+   * older than it is.
+   */
   nowMs(): number {
     return Math.floor(this.#clockOffsetMs + performance.now())
   }
 
-  /** The id for a new row of `blocks` or `roots`. `BlockLists` needs ids that only grow, and SQLite uses the ids of deleted rows again. */
+  /**
+   * The id for a new row of `blocks` or `roots`. `BlockLists` needs ids that only grow, and SQLite uses the ids of
+   * deleted rows again.
+   */
   nextId(): number {
     this.#lastId += 1
     return this.#lastId
@@ -174,7 +181,10 @@ export class Database {
     return this.#execute(sql, (statement) => statement.run(...values) as ReturnType<Database['run']>)
   }
 
-  /** Makes all changes of `work`, or none, and commits them with the waiting batches. On a full disk, `work` may run twice. */
+  /**
+   * Makes all changes of `work`, or none, and commits them with the waiting batches. On a full disk, `work` may run
+   * twice.
+   */
   transaction<Result>(work: () => Result): Result {
     return this.#change(work, false)
   }
@@ -182,8 +192,9 @@ export class Database {
   /**
    * Like `transaction`, but the commit may wait for a second. All readers see the changes at once.
    *
-   * If this commit or a later batch fails, the changes are undone without an error. So use it only for changes that are checked again before
-   * anything relies on them: a pin checks that its DAG is complete, and compaction that its pack is empty.
+   * If this commit or a later batch fails, the changes are undone without an error. So use it only for changes that are
+   * checked again before anything relies on them: a pin checks that its DAG is complete, and compaction that its pack
+   * is empty.
    */
   batch<Result>(work: () => Result): Result {
     return this.#change(work, !this.#hasFailed && (this.#db.isTransaction || this.#hasRoom()))
@@ -206,7 +217,10 @@ export class Database {
     await syncFile(`${this.#path}-wal`)
   }
 
-  /** Gives unused pages back to the disk, if they are a quarter of the file. This needs free space, so a full disk keeps them. */
+  /**
+   * Gives unused pages back to the disk, if they are a quarter of the file. This needs free space, so a full disk keeps
+   * them.
+   */
   async shrink(signal: AbortSignal): Promise<void> {
     const count = (name: string): number => this.get<Record<string, number>>(`PRAGMA ${name}`)?.[name] ?? 0
     const unused = count('freelist_count')
@@ -219,7 +233,9 @@ export class Database {
     this.all('PRAGMA wal_checkpoint(TRUNCATE)')
   }
 
-  /** Reserves space in a file. When other programs fill the disk, the node deletes this file to remove pins and blocks. */
+  /**
+   * Reserves space in a file. When other programs fill the disk, the node deletes this file to remove pins and blocks.
+   */
   createBallast(): void {
     try {
       if (!existsSync(this.#ballast)) writeFileSync(this.#ballast, randomBytes(BALLAST_BYTES))

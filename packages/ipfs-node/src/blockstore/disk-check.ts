@@ -1,8 +1,8 @@
 /**
  * Finds out whether the disk of the blocks works. A full or read-only disk works, because its blocks can still be read.
  *
- * Each check opens a file. This fails on a file system that has given up, and it does not wake a sleeping disk. After an I/O error, and once a day,
- * the check also writes and syncs the file, and reads it past the cache of the system.
+ * Each check opens a file. This fails on a file system that has given up, and it does not wake a sleeping disk. After
+ * an I/O error, and once a day, the check also writes and syncs the file, and reads it past the cache of the system.
  */
 import { waitBriefly } from '@pinset/dag'
 import { constants } from 'node:fs'
@@ -26,7 +26,10 @@ const HARMLESS = new Set('ENOSPC EDQUOT EROFS EACCES EPERM ENOENT EINVAL EMFILE 
 
 export interface DiskCheckInit {
   readonly directory: string
-  /** Called when the disk works again after a failed check. Open the store again, because its open files may stay broken. */
+  /**
+   * Called when the disk works again after a failed check. Open the store again, because its open files may stay
+   * broken.
+   */
   readonly onRecovered: (err: unknown) => void
   /** @default one minute */
   readonly hangMs?: number
@@ -50,7 +53,11 @@ export class DiskCheck {
     this.#nextTestMs = 0
   }
 
-  /** Takes at most a second. @throws {NodeError} while the disk fails or hangs. */
+  /**
+   * Takes at most a second.
+   *
+   * @throws {NodeError} while the disk fails or hangs.
+   */
   async check(): Promise<void> {
     if (this.#running === undefined) {
       const test = this.#test().finally(() => {

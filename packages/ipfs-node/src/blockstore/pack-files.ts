@@ -124,8 +124,9 @@ export class PackFiles {
     if (pack === undefined) return
     await pack.file.datasync()
     // Writes to an open file succeed even if it was deleted.
-    if ((await this.size(pack.id).catch(() => 0)) < pack.bytes)
+    if ((await this.size(pack.id).catch(() => 0)) < pack.bytes) {
       throw new NodeError(`${this.#path(pack.id)} was deleted or replaced while it was written; try again`)
+    }
     if (pack.syncedBytes === 0) await syncDirectory(this.#directory)
     pack.syncedBytes = pack.bytes
   }
@@ -174,12 +175,16 @@ export class PackFiles {
         await using file = await open(this.#path(first.pack))
         return await file.readv(buffers, first.start)
       })
-      for (const { start, buffer, resolve } of reads)
+      for (const { start, buffer, resolve } of reads) {
         resolve(buffer.subarray(0, Math.max(0, first.start + bytesRead - start)))
+      }
     } catch (err) {
       // One bad sector must not hide the other blocks.
-      if (reads.length === 1) first.reject(err)
-      else for (const read of reads) void this.#readRange([read])
+      if (reads.length === 1) {
+        first.reject(err)
+      } else {
+        for (const read of reads) void this.#readRange([read])
+      }
     }
   }
 

@@ -97,8 +97,9 @@ export class ReadOnlyStore implements Disposable {
       if (!PACK_NAME.test(name)) continue
       await nextTurn(undefined, { signal: this.#signal })
       const pack = Number.parseInt(name)
-      for (const { cid, location } of scanPack(pack, this.#readPack(pack)))
+      for (const { cid, location } of scanPack(pack, this.#readPack(pack))) {
         insert.run(cid.multihash.bytes, cid.bytes, pack, location.start, location.length)
+      }
     }
     db.exec('CREATE INDEX byHash ON blocks (multihash); COMMIT')
     return { db, locate: db.prepare(LOCATE) }
@@ -107,8 +108,9 @@ export class ReadOnlyStore implements Disposable {
   /** Parts that cannot be read are zeros. */
   #readPack(pack: number): Buffer {
     const file = Buffer.alloc(attempt(() => fstatSync(this.#descriptor(pack)).size) ?? 0)
-    for (let at = 0; at < file.length; at += READ_BYTES)
+    for (let at = 0; at < file.length; at += READ_BYTES) {
       attempt(() => readSync(this.#descriptor(pack), file, at, Math.min(READ_BYTES, file.length - at), at))
+    }
     return file
   }
 

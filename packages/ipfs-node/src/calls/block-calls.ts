@@ -23,7 +23,10 @@ const MAX_MISSING = 1000
 /** A function cannot take any number of arguments. */
 const ROOTS_PER_TRANSFER = 10_000
 
-/** The leases of uploads. They are only in memory, because the node deletes nothing after a start until the peer has made its pins. */
+/**
+ * The leases of uploads. They are only in memory, because the node deletes nothing after a start until the peer has
+ * made its pins.
+ */
 export class Leases {
   readonly #node: IpfsNode
   readonly #held = new Map<string, readonly Transfer[]>()
@@ -34,8 +37,9 @@ export class Leases {
 
   add(lease: string, roots: readonly CID[]): void {
     const transfers: Transfer[] = []
-    for (let at = 0; at < roots.length; at += ROOTS_PER_TRANSFER)
+    for (let at = 0; at < roots.length; at += ROOTS_PER_TRANSFER) {
       transfers.push(this.#node.store.begin(...roots.slice(at, at + ROOTS_PER_TRANSFER)))
+    }
     if (roots.length > 0) this.#held.set(lease, transfers)
   }
 
@@ -110,10 +114,11 @@ async function storeCar(transfer: Transfer, car: AsyncIterable<Uint8Array>): Pro
   const stats = { blocks: 0, blockBytes: 0 }
   for await (const { cid, bytes } of (await readCar(car)).blocks) {
     checkHash(cid)
-    if (!isBlockOf(cid, bytes))
+    if (!isBlockOf(cid, bytes)) {
       throw new InvalidRequestError(
         `the CAR file is damaged; create it again. Block ${cid.toString()} has another hash`,
       )
+    }
     stats.blocks += 1
     stats.blockBytes += bytes.byteLength
     await transfer.put(cid, bytes)
@@ -128,13 +133,19 @@ async function storeCar(transfer: Transfer, car: AsyncIterable<Uint8Array>): Pro
   return stats
 }
 
-/** Fetches nothing. @throws {IncompleteDagError} when the store lacks a block. @throws {Error} when a block cannot be decoded. */
+/**
+ * Fetches nothing.
+ *
+ * @throws {IncompleteDagError} when the store lacks a block.
+ * @throws {Error} when a block cannot be decoded.
+ */
 async function checkComplete(store: BlockStore, transfer: Transfer, root: CID, signal: AbortSignal): Promise<void> {
   while (!store.isComplete(root)) {
     signal.throwIfAborted()
     const unusable = store.index.missing(root, MAX_MISSING)
-    if (unusable.length === 0)
+    if (unusable.length === 0) {
       store.db.discard(new Error(`${root.toString()} counts as incomplete, but no block is missing`))
+    }
     // The index may know the bytes only with another codec.
     for (const cid of unusable) {
       checkHash(cid)

@@ -23,7 +23,11 @@ export interface Call {
   report(progress?: () => CallProgress): void
   /** Sends data. Resolves when the caller can take more. */
   write(bytes: Uint8Array): Promise<void>
-  /** The data of `importBlocks`. A chunk is valid until the next one is asked for. @param onRoots - called at its end. */
+  /**
+   * The data of `importBlocks`. A chunk is valid until the next one is asked for.
+   *
+   * @param onRoots - called at its end.
+   */
   read(onRoots: (roots: readonly CID[]) => void): AsyncIterable<Uint8Array>
   /** Asks the caller of a garbage collection. Send one request at a time. */
   readonly findWanted: WantedRoots['find']
@@ -70,7 +74,10 @@ export async function listenForCalls({ path, handlers, onDisconnect, logger }: C
   }
 }
 
-/** A named pipe of Windows and an abstract socket of Linux end with their process. Only the user of this process and administrators can write to a pipe. */
+/**
+ * A named pipe of Windows and an abstract socket of Linux end with their process. Only the user of this process and
+ * administrators can write to a pipe.
+ */
 function isFile(path: string): boolean {
   return !path.startsWith('\\\\.\\pipe\\') && !path.startsWith('\0')
 }
@@ -111,7 +118,11 @@ class Connection {
     await socket.discard().catch(() => {})
   }
 
-  /** Sends the result or the error. @returns true for a result. */
+  /**
+   * Sends the result or the error.
+   *
+   * @returns true for a result.
+   */
   async #run({ id, name, request }: CallMessage & { readonly kind: 'call' }): Promise<boolean> {
     const socket = this.#socket
     const controller = new AbortController()
@@ -132,8 +143,9 @@ class Connection {
     }
     this.#running.set(id, controller)
     try {
-      if (!Object.hasOwn(this.#handlers, name))
+      if (!Object.hasOwn(this.#handlers, name)) {
         throw new IpfsError(`The IPFS node has no call ${name}. Restart the peer.`)
+      }
       const result = await this.#handlers[name](request as never, call)
       sendProgress?.()
       socket.send({ kind: 'result', id, result })

@@ -1,4 +1,6 @@
-/** The calls about the node as a whole: its health, its neighbours, who may get which content, and garbage collection. */
+/**
+ * The calls about the node as a whole: its health, its neighbours, who may get which content, and garbage collection.
+ */
 import { RAW } from '@pinset/dag'
 import {
   IpfsError,
@@ -84,7 +86,9 @@ export function createSwarmHandlers(
       const connected = neighbours()
       known = new Map(siblings.map(([id, addresses]) => [id, addresses.join()]))
       access.setMembers([...known.keys()])
-      for (const id of before.keys()) if (!known.has(id)) peering.remove(id)
+      for (const id of before.keys()) {
+        if (!known.has(id)) peering.remove(id)
+      }
       for (const [id, addresses] of siblings) {
         // A sibling without a connection is dialled at once, because the peer may know that it is back.
         if (known.get(id) === before.get(id) && connected.includes(id)) continue
@@ -101,7 +105,11 @@ export function createAccessHandlers({ access, blockLists, reprovider }: IpfsNod
     setRoots({ roots, part }) {
       access.changeRoots(roots, part === 'first')
       // The pins of a listing are not new, and are announced with all others.
-      if (part === 'changes') for (const { cid, state } of roots) if (state === 'public') reprovider?.announce(cid)
+      if (part === 'changes') {
+        for (const { cid, state } of roots) {
+          if (state === 'public') reprovider?.announce(cid)
+        }
+      }
     },
     setDenyRows: ({ rows }) => access.changeDenyRows(rows),
     provenance: ({ cids }) => cids.map((cid) => access.provenance(cid)),

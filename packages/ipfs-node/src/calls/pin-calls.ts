@@ -47,13 +47,14 @@ export function createChangeHandlers(node: IpfsNode): Handlers<'pinStored' | 'fe
       let totalBytes: number | undefined
       call.report(() => {
         const { blocks, bytes, session } = progress
-        if (single?.mode === 'recursive' && totalBytes === undefined)
+        if (single?.mode === 'recursive' && totalBytes === undefined) {
           estimate(node, single.cid).then(
             (found) => {
               totalBytes = found
             },
             () => {},
           )
+        }
         const total = Number.isFinite(totalBytes) && { totalBytes: totalBytes as number }
         return { blocks, bytes, searched: session?.problem || undefined, ...total }
       })
@@ -104,8 +105,9 @@ export function createQuestionHandlers(node: IpfsNode): Handlers<Questions> {
 async function verify(node: IpfsNode, request: CallRequest<'verify'>, call: Call): Promise<CallResult<'verify'>> {
   const { owner, mode, sinceMs, maxBytesPerSecond, repairTimeoutMs } = request
   await node.store.check()
-  if (findCopy(node, request, owner).state === 'missing')
+  if (findCopy(node, request, owner).state === 'missing') {
     return { blocks: 0, repaired: 0, lost: [], copy: { state: 'missing' } }
+  }
   call.report()
   const startMs = Date.now()
   const pin = toPin(request, owner)

@@ -132,13 +132,21 @@ export class BlockChannel {
     await this.#until(() => this.#isSecured || undefined)
   }
 
-  /** Call this one at a time. @throws {CorruptError} when a frame is malformed. */
+  /**
+   * Call this one at a time.
+   *
+   * @throws {CorruptError} when a frame is malformed.
+   */
   async read(): Promise<Frame> {
     if (this.#frames.length === 0) this.#socket?.resume()
     return await this.#until(() => this.#frames.shift())
   }
 
-  /** Resolves when the system has taken the frame. @param body.fill - writes all bytes of the body into the buffer of the frame. */
+  /**
+   * Resolves when the system has taken the frame.
+   *
+   * @param body.fill - writes all bytes of the body into the buffer of the frame.
+   */
   async write(message: Uint8Array, body?: { bytes: number; fill(buffer: Uint8Array): Promise<void> }): Promise<void> {
     const frame = allocate(HEADER_BYTES + message.length + (body?.bytes ?? 0))
     frame.writeUInt32BE(message.length, 0)
@@ -167,8 +175,9 @@ export class BlockChannel {
 
   #watchHandshake(socket: tls.TLSSocket, secureEvent: string): void {
     const onError = (cause: NodeJS.ErrnoException): void => {
-      if (cause.code !== 'ECONNRESET' && cause.code !== 'EPIPE')
+      if (cause.code !== 'ECONNRESET' && cause.code !== 'EPIPE') {
         this.close(new NotAdmittedError('the other side does not know the key of the channel', { cause }))
+      }
     }
     socket.prependListener('error', onError).once(secureEvent, () => {
       socket.off('error', onError)
@@ -186,7 +195,11 @@ export class BlockChannel {
     }
   }
 
-  /** Call this when bytes are in `#target`. @returns false to stop reading. */
+  /**
+   * Call this when bytes are in `#target`.
+   *
+   * @returns false to stop reading.
+   */
   #filled(bytes: number): boolean {
     if (this.#closed.signal.aborted) return false
     this.receivedBytes += bytes
@@ -210,7 +223,9 @@ export class BlockChannel {
   }
 }
 
-/** It trusts no certificate. Each connection has a context of its own, so it cannot resume the session of another one. */
+/**
+ * It trusts no certificate. Each connection has a context of its own, so it cannot resume the session of another one.
+ */
 function createContext(): tls.SecureContext {
   return tls.createSecureContext({ minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256', ca: [] })
 }
@@ -221,8 +236,9 @@ function* parseFrames(onFrame: (frame: Frame) => void): Generator<Uint8Array, ne
   for (;;) {
     yield header
     const [messageBytes, bodyBytes] = [header.readUInt32BE(0), header.readUInt32BE(4)]
-    if (messageBytes > MAX_LIST_BYTES || bodyBytes > MAX_BLOCK_BYTES)
+    if (messageBytes > MAX_LIST_BYTES || bodyBytes > MAX_BLOCK_BYTES) {
       throw new CorruptError(`a frame of ${messageBytes} and ${bodyBytes} bytes is too large`)
+    }
     const frame = { message: new Uint8Array(messageBytes), body: allocate(bodyBytes) }
     if (messageBytes > 0) yield frame.message
     if (bodyBytes > 0) yield frame.body

@@ -74,7 +74,9 @@ export class DagServer {
         if (!referrals.has(receiver)) referrals.set(receiver, [])
         referrals.get(receiver)?.push(position)
         return undefined
-      } else this.#remember(key, peer)
+      } else {
+        this.#remember(key, peer)
+      }
       return row
     })
     const sizes = rows.map((row) => row?.length ?? 0)
@@ -106,10 +108,12 @@ export class DagServer {
 
 /** Channels end all the time. Only a wrong key or a malformed frame is worth a warning. */
 export function logChannelEnd(logger: Logger, ipfsPeer: string, err: unknown): void {
-  if (err instanceof CorruptError || err instanceof NotAdmittedError)
+  if (err instanceof CorruptError || err instanceof NotAdmittedError) {
     logger.warn('A channel for blocks was refused; check the version of the other peer, and the network', {
       ipfsPeer,
       err,
     })
-  else logger.debug('A channel for blocks has ended', { ipfsPeer, err })
+  } else {
+    logger.debug('A channel for blocks has ended', { ipfsPeer, err })
+  }
 }

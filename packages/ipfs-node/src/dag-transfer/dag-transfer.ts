@@ -1,8 +1,8 @@
 /**
  * Copies the missing blocks of a DAG from other members.
  *
- * Each round asks the source for a manifest of the blocks below the missing ones, and then for those that are not stored.
- * So 4,096 blocks need few round trips, however deep they are, and a new version costs only its changes.
+ * Each round asks the source for a manifest of the blocks below the missing ones, and then for those that are not
+ * stored. So 4,096 blocks need few round trips, however deep they are, and a new version costs only its changes.
  *
  * The source refers blocks that it has sent before to their receiver. So receivers fetch different parts and swap them.
  * If a receiver fails or is slow, the source sends these blocks again.
@@ -90,8 +90,9 @@ export class DagTransfer {
 
   /** Closes all channels, by their streams. */
   stop(reason: Error): void {
-    for (const { streams } of this.#components.libp2p.getConnections())
+    for (const { streams } of this.#components.libp2p.getConnections()) {
       for (const stream of streams.filter(({ protocol }) => protocol === PROTOCOL)) stream.abort(reason)
+    }
   }
 
   /** Whether the node is a connected member whose channel has not failed lately. A Kubo has no channel. */
@@ -100,8 +101,8 @@ export class DagTransfer {
   }
 
   /**
-   * Fetches the missing blocks of DAGs that connected members have. After an abort, the blocks that are on their way are
-   * still stored, so that the next attempt does not fetch them again.
+   * Fetches the missing blocks of DAGs that connected members have. After an abort, the blocks that are on their way
+   * are still stored, so that the next attempt does not fetch them again.
    *
    * @param sources - nodes that have the roots. They are asked first. If there are only non-members, nobody is asked.
    * @returns `interrupted` if blocks have come, and a member was disconnected during its transfer.
@@ -115,13 +116,14 @@ export class DagTransfer {
       hasWorked = true
       options.onBlock(bytes)
     }
-    for (const member of members)
+    for (const member of members) {
       for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
         const outcome = await this.#pullFrom(member, roots, { ...options, onBlock })
         if (outcome === 'complete') return 'ended'
         if (outcome === 'ended') break
         isInterrupted ||= this.#newestConnection(member) === undefined
       }
+    }
     return hasWorked && isInterrupted ? 'interrupted' : 'ended'
   }
 
@@ -156,9 +158,11 @@ export class DagTransfer {
   #absent(roots: readonly CID[], limit: number, { isDirect }: PullOptions): CID[] {
     const { store } = this.#components
     const missing: CID[] = []
-    for (const root of roots)
-      if (missing.length < limit)
+    for (const root of roots) {
+      if (missing.length < limit) {
         missing.push(...(isDirect === true ? [root] : store.index.missing(root, limit - missing.length)))
+      }
+    }
     return missing.filter((cid) => store.size(cid) === undefined)
   }
 
@@ -206,8 +210,9 @@ export class DagTransfer {
     // Another pin, or an earlier attempt, has requested these blocks.
     await Promise.all(others)
     const rest = this.#notStored(shared)
-    if (rest.length > 0)
+    if (rest.length > 0) {
       await this.#fetch(rest, source, await source.window.acquire(bytesOf(rest), options.signal), options)
+    }
   }
 
   /** Fetches referred blocks. The source sends those that the member does not send in time. */
@@ -264,10 +269,13 @@ export class DagTransfer {
       const bytes = body.subarray(start, end)
       const list = lists.get(position)
       if (list !== rest.pending) client.window.answered(block.size)
-      if (list !== undefined) list.push(block)
+      if (list !== undefined) {
+        list.push(block)
+      }
       // Bitswap asks for a wrong block again. Then the sender checks its hash, and learns of the damage.
-      else if (!isBlockOf(block.cid, bytes)) rest.failed.push(block)
-      else {
+      else if (!isBlockOf(block.cid, bytes)) {
+        rest.failed.push(block)
+      } else {
         await transfer.put(block.cid, bytes)
         onBlock(bytes.byteLength)
       }

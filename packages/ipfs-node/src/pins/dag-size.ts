@@ -1,4 +1,7 @@
-/** Measures a pin with the index alone. The column `dagBytes` is not enough, because it counts a block once for each parent. */
+/**
+ * Measures a pin with the index alone. The column `dagBytes` is not enough, because it counts a block once for each
+ * parent.
+ */
 import { setImmediate as turn } from 'node:timers/promises'
 
 import type { BlockRow } from '../blockstore/block-index.ts'

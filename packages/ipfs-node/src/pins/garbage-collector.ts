@@ -1,14 +1,16 @@
 /**
- * Decides when leases end. Until then, a removed pin can come back with its content, and an upload or a fetch can continue.
+ * Decides when leases end. Until then, a removed pin can come back with its content, and an upload or a fetch can
+ * continue.
  *
  * - A lease ends after `leaseMs`. The oldest leases end earlier if the disk is almost full, or if a write does not fit.
  * - One collection runs at a time, and none that is known to find nothing.
  * - Collections use at most a tenth of the time, except when a write does not fit and there is garbage for certain.
  * - The pins may be incomplete after a start: a crash can lose the newest, and a rebuilt index has none. So nothing is
  *   deleted before `allow`.
- * - The peer may know pins that the node lacks still. So each collection that it has not asked for waits for its `permit`.
- * - A rebuilt index lacks the links of a lost block, so the rest of its pin looks like garbage. So while a pin is damaged,
- *   leases end only for a write that does not fit, and on request.
+ * - The peer may know pins that the node lacks still. So each collection that it has not asked for waits for its
+ *   `permit`.
+ * - A rebuilt index lacks the links of a lost block, so the rest of its pin looks like garbage. So while a pin is
+ *   damaged, leases end only for a write that does not fit, and on request.
  */
 import { Worker } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
@@ -25,11 +27,16 @@ import type { PinTable } from './pin-table.ts'
 const LOOK_MS = 60_000
 /** After a collection, wait until this many times its duration has passed since its beginning. */
 const TIME_SHARE = 10
-/** Only a write that does not fit ends a younger lease. So an upload in several requests works on an almost full disk. */
+/**
+ * Only a write that does not fit ends a younger lease. So an upload in several requests works on an almost full disk.
+ */
 const MIN_LEASE_MS = 600_000
 /** A lease may last longer by this share, so that one collection ends many leases. */
 const LATE_SHARE = 0.01
-/** How long a write waits for the peer's permit. The collection waits without a limit, because it could delete wanted content. */
+/**
+ * How long a write waits for the peer's permit. The collection waits without a limit, because it could delete wanted
+ * content.
+ */
 const PERMIT_MS = 30_000
 
 type Goal = Pick<CollectOptions, 'expiredMs' | 'neededBytes' | 'protectedMs'>
@@ -107,10 +114,15 @@ export class GarbageCollector {
     this.#mayHave('yes', this.#components.store.db.nowMs())
   }
 
-  /** Collects now, after a running collection. By default, all leases end. Yields the deleted blocks. @throws {NodeError} before `allow`. */
+  /**
+   * Collects now, after a running collection. By default, all leases end. Yields the deleted blocks.
+   *
+   * @throws {NodeError} before `allow`.
+   */
   async *collect(options: CollectOptions): AsyncGenerator<MultihashDigest> {
-    if (!this.#isAllowed)
+    if (!this.#isAllowed) {
       throw new NodeError('the peer has not compared its pins with the IPFS node yet; try again in a minute')
+    }
     while (this.#collection !== undefined) await this.#collection
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#collection = promise
@@ -130,7 +142,11 @@ export class GarbageCollector {
     }
   }
 
-  /** See `BlockStoreInit.freeUpSpace`. @returns true if space was freed. The write may need more, so call this again. */
+  /**
+   * See `BlockStoreInit.freeUpSpace`.
+   *
+   * @returns true if space was freed. The write may need more, so call this again.
+   */
   async freeUpSpace(neededBytes: number): Promise<boolean> {
     if (neededBytes === Infinity) this.#hasGarbage = 'yes'
     const goal = { expiredMs: -Infinity, neededBytes }
@@ -142,7 +158,10 @@ export class GarbageCollector {
     return this.#hasGarbage === 'yes' && (await free())
   }
 
-  /** Ends the leases that have expired, and the oldest others if the disk is almost full. Runs every minute. Never rejects. */
+  /**
+   * Ends the leases that have expired, and the oldest others if the disk is almost full. Runs every minute. Never
+   * rejects.
+   */
   async collectIfDue(): Promise<void> {
     const { logger, store } = this.#components
     try {
@@ -151,8 +170,9 @@ export class GarbageCollector {
       const nowMs = store.db.nowMs()
       const ageMs = nowMs - this.#oldestMs
       const isDue = ageMs >= this.#leaseMs * (1 + LATE_SHARE) || (neededBytes > 0 && ageMs >= MIN_LEASE_MS)
-      if (isDue && !this.#pauseIfDamaged())
+      if (isDue && !this.#pauseIfDamaged()) {
         await this.#start({ expiredMs: nowMs - this.#leaseMs, neededBytes, protectedMs: nowMs - MIN_LEASE_MS })
+      }
     } catch (err) {
       if (!this.#stopped.signal.aborted) logger.warn('The free space of the disk is unknown', { err })
     }
@@ -166,8 +186,9 @@ export class GarbageCollector {
   #pauseIfDamaged(): boolean {
     const { logger, table } = this.#components
     const [cid] = table.damaged(1)
-    if (cid !== undefined && !this.#isPaused)
+    if (cid !== undefined && !this.#isPaused) {
       logger.warn('Unpinned blocks stay while a pin is damaged or incomplete; see `pinset status`', { cid })
+    }
     this.#isPaused = cid !== undefined
     return this.#isPaused
   }

@@ -81,7 +81,10 @@ export class Pins {
     this.#onUnpin = init.onUnpin
   }
 
-  /** Undefined unless the store has all blocks that this pin would need. Reads no block. In `bytes`, a block counts once for each block that links to it. */
+  /**
+   * Undefined unless the store has all blocks that this pin would need. Reads no block. In `bytes`, a block counts once
+   * for each block that links to it.
+   */
   copy({ cid, isRecursive }: Omit<Pin, 'owner'>): CompleteCopy | undefined {
     const sql = isRecursive
       ? 'SELECT dagBytes AS bytes, checkedMs FROM blocks WHERE multihash = ? AND codec = ? AND pending = 0'
@@ -94,8 +97,9 @@ export class Pins {
    * Fetches missing and damaged blocks, then pins. Give one pin of any size, or many small ones. The small pins that
    * `sources` have share their requests, their write and their sync. Each other pin looks for its blocks by itself.
    *
-   * @param options.stallMs - the open pins fail when no block has come for this time. @default two minutes
-   * @returns a result for each pin. @throws only the reason of the signal.
+   * @param options.stallMs - the open pins fail when no block has come for this time. Default: two minutes.
+   * @returns a result for each pin.
+   * @throws only the reason of the signal.
    */
   async addMany(pins: readonly PinToAdd[], options: FetchOptions & { readonly stallMs?: number }): Promise<Fetched[]> {
     const { sources = [], progress = { blocks: 0, bytes: 0 }, stallMs = STALL_MS } = options
@@ -124,7 +128,8 @@ export class Pins {
    * Pins the CIDs whose blocks are all stored, in one transaction. An identity CID contains its first block.
    * With `keepsIncomplete`, the first block is enough: this keeps a damaged copy or an unfinished download.
    *
-   * @param options.isRestoring - the node may have lost pins. Then `keepsIncomplete` needs no first block if there may be blocks below it.
+   * @param options.isRestoring - the node may have lost pins. Then `keepsIncomplete` needs no first block if there may
+   *   be blocks below it.
    * @returns for each pin its copy, or undefined if blocks are missing.
    */
   async addPresent(
@@ -241,15 +246,18 @@ export class Pins {
     if (isRecursive) {
       await this.#pull(root, fetch)
       await walkDag(root, FETCH_CONCURRENCY, visit)
-    } else await this.#get(root, fetch)
+    } else {
+      await this.#get(root, fetch)
+    }
     await fetch.transfer.flush()
-    if (isRecursive && !store.isComplete(root) && store.index.missing(root, 1).length === 0)
+    if (isRecursive && !store.isComplete(root) && store.index.missing(root, 1).length === 0) {
       store.db.discard(new Error(`${root.toString()} counts as incomplete, but no block is missing`))
+    }
   }
 
   /**
-   * Fetches from the given sources. Without them, Bitswap finds a node with the root. If only non-members have the root,
-   * the members are not asked. Then a gateway with the root sends the rest.
+   * Fetches from the given sources. Without them, Bitswap finds a node with the root. If only non-members have the
+   * root, the members are not asked. Then a gateway with the root sends the rest.
    */
   async #pull(root: CID, fetch: Fetch): Promise<void> {
     const { store, dagTransfer, gateways } = this.#components

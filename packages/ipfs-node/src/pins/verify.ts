@@ -21,8 +21,9 @@ export async function verifyPin(
   const checked: CheckedStore = {
     async read(cid, parent) {
       const bytes = await store.get(cid, allocate(store.size(cid) ?? 0))
-      if (bytes === undefined && parent !== undefined && store.isComplete(parent) && !store.isComplete(cid))
+      if (bytes === undefined && parent !== undefined && store.isComplete(parent) && !store.isComplete(cid)) {
         db.discard(new Error(`the index lacks a link of ${parent.toString()}`))
+      }
       return bytes
     },
     async repair(cid, timeoutMs) {

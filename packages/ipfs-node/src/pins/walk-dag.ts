@@ -1,8 +1,15 @@
-/** Visits every block of a DAG once, several at a time. A block is visited after a block that links to it. After an error, no more blocks are visited. */
+/**
+ * Visits every block of a DAG once, several at a time. A block is visited after a block that links to it. After an
+ * error, no more blocks are visited.
+ */
 import { CidSet } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
 
-/** Resolves when every block was visited. @param visit - resolves with the CIDs to visit next. */
+/**
+ * Resolves when every block was visited.
+ *
+ * @param visit - resolves with the CIDs to visit next.
+ */
 export async function walkDag(
   root: CID,
   concurrency: number,
@@ -19,7 +26,9 @@ export async function walkDag(
       const links = await visit(cid)
       if (hasFailed) return
       // Go depth first, so that few blocks wait.
-      for (const link of links.toReversed()) if (visited.add(link)) waiting.push(link)
+      for (const link of links.toReversed()) {
+        if (visited.add(link)) waiting.push(link)
+      }
       start()
     }
   }

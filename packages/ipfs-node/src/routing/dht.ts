@@ -10,9 +10,11 @@ const MAX_RECORDS = 32
 const RECORDS_MS = 15_000
 
 export async function* findDhtProviders(dht: KadDHT, cid: CID, signal: AbortSignal): AsyncGenerator<Provider> {
-  for await (const event of requireResponse(dht.findProviders(cid, { signal })))
-    if (event.name === 'PROVIDER')
+  for await (const event of requireResponse(dht.findProviders(cid, { signal }))) {
+    if (event.name === 'PROVIDER') {
       yield* event.providers.map(({ id, multiaddrs }) => ({ id: id.toString(), addresses: multiaddrs.map(String) }))
+    }
+  }
 }
 
 /** The different records of an IPNS key, in base64. They are not verified. */
@@ -32,8 +34,9 @@ export async function findDhtRecords(dht: KadDHT, name: string, wanted: AbortSig
 /** The library reports a success even if no node has stored the record. */
 export async function putDhtRecord(dht: KadDHT, name: string, record: Uint8Array, signal: AbortSignal): Promise<void> {
   const events = await Array.fromAsync(requireResponse(dht.put(nameToRoutingKey(name), record, { signal })))
-  if (!events.some((event) => event.name === 'PEER_RESPONSE' && event.messageName === 'PUT_VALUE'))
+  if (!events.some((event) => event.name === 'PEER_RESPONSE' && event.messageName === 'PUT_VALUE')) {
     throw new Error('no node of the DHT has stored the record')
+  }
 }
 
 /** A query has failed only if no node has responded. In a large DHT, it is normal to reach the time limit. */

@@ -1,4 +1,7 @@
-/** Connects to the nodes and gateways that a user has named. A dial is shared by all its callers, and goes on when they stop waiting. */
+/**
+ * Connects to the nodes and gateways that a user has named. A dial is shared by all its callers, and goes on when they
+ * stop waiting.
+ */
 import type { Libp2p } from '@libp2p/interface'
 import { toError } from '@pinset/interface'
 import { parseGateway } from '@pinset/sources'

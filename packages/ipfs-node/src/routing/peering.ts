@@ -1,9 +1,12 @@
 /**
- * Keeps connections to the given nodes, and never stops dialling them. (The keep-alive of libp2p stops after five attempts.)
+ * Keeps connections to the given nodes, and never stops dialling them. (The keep-alive of libp2p stops after five
+ * attempts.)
  *
- * At its limit, libp2p refuses all new connections. So `Peering` acts before that: it evicts the oldest connection of a foreign node.
+ * At its limit, libp2p refuses all new connections. So `Peering` acts before that: it evicts the oldest connection of a
+ * foreign node.
  *
- * A node that has only a loopback address is behind a tunnel of the peer. Connections to its other addresses would bypass the peer, so they are closed.
+ * A node that has only a loopback address is behind a tunnel of the peer. Connections to its other addresses would
+ * bypass the peer, so they are closed.
  */
 import type { Connection, Libp2p, PeerId } from '@libp2p/interface'
 import { isLoopback } from '@libp2p/utils'
@@ -51,8 +54,9 @@ export class Peering {
   add(id: PeerId, addresses: Multiaddr[]): void {
     const name = id.toString()
     const known = this.#targets.get(name)
-    if (known === undefined && this.#targets.size >= MAX_TARGETS)
+    if (known === undefined && this.#targets.size >= MAX_TARGETS) {
       throw new NodeError(`there are ${MAX_TARGETS} peers already; remove one first`)
+    }
     const target = known ?? { id, addresses, hasMoved: false, failures: 0, timer: undefined }
     target.hasMoved ||= addresses.some((address) => !target.addresses.some((old) => old.equals(address)))
     target.addresses = addresses
@@ -97,8 +101,9 @@ export class Peering {
   #closeIfBypass(connection: Connection): void {
     const [tunnel, ...others] = this.#targets.get(connection.remotePeer.toString())?.addresses ?? []
     if (tunnel === undefined || others.length > 0 || !isLoopback(tunnel)) return
-    if (connection.direction === 'outbound' && !connection.remoteAddr.equals(tunnel))
+    if (connection.direction === 'outbound' && !connection.remoteAddr.equals(tunnel)) {
       connection.abort(new Error('members are reached through their tunnels'))
+    }
   }
 
   #freeUpSpace(): void {

@@ -1,8 +1,8 @@
 /**
  * Decides which addresses of a provider may be dialled.
  *
- * Anybody can announce a provider. So a public source must not lead this node into its private network. DNS names are resolved once, here, and the dial
- * uses the checked IP address.
+ * Anybody can announce a provider. So a public source must not lead this node into its private network. DNS names are
+ * resolved once, here, and the dial uses the checked IP address.
  */
 import { type Endpoint, multiaddrToEndpoint } from '@pinset/libp2p'
 import { isPublicIp } from '@pinset/sources'

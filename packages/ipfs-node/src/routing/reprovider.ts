@@ -1,6 +1,6 @@
 /**
- * Announces the public pins of this node in the DHT, so that any IPFS node can find them. The DHT forgets announcements after two days, so they are
- * repeated.
+ * Announces the public pins of this node in the DHT, so that any IPFS node can find them. The DHT forgets announcements
+ * after two days, so they are repeated.
  */
 import type { ContentRouting } from '@libp2p/interface'
 import { Worker } from '@pinset/dag'

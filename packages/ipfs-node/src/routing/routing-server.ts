@@ -1,7 +1,8 @@
 /**
  * Asks an HTTP server which nodes have a block.
  *
- * The server is not trusted: at most `MAX_RESPONSE_BYTES` are read, invalid entries are ignored, and redirects are not followed.
+ * The server is not trusted: at most `MAX_RESPONSE_BYTES` are read, invalid entries are ignored, and redirects are not
+ * followed.
  *
  * @see https://specs.ipfs.tech/routing/http-routing-v1/
  */
@@ -31,8 +32,9 @@ export async function* findProviders(server: string, cid: CID, signal: AbortSign
   if (status >= 300) throw new Error(`HTTP status ${status}`)
 
   if (response.headers['content-type']?.startsWith('application/x-ndjson') === true) {
-    for await (const { text } of readLines(body, { maxCharacters: MAX_RESPONSE_BYTES, toError: Error }))
+    for await (const { text } of readLines(body, { maxCharacters: MAX_RESPONSE_BYTES, toError: Error })) {
       yield* toProvider(parse(text))
+    }
   } else {
     const records = parse(await readText(body))?.Providers
     if (Array.isArray(records)) yield* records.flatMap(toProvider)

@@ -1,8 +1,10 @@
 /**
  * Finds nodes and gateways that have a block, with HTTP servers or the DHT, and connects to them.
  *
- * - Each server has its own limit of searches, so a server that hangs does not delay the others. A failing server is left alone for a while.
- * - A search ends when the block has arrived, after `TIMEOUT_MS`, with `ENOUGH` connections, or after `MAX_PROVIDERS` nodes.
+ * - Each server has its own limit of searches, so a server that hangs does not delay the others. A failing server is left
+ *   alone for a while.
+ * - A search ends when the block has arrived, after `TIMEOUT_MS`, with `ENOUGH` connections, or after `MAX_PROVIDERS`
+ *   nodes.
  * - Only a source in a private network may name private addresses.
  * - At most `MAX_CONNECTED` connections from searches stay open. The oldest is closed first.
  */
@@ -89,8 +91,9 @@ export class Routing {
     }))
     const dht = this.#libp2p.services['dht'] as KadDHT | undefined
     this.#dht = dht
-    if (dht !== undefined)
+    if (dht !== undefined) {
       sources.push({ name: 'the DHT', allowsPrivate: init.dht === 'private', ask: findDhtProviders.bind(null, dht) })
+    }
     this.#sources = sources.map((source) => ({ ...source, limit: pLimit(MAX_SEARCHES), backoff: new Backoff() }))
   }
 
@@ -118,8 +121,9 @@ export class Routing {
     const outcomes = await Promise.all(
       this.#sources.map((source) => source.limit(() => this.#searchIn(source, cid, wanted))),
     )
-    if (outcomes.some(({ results }) => results.includes('connected') || results.includes('gateway')))
+    if (outcomes.some(({ results }) => results.includes('connected') || results.includes('gateway'))) {
       return 'a node that should have it is connected, but has not sent it'
+    }
     return outcomes.map((outcome, index) => sentenceOf(this.#sources[index]?.name ?? '', outcome)).join('; ')
   }
 
@@ -157,8 +161,9 @@ export class Routing {
 
   /** Logs a problem once, not for each search. */
   #noteHealth(source: Source, problem: string): void {
-    if (problem !== '' && source.backoff.problem === '')
+    if (problem !== '' && source.backoff.problem === '') {
       this.#logger.warn(`${source.name} cannot be asked which nodes have some content`, { problem })
+    }
     source.backoff.note(problem)
   }
 
@@ -198,8 +203,9 @@ export class Routing {
 
 function sentenceOf(source: string, { results, problem }: Outcome): string {
   const known = results.length
-  if (known === 0)
+  if (known === 0) {
     return problem === '' ? `${source} knows no node that has it` : `${source} cannot be asked who has it: ${problem}`
+  }
   const nodes = `${source} knows ${known} ${known === 1 ? 'node that has' : 'nodes that have'} it, but none can be reached`
   const reasons = Object.entries(REASONS).flatMap(([result, reason]) => {
     const count = countOf(results, result)

@@ -1,4 +1,7 @@
-/** QUIC, WebSockets and TLS, only for connections that this node opens. Their code is loaded by the first dial that needs it. */
+/**
+ * QUIC, WebSockets and TLS, only for connections that this node opens. Their code is loaded by the first dial that
+ * needs it.
+ */
 import { type ConnectionEncrypter, type Transport, transportSymbol } from '@libp2p/interface'
 
 import { limitHandshake, type MuxerInit } from '../encrypter-and-muxer.ts'

@@ -1,4 +1,7 @@
-/** Dials QUIC. It has its own encryption and streams, so the read limits are added here. Loading this module fails without the native code. */
+/**
+ * Dials QUIC. It has its own encryption and streams, so the read limits are added here. Loading this module fails
+ * without the native code.
+ */
 import { quic } from '@chainsafe/libp2p-quic'
 import { type Startable, type StreamMuxerFactory, StreamMessageEvent, type Upgrader } from '@libp2p/interface'
 import type { AbstractStream } from '@libp2p/utils'

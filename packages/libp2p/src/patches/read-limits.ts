@@ -1,7 +1,7 @@
 /**
  * Limits the bytes that libp2p itself reads from another node, so that no node can keep this process busy.
  *
- * Patches `AbstractMessageStream` of @libp2p/utils. This is a guard, so nothing is read without it.
+ * Patches `AbstractMessageStream` of `@libp2p/utils`. This is a guard, so nothing is read without it.
  */
 import { type MessageStream, StreamMessageEvent } from '@libp2p/interface'
 import { type AbstractMessageStream, multiaddrConnectionPair } from '@libp2p/utils'
@@ -41,8 +41,8 @@ export function checkReadLimits(): void {
 }
 
 /**
- * Aborts the connection or stream if the protocol negotiation needs too many bytes. The negotiation of a stream ends when the stream has its protocol.
- * For a connection, call `endNegotiation`.
+ * Aborts the connection or stream if the protocol negotiation needs too many bytes. The negotiation of a stream ends
+ * when the stream has its protocol. For a connection, call `endNegotiation`.
  *
  * @param maxStreamBytes - by protocol, how many bytes a stream may receive after the negotiation.
  */
@@ -62,8 +62,9 @@ export function limitNegotiation(
   let leftBytes = MAX_NEGOTIATION_BYTES
   const abortUnlessAgreed = (): void => {
     // A negotiation that waits to send may still succeed. The time limit of libp2p ends it otherwise.
-    if (stream.dispatchReadBuffer === dispatch && !stream.protocol && !stream.writableNeedsDrain)
+    if (stream.dispatchReadBuffer === dispatch && !stream.protocol && !stream.writableNeedsDrain) {
       stream.abort(new Error('the protocol negotiation is too long'))
+    }
   }
   const dispatch = (): void => {
     if (stream.protocol) {

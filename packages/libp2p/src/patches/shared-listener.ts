@@ -1,5 +1,6 @@
 /**
- * Lets a second protocol share the TCP port of libp2p. `@libp2p/tcp` has no option for this, so this patch takes the new connections of its server.
+ * Lets a second protocol share the TCP port of libp2p. `@libp2p/tcp` has no option for this, so this patch takes the
+ * new connections of its server.
  *
  * The side that dials speaks first in both protocols. libp2p never begins with the first byte of `prefix`.
  */

@@ -1,4 +1,6 @@
-/** Two costs of each noise message. A small message, such as a Raft response, needs a third less CPU time without them. */
+/**
+ * Two costs of each noise message. A small message, such as a Raft response, needs a third less CPU time without them.
+ */
 import type { MessageStream } from '@libp2p/interface'
 
 /** For a longer message, the copy costs more than the writes. */
@@ -13,13 +15,16 @@ interface Decoding {
   }
 }
 
-/** @libp2p/tcp makes a system call, and so a packet, for each part of a message. Noise has up to four parts. */
+/** `@libp2p/tcp` makes a system call, and so a packet, for each part of a message. Noise has up to four parts. */
 export function joinWrites(connection: MessageStream): void {
   const send = connection.send.bind(connection)
   connection.send = (data) => send(data.byteLength > MAX_JOINED_BYTES ? data : data.subarray())
 }
 
-/** After each message, @libp2p/noise throws an error with a stack trace to say that the next length is missing. With a length of 0, it waits as well. */
+/**
+ * After each message, `@libp2p/noise` throws an error with a stack trace to say that the next length is missing. With a
+ * length of 0, it waits as well.
+ */
 export function awaitLengthsQuietly(encrypted: MessageStream): void {
   const { decoder } = encrypted as Decoding
   if (typeof decoder?.lengthDecoder !== 'function' || decoder.encodingLength?.(0) !== LENGTH_BYTES) return

@@ -8,8 +8,9 @@ const WINDOW_UPDATE = 1
 /**
  * Make yamux send a window update only when the other side has used half of its window.
  *
- * @libp2p/yamux sends an update after every data frame, so each small message causes a second one. Go's yamux waits as well. The next update
- * includes those that were held back, so the other side may always send at least half of the window.
+ * `@libp2p/yamux` sends an update after every data frame, so each small message causes a second one. Go's yamux waits
+ * as well. The next update includes those that were held back, so the other side may always send at least half of the
+ * window.
  *
  * The muxer must hand over one whole frame at a time. The patch removes itself at the first other write.
  */
@@ -24,8 +25,9 @@ export function holdWindowUpdates(connection: MessageStream, windowBytes: number
       return send(frame)
     }
 
-    if (frame.byteLength !== HEADER_BYTES || !(frame instanceof Uint8Array) || frame[1] !== WINDOW_UPDATE)
+    if (frame.byteLength !== HEADER_BYTES || !(frame instanceof Uint8Array) || frame[1] !== WINDOW_UPDATE) {
       return send(frame)
+    }
     const header = new DataView(frame.buffer, frame.byteOffset)
     const flags = header.getUint16(2)
     const stream = header.getUint32(4)

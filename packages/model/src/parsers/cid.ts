@@ -19,7 +19,11 @@ let sharedEnd = 0
 /** The characters of the last text of a CID. */
 const textCodes = [base32.prefix.charCodeAt(0)]
 
-/** A CID from a copy of its bytes. @throws {Error} when they are no CID. */
+/**
+ * A CID from a copy of its bytes.
+ *
+ * @throws {Error} when they are no CID.
+ */
 export function cidFromBytes(bytes: Uint8Array): CID {
   return usualCid(bytes) ?? checkDecodedCid(CID.decode(new Uint8Array(bytes)))
 }
@@ -68,7 +72,10 @@ function parseVersion1(text: string): CID {
   return cid
 }
 
-/** The bytes after the prefix, in a third of the time of `base32.decode`. Empty for anything but plain digits, which that function has to judge. */
+/**
+ * The bytes after the prefix, in a third of the time of `base32.decode`. Empty for anything but plain digits, which
+ * that function has to judge.
+ */
 function decodeBase32(text: string): Uint8Array {
   const bytes = new Uint8Array(((text.length - 1) * 5) >> 3)
   let [rest, bits] = [0, 0]
@@ -85,7 +92,9 @@ function decodeBase32(text: string): Uint8Array {
   return rest === 0 && bits < 5 ? bytes : new Uint8Array(0)
 }
 
-/** The same text as `cid.toString()`, which keeps each text in a cache. The cache takes ten times as long as the text. */
+/**
+ * The same text as `cid.toString()`, which keeps each text in a cache. The cache takes ten times as long as the text.
+ */
 export function cidText(cid: CID): string {
   const { version, bytes } = cid
   if (version === 0 || bytes.length > MAX_ARGUMENTS) return cid.toString()
@@ -118,7 +127,10 @@ export function bothVersionsOf(cid: CID): readonly CID[] {
   return other === undefined ? [cid] : [cid, other]
 }
 
-/** Version 1 of a CID of version 0, and the reverse. Both name the same block, but have separate pins. Undefined if there is no version 0. */
+/**
+ * Version 1 of a CID of version 0, and the reverse. Both name the same block, but have separate pins. Undefined if
+ * there is no version 0.
+ */
 export function otherVersionOf(cid: CID): CID | undefined {
   if (cid.version === 0) return cid.toV1()
   return cid.code === DAG_PB && cid.multihash.code === SHA2_256 && cid.multihash.size === 32 ? cid.toV0() : undefined
@@ -129,7 +141,10 @@ export function isUsualCid(bytes: Uint8Array): boolean {
   return bytes[0] === 1 && bytes[3] === bytes.length - 4 && ((bytes[1] ?? 0) | (bytes[2] ?? 0) | bytes[3]) < 128
 }
 
-/** Makes a usual CID without the general decoder; null for others. Some CIDs share a buffer, because a buffer for each CID takes most of the time. */
+/**
+ * Makes a usual CID without the general decoder; null for others. Some CIDs share a buffer, because a buffer for each
+ * CID takes most of the time.
+ */
 function usualCid(bytes: Uint8Array): CID | null {
   if (!isUsualCid(bytes)) return null
   const codec = bytes[1] ?? 0

@@ -18,7 +18,8 @@ const URI = /^(ipfs|ipns):\/\/([^/?#]+)([^?#]*)/u
 const SUBDOMAIN = /^([^.]+)\.(ipfs|ipns)\.(.+)$/u
 
 /**
- * Reads `/ipfs/CID/path`, `ipfs://CID/path`, `https://HOST/ipfs/CID/path` and `https://CID.ipfs.HOST/path`, and the same forms for IPNS.
+ * Reads `/ipfs/CID/path`, `ipfs://CID/path`, `https://HOST/ipfs/CID/path` and `https://CID.ipfs.HOST/path`, and the
+ * same forms for IPNS.
  *
  * @returns undefined for any other text, also for a bare CID, and for a text above `TEXT_LIMITS.maxPathCharacters`.
  */

@@ -7,7 +7,10 @@ export function followsName({ source }: Pick<Follow, 'source'>): boolean {
   return parseContentAddress(source)?.namespace === 'ipns'
 }
 
-/** The owner of the pins of a followed list. No user has a name with a colon, so a source cannot change the pins of anybody else. */
+/**
+ * The owner of the pins of a followed list. No user has a name with a colon, so a source cannot change the pins of
+ * anybody else.
+ */
 export function followOwner({ name }: Pick<Follow, 'name'>): string {
   return `follow:${name}`
 }

@@ -1,4 +1,7 @@
-/** Lists one line for each name, in pages. Versions are counted in the index, so only the newest version of a name is read. */
+/**
+ * Lists one line for each name, in pages. Versions are counted in the index, so only the newest version of a name is
+ * read.
+ */
 import type { AbortOptions, IndexedRequest, ListedName, PinRecord, PinsetView } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
@@ -18,7 +21,10 @@ export interface NameFilter extends AbortOptions {
   readonly after?: { readonly name: string; readonly owner: string } | { readonly cid: CID } | undefined
 }
 
-/** The names in the order of their UTF-8 bytes and then of their owners. The CIDs without a name follow, in the order of their bytes. */
+/**
+ * The names in the order of their UTF-8 bytes and then of their owners. The CIDs without a name follow, in the order of
+ * their bytes.
+ */
 export async function* listNames(view: PinsetView, filter: NameFilter): AsyncGenerator<ListedName> {
   const { search = '', after, signal } = filter
   if (after === undefined || 'name' in after) yield* named(view, filter, after)
@@ -29,8 +35,9 @@ export async function* listNames(view: PinsetView, filter: NameFilter): AsyncGen
     ...(after !== undefined && 'cid' in after && { after: after.cid }),
   })) {
     const request = newestRequest(record, ({ name }) => name === '')
-    if (request !== undefined && (search === '' || cidText(request.cid).startsWith(search)))
+    if (request !== undefined && (search === '' || cidText(request.cid).startsWith(search))) {
       yield toListedName({ request, record }, record.requests.filter(({ name }) => name === '').length)
+    }
   }
 }
 
@@ -64,8 +71,9 @@ async function* named(
     const { name, owner } = request
     if ((name === after?.name && owner <= after.owner) || !name.toLowerCase().includes(wanted)) continue
     const last = page.at(-1)
-    if (last?.newest.name === name && last.newest.owner === owner) last.versions += 1
-    else {
+    if (last?.newest.name === name && last.newest.owner === owner) {
+      last.versions += 1
+    } else {
       if (page.length === PAGE_SIZE) yield* await flush()
       page.push({ newest: request, versions: 1 })
     }

@@ -29,7 +29,8 @@ export async function checkSite(root: Pin['cid'], entries: AsyncIterable<IpfsLin
   } catch {
     return result('')
   }
-  if (names.includes('package.json'))
+  if (names.includes('package.json')) {
     return result('has a package.json, so it may be the source of a site; publish its build, such as the folder dist')
+  }
   return result(names.includes('index.html') ? '' : 'has no index.html at its top, so visitors get a list of its files')
 }

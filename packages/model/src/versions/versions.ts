@@ -44,13 +44,17 @@ export async function* listRequests(view: PinsetView, filter: RequestFilter): As
     records = (await view.find([cid])).flatMap((record) => record ?? [])
     const named = records[0]?.requests.filter((request) => request.name !== '' && isSelected(request)) ?? []
     const names = new Map(named.map((request) => [`${request.name}\0${request.owner}`, request]))
-    for (const [, each] of [...names].sort(([a], [b]) => (a < b ? -1 : 1)))
-      for await (const version of namedRequests(view, { owner: each.owner, name: each.name, signal }))
+    for (const [, each] of [...names].sort(([a], [b]) => (a < b ? -1 : 1))) {
+      for await (const version of namedRequests(view, { owner: each.owner, name: each.name, signal })) {
         if (version.cid.equals(cid)) yield version
+      }
+    }
   }
-  for await (const record of records)
-    for (const request of record.requests)
+  for await (const record of records) {
+    for (const request of record.requests) {
       if (request.name === '' && isSelected(request)) yield toListedRequest({ request, record }, 0)
+    }
+  }
 }
 
 async function* namedRequests(view: PinsetView, { owner, name, signal }: RequestFilter): AsyncGenerator<ListedRequest> {
@@ -65,15 +69,18 @@ async function* namedRequests(view: PinsetView, { owner, name, signal }: Request
   }
   for await (const found of versionsIn(view, { owner, name }, { signal })) {
     const first = buffered[0]?.request
-    if (first !== undefined && (first.name !== found.request.name || first.owner !== found.request.owner))
+    if (first !== undefined && (first.name !== found.request.name || first.owner !== found.request.owner)) {
       yield* flush()
+    }
     buffered.push(found)
     if (buffered.length > MAX_BUFFERED_VERSIONS) {
       const stored: number[] = []
       for await (const { request } of versionsIn(view, found.request, { signal })) stored.push(request.version)
       numbers = versionNumbers(stored).toReversed()
     }
-    if (numbers.length > 0) for (const each of buffered.splice(0)) yield toListedRequest(each, numbers.pop() ?? 0)
+    if (numbers.length > 0) {
+      for (const each of buffered.splice(0)) yield toListedRequest(each, numbers.pop() ?? 0)
+    }
   }
   yield* flush()
 }
@@ -84,8 +91,9 @@ export async function* versionsIn(
   { owner, name }: Pick<RequestFilter, 'owner' | 'name'>,
   { signal }: AbortOptions = {},
 ): AsyncGenerator<FoundRequest> {
-  for await (const page of inBatches(view.requests({ by: 'name', owner, name }, { signal }), PAGE_SIZE))
+  for await (const page of inBatches(view.requests({ by: 'name', owner, name }, { signal }), PAGE_SIZE)) {
     yield* await findRequests(view, page)
+  }
 }
 
 /** Reads the requests of these index entries, in order. */
@@ -100,7 +108,11 @@ export async function findRequests(view: PinsetView, entries: readonly IndexedRe
   })
 }
 
-/** The request with this id in the record of its CID. @param onlyOwner - the requests of other owners count as missing. */
+/**
+ * The request with this id in the record of its CID.
+ *
+ * @param onlyOwner - the requests of other owners count as missing.
+ */
 export function requestWithId(record: PinRecord | undefined, id: string, onlyOwner?: string): FoundRequest | undefined {
   const request = record?.requests.find((each) => (onlyOwner ?? each.owner) === each.owner && requestIdOf(each) === id)
   return record === undefined || request === undefined ? undefined : { request, record }
@@ -114,7 +126,10 @@ export function newestRequest(
   return record?.requests.filter(fits).sort((a, b) => b.createdMs - a.createdMs)[0]
 }
 
-/** The numbers that people see: each is the stored number, but higher than that of the version before. Both lists have the newest first. */
+/**
+ * The numbers that people see: each is the stored number, but higher than that of the version before. Both lists have
+ * the newest first.
+ */
 export function versionNumbers(stored: readonly number[]): number[] {
   const numbers: number[] = []
   for (const number of stored.toReversed()) {
@@ -155,7 +170,10 @@ export function isWeaker(next: PinOptions, present: PinOptions): boolean {
   )
 }
 
-/** `present` with the given options. A replication factor of 0 counts as not given. If the other factor does not fit a given one, both are the same. */
+/**
+ * `present` with the given options. A replication factor of 0 counts as not given. If the other factor does not fit a
+ * given one, both are the same.
+ */
 export function withOptions<Present extends PinOptions>(present: Present, given: Partial<PinOptions>): Present {
   const defined = Object.entries<unknown>(given).filter(([, value]) => value !== undefined)
   let min = given.replicationFactorMin || present.replicationFactorMin

@@ -1,5 +1,6 @@
 /**
- * The text of an invitation: one line with which a new peer joins a cluster. The peer keeps it in a file until it has joined.
+ * The text of an invitation: one line with which a new peer joins a cluster. The peer keeps it in a file until it has
+ * joined.
  *
  * The line is `pinset1` and then, in base64url, the encoded message and the first 4 bytes of its SHA-256 as a checksum.
  */
@@ -66,10 +67,11 @@ export function invitationToToken({ clusterId, ...invitation }: InvitationText):
 /** @throws {InvalidRequestError} The message never contains the invitation, because that is a secret. */
 export function tokenToInvitation(token: string): InvitationText {
   const text = token.trim()
-  if (!text.startsWith(PREFIX))
+  if (!text.startsWith(PREFIX)) {
     throw new InvalidRequestError(
       `this is not an invitation: an invitation begins with "${PREFIX}". Run \`pinset invite\` on a peer of the cluster to print one`,
     )
+  }
   const all = Buffer.from(text.slice(PREFIX.length), 'base64url')
   const bytes = all.subarray(0, Math.max(0, all.length - CHECK_BYTES))
   if (all.length <= CHECK_BYTES || !all.subarray(-CHECK_BYTES).equals(check(bytes))) {

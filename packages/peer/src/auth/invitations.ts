@@ -27,16 +27,18 @@ export function createInvitations(
     async create({ name, expireAtMs, mayBeAway }, options) {
       const createdMs = Date.now()
       checkName(name)
-      if (name === PREPARED_INVITATION)
+      if (name === PREPARED_INVITATION) {
         throw new InvalidRequestError(`the name ${name} is reserved; choose another one`)
+      }
       checkExpiry('the invitation', expireAtMs, createdMs)
       const { clusterId, relation } = consensus.status()
-      if (clusterId === null || relation !== 'member')
+      if (clusterId === null || relation !== 'member') {
         throw new InvalidRequestError(
           relation === 'removed'
             ? 'this peer was removed from its cluster; run `pinset invite` on a member'
             : 'this peer is not a member of a cluster yet; run `pinset invite` on a peer that is',
         )
+      }
       const ticket = new Uint8Array(randomBytes(TICKET_BYTES))
       const ticketHash = new Uint8Array(hash('sha256', ticket, 'buffer'))
       const invitation = { name, createdMs, expireAtMs, mayBeAway, ticketHash, used: null }

@@ -1,8 +1,9 @@
 /**
  * Passwords for basic authentication.
  *
- * The token of a user with a password is the scrypt hash of that password. The state has the salt and the SHA-256 hash of the token. So every peer can
- * turn the password into the same token, and each guess of an attacker who has the state costs one scrypt.
+ * The token of a user with a password is the scrypt hash of that password. The state has the salt and the SHA-256 hash
+ * of the token. So every peer can turn the password into the same token, and each guess of an attacker who has the
+ * state costs one scrypt.
  */
 import { Shares } from '@pinset/api'
 import { OverloadedError, type StoredUser } from '@pinset/interface'
@@ -22,12 +23,18 @@ export async function hashNewPassword(password: string): Promise<{ token: string
 
 /** Runs one scrypt at a time, and caches the right password of each user. */
 export class PasswordChecker {
-  /** The pending checks and the successful check of each user, by a salted fast hash of the password. They go away with the user. */
+  /**
+   * The pending checks and the successful check of each user, by a salted fast hash of the password. They go away with
+   * the user.
+   */
   readonly #checks = new WeakMap<StoredUser, Map<string, Promise<string | null>>>()
   #queue: Promise<unknown> = Promise.resolve()
   readonly #pending = new Shares(MAX_PENDING)
 
-  /** @returns the token, or null if the user has another password or none. @throws {OverloadedError} */
+  /**
+   * @returns the token, or null if the user has another password or none.
+   * @throws {OverloadedError}
+   */
   async check(user: StoredUser, password: string, address: string): Promise<string | null> {
     const { passwordSalt, tokenHash } = user
     if (passwordSalt === null) return null
@@ -36,8 +43,9 @@ export class PasswordChecker {
     const key = hash('sha256', Buffer.concat([passwordSalt, Buffer.from(password)]))
     const known = checks.get(key)
     if (known !== undefined) return await known
-    if (!this.#pending.allows([address]))
+    if (!this.#pending.allows([address])) {
       throw new OverloadedError('too many passwords wait for their check; repeat the request later, or use a token')
+    }
     const check = this.#queue.then(async () => {
       const token = await deriveToken(password, passwordSalt)
       return timingSafeEqual(hashOf(token), tokenHash) ? token : null

@@ -1,8 +1,8 @@
 /**
  * Remembers that this peer is out of its cluster, so that its list of users is old.
  *
- * A peer that was off during its removal hears of it from a member, and its log does not have it. So a marker file keeps this knowledge
- * for the next start. The marker ends when the peer is a member again and has caught up.
+ * A peer that was off during its removal hears of it from a member, and its log does not have it. So a marker file
+ * keeps this knowledge for the next start. The marker ends when the peer is a member again and has caught up.
  */
 import type { ClusterStatus, Consensus, Logger, Startable } from '@pinset/interface'
 import { rm } from 'node:fs/promises'

@@ -1,4 +1,7 @@
-/** The users of the cluster, and the administrator of this machine, whose token is in a file that only its owner can read. */
+/**
+ * The users of the cluster, and the administrator of this machine, whose token is in a file that only its owner can
+ * read.
+ */
 import { checkExpiry, checkText } from '@pinset/cluster'
 import { decryptLink } from '@pinset/endpoints'
 import {
@@ -27,7 +30,10 @@ import { type DataDirectory, tryReadFile, writeFileAtomic } from '../repo/data-d
 import { hashNewPassword, PasswordChecker } from './passwords.ts'
 import { createPageToken, createToken, hashOf, TOKEN } from './tokens.ts'
 
-/** Nobody has the token of this user. The secret of the cluster cannot be the key for links, because invitations contain it. */
+/**
+ * Nobody has the token of this user. The secret of the cluster cannot be the key for links, because invitations contain
+ * it.
+ */
 const LINK_USER = { name: 'local-links', scope: 'read', expireAtMs: null } as const
 
 export class ClusterUsers implements Users {
@@ -43,7 +49,9 @@ export class ClusterUsers implements Users {
   readonly #passwords = new PasswordChecker()
   readonly #removal: { readonly isRemoved: boolean }
 
-  /** @param localToken - the token of the administrator of this machine. It also counts when the cluster has no quorum. */
+  /**
+   * @param localToken - the token of the administrator of this machine. It also counts when the cluster has no quorum.
+   */
   constructor(
     consensus: Pick<Consensus, 'find' | 'logUserChange' | 'time' | 'users'>,
     localToken: string,
@@ -84,10 +92,11 @@ export class ClusterUsers implements Users {
     checkQuota(user, quota)
     const expired = this.#expiredNames()
     // Requests that run at the same time may exceed the limit a little.
-    if (this.count - expired.length >= USER_LIMITS.maxUsers)
+    if (this.count - expired.length >= USER_LIMITS.maxUsers) {
       throw new RefusedError(
         `the cluster has the maximum of ${countText(USER_LIMITS.maxUsers, 'user')}; remove one with \`pinset users rm\``,
       )
+    }
     const { token, passwordSalt } =
       password === undefined ? { token: createToken(), passwordSalt: null } : await hashNewPassword(password)
     const stored = { ...user, tokenHash: hashOf(token), passwordSalt }
@@ -109,8 +118,9 @@ export class ClusterUsers implements Users {
     await this.#consensus.find([], { ...options, consistency: 'linearizable' })
     const user = name === LOCAL_USER ? this.#local : this.#consensus.users().byName.get(name)
     if (user === undefined) throw unknownUser(name)
-    if (quota.maxPins === undefined && quota.maxBytes === undefined)
+    if (quota.maxPins === undefined && quota.maxBytes === undefined) {
       throw new InvalidRequestError('give a limit in bytes, in pins, or both')
+    }
     checkQuota(user, quota)
     const { revision } = await this.#consensus.logUserChange({ kind: 'set-quota', owner: user.owner, quota }, options)
     return { user: withoutHash(user), revision }
@@ -133,8 +143,9 @@ export class ClusterUsers implements Users {
     const signer = this.#find(signature, () => link !== undefined)
     const cid = cidOfRequestId(link?.requestId ?? '')
     if (link === undefined || signer === null || cid === null) return null
-    if (this.#unapplied.mayChange({ kind: 'pin', cid }) || this.#unapplied.mayChange({ kind: 'denylist' }))
+    if (this.#unapplied.mayChange({ kind: 'pin', cid }) || this.#unapplied.mayChange({ kind: 'denylist' })) {
       throw new NoLeaderError('this peer is not up to date; try again later')
+    }
     return { ...link, signer }
   }
 
@@ -165,8 +176,9 @@ export class ClusterUsers implements Users {
   #expiredNames(): readonly string[] {
     const { passedMs } = this.#consensus.time()
     const names: string[] = []
-    for (const user of this.#consensus.users().byName.values())
+    for (const user of this.#consensus.users().byName.values()) {
       if (hasExpired(user, passedMs) && names.push(user.name) === USER_LIMITS.maxExpiredPerChange) break
+    }
     return names
   }
 }
@@ -196,31 +208,36 @@ function checkUser({ name, scope, owner = '', password, expireAtMs }: NewUser): 
   checkName(name)
   if (owner !== '') checkName(owner)
   if (password === '') throw new InvalidRequestError('the password must have at least one character')
-  if (password !== undefined && Buffer.byteLength(password) > USER_LIMITS.maxPasswordBytes)
+  if (password !== undefined && Buffer.byteLength(password) > USER_LIMITS.maxPasswordBytes) {
     throw new InvalidRequestError(`the password must have at most ${USER_LIMITS.maxPasswordBytes} bytes`)
+  }
   // Clients shorten the path /users/.. before they send it, so nobody could remove this user.
   if (name === '.' || name === '..') throw new InvalidRequestError('the name of a user must not be "." or ".."')
-  if (name === LOCAL_USER)
+  if (name === LOCAL_USER) {
     throw new InvalidRequestError(
       `"${LOCAL_USER}" is the name of everybody who can read the data directory of a peer; choose another name`,
     )
+  }
   if (!SCOPES.includes(scope)) throw new InvalidRequestError(`the scope must be one of ${SCOPES.join(', ')}`)
   if (expireAtMs !== null) checkExpiry('the token', expireAtMs, Date.now())
 }
 
 function checkQuota({ name, owner }: User, { maxPins, maxBytes }: QuotaChange): void {
   const limits = [maxPins, maxBytes].filter((limit) => limit !== undefined)
-  if (limits.some((limit) => limit !== null && !(Number.isSafeInteger(limit) && limit >= 0)))
+  if (limits.some((limit) => limit !== null && !(Number.isSafeInteger(limit) && limit >= 0))) {
     throw new InvalidRequestError('a limit of a quota must be a whole number from 0')
-  if (owner === '' && limits.length > 0)
+  }
+  if (owner === '' && limits.length > 0) {
     throw new InvalidRequestError(
       `the pins of ${name} belong to the administrators, who have no quota; use the scope pin or add, and another owner than ${LOCAL_USER}`,
     )
+  }
 }
 
 /** Basic authentication cannot send a name with a colon. */
 function checkName(name: string): void {
   checkText('the name of the user', name, USER_LIMITS.maxNameBytes)
-  if (name === '' || name.includes(':'))
+  if (name === '' || name.includes(':')) {
     throw new InvalidRequestError('the name of a user must have at least one character, and no colon')
+  }
 }

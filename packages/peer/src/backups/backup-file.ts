@@ -1,4 +1,6 @@
-/** A backup file has a signature, and then a gzip stream of the chunks of a snapshot. Each chunk comes after its length. */
+/**
+ * A backup file has a signature, and then a gzip stream of the chunks of a snapshot. Each chunk comes after its length.
+ */
 import { rowsToPins } from '@pinset/consensus'
 import { FrameReader, pause } from '@pinset/dag'
 import { exportedRequests } from '@pinset/endpoints'
@@ -25,7 +27,11 @@ export async function* writeBackupFile(snapshot: StateSnapshot, signal?: AbortSi
   for await (const bytes of pipeline(frames(), createGzip(), () => {})) yield* [...pending.splice(0), bytes as Buffer]
 }
 
-/** The chunks of the snapshot in a backup file. @throws {CorruptError} */
+/**
+ * The chunks of the snapshot in a backup file.
+ *
+ * @throws {CorruptError}
+ */
 export async function* readBackupFile(file: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const toError = (problem: string): Error => new CorruptError(problem)
   async function* compressed(): AsyncGenerator<Uint8Array> {
@@ -37,14 +43,19 @@ export async function* readBackupFile(file: AsyncIterable<Uint8Array>): AsyncGen
   try {
     const bytes = pipeline(compressed(), createGunzip(), () => {})
     await using frames = new FrameReader(bytes, toError)
-    while (await frames.hasMore())
+    while (await frames.hasMore()) {
       yield await frames.bytes((await frames.bytes(LENGTH_BYTES)).readUIntBE(0, LENGTH_BYTES))
+    }
   } catch (error) {
     throw isErrno(error, 'Z_BUF_ERROR', 'Z_DATA_ERROR') ? toError((error as Error).message) : error
   }
 }
 
-/** The pin requests in a backup file, in the order of their CIDs. Use them only if the end comes without an error. @throws {CorruptError} */
+/**
+ * The pin requests in a backup file, in the order of their CIDs. Use them only if the end comes without an error.
+ *
+ * @throws {CorruptError}
+ */
 export async function* readBackupPins(file: AsyncIterable<Uint8Array>): AsyncGenerator<readonly ExportedRequest[]> {
   const verifier = new SnapshotVerifier()
   for await (const chunk of readBackupFile(file)) {

@@ -13,7 +13,10 @@ import { join } from 'node:path'
 import { atEnd } from '../at-end.ts'
 import { writeBackupFile } from './backup-file.ts'
 
-/** The pause after the start, after a failure, and while there are no pins. People often import a long list right after the first start. */
+/**
+ * The pause after the start, after a failure, and while there are no pins. People often import a long list right after
+ * the first start.
+ */
 const RETRY_MS = 600_000
 const MAX_PAUSE_MS = 86_400_000
 /** The peer needs this space for its log. */
@@ -49,7 +52,8 @@ export function startBackups(
 
   /** @returns how long to wait for the next attempt. */
   const writeIfDue = async (signal: AbortSignal): Promise<number> => {
-    // Either the clock was wrong when it wrote a file of the future, or it is wrong now. So such a file stays, and does not count.
+    // Either the clock was wrong when it wrote a file of the future, or it is wrong now. So such a file stays, and does
+    // not count.
     const past = (await backupsIn(directory)).filter((backup) => backup.timeMs <= Date.now())
     const lastMs = past.at(-1)?.timeMs ?? null
     status = { ...status, lastMs }
@@ -91,10 +95,11 @@ export function startBackups(
 async function write(directory: string, file: AsyncIterable<Uint8Array>, pins: number, timeMs: number): Promise<void> {
   await mkdir(directory, { recursive: true, mode: 0o700 })
   const { bavail, bsize } = await statfs(directory)
-  if (bavail * bsize < RESERVED_BYTES + pins * MAX_BYTES_PER_PIN)
+  if (bavail * bsize < RESERVED_BYTES + pins * MAX_BYTES_PER_PIN) {
     throw new NoSpaceError(
       'the disk is nearly full; free some space, or keep fewer backups with the setting backups.keep',
     )
+  }
   const temporary = join(directory, 'new')
   await using _ = atEnd(() => rm(temporary, { force: true }))
   await writeFile(temporary, file, { mode: 0o600, flush: true })

@@ -1,4 +1,7 @@
-/** The unattended start: a peer without data asks the listed addresses until it can join their cluster, or may create it. */
+/**
+ * The unattended start: a peer without data asks the listed addresses until it can join their cluster, or may create
+ * it.
+ */
 import { type Logger, messageOf, type MultiaddrText, RefusedError } from '@pinset/interface'
 import { declareCall, field } from '@pinset/protocol'
 import { CONSENSUS_METHODS, isEmpty, type JoinInit, parsePreparedSecret, type PreparedSecret } from '@pinset/replica'
@@ -40,7 +43,11 @@ export function parseBootstrap({ peers, secret }: BootstrapOptions): Bootstrap {
   return { peers: parsePeerList(peers), ...parsePreparedSecret(secret) }
 }
 
-/** How an empty peer joins. @param onFound - is called when this peer may create the cluster. */
+/**
+ * How an empty peer joins.
+ *
+ * @param onFound - is called when this peer may create the cluster.
+ */
 export function joinByList(components: Components, bootstrap: Bootstrap, onFound: () => void): JoinInit {
   const { transport, storage, logger } = components
   transport.handle(CONFIRM_EMPTY, async () => {
@@ -81,10 +88,12 @@ async function ask(
     const { clusterId } = await transport.callAddress(target, CONSENSUS_METHODS.identify, null, { signal })
     if (clusterId !== null) return { kind: 'in-cluster', address, peerId }
     const theirs = await transport.callAddress(target, CONFIRM_EMPTY, peers, { signal }).catch(() => null)
-    if (theirs === null)
+    if (theirs === null) {
       return unknown('it does not confirm that it is empty: it runs without --peers, or looks for its former cluster')
-    if (theirs.join() !== peers.join())
+    }
+    if (theirs.join() !== peers.join()) {
       return unknown(`it has another list, ${theirs.join()}; use the same list on all machines`)
+    }
     return { kind: 'empty', address, peerId }
   } catch (error) {
     return unknown(messageOf(error))

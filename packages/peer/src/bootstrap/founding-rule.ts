@@ -18,7 +18,10 @@ export type Step =
   | { readonly kind: 'found' }
   | { readonly kind: 'wait'; readonly message: string; readonly waitsFor: readonly string[] }
 
-/** @param round - a finding for each listed address, in the order of the list. @param before - the round that had ended before this one began. */
+/**
+ * @param round - a finding for each listed address, in the order of the list.
+ * @param before - the round that had ended before this one began.
+ */
 export function nextStep(self: PeerId, round: readonly Finding[], before: readonly Finding[]): Step {
   const addresses = round.flatMap((each) => (each.kind === 'in-cluster' ? `${each.address}/p2p/${each.peerId}` : []))
   if (addresses.length > 0) return { kind: 'join', addresses }
@@ -35,19 +38,23 @@ export function nextStep(self: PeerId, round: readonly Finding[], before: readon
   }
   const all = round.map(({ address }) => address)
   const peers = emptyPeers(round)
-  if (peers.length < 2)
+  if (peers.length < 2) {
     return wait(
       'A list with one address never creates a cluster. List all machines. Or create the cluster on the listed machine: stop its peer, and run `pinset init --force` there',
       all,
     )
-  if (new Set(peers).size < peers.length)
+  }
+  if (new Set(peers).size < peers.length) {
     return wait('Two listed addresses lead to the same peer. List each machine once', all)
-  if (peers[0] !== self)
+  }
+  if (peers[0] !== self) {
     return wait(
       'All listed peers are empty. This peer waits until the first one has created the cluster',
       all.slice(0, 1),
     )
-  // The responses of one round come at different times. A peer that has joined is never empty again, unless it has a new volume and so a new id.
+  }
+  // The responses of one round come at different times. A peer that has joined is never empty again, unless it has a
+  // new volume and so a new id.
   // So equal rounds show that all peers were empty between the two.
   if (emptyPeers(before).join() === peers.join()) return { kind: 'found' }
   return wait('All listed peers are empty. This peer asks them once more, and then creates the cluster', [])

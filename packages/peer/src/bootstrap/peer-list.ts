@@ -13,12 +13,16 @@ const DEFAULT_PORT = '9096'
  */
 export function parsePeerList(entries: readonly string[]): readonly MultiaddrText[] {
   const peers = [...new Set(entries.map((entry) => parseEntry(entry.trim())))].sort()
-  if (peers.length === 0 || peers.length > MAX_LISTED_PEERS)
+  if (peers.length === 0 || peers.length > MAX_LISTED_PEERS) {
     throw new InvalidRequestError(`list 1 to ${MAX_LISTED_PEERS} peers, such as alice,bob,carol`)
+  }
   return peers
 }
 
-/** The DNS name in the list that begins with the name of this peer, if there is exactly one. It stays valid when the machine gets another IP address. */
+/**
+ * The DNS name in the list that begins with the name of this peer, if there is exactly one. It stays valid when the
+ * machine gets another IP address.
+ */
 export function ownListedAddress(peers: readonly MultiaddrText[], name: string): readonly MultiaddrText[] {
   const own = peers.filter((address) => {
     const [, protocol = '', host = ''] = address.split('/')

@@ -188,8 +188,9 @@ async function readRevisions({ consensus }: MetricsComponents, { names = [], sig
   const read = async (text: string): Promise<number> => {
     const [, owner = '', name = text] = /^([^/]+)\/(.+)$/su.exec(text) ?? []
     const versions = versionsIn(view, { owner: nameToOwner(owner), name }, { signal })
-    for await (const { request, record } of take(versions, MAX_PARTIAL_VERSIONS))
+    for await (const { request, record } of take(versions, MAX_PARTIAL_VERSIONS)) {
       if (!request.isPartial) return record.modifiedIndex
+    }
     return 0
   }
   return await Array.fromAsync(names, async (name) => [{ name }, await read(name)] as const)
@@ -204,7 +205,9 @@ function gaugesText(reading: Reading): Promise<string> {
     const values = Array.isArray(value) ? value : [[{}, value] as const]
     const labelNames = Object.keys(values[0]?.[0] ?? {})
     const gauge = new Gauge({ name, help, labelNames, registers: [registry] })
-    for (const [labels, number] of values) if (number !== null) gauge.set(labels, Number(number))
+    for (const [labels, number] of values) {
+      if (number !== null) gauge.set(labels, Number(number))
+    }
   }
   new Counter({
     name: 'pinset_damaged_blocks_total',
@@ -230,14 +233,18 @@ function labelsOf({ peerId, name }: { readonly peerId: PeerId; readonly name: st
 
 let processMetrics: Registry | undefined
 
-/** CPU time, memory, open files, event loop. All peers in this process share these metrics, because prom-client never stops to measure them. */
+/**
+ * CPU time, memory, open files, event loop. All peers in this process share these metrics, because prom-client never
+ * stops to measure them.
+ */
 function processRegistry(): Registry {
   if (processMetrics === undefined) {
     processMetrics = new Registry()
     collectDefaultMetrics({ register: processMetrics })
     // These are no counters, so Prometheus does not allow the end of their names.
-    for (const what of ['resources', 'handles', 'requests'])
+    for (const what of ['resources', 'handles', 'requests']) {
       processMetrics.removeSingleMetric(`nodejs_active_${what}_total`)
+    }
   }
   return processMetrics
 }

@@ -1,8 +1,10 @@
 /**
  * Creates the data directory of a new peer. Only this module creates a cluster.
  *
- * - All files are created in a temporary directory and then moved, `config.json` last. A directory without `config.json` contains no peer.
- * - A prepared `config.json` stays as it is, unless the options change it. It may be read-only, or belong to a tool such as Ansible.
+ * - All files are created in a temporary directory and then moved, `config.json` last. A directory without `config.json`
+ *   contains no peer.
+ * - A prepared `config.json` stays as it is, unless the options change it. It may be read-only, or belong to a tool such
+ *   as Ansible.
  * - Existing files are never deleted. `force` moves them to another directory, after the new files are complete.
  */
 import {
@@ -45,7 +47,10 @@ import { ipfsHint } from './ipfs-hint.ts'
 
 /** How a new peer gets its cluster. */
 export type InitMode =
-  /** Create a new cluster with this peer as its only member. `backup`: the bytes of a backup file, whose state the cluster gets. */
+  /**
+   * Create a new cluster with this peer as its only member. `backup`: the bytes of a backup file, whose state the
+   * cluster gets.
+   */
   | { readonly kind: 'found'; readonly backup?: AsyncIterable<Uint8Array> }
   /** Join the cluster of this invitation at the first start. */
   | { readonly kind: 'join'; readonly token: string }
@@ -56,15 +61,31 @@ export type InitMode =
 
 /** The options of `initPeer`. They are those of `pinset init`. */
 export interface InitPeerOptions extends InitSettings {
-  /** The data directory. It must be missing, empty, or have only a prepared `config.json`, unless `force` or `ifMissing` is true. */
+  /**
+   * The data directory. It must be missing, empty, or have only a prepared `config.json`, unless `force` or `ifMissing`
+   * is true.
+   */
   readonly directory: string
-  /** If the directory already contains a peer, move its files to another directory. @default false */
+  /**
+   * If the directory already contains a peer, move its files to another directory.
+   *
+   * @default false
+   */
   readonly force?: boolean | undefined
-  /** If the directory already contains a peer, return that peer. An invitation must be for its cluster, or replaces an unused invitation. @default false */
+  /**
+   * If the directory already contains a peer, return that peer. An invitation must be for its cluster, or replaces an
+   * unused invitation.
+   *
+   * @default false
+   */
   readonly ifMissing?: boolean | undefined
   /** @default { kind: 'found' } */
   readonly mode?: InitMode | undefined
-  /** Environment variables such as `PINSET_NAME`. They are not written to `config.json`. @default none */
+  /**
+   * Environment variables such as `PINSET_NAME`. They are not written to `config.json`.
+   *
+   * @default none
+   */
   readonly env?: Environment | undefined
 }
 
@@ -94,19 +115,19 @@ const VOLUME_ENTRY =
  * Creates the data directory of a new peer: its key, its settings and its database. Call this once, or with `ifMissing`
  * before every start. `startPeer` then runs the peer.
  *
+ * @example
+ *   await initPeer({ directory: './first' }) // a new cluster
+ *   await initPeer({ directory: './second', mode: { kind: 'join', token } }) // on another machine
+ *
  * @throws {InvalidRequestError} when an option is wrong, or the directory is not writable or already contains a peer.
  * @throws {LockedError} with `force`, when the old peer still runs.
  * @throws {CorruptError} when the backup is damaged. Nothing has changed.
- * @example
- * ```ts
- * await initPeer({ directory: './first' }) // a new cluster
- * await initPeer({ directory: './second', mode: { kind: 'join', token } }) // on another machine
- * ```
  */
 export async function initPeer(options: InitPeerOptions): Promise<InitializedPeer> {
   const directory = dataDirectory(options.directory)
-  if (options.ifMissing === true && options.force === true)
+  if (options.ifMissing === true && options.force === true) {
     throw new InvalidRequestError('use force or ifMissing, not both')
+  }
   const exists = await hasPeer(directory.path)
   if (options.ifMissing === true && exists) {
     const { peerId } = await readIdentity(directory)
@@ -124,7 +145,8 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
   )
   await makeDirectory(directory.path)
   try {
-    // Check this before taking the lock. A running peer has the lock, and nobody should stop that peer because of a wrong `pinset init`.
+    // Check this before taking the lock. A running peer has the lock, and nobody should stop that peer because of a
+    // wrong `pinset init`.
     if (options.force !== true && exists) throw occupied(directory, ['config.json'])
     const lock = await lockDirectory(directory.path)
     await using _ = atEnd(async () => {
@@ -152,10 +174,11 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
 async function inviteAgain(directory: DataDirectory, invitation: InvitationText): Promise<void> {
   const clusterId = await formerCluster(directory)
   if (clusterId === invitation.clusterId) return
-  if (clusterId !== null || !existsSync(directory.invitation))
+  if (clusterId !== null || !existsSync(directory.invitation)) {
     throw new InvalidRequestError(
       `the peer in ${directory.path} was not made for the cluster of this invitation; nothing was changed. If you no longer need its pins, add --force, which moves its files aside`,
     )
+  }
   await writeClusterKey(directory, invitation.secret)
   await writeFileAtomic(directory.invitation, `${invitationToToken(invitation)}\n`, 0o600)
 }
@@ -181,8 +204,9 @@ function prepare(options: InitPeerOptions, mode: InitMode, prepared: ConfigFile 
   const settings = { file, isInPlace: file === prepared, config }
   for (const address of config.cluster.listen) parseMultiaddr(address)
   if (mode.kind === 'list') return { ...settings, secret: parseBootstrap(mode).secret, invitation: null }
-  if (mode.kind !== 'join')
+  if (mode.kind !== 'join') {
     return { ...settings, secret: mode.kind === 'wait' ? parseSecret(mode.secret) : generateSecret(), invitation: null }
+  }
   const invitation = tokenToInvitation(mode.token)
   return { ...settings, secret: invitation.secret, invitation }
 }
@@ -197,13 +221,17 @@ async function formerCluster({ path }: DataDirectory): Promise<string | null> {
   return (await readClusterFile(new LevelEnvironment(path)))?.clusterId ?? null
 }
 
-/** An earlier call was killed. If it was already moving its files, it has left its `config.json` behind, and the moved files were never used. */
+/**
+ * An earlier call was killed. If it was already moving its files, it has left its `config.json` behind, and the moved
+ * files were never used.
+ */
 async function undoInterrupted(directory: DataDirectory): Promise<void> {
   const building = dataDirectory(directory.building)
   const newId = (await readConfigFile(building.config))?.fields['peerId']
   const wasMoving = newId !== undefined && !(await hasPeer(directory.path))
-  if (wasMoving && ((await tryReadPeerId(directory)) ?? newId) === newId)
+  if (wasMoving && ((await tryReadPeerId(directory)) ?? newId) === newId) {
     for (const piece of PIECES) await rm(join(directory.path, piece), { recursive: true, force: true })
+  }
   await rm(building.path, { recursive: true, force: true })
 }
 
@@ -214,7 +242,11 @@ async function listOldFiles(directory: DataDirectory): Promise<string[]> {
   return (await namesIn(directory.path)).filter((name) => !staying.has(name) && !/^lock(?:\.sqlite)?$/u.test(name))
 }
 
-/** Moves the old files to another directory. @returns that directory. */
+/**
+ * Moves the old files to another directory.
+ *
+ * @returns that directory.
+ */
 async function clear(directory: DataDirectory, there: readonly string[], keepsContent: boolean): Promise<string> {
   const aside = join(directory.path, `replaced-${randomUUID()}`)
   await mkdir(aside, { mode: 0o700 })
@@ -277,9 +309,11 @@ async function install(directory: DataDirectory, made: NewPeer, peerId: PeerId):
   const { file, isInPlace, invitation } = made
   const building = dataDirectory(directory.building)
   await writeConfigFile({ ...withSetting(file, { path: ['peerId'] }, peerId), path: building.config })
-  for (const piece of PIECES)
-    if (piece !== 'invitation' || invitation !== null)
+  for (const piece of PIECES) {
+    if (piece !== 'invitation' || invitation !== null) {
       await renamePath(join(building.path, piece), join(directory.path, piece))
+    }
+  }
   // The peer exists as soon as this file is gone from the temporary directory.
   await syncDirectory(directory.path)
   await (isInPlace ? rm(building.config) : renamePath(building.config, directory.config))

@@ -55,7 +55,8 @@ export interface RecoverClusterOptions {
 }
 
 /**
- * Makes this peer the only member of its cluster. It keeps all pins, users and settings. The other peers cannot come back with their old data.
+ * Makes this peer the only member of its cluster. It keeps all pins, users and settings. The other peers cannot come
+ * back with their old data.
  *
  * @throws {LockedError} when the peer runs.
  * @throws {RefusedError} when the cluster can go on without this, or was recovered on another peer.
@@ -146,20 +147,22 @@ function checkNeeded(
   epoch: number,
 ): void {
   const later = responses.find((response) => response.epoch > epoch)
-  if (later !== undefined)
+  if (later !== undefined) {
     throw new RefusedError(
       `the cluster was recovered on ${nameOf(later.member)} already, without this peer. To bring this machine back, ` +
         'run `pinset invite` there, and then `pinset up --force INVITATION` here. ' +
         `If that recovery was a mistake, stop ${nameOf(later.member)}, and run this command again`,
     )
+  }
   const voters = members.filter(({ suffrage }) => suffrage === 'voter')
   const alive = voters.filter(
     ({ peerId }) => peerId === self || responses.some(({ member }) => member.peerId === peerId),
   )
   if (alive.length <= voters.length / 2) return
   const names = alive.filter(({ peerId }) => peerId !== self).map(nameOf)
-  if (names.length === 0)
+  if (names.length === 0) {
     throw new RefusedError('nothing has changed, because this peer needs no other one. Start it with `pinset up`')
+  }
   const [verb, those] = names.length === 1 ? ['answers', 'that peer'] : ['answer', 'those peers']
   throw new RefusedError(
     `nothing has changed, because the cluster is not lost: ${names.join(' and ')} still ${verb}. ` +

@@ -1,4 +1,6 @@
-/** Reads the content and the state of a peer that does not run. Writes nothing to its directory, which may be read-only. */
+/**
+ * Reads the content and the state of a peer that does not run. Writes nothing to its directory, which may be read-only.
+ */
 import { createPinsetMachine } from '@pinset/consensus'
 import type { AbortOptions, ExportedRequest } from '@pinset/interface'
 import { openReadOnlyStore } from '@pinset/ipfs-node'
@@ -25,7 +27,8 @@ export function salvageBlocks({ directory, signal }: SalvageOptions): ReturnType
 }
 
 /**
- * The pin requests in the database of a data directory, or else in its newest readable backup. Null if there is neither.
+ * The pin requests in the database of a data directory, or else in its newest readable backup. Null if there is
+ * neither.
  *
  * @returns also the name of the backup, if the pins come from one.
  */

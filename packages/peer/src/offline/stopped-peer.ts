@@ -2,7 +2,11 @@ import { LevelEnvironment, lockDirectory, openStorage, type Storage } from '@pin
 
 import { atEnd } from '../at-end.ts'
 
-/** Locks a data directory, and opens its database without replacing a damaged one. @throws {LockedError} when the peer runs. */
+/**
+ * Locks a data directory, and opens its database without replacing a damaged one.
+ *
+ * @throws {LockedError} when the peer runs.
+ */
 export async function openStoppedPeer(directory: string): Promise<{ readonly storage: Storage } & AsyncDisposable> {
   const lock = await lockDirectory(directory)
   try {

@@ -1,7 +1,9 @@
 /**
- * The secret of the cluster is in the membership. `cluster.key` is a copy for `pinset init --secret`, and for this peer if it loses its database.
+ * The secret of the cluster is in the membership. `cluster.key` is a copy for `pinset init --secret`, and for this peer
+ * if it loses its database.
  *
- * A new peer has no membership yet, so its copy comes from `pinset init` or from the prepared secret. Later, only this module writes the file.
+ * A new peer has no membership yet, so its copy comes from `pinset init` or from the prepared secret. Later, only this
+ * module writes the file.
  */
 import {
   type AbortOptions,
@@ -53,7 +55,11 @@ export class ClusterSecret implements Startable {
     await this.#saved
   }
 
-  /** Gives the cluster the prepared secret of this peer, or a random secret if this peer has none. @throws {RefusedError} */
+  /**
+   * Gives the cluster the prepared secret of this peer, or a random secret if this peer has none.
+   *
+   * @throws {RefusedError}
+   */
   async renew(options?: AbortOptions): Promise<{ readonly revision: number }> {
     const { consensus } = this.#components
     const prepared = this.#prepared

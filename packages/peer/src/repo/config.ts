@@ -1,4 +1,6 @@
-/** The part of `config.json` that belongs to the making and starting of a peer. The settings are in `@pinset/config`. */
+/**
+ * The part of `config.json` that belongs to the making and starting of a peer. The settings are in `@pinset/config`.
+ */
 import {
   ALL_SETTINGS,
   apiAddress,
@@ -25,7 +27,11 @@ export interface InitSettings {
   readonly tags?: Readonly<Record<string, string>> | undefined
   /** @default ['/ip4/0.0.0.0/tcp/9096'] */
   readonly listen?: readonly string[] | undefined
-  /** `HOST:PORT`. @default '127.0.0.1:9094' */
+  /**
+   * `HOST:PORT`.
+   *
+   * @default '127.0.0.1:9094'
+   */
   readonly api?: string | undefined
   /** The RPC API of an existing IPFS node, to be used instead of the built-in node. */
   readonly ipfs?: string | undefined
@@ -40,8 +46,9 @@ const DEFAULT_IPFS_PORT = '4001'
 /**
  * The content of `config.json` for a new peer: only what differs from the defaults.
  *
- * The IPFS node listens on the same hosts as the peer: on port 4001 if the peer uses its default port, else on any free port. A peer that only this
- * machine can reach does not use public servers. The other HTTP APIs listen on loopback, a few ports above the REST API.
+ * The IPFS node listens on the same hosts as the peer: on port 4001 if the peer uses its default port, else on any free
+ * port. A peer that only this machine can reach does not use public servers. The other HTTP APIs listen on loopback, a
+ * few ports above the REST API.
  */
 export function newSettings({ name, tags, listen = [], api, ipfs }: InitSettings): Readonly<Record<string, unknown>> {
   const settings: Record<string, unknown> = { ...(name !== undefined && { name }), ...(tags && { tags }) }
@@ -50,13 +57,17 @@ export function newSettings({ name, tags, listen = [], api, ipfs }: InitSettings
     const [ipfsProxy, pinningService, gateway] = [1, 3, 4].map((distance) => localBeside(api, distance))
     settings['api'] = { listen: api, ipfsProxy, pinningService, gateway }
   }
-  if (ipfs !== undefined) settings['ipfs'] = { api: ipfs }
-  else if (listen.length > 0)
+  if (ipfs !== undefined) {
+    settings['ipfs'] = { api: ipfs }
+  } else if (listen.length > 0) {
     settings['ipfs'] = { listen: listen.map(ipfsListenBeside), ...(listen.every(isLoopbackAddress) && { routing: [] }) }
+  }
   return settings
 }
 
-/** A prepared file with these options. A setting that is only derived from an option does not replace a prepared one. */
+/**
+ * A prepared file with these options. A setting that is only derived from an option does not replace a prepared one.
+ */
 export function withInitSettings(prepared: ConfigFile, options: InitSettings): ConfigFile {
   const wanted = newConfigFile('the options', newSettings(options))
   return ALL_SETTINGS.reduce((file, setting) => {
@@ -67,7 +78,8 @@ export function withInitSettings(prepared: ConfigFile, options: InitSettings): C
 }
 
 /**
- * Whether this data directory contains a peer, or what is left of one. A `config.json` that somebody has prepared for `initPeer` is no peer.
+ * Whether this data directory contains a peer, or what is left of one. A `config.json` that somebody has prepared for
+ * `initPeer` is no peer.
  *
  * @throws {InvalidRequestError} when a `config.json` without other files is wrong.
  */
@@ -104,7 +116,11 @@ export async function readConfig(
   return { file, config: effectiveConfig(file, env) }
 }
 
-/** The log and the votes in a directory belong to one peer. @throws {InvalidRequestError} when `identity.json` belongs to another peer. */
+/**
+ * The log and the votes in a directory belong to one peer.
+ *
+ * @throws {InvalidRequestError} when `identity.json` belongs to another peer.
+ */
 export function checkIdentity(peerId: PeerId, { path, fields }: ConfigFile, directory: DataDirectory): void {
   const { peerId: owner } = fields as { readonly peerId?: string }
   if (owner === undefined || owner === peerId) return

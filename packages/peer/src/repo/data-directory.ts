@@ -39,15 +39,20 @@ export function dataDirectory(path: string): DataDirectory {
   return { ...(Object.fromEntries(paths) as typeof FILES), path }
 }
 
-/** Creates a directory and its parents. @throws {InvalidRequestError} with the path and what to do. */
+/**
+ * Creates a directory and its parents.
+ *
+ * @throws {InvalidRequestError} with the path and what to do.
+ */
 export async function makeDirectory(path: string): Promise<void> {
   // Create one directory at a time. The recursive `mkdir` of Node.js has hung instead of failing.
   const missing: string[] = []
   for (let each = resolve(path); !(await isThere(each)); each = dirname(each)) missing.push(each)
-  for (const each of missing.toReversed())
+  for (const each of missing.toReversed()) {
     await mkdir(each, { mode: 0o700 }).catch((error: unknown) => {
       if (!isErrno(error, 'EEXIST')) throw unwritable(each, error)
     })
+  }
   try {
     if (!(await stat(path)).isDirectory()) throw Object.assign(new Error('not a directory'), { code: 'ENOTDIR' })
   } catch (error) {

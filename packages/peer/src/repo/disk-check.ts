@@ -30,7 +30,10 @@ export async function freeBytesOf(path: string): Promise<number> {
   return Math.min(bavail * bsize, Number.MAX_SAFE_INTEGER)
 }
 
-/** Also writes a file, because a quota, or a file system without free inodes, can refuse new files although there are free bytes. */
+/**
+ * Also writes a file, because a quota, or a file system without free inodes, can refuse new files although there are
+ * free bytes.
+ */
 export async function hasCapacity(path: string): Promise<boolean> {
   const file = join(path, 'free-space-test')
   try {

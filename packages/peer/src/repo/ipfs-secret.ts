@@ -8,7 +8,8 @@ import type { DataDirectory } from './data-directory.ts'
 /**
  * Reads the file of the setting `ipfs.authFile`. A relative path begins in the data directory.
  *
- * @returns undefined if the peer needs no secret. @throws {InvalidRequestError} when the file is missing or has no secret.
+ * @returns undefined if the peer needs no secret.
+ * @throws {InvalidRequestError} when the file is missing or has no secret.
  */
 export async function readIpfsSecret(directory: DataDirectory, { ipfs }: Config): Promise<string | undefined> {
   if (ipfs.api === undefined || ipfs.authFile === undefined) return undefined

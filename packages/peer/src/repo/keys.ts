@@ -1,4 +1,7 @@
-/** Reads `identity.json` and `cluster.key`: the private key of this peer, and the secret of its cluster. Only their owner can read these files. */
+/**
+ * Reads `identity.json` and `cluster.key`: the private key of this peer, and the secret of its cluster. Only their
+ * owner can read these files.
+ */
 import { InvalidRequestError, type PeerId, messageOf } from '@pinset/interface'
 import {
   generatePrivateKey,
@@ -35,8 +38,9 @@ export async function readIdentity(directory: DataDirectory): Promise<Identity> 
     if (typeof key !== 'string') throw new Error('there is no "private_key"')
     const privateKey = privateKeyFromBytes(Buffer.from(key, 'base64'))
     const peerId = peerIdOf(privateKey)
-    if (id !== undefined && id !== peerId)
+    if (id !== undefined && id !== peerId) {
       throw new Error(`"id" does not match the private key, which belongs to ${peerId}`)
+    }
     return { peerId, privateKey }
   })
 }

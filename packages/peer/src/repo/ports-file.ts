@@ -9,7 +9,10 @@ export type ApiName = 'api' | 'ipfsProxy' | 'pinningService' | 'gateway'
 
 const PORT_ZERO = /\/tcp\/0(?=\/|$)/
 
-/** @param name - an HTTP API, or an address in `cluster.listen`. @returns 0 if no port is remembered, or another program uses it now. */
+/**
+ * @param name - an HTTP API, or an address in `cluster.listen`.
+ * @returns 0 if no port is remembered, or another program uses it now.
+ */
 export async function recallPort(directory: DataDirectory, name: string): Promise<number> {
   const port = (await readPorts(directory))[name] ?? 0
   return (await isFree({ port }).catch(() => false)) ? port : 0

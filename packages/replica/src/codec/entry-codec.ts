@@ -1,8 +1,8 @@
 /**
  * The content of log entries.
  *
- * Every field is checked when it is decoded, because other peers may send damaged or newer data. An entry of a newer version is an
- * `UpgradeRequiredError`. It is never skipped.
+ * Every field is checked when it is decoded, because other peers may send damaged or newer data. An entry of a newer
+ * version is an `UpgradeRequiredError`. It is never skipped.
  */
 import { CorruptError, InvalidRequestError, messageOf } from '@pinset/interface'
 import { createCodec, field, pb } from '@pinset/protocol'
@@ -46,10 +46,12 @@ export const commandGroup = origin
   })
   .check((context) => {
     const { serials, commands, lowWater } = context.value
-    if (serials.length === 0 || serials.length !== commands.length)
+    if (serials.length === 0 || serials.length !== commands.length) {
       field.refuse(context, `${serials.length} for ${commands.length} commands`, 'serials')
-    if (serials.some((serial) => serial > lowWater + maxOpenRequests))
+    }
+    if (serials.some((serial) => serial > lowWater + maxOpenRequests)) {
       field.refuse(context, `more than ${maxOpenRequests} above the low-water mark`, 'serials')
+    }
   })
 
 const maxBatch = { maxBytes: maxBatchBytes }
@@ -96,7 +98,11 @@ export class EntryCodec<Command> {
     }
   }
 
-  /** The data of an entry that this leader makes. @param decoded - the same commands, which the leader has decoded already. */
+  /**
+   * The data of an entry that this leader makes.
+   *
+   * @param decoded - the same commands, which the leader has decoded already.
+   */
   encodeEntry(encoded: Batch<Uint8Array>, decoded: Batch<Command>['groups']): Uint8Array {
     // Copy the bytes out of the encoder's shared buffer. Otherwise the log would keep that buffer in memory.
     const data = batch.encode(encoded).slice()
@@ -104,10 +110,15 @@ export class EntryCodec<Command> {
     return data
   }
 
-  /** The reason why an entry cannot be decoded, and must not be appended to the log. Null when all entries can be decoded. */
+  /**
+   * The reason why an entry cannot be decoded, and must not be appended to the log. Null when all entries can be
+   * decoded.
+   */
   findUnreadable(entries: readonly Entry[]): Error | null {
     const { decoded, stopped } = this.decodeEntries(entries)
-    for (const { entry, content } of decoded) if (content.kind === 'operations') this.#decoded.set(entry.data, content)
+    for (const { entry, content } of decoded) {
+      if (content.kind === 'operations') this.#decoded.set(entry.data, content)
+    }
     return stopped
   }
 

@@ -27,8 +27,9 @@ export const origin = z.object({ peerId: plainPeerId, storageId, startedMs: time
 export const requestId = origin.extend({ serial: field.int({ min: 1 }) }).check((context) => {
   const { serial, lowWater } = context.value
   const max = lowWater + LOG_LIMITS.maxSerialWindow
-  if (serial <= lowWater || serial > max)
+  if (serial <= lowWater || serial > max) {
     field.refuse(context, `${serial} is not an integer from ${lowWater + 1} to ${max}`, 'serial')
+  }
 })
 /** Identifies one request for ever. log.proto describes the fields. */
 export type RequestId = ValueOf<typeof requestId>

@@ -18,7 +18,10 @@ export const LOG_LIMITS = Object.freeze({
   maxSerialWindow: 65_536,
 })
 
-/** Only a newer version can read this part of the log or of the state. The peer stops applying entries until it runs that version. */
+/**
+ * Only a newer version can read this part of the log or of the state. The peer stops applying entries until it runs
+ * that version.
+ */
 export class UpgradeRequiredError extends Error {
   override readonly name = 'UpgradeRequiredError'
   readonly code = 'ERR_UPGRADE_REQUIRED'

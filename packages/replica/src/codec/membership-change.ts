@@ -12,7 +12,10 @@ export type Newcomer = ValueOf<typeof newcomer>
 export const ticket = field.bytes({ max: TICKET_BYTES })
 
 export const change = field.oneof({
-  /** `ticket`: the peer asks for itself, with the ticket of an invitation. Empty: it has none. Null: a member adds the peer. */
+  /**
+   * `ticket`: the peer asks for itself, with the ticket of an invitation. Empty: it has none. Null: a member adds the
+   * peer.
+   */
   'add-peer': z.object({ newcomer, mayBeAway: z.boolean(), ticket: ticket.nullable() }),
   /** `force`: remove the peer even if the remaining voters have no quorum. */
   'rm-peer': z.object({ peerId, force: z.boolean() }),

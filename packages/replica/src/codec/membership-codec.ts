@@ -1,8 +1,8 @@
 /**
  * Memberships in log entries, and the record of the cluster that admitted this peer.
  *
- * Each entry contains all members, in the order of their peer ids. A peer can read the members of an entry that a newer version wrote; it
- * needs that version to apply the entry.
+ * Each entry contains all members, in the order of their peer ids. A peer can read the members of an entry that a newer
+ * version wrote; it needs that version to apply the entry.
  */
 import { EVERYWHERE, INVITATION_LIMITS, type Member, type Membership, NO_MEMBERS } from '@pinset/interface'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
@@ -64,8 +64,9 @@ const content = z
 /** Refuses members that are not sorted by peer id, or among which no voter is. */
 export function checkMembers(context: z.core.ParsePayload<{ readonly members: readonly Member[] }>): void {
   const { members } = context.value
-  if (!field.isAscending(members.map((each) => each.peerId)))
+  if (!field.isAscending(members.map((each) => each.peerId))) {
     field.refuse(context, 'a peer is out of order or twice', 'members')
+  }
   if (!members.some((each) => each.suffrage === 'voter')) field.refuse(context, 'no voter among them', 'members')
 }
 
@@ -91,7 +92,10 @@ export function encodeMembershipEntry({ next, ...entry }: MembershipEntry): Uint
   return encodedEntry.encode({ ...entry, ...next })
 }
 
-/** @param maxVersion - the highest version that this peer can apply. @throws {UpgradeRequiredError} {CorruptError} */
+/**
+ * @param maxVersion - the highest version that this peer can apply.
+ * @throws {UpgradeRequiredError} {CorruptError}
+ */
 export function decodeMembershipEntry(data: Uint8Array, maxVersion = Infinity): MembershipEntry {
   const known = versionOnly.decode(data)
   const { op } = known.cause
@@ -106,7 +110,11 @@ export function decodeMembershipEntry(data: Uint8Array, maxVersion = Infinity): 
 
 const decoded = new WeakMap<Uint8Array, Membership>()
 
-/** The members in an entry of any version. Decodes the same array only once. @throws {CorruptError} */
+/**
+ * The members in an entry of any version. Decodes the same array only once.
+ *
+ * @throws {CorruptError}
+ */
 export function membershipOf(data: Uint8Array): Membership {
   const membership = decoded.get(data) ?? membershipOnly.decode(data)
   decoded.set(data, membership)
@@ -118,7 +126,11 @@ export function membershipOrNone(data: Uint8Array): Membership {
   return data.length === 0 ? NO_MEMBERS : membershipOf(data)
 }
 
-/** As `membershipOf`, for the Raft core. @throws {CorruptError} */
+/**
+ * As `membershipOf`, for the Raft core.
+ *
+ * @throws {CorruptError}
+ */
 export function toRaftMembership(data: Uint8Array): RaftMembership {
   const { members } = membershipOf(data)
   return {

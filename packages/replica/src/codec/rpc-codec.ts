@@ -20,7 +20,10 @@ const identification = z.object({ self: newcomer, clusterId: clusterId.nullable(
 const joinRequest = z.object({ newcomer, clusterId, ticket, mayBeAway: z.boolean() })
 export type JoinRequest = ValueOf<typeof joinRequest>
 
-/** Without the settings of the cluster, because everybody who knows the secret may ask. At `index` 0, the peer knows no membership. */
+/**
+ * Without the settings of the cluster, because everybody who knows the secret may ask. At `index` 0, the peer knows no
+ * membership.
+ */
 const committedMembership = z
   .object({ clusterId, epoch: field.int({ min: 1 }), index, members, appliedIndex: index, appliedTerm: field.int() })
   .check((context) => {
@@ -57,12 +60,17 @@ export const CONSENSUS_METHODS = Object.freeze({
   membership: declareCall('consensus.membership', z.null(), committedMembership, open(2_000)),
   /** The same, but the member responds only after a quorum has confirmed its leader. */
   confirmLeader: declareCall('consensus.confirmLeader', z.null(), committedMembership, open(5_000)),
-  /** Ask the leader to append commands to its log. It responds before they are committed, in the order of the commands. */
+  /**
+   * Ask the leader to append commands to its log. It responds before they are committed, in the order of the commands.
+   */
   propose,
   /** Ask the leader for the index that a linearizable read must wait for. */
   readIndex: declareCall('consensus.readIndex', z.null(), index, { timeoutMs: 5_000 }),
   /** Ask a member for its latest checkpoints and for its clock. */
   checkpoints: declareCall('consensus.checkpoints', z.null(), checkpoints, { timeoutMs: 3_000 }),
-  /** Ask the leader to add, remove, demote or update a peer, or to change the settings of the cluster. It answers before the change is committed. */
+  /**
+   * Ask the leader to add, remove, demote or update a peer, or to change the settings of the cluster. It answers before
+   * the change is committed.
+   */
   changeMembership: declareCall('consensus.changeMembership', changeRequest, leaderResponse, { timeoutMs: 30_000 }),
 })

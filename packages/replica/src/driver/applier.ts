@@ -1,8 +1,8 @@
 /**
  * Applies committed entries to the state, in the order of the log. It is the only writer of the state.
  *
- * Listeners learn about an index as soon as the state at that index can be read. The state reaches the disk a moment later; after a crash, the peer
- * applies the log again.
+ * Listeners learn about an index as soon as the state at that index can be read. The state reaches the disk a moment
+ * later; after a crash, the peer applies the log again.
  */
 import { type Logger, type StateMeta, type StateSnapshot, StoppedError, toError } from '@pinset/interface'
 import { type Entry, type Index, type Input, invariant, type SnapshotMeta } from '@pinset/raft'
@@ -17,7 +17,9 @@ import { ORIGINS } from '../state/origins.ts'
 import { type Checkpoint, CHECKPOINT_ENTRIES, Checkpoints, entriesToCheckpoint } from './checkpoints.ts'
 
 interface ApplierHandler<Outcome> {
-  /** The state has changed. This call comes in the same turn as the change, so no reader sees the new state before it. */
+  /**
+   * The state has changed. This call comes in the same turn as the change, so no reader sees the new state before it.
+   */
   changed(): void
   /** These entries are applied, and synced if they need it. Their callers may get the responses. */
   applied(entries: readonly AppliedEntry<Outcome>[]): void
@@ -91,7 +93,10 @@ export class Applier<Command, Outcome> {
     return this.#state
   }
 
-  /** The meta data with the digest. If the state machine cannot encode a row, the peer halts, and this is the meta data of the last write. */
+  /**
+   * The meta data with the digest. If the state machine cannot encode a row, the peer halts, and this is the meta data
+   * of the last write.
+   */
   meta(): StateMeta {
     try {
       return this.#state.meta()
@@ -145,17 +150,26 @@ export class Applier<Command, Outcome> {
     }
   }
 
-  /** Open the present state. @throws {StoppedError} the state machine cannot encode it. */
+  /**
+   * Open the present state.
+   *
+   * @throws {StoppedError} the state machine cannot encode it.
+   */
   async openSnapshot(): Promise<StateSnapshot> {
     return await this.read(({ store, position }) => {
       this.#writeChanges()
-      if (store.meta.appliedIndex < position.appliedIndex)
+      if (store.meta.appliedIndex < position.appliedIndex) {
         throw new StoppedError('this peer has halted, because its state cannot be encoded; ask another peer')
+      }
       return store.snapshot()
     })
   }
 
-  /** As `openSnapshot`, once the core knows that the index is applied. @throws {StoppedError} a sync has failed. */
+  /**
+   * As `openSnapshot`, once the core knows that the index is applied.
+   *
+   * @throws {StoppedError} a sync has failed.
+   */
   async openReportedSnapshot(): Promise<StateSnapshot> {
     const snapshot = await this.openSnapshot()
     const isReported = (): boolean => snapshot.meta.appliedIndex <= this.#reportedIndex
@@ -242,7 +256,8 @@ export class Applier<Command, Outcome> {
     const compact = this.#compactIndex(appliedIndex)
     // A peer that has lost its log needs the newest members to find its cluster.
     const isAwaited = state.needsSync || applied.some(({ membership }) => membership !== null)
-    // The log must keep all entries that a crash could remove from the state. So a compaction needs a sync too, but no caller waits for it.
+    // The log must keep all entries that a crash could remove from the state. So a compaction needs a sync too, but no
+    // caller waits for it.
     const syncing = isAwaited || compact !== null ? this.#write({ sync: true }) : null
     if (isAwaited) await syncing
     else if (syncing === null) this.#writeSoon()
@@ -337,8 +352,9 @@ function listKeys<Command>(
 ): readonly RowName[] {
   const names: RowName[] = []
   for (const { content } of entries) {
-    for (const { commands } of content.kind === 'operations' ? content.groups : [])
+    for (const { commands } of content.kind === 'operations' ? content.groups : []) {
       for (const command of commands) names.push(...(machine.keys?.(command) ?? []))
+    }
   }
   return names
 }

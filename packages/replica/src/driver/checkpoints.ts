@@ -15,7 +15,10 @@ export interface Checkpoint {
   readonly digest: Uint8Array
 }
 
-/** How many entries from `first` on may be applied in one step. No step crosses a checkpoint, so every peer knows its digest there. */
+/**
+ * How many entries from `first` on may be applied in one step. No step crosses a checkpoint, so every peer knows its
+ * digest there.
+ */
 export function entriesToCheckpoint(first: Index): number {
   return CHECKPOINT_ENTRIES - ((first - 1) % CHECKPOINT_ENTRIES)
 }

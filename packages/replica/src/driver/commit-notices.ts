@@ -1,6 +1,6 @@
 /**
- * Delays messages of the leader that only report a commit. Usually the next entries follow within a moment and report it too. So a single write
- * costs each follower one message instead of two.
+ * Delays messages of the leader that only report a commit. Usually the next entries follow within a moment and report
+ * it too. So a single write costs each follower one message instead of two.
  */
 import type { AppendEntries, Message, NodeId } from '@pinset/raft'
 
@@ -40,7 +40,10 @@ export class CommitNotices {
     })
   }
 
-  /** Call this before sending another message to a node. Sends the delayed message first, unless the other message reports the same commit. */
+  /**
+   * Call this before sending another message to a node. Sends the delayed message first, unless the other message
+   * reports the same commit.
+   */
   beforeSending(message: Message): void {
     const held = this.#held.get(message.to)
     if (held === undefined) return

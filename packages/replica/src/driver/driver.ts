@@ -1,6 +1,7 @@
 /**
- * The loop around the Raft core. In each turn, the driver passes all waiting inputs to the core and then carries out the core's effects: write the
- * log, send messages, apply entries. The loop is synchronous: nothing that it calls may call the core.
+ * The loop around the Raft core. In each turn, the driver passes all waiting inputs to the core and then carries out
+ * the core's effects: write the log, send messages, apply entries. The loop is synchronous: nothing that it calls may
+ * call the core.
  */
 import { DataLossError, type Logger, toError } from '@pinset/interface'
 import {
@@ -25,7 +26,10 @@ import { CommitNotices } from './commit-notices.ts'
 import { type Asker, Contexts, Inbox } from './inbox.ts'
 import { Persister } from './persister.ts'
 
-/** Carries out the effects that have to do with the state. Methods are called inside a turn. They may add inputs for the next turn. */
+/**
+ * Carries out the effects that have to do with the state. Methods are called inside a turn. They may add inputs for the
+ * next turn.
+ */
 export interface DriverHandler {
   apply(entries: readonly Entry[]): void
   /** The log begins to record the switch to a received state. `restore` follows once this is on disk. */
@@ -104,7 +108,10 @@ export class Driver {
     if (!this.#stopped && this.#inbox.add(input)) this.wake()
   }
 
-  /** Another node wants to send a snapshot. `respond` is called once: whether the core accepts it. Wait for the response before the next offer. */
+  /**
+   * Another node wants to send a snapshot. `respond` is called once: whether the core accepts it. Wait for the response
+   * before the next offer.
+   */
   offer(message: InstallSnapshot, respond: (isAccepted: boolean) => void): void {
     if (this.#stopped || this.#haltCause !== null || !this.#inbox.add({ kind: 'message', message })) {
       respond(false)
@@ -180,7 +187,9 @@ export class Driver {
     if (this.#stopped || this.#haltCause !== null) {
       const detail = this.#haltCause?.message ?? 'this peer has stopped'
       asker.dropped({ reason: 'halted', leader: null, detail })
-    } else this.input(inputOf(this.#contexts.add(asker)))
+    } else {
+      this.input(inputOf(this.#contexts.add(asker)))
+    }
   }
 
   #turn(): void {
@@ -223,7 +232,8 @@ export class Driver {
     }
     if (ready.membership !== null) this.#handler.membershipChanged(ready.membership)
     for (const message of ready.send) {
-      // The core says which messages may wait. Other messages without entries must not wait, because they find out which entries the node has.
+      // The core says which messages may wait. Other messages without entries must not wait, because they find out
+      // which entries the node has.
       if (message.kind === 'appendEntries' && ready.notices.includes(message)) this.#notices.add(message)
       else this.#send(message)
     }

@@ -6,8 +6,8 @@ const MAX_MESSAGES = 16_384
 const MAX_BYTES = 64 * 1024 * 1024
 
 /**
- * Inputs that wait for the next turn of the driver. Messages above the limits are dropped, which Raft tolerates. The number of other inputs is limited
- * by the writes and reads that are under way.
+ * Inputs that wait for the next turn of the driver. Messages above the limits are dropped, which Raft tolerates. The
+ * number of other inputs is limited by the writes and reads that are under way.
  */
 export class Inbox {
   #inputs: Input[] = []
@@ -58,7 +58,9 @@ export interface Asker<Reply> {
   dropped(dropped: Dropped): void
 }
 
-/** Requests that the core has not responded to yet, by the number that the core returns with its response (`context`). */
+/**
+ * Requests that the core has not responded to yet, by the number that the core returns with its response (`context`).
+ */
 export class Contexts {
   readonly #askers = new Map<number, Asker<unknown>>()
   #next = 1

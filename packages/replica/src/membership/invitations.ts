@@ -19,7 +19,11 @@ export type Admission =
   | { readonly kind: 'admitted'; readonly next: Membership; readonly settings: MemberSettings }
   | { readonly kind: 'refused'; readonly reason: string }
 
-/** Let a peer in that is not a member. @param nowMs - Unix milliseconds. */
+/**
+ * Let a peer in that is not a member.
+ *
+ * @param nowMs - Unix milliseconds.
+ */
 export function admit(current: Membership, { newcomer, mayBeAway, ticket }: AddPeer, nowMs: number): Admission {
   const former = current.returning.find(({ peerId }) => peerId === newcomer.peerId)
   if (former !== undefined) {

@@ -3,8 +3,8 @@
  *
  * - A change concerns at most one peer, and adds or removes at most one voter. At least one voter stays.
  * - A new peer is a learner first.
- * - If a peer comes with another database, its old record is removed first, in an entry of its own. Otherwise the leader would still count on
- *   entries that only the old database had.
+ * - If a peer comes with another database, its old record is removed first, in an entry of its own. Otherwise the leader
+ *   would still count on entries that only the old database had.
  * - A peer that has lost its key too comes with a new peer id, and replaces its old record in the same two steps.
  * - A repeated change has no effect.
  * - A peer that asks for itself needs an invitation, unless it is a member or comes back with a new database.
@@ -73,7 +73,11 @@ export interface Times {
   readonly passedMs: number
 }
 
-/** Decide a change of the newest membership. @param isRunning - whether the leader hears this member now. */
+/**
+ * Decide a change of the newest membership.
+ *
+ * @param isRunning - whether the leader hears this member now.
+ */
 export function nextMembership(
   current: Membership,
   change: MembershipChange,
@@ -240,10 +244,12 @@ function checkNewcomer(
 ): Refused | null {
   const invalid = (reason: string): Refused => refused('invalid', reason)
   if (storageId.length === 0) return invalid(`${peerId} named no database`)
-  if (Buffer.byteLength(name) > LOG_LIMITS.maxMemberNameBytes)
+  if (Buffer.byteLength(name) > LOG_LIMITS.maxMemberNameBytes) {
     return invalid(`the name of ${peerId} is longer than ${LOG_LIMITS.maxMemberNameBytes} bytes`)
-  if (addresses.length > LOG_LIMITS.maxAddressesPerMember)
+  }
+  if (addresses.length > LOG_LIMITS.maxAddressesPerMember) {
     return invalid(`${peerId} has ${addresses.length} addresses, more than ${LOG_LIMITS.maxAddressesPerMember}`)
+  }
   const wrong = addresses.find(
     (address) => !address.endsWith(`/p2p/${peerId}`) || Buffer.byteLength(address) > LOG_LIMITS.maxAddressBytes,
   )

@@ -22,8 +22,9 @@ export function nextSettings(current: Membership, change: SettingsChange, passed
       return { kind: 'changed', next: { ...current, visibility: change.visibility } }
     case 'add-invitation': {
       const { invitation } = change
-      if (current.invitations.some(({ ticketHash }) => bytesEqual(ticketHash, invitation.ticketHash)))
+      if (current.invitations.some(({ ticketHash }) => bytesEqual(ticketHash, invitation.ticketHash))) {
         return { kind: 'unchanged' }
+      }
       const next = addInvitation(current, invitation, passedMs)
       if (next !== null) return { kind: 'changed', next }
       const reason = `there are ${INVITATION_LIMITS.maxInvitations} open invitations already; take one back with \`pinset invitations rm\``

@@ -1,9 +1,10 @@
 /**
  * The members that this peer knows, and whether it is a member itself.
  *
- * They come from its log, and from the newest committed membership that a member has sent. The second source is needed while the log is behind: for
- * a new peer, and for a peer that was away. A peer considers itself removed only if a newer committed membership does not contain it. An uncommitted
- * removal does not count: the cluster may still need this peer to elect a leader.
+ * They come from its log, and from the newest committed membership that a member has sent. The second source is needed
+ * while the log is behind: for a new peer, and for a peer that was away. A peer considers itself removed only if a
+ * newer committed membership does not contain it. An uncommitted removal does not count: the cluster may still need
+ * this peer to elect a leader.
  */
 import {
   type DatabaseIdentity,
@@ -42,7 +43,10 @@ export class Peerset {
   #memberships: readonly MembershipAt[] = []
   /** The index of the newest membership that this peer has applied. */
   #committedIndex = 0
-  /** First the membership that admitted this peer. Null on the peer that founded the cluster, and on a peer without a cluster. */
+  /**
+   * First the membership that admitted this peer. Null on the peer that founded the cluster, and on a peer without a
+   * cluster.
+   */
   #told: ToldMembers | null = null
   /** The index of the membership that admitted this peer. */
   #admittedIndex = 0
@@ -70,14 +74,17 @@ export class Peerset {
   }
 
   /**
-   * All peers that may be members now; some are listed twice. Until a change is committed, the members before it count too, because one of them may
-   * lead.
+   * All peers that may be members now; some are listed twice. Until a change is committed, the members before it count
+   * too, because one of them may lead.
    */
   get known(): readonly Member[] {
     return this.#known
   }
 
-  /** The secrets of the cluster. None while this peer joins, because its log begins with older secrets that no other peer accepts any more. */
+  /**
+   * The secrets of the cluster. None while this peer joins, because its log begins with older secrets that no other
+   * peer accepts any more.
+   */
   get secrets(): readonly Uint8Array[] {
     return this.relation === 'joining' ? [] : this.newest.membership.secrets
   }
@@ -100,10 +107,12 @@ export class Peerset {
     const { index } = this.newest
     const told = this.#told
     // Ask this first: an old log still lists a peer that was removed meanwhile.
-    if (told !== null && !told.members.some((each) => this.#isSelf(each)) && this.#isNewerThanLog(told))
+    if (told !== null && !told.members.some((each) => this.#isSelf(each)) && this.#isNewerThanLog(told)) {
       return 'removed'
+    }
     if (this.self !== undefined) return 'member'
-    // The log has not reached the membership that admitted this peer. Memberships before it do not list this peer, but have not removed it.
+    // The log has not reached the membership that admitted this peer. Memberships before it do not list this peer, but
+    // have not removed it.
     if (index <= (told?.index ?? 0)) return 'joining'
     // The newest membership in the log removes this peer, but only once it is committed.
     return index <= this.#committedIndex ? 'removed' : 'member'

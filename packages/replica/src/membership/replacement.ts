@@ -6,10 +6,11 @@ import type { AddPeer, Newcomer } from '../codec/membership-change.ts'
 import { isPrepared } from './invitations.ts'
 
 /**
- * The member whose place this new peer asks for. With the prepared secret, a name identifies a machine. Otherwise the addresses must be the same too,
- * because many machines have the same host name.
+ * The member whose place this new peer asks for. With the prepared secret, a name identifies a machine. Otherwise the
+ * addresses must be the same too, because many machines have the same host name.
  *
- * A member that runs at other addresses is another machine. If the new peer waited for its place, it would get it at the next restart of that member.
+ * A member that runs at other addresses is another machine. If the new peer waited for its place, it would get it at
+ * the next restart of that member.
  */
 export function predecessorOf(
   current: Membership,

@@ -1,8 +1,8 @@
 /**
  * Chooses the voters. A pure function; `docs/decisions/raft.md` has the reasons.
  *
- * A vote moves in two steps: a sixth voter is promoted, and then one of the six is demoted. Six voters tolerate as many failures as five, so neither
- * step lowers this number.
+ * A vote moves in two steps: a sixth voter is promoted, and then one of the six is demoted. Six voters tolerate as many
+ * failures as five, so neither step lowers this number.
  */
 import { MAX_VOTERS, type Member, type PeerId, type Suffrage } from '@pinset/interface'
 
@@ -24,7 +24,10 @@ export interface VoterView {
   readonly isDirect: (a: Member, b: Member) => boolean
   /** A learner gets a vote only if it has been caught up for this time. */
   readonly promoteAfterMs: number
-  /** A vote moves only if its voter has been silent for this time, or if a better learner has been caught up for this time. */
+  /**
+   * A vote moves only if its voter has been silent for this time, or if a better learner has been caught up for this
+   * time.
+   */
   readonly moveAfterMs: number
 }
 

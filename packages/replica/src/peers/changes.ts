@@ -66,7 +66,10 @@ export class MembershipChanges {
     return response
   }
 
-  /** A peer that comes with another database is replaced in two steps: the old one is removed, and then the new one is added. */
+  /**
+   * A peer that comes with another database is replaced in two steps: the old one is removed, and then the new one is
+   * added.
+   */
   async #make(request: ChangeRequest): Promise<LeaderResponse> {
     const deadlineMs = this.#replica.clock.nowMs() + this.#replica.limits.leaderWaitMs
     let isFirstStepTaken = false
@@ -143,8 +146,8 @@ export class MembershipChanges {
   }
 
   /**
-   * Refuse to remove a voter if the others cannot write without it, unless the caller forces it. Refuse to replace a database while the peer still
-   * runs with it: a copy of a peer must not replace a healthy one.
+   * Refuse to remove a voter if the others cannot write without it, unless the caller forces it. Refuse to replace a
+   * database while the peer still runs with it: a copy of a peer must not replace a healthy one.
    */
   async #checkNotNeeded(
     { change, signal }: ChangeRequest,
@@ -183,15 +186,20 @@ function refusalError({ why, reason }: MembershipDecision & { readonly kind: 're
   return why === 'invalid' ? new InvalidRequestError(reason) : new RefusedError(reason)
 }
 
-/** The new peer at this address, as it describes itself. @throws {InvalidRequestError} {RefusedError} it cannot be added to this cluster. */
+/**
+ * The new peer at this address, as it describes itself.
+ *
+ * @throws {InvalidRequestError} {RefusedError} it cannot be added to this cluster.
+ */
 export async function newcomerAt(
   address: MultiaddrText,
   own: Pick<StreamIdentity, 'clusterId' | 'epoch'>,
   rpc: Rpc,
   options: AbortOptions,
 ): Promise<Newcomer> {
-  if (own.clusterId === null)
+  if (own.clusterId === null) {
     throw new NotAdmittedError('this peer belongs to no cluster yet, so it cannot add another one')
+  }
   const { self, clusterId, epoch } = await rpc.callAddress(address, CONSENSUS_METHODS.identify, null, options)
   if (!address.endsWith(`/p2p/${self.peerId}`)) {
     throw new InvalidRequestError(`the peer at ${address} says that it is ${self.peerId}`)
@@ -210,7 +218,9 @@ export async function newcomerAt(
   return self.addresses.length > 0 ? self : { ...self, addresses: [address] }
 }
 
-/** Before this peer stops: let another voter lead, so that no election is needed. Then wait a moment for open requests. */
+/**
+ * Before this peer stops: let another voter lead, so that no election is needed. Then wait a moment for open requests.
+ */
 export async function handOver(replica: LocalReplica, requests: { readonly count: number }): Promise<void> {
   const { clock, conditions, limits, logger, peerset } = replica
   const deadlineMs = clock.nowMs() + limits.handoverWaitMs
@@ -223,7 +233,10 @@ export async function handOver(replica: LocalReplica, requests: { readonly count
   }
 }
 
-/** If this peer is the only voter, let it lead now, and apply its whole log. After a crash, the state may lack the last writes until then. */
+/**
+ * If this peer is the only voter, let it lead now, and apply its whole log. After a crash, the state may lack the last
+ * writes until then.
+ */
 export async function leadAlone(replica: LocalReplica, options: WaitOptions): Promise<void> {
   if (!replica.peerset.isOnlyVoter) return
   replica.driver.input({ kind: 'campaign' })
@@ -232,7 +245,10 @@ export async function leadAlone(replica: LocalReplica, options: WaitOptions): Pr
   await replica.conditions.until(isUpToDate, options).catch(() => {})
 }
 
-/** As the leader, let this voter lead, or another one with the newest log. Returns the peer that leads then. Null: not known. */
+/**
+ * As the leader, let this voter lead, or another one with the newest log. Returns the peer that leads then. Null: not
+ * known.
+ */
 export async function transferLeadership(
   replica: LocalReplica,
   to: PeerId | null,

@@ -1,8 +1,9 @@
 /**
  * Decides who may connect to this peer, and finds out about new members.
  *
- * A peer that hears no leader asks the members that it knows for the newest committed membership. The response names new members, or shows that this
- * peer was removed. The peer asks and believes only members, because a non-member may know the secret.
+ * A peer that hears no leader asks the members that it knows for the newest committed membership. The response names
+ * new members, or shows that this peer was removed. The peer asks and believes only members, because a non-member may
+ * know the secret.
  */
 import { type Admission, type Dialer, type PeerId, type Rpc, type StreamIdentity } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
@@ -34,7 +35,10 @@ export class ClusterMembers implements Admission {
   readonly #onNews: (index: number) => void
   #silentRounds = 0
 
-  /** @param onNews - is called when a member knows a newer membership, or one without this peer. Gets the log index of this membership. */
+  /**
+   * @param onNews - is called when a member knows a newer membership, or one without this peer. Gets the log index of
+   *   this membership.
+   */
   constructor(replica: LocalReplica, joiner: Joiner, { rpc, dialer }: Network, onNews: (index: number) => void) {
     this.#replica = replica
     this.#joiner = joiner
@@ -68,7 +72,10 @@ export class ClusterMembers implements Admission {
     if (this.isMember(by)) this.#replica.duplicated(by)
   }
 
-  /** Keep connections to all possible members, unless this peer was removed. Use a new secret before it is committed, because others may use it. */
+  /**
+   * Keep connections to all possible members, unless this peer was removed. Use a new secret before it is committed,
+   * because others may use it.
+   */
   follow(): void {
     const { driver, peerId, peerset } = this.#replica
     if (driver.haltCause !== null) return
@@ -80,19 +87,26 @@ export class ClusterMembers implements Admission {
     this.#dialer.setPeers([...known.values()].map((each) => ({ peerId: each.peerId, addresses: each.addresses })))
   }
 
-  /** Watch whether a known member leads. @returns a function that stops this. */
+  /**
+   * Watch whether a known member leads.
+   *
+   * @returns a function that stops this.
+   */
   watch(): () => Promise<void> {
     const { clock, peerset, timing } = this.#replica
-    // Election timeouts until the next request. The first one comes soon, because this peer may have been removed while it was down.
+    // Election timeouts until the next request. The first one comes soon, because this peer may have been removed while
+    // it was down.
     let left = 1
     return repeat(clock, timing.electionTimeoutMs, async (signal) => {
       left -= 1
       const { leader } = this.#replica
-      // A removed leader can be added again and keep its old stream. This peer refuses snapshots from that leader until a member confirms the change.
+      // A removed leader can be added again and keep its old stream. This peer refuses snapshots from that leader until
+      // a member confirms the change.
       const hasLeader = leader !== null && this.isMember(leader)
       if (hasLeader) this.#setLeftBehind(false)
-      if (hasLeader || this.identity().clusterId === null) left = PATIENCE
-      else if (left === 0) {
+      if (hasLeader || this.identity().clusterId === null) {
+        left = PATIENCE
+      } else if (left === 0) {
         await this.#ask(signal)
         left = peerset.relation === 'removed' ? PAUSE_WHEN_REMOVED : PAUSE
       }

@@ -1,8 +1,9 @@
 /**
  * Compares the states of the members by their checksums at the same index.
  *
- * Each difference between two peers is logged once. If a majority of the voters agree with each other and not with this peer, this peer has lost
- * data and halts. Without a majority, nobody knows which side is right. The responses also contain the time of the other peers (`member-clocks.ts`).
+ * Each difference between two peers is logged once. If a majority of the voters agree with each other and not with this
+ * peer, this peer has lost data and halts. Without a majority, nobody knows which side is right. The responses also
+ * contain the time of the other peers (`member-clocks.ts`).
  */
 import { DataLossError, type Member, type PeerId, type Rpc } from '@pinset/interface'
 
@@ -19,7 +20,11 @@ interface ToldCheckpoints {
   readonly checkpoints: readonly Checkpoint[]
 }
 
-/** Compares regularly. @returns a function that stops this. */
+/**
+ * Compares regularly.
+ *
+ * @returns a function that stops this.
+ */
 export function watchDivergence(
   replica: LocalReplica,
   clocks: MemberClocks,
@@ -67,7 +72,10 @@ export function findDifference(own: readonly Checkpoint[], theirs: readonly Chec
   return null
 }
 
-/** An index at which a majority of `voters` voters agree with each other and not with this peer; null when there is none. */
+/**
+ * An index at which a majority of `voters` voters agree with each other and not with this peer; null when there is
+ * none.
+ */
 export function indexOfMajorityAgainst(
   own: readonly Checkpoint[],
   told: readonly ToldCheckpoints[],
@@ -79,7 +87,9 @@ export function indexOfMajorityAgainst(
       const other = checkpoints.find(({ index }) => index === mine.index)
       if (isVoter && other !== undefined) votes.set(textOf(other), (votes.get(textOf(other)) ?? 0) + 1)
     }
-    for (const [text, count] of votes) if (text !== textOf(mine) && count > voters / 2) return mine.index
+    for (const [text, count] of votes) {
+      if (text !== textOf(mine) && count > voters / 2) return mine.index
+    }
   }
   return null
 }

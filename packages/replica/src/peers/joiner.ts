@@ -3,8 +3,8 @@
  *
  * - A peer joins one cluster, for ever. Later only its log says who the members are.
  * - It joins only a cluster that lists it with its present database.
- * - With an invitation, it believes only the peers in the invitation, because a non-member may know the secret. With a list of addresses, it believes
- *   only the responses to its own requests.
+ * - With an invitation, it believes only the peers in the invitation, because a non-member may know the secret. With a
+ *   list of addresses, it believes only the responses to its own requests.
  * - It records the cluster on disk before it reports success.
  * - It asks again until it has joined, halted or stopped.
  */
@@ -98,7 +98,11 @@ export class Joiner {
     }
   }
 
-  /** Resolves once the cluster is recorded on disk. @throws {NotAdmittedError} */
+  /**
+   * Resolves once the cluster is recorded on disk.
+   *
+   * @throws {NotAdmittedError}
+   */
   async #admitted(record: AdmissionRecord): Promise<void> {
     const binding = this.#binding.then(() => this.#bind(record))
     this.#binding = binding.catch(() => {})
@@ -115,8 +119,9 @@ export class Joiner {
     }
     if (clusterId !== null) return
     const invitedTo = this.#invitation?.clusterId ?? record.clusterId
-    if (invitedTo !== record.clusterId)
+    if (invitedTo !== record.clusterId) {
       throw new NotAdmittedError(`this peer was invited to the cluster ${invitedTo}, not to ${record.clusterId}`)
+    }
     const { peerId } = this.#self()
     if (!record.members.some((each) => each.peerId === peerId && each.storageId === storageId)) {
       throw new NotAdmittedError(`${record.clusterId} does not list ${peerId} with its database ${storageId}`)

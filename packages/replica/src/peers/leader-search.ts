@@ -1,7 +1,9 @@
 /**
- * Decides when an abandoned database is given up: only after a leader has confirmed that it has a quorum without this peer.
+ * Decides when an abandoned database is given up: only after a leader has confirmed that it has a quorum without this
+ * peer.
  *
- * If a majority has lost data, no leader can send the pinset again. Then the damaged databases are all that is left, so they stay readable.
+ * If a majority has lost data, no leader can send the pinset again. Then the damaged databases are all that is left, so
+ * they stay readable.
  */
 import type { KnownCluster, Rpc } from '@pinset/interface'
 

@@ -1,4 +1,7 @@
-/** Membership changes that peers make by themselves: the leader promotes and demotes peers, and each peer updates its own record. */
+/**
+ * Membership changes that peers make by themselves: the leader promotes and demotes peers, and each peer updates its
+ * own record.
+ */
 import {
   type LeaderTask,
   type LinkReport,
@@ -24,7 +27,10 @@ interface Requests {
   ask(request: { readonly change: MembershipChange }, signal: AbortSignal): Promise<unknown>
 }
 
-/** A leader task: chooses the voters, and removes an old secret that no member needs any more. Makes one change at a time. */
+/**
+ * A leader task: chooses the voters, and removes an old secret that no member needs any more. Makes one change at a
+ * time.
+ */
 export function promotions(replica: LocalReplica, changes: MembershipChanges, requests: Requests): LeaderTask {
   const { clock, limits, logger, peerset, timing } = replica
   return async ({ signal }) => {
@@ -60,7 +66,8 @@ export interface LeaderView {
   /** Null when not known. */
   readonly matchIndex: (peer: PeerId) => number | null
   /**
-   * Whether the leader has heard the peer within one election timeout. This must be shorter than the time that a learner needs for its promotion.
+   * Whether the leader has heard the peer within one election timeout. This must be shorter than the time that a
+   * learner needs for its promotion.
    */
   readonly isReachable: (peer: PeerId) => boolean
   /** See `Dialer.linkReports`. */
@@ -70,8 +77,8 @@ export interface LeaderView {
 /**
  * Observes the health of the members during one leadership, for `nextVoterChange`.
  *
- * A learner can be promoted after it was close to the end of the log, and responded, for two election timeouts. Its responses matter: in an idle
- * cluster, a stopped learner has all entries too.
+ * A learner can be promoted after it was close to the end of the log, and responded, for two election timeouts. Its
+ * responses matter: in an idle cluster, a stopped learner has all entries too.
  */
 export class PromotionWatch {
   readonly #settings: Pick<VoterView, 'leader' | 'promoteAfterMs' | 'moveAfterMs'>
@@ -97,7 +104,8 @@ export class PromotionWatch {
 
   #due({ nowMs, newest, matchIndex, linkReports }: LeaderView): MembershipChange | null {
     const { members, secrets } = newest.membership
-    // This also waits for peers that are off for weeks. Otherwise they could never come back. The operator can remove them.
+    // This also waits for peers that are off for weeks. Otherwise they could never come back. The operator can remove
+    // them.
     const isNewSecretKnown = members.every(({ peerId }) => (matchIndex(peerId) ?? 0) >= newest.index)
     if (secrets.length > 1 && isNewSecretKnown) return { kind: 'rm-old-secret' }
     const healthOf = ({ peerId }: Member): Health => {
@@ -154,7 +162,11 @@ export class SelfRecord {
     this.#requests = requests
   }
 
-  /** Ask for an update if the record is not up to date. @param nowMs - of `clock.nowMs()`. */
+  /**
+   * Ask for an update if the record is not up to date.
+   *
+   * @param nowMs - of `clock.nowMs()`.
+   */
   check(nowMs: number, stopping: AbortSignal): void {
     const { peerset, leader } = this.#replica
     if (this.#updating !== null || nowMs < this.#notBeforeMs || stopping.aborted) return

@@ -1,8 +1,10 @@
 /**
- * The time that the leader writes into the log. It is the leader's own clock, corrected by the clocks of the other voters.
+ * The time that the leader writes into the log. It is the leader's own clock, corrected by the clocks of the other
+ * voters.
  *
- * The corrected time lies between the clocks of two majorities, so one wrong clock of three changes nothing. With two voters nobody knows which
- * clock is right, and the leader uses its own. It also does so until a majority have sent their time.
+ * The corrected time lies between the clocks of two majorities, so one wrong clock of three changes nothing. With two
+ * voters nobody knows which clock is right, and the leader uses its own. It also does so until a majority have sent
+ * their time.
  */
 import type { PeerId } from '@pinset/interface'
 
@@ -37,12 +39,18 @@ export class MemberClocks {
     return Math.abs(ownMs - limitedMs) > TOLERANCE_MS ? limitedMs : ownMs
   }
 
-  /** The latest time that the clocks of a majority have passed. −Infinity until a majority have sent their time. So one wrong clock removes nothing. */
+  /**
+   * The latest time that the clocks of a majority have passed. −Infinity until a majority have sent their time. So one
+   * wrong clock removes nothing.
+   */
   agreedMs(): number {
     return Math.min(this.#limits(this.#replica.clock.wallMs()).earliestMs, this.nowMs())
   }
 
-  /** The same, but without a recent jump of the clock. Three voters need no such wait, because they outvote a wrong clock. */
+  /**
+   * The same, but without a recent jump of the clock. Three voters need no such wait, because they outvote a wrong
+   * clock.
+   */
   passedMs(): number {
     const hasFewVoters = votersOf(this.#replica.peerset.members).length < 3
     return Math.min(this.agreedMs(), (hasFewVoters ? this.#steadyMs?.() : undefined) ?? Infinity)

@@ -1,7 +1,8 @@
 /**
  * The chunks in which a state is sent to another peer.
  *
- * Chunks are numbered from 0, without gaps, and have a checksum. The last chunk contains the meta data of the state; all others contain rows.
+ * Chunks are numbered from 0, without gaps, and have a checksum. The last chunk contains the meta data of the state;
+ * all others contain rows.
  */
 import {
   CorruptError,
@@ -75,8 +76,9 @@ export function decodeChunk(bytes: Uint8Array): SnapshotChunk {
     )
   }
   const { sequence, kind, payload, checksum } = chunkMessage.decode(bytes)
-  if (checksumOf(sequence, kind, payload) !== checksum)
+  if (checksumOf(sequence, kind, payload) !== checksum) {
     throw new CorruptError(`snapshot chunk ${sequence}: the checksum does not match`)
+  }
   if (kind === 'rows') return { kind, sequence, rows: rows.decode(payload).rows }
   return { kind, sequence, meta: stateMeta.decode(payload) }
 }
@@ -100,7 +102,11 @@ const cursorMessage = createCodec(
   }),
 )
 
-/** The number of the chunk that follows the receiver's cursor. @throws {CorruptError} the cursor is damaged. */
+/**
+ * The number of the chunk that follows the receiver's cursor.
+ *
+ * @throws {CorruptError} the cursor is damaged.
+ */
 export function sequenceAfter(cursor: Uint8Array): number {
   return cursor.length === 0 ? 0 : cursorMessage.decode(cursor).sequence + 1
 }
@@ -153,8 +159,8 @@ export async function* encodeSnapshot(
 /**
  * Checks that the received chunks are exactly the offered state.
  *
- * The digest covers every row since the first chunk, even if the transfer was resumed. A refused chunk changes nothing: the transfer can be
- * resumed after the chunk before it.
+ * The digest covers every row since the first chunk, even if the transfer was resumed. A refused chunk changes nothing:
+ * the transfer can be resumed after the chunk before it.
  */
 export class SnapshotVerifier {
   readonly #offered: SnapshotMeta | undefined
@@ -169,7 +175,11 @@ export class SnapshotVerifier {
     this.#offered = offered
   }
 
-  /** Check the next chunk. Returns its rows, which are none for the last chunk. @throws {UpgradeRequiredError} {CorruptError} */
+  /**
+   * Check the next chunk. Returns its rows, which are none for the last chunk.
+   *
+   * @throws {UpgradeRequiredError} {CorruptError}
+   */
   accept(chunk: Uint8Array): readonly Row[] {
     const decoded = decodeChunk(chunk)
     const { sequence } = decoded
@@ -194,12 +204,17 @@ export class SnapshotVerifier {
     return cursorMessage.encode({ snapshotId: this.#offered.id, sequence: this.#next - 1, table, key })
   }
 
-  /** Call this after the last chunk. Returns the meta data of the state. @throws {CorruptError} rows are missing or wrong. */
+  /**
+   * Call this after the last chunk. Returns the meta data of the state.
+   *
+   * @throws {CorruptError} rows are missing or wrong.
+   */
   finish(): StateMeta {
     const id = this.#offered?.id ?? 'in the backup'
     const meta = this.#meta
-    if (meta === null)
+    if (meta === null) {
       throw new CorruptError(`the snapshot ${id} ended after ${this.#next} chunks of rows, without its meta data`)
+    }
     const digest = this.#digest.bytes()
     if (!bytesEqual(digest, meta.digest)) {
       throw new CorruptError(
@@ -230,8 +245,9 @@ export class SnapshotVerifier {
 function checkOrder(sequence: number, before: RowKey | null, rows: readonly Row[]): RowKey {
   let last = before
   for (const row of rows) {
-    if (last !== null && compareRowKeys(last, row) >= 0)
+    if (last !== null && compareRowKeys(last, row) >= 0) {
       throw new CorruptError(`snapshot chunk ${sequence}: a row of the table ${row.table} is out of order or twice`)
+    }
     last = row
   }
   if (last === null || rows.length === 0) throw new CorruptError(`snapshot chunk ${sequence}: contains no row`)

@@ -1,8 +1,8 @@
 /**
  * Receives a snapshot into a new state, beside the state in use.
  *
- * Only one snapshot is received at a time. The core gets `snapshotReceived` when the new state is complete, verified and on disk, and
- * `snapshotReceiveFailed` when the stream has failed.
+ * Only one snapshot is received at a time. The core gets `snapshotReceived` when the new state is complete, verified
+ * and on disk, and `snapshotReceiveFailed` when the stream has failed.
  */
 import { type IndexKey, type Logger, type Row, type StateReceiver, StoppedError, toError } from '@pinset/interface'
 import type { Input, InstallSnapshot, SnapshotResponse, SnapshotMeta, SnapshotSink } from '@pinset/raft'
@@ -40,7 +40,10 @@ interface Reception {
 export class SnapshotReception {
   readonly #components: SnapshotReceptionComponents
   #reception: Reception | null = null
-  /** The response to the latest offer. The next offer waits for it, so this peer never prepares for two snapshots at once. */
+  /**
+   * The response to the latest offer. The next offer waits for it, so this peer never prepares for two snapshots at
+   * once.
+   */
   #last: Promise<unknown> = Promise.resolve()
   #stopped = false
 
@@ -96,7 +99,8 @@ export class SnapshotReception {
   async #begin(snapshot: SnapshotMeta): Promise<SnapshotResponse> {
     const found = this.#reception
     if (found !== null) {
-      // From now on, ignore the older stream. If its failure were reported, the core would forget the snapshot that it has just accepted.
+      // From now on, ignore the older stream. If its failure were reported, the core would forget the snapshot that it
+      // has just accepted.
       found.stream = null
       found.cancelExpiry()
       // From now on, do not report the old snapshot: its state is deleted.
@@ -135,8 +139,9 @@ export class SnapshotReception {
     const stream = {}
     reception.stream = stream
     const run = (step: () => Promise<void>): Promise<void> => {
-      if (reception.stream !== stream)
+      if (reception.stream !== stream) {
         return Promise.reject(new StoppedError('this stream was replaced by a newer one'))
+      }
       reception.writing = step().catch((err: unknown) => {
         reception.progress = 'damaged'
         throw err

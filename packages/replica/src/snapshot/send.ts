@@ -1,9 +1,9 @@
 /**
  * Sends snapshots to followers that need entries from before the start of the log.
  *
- * The sender keeps one snapshot of the state open for each such follower, so that a broken transfer can be resumed. The log must not be
- * compacted past the index of an open snapshot. After each `needed`, the core gets `snapshotOpened`, or `snapshotSent` with
- * `received: false`.
+ * The sender keeps one snapshot of the state open for each such follower, so that a broken transfer can be resumed. The
+ * log must not be compacted past the index of an open snapshot. After each `needed`, the core gets `snapshotOpened`, or
+ * `snapshotSent` with `received: false`.
  */
 import type { Logger, StateMeta, StateSnapshot } from '@pinset/interface'
 import type { Input, InstallSnapshot, NodeId, RaftTransport, SnapshotMeta } from '@pinset/raft'
@@ -158,7 +158,10 @@ export class SnapshotSender {
     }
   }
 
-  /** Report the failure, unless the core has asked for a snapshot again: then it gets only the response to this new request. */
+  /**
+   * Report the failure, unless the core has asked for a snapshot again: then it gets only the response to this new
+   * request.
+   */
   #reportFailure(to: NodeId): void {
     if (this.#opening.has(to) || this.#open.get(to)?.offered === true) return
     this.#components.input({ kind: 'snapshotSent', to, received: false })

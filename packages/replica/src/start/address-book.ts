@@ -1,4 +1,7 @@
-/** `addresses.json`: the address at which this peer has reached each member the last time. The next start dials it first. */
+/**
+ * `addresses.json`: the address at which this peer has reached each member the last time. The next start dials it
+ * first.
+ */
 import type { MultiaddrText, PeerId } from '@pinset/interface'
 import type { StateFile } from '@pinset/storage'
 import { type AddressBook, parseMultiaddr } from '@pinset/transport'

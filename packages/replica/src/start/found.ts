@@ -15,7 +15,8 @@ export interface Founder {
 }
 
 /**
- * Lets a stopped peer create a cluster that admits all peers with the prepared secret. Changes nothing if this peer has ever belonged to a cluster.
+ * Lets a stopped peer create a cluster that admits all peers with the prepared secret. Changes nothing if this peer has
+ * ever belonged to a cluster.
  *
  * @returns whether the cluster was created.
  */

@@ -1,4 +1,7 @@
-/** `replica.json` says which peer a directory belongs to. It is written before the database, so a database without this file is not ours. */
+/**
+ * `replica.json` says which peer a directory belongs to. It is written before the database, so a database without this
+ * file is not ours.
+ */
 import { InvalidRequestError } from '@pinset/interface'
 import { hasStorage, type LevelEnvironment } from '@pinset/storage'
 import {
@@ -18,7 +21,11 @@ const START_ANEW = 'start with an empty directory, and join the cluster again'
 const storedIdentity = z.object({ peerId: z.string(), privateKey: z.base64().optional() })
 type StoredIdentity = z.output<typeof storedIdentity>
 
-/** The key in the directory. The first call creates it. @throws {InvalidRequestError} */
+/**
+ * The key in the directory. The first call creates it.
+ *
+ * @throws {InvalidRequestError}
+ */
 export async function openKey(environment: LevelEnvironment): Promise<PrivateKey> {
   const fresh = await generatePrivateKey()
   const { peerId, privateKey } = await readOrWrite(environment, {
@@ -35,7 +42,11 @@ export async function openKey(environment: LevelEnvironment): Promise<PrivateKey
   return key
 }
 
-/** The first call gives the directory to this libp2p node. @throws {InvalidRequestError} when it belongs to another node. */
+/**
+ * The first call gives the directory to this libp2p node.
+ *
+ * @throws {InvalidRequestError} when it belongs to another node.
+ */
 export async function claimDirectory(environment: LevelEnvironment, peerId: string): Promise<void> {
   const owner = (await readOrWrite(environment, { peerId })).peerId
   if (owner === peerId) return

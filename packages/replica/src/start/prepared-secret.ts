@@ -3,7 +3,10 @@ import { InvalidRequestError, PREPARED_INVITATION, type StoredInvitation, TICKET
 import { parseSecret } from '@pinset/transport'
 import { hash, hkdfSync } from 'node:crypto'
 
-/** Neither part can be computed from the other. So a copy of `cluster.key` or of an ordinary invitation does not contain the ticket. */
+/**
+ * Neither part can be computed from the other. So a copy of `cluster.key` or of an ordinary invitation does not contain
+ * the ticket.
+ */
 export interface PreparedSecret {
   /** The secret of the cluster, which lets a peer connect. */
   readonly secret: Uint8Array
@@ -14,7 +17,10 @@ export interface PreparedSecret {
 const SECRET_BYTES = 32
 const NO_END_MS = Date.UTC(9999, 0)
 
-/** @param text - 64 hex digits, or a swarm key file. @throws {InvalidRequestError} */
+/**
+ * @param text - 64 hex digits, or a swarm key file.
+ * @throws {InvalidRequestError}
+ */
 export function parsePreparedSecret(text: string): PreparedSecret {
   const prepared = bytesOf(text)
   const derive = (purpose: string, bytes: number): Uint8Array =>

@@ -39,24 +39,40 @@ export type StartMode =
   /** Wait until a member calls `addPeer`. */
   | { readonly kind: 'wait' }
 
-/** The libp2p node: a new one that listens on these multiaddrs, or a started node of your program. All members must make the same choice. */
+/**
+ * The libp2p node: a new one that listens on these multiaddrs, or a started node of your program. All members must make
+ * the same choice.
+ */
 export type StartNetwork =
   | {
       /** Port 0 takes a free port, and another one at the next start. */
       readonly listen: readonly MultiaddrText[]
-      /** Where the other members reach this node. @default the addresses in `listen` */
+      /**
+       * Where the other members reach this node.
+       *
+       * @default the addresses in `listen`
+       */
       readonly announce?: readonly MultiaddrText[]
     }
   | Pick<SharedNodeTransportInit, 'libp2p'>
 
 /** The settings that all kinds of node have. */
 export interface StartSettings extends Pick<ReplicaInit, 'site' | 'electionTimeoutMs' | 'heartbeatMs' | 'limits'> {
-  /** For the key and the database of this node. It is created if it is missing. Never copy it, and never put an old copy back. */
+  /**
+   * For the key and the database of this node. It is created if it is missing. Never copy it, and never put an old copy
+   * back.
+   */
   readonly directory: string
-  /** 64 random hex digits, the same on all nodes. Whoever has them can join the cluster. They cannot be changed later. */
+  /**
+   * 64 random hex digits, the same on all nodes. Whoever has them can join the cluster. They cannot be changed later.
+   */
   readonly secret: string
   readonly mode: StartMode
-  /** A name for people. A node that joins with the name of a member that is off replaces this member. @default none */
+  /**
+   * A name for people. A node that joins with the name of a member that is off replaces this member.
+   *
+   * @default none
+   */
   readonly name?: string
   /** @default warnings and errors go to the console */
   readonly logger?: Logger
@@ -90,18 +106,19 @@ type StartableNode = Pick<Replica<unknown, unknown>, 'admission' | 'peers' | 'st
 const CONSOLE: Logger = { ...silentLogger, warn: console.warn, error: console.error }
 
 /**
- * Starts one node of a replicated state machine. Resolves when the node listens and can serve local reads. `replica.ready()` also waits until it is a
- * member and has a leader. After a crash, local reads can lack the last writes until then. If the start fails, nothing keeps running, and the directory is unlocked.
+ * Starts one node of a replicated state machine. Resolves when the node listens and can serve local reads.
+ * `replica.ready()` also waits until it is a member and has a leader. After a crash, local reads can lack the last
+ * writes until then. If the start fails, nothing keeps running, and the directory is unlocked.
+ *
+ * @example
+ *   const listen = ['/ip4/0.0.0.0/tcp/9096']
+ *   const node = await startReplica({ directory, listen, secret, mode: { kind: 'found' }, machine })
+ *   const { outcome } = await node.replica.propose(command)
+ *   await node.stop()
  *
  * @throws {InvalidRequestError} when an option is wrong, or the directory belongs to another node.
  * @throws {LockedError} when another node uses the directory.
  * @throws {CorruptError} when the database is damaged, and no other member can replace it.
- * @example
- * ```ts
- * const node = await startReplica({ directory, listen: ['/ip4/0.0.0.0/tcp/9096'], secret, mode: { kind: 'found' }, machine })
- * const { outcome } = await node.replica.propose(command)
- * await node.stop()
- * ```
  */
 export async function startReplica<Command, Outcome>(
   options: StartOptions & { readonly machine: StateMachine<Command, Outcome> },
@@ -130,8 +147,9 @@ export async function startNode<Node extends StartableNode>(
     const { peerId, ...network } = await openIdentity(environment, options)
     if (!(await hasStorage(environment))) await createStorage(environment, { storageId: randomUUID(), cluster: null })
     // A node that knows its cluster need not open its database twice.
-    if (mode.kind === 'found' && (await readClusterFile(environment)) === null)
+    if (mode.kind === 'found' && (await readClusterFile(environment)) === null) {
       await foundIfEmpty(environment, { peerId, name, site, supportedVersion: factory.version }, prepared)
+    }
 
     const { addressBook, random, ...parts } = await openDirectory({ environment, logger }, owned)
     const secrets = [prepared.secret]
@@ -170,7 +188,10 @@ function parseJoin(addresses: readonly MultiaddrText[], ticket: Uint8Array, netw
   return { addresses: addresses.map(parse), ticket }
 }
 
-/** The secret in the log replaces the given one. Without this check, an operator would believe that a leaked secret is no longer valid. */
+/**
+ * The secret in the log replaces the given one. Without this check, an operator would believe that a leaked secret is
+ * no longer valid.
+ */
 function checkSecret(membership: Membership, ticket: Uint8Array): void {
   if (membership.invitations.some(({ name }) => name === PREPARED_INVITATION) && !isPrepared(membership, ticket)) {
     throw new InvalidRequestError(

@@ -1,8 +1,8 @@
 /**
  * A clock for deletions. It shows the time of the system, but follows a jump only after the jump has lasted.
  *
- * Only the time during which the peer runs is certain. So a shutdown or a suspend is a jump too: it looks the same as a start with a wrong clock. A file
- * keeps the time and the rest of the wait across restarts.
+ * Only the time during which the peer runs is certain. So a shutdown or a suspend is a jump too: it looks the same as a
+ * start with a wrong clock. A file keeps the time and the rest of the wait across restarts.
  */
 import type { StateFile } from '@pinset/storage'
 import * as z from 'zod'
@@ -13,7 +13,10 @@ import { repeat } from '../waiting.ts'
 const DAY_MS = 86_400_000
 /** Smaller jumps count at once. */
 const TOLERANCE_MS = 300_000
-/** A jump has to last as long as it is large, but at most this long. To stay ahead deletes nothing, so a jump back can wait longer. */
+/**
+ * A jump has to last as long as it is large, but at most this long. To stay ahead deletes nothing, so a jump back can
+ * wait longer.
+ */
 const MAX_WAIT_MS = { ahead: DAY_MS, back: 30 * DAY_MS }
 const SAVE_PAUSE_MS = 120_000
 
@@ -68,7 +71,8 @@ function advance(before: Reading, elapsedMs: number, wallMs: number): Reading {
     const waitMs = Math.min(Math.abs(gapMs), direction > 0 ? MAX_WAIT_MS.ahead : MAX_WAIT_MS.back)
     return { timeMs, jumpMs: gapMs, waitMs }
   }
-  // Only the part that has lasted all the time counts. A further jump waits for its own turn, so daily suspends do not stop this clock.
+  // Only the part that has lasted all the time counts. A further jump waits for its own turn, so daily suspends do not
+  // stop this clock.
   const jumpMs = direction * Math.min(Math.abs(gapMs), Math.abs(before.jumpMs))
   const waitMs = before.waitMs - elapsedMs
   return waitMs > 0 ? { timeMs, jumpMs, waitMs } : advance({ timeMs: timeMs + jumpMs, jumpMs: 0, waitMs: 0 }, 0, wallMs)

@@ -1,7 +1,8 @@
 /**
  * The state after the last applied entry: the rows on disk, and newer changes in memory.
  *
- * The log already has the changes on disk, so the state is written behind. Until then, a row is hashed only once, however often it changes.
+ * The log already has the changes on disk, so the state is written behind. Until then, a row is hashed only once,
+ * however often it changes.
  */
 import {
   type IndexKey,
@@ -79,16 +80,18 @@ export class AppliedState implements Rows {
     await using snapshot = await this.store.snapshot()
     for (const table of tables.filter(({ inMemory }) => inMemory === true)) {
       const values = new Map<string, unknown>()
-      for await (const rows of snapshot.rows({ table: table.name }))
+      for await (const rows of snapshot.rows({ table: table.name })) {
         for (const { key, value } of rows) values.set(Buffer.from(key).toString(), table.decode(value, key))
+      }
       this.#inMemory.set(table, values)
     }
   }
 
   /** A change replaces the map. Empty before `loadTables`. */
   all<Value>(table: Table<Value>): ReadonlyMap<string, Value> {
-    if (table.inMemory !== true)
+    if (table.inMemory !== true) {
       throw new TypeError(`the table ${table.name} is not in memory; give it "inMemory: true"`)
+    }
     return (this.#inMemory.get(table) ?? new Map()) as ReadonlyMap<string, Value>
   }
 
@@ -116,8 +119,9 @@ export class AppliedState implements Rows {
     const rowKeys = missing.map((at) => toRowKey(table, keys[at] as Key))
     const isFew = rowKeys.length <= MAX_BLOCKING_READS
     const stored = isFew ? rowKeys.map((key) => this.store.get(key)) : await this.store.getMany(rowKeys)
-    for (const [at, bytes] of stored.entries())
+    for (const [at, bytes] of stored.entries()) {
       values[missing[at] as number] = bytes && table.decode(bytes, (rowKeys[at] as RowKey).key)
+    }
     return values
   }
 
@@ -130,8 +134,9 @@ export class AppliedState implements Rows {
     const missing = names.filter(([table, key]) => this.#find(table, toId(key)) === undefined)
     const keys = missing.map(([table, key]) => toRowKey(table, key))
     const stored = await this.store.getMany(keys)
-    for (const [at, [table, key]] of missing.entries())
+    for (const [at, [table, key]] of missing.entries()) {
       this.#add(table, toId(key), (keys[at] as RowKey).key, stored[at])
+    }
   }
 
   /** Runs `change`. If it throws, or a read fails, nothing has changed. */
@@ -152,7 +157,11 @@ export class AppliedState implements Rows {
     }
   }
 
-  /** Encodes and hashes the changed rows. @throws {RangeError} a row is too large. */
+  /**
+   * Encodes and hashes the changed rows.
+   *
+   * @throws {RangeError} a row is too large.
+   */
   meta(): StateMeta {
     for (const cell of this.#unhashed) {
       const { table, key } = cell
@@ -198,10 +207,11 @@ export class AppliedState implements Rows {
 
   #find(table: Table<unknown>, id: string): Cell | undefined {
     // Another object with the same name would find the rows on disk, but not the newer ones.
-    if (this.#tables?.has(table) === false)
+    if (this.#tables?.has(table) === false) {
       throw new TypeError(
         `the table ${table.name} is unknown; use the object that is in the tables of the state machine`,
       )
+    }
     let cell = this.#cells.get(table)?.get(id)
     for (const cells of this.#unwritten) cell ??= cells.get(table)?.get(id)
     return cell
@@ -269,8 +279,9 @@ function encodeRow<Value>(table: Table<Value>, value: Value): Uint8Array {
 /** @throws {RangeError} the key is too long. */
 function toRowKey({ name }: Table<unknown>, key: Key): RowKey {
   const bytes = Buffer.from(key) // A copy, because the caller may use its buffer again.
-  if (bytes.length > MAX_KEY_BYTES)
+  if (bytes.length > MAX_KEY_BYTES) {
     throw new RangeError(`a key of the table ${name} has ${bytes.length} bytes; at most ${MAX_KEY_BYTES} fit`)
+  }
   return { table: name, key: bytes }
 }
 
@@ -282,6 +293,8 @@ function compareIndexKeys({ table, before, value }: Cell, index: { puts: IndexKe
   }
   const toText = (each: IndexKey): string => `${each.index} ${bytesKey(each.key)}`
   const unused = new Map(old.map((key) => [toText(key), key]))
-  for (const key of next) if (!unused.delete(toText(key))) index.puts.push(key)
+  for (const key of next) {
+    if (!unused.delete(toText(key))) index.puts.push(key)
+  }
   for (const key of unused.values()) index.deletes.push(key)
 }

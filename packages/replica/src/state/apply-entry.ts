@@ -1,6 +1,6 @@
 /**
- * Applies one committed entry. The result depends only on the state and the entry. So all peers have the same state at the same index, however
- * many entries each of them applies or writes at a time.
+ * Applies one committed entry. The result depends only on the state and the entry. So all peers have the same state at
+ * the same index, however many entries each of them applies or writes at a time.
  */
 import { CorruptError, messageOf, type StateMeta, TABLE_NAME } from '@pinset/interface'
 import { invariant } from '@pinset/raft'
@@ -59,16 +59,21 @@ export function checkStateVersion(
 export function checkTables({ tables }: Pick<StateMachine<unknown, unknown>, 'tables'>): void {
   const names = tables.map(({ name }) => name)
   for (const [at, name] of names.entries()) {
-    if (!TABLE_NAME.test(name))
+    if (!TABLE_NAME.test(name)) {
       throw new TypeError(
         `"${name}" cannot name a table; use up to 32 small letters, digits and hyphens, with a letter first`,
       )
+    }
     if (name === ORIGINS.name) throw new TypeError(`the table name "${name}" is reserved; choose another one`)
     if (names.indexOf(name) < at) throw new TypeError(`the table name "${name}" is used twice; choose another one`)
   }
 }
 
-/** Call this in a transaction. @throws {StateMachineError} {CorruptError} */
+/**
+ * Call this in a transaction.
+ *
+ * @throws {StateMachineError} {CorruptError}
+ */
 export function applyEntry<Command, Outcome>(
   machine: StateMachine<Command, Outcome>,
   state: AppliedState,
@@ -102,8 +107,9 @@ function applyGroup<Command, Outcome>(
   context: ApplyContext,
 ): readonly CommandResult<Outcome>[] {
   const { peerId, storageId, commands } = group
-  if (!context.membership.members.some((member) => member.peerId === peerId && member.storageId === storageId))
+  if (!context.membership.members.some((member) => member.peerId === peerId && member.storageId === storageId)) {
     return commands.map(() => ({ kind: 'not-member' }))
+  }
   const areNew = claimSerials(context.rows, group)
   try {
     return commands.map((command, at) =>

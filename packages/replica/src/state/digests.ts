@@ -6,7 +6,10 @@ import { hash } from 'node:crypto'
 /** These numbers are part of all hashes. Never change or reuse one. */
 const ENTRY_KIND_NUMBERS: Readonly<Record<EntryKind, number>> = Object.freeze({ noop: 0, operations: 1, membership: 2 })
 
-/** The next head of the hash chain: SHA-256 of the previous head, the term and the index (64 bits, big endian), the kind and the data. */
+/**
+ * The next head of the hash chain: SHA-256 of the previous head, the term and the index (64 bits, big endian), the kind
+ * and the data.
+ */
 export function extendChain(head: Uint8Array, entry: Entry): Uint8Array {
   const bytes = Buffer.allocUnsafe(49 + entry.data.length)
   bytes.set(head)
@@ -29,7 +32,8 @@ const LANE_SIZE = 2 ** 32
 const ADDITIONS_BEFORE_CARRY = 2 ** 20
 
 /**
- * The digest of a state: the sum of the SHA-256 of all rows, modulo 2²⁵⁶. So a change needs only the rows that it changes.
+ * The digest of a state: the sum of the SHA-256 of all rows, modulo 2²⁵⁶. So a change needs only the rows that it
+ * changes.
  *
  * The sum has eight lanes of 32 bits. A lane may hold more until the next carry.
  */
@@ -81,7 +85,10 @@ export class StateDigest {
   }
 }
 
-/** SHA-256 of the table, the key, the value and their lengths. One character per byte, because Node makes a text faster than a buffer. */
+/**
+ * SHA-256 of the table, the key, the value and their lengths. One character per byte, because Node makes a text faster
+ * than a buffer.
+ */
 function rowHash({ table, key, value }: Row): string {
   const start = table.length + 1
   const bytes = Buffer.allocUnsafe(start + 8 + key.length + value.length)

@@ -1,9 +1,9 @@
 /**
- * Makes sure that a command is applied at most once, however often its origin sends it. An origin is a peer with its database; it received the
- * command from its caller, and gave it a serial.
+ * Makes sure that a command is applied at most once, however often its origin sends it. An origin is a peer with its
+ * database; it received the command from its caller, and gave it a serial.
  *
- * The state keeps each applied serial until the origin needs no response any more: the low-water mark that comes with later commands says so. A
- * command at or below the mark is not applied. The mark never goes back.
+ * The state keeps each applied serial until the origin needs no response any more: the low-water mark that comes with
+ * later commands says so. A command at or below the mark is not applied. The mark never goes back.
  *
  * The rows of former members stay: the same database may be added again, and then the peer repeats its open requests.
  */

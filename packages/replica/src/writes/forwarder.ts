@@ -1,4 +1,7 @@
-/** Passes requests to the leader. If another peer leads, one call contains all requests that wait, and only a few calls run at a time. */
+/**
+ * Passes requests to the leader. If another peer leads, one call contains all requests that wait, and only a few calls
+ * run at a time.
+ */
 import { type PeerId, type Rpc, toError } from '@pinset/interface'
 
 import type { EntryCodec } from '../codec/entry-codec.ts'

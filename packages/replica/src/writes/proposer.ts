@@ -1,8 +1,9 @@
 /**
  * Takes commands on the leader, lets the state machine prepare them, and puts all waiting commands into one log entry.
  *
- * It proposes an entry when no write is under way, or when the entry is full. The index of the entry is the revision of its changes, and a
- * conditional write must find only one value of a row at each revision. So no two commands of an entry have a common key.
+ * It proposes an entry when no write is under way, or when the entry is full. The index of the entry is the revision of
+ * its changes, and a conditional write must find only one value of a row at each revision. So no two commands of an
+ * entry have a common key.
  */
 import { InvalidRequestError, MAX_KEY_BYTES, messageOf, NoLeaderError, RefusedError, toError } from '@pinset/interface'
 
@@ -29,14 +30,19 @@ interface Taken<Command> {
 
 /** Some hundred commands: a peer applies them in a few milliseconds. One larger command has an entry for itself. */
 const MAX_ENTRY_BYTES = 32 * 1024
-/** The bytes for the length and the serial of a command, at most. So an entry never has more than `maxBatchCommands`. */
+/**
+ * The bytes for the length and the serial of a command, at most. So an entry never has more than `maxBatchCommands`.
+ */
 const COMMAND_OVERHEAD_BYTES = Math.ceil(MAX_ENTRY_BYTES / LOG_LIMITS.maxBatchCommands)
 const TAKEN: LeaderResponse = { kind: 'taken' }
 
 export class Proposer<Command> {
   readonly #replica: LocalReplica<Command>
   readonly #clocks: MemberClocks
-  /** Commands are prepared together in the next turn of the driver, so that this code stays in the caches of the processor. */
+  /**
+   * Commands are prepared together in the next turn of the driver, so that this code stays in the caches of the
+   * processor.
+   */
   readonly #submitted: (readonly [ProposedCommand<Command>, Respond])[] = []
   /** The commands whose `prepare` has returned a promise, with their deadlines. The oldest is first. */
   readonly #preparing = new Map<Respond, number>()
@@ -170,8 +176,9 @@ export class Proposer<Command> {
   #proposeWaiting(): void {
     const { driver } = this.#replica
     if (this.#submitted.length > 0) this.#prepareSubmitted()
-    while (this.#waiting.length > 0 && (driver.persisterFree || this.#waitingBytes >= MAX_ENTRY_BYTES))
+    while (this.#waiting.length > 0 && (driver.persisterFree || this.#waitingBytes >= MAX_ENTRY_BYTES)) {
       this.#propose(this.#nextEntry())
+    }
   }
 
   #nextEntry(): readonly Taken<Command>[] {

@@ -1,9 +1,10 @@
 /**
  * The requests of this peer's callers that have no response yet: commands and membership changes.
  *
- * Each request has an id and goes to the leader. The leader only confirms that the request is in its log. The result comes from the log of this
- * peer, once it has applied the entry with this id. The peer sends a request again with the same id if the leader changes or does not respond, or if
- * a snapshot has replaced the entry. The state applies each command at most once.
+ * Each request has an id and goes to the leader. The leader only confirms that the request is in its log. The result
+ * comes from the log of this peer, once it has applied the entry with this id. The peer sends a request again with the
+ * same id if the leader changes or does not respond, or if a snapshot has replaced the entry. The state applies each
+ * command at most once.
  */
 import {
   CommitOutcomeUnknownError,
@@ -116,7 +117,8 @@ export class Requests<Command> {
         detail: '',
       }
       signal?.addEventListener('abort', open.onAbort, { once: true })
-      // The leader promotes a learner because it runs now. And an operator must be able to remove a peer while many clients write.
+      // The leader promotes a learner because it runs now. And an operator must be able to remove a peer while many
+      // clients write.
       if (isChange) this.#withoutSerial.unshift(open)
       else this.#withoutSerial.push(open)
       this.#begin()
@@ -164,7 +166,9 @@ export class Requests<Command> {
       const why = this.#replica.describeQuorum()
       if ('change' in asked && asked.change.kind === 'rm-peer' && asked.change.peerId === this.#replica.peerId) {
         this.#done(open, { outcome: null, revision: index })
-      } else this.#fail(open, doubts === 0 ? new RefusedError(why) : mayHaveTakenEffect(open, why))
+      } else {
+        this.#fail(open, doubts === 0 ? new RefusedError(why) : mayHaveTakenEffect(open, why))
+      }
     }
   }
 
@@ -207,9 +211,14 @@ export class Requests<Command> {
     }
   }
 
-  /** All requests up to this serial have ended. Changes of the membership do not count: the state does not remember their serials. */
+  /**
+   * All requests up to this serial have ended. Changes of the membership do not count: the state does not remember
+   * their serials.
+   */
   get #lowWater(): number {
-    for (const [serial, { asked }] of this.#open) if ('command' in asked) return serial - 1
+    for (const [serial, { asked }] of this.#open) {
+      if ('command' in asked) return serial - 1
+    }
     return this.#serials.next - 1
   }
 
@@ -265,7 +274,8 @@ export class Requests<Command> {
     const { asked, doubts } = open
     const isRemoval = 'change' in asked && asked.change.kind.startsWith('rm-')
     if (doubts > 0 && isRemoval && error instanceof NotFoundError) {
-      this.#done(open, { outcome: null, revision: this.#replica.peerset.newest.index }) // An earlier attempt has removed it.
+      // An earlier attempt has removed it.
+      this.#done(open, { outcome: null, revision: this.#replica.peerset.newest.index })
       return
     }
     const why = `an earlier attempt was proposed, and a later one was refused (${error.message})`
@@ -273,8 +283,9 @@ export class Requests<Command> {
   }
 
   #decided(open: Open, result: CommandResult<unknown>, revision: number): void {
-    if (result.kind === 'applied') this.#done(open, { outcome: result.outcome, revision })
-    else if (result.kind === 'not-member') {
+    if (result.kind === 'applied') {
+      this.#done(open, { outcome: result.outcome, revision })
+    } else if (result.kind === 'not-member') {
       // This attempt has no effect. If this peer stays removed, `removed` ends the request.
       open.doubts -= 1
       this.#repeat(open, 'this peer is not a member of the cluster, or its database was replaced; ask another peer')

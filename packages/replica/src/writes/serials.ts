@@ -9,10 +9,11 @@ import { highestSerial, originKey, ORIGINS } from '../state/origins.ts'
 const SERIALS_PER_BLOCK = 2 ** 30
 
 /**
- * Numbers for the requests of this peer. Together with the peer id and the storage id, a serial names one request for good.
+ * Numbers for the requests of this peer. Together with the peer id and the storage id, a serial names one request for
+ * good.
  *
- * The log database reserves a block of serials before the first of them is used. So no serial is used twice, whatever this peer has applied, and
- * whatever its clock says.
+ * The log database reserves a block of serials before the first of them is used. So no serial is used twice, whatever
+ * this peer has applied, and whatever its clock says.
  */
 export class Serials {
   readonly #reserve: ReplicaStorage['reserveSerials']
@@ -57,7 +58,10 @@ export class Serials {
   }
 }
 
-/** Reserves the first block, above all serials of this peer that the state knows. A peer that halts meanwhile can still start, to serve reads. */
+/**
+ * Reserves the first block, above all serials of this peer that the state knows. A peer that halts meanwhile can still
+ * start, to serve reads.
+ */
 export async function resumeSerials(replica: LocalReplica, serials: Serials): Promise<void> {
   const { peerId, storage, applier, driver } = replica
   const [row] = await applier.state.getMany(ORIGINS, [originKey({ peerId, storageId: storage.identity.storageId })])

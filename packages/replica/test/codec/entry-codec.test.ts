@@ -53,8 +53,9 @@ describe('EntryCodec', () => {
       [{ ...origin, serials: [], commands: [] }],
       [{ ...group, startedMs: -1 }],
       Array.from({ length: 8 }, () => large),
-    ])
+    ]) {
       expect(() => codec.encodeEntry({ ...content, groups }, [])).toThrow(InvalidRequestError)
+    }
   })
 
   it('encodeEntry() gives bytes of their own, which keep nothing else in memory', () => {

@@ -14,7 +14,10 @@ const NEW: Health = { kind: 'caught-up', forMs: 2_000 }
 const RESTARTING: Health = { kind: 'silent', forMs: MINUTE_MS - 1 }
 const DEAD: Health = { kind: 'silent', forMs: MINUTE_MS }
 
-/** Creates the members a, b, c… Each letter names the site of one member. Voters are capitals: `XXy` is two voters at site x, and a learner at y. */
+/**
+ * Creates the members a, b, c… Each letter names the site of one member. Voters are capitals: `XXy` is two voters at
+ * site x, and a learner at y.
+ */
 function cluster(sites: string, changes: Readonly<Record<string, Partial<Observed>>> = {}): readonly Observed[] {
   return Array.from(sites, (letter, at) => {
     const name = String.fromCodePoint(97 + at)

@@ -102,8 +102,9 @@ describe('snapshot', () => {
     expect(received).toEqual(machine.store.ordered())
     // Merged with what the receiver had, it would not be the state announced.
     const merged = new MemoryStateStore()
-    for (const row of [...before, ...received])
+    for (const row of [...before, ...received]) {
       merged.rows.set(`${row.table} ${Buffer.from(row.key).toString('hex')}`, row)
+    }
     merged.meta = machine.store.meta
     const mergedVerifier = new SnapshotVerifier(offered(machine.store.meta))
     receive(mergedVerifier, await chunksOf(merged))

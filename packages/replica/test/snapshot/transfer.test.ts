@@ -129,7 +129,8 @@ describe('SnapshotReception', () => {
     finish.resolve()
     await ended
     expect((await again).kind).toBe('refused')
-    // The core has forgotten the snapshot when its stream broke off. So it must hear of the snapshot after it has accepted the next stream.
+    // The core has forgotten the snapshot when its stream broke off. So it must hear of the snapshot after it has
+    // accepted the next stream.
     expect(reports()).toEqual(['snapshotReceiveFailed', 'snapshotReceived', 'snapshotReceived'])
     expect(receivers.map(({ state }) => state)).toEqual(['finished'])
   })

@@ -61,7 +61,9 @@ describe('AppliedState', () => {
     const before = state.changes()
     const failing = (): void => {
       state.position = { ...state.position, appliedIndex: 7 }
-      for (const value of ['#2', '#3']) for (const key of ['a', 'b']) state.set(NOTES, key, value)
+      for (const value of ['#2', '#3']) {
+        for (const key of ['a', 'b']) state.set(NOTES, key, value)
+      }
       state.set(SETTINGS, 'a', '1')
       throw new Error('a mistake')
     }
@@ -92,11 +94,15 @@ describe('AppliedState', () => {
         const model = new Map<string, string | undefined>()
         const reads: (readonly [found: unknown, expected: unknown])[] = []
         for (const each of steps) {
-          if (each === 'hash') state.meta()
-          else if (each === 'write') void state.write(NO_SYNC)
-          else if (each === 'finish') await Promise.resolve(unfinished.shift()?.())
-          else if (each === 'prefetch') await state.prefetch('abcabcabc'.split('').map((name) => [NOTES, name]))
-          else {
+          if (each === 'hash') {
+            state.meta()
+          } else if (each === 'write') {
+            void state.write(NO_SYNC)
+          } else if (each === 'finish') {
+            await Promise.resolve(unfinished.shift()?.())
+          } else if (each === 'prefetch') {
+            await state.prefetch('abcabcabc'.split('').map((name) => [NOTES, name]))
+          } else {
             const [name, value] = each
             reads.push([state.get(NOTES, name), model.get(name)])
             model.set(name, value && value + name)

@@ -49,8 +49,9 @@ describe('applyEntry', () => {
   it('remembers as many serials as an origin may have open, and no entry can have more', () => {
     const { run, readOrigin } = setUp()
     const { maxOpenRequests } = LOG_LIMITS
-    for (let first = 1; first <= maxOpenRequests; first += 512)
+    for (let first = 1; first <= maxOpenRequests; first += 512) {
       run(...Array.from({ length: 512 }, (_, at) => requestId(first + at)))
+    }
     expect(readOrigin().offsets).toHaveLength(maxOpenRequests)
     expect(() => run(requestId(maxOpenRequests + 1))).toThrow('above the low-water mark')
     expect(run(requestId(maxOpenRequests + 1, { lowWater: 1 }))).toEqual(['applied'])

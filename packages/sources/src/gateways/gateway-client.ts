@@ -1,7 +1,8 @@
 /**
  * Reads blocks from trustless gateways: https://specs.ipfs.tech/http-gateways/trustless-gateway/.
  *
- * Every block is hashed. A gateway gets no requests for a while after a wrong block or the status 429. Each error names the gateway.
+ * Every block is hashed. A gateway gets no requests for a while after a wrong block or the status 429. Each error names
+ * the gateway.
  */
 import { type Block, findEmptyBlock, isBlockOf, MAX_BLOCK_BYTES, readCar } from '@pinset/dag'
 import { messageOf, SourceError } from '@pinset/interface'
@@ -55,7 +56,10 @@ export class GatewayClient {
     if (response.status !== 405 && response.status !== 501) checkStatus(gateway, response)
   }
 
-  /** @param onBytes - called for each part of the block. @throws {SourceError} */
+  /**
+   * @param onBytes - called for each part of the block.
+   * @throws {SourceError}
+   */
   async block(gateway: GatewayAddress, cid: CID, signal: AbortSignal, onBytes?: (n: number) => void): Promise<Buffer> {
     const empty = findEmptyBlock(cid)
     if (empty !== undefined) return Buffer.from(empty)
@@ -71,7 +75,11 @@ export class GatewayClient {
     return bytes
   }
 
-  /** All blocks of a DAG, from one CAR response. @throws {SourceError} */
+  /**
+   * All blocks of a DAG, from one CAR response.
+   *
+   * @throws {SourceError}
+   */
   async *dag(gateway: GatewayAddress, root: CID, signal: AbortSignal): AsyncGenerator<Block> {
     using response = await this.#send(gateway, root, { ...CAR, signal })
     try {

@@ -1,7 +1,9 @@
 /**
- * Gateways as origins of pins. The pinset has them as multiaddrs, because clients of IPFS Cluster read nothing else there.
+ * Gateways as origins of pins. The pinset has them as multiaddrs, because clients of IPFS Cluster read nothing else
+ * there.
  *
- * The spelling carries the right of its author through merges and exports: a public name may lead to a private address with `/tls/http`, but not with `/https`.
+ * The spelling carries the right of its author through merges and exports: a public name may lead to a private address
+ * with `/tls/http`, but not with `/https`.
  */
 import { TEXT_LIMITS } from '@pinset/model'
 import { isIP } from 'node:net'
@@ -19,7 +21,9 @@ export interface GatewayAddress {
   readonly allowsPrivate: boolean
 }
 
-/** Converts a URL without a path or a password, with the rights of an administrator. Returns any other text unchanged. */
+/**
+ * Converts a URL without a path or a password, with the rights of an administrator. Returns any other text unchanged.
+ */
 export function originToMultiaddr(origin: string): string {
   if (origin.length > TEXT_LIMITS.maxAddressCharacters) return origin
 
@@ -41,7 +45,10 @@ export function parseGateway(origin: string): GatewayAddress | undefined {
   return url === null ? undefined : { url: url.origin, host, allowsPrivate }
 }
 
-/** True for a gateway with plain HTTP or a private host, and for an HTTP multiaddr that only a Kubo may understand. Does not ask DNS. */
+/**
+ * True for a gateway with plain HTTP or a private host, and for an HTTP multiaddr that only a Kubo may understand. Does
+ * not ask DNS.
+ */
 export function needsAdministrator(origin: string): boolean {
   return parseGateway(restrict(origin))?.allowsPrivate ?? /\/https?(?:\/|$)/u.test(origin)
 }

@@ -38,8 +38,9 @@ function createRowReader(header: string): (row: string) => string {
   const places = COLUMNS.map((column) => names.findIndex((name) => column.test(name.trim())))
   return (row) => {
     const values = split(row)
-    if (values.length !== names.length)
+    if (values.length !== names.length) {
       return JSON.stringify({ error: `the row must have ${names.length} values, as the header; check its quotes` })
+    }
     const [cid, name, date = ''] = places.map((at) => values[at]?.trim())
     return JSON.stringify({ cid, name, timestamp: ISO_DATE.test(date) ? date : undefined })
   }

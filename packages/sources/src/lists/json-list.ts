@@ -37,8 +37,9 @@ export async function* readJsonList(chunks: AsyncIterable<Uint8Array>): AsyncGen
   }
   parser.end()
   if (problem !== undefined) throw listError(problem)
-  if (pins < announced)
+  if (pins < announced) {
     throw new InvalidRequestError(`the list has only ${pins} of ${announced} pins; put all pages into one file`)
+  }
 }
 
 /** The parser forgets each pin, so its memory does not grow with the list. */

@@ -13,7 +13,8 @@ const KUBO_LINE = /^\w{40,}\s/u
 /**
  * Turns a list into one line for each pin, for `listedPinReader`. It streams plain lines, JSON and CSV.
  *
- * @throws {InvalidRequestError} when the rest of the list is unreadable or missing. The pins before this place come first.
+ * @throws {InvalidRequestError} when the rest of the list is unreadable or missing. The pins before this place come
+ *   first.
  */
 export async function* readList(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<readonly Line[]> {
   const source = chunks[Symbol.asyncIterator]()
@@ -29,8 +30,9 @@ export async function* readList(chunks: AsyncIterable<Uint8Array>): AsyncGenerat
     if (CSV_HEADER.test(start)) return yield* (await import('./csv-list.ts')).readCsvList(batches)
     for await (const lines of batches) {
       const last = lines.at(-1)
-      if (last?.isComplete === false && KUBO_LINE.test(last.text))
+      if (last?.isComplete === false && KUBO_LINE.test(last.text)) {
         throw listError(`the list may be cut off: line ${last.line} has no line break at its end`)
+      }
       yield lines
     }
   } finally {

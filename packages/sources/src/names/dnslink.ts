@@ -1,4 +1,8 @@
-/** Reads DNSLink records with the rules of Kubo. @see https://dnslink.dev */
+/**
+ * Reads DNSLink records with the rules of Kubo.
+ *
+ * @see https://dnslink.dev
+ */
 import { InvalidRequestError, NotFoundError, SourceError } from '@pinset/interface'
 import { type ContentAddress, TEXT_LIMITS } from '@pinset/model'
 import { Resolver } from 'node:dns/promises'
@@ -30,8 +34,9 @@ export async function findDnsLink(
     throw new SourceError(`the DNS server has failed for ${host} (${code}); try again, or check the setting ipfs.dns`)
   })
   const [link, second] = records.flatMap((strings) => parseLink(strings.join('').replace(/^dnslink=/u, '')) ?? [])
-  if (link === undefined)
+  if (link === undefined) {
     throw new NotFoundError(`${domain} has no DNSLink; ${host} needs a TXT record dnslink=/ipfs/CID`)
+  }
   if (second !== undefined) throw new SourceError(`${host} has several links; its owner must remove all but one`)
   return link
 }

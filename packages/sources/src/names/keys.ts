@@ -16,8 +16,9 @@ export async function keyToName(privateKey: string): Promise<string> {
   const fits = privateKey.length <= PUBLICATION_LIMITS.maxKeyBytes
   const key = fits ? attempt(() => privateKeyFromProtobuf(Buffer.from(privateKey, 'base64'))) : undefined
   // Kubo gives an ECDSA key another name.
-  if (key === undefined || key.type === 'ECDSA')
+  if (key === undefined || key.type === 'ECDSA') {
     throw new InvalidRequestError('give an Ed25519, RSA or secp256k1 key, as `ipfs key export` writes it by default')
+  }
   return encodeMultibase(key.publicKey.toCID().bytes, 'base36')
 }
 

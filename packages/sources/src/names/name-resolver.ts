@@ -18,7 +18,11 @@ import { findRecord, type RecordStore } from './records.ts'
 export interface NameResolverInit {
   /** URLs of routing servers. */
   readonly routing?: readonly string[] | undefined
-  /** IP addresses of DNS servers, perhaps with ports. @default those of the system */
+  /**
+   * IP addresses of DNS servers, perhaps with ports.
+   *
+   * @default those of the system
+   */
   readonly dns?: readonly string[] | undefined
 }
 
@@ -85,12 +89,14 @@ export class NameResolver {
     while (address.namespace === 'ipns') {
       const { root } = address
       if (seen.has(root)) throw new SourceError(`${root} leads back to itself; its owner must end this loop`)
-      if (seen.add(root).size > MAX_NAMES)
+      if (seen.add(root).size > MAX_NAMES) {
         throw new SourceError(`${start.root} leads through more than ${MAX_NAMES} names`)
+      }
       const link = await follow(root)
       // Kubo writes an empty value as /ipfs/bafkqaaa.
-      if (link === undefined || (link.namespace === 'ipfs' && parseCid(link.root).multihash.size === 0))
+      if (link === undefined || (link.namespace === 'ipfs' && parseCid(link.root).multihash.size === 0)) {
         throw new SourceError(`${root} has an empty or invalid value; its owner must publish a path to content`)
+      }
       address = { ...link, path: `${link.path}${address.path.slice(`/ipns/${root}`.length)}` }
     }
     return { path: address.path, records }

@@ -1,4 +1,8 @@
-/** Finds the best IPNS record of a key. No source is trusted. @see https://specs.ipfs.tech/ipns/ipns-record/ */
+/**
+ * Finds the best IPNS record of a key. No source is trusted.
+ *
+ * @see https://specs.ipfs.tech/ipns/ipns-record/
+ */
 import { pause } from '@pinset/dag'
 import { messageOf, type NameRecord, NotFoundError, PUBLICATION_LIMITS, SourceError } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
@@ -57,11 +61,12 @@ export async function findRecord(
       failed.push(reason.includes(source.label) ? reason : `${source.label}: ${reason}`)
     })
     if (found?.length === 0) missing.push(`${source.label} has none`)
-    for (const bytes of found ?? [])
+    for (const bytes of found ?? []) {
       await verify(name, bytes).then(
         (record) => valid.push(record),
         (err: Error) => invalid.push(`${source.label} has ${FAULTS[err.name] ?? 'a malformed record'}`),
       )
+    }
     if (valid.length > 0) grace ??= setTimeout(() => enough.abort(), GRACE_MS)
   }
   await Promise.all(sources.map(ask))
@@ -70,8 +75,9 @@ export async function findRecord(
   const best = valid.toSorted(compareRecords).at(-1)
   if (best !== undefined) return best
   const details = [...new Set([...invalid, ...missing, ...failed])].toSorted().join('; ') || 'routing is off'
-  if (invalid.length > 0)
+  if (invalid.length > 0) {
     throw new SourceError(`${name} has no valid record (${details}); its owner must publish it again`)
+  }
   if (missing.length > 0) throw new NotFoundError(`no record of ${name} was found (${details}); ${OTHER_SOURCES}`)
   throw new SourceError(`nobody can be asked for the record of ${name} (${details}); ${OTHER_SOURCES}`)
 }

@@ -2,7 +2,10 @@ const MAX_PAUSE_MS = 300_000
 /** An older failure says nothing about the present. */
 const REMEMBER_MS = 3_600_000
 
-/** Leaves a failing server alone for as long as it has been failing, up to five minutes. So a single failure causes no pause. */
+/**
+ * Leaves a failing server alone for as long as it has been failing, up to five minutes. So a single failure causes no
+ * pause.
+ */
 export class Backoff {
   #failure: { readonly problem: string; readonly firstMs: number; readonly lastMs: number } | undefined
 

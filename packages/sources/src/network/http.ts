@@ -1,4 +1,7 @@
-/** Requests to servers that are not trusted. `fetch` cannot check the address that it dials, and hides the trailers in which Kubo reports errors. */
+/**
+ * Requests to servers that are not trusted. `fetch` cannot check the address that it dials, and hides the trailers in
+ * which Kubo reports errors.
+ */
 import { messageOf, SourceError } from '@pinset/interface'
 import { lookup } from 'node:dns'
 import { addAbortListener } from 'node:events'
@@ -31,15 +34,27 @@ export interface RequestOptions {
   readonly method?: string
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: Uint8Array
-  /** The name or IP address to dial. @default the host of the URL */
+  /**
+   * The name or IP address to dial.
+   *
+   * @default the host of the URL
+   */
   readonly host?: string
   /** False: only HTTPS to a public address. */
   readonly allowsPrivate: boolean
   /** The limit for the body of the response. */
   readonly maxBytes: number
-  /** The longest wait for the next bytes. @default 60000 */
+  /**
+   * The longest wait for the next bytes.
+   *
+   * @default 60000
+   */
   readonly idleMs?: number | undefined
-  /** How often the request is repeated after the status 429 or 503, with the pause of `Retry-After`. @default 0 */
+  /**
+   * How often the request is repeated after the status 429 or 503, with the pause of `Retry-After`.
+   *
+   * @default 0
+   */
   readonly retries?: number
   /** Called before such a pause. */
   readonly onPause?: ((pauseMs: number) => void) | undefined
@@ -54,12 +69,17 @@ export interface SourceResponse extends Disposable {
   readonly body: AsyncIterable<Uint8Array>
 }
 
-/** Sends a request. Follows no redirect. @throws {SourceError} when there is no response. */
+/**
+ * Sends a request. Follows no redirect.
+ *
+ * @throws {SourceError} when there is no response.
+ */
 export async function request(url: URL, options: RequestOptions): Promise<SourceResponse> {
   const { allowsPrivate, retries = 0, signal } = options
   const target = toDialTarget(url, options.host)
-  if (!allowsPrivate && (target.protocol !== 'https:' || isPrivateHost(target.hostname)))
+  if (!allowsPrivate && (target.protocol !== 'https:' || isPrivateHost(target.hostname))) {
     throw new SourceError(`${url.origin}: ${ONLY_ADMINISTRATORS}`)
+  }
   for (let attempt = 0; ; attempt += 1) {
     const response = await requestOnce(url, target, options)
     if (attempt === retries || (response.status !== 429 && response.status !== 503)) return response

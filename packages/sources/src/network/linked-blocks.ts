@@ -9,7 +9,8 @@ const MAX_SKIPPED_BYTES = 256 << 20
 export class WrongBlockError extends Error {}
 
 /**
- * Yields each block of a DAG once, with a checked hash, and ends when the DAG is complete. Skips blocks that no earlier block links to.
+ * Yields each block of a DAG once, with a checked hash, and ends when the DAG is complete. Skips blocks that no earlier
+ * block links to.
  *
  * @throws {WrongBlockError}
  * @throws {Error} when `blocks` ends before the DAG is complete.

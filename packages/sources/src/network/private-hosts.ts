@@ -11,7 +11,10 @@ NOT_PUBLIC.addSubnet('224.0.0.0', 4)
 NOT_PUBLIC.addSubnet('2001::', 32, 'ipv6')
 NOT_PUBLIC.addSubnet('2002::', 16, 'ipv6')
 
-/** Whether the host of a URL is in a private network. Does not ask DNS, because the owner of a public name chooses the response. */
+/**
+ * Whether the host of a URL is in a private network. Does not ask DNS, because the owner of a public name chooses the
+ * response.
+ */
 export function isPrivateHost(hostname: string): boolean {
   const host = hostname.replace(/^\[|\]$/g, '')
   return isIP(host) === 0 ? /^[^.]+$|\.(?:localhost|local|lan|internal|home\.arpa)$/.test(host) : !isPublicIp(host)

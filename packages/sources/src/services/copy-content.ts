@@ -1,7 +1,9 @@
 /**
- * Copies the content of recorded pins through the API of a source. So private content needs only a token, and no IPFS node learns this token.
+ * Copies the content of recorded pins through the API of a source. So private content needs only a token, and no IPFS
+ * node learns this token.
  *
- * The copy skips each part of a DAG that the peer stores. So it resumes after any interruption, and a new version costs only its changes.
+ * The copy skips each part of a DAG that the peer stores. So it resumes after any interruption, and a new version costs
+ * only its changes.
  */
 import { carHeader, carSection, CidSet, findEmptyBlock, IDENTITY, isBlockOf, joinSmall, storedLinks } from '@pinset/dag'
 import { MAX_CIDS_ASKED, messageOf, type Pin, SourceError } from '@pinset/interface'
@@ -41,9 +43,11 @@ interface Wanted {
 }
 
 /**
- * Copies the pins of which no peer has a verified copy. Of an incomplete pin, it copies all that the source has. Does nothing for a source without `getBlock`.
+ * Copies the pins of which no peer has a verified copy. Of an incomplete pin, it copies all that the source has. Does
+ * nothing for a source without `getBlock`.
  *
- * @throws {SourceError} when the source stops responding, or refuses the token. Errors of the destination pass unchanged.
+ * @throws {SourceError} when the source stops responding, or refuses the token. Errors of the destination pass
+ *   unchanged.
  */
 export async function copyContent(
   { title, getBlock }: Pick<Source, 'title' | 'getBlock'>,
@@ -78,8 +82,9 @@ async function checkKept(
 ): Promise<void> {
   const cids = pins.flatMap(({ cid, mode }) => (mode === 'recursive' && cid.multihash.code !== IDENTITY ? cid : []))
   const areStored = cids.length === 0 ? [] : await destination.has(cids)
-  for (const cid of cids.filter((each, at) => !areStored[at] && !failures.has(each.toString())))
+  for (const cid of cids.filter((each, at) => !areStored[at] && !failures.has(each.toString()))) {
     failures.set(cid.toString(), `the peer lacks blocks of ${cid.toString()} after the copy; check its free space`)
+  }
 }
 
 /** Walks the DAGs of some pins together, depth first. */
@@ -104,7 +109,11 @@ class Walk {
     this.#waiting = pins.map((pin) => ({ cid: pin.cid, pin }))
   }
 
-  /** Copies the blocks of one upload. @returns false if nothing was left. */
+  /**
+   * Copies the blocks of one upload.
+   *
+   * @returns false if nothing was left.
+   */
   async step(): Promise<boolean> {
     if (this.#missing.length === 0) {
       const next = this.#waiting.splice(-MAX_CIDS_ASKED)
@@ -115,16 +124,20 @@ class Walk {
     const sections: Uint8Array[] = []
     const endBytes = this.#progress.bytes + UPLOAD_BYTES
     const readSome = async (): Promise<void> => {
-      while (this.#missing.length > 0 && this.#progress.bytes < endBytes)
+      while (this.#missing.length > 0 && this.#progress.bytes < endBytes) {
         sections.push(...(await this.#read(this.#missing.pop() as Wanted)))
+      }
     }
     const results = await Promise.allSettled(Array.from({ length: PARALLEL_READS }, readSome))
     if (sections.length > 0) await this.#destination.store([carHeader([]), ...joinSmall(sections)])
-    for (const result of results) if (result.status === 'rejected') throw result.reason
-    if (this.#waiting.length > MAX_WAITING_BLOCKS)
+    for (const result of results) {
+      if (result.status === 'rejected') throw result.reason
+    }
+    if (this.#waiting.length > MAX_WAITING_BLOCKS) {
       throw new SourceError(
         `${this.#source.title} has a pin with too many links; fetch it with \`pinset pin add --origin\` instead`,
       )
+    }
     return true
   }
 
@@ -135,12 +148,15 @@ class Walk {
     const known = isInline ? cid.multihash.digest : findEmptyBlock(cid)
     const bytes = known ?? (await getBlock(cid, pin.cid).catch(emptyIfMissing))
     try {
-      if (!isInline && !isBlockOf(cid, bytes))
+      if (!isInline && !isBlockOf(cid, bytes)) {
         throw new Error(
           `${title} ${bytes.length === 0 ? 'does not have' : 'has sent wrong bytes for'} the block ${cid.toString()}`,
         )
+      }
       const links = pin.mode === 'recursive' ? storedLinks(cid, bytes) : []
-      for (const link of links.toReversed()) if (this.#linked.add(link)) this.#waiting.push({ cid: link, pin })
+      for (const link of links.toReversed()) {
+        if (this.#linked.add(link)) this.#waiting.push({ cid: link, pin })
+      }
     } catch (error) {
       this.#progress.failures.set(pin.cid.toString(), messageOf(error))
       return []

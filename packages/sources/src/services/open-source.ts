@@ -12,11 +12,19 @@ import { Server, type SourceOptions, StatusError } from './server.ts'
 export interface Source {
   /** Such as `Kubo at http://127.0.0.1:5001`. */
   readonly title: string
-  /** Reads the pins from their beginning, in a format of `readList`. @throws {SourceError} also when the list breaks off. */
+  /**
+   * Reads the pins from their beginning, in a format of `readList`.
+   *
+   * @throws {SourceError} also when the list breaks off.
+   */
   readonly list: () => AsyncIterable<Uint8Array>
   /** IPFS nodes that have the content of all pins. */
   readonly origins?: readonly string[]
-  /** Reads a block of a pin through the API of the source. Does not check its hash. @throws {SourceError} */
+  /**
+   * Reads a block of a pin through the API of the source. Does not check its hash.
+   *
+   * @throws {SourceError}
+   */
   readonly getBlock?: (cid: CID, pin: CID) => Promise<Uint8Array>
 }
 
@@ -26,7 +34,8 @@ const FRAME_HEAD_BYTES = 4
 const MAX_PEERS_BYTES = 4 << 20
 
 /**
- * Opens a Pinset, an IPFS Cluster, a Pinning Service API, the RPC API of a Kubo, or a list on a web server. There is nothing to close.
+ * Opens a Pinset, an IPFS Cluster, a Pinning Service API, the RPC API of a Kubo, or a list on a web server. There is
+ * nothing to close.
  *
  * @throws {InvalidRequestError} when the URL or the token is malformed.
  * @throws {SourceError} when the server cannot be reached, refuses the token, or is none of these.
@@ -105,8 +114,9 @@ async function openKubo(server: Server): Promise<Source | undefined> {
   return {
     title: `Kubo at ${server.name}`,
     async *list() {
-      for (const type of ['recursive', 'direct'])
+      for (const type of ['recursive', 'direct']) {
         yield* server.stream(`POST /api/v0/pin/ls?type=${type}&names=true&stream=true`)
+      }
     },
     // Without `offline`, Kubo would search for a missing block, and store it.
     getBlock: (cid) => server.bytes(`POST /api/v0/block/get?arg=${cidText(cid)}&offline=true`, MAX_BLOCK_BYTES),

@@ -43,21 +43,28 @@ export class Server {
   /** @throws {InvalidRequestError} when the URL or the token is malformed. */
   constructor(address: string, options: SourceOptions) {
     const url = URL.parse(address)
-    if (url?.username || url?.password)
+    if (url?.username || url?.password) {
       throw new InvalidRequestError(
         'the URL must not contain a password; write NAME:PASSWORD into a file, and use --token-file',
       )
-    if (url?.protocol !== 'http:' && url?.protocol !== 'https:')
+    }
+    if (url?.protocol !== 'http:' && url?.protocol !== 'https:') {
       throw new InvalidRequestError(
         `${JSON.stringify(address.slice(0, 200))} is not a URL such as http://127.0.0.1:5001; a file needs no --from`,
       )
+    }
     this.url = url
     this.name = `${url.origin}${url.pathname.replace(/\/+$/u, '')}`
     this.#options = options
     this.#headers = options.token ? { authorization: toAuthorization(options.token) } : {}
   }
 
-  /** A short body. @param call - a method and a path below the API, such as `GET /id`. @throws {SourceError} */
+  /**
+   * A short body.
+   *
+   * @param call - a method and a path below the API, such as `GET /id`.
+   * @throws {SourceError}
+   */
   async bytes(call: string, maxBytes = SHORT.maxBytes): Promise<Buffer> {
     const read = async (): Promise<Buffer> =>
       Buffer.concat(await Array.fromAsync(this.stream(call, { ...SHORT, maxBytes })))
@@ -71,7 +78,11 @@ export class Server {
     return Object(attempt<unknown>(() => JSON.parse(text))) as Record<string, unknown>
   }
 
-  /** A long body. A call without a path reads the URL itself. @throws {SourceError} */
+  /**
+   * A long body. A call without a path reads the URL itself.
+   *
+   * @throws {SourceError}
+   */
   async *stream(call: string, limits = LIST): AsyncGenerator<Uint8Array> {
     const { maxBytes, timeoutMs } = limits
     const [method = '', path] = call.split(' ')
@@ -82,31 +93,38 @@ export class Server {
     if (response.status >= 300) throw new StatusError(response.status, `${this.name} ${this.#explain(response)}`)
     const endMs = performance.now() + timeoutMs
     for await (const chunk of response.body) {
-      if (performance.now() > endMs)
+      if (performance.now() > endMs) {
         throw new SourceError(`${this.name} needs more than ${timeoutMs / 60_000} minutes for one response`)
+      }
       yield chunk
     }
     const hasEnd =
       response.status === 204 || 'content-length' in response.headers || 'transfer-encoding' in response.headers
-    if (limits === LIST && !hasEnd)
+    if (limits === LIST && !hasEnd) {
       throw new SourceError(
         `${this.name} sends no length, so the list may be cut off; download it, check it, and import the file`,
       )
+    }
   }
 
   #explain({ status, headers: { location } }: SourceResponse): string {
-    if (status === 401 || status === 403)
+    if (status === 401 || status === 403) {
       return this.#options.token
         ? `refuses the token (status ${status}); check that it is valid there, and may read pins. For a password, write NAME:PASSWORD`
         : `needs a token (status ${status}); write it into a file, and use --token-file`
+    }
     const target = URL.parse(location ?? '', this.name)?.href.split('?')[0] ?? ''
-    if (status < 400)
+    if (status < 400) {
       return `redirects to ${hideSecrets(target, this.url.href, this.#options.token)}; give the exact URL of the API or the list`
+    }
     return `responds with the status ${status}`
   }
 }
 
-/** Removes the token, the query of the URL, and control characters from a message. A source may repeat them, and a message may quote a part of that. */
+/**
+ * Removes the token, the query of the URL, and control characters from a message. A source may repeat them, and a
+ * message may quote a part of that.
+ */
 export function hideSecrets(message: string, url: string, token = ''): string {
   const secrets = [token, Buffer.from(token.replace(/^basic:/u, '')).toString('base64'), URL.parse(url)?.search].join()
   const password = token.split(':').at(-1)

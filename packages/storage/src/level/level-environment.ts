@@ -1,7 +1,8 @@
 /**
  * Databases in a directory, with LevelDB.
  *
- * LevelDB trusts its files: it has lost writes without an error, and it has crashed. So the files are checked before LevelDB opens them.
+ * LevelDB trusts its files: it has lost writes without an error, and it has crashed. So the files are checked before
+ * LevelDB opens them.
  */
 import { renamePath, syncDirectory, writeFileAtomic } from '@pinset/disk'
 import { CorruptError, isErrno, LockedError, messageOf } from '@pinset/interface'
@@ -18,11 +19,20 @@ import { dropWritesAfterGap } from './lost-writes.ts'
 import { checkTables } from './table.ts'
 import { checkWriteAheadLogs } from './write-ahead-log.ts'
 
-/** This file in the directory of a database counts how often the database was opened since it was last checked or closed. */
+/**
+ * This file in the directory of a database counts how often the database was opened since it was last checked or
+ * closed.
+ */
 const OPEN_FILE = 'OPEN'
-/** If the process has ended this often before a check, damaged data may be the reason. Then the next start checks all data first. */
+/**
+ * If the process has ended this often before a check, damaged data may be the reason. Then the next start checks all
+ * data first.
+ */
 const MAX_UNCHECKED = 2
-/** LevelDB writes a table when this buffer is full. With the default of 4 MB, it merges tables twice as much while many pins are added. */
+/**
+ * LevelDB writes a table when this buffer is full. With the default of 4 MB, it merges tables twice as much while many
+ * pins are added.
+ */
 const WRITE_BUFFER_BYTES = 16 * 1024 * 1024
 /** Other users of the machine may be able to read the data directory. */
 const OWNER_ONLY = { directory: 0o700, file: 0o600 }
@@ -69,11 +79,13 @@ export class LevelEnvironment implements KeyValueEnvironment {
       compression: false,
       writeBufferSize: WRITE_BUFFER_BYTES,
     }
-    // The methods of a datastore never sync, and it has no snapshots. So use its LevelDB database, which is a ClassicLevel on Node.js.
+    // The methods of a datastore never sync, and it has no snapshots. So use its LevelDB database, which is a
+    // ClassicLevel on Node.js.
     const db = new LevelDatastore(path, settings).db as unknown as ClassicLevel<string, Uint8Array>
     try {
       await db.open(settings)
-      // LevelDB has copied the write-ahead log and the manifest to new, synced files. So nothing that a failed sync has left only in the page cache is used.
+      // LevelDB has copied the write-ahead log and the manifest to new, synced files. So nothing that a failed sync has
+      // left only in the page cache is used.
       await syncDirectory(path)
     } catch (err) {
       await db.close().catch(() => {})

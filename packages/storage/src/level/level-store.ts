@@ -42,8 +42,9 @@ function readError(err: unknown): unknown {
   if (!(err instanceof Error && 'code' in err)) return err
   if (err.code === 'LEVEL_CORRUPTION') return new CorruptError(`LevelDB: ${err.message}`, { cause: err })
   // The database was closed between two chunks.
-  if (err.code === 'LEVEL_ITERATOR_NOT_OPEN')
+  if (err.code === 'LEVEL_ITERATOR_NOT_OPEN') {
     return new StoppedError('the database, or this snapshot of it, is closed', { cause: err })
+  }
   return err
 }
 
@@ -244,19 +245,24 @@ export class LevelStore extends LevelReader implements KeyValueStore {
     if (!sync) {
       this.#hasUnsynced = true
     } else if (this.#hasUnsynced) {
-      // LevelDB syncs only the newest write-ahead log, but earlier batches may be in an older one. To compact a range, even an empty one, LevelDB
+      // LevelDB syncs only the newest write-ahead log, but earlier batches may be in an older one. To compact a range,
+      // even an empty one, LevelDB
       // first moves all logs to tables and syncs them.
       const logs = await this.#logs()
       if (logs.length > 1) await this.db.compactRange(BEYOND_ALL_KEYS, BEYOND_ALL_KEYS, BINARY)
       if (logs.length > 1) await this.#assertWritten(logs)
       this.#hasUnsynced = false
     }
-    // On macOS, LevelDB's sync only hands the data to the drive. A sync of Node.js then makes the drive write its whole cache.
+    // On macOS, LevelDB's sync only hands the data to the drive. A sync of Node.js then makes the drive write its whole
+    // cache.
     if (sync && process.platform === 'darwin') await syncDirectory(this.path)
     if (sync) this.#onSync(performance.now() - startMs)
   }
 
-  /** `compactRange` does not report errors. But after an error, the old logs are still there, and LevelDB refuses the next batch. */
+  /**
+   * `compactRange` does not report errors. But after an error, the old logs are still there, and LevelDB refuses the
+   * next batch.
+   */
   async #assertWritten(logs: readonly string[]): Promise<void> {
     const left = async (): Promise<readonly string[]> => (await this.#logs()).filter((name) => logs.includes(name))
     if ((await left()).length === 0) return

@@ -1,9 +1,10 @@
 /**
  * Keeps the order of unsynced writes after a power cut.
  *
- * LevelDB begins a new write-ahead log when its buffer is full. A power cut can take the end of the older log and leave the newer one. LevelDB would
- * replay both, and writes in the middle would be missing without an error. So everything after the first missing write is dropped.
- * No synced write is among it: `sync` waits until the older logs are in tables.
+ * LevelDB begins a new write-ahead log when its buffer is full. A power cut can take the end of the older log and leave
+ * the newer one. LevelDB would replay both, and writes in the middle would be missing without an error. So everything
+ * after the first missing write is dropped. No synced write is among it: `sync` waits until the older logs are in
+ * tables.
  */
 import { readFile, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,5 +1,6 @@
 /**
- * Reads which tables a LevelDB database uses. The file CURRENT contains the name of the manifest, and the manifest lists the tables.
+ * Reads which tables a LevelDB database uses. The file CURRENT contains the name of the manifest, and the manifest
+ * lists the tables.
  *
  * There may be other tables that a crash has left. LevelDB does not use them, so they are not checked.
  */
@@ -44,7 +45,11 @@ export async function readManifest(directory: string): Promise<Manifest> {
   }
 }
 
-/** The manifest is a list of changes. Returns the result of all changes. @throws {MalformedError} */
+/**
+ * The manifest is a list of changes. Returns the result of all changes.
+ *
+ * @throws {MalformedError}
+ */
 export function parseManifest(edits: Iterable<Uint8Array>): Manifest {
   const tables = new Map<string, LiveTable>()
   let firstLog = 0

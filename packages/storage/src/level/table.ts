@@ -1,8 +1,8 @@
 /**
  * Compares LevelDB's tables with their checksums. LevelDB can do this, but classic-level has no setting for it.
  *
- * LevelDB has returned old data and has crashed without this check. A quick check runs before a database is opened. The data blocks take longer, so
- * they are checked while the database is in use.
+ * LevelDB has returned old data and has crashed without this check. A quick check runs before a database is opened. The
+ * data blocks take longer, so they are checked while the database is in use.
  */
 import { type AbortOptions, CorruptError, isErrno, messageOf } from '@pinset/interface'
 import { type FileHandle, open } from 'node:fs/promises'
@@ -24,17 +24,29 @@ const PAUSE = 9
 interface TableOptions extends AbortOptions {
   /** Check the data too. */
   readonly data: boolean
-  /** Use at most a tenth of the time. @default false */
+  /**
+   * Use at most a tenth of the time.
+   *
+   * @default false
+   */
   readonly isInBackground?: boolean
 }
 
-/** Check all tables of a closed database. @throws {CorruptError} a table is damaged. */
+/**
+ * Check all tables of a closed database.
+ *
+ * @throws {CorruptError} a table is damaged.
+ */
 export async function checkTables(directory: string, options: TableOptions): Promise<void> {
   const { tables } = await readManifest(directory)
   for (const table of tables) await checkTable(directory, table, options)
 }
 
-/** A missing table is no error here, because LevelDB may have deleted it. @throws {CorruptError} the table is damaged. */
+/**
+ * A missing table is no error here, because LevelDB may have deleted it.
+ *
+ * @throws {CorruptError} the table is damaged.
+ */
 export async function checkTable(directory: string, { number, size }: LiveTable, options: TableOptions): Promise<void> {
   const path = join(directory, `${String(number).padStart(6, '0')}.ldb`)
   await using file = await open(path, 'r').catch((err: unknown) => {
@@ -46,7 +58,9 @@ export async function checkTable(directory: string, { number, size }: LiveTable,
   const { metaIndex, index } = await readFooter(reader)
   const data = await readSpans(reader, index, 'index')
   for (const span of await readSpans(reader, metaIndex, 'list of filters')) await reader.block(span, 'filter')
-  if (options.data) for (const span of data) await reader.block(span, 'data block')
+  if (options.data) {
+    for (const span of data) await reader.block(span, 'data block')
+  }
 }
 
 interface Span {
@@ -119,7 +133,11 @@ class BlockReader {
     this.#options = options
   }
 
-  /** A block with its trailer. @throws {CorruptError} the checksum is wrong. */
+  /**
+   * A block with its trailer.
+   *
+   * @throws {CorruptError} the checksum is wrong.
+   */
   async block({ offset, length }: Span, what: string): Promise<Uint8Array> {
     const end = length + BLOCK_TRAILER_BYTES
     if (offset + end > this.size - FOOTER_BYTES) {

@@ -1,8 +1,8 @@
 /**
  * Checks LevelDB's write-ahead logs before LevelDB reads them.
  *
- * LevelDB skips damaged records without an error, so one changed byte can undo the writes of the last seconds. But a crash is no damage: it leaves
- * a file that ends inside a record, or with zeros.
+ * LevelDB skips damaged records without an error, so one changed byte can undo the writes of the last seconds. But a
+ * crash is no damage: it leaves a file that ends inside a record, or with zeros.
  */
 import { CorruptError } from '@pinset/interface'
 import { readFile, readdir } from 'node:fs/promises'
@@ -26,8 +26,9 @@ export async function checkWriteAheadLogs(directory: string): Promise<void> {
   for (const name of files) {
     const path = join(directory, name)
     const offset = findDamageOffset(await readFile(path))
-    if (offset !== null)
+    if (offset !== null) {
       throw new CorruptError(`LevelDB's write-ahead log ${path} is damaged: a wrong checksum at byte ${offset}`)
+    }
   }
 }
 
@@ -94,8 +95,9 @@ function isTornTail(file: Uint8Array, at: number, blockEnd: number): boolean {
   const length = (file[at + 4] ?? 0) | ((file[at + 5] ?? 0) << 8)
   const isShort = at + HEADER_BYTES + length > file.length || at + HEADER_BYTES > file.length
   // This is not the end of a crash, but a complete last record with a damaged length.
-  if (isShort && file.length - at > HEADER_BYTES && isRecord(file, at, file.length - at - HEADER_BYTES, blockEnd))
+  if (isShort && file.length - at > HEADER_BYTES && isRecord(file, at, file.length - at - HEADER_BYTES, blockEnd)) {
     return false
+  }
   return isShort || isZero(file, Math.max(at, file.length - ZERO_TAIL_BYTES), file.length)
 }
 
@@ -107,6 +109,8 @@ function hasRecordAfter(file: Uint8Array, from: number): boolean {
 }
 
 function isZero(file: Uint8Array, from: number, to: number): boolean {
-  for (let at = from; at < to; at++) if (file[at] !== 0) return false
+  for (let at = from; at < to; at++) {
+    if (file[at] !== 0) return false
+  }
   return true
 }

@@ -1,4 +1,6 @@
-/** Turns persist operations of Raft into one batch for the log, and refuses operations that would lose or damage data. */
+/**
+ * Turns persist operations of Raft into one batch for the log, and refuses operations that would lose or damage data.
+ */
 import {
   type Entry,
   type HardState,

@@ -1,8 +1,8 @@
 /**
  * Reads and checks the whole log at the start of a peer.
  *
- * Every write to the log is one atomic batch, so a crash never leaves a part of a write. Anything that is wrong is therefore damage, also at the
- * end of the log (P18). Damage is not repaired.
+ * Every write to the log is one atomic batch, so a crash never leaves a part of a write. Anything that is wrong is
+ * therefore damage, also at the end of the log (P18). Damage is not repaired.
  */
 import { CorruptError, type DatabaseIdentity, type StateMeta } from '@pinset/interface'
 import type { EntryId, Index, RaftLogStore, Term } from '@pinset/raft'
@@ -57,7 +57,11 @@ export async function readRoots(store: KeyValueStore): Promise<LogRoots> {
   return { head, base, identity }
 }
 
-/** Check the whole log, and compare it with the state. @throws {CorruptError} the log is damaged. */
+/**
+ * Check the whole log, and compare it with the state.
+ *
+ * @throws {CorruptError} the log is damaged.
+ */
 export async function bootLog(store: KeyValueStore, roots: LogRoots, meta: StateMeta): Promise<BootedLog> {
   const { head, base, identity } = roots
   const { lastTerm, termRuns, memberships, lowestStored } = await scanLog(store, head, base)

@@ -11,7 +11,9 @@ import type { BootedLog } from './log-boot.ts'
 import { HEAD_KEY, decodeEntry, encodeHead, entryKey } from './log-records.ts'
 import type { EntryRecord, LogState } from './log-records.ts'
 
-/** Old entries are deleted in batches of this size. A batch takes about a millisecond, so other writes do not wait long. */
+/**
+ * Old entries are deleted in batches of this size. A batch takes about a millisecond, so other writes do not wait long.
+ */
 const PRUNE_CHUNK = 1000
 
 const MAX_READ_CHUNK_BYTES = 1024 * 1024
@@ -169,7 +171,10 @@ export class LogDatabase implements RaftLogStore {
     this.#prune()
   }
 
-  /** Delete compacted entries. This happens later than the compaction and without sync, because no one reads these entries any more. */
+  /**
+   * Delete compacted entries. This happens later than the compaction and without sync, because no one reads these
+   * entries any more.
+   */
   #prune(): void {
     if (this.#pruning !== null || this.#lowestStored > this.#state.base.index) return
     this.#pruning = this.#pruneAll().finally(() => {
@@ -182,8 +187,9 @@ export class LogDatabase implements RaftLogStore {
       while (!this.#isClosing && this.#lowestStored <= this.#state.base.index) {
         const end = Math.min(this.#lowestStored + PRUNE_CHUNK, this.#state.base.index + 1)
         const operations: BatchOperation[] = []
-        for (let index = this.#lowestStored; index < end; index++)
+        for (let index = this.#lowestStored; index < end; index++) {
           operations.push({ kind: 'delete', key: entryKey(index) })
+        }
         this.#failStop.check()
         await this.#store.batch(operations, { sync: false })
         this.#lowestStored = end

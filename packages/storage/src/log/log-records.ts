@@ -1,16 +1,16 @@
 /**
  * Keys and values in the database of the log, `consensus/log`.
  *
- * | key               | value                                                                                     |
- * |-------------------|-------------------------------------------------------------------------------------------|
- * | 00                | format                                                                                    |
- * | 01                | head: term, vote, last index and more; every batch writes it                              |
- * | 02                | base of the log                                                                           |
- * | 03                | identity                                                                                  |
- * | 10 index (8)      | entry: term (8), kind (1), batch seq (8), checksum of the entry before (4), data          |
+ * | key          | value                                                                            |
+ * | ------------ | -------------------------------------------------------------------------------- |
+ * | 00           | format                                                                           |
+ * | 01           | head: term, vote, last index and more; every batch writes it                     |
+ * | 02           | base of the log                                                                  |
+ * | 03           | identity                                                                         |
+ * | 10 index (8) | entry: term (8), kind (1), batch seq (8), checksum of the entry before (4), data |
  *
- * Each value begins with its checksum. Each entry also contains the checksum of the entry before it, and the head contains the checksum of the last
- * entry. So a lost batch is found even if no index is missing.
+ * Each value begins with its checksum. Each entry also contains the checksum of the entry before it, and the head
+ * contains the checksum of the last entry. So a lost batch is found even if no index is missing.
  */
 import { type DatabaseIdentity } from '@pinset/interface'
 import { createCodec, field, pb } from '@pinset/protocol'
@@ -139,8 +139,9 @@ const baseRecord = createCodec(
     .check((context) => {
       const { index, term, membershipIndex } = context.value
       if (index > 0 && term === 0) field.refuse(context, `0 at index ${index}`, 'term')
-      if (membershipIndex > index)
+      if (membershipIndex > index) {
         field.refuse(context, `${membershipIndex} is above index ${index}`, 'membershipIndex')
+      }
     }),
 )
 

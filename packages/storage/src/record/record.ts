@@ -38,7 +38,11 @@ export function checksumOf(record: Uint8Array): number {
   return readUint32(record, 0)
 }
 
-/** The payload. @throws {CorruptError} the record is missing or damaged. */
+/**
+ * The payload.
+ *
+ * @throws {CorruptError} the record is missing or damaged.
+ */
 export function mustReadPayload(
   key: Uint8Array,
   record: Uint8Array | undefined,
@@ -54,7 +58,8 @@ export function mustReadPayload(
 /**
  * Decode the payload of a record whose checksum is right.
  *
- * @throws {StorageFormatError} another version of Pinset has written it. This is not damage, so the database must not be replaced.
+ * @throws {StorageFormatError} another version of Pinset has written it. This is not damage, so the database must not
+ *   be replaced.
  */
 export function decodePayload<Value>(message: MessageCodec<Value>, payload: Uint8Array, path: string): Value {
   try {

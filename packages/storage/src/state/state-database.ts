@@ -98,7 +98,9 @@ export class StateDatabase implements StateStore {
     )
     const operations: BatchOperation[] = write.puts.map(rowToPut)
     for (const rowKey of write.deletes) operations.push({ kind: 'delete', key: rowKeyToKey(rowKey) })
-    if (write.index !== undefined) for (const each of indexToOperations(write.index)) operations.push(each)
+    if (write.index !== undefined) {
+      for (const each of indexToOperations(write.index)) operations.push(each)
+    }
     operations.push(metaToPut(meta))
     this.#meta = meta
     const batch = new UnwrittenBatch(operations)

@@ -1,12 +1,12 @@
 /**
  * Keys and values in the database of a state, `consensus/state-<n>`.
  *
- * | key               | value                                        |
- * |-------------------|----------------------------------------------|
- * | 00                | format                                       |
- * | 01                | metadata, written when the state is complete |
- * | 10 table 00 key   | a row                                        |
- * | 40 index 00 key   | an index key, with the byte 0                |
+ * | key             | value                                        |
+ * | --------------- | -------------------------------------------- |
+ * | 00              | format                                       |
+ * | 01              | metadata, written when the state is complete |
+ * | 10 table 00 key | a row                                        |
+ * | 40 index 00 key | an index key, with the byte 0                |
  *
  * Each other value begins with its checksum.
  */

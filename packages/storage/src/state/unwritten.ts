@@ -1,4 +1,7 @@
-/** Adds writes that have not finished to a snapshot of a database. So a reader does not wait for a slow disk, and loses nothing on a full one. */
+/**
+ * Adds writes that have not finished to a snapshot of a database. So a reader does not wait for a slow disk, and loses
+ * nothing on a full one.
+ */
 import {
   type BatchOperation,
   DEFAULT_CHUNK_ENTRIES,
@@ -46,7 +49,11 @@ function selectOperations(batches: readonly UnwrittenBatch[], range: KeyRange): 
   const isInRange = (key: string): boolean =>
     (gt === undefined ? key >= gte : key > gt) && (lt === undefined || key < lt)
   const selected = new Map<string, BatchOperation>()
-  for (const { byKey } of batches) for (const [key, each] of byKey) if (isInRange(key)) selected.set(key, each)
+  for (const { byKey } of batches) {
+    for (const [key, each] of byKey) {
+      if (isInRange(key)) selected.set(key, each)
+    }
+  }
   return selected
 }
 

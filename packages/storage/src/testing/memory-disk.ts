@@ -41,7 +41,11 @@ export interface DiskRead {
 type DiskReadIntercept = (read: DiskRead) => Promise<void> | undefined
 
 interface MemoryDiskInit {
-  /** For messages. @default 'memory' */
+  /**
+   * For messages.
+   *
+   * @default 'memory'
+   */
   readonly location?: string
   readonly intercept?: DiskIntercept
   readonly interceptRead?: DiskReadIntercept
@@ -173,8 +177,9 @@ export class MemoryDisk {
   /** Damage one byte of a value. */
   flipByte(name: string, key: Uint8Array, offset: number, mask = 0x01): void {
     const value = this.#must(name).table.get(key)
-    if (value === undefined || offset >= value.length)
+    if (value === undefined || offset >= value.length) {
       throw new Error(`no byte ${offset} under key ${toHex(key)} in ${name}`)
+    }
     const flipped = value.slice()
     flipped[offset] = (flipped[offset] ?? 0) ^ mask
     this.putRecord(name, key, flipped)

@@ -37,7 +37,11 @@ async function storeWith(methodsOf: (db: Database) => Readonly<Record<string, Me
   return { store, path }
 }
 
-/** The next files of LevelDB with this ending are on a disk that is always full. @returns their paths. */
+/**
+ * The next files of LevelDB with this ending are on a disk that is always full.
+ *
+ * @returns their paths.
+ */
 async function fillDisk(database: string, ending: '.log' | '.ldb') {
   const names = await readdir(database)
   const highest = Math.max(...names.map((name) => Number(/\d+/.exec(name)?.[0] ?? 0)))

@@ -197,8 +197,9 @@ describe('findDamageOffset', () => {
     const directory = await temporaryDirectory()
     const storage = await openFresh(new LevelEnvironment(directory))
     const write = persister(storage)
-    for (let index = 2; index <= 12; index++)
+    for (let index = 2; index <= 12; index++) {
       await write({ entries: [{ ...entry(index), data: new Uint8Array(20_000).fill(index) }] })
+    }
     await storage.close()
     const file = await readFile(await fileIn(directory, LOG, '.log'))
     expect(file.length).toBeGreaterThan(200_000)

@@ -1,4 +1,7 @@
-/** On Linux, LevelDB calls fdatasync and Node.js calls fsync. So strace can tell their syncs apart, in a process that believes it runs on macOS. */
+/**
+ * On Linux, LevelDB calls fdatasync and Node.js calls fsync. So strace can tell their syncs apart, in a process that
+ * believes it runs on macOS.
+ */
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

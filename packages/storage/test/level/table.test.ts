@@ -42,11 +42,12 @@ async function closedDatabase() {
     const keys = Array.from({ length: 120 }, (_, at) => Buffer.from(`key ${at}`))
     const value = new Uint8Array(300).fill(round)
     // The last round only moves the write-ahead log to a table.
-    if (round < 2)
+    if (round < 2) {
       await store.batch(
         keys.map((key) => ({ kind: 'put', key, value })),
         { sync: true },
       )
+    }
     await store.close()
   }
   return join(directory, 'db')

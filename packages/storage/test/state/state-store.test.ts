@@ -73,8 +73,9 @@ describe('StateDatabase', () => {
       { puts: [{ ...row('a', ''), value: new Uint8Array(MAX_ROW_BYTES + 1) }], deletes: [], meta: meta(5) },
       { puts: [], deletes: [{ table: 'pin' as const, key: new Uint8Array(1025) }], meta: meta(5) },
     ]
-    for (const attempt of attempts)
+    for (const attempt of attempts) {
       await expect(storage.state.write(attempt, NO_SYNC)).rejects.toBeInstanceOf(InvariantViolation)
+    }
     const impossible = { puts: [], deletes: [], meta: meta(5, { head: bytes(1) }) }
     await expect(storage.state.write(impossible, NO_SYNC)).rejects.toThrow('head: 1 bytes, must be 32 to 32')
     expect(storage.state.meta).toEqual(meta(4))
@@ -129,8 +130,9 @@ describe.each(['MemoryDisk', 'LevelEnvironment'])('StateSnapshot on %s', (adapte
     const storage = await open()
     const puts: Row[] = []
     for (let at = 0; at < 600; at++) puts.push(row(String(at).padStart(4, '0'), `value ${at}`))
-    for (let at = 0; at < 100; at++)
+    for (let at = 0; at < 100; at++) {
       puts.push({ ...row(`o${String(at).padStart(3, '0')}`, '', 'quota'), value: new Uint8Array(5000).fill(at) })
+    }
     await storage.state.write({ puts, deletes: [], meta: meta(1) }, NO_SYNC)
     return { storage, puts }
   }

@@ -252,8 +252,9 @@ describe('receive, switch, adopt', () => {
     await receive(storage)
     const outcomes: Promise<unknown>[] = []
     disk.intercept = ({ database, phase }) => {
-      if (database.endsWith('/log') && phase === 'sync')
+      if (database.endsWith('/log') && phase === 'sync') {
         outcomes.push(storage.receiveState().catch((err: unknown) => err))
+      }
     }
     await write(INSTALL)
     disk.intercept = null

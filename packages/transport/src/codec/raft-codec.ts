@@ -1,4 +1,7 @@
-/** The frames of a Raft stream after the handshake. They do not name the sender and the receiver, because the connection is authenticated. */
+/**
+ * The frames of a Raft stream after the handshake. They do not name the sender and the receiver, because the connection
+ * is authenticated.
+ */
 import { CorruptError, type LinkReport, type PeerId } from '@pinset/interface'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { Entry, InstallSnapshot, Message, NodeId } from '@pinset/raft'
@@ -52,7 +55,10 @@ export function encodeLinkReport(report: LinkReport): Uint8Array {
   return raftFrame.encode({ kind: 'linkReport', links })
 }
 
-/** @returns null for a keep-alive frame, and for a link report, which goes to `onReport`. @throws {CorruptError} */
+/**
+ * @returns null for a keep-alive frame, and for a link report, which goes to `onReport`.
+ * @throws {CorruptError}
+ */
 export function decodeRaftFrame(
   bytes: Uint8Array,
   from: NodeId,
@@ -68,11 +74,13 @@ export function decodeRaftFrame(
       return null
     case 'appendEntriesResponse': {
       const { matchIndex, rejected, ...rest } = frame
-      if ((matchIndex === null) === (rejected === null))
+      if ((matchIndex === null) === (rejected === null)) {
         throw new CorruptError('a Raft frame: it has no outcome, or two')
+      }
       if (rejected === null) return { ...rest, from, to, outcome: { kind: 'accepted', matchIndex: matchIndex ?? 0 } }
-      if (rejected.hint.index > rejected.rejectedIndex)
+      if (rejected.hint.index > rejected.rejectedIndex) {
         throw new CorruptError('a Raft frame: the hint is above the rejected index')
+      }
       return { ...rest, from, to, outcome: { kind: 'rejected', ...rejected } }
     }
     case 'requestVote': {
@@ -120,10 +128,12 @@ function checkOrder(
   const { term, prev, entries } = context.value
   let last = prev
   for (const next of entries) {
-    if (next.index !== last.index + 1)
+    if (next.index !== last.index + 1) {
       return field.refuse(context, `${next.index} does not follow ${last.index}`, 'entries')
-    if (next.term < last.term || next.term > term)
+    }
+    if (next.term < last.term || next.term > term) {
       return field.refuse(context, `entry ${next.index} has a term out of order`, 'entries')
+    }
     last = next
   }
 }

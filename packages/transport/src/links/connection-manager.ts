@@ -1,8 +1,9 @@
 /**
  * Keeps the connections to the other peers, and chooses one of them for each peer.
  *
- * A direct connection is better than a relayed one. Two peers can dial each other at the same time. Both then use the connection that the peer with the
- * smaller id has opened. The other connection is closed when it is not in use any more.
+ * A direct connection is better than a relayed one. Two peers can dial each other at the same time. Both then use the
+ * connection that the peer with the smaller id has opened. The other connection is closed when it is not in use any
+ * more.
  */
 import type { MultiaddrText, PeerAddresses, PeerId } from '@pinset/interface'
 
@@ -72,16 +73,20 @@ export class ConnectionManager {
     this.dialer.setPeers(peers)
     for (const peer of before.filter((each) => !this.isWanted(each))) {
       setTimeout(() => {
-        if (!this.#context.admission.isMember(peer))
+        if (!this.#context.admission.isMember(peer)) {
           for (const { link } of this.#peers.get(peer)?.links ?? []) link.endCircuits()
+        }
       }, LAST_CIRCUITS_MS).unref()
     }
   }
 
   /** Close the connections of all peers that are not members, also of a removed one that still sends messages. */
   closeNonMembers(): void {
-    for (const { peer, links } of this.#peers.values())
-      if (!this.#context.admission.isMember(peer)) for (const { link } of links) link.close()
+    for (const { peer, links } of this.#peers.values()) {
+      if (!this.#context.admission.isMember(peer)) {
+        for (const { link } of links) link.close()
+      }
+    }
   }
 
   isWanted(peer: PeerId): boolean {
@@ -103,7 +108,10 @@ export class ConnectionManager {
     return this.link(peer) ?? (await this.#firstLink(peer, () => this.dialer.dial(peer, patience)))
   }
 
-  /** Dial the peer at this address, and remember the address. A connection to another address does not show that this one is right. */
+  /**
+   * Dial the peer at this address, and remember the address. A connection to another address does not show that this
+   * one is right.
+   */
   async acquireAt(peer: PeerId, address: MultiaddrText): Promise<Link> {
     const open = this.link(peer)
     const isOpenThere = this.#peers.get(peer)?.links.some(({ link }) => link.remoteAddress === address) === true
@@ -172,8 +180,9 @@ export class ConnectionManager {
       if (state.spareTimer !== null) clearTimeout(state.spareTimer)
       this.#peers.delete(state.peer)
     }
-    if (now === null || (link.relay === null && now.relay !== null))
+    if (now === null || (link.relay === null && now.relay !== null)) {
       this.dialer.disconnected(state.peer, performance.now() - open.openedMs < GOOD_LINK_MS)
+    }
     if (now !== before) this.#changed(state.peer, now)
   }
 
@@ -206,7 +215,9 @@ export class ConnectionManager {
     const rank = ({ link, isSpare }: OpenLink): number =>
       (isSpare ? 0 : 4) + (link.relay === null ? 2 : 0) + (link.openedBySelf === selfIsSmaller ? 1 : 0)
     let best: OpenLink | undefined
-    for (const open of state.links) if (best === undefined || rank(open) >= rank(best)) best = open
+    for (const open of state.links) {
+      if (best === undefined || rank(open) >= rank(best)) best = open
+    }
     return best
   }
 
@@ -214,16 +225,20 @@ export class ConnectionManager {
     if (link !== null) {
       const { notices, logger } = this.#context
       const said = notices.forget(peer)
-      if (link.relay !== null)
+      if (link.relay !== null) {
         logger.info('A peer has no direct connection, so a member relays', { peer, relay: link.relay })
-      else if (said.some((topic) => topic.startsWith(NOT_REACHED)))
+      } else if (said.some((topic) => topic.startsWith(NOT_REACHED))) {
         logger.info('A peer can be reached again', { peer, address: link.remoteAddress })
+      }
       for (const resolve of this.#waiting.get(peer) ?? []) resolve(link)
     }
     for (const listener of this.#listeners) listener(peer, link)
   }
 
-  /** Close the connections that are not in use any more. The other side may have chosen another one for its Raft messages, because ours is dead: keep that. */
+  /**
+   * Close the connections that are not in use any more. The other side may have chosen another one for its Raft
+   * messages, because ours is dead: keep that.
+   */
   #closeSpare(state: PeerState): void {
     const { spareLinkMs, handshakeMs } = this.#context.limits
     state.spareTimer ??= setTimeout(() => {
@@ -231,14 +246,16 @@ export class ConnectionManager {
       const best = this.#best(state)
       const kept = state.links.find(({ link }) => link === state.raftLink) ?? best
       if (best === undefined || kept === undefined || state.links.length === 1) return
-      // The other side may not have moved to a new connection yet. If each side followed the choice of the other, both connections would be closed.
+      // The other side may not have moved to a new connection yet. If each side followed the choice of the other, both
+      // connections would be closed.
       const isMoving =
         kept !== best && kept.openedMs < best.openedMs + spareLinkMs && performance.now() - best.openedMs < handshakeMs
       if (!isMoving) {
         for (const open of state.links) open.isSpare = open !== kept
         if (kept !== best) this.#changed(state.peer, kept.link)
-        for (const { link, isSpare, busy, releasedMs } of state.links)
+        for (const { link, isSpare, busy, releasedMs } of state.links) {
           if (isSpare && busy === 0 && performance.now() - releasedMs >= 2 * spareLinkMs) link.close()
+        }
       }
       this.#closeSpare(state)
     }, spareLinkMs).unref()
@@ -248,7 +265,10 @@ export class ConnectionManager {
     return !this.isWanted(state.peer) && state.raftLink === null && !this.#context.admission.isMember(state.peer)
   }
 
-  /** Close the oldest idle connection if non-members have too many. Connections of members, and those that this peer has dialled, are never closed here. */
+  /**
+   * Close the oldest idle connection if non-members have too many. Connections of members, and those that this peer has
+   * dialled, are never closed here.
+   */
   #limitNonMembers(newest: Link): void {
     const { limits, notices } = this.#context
     const open = [...this.#peers.values()]

@@ -115,18 +115,21 @@ export class DirectDialer {
   /** @param patience - `now` dials at once; `backoff` fails if the last dial failed a short time ago. */
   async dial(peer: PeerId, patience: 'now' | 'backoff'): Promise<Link> {
     const target = this.#targets.get(peer)
-    if (target === undefined || addressesOf(target).length === 0)
+    if (target === undefined || addressesOf(target).length === 0) {
       throw new PeerUnreachableError(`${peer} is not connected and its addresses are not known`)
-    if (target.dialling === null && patience === 'backoff' && performance.now() < target.notBeforeMs)
+    }
+    if (target.dialling === null && patience === 'backoff' && performance.now() < target.notBeforeMs) {
       throw new PeerUnreachableError(`${peer} cannot be reached; the last attempt was a moment ago`)
+    }
     return await this.#dial(target)
   }
 
   /** Dial the peer at this address, and remember the address. */
   async dialAt(peer: PeerId, address: MultiaddrText): Promise<Link> {
     const known = this.#targets.get(peer)
-    if (this.#link(peer) === null && known?.addresses.includes(withoutPeerId(address)) === true)
+    if (this.#link(peer) === null && known?.addresses.includes(withoutPeerId(address)) === true) {
       return await this.#dial(known)
+    }
     const link = await this.#connect(peer, [withoutPeerId(address)])
     this.#forgetOld()
     return link
@@ -157,7 +160,11 @@ export class DirectDialer {
     if (target.wanted) this.#save()
   }
 
-  /** The peer has lost its last direct connection, or its relayed one. @param isFailure - the connection has ended too soon. */
+  /**
+   * The peer has lost its last direct connection, or its relayed one.
+   *
+   * @param isFailure - the connection has ended too soon.
+   */
   disconnected(peer: PeerId, isFailure: boolean): void {
     const target = this.#targets.get(peer)
     if (target === undefined) return
@@ -186,8 +193,9 @@ export class DirectDialer {
     const lastGood = new Map<PeerId, MultiaddrText>()
     // `setPeers` may not have reached all members yet.
     queueMicrotask(() => {
-      for (const target of this.#targets.values())
+      for (const target of this.#targets.values()) {
         if (target.wanted && target.lastGood !== null) lastGood.set(target.peer, target.lastGood)
+      }
       if (!this.#context.stopping.aborted) this.#context.addressBook?.save(lastGood)
     })
   }
@@ -195,8 +203,15 @@ export class DirectDialer {
   /** Dial a member again after a while, until it has a direct connection. */
   #schedule(target: Target, atLeastMs = 0): void {
     const idle = target.timer === null && target.dialling === null && !this.#isDirect(target.peer)
-    if (!this.#started || this.#context.stopping.aborted || !target.wanted || !idle || addressesOf(target).length === 0)
+    if (
+      !this.#started ||
+      this.#context.stopping.aborted ||
+      !target.wanted ||
+      !idle ||
+      addressesOf(target).length === 0
+    ) {
       return
+    }
     const delayMs = Math.max(atLeastMs, target.notBeforeMs - performance.now())
     target.timer = setTimeout(() => {
       target.timer = null
@@ -206,8 +221,9 @@ export class DirectDialer {
 
   /** Only for members that this peer keeps dialling. In other cases, the caller gets the error. */
   #notReached({ peer, addresses, wanted }: Target, why: string): void {
-    if (wanted && this.#link(peer) === null)
+    if (wanted && this.#link(peer) === null) {
       this.#context.notices.warn(peer, `${NOT_REACHED} ${why}`, `A peer cannot be reached: ${why}`, { addresses })
+    }
   }
 
   #dial(target: Target): Promise<Link> {

@@ -1,8 +1,8 @@
 /**
  * Knows which members are gone, so that no call waits for a machine that is off.
  *
- * A member is gone when it was silent in several checks in a row. The checks are counted, not timed, so a stall of this process makes nobody gone.
- * The first sign of life ends this state.
+ * A member is gone when it was silent in several checks in a row. The checks are counted, not timed, so a stall of this
+ * process makes nobody gone. The first sign of life ends this state.
  */
 import { type PeerId, PeerUnreachableError } from '@pinset/interface'
 

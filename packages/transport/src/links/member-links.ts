@@ -1,8 +1,10 @@
 /**
- * Dials members through relays, and searches for them in the local network, while they have no direct connection to this peer.
+ * Dials members through relays, and searches for them in the local network, while they have no direct connection to
+ * this peer.
  *
- * Each member reports on its Raft streams which of its links are not direct. So every peer knows who can relay, and a complete mesh costs nothing.
- * Keep-alive frames and reports on circuits all pass the relay, so a peer with many circuits sends them less often.
+ * Each member reports on its Raft streams which of its links are not direct. So every peer knows who can relay, and a
+ * complete mesh costs nothing. Keep-alive frames and reports on circuits all pass the relay, so a peer with many
+ * circuits sends them less often.
  *
  * A circuit has one relay. Two members without a common neighbour stay disconnected.
  */
@@ -12,7 +14,10 @@ import { encodeLinkReport } from '../codec/raft-codec.ts'
 import type { ConnectionManager } from './connection-manager.ts'
 import type { LinkContext } from './direct-dialer.ts'
 
-/** Each member sends a query after this time for each member, so that the number of queries does not grow with the cluster. */
+/**
+ * Each member sends a query after this time for each member, so that the number of queries does not grow with the
+ * cluster.
+ */
 const QUERY_INTERVAL_MS = 2_000
 /** Reports have only the end of each peer id. That is 47 bits, and a collision could only show a wrong state. */
 const SHORT_ID_LENGTH = 8
@@ -74,8 +79,9 @@ export class MemberLinks {
   }
 
   received(peer: PeerId, report: LinkReport): void {
-    if (this.#links.link(peer) !== null)
+    if (this.#links.link(peer) !== null) {
       this.#reports.set(peer, { report, relayedPauseMs: this.#relayedPauseMs(report) })
+    }
   }
 
   /** How much longer than on a direct connection this peer may be silent, because it has many circuits. */
@@ -111,7 +117,9 @@ export class MemberLinks {
     const { limits, localPeer } = this.#context
     const report = this.#ownReport()
     const down = new Set(report.filter(({ relay }) => relay === null).map(({ peerId }) => peerId))
-    for (const peer of this.#outages.keys()) if (!down.has(peer)) this.#outages.delete(peer)
+    for (const peer of this.#outages.keys()) {
+      if (!down.has(peer)) this.#outages.delete(peer)
+    }
     for (const peer of down) {
       // A direct dial gets a head start, and so does the peer with the smaller id.
       const notBeforeMs = nowMs + limits.relayAfterMs * (localPeer < peer ? 1 : 2)
@@ -141,7 +149,10 @@ export class MemberLinks {
       })
   }
 
-  /** The members with direct connections to both peers. Those that this peer has dialled come first: a member with an open port is rarely in a home. */
+  /**
+   * The members with direct connections to both peers. Those that this peer has dialled come first: a member with an
+   * open port is rarely in a home.
+   */
   #relaysTo(peer: PeerId): readonly PeerId[] {
     const short = shortId(peer)
     const relays = [...this.#reports]

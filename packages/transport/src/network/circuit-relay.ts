@@ -3,8 +3,10 @@
  *
  * The library is made for public relays, so it gets its own view of the node here:
  *
- * - Nobody asks for a reservation. A direct connection counts as one, so no reservation expires or is lost when a relay restarts.
- * - Circuits use the connection that `ConnectionManager` has chosen. The library would take the oldest, which may be dead, or dial by itself.
+ * - Nobody asks for a reservation. A direct connection counts as one, so no reservation expires or is lost when a relay
+ *   restarts.
+ * - Circuits use the connection that `ConnectionManager` has chosen. The library would take the oldest, which may be
+ *   dead, or dial by itself.
  * - Only members may open its streams, and only on direct connections.
  *
  * @see https://github.com/libp2p/specs/blob/master/relay/circuit-v2.md

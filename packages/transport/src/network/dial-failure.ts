@@ -31,8 +31,9 @@ function resultOf(peer: PeerId, { address, error, responded }: FailedAddress): s
   const [, another] = /(\S+) does not match expected remote identity key/i.exec(text) ?? []
   if (another !== undefined) return `the peer at % is ${another}, not ${peer}: check the address`
   const isSilent = /EHOSTUNREACH|ETIMEDOUT|abort|timeout|timed out/i.test(text)
-  if (/protocol selection failed/i.test(text))
+  if (/protocol selection failed/i.test(text)) {
     return 'the peer at % has another secret: it belongs to another cluster, or the secret was replaced and you need a new invitation. With --peers, give all machines the same secret'
+  }
   if (responded && isSilent) return '% accepts connections but does not answer: is the peer there too busy?'
   if (responded) return '% closed the connection at once: does another program use this port?'
   if (/ECONNREFUSED/.test(text)) return 'nobody listens at %: is Pinset running there?'
@@ -46,7 +47,9 @@ function resultOf(peer: PeerId, { address, error, responded }: FailedAddress): s
   return `no connection to %: ${text}`
 }
 
-/** The error of a dial to an address of this peer. Many machines have the same addresses in their container networks. */
+/**
+ * The error of a dial to an address of this peer. Many machines have the same addresses in their container networks.
+ */
 export function ownAddressError(): Error {
   return Object.assign(new Error('this is an address of this peer'), { name: 'DialDeniedError' })
 }

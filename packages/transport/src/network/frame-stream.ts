@@ -92,7 +92,11 @@ export class FrameStream {
     return this.#lastSentMs
   }
 
-  /** Queue a frame. @returns false if the queue is full or the stream is closed; the frame is then not sent. */
+  /**
+   * Queue a frame.
+   *
+   * @returns false if the queue is full or the stream is closed; the frame is then not sent.
+   */
   send(frame: Uint8Array): boolean {
     if (!this.isOpen) return false
     const bytes = prefixedBytes(frame)

@@ -35,7 +35,10 @@ export interface Libp2pNetworkInit {
 /** `ConnectionManager` limits the connections. libp2p cannot tell members from non-members. */
 const MAX_CONNECTIONS = Number.POSITIVE_INFINITY
 const CLOSE_TIMEOUT_MS = 1_000
-/** With the default of 16 MiB, yamux aborts a paused stream at 4 MiB, and a snapshot delays heartbeats by hundreds of milliseconds. */
+/**
+ * With the default of 16 MiB, yamux aborts a paused stream at 4 MiB, and a snapshot delays heartbeats by hundreds of
+ * milliseconds.
+ */
 const STREAM_WINDOW_BYTES = 256 * 1024
 
 export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logger): Promise<Network> {
@@ -174,8 +177,9 @@ class Libp2pNetwork implements Network {
     const listening = this.#node.services.network.addresses()
     const reachable = listening.filter((address) => !isLoopback(address))
     // Without a network only loopback addresses are left. Keep the previous addresses, which the other peers know.
-    if (reachable.length > 0 || this.#ownAddresses.length === 0)
+    if (reachable.length > 0 || this.#ownAddresses.length === 0) {
       this.#ownAddresses = (reachable.length > 0 ? reachable : listening).map(String)
+    }
     const addresses = this.#init.announce.length > 0 ? this.#init.announce : this.#ownAddresses
     return addresses.map((address) => `${address}/p2p/${this.localPeer}`)
   }

@@ -4,7 +4,10 @@ import type { Connection, Stream } from '@libp2p/interface'
 import { type ByteStream, type ByteStreamHandler, type Protocol, PROTOCOLS } from './network.ts'
 
 const CLOSE_TIMEOUT_MS = 5_000
-/** For each protocol. High, because libp2p resets streams above the limit without an error, and replaced streams still count for a moment. */
+/**
+ * For each protocol. High, because libp2p resets streams above the limit without an error, and replaced streams still
+ * count for a moment.
+ */
 export const STREAM_LIMITS = { maxInboundStreams: 64, maxOutboundStreams: 64 }
 
 export async function openStream(connection: Connection, protocol: Protocol, signal: AbortSignal): Promise<ByteStream> {
@@ -28,8 +31,11 @@ export class Libp2pByteStream implements ByteStream {
     }
     stream.addEventListener('message', (event) => {
       const { data } = event
-      if (data instanceof Uint8Array) handler.onData(data)
-      else for (const bytes of data) handler.onData(bytes)
+      if (data instanceof Uint8Array) {
+        handler.onData(data)
+      } else {
+        for (const bytes of data) handler.onData(bytes)
+      }
     })
     stream.addEventListener('drain', () => handler.onDrain())
     stream.addEventListener('end', () => handler.onEnd())

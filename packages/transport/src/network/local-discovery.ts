@@ -1,7 +1,8 @@
 /**
  * Finds the peers of one cluster in the local network, with multicast DNS.
  *
- * Everybody in that network can send responses. So an address is only a hint: the handshake of the dial checks the secret and the peer id.
+ * Everybody in that network can send responses. So an address is only a hint: the handshake of the dial checks the
+ * secret and the peer id.
  *
  * @see https://github.com/libp2p/specs/blob/master/discovery/mdns.md
  */

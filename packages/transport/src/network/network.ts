@@ -1,7 +1,8 @@
 /**
  * What the transport needs from a network: connections to authenticated peers, and streams on them.
  *
- * There are three implementations: a libp2p node of the transport, the libp2p node of a program, and a network in memory for tests.
+ * There are three implementations: a libp2p node of the transport, the libp2p node of a program, and a network in
+ * memory for tests.
  */
 import type { MultiaddrText, PeerId } from '@pinset/interface'
 import type { Socket } from 'node:net'
@@ -25,7 +26,12 @@ export interface ByteStreamHandler {
 export interface ByteStream {
   /** Call this once. */
   attach(handler: ByteStreamHandler): void
-  /** Send bytes, which must not change afterwards. @returns false if the caller must wait for `onDrain`. @throws if the stream is closed. */
+  /**
+   * Send bytes, which must not change afterwards.
+   *
+   * @returns false if the caller must wait for `onDrain`.
+   * @throws if the stream is closed.
+   */
   send(bytes: Uint8Array): boolean
   /** Stop calling `onData`. The other side can then send only until its window is full. */
   pause(): void
@@ -88,11 +94,17 @@ export interface Network {
   /** Start to listen. */
   start(handler: NetworkHandler): Promise<void>
   stop(): Promise<void>
-  /** Connect to a peer and verify its identity. The error says what happened at each address. Each address gets `dialTimeoutMs`. */
+  /**
+   * Connect to a peer and verify its identity. The error says what happened at each address. Each address gets
+   * `dialTimeoutMs`.
+   */
   dial(peer: PeerId, addresses: readonly MultiaddrText[], signal: AbortSignal): Promise<Link>
   /** Connect through a member that has direct connections to both peers. */
   dialRelayed(peer: PeerId, relay: PeerId, signal: AbortSignal): Promise<Link>
-  /** Search the local network until the returned function is called, or the network stops. Null: this peer does not search now. */
+  /**
+   * Search the local network until the returned function is called, or the network stops. Null: this peer does not
+   * search now.
+   */
   discover(init: DiscoveryInit): (() => void) | null
   /** @throws {InvalidRequestError} */
   parseAddress(text: string): PeerAddress

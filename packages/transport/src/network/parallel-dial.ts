@@ -8,7 +8,9 @@ import type { MultiaddrText, PeerId } from '@pinset/interface'
 import { dialFailure, type FailedAddress } from './dial-failure.ts'
 
 const ATTEMPT_DELAY_MS = 250
-/** An address that has accepted the TCP connection gets more time, because a second connection would be closed again. */
+/**
+ * An address that has accepted the TCP connection gets more time, because a second connection would be closed again.
+ */
 const HANDSHAKE_DELAY_MS = 2_000
 
 /** Dials one address. Calls `onResponse` when the TCP connection is made. */
@@ -60,7 +62,9 @@ export async function dialInParallel<Connection>(
       nextAfter(HANDSHAKE_DELAY_MS)
     }).then(
       (connection) => {
-        for (const other of attempts) if (other !== attempt && !isDone) other.abort()
+        for (const other of attempts) {
+          if (other !== attempt && !isDone) other.abort()
+        }
         isDone = true
         return result.resolve(connection)
       },

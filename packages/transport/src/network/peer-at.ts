@@ -7,7 +7,8 @@ import { dialFailure } from './dial-failure.ts'
 const DIAL_TIMEOUT_MS = 6_000
 
 /**
- * The id of the peer at an address without a `/p2p/` part. The connection comes from a temporary node with a new key, so a peer can also find itself.
+ * The id of the peer at an address without a `/p2p/` part. The connection comes from a temporary node with a new key,
+ * so a peer can also find itself.
  *
  * @param secret - of the cluster.
  * @throws {Error} says why no peer with this secret has responded within six seconds.

@@ -1,8 +1,9 @@
 /**
  * The network over a libp2p node that belongs to a program. Everybody may be able to connect to such a node.
  *
- * So a connection is not a link yet. One side opens a stream on which both sides prove that they know the secret of the cluster. The link lasts as long
- * as this stream. Without a link, all other streams of the transport are aborted unread.
+ * So a connection is not a link yet. One side opens a stream on which both sides prove that they know the secret of the
+ * cluster. The link lasts as long as this stream. Without a link, all other streams of the transport are aborted
+ * unread.
  *
  * The connections belong to the program. Closing a link ends only the streams of the transport.
  */
@@ -58,8 +59,9 @@ export class SharedNetwork implements Network {
 
   async start(handler: NetworkHandler): Promise<void> {
     if (this.#node.status !== 'started') throw new InvalidRequestError('start the libp2p node before its transport')
-    if (this.#node.getProtocols().includes(LINK_PROTOCOL))
+    if (this.#node.getProtocols().includes(LINK_PROTOCOL)) {
       throw new InvalidRequestError('this libp2p node has a transport already; stop it, or use another node')
+    }
     this.#handler = handler
     await this.#node.handle(LINK_PROTOCOL, (stream, connection) => this.#accept(stream, connection), LINK_STREAM_LIMITS)
     for (const protocol of Object.keys(PROTOCOLS) as Protocol[]) {
@@ -122,8 +124,9 @@ export class SharedNetwork implements Network {
     return await this.#link(stream, connection, async (frames, peer) => {
       frames.send(Buffer.concat(this.#secrets.map((secret) => prove(secret, 'request', this.localPeer, peer))))
       const response = await frames.next(signal)
-      if (!this.#secrets.some((secret) => includes(response, prove(secret, 'response', peer, this.localPeer))))
+      if (!this.#secrets.some((secret) => includes(response, prove(secret, 'response', peer, this.localPeer)))) {
         throw new Error('the peer there has another secret; give all members the same secret')
+      }
     })
   }
 
@@ -140,7 +143,10 @@ export class SharedNetwork implements Network {
     }).catch((err: unknown) => this.#logger.debug('A peer has not proven the secret', { err }))
   }
 
-  /** The connection becomes a link if `exchangeProofs` resolves. If both sides have opened a stream at once, the link ends with the first of them. */
+  /**
+   * The connection becomes a link if `exchangeProofs` resolves. If both sides have opened a stream at once, the link
+   * ends with the first of them.
+   */
   async #link(
     stream: Stream,
     connection: Connection,
@@ -157,8 +163,9 @@ export class SharedNetwork implements Network {
       onClose: () => link?.close(),
     })
     try {
-      if (connection.encryption?.startsWith('/plaintext') === true)
+      if (connection.encryption?.startsWith('/plaintext') === true) {
         throw new Error('the connection is not encrypted; give the libp2p node noise or TLS')
+      }
       await exchangeProofs(frames, connection.remotePeer.toString() as PeerId)
       if (!frames.isOpen) throw new Error('the other peer has closed the link')
     } catch (err) {
@@ -194,8 +201,9 @@ export class SharedNetwork implements Network {
   #remove(connection: Connection, link: Link): void {
     if (this.#links.get(connection) !== link) return
     this.#links.delete(connection)
-    for (const stream of connection.streams.filter(({ protocol }) => OWN_PROTOCOLS.includes(protocol)))
+    for (const stream of connection.streams.filter(({ protocol }) => OWN_PROTOCOLS.includes(protocol))) {
       stream.abort(new Error('the link has ended'))
+    }
     this.#tag(connection)
     // The caller of `close` may be in the middle of a loop over its links.
     queueMicrotask(() => this.#handler?.onLinkClosed(link))
@@ -210,13 +218,16 @@ export class SharedNetwork implements Network {
   }
 }
 
-/** The connection has authenticated both peers. So a proof is of no use between other peers, or in the other direction. */
+/**
+ * The connection has authenticated both peers. So a proof is of no use between other peers, or in the other direction.
+ */
 function prove(secret: Uint8Array, step: 'request' | 'response', from: PeerId, to: PeerId): Buffer {
   return createHmac('sha256', secret).update(`${LINK_PROTOCOL} ${step} ${from} ${to}`).digest()
 }
 
 function includes(proofs: Uint8Array, proof: Uint8Array): boolean {
-  for (let at = 0; at + PROOF_BYTES <= proofs.length; at += PROOF_BYTES)
+  for (let at = 0; at + PROOF_BYTES <= proofs.length; at += PROOF_BYTES) {
     if (timingSafeEqual(proofs.subarray(at, at + PROOF_BYTES), proof)) return true
+  }
   return false
 }

@@ -14,7 +14,10 @@ export class Tickets {
   /** By the hash of the ticket, so that the time of a lookup tells nothing about a ticket. */
   readonly #waiting = new Map<string, (socket: Socket) => void>()
 
-  /** Calls `onSocket` for the first connection with this ticket. The ticket is valid until then, or until the signal is aborted. */
+  /**
+   * Calls `onSocket` for the first connection with this ticket. The ticket is valid until then, or until the signal is
+   * aborted.
+   */
   expect(ticket: Uint8Array, onSocket: (socket: Socket) => void, signal: AbortSignal): void {
     signal.throwIfAborted()
     const key = keyOf(ticket)

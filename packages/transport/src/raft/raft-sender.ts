@@ -1,8 +1,8 @@
 /**
  * Sends Raft messages to one peer, on one stream that stays open.
  *
- * Messages keep their order. If the stream breaks or the peer reads too slowly, all waiting messages are dropped and `onUnreachable` is called. Raft then
- * sends again what is needed.
+ * Messages keep their order. If the stream breaks or the peer reads too slowly, all waiting messages are dropped and
+ * `onUnreachable` is called. Raft then sends again what is needed.
  */
 import { NotAdmittedError, type PeerId } from '@pinset/interface'
 

@@ -1,7 +1,8 @@
 /**
  * The Raft protocol: a sender for each peer, the streams that other peers open, and the timer for both.
  *
- * Each peer has one inbound stream at a time. A new stream replaces the old one, so that messages keep their order. An invalid frame ends its stream.
+ * Each peer has one inbound stream at a time. A new stream replaces the old one, so that messages keep their order. An
+ * invalid frame ends its stream.
  */
 import type { PeerId } from '@pinset/interface'
 import { InvariantViolation, type RaftTransportHandler } from '@pinset/raft'
@@ -80,8 +81,9 @@ export class RaftStreams {
 
   linkChanged(peer: PeerId, link: Link | null): void {
     if (link === null) this.#lost(peer)
-    if (this.#senders.has(peer) || (link !== null && this.#context.links.isWanted(peer)))
+    if (this.#senders.has(peer) || (link !== null && this.#context.links.isWanted(peer))) {
       this.#sender(peer).linkChanged(link)
+    }
   }
 
   /** The members have changed. */
@@ -151,8 +153,9 @@ export class RaftStreams {
       this.#reporting = null
       const peers = [...this.#unreachable]
       this.#unreachable.clear()
-      for (const lost of peers)
+      for (const lost of peers) {
         this.#handler.onUnreachable(lost, this.#context.links.link(lost) === null ? 'closed' : 'dropped')
+      }
     })
   }
 

@@ -1,7 +1,8 @@
 /**
  * Calls methods of other peers and of this peer. All calls to a peer share one stream.
  *
- * When one of the two peers has joined the cluster, new calls get a new stream. Calls on the old stream still end there.
+ * When one of the two peers has joined the cluster, new calls get a new stream. Calls on the old stream still end
+ * there.
  */
 import {
   InvalidRequestError,
@@ -44,10 +45,11 @@ export class RpcCalls {
     signal?.throwIfAborted()
     this.#context.stopping.throwIfAborted()
     const body = method.request.encode(request)
-    if (body.byteLength > this.#context.limits.maxBodyBytes)
+    if (body.byteLength > this.#context.limits.maxBodyBytes) {
       throw new InvalidRequestError(
         `the request of ${method.name} has ${body.byteLength} bytes, over the limit of ${this.#context.limits.maxBodyBytes}`,
       )
+    }
     const call: Call = { peer, method, body, response: Promise.withResolvers(), cancel: null }
     const timer = setTimeout(() => {
       this.#giveUp(call, new DOMException(`${peer} did not answer within ${method.timeoutMs / 1000} s`, 'TimeoutError'))
@@ -68,7 +70,9 @@ export class RpcCalls {
 
   /** The peer is gone. Other calls go on until its connection is closed, because they may have started long work. */
   endQuickCalls(peer: PeerId, error: Error): void {
-    for (const call of this.#calls) if (call.peer === peer && call.method.isQuick === true) this.#giveUp(call, error)
+    for (const call of this.#calls) {
+      if (call.peer === peer && call.method.isQuick === true) this.#giveUp(call, error)
+    }
   }
 
   /** The peer has another connection. New calls use it; old ones end on the old connection. */

@@ -9,7 +9,10 @@ import type { ByteStream, Link } from '../network/network.ts'
 import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 import { failureToError } from './rpc-errors.ts'
 
-/** A call that waits for its response. It has no `AbortSignal`, because creating one takes longer than the rest of a call. */
+/**
+ * A call that waits for its response. It has no `AbortSignal`, because creating one takes longer than the rest of a
+ * call.
+ */
 export interface Call {
   readonly peer: PeerId
   readonly method: Omit<RpcMethod<never, unknown>, 'request' | 'response'>
@@ -62,11 +65,16 @@ export class RpcChannel {
     return this.#mismatch
   }
 
-  /** Sends the request, and later settles the response of the call. @throws {PeerUnreachableError | OverloadedError} */
+  /**
+   * Sends the request, and later settles the response of the call.
+   *
+   * @throws {PeerUnreachableError | OverloadedError}
+   */
   send(call: Call): void {
     const { peer, method, body } = call
-    if (this.#pending.size >= this.#context.limits.rpcOutboundCalls)
+    if (this.#pending.size >= this.#context.limits.rpcOutboundCalls) {
       throw new OverloadedError(`${this.#pending.size} calls to ${peer} are in flight`)
+    }
     const id = this.#takeId()
     const request = rpcFrame.encode({ kind: 'request', id, method: method.name, timeoutMs: method.timeoutMs, body })
     if (!this.#frames.send(request)) {

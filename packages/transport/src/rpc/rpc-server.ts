@@ -1,7 +1,8 @@
 /**
  * Serves the RPC methods of this peer.
  *
- * Each method has a policy. `member`: only members of the same cluster may call it. `open`: every peer of the private network.
+ * Each method has a policy. `member`: only members of the same cluster may call it. `open`: every peer of the private
+ * network.
  */
 import {
   CorruptError,
@@ -50,8 +51,9 @@ export class RpcServer {
   }
 
   handle<Req, Res>(method: RpcMethod<Req, Res>, handler: RpcHandler<Req, Res>): () => void {
-    if (this.#methods.has(method.name))
+    if (this.#methods.has(method.name)) {
       throw new InvariantViolation(`the RPC method ${method.name} has a handler already`)
+    }
     const { maxBodyBytes } = this.#context.limits
     const served: Served = {
       policy: method.policy,
@@ -94,7 +96,8 @@ export class RpcServer {
   async #admit(frames: FrameStream, link: Link, calls: Map<number, AbortController>): Promise<void> {
     const other = await admit(this.#context, { protocol: 'rpc', frames, peer: link.remotePeer })
     if (other === null) return
-    // Non-members can open many streams, so each must need little memory. The methods for non-members have short requests.
+    // Non-members can open many streams, so each must need little memory. The methods for non-members have short
+    // requests.
     const isMember = this.#context.admission.isMember(other.peer)
     frames.allowFrames(isMember ? this.#context.limits.maxBodyBytes + ENVELOPE_BYTES : ENVELOPE_BYTES)
     const session: Session = { frames, other, calls, link }
@@ -108,11 +111,15 @@ export class RpcServer {
   }
 
   #received(session: Session, frame: RpcFrame): void {
-    if (frame.kind === 'cancel')
+    if (frame.kind === 'cancel') {
       session.calls.get(frame.id)?.abort(new DOMException('the caller has given up', 'AbortError'))
-    else if (frame.kind !== 'request') throw new CorruptError(`"${frame.kind}" came from a caller`)
-    else if (session.calls.has(frame.id)) throw new CorruptError(`the request id ${frame.id} is in use`)
-    else this.#serve(session, frame).catch((err: unknown) => session.frames.abort(err as Error))
+    } else if (frame.kind !== 'request') {
+      throw new CorruptError(`"${frame.kind}" came from a caller`)
+    } else if (session.calls.has(frame.id)) {
+      throw new CorruptError(`the request id ${frame.id} is in use`)
+    } else {
+      this.#serve(session, frame).catch((err: unknown) => session.frames.abort(err as Error))
+    }
   }
 
   async #serve(session: Session, request: Request): Promise<void> {
@@ -128,10 +135,11 @@ export class RpcServer {
     this.#callsByPeer.set(peer, inFlight + 1)
     let reply: RpcFrame
     try {
-      if (inFlight >= this.#context.limits.rpcInboundCalls)
+      if (inFlight >= this.#context.limits.rpcInboundCalls) {
         throw new OverloadedError(
           `${this.#context.localPeer} is busy with ${inFlight} requests of this peer; repeat the request later`,
         )
+      }
       const method = this.#method(request.method)
       if (method.policy !== 'open') this.#checkMember(session.other)
       reply = { kind: 'response', id: request.id, body: await method.run(request.body, peer, call.signal) }
@@ -159,8 +167,9 @@ export class RpcServer {
     const { admission, localPeer, processes } = this.#context
     const refusal = clusterMismatch(ownSide(this.#context), other) ?? processes.refusal(other.peer, other.hello)
     if (refusal !== null) throw new NotAdmittedError(refusal)
-    if (!admission.isMember(other.peer))
+    if (!admission.isMember(other.peer)) {
       throw new NotAdmittedError(`${other.peer} is not a member of the cluster, as far as ${localPeer} knows`)
+    }
   }
 }
 

@@ -1,8 +1,8 @@
 /**
  * One snapshot stream, for either side.
  *
- * A side gives up if it hears nothing for `snapshotStallMs`. Therefore a side that is busy sends a `working` frame four times as often. One step, such as
- * writing a chunk, may take `snapshotStepMs`.
+ * A side gives up if it hears nothing for `snapshotStallMs`. Therefore a side that is busy sends a `working` frame four
+ * times as often. One step, such as writing a chunk, may take `snapshotStepMs`.
  */
 
 import { Readable } from 'node:stream'
@@ -119,8 +119,9 @@ export class SnapshotChannel {
     this.#silentChecks = 0
     const frame = snapshotFrame.decode(bytes)
     if (frame.kind === 'working') return
-    if (this.#inbox.readableLength >= MAX_WAITING_FRAMES)
+    if (this.#inbox.readableLength >= MAX_WAITING_FRAMES) {
       throw new Error('the other side sends more frames than it may')
+    }
     this.#inbox.push(frame)
   }
 

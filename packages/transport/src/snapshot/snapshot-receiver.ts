@@ -1,7 +1,8 @@
 /**
  * Receives snapshots on streams that other peers open.
  *
- * The sender may send more only after `sink.write` has resolved. So this peer never holds more than one window in memory.
+ * The sender may send more only after `sink.write` has resolved. So this peer never holds more than one window in
+ * memory.
  */
 import { messageOf } from '@pinset/interface'
 import type { InstallSnapshot, RaftTransportHandler, SnapshotSink } from '@pinset/raft'

@@ -14,7 +14,7 @@ import { SnapshotChannel } from './snapshot-channel.ts'
 
 export type OpenChunks = (resumeAfter: Uint8Array) => AsyncIterable<Uint8Array>
 
-/** @throws {PeerUnreachableError | NotAdmittedError}, the error of `open`, or the reason of the signal. */
+/** @throws {PeerUnreachableError | NotAdmittedError} the error of `open`, or the reason of the signal. */
 export async function sendSnapshot(
   context: ProtocolContext,
   message: InstallSnapshot,
@@ -88,14 +88,16 @@ async function sendChunks(
       const next = await channel.working(chunks.next().catch(throwSourceError))
       if (next.done === true) return
       const bytes = next.value.byteLength
-      if (bytes > maxBodyBytes)
+      if (bytes > maxBodyBytes) {
         throwSourceError(
           new InvalidRequestError(`a snapshot chunk of ${bytes} bytes is over the limit of ${maxBodyBytes}`),
         )
+      }
       while (onTheWay > 0 && onTheWay + bytes > snapshotWindowBytes) {
         const frame = await takeResponse(channel)
-        if (frame.kind !== 'credit' || frame.bytes > onTheWay)
+        if (frame.kind !== 'credit' || frame.bytes > onTheWay) {
           throw new Error(`a chunk got the response "${frame.kind}"`)
+        }
         onTheWay -= frame.bytes
       }
       onTheWay += bytes

@@ -132,7 +132,9 @@ class MemoryStream implements ByteStream {
   #end(handler: ByteStreamHandler): void {
     this.#hasReadAll = true
     handler.onEnd()
-    if (this.other.#hasReadAll) for (const end of [this, this.other]) end.#close(null)
+    if (this.other.#hasReadAll) {
+      for (const end of [this, this.other]) end.#close(null)
+    }
   }
 
   #close(reason: Error | null): void {

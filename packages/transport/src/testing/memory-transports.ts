@@ -9,7 +9,10 @@ import { memoryAddress, MemoryLink } from './memory-link.ts'
 
 const STALL_POLL_MS = 20
 
-/** After a cut, both sides see a closed connection. During a stall they see nothing: data and closes arrive when the stall ends. */
+/**
+ * After a cut, both sides see a closed connection. During a stall they see nothing: data and closes arrive when the
+ * stall ends.
+ */
 export class MemoryTransports {
   readonly #online = new Map<PeerId, NetworkHandler>()
   /** Both ends of each connection that `heal` can bring back. */
@@ -35,7 +38,10 @@ export class MemoryTransports {
     for (const link of this.#between(a, b)) link.isStalled = true
   }
 
-  /** Lose all data on the present connections between two peers. The peers see no error. New connections are not affected. */
+  /**
+   * Lose all data on the present connections between two peers. The peers see no error. New connections are not
+   * affected.
+   */
   abandon(a: PeerId, b: PeerId): void {
     for (const link of this.#between(a, b)) {
       link.isStalled = true
@@ -51,13 +57,18 @@ export class MemoryTransports {
 
   /** Cut the connections to all present peers. */
   isolate(peer: PeerId): void {
-    for (const other of this.#online.keys()) if (other !== peer) this.cut(peer, other)
+    for (const other of this.#online.keys()) {
+      if (other !== peer) this.cut(peer, other)
+    }
   }
 
   /** End cuts and stalls between two peers, of one peer, or all of them. */
   heal(...peers: readonly PeerId[]): void {
-    for (const faults of [this.#cuts, this.#stalls])
-      for (const key of faults) if (peers.every((peer) => key.split(' ').includes(peer))) faults.delete(key)
+    for (const faults of [this.#cuts, this.#stalls]) {
+      for (const key of faults) {
+        if (peers.every((peer) => key.split(' ').includes(peer))) faults.delete(key)
+      }
+    }
     for (const link of this.#between(...peers)) {
       link.isStalled = false
       link.deliver()
@@ -65,7 +76,9 @@ export class MemoryTransports {
   }
 
   #between(...peers: readonly PeerId[]): readonly MemoryLink[] {
-    for (const link of this.#links) if (link.isClosed) this.#links.delete(link)
+    for (const link of this.#links) {
+      if (link.isClosed) this.#links.delete(link)
+    }
     return [...this.#links].filter((link) =>
       peers.every((peer) => [link.remotePeer, link.other.remotePeer].includes(peer)),
     )

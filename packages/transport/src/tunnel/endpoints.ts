@@ -18,7 +18,8 @@ export function endpointOf(address: MultiaddrText): Endpoint | null {
 /**
  * Where a peer may reach its own IPFS node, the most likely first.
  *
- * @param addresses - what the node tells about itself. On another host or in a container, its loopback addresses are not those of the peer.
+ * @param addresses - what the node tells about itself. On another host or in a container, its loopback addresses are
+ *   not those of the peer.
  * @param apiHost - the host at which the peer reaches the node's RPC API.
  */
 export function nodeEndpoints(addresses: readonly MultiaddrText[], apiHost: string): readonly Endpoint[] {
@@ -31,7 +32,11 @@ export function nodeEndpoints(addresses: readonly MultiaddrText[], apiHost: stri
   return [...new Map(all.map((endpoint) => [`${endpoint.host} ${endpoint.port}`, endpoint])).values()]
 }
 
-/** Tries the endpoints in order. @throws the error of the last one. */
+/**
+ * Tries the endpoints in order.
+ *
+ * @throws the error of the last one.
+ */
 export async function connectToFirst(endpoints: readonly Endpoint[], signal: AbortSignal): Promise<Socket> {
   let failure: unknown = new Error('it listens on no TCP address')
   for (const endpoint of endpoints) {

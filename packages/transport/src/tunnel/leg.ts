@@ -6,7 +6,8 @@
  * than that, the window grows; if it is longer, the window shrinks.
  *
  * Each frame begins with a signed 32-bit number, big-endian. N > 0: N bytes of data follow. N < 0: the other side has
- * passed on −N more bytes. A leg never stops reading, because acknowledgements must arrive; the window limits its memory.
+ * passed on −N more bytes. A leg never stops reading, because acknowledgements must arrive; the window limits its
+ * memory.
  */
 import type { Writable } from 'node:stream'
 
@@ -82,7 +83,9 @@ export class Leg {
     return isSent
   }
 
-  /** Takes bytes from the socket, and passes their data on. Destroys the socket if the other side ignores the window. */
+  /**
+   * Takes bytes from the socket, and passes their data on. Destroys the socket if the other side ignores the window.
+   */
   receive(bytes: Uint8Array, forward: Send): void {
     let passedBytes = 0
     for (let at = 0; at < bytes.length;) {

@@ -7,7 +7,10 @@ import type { Uplink } from './uplink.ts'
 
 /** Larger reads save no more CPU time. */
 const READ_BYTES = 256 * 1024
-/** A relay may have thousands of sockets that carry only pings. They get a small buffer, some time after their last large read. */
+/**
+ * A relay may have thousands of sockets that carry only pings. They get a small buffer, some time after their last
+ * large read.
+ */
 const QUIET_READ_BYTES = 4 * 1024
 const QUIET_AFTER_MS = 5_000
 
@@ -67,7 +70,10 @@ export class TunnelSocket {
     else this.#socket.resetAndDestroy()
   }
 
-  /** @returns false to stop reading. The next read from the node would overwrite `bytes`, so it waits until they are sent. This is the backpressure. */
+  /**
+   * @returns false to stop reading. The next read from the node would overwrite `bytes`, so it waits until they are
+   *   sent. This is the backpressure.
+   */
   #forward(bytes: Uint8Array): boolean {
     const target = this.#target as TunnelSocket
     if (this.#leg === undefined) return target.#send(bytes, () => this.#socket.resume())

@@ -1,8 +1,9 @@
 /**
- * Tunnels carry the connections between the IPFS nodes of members through the cluster port. docs/decisions/tunnels.md explains why.
+ * Tunnels carry the connections between the IPFS nodes of members through the cluster port. docs/decisions/tunnels.md
+ * explains why.
  *
- * The IPFS node dials a local port, the entrance to one member. This peer forwards the bytes on a TCP connection of its own, a leg. The member
- * forwards them to its IPFS node. A relayed tunnel has two legs, which the relay joins.
+ * The IPFS node dials a local port, the entrance to one member. This peer forwards the bytes on a TCP connection of its
+ * own, a leg. The member forwards them to its IPFS node. A relayed tunnel has two legs, which the relay joins.
  */
 import {
   type AbortOptions,
@@ -92,8 +93,9 @@ export class Tunnels {
   }
 
   /**
-   * A loopback address such as `/ip4/127.0.0.1/tcp/40123`. Connections to it arrive at the IPFS node of the member, or are closed if that node
-   * cannot be reached. The address stays the same until the member is removed or the transport stops.
+   * A loopback address such as `/ip4/127.0.0.1/tcp/40123`. Connections to it arrive at the IPFS node of the member, or
+   * are closed if that node cannot be reached. The address stays the same until the member is removed or the transport
+   * stops.
    *
    * @throws {NotAdmittedError} the peer is not a member.
    */
@@ -118,7 +120,10 @@ export class Tunnels {
     this.#tickets.redeem(ticket, socket)
   }
 
-  /** Closes the tunnels and the entrances of all peers that are not members any more. Closes all if the transport has stopped. */
+  /**
+   * Closes the tunnels and the entrances of all peers that are not members any more. Closes all if the transport has
+   * stopped.
+   */
   closeNonMembers(): void {
     this.#abort((peer) => !this.#isAdmitted(peer), 'a member was removed')
     for (const [member, { server, address }] of this.#entrances) {
@@ -162,7 +167,10 @@ export class Tunnels {
     }
   }
 
-  /** The side that has opened the link also opens the leg, to the same address. So a leg passes every router and firewall that the link passes. */
+  /**
+   * The side that has opened the link also opens the leg, to the same address. So a leg passes every router and
+   * firewall that the link passes.
+   */
   async #requestLeg(tunnel: Tunnel, next: PeerId, ends: Pick<OpenRequest, 'from' | 'to'>): Promise<void> {
     const route = this.#transport.route(next)
     if (route?.kind !== 'direct') throw new PeerUnreachableError(`there is no direct link to ${next}`)
@@ -194,8 +202,9 @@ export class Tunnels {
   #create(from: PeerId, to: PeerId, neighbours: readonly PeerId[]): Tunnel {
     const { tunnelsPerPair, tunnelSetUpMs: setUpMs, tunnelIdleMs: idleTimeoutMs } = this.#context.limits
     for (const peer of [from, to, ...neighbours]) this.#admit(peer)
-    if ([...this.#tunnels].filter((other) => other.connects(from, to)).length >= tunnelsPerPair)
+    if ([...this.#tunnels].filter((other) => other.connects(from, to)).length >= tunnelsPerPair) {
       throw new OverloadedError(`there are ${tunnelsPerPair} tunnels from ${from} to ${to} already`)
+    }
     const onEnd = (): void => {
       this.#tunnels.delete(tunnel)
       if (tunnel.ageMs < GOOD_TUNNEL_MS || (from !== this.#self && to !== this.#self)) return
@@ -215,6 +224,8 @@ export class Tunnels {
   }
 
   #abort(isAffected: (member: PeerId) => boolean, reason: string): void {
-    for (const tunnel of this.#tunnels) if (tunnel.members.some(isAffected)) tunnel.abort(new Error(reason))
+    for (const tunnel of this.#tunnels) {
+      if (tunnel.members.some(isAffected)) tunnel.abort(new Error(reason))
+    }
   }
 }

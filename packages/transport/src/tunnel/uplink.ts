@@ -23,8 +23,9 @@ export class Uplink {
     this.traffic = traffic
     this.maxFrameBytes = Math.ceil(bytesPerSecond * TURN_SECONDS)
     const bucketSize = BURST_TURNS * this.maxFrameBytes
-    if (Number.isFinite(bytesPerSecond))
+    if (Number.isFinite(bytesPerSecond)) {
       this.bucket = new TokenBucket({ bucketSize, tokensPerInterval: bytesPerSecond, interval: 'second' })
+    }
   }
 
   get minWindowBytes(): number {

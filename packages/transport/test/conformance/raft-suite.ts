@@ -310,8 +310,9 @@ export function raftSuite(createAdapter: () => TransportAdapter): void {
       await until('everybody has heard from everybody', () => {
         for (const from of peers) {
           for (const to of peers) {
-            if (from !== to && !to.handler.messages.some((message) => message.from === from.id))
+            if (from !== to && !to.handler.messages.some((message) => message.from === from.id)) {
               from.transport.send(heartbeat(from.id, to.id, round))
+            }
           }
         }
         round++

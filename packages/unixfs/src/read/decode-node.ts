@@ -70,10 +70,14 @@ const MAX_FANOUT = 1024
 const MAX_FIELD = 8
 const EMPTY = Buffer.alloc(0)
 
-/** The result shares its memory with `block`. @throws {UnixfsError} */
+/**
+ * The result shares its memory with `block`.
+ *
+ * @throws {UnixfsError}
+ */
 export function decodeNode(cid: CID, block: Uint8Array): UnixfsNode {
   const { byteLength: bytes } = block
-  if (cid.code === RAW)
+  if (cid.code === RAW) {
     return {
       kind: 'file',
       data: block,
@@ -84,6 +88,7 @@ export function decodeNode(cid: CID, block: Uint8Array): UnixfsNode {
       mode: undefined,
       mtimeSeconds: undefined,
     }
+  }
   try {
     if (cid.code !== DAG_PB) throw new Error('it has another codec')
     return decodeDagPb(Buffer.from(block.buffer, block.byteOffset, bytes))
@@ -94,8 +99,9 @@ export function decodeNode(cid: CID, block: Uint8Array): UnixfsNode {
 }
 
 /**
- * Removes the links with other names from a dag-pb block, without decoding them. To find one entry of a large directory, this is much faster than
- * to decode the whole block. Returns a block that is not in the usual form unchanged.
+ * Removes the links with other names from a dag-pb block, without decoding them. To find one entry of a large
+ * directory, this is much faster than to decode the whole block. Returns a block that is not in the usual form
+ * unchanged.
  *
  * @param isWanted - gets the position of the name of each link in `block`.
  */
@@ -143,8 +149,9 @@ function decodeDagPb(block: Buffer): UnixfsNode {
       const data = bytesOf(content)
       const lengths = sizes.flatMap((size) => (typeof size === 'number' ? size : packed(size)))
       const bytes = lengths.reduce((sum, length) => sum + length, data.length)
-      if (lengths.length !== links.length || lengths.some((length) => length < 0) || !Number.isSafeInteger(bytes))
+      if (lengths.length !== links.length || lengths.some((length) => length < 0) || !Number.isSafeInteger(bytes)) {
         throw new Error('it does not tell the size of each part')
+      }
       const parts = links.map(({ cid }, at) => ({ cid, bytes: lengths[at] as number }))
       return { kind: 'file', data, parts, bytes, ...common }
     }
@@ -174,8 +181,9 @@ function fieldsOf(message: Buffer): Fields {
     const key = varint(message, cursor)
     const wireType = key & 7
     let value: Buffer | number
-    if (wireType === 0) value = varint(message, cursor)
-    else {
+    if (wireType === 0) {
+      value = varint(message, cursor)
+    } else {
       const length = wireType === 2 ? varint(message, cursor) : wireType === 5 ? 4 : wireType === 1 ? 8 : -1
       if (length < 0 || cursor.at + length > message.length) throw new Error('it is malformed')
       value = message.subarray(cursor.at, cursor.at + length)

@@ -34,8 +34,8 @@ interface Entry<Node = UnixfsNode> extends Tree {
 type Pair<Value> = readonly [Value | undefined, Value | undefined]
 
 /**
- * Lists the differences, sorted by name, with each directory before its entries. Like `diff -r`, it compares bytes, so other chunkers and hash
- * functions make no difference.
+ * Lists the differences, sorted by name, with each directory before its entries. Like `diff -r`, it compares bytes, so
+ * other chunkers and hash functions make no difference.
  *
  * @throws {UnixfsError} for blocks that are not UnixFS, and at the `ExpansionLimit`.
  */
@@ -85,7 +85,7 @@ async function differingChildren(
 ): Promise<readonly { readonly name: string; readonly pair: Pair<Tree> }[]> {
   const byName = new Map<string, [Tree | undefined, Tree | undefined]>()
   for (let levels = directories.map((each) => (each === undefined ? [] : [each])); levels.flat().length > 0;) {
-    for (const [side, level] of levels.entries())
+    for (const [side, level] of levels.entries()) {
       for (const { cid, node, getBlock } of level) {
         if (!limit.allows(cid, node)) throw new UnixfsError('the directory repeats its content too often')
         for (const entry of node.entries) {
@@ -95,6 +95,7 @@ async function differingChildren(
           byName.set(key, pair)
         }
       }
+    }
     const shards = levels.map((level) => level.flatMap(({ node }) => node.shards))
     levels = await Promise.all(directories.map((each, side) => readShards(each, shards[side], shards[1 - side])))
   }
@@ -119,8 +120,9 @@ async function readShards(
     node: decodeShard(cid, await getBlock(cid)),
   })
   const found: Entry<DirectoryNode>[] = []
-  for (let at = 0; at < wanted.length; at += READ_AHEAD)
+  for (let at = 0; at < wanted.length; at += READ_AHEAD) {
     found.push(...(await Promise.all(wanted.slice(at, at + READ_AHEAD).map(read))))
+  }
   return found
 }
 
@@ -134,8 +136,11 @@ async function isSameContent(a: Entry<FileNode>, b: Entry<FileNode>): Promise<bo
     const other = others[at] ?? part
     if (part.bytes === 0 || part.cid.equals(other.cid)) continue
     const [block, otherBlock] = await Promise.all([a.getBlock(part.cid), b.getBlock(other.cid)])
-    if (!(await isSameContent({ ...a, node: decodePart(part, block) }, { ...b, node: decodePart(other, otherBlock) })))
+    if (
+      !(await isSameContent({ ...a, node: decodePart(part, block) }, { ...b, node: decodePart(other, otherBlock) }))
+    ) {
       return false
+    }
   }
   return true
 }
@@ -143,7 +148,7 @@ async function isSameContent(a: Entry<FileNode>, b: Entry<FileNode>): Promise<bo
 /** Both streams have the same length. */
 async function isSameBytes(a: AsyncIterable<Uint8Array>, b: AsyncIterator<Uint8Array, void>): Promise<boolean> {
   let other: Uint8Array = new Uint8Array()
-  for await (let chunk of a)
+  for await (let chunk of a) {
     while (chunk.length > 0) {
       if (other.length === 0) other = (await b.next()).value ?? other
       const length = Math.min(chunk.length, other.length)
@@ -151,5 +156,6 @@ async function isSameBytes(a: AsyncIterable<Uint8Array>, b: AsyncIterator<Uint8A
       chunk = chunk.subarray(length)
       other = other.subarray(length)
     }
+  }
   return true
 }

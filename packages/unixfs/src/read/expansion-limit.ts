@@ -1,8 +1,9 @@
 /**
  * Stops a DAG whose few blocks describe a huge tree or file, because they link to each other many times.
  *
- * Each link in a block that is visited for the first time earns a budget, and repeated visits use it up. So a DAG without repetition never reaches a
- * limit. Repeated parts of a file are also paid for by their content, so a sparse file works, and a file of tiny, empty or padded parts does not.
+ * Each link in a block that is visited for the first time earns a budget, and repeated visits use it up. So a DAG
+ * without repetition never reaches a limit. Repeated parts of a file are also paid for by their content, so a sparse
+ * file works, and a file of tiny, empty or padded parts does not.
  */
 import { CidSet, DagLimitError, MAX_BLOCK_BYTES } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
@@ -10,20 +11,33 @@ import type { CID } from 'multiformats/cid'
 import type { UnixfsNode } from './decode-node.ts'
 
 const REPEATS_PER_LINK = 100
-/** This much content pays for one repeated link of a file. This many other bytes in a block cost as much as one link. */
+/**
+ * This much content pays for one repeated link of a file. This many other bytes in a block cost as much as one link.
+ */
 const BYTES_PER_LINK = 512
 
 export interface ExpansionLimitInit {
-  /** The repeated links that every DAG may have. @default 10_000 */
+  /**
+   * The repeated links that every DAG may have.
+   *
+   * @default 10_000
+   */
   readonly freeRepeats?: number
-  /** The repeated content that every DAG may have. @default 1 TiB */
+  /**
+   * The repeated content that every DAG may have.
+   *
+   * @default 1 TiB
+   */
   readonly freeBytes?: number
 }
 
 /** The budget of one stream. */
 export class ExpansionLimit {
   readonly #seen = new CidSet()
-  /** For the links of directories and of other codecs. Content does not pay for them, because each may become a file on a disk. */
+  /**
+   * For the links of directories and of other codecs. Content does not pay for them, because each may become a file on
+   * a disk.
+   */
   #entries: number
   #work: number
   #bytes: number
@@ -62,10 +76,15 @@ export class ExpansionLimit {
     return this.#entries >= 0 && this.#work >= 0 && this.#bytes >= 0
   }
 
-  /** Like `allows`. @throws {DagLimitError} at the limit. */
+  /**
+   * Like `allows`.
+   *
+   * @throws {DagLimitError} at the limit.
+   */
   check(cid: CID, node: UnixfsNode | number): void {
-    if (!this.allows(cid, node))
+    if (!this.allows(cid, node)) {
       throw new DagLimitError('a few blocks repeat their content too often; `pinset get --no-limit` can save it')
+    }
   }
 }
 

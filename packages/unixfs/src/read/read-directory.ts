@@ -25,7 +25,11 @@ export function decodeShard(cid: CID, block: Uint8Array): DirectoryNode {
   )
 }
 
-/** The entries of a directory, in groups whose blocks may be read together. @throws {DagLimitError} */
+/**
+ * The entries of a directory, in groups whose blocks may be read together.
+ *
+ * @throws {DagLimitError}
+ */
 export async function* readEntries(
   getBlock: GetBlock,
   directory: { readonly cid: CID; readonly node: DirectoryNode },
@@ -50,8 +54,8 @@ export async function* readEntries(
 }
 
 /**
- * Returns a function that tells the kind and the size of the entries of one listing. A raw block is not read, because its link has its size. A block that
- * many entries share is read once.
+ * Returns a function that tells the kind and the size of the entries of one listing. A raw block is not read, because
+ * its link has its size. A block that many entries share is read once.
  */
 export function createDescriber(getBlock: GetBlock): (link: Link) => Promise<IpfsLink> {
   const known = new Map<string, Promise<Description>>()

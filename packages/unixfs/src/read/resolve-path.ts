@@ -22,22 +22,30 @@ let recent = { lookups: new WeakMap<Uint8Array, Map<string, Lookup>>(), count: 0
 
 /** How far a path leads. */
 export interface WalkedPath {
-  /** `block`: the path ends at `cid`. `field`: it ends inside of this block. `missing`: the block has no entry or field with the next name. */
+  /**
+   * `block`: the path ends at `cid`. `field`: it ends inside of this block. `missing`: the block has no entry or field
+   * with the next name.
+   */
   readonly kind: 'block' | 'field' | 'missing'
   readonly cid: CID
   /** The root, and for each name that exists the block to which it leads. */
   readonly cids: readonly CID[]
 }
 
-/** Follows a path as far as it exists. Does not read the block at its end. @throws {UnixfsError} when a block is malformed. */
+/**
+ * Follows a path as far as it exists. Does not read the block at its end.
+ *
+ * @throws {UnixfsError} when a block is malformed.
+ */
 export async function walkPath(getBlock: GetBlock, root: CID, names: readonly string[]): Promise<WalkedPath> {
   let cid = root
   const cids = [root]
   /** Defined while the path is inside a block. */
   let value: unknown
   for (const name of names) {
-    if (cid.code === DAG_PB || cid.code === RAW) value = await findEntry(getBlock, cid, name)
-    else {
+    if (cid.code === DAG_PB || cid.code === RAW) {
+      value = await findEntry(getBlock, cid, name)
+    } else {
       if (value === undefined) value = await decodeFields(cid, await getBlock(cid))
       const isFound = typeof value === 'object' && value !== null && Object.hasOwn(value, name)
       value = isFound ? (value as Record<string, unknown>)[name] : undefined
@@ -77,12 +85,15 @@ async function decodeFields(cid: CID, block: Uint8Array): Promise<unknown> {
 async function findEntry(getBlock: GetBlock, directory: CID, name: string): Promise<CID | undefined> {
   if (directory.code === RAW) return undefined
   let lookup: Lookup | undefined = { cid: directory, bits: HASH_BITS }
-  while (lookup?.bits !== undefined)
+  while (lookup?.bits !== undefined) {
     lookup = await cachedLookUp(await getBlock(lookup.cid), lookup.cid, lookup.bits, name)
+  }
   return lookup?.cid
 }
 
-/** Like `lookUp`, with a cache. Cache hits return the same CID object, so callers can use it as the key of a `WeakMap`. */
+/**
+ * Like `lookUp`, with a cache. Cache hits return the same CID object, so callers can use it as the key of a `WeakMap`.
+ */
 async function cachedLookUp(block: Uint8Array, cid: CID, bits: number, name: string): Promise<Lookup | undefined> {
   const key = `${bits}/${name}`
   const cached = recent.lookups.get(block)?.get(key)
@@ -98,7 +109,11 @@ async function cachedLookUp(block: Uint8Array, cid: CID, bits: number, name: str
   return lookup
 }
 
-/** Finds the name in one block, or the shard that may have it. @param unusedBits - of the hash of the name. */
+/**
+ * Finds the name in one block, or the shard that may have it.
+ *
+ * @param unusedBits - of the hash of the name.
+ */
 function lookUp(block: Buffer, cid: CID, unusedBits: number, name: Buffer): Lookup | undefined {
   // The links of a file have no names, so they all stay.
   const named = (start: number, end: number): boolean =>
@@ -119,7 +134,9 @@ function lookUp(block: Buffer, cid: CID, unusedBits: number, name: Buffer): Look
 
 /** Compares from the end. For short names, this loop is faster than a call of `Buffer.compare`. */
 function hasAt(block: Buffer, start: number, name: Buffer): boolean {
-  for (let at = name.length - 1; at >= 0; at -= 1) if (block[start + at] !== name[at]) return false
+  for (let at = name.length - 1; at >= 0; at -= 1) {
+    if (block[start + at] !== name[at]) return false
+  }
   return true
 }
 

@@ -1,4 +1,7 @@
-/** Writes the part of a DAG that a client of a trustless gateway asks for: https://specs.ipfs.tech/http-gateways/trustless-gateway/. */
+/**
+ * Writes the part of a DAG that a client of a trustless gateway asks for:
+ * https://specs.ipfs.tech/http-gateways/trustless-gateway/.
+ */
 import { blockLinks, carHeader, carSection, CidSet, DagLimitError, DagWalk, type GetBlock, IDENTITY } from '@pinset/dag'
 import { parseCid } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -18,7 +21,10 @@ export interface CarSelection {
   readonly target: CID | undefined
   /** `entity`: a whole file, or the blocks that list a directory, or one block of another kind. */
   readonly scope: 'block' | 'entity' | 'all'
-  /** For the scope `entity` of a file: its first and last byte. A negative number counts from the end, so -1 is the last byte. */
+  /**
+   * For the scope `entity` of a file: its first and last byte. A negative number counts from the end, so -1 is the last
+   * byte.
+   */
   readonly range?: { readonly from: number; readonly to: number } | undefined
   /** Send a block each time that the walk reaches it. */
   readonly hasDuplicates: boolean
@@ -38,7 +44,8 @@ interface ByteRange {
 const NO_ROOT = parseCid('bafkqaaa')
 
 /**
- * A CAR file of version 1, depth first, without the blocks of identity CIDs. Reads the first block before it yields anything.
+ * A CAR file of version 1, depth first, without the blocks of identity CIDs. Reads the first block before it yields
+ * anything.
  *
  * @throws {DagLimitError} when the DAG needs too much memory or work.
  * @throws {UnixfsError} when the parts of a file or directory do not fit together.
@@ -68,10 +75,11 @@ export async function* writeCar(
     if (hasDuplicates) limit.check(cid, node ?? steps.length)
     else (isWhole(step) ? finished : begun).add(cid)
     count += 1
-    if (!hasDuplicates && count > MAX_REMEMBERED_BLOCKS)
+    if (!hasDuplicates && count > MAX_REMEMBERED_BLOCKS) {
       throw new DagLimitError(
         `an archive without duplicates can have ${MAX_REMEMBERED_BLOCKS} blocks; ask for car-dups=y, or use \`pinset get --format car\``,
       )
+    }
     // This is last, because the reader of the archive may release the block.
     if (isSent) yield* carSection({ cid, bytes: block })
   }

@@ -25,7 +25,11 @@ interface Step {
   readonly danger?: string | undefined
 }
 
-/** @param name - of the first entry. @throws {UnixfsError} for unsafe names. @throws {DagLimitError} */
+/**
+ * @param name - of the first entry.
+ * @throws {UnixfsError} for unsafe names.
+ * @throws {DagLimitError}
+ */
 export async function* writeTar(
   getBlock: GetBlock,
   cid: CID,
@@ -41,8 +45,9 @@ async function* entriesOf(getBlock: GetBlock, root: Step, limit: ExpansionLimit)
   for (let next = await walk.next(); next !== undefined; next = await walk.next()) {
     const { cid, path, isShard = false, danger } = next.step
     if (danger !== undefined) throw new UnixfsError(danger)
-    if (path.length > MAX_PATH)
+    if (path.length > MAX_PATH) {
       throw new UnixfsError(`the folder has a path of more than ${MAX_PATH} characters, which cannot be unpacked`)
+    }
     const node = (isShard ? decodeShard : decodeNode)(cid, next.block)
     limit.check(cid, node)
     if (node.kind === 'directory') {

@@ -18,7 +18,10 @@ interface PagerProps {
   readonly onTurn: (step: 1 | -1) => void
 }
 
-/** Shows nothing if there is only one page. Put it directly after its list, because it scrolls to the top of that element. */
+/**
+ * Shows nothing if there is only one page. Put it directly after its list, because it scrolls to the top of that
+ * element.
+ */
 export function Pager(props: PagerProps): JSX.Element | null {
   const { label, first, count, total, hasNext = first + count < (total ?? 0), onTurn } = props
   if (first === 0 && !hasNext) return null

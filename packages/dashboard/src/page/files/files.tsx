@@ -36,7 +36,9 @@ function Names({ closed }: { readonly closed: Place | null }): JSX.Element {
   const page = pins.page.value
   useLayoutEffect(() => {
     const hash = closed && placeToHash({ ...closed, version: 0, path: '', file: '' })
-    for (const link of document.querySelectorAll<HTMLAnchorElement>('.row-link')) if (link.hash === hash) link.focus()
+    for (const link of document.querySelectorAll<HTMLAnchorElement>('.row-link')) {
+      if (link.hash === hash) link.focus()
+    }
   }, [page === null])
   const names = page?.rows.filter(({ id, versions }) => versions > 1 || !removals.has(id)) ?? []
   const isEmpty = page?.filter.kind === 'everything' && page.number === 0 && names.length === 0

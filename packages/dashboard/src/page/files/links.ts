@@ -1,4 +1,6 @@
-/** URLs of pinned content. A new tab, a picture or a download cannot send the token, so the URL has a signature instead. */
+/**
+ * URLs of pinned content. A new tab, a picture or a download cannot send the token, so the URL has a signature instead.
+ */
 import { signedPath } from '@pinset/endpoints'
 import type { ListedRequest } from '@pinset/interface'
 
@@ -32,8 +34,8 @@ export function pageLinkTo(content: Content): string {
 }
 
 /**
- * A URL at which a folder is the root of its own origin, so that absolute paths such as `/assets/app.js` work. Only `localhost` has such origins.
- * Undefined: the page has another address, or needs a token.
+ * A URL at which a folder is the root of its own origin, so that absolute paths such as `/assets/app.js` work. Only
+ * `localhost` has such origins. Undefined: the page has another address, or needs a token.
  */
 export function siteLinkTo(content: Content): string | undefined {
   if (session.credentials.value !== null && !session.isTokenOptional.value) return undefined

@@ -51,8 +51,9 @@ function running(member: MemberStatus, { status, peers }: Machines): State {
   if (info.ipfs === null) return failed('Its IPFS node does not answer', sentence(info.ipfsError))
   const damage = damageText(info.pins)
   if (damage !== '') return failed(damage, 'It repairs them from other machines. Check its disk.')
-  if (isAlmostFull(info.storage))
+  if (isAlmostFull(info.storage)) {
     return warning('Disk almost full', 'Remove what you no longer need, and then see `pinset ipfs gc --help`.')
+  }
   const behind = status.commitIndex - Math.max(member.appliedIndex ?? 0, member.matchIndex ?? 0)
   return behind > MAX_CHANGES_BEHIND ? fine('arriving', `${countText(behind, 'change')} behind`) : holding(info.pins)
 }

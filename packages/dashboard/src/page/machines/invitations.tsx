@@ -55,8 +55,9 @@ function guestOf({ name }: OpenInvitation): string {
 async function invite(field: Field): Promise<void> {
   const name = field('name')
   const members = cluster.members.value
-  if (members.some((member) => member.name === name))
+  if (members.some((member) => member.name === name)) {
     throw new Error(`the cluster has a machine with the name ${name}. Choose another name`)
+  }
   const expireAtMs = Date.now() + Number(field('validMs'))
   const created = await client.invite({ name, expireAtMs, mayBeAway: field('mayBeAway') !== '' })
   openDialog(<JoinCommand {...created} before={members.map(({ peerId }) => peerId)} />)
@@ -101,7 +102,7 @@ function JoinCommand(props: CreatedInvitation & { readonly before: readonly Peer
   const { name, expireAtMs } = invitation
   const members = cluster.members.value
   const joined = members.find((member) => member.name === name && !before.includes(member.peerId))
-  if (joined !== undefined)
+  if (joined !== undefined) {
     return (
       <Form title={`${nameOf(joined)} has joined`}>
         <p class="row">
@@ -109,6 +110,7 @@ function JoinCommand(props: CreatedInvitation & { readonly before: readonly Peer
         </p>
       </Form>
     )
+  }
   return (
     <Form title={`Run this on ${name}`}>
       <p>

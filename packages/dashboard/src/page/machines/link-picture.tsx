@@ -1,7 +1,8 @@
 /**
  * The links between the machines as a picture, with a legend and the same facts as sentences.
  *
- * The machines are on a circle in the order of their names, so nothing moves when a link changes. Each kind of line and of machine has its own shape.
+ * The machines are on a circle in the order of their names, so nothing moves when a link changes. Each kind of line and
+ * of machine has its own shape.
  */
 import type { ClusterStatus, PeerId } from '@pinset/interface'
 import { linkSentences, nameOf } from '@pinset/model'
@@ -123,7 +124,10 @@ interface LineProps {
   readonly control: Point
 }
 
-/** A relayed link bends towards its relay. An IPFS link bends a little, so that it does not hide the link of the same pair. */
+/**
+ * A relayed link bends towards its relay. An IPFS link bends a little, so that it does not hide the link of the same
+ * pair.
+ */
 function controlOf(kind: Edge['kind'], from: Point, to: Point, relay: Point | undefined): Point {
   const middle = between(from, to, 0.5)
   const [width, height] = [to.x - from.x, to.y - from.y]

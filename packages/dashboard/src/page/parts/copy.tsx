@@ -4,7 +4,11 @@ import type { JSX } from 'preact'
 import { notices } from '../app.ts'
 import { Button } from './elements.tsx'
 
-/** A token or a command, with a button that copies it. @param noun - such as `token`. */
+/**
+ * A token or a command, with a button that copies it.
+ *
+ * @param noun - such as `token`.
+ */
 export function Copyable({ text, noun }: { readonly text: string; readonly noun: string }): JSX.Element {
   return (
     <div class="copyable">
@@ -18,7 +22,10 @@ export function copy(text: string, message: string): void {
   void notices.report(writeClipboard(text), message)
 }
 
-/** Browsers offer `navigator.clipboard` only to HTTPS pages and to pages of the same machine. Some refuse it after a request. */
+/**
+ * Browsers offer `navigator.clipboard` only to HTTPS pages and to pages of the same machine. Some refuse it after a
+ * request.
+ */
 async function writeClipboard(text: string): Promise<void> {
   const writing = navigator.clipboard?.writeText(text).then(() => true)
   if (await writing?.catch(() => false)) return

@@ -11,7 +11,10 @@ const content = signal<JSX.Element | null>(null)
 const submitted = signal<JSX.Element | null>(null)
 const isBusy = computed(() => submitted.value === content.value)
 
-/** @param form - a `Form`, or a component that shows one. Its props stay as they are now, so it acts on what the person has seen. */
+/**
+ * @param form - a `Form`, or a component that shows one. Its props stay as they are now, so it acts on what the person
+ *   has seen.
+ */
 export function openDialog(form: JSX.Element): void {
   content.value = form
 }

@@ -1,4 +1,7 @@
-/** Pictures of the page. Each has its own shape, so nobody needs to tell colours apart. `base.css` has their colours and lines. */
+/**
+ * Pictures of the page. Each has its own shape, so nobody needs to tell colours apart. `base.css` has their colours and
+ * lines.
+ */
 import type { JSX } from 'preact'
 
 import type { Mark } from '../copies.ts'

@@ -1,5 +1,6 @@
 /**
- * The page of names that the person sees. It is read again after each change of the pinset, so the work does not grow with the pinset.
+ * The page of names that the person sees. It is read again after each change of the pinset, so the work does not grow
+ * with the pinset.
  *
  * A short list begins with the newest pin. A long list has the order of the API, which is by name.
  */
@@ -137,8 +138,9 @@ export class PinList {
     if (!this.#isLong) {
       const selection = cids === null ? { search } : { cids }
       const rows = await Array.fromAsync(client.names({ ...selection, limit: MAX_SHORT_ROWS + 1, signal }))
-      if (rows.length <= MAX_SHORT_ROWS || cids !== null)
+      if (rows.length <= MAX_SHORT_ROWS || cids !== null) {
         return page(rows.sort((a, b) => b.createdMs - a.createdMs).slice(number * PAGE_ROWS), rows.length)
+      }
       // The list was short until now, so the earlier pages had another order.
       if (!signal.aborted) this.#before = []
       return { ...page(rows, null), number: 0 }

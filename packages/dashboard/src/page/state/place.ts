@@ -1,4 +1,7 @@
-/** The part of the page's address after `#`, such as `#name=photos&version=2&path=summer&file=sea.jpg`. So Back, reload and bookmarks work. */
+/**
+ * The part of the page's address after `#`, such as `#name=photos&version=2&path=summer&file=sea.jpg`. So Back, reload
+ * and bookmarks work.
+ */
 import { cidFromText } from '@pinset/endpoints'
 import type { ListedName } from '@pinset/interface'
 import { attempt } from '@pinset/model'
@@ -41,14 +44,21 @@ export function placeToHash({ name, owner, cid, version, path, file }: Place): s
   return `#${new URLSearchParams(given).toString().replaceAll('%2F', '/')}`
 }
 
-/** The root of a name. @param isNewest - false: the version with this CID. */
+/**
+ * The root of a name.
+ *
+ * @param isNewest - false: the version with this CID.
+ */
 export function placeOf({ name, owner, cid }: Pick<ListedName, 'name' | 'owner' | 'cid'>, isNewest = true): Place {
   const root = { version: 0, path: '', file: '' }
   if (name === '') return { ...root, name, owner: '', cid: cid.toString() }
   return { ...root, name, owner, cid: isNewest ? '' : cid.toString() }
 }
 
-/** A directory may have any bytes as the name of an entry, but the path of a URL cannot name them all. The API shows U+FFFD for bytes that are not UTF-8. */
+/**
+ * A directory may have any bytes as the name of an entry, but the path of a URL cannot name them all. The API shows
+ * U+FFFD for bytes that are not UTF-8.
+ */
 export function isAddressable(name: string): boolean {
   return name.isWellFormed() && !/^\.{0,2}$|[/\0\ufffd]/u.test(name)
 }

@@ -1,4 +1,7 @@
-/** Removes a request only when the person can no longer take this back. So the request and its content are untouched after "Undo". */
+/**
+ * Removes a request only when the person can no longer take this back. So the request and its content are untouched
+ * after "Undo".
+ */
 import type { ListedRequest } from '@pinset/client'
 import type { ClusterEvent } from '@pinset/interface'
 import { signal } from '@preact/signals'

@@ -45,7 +45,9 @@ export function Users(): JSX.Element {
 
 async function readUsers(signal: AbortSignal): Promise<readonly UserWithUsage[]> {
   const found = []
-  for await (const user of client.users({ signal })) if (found.push(user) > MAX_USERS) break
+  for await (const user of client.users({ signal })) {
+    if (found.push(user) > MAX_USERS) break
+  }
   return found
 }
 

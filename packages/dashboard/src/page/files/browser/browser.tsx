@@ -31,18 +31,20 @@ interface Props {
 export function Browser({ isDirect, ...props }: Props & { readonly isDirect: boolean }): JSX.Element {
   const { cid, name } = props.pin
   const root = { pin: props.pin, path: '', name: name || cid.toString() }
-  if (!session.may('read'))
+  if (!session.may('read')) {
     return (
       <Message title="You cannot open files">
         Your token can only add. Ask an administrator for the scope “pin”.
       </Message>
     )
-  if (isDirect && cid.code !== RAW)
+  }
+  if (isDirect && cid.code !== RAW) {
     return (
       <Message title="Only the first block is kept">
         This is a direct pin. To keep and browse all of its files, pin the CID again with the mode “recursive”.
       </Message>
     )
+  }
   if (cid.code === RAW || cid.code === DAG_PB) return <Tree {...props} />
   return (
     <Message title="This is not a file or a folder" action={<DownloadButton content={root} format="car" />}>
@@ -126,8 +128,9 @@ function Breadcrumbs({ place, title }: { readonly place: Place; readonly title: 
   const current = useRef<HTMLElement>(null)
   // The link that had the focus is gone.
   useEffect(() => {
-    if (document.activeElement === document.body || document.activeElement?.checkVisibility() === false)
+    if (document.activeElement === document.body || document.activeElement?.checkVisibility() === false) {
       current.current?.focus()
+    }
   }, [place.path, place.file])
   return (
     <nav class="breadcrumbs" aria-label="Folders">

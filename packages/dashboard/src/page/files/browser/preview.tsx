@@ -1,7 +1,8 @@
 /**
  * Shows a file. Pinned content may be hostile, so it never becomes a document of this page.
  *
- * Texts, including HTML, become text nodes. Browsers run no scripts in `img`, `audio` and `video`. A new tab gets the sandbox of the gateway.
+ * Texts, including HTML, become text nodes. Browsers run no scripts in `img`, `audio` and `video`. A new tab gets the
+ * sandbox of the gateway.
  */
 import { bytesText, sampleToText } from '@pinset/model'
 import type { JSX } from 'preact'
@@ -66,7 +67,7 @@ function Shown({ content, bytes, type, text }: Pick<Props, 'content' | 'bytes'> 
   const [kind] = type.split('/')
   if (kind === 'image' && bytes <= MAX_PICTURE_BYTES && !hasFailed) return <img {...media} alt={name} />
   // Check the bytes before the media type, because `.ts` is the extension of TypeScript and of a video format.
-  if (text !== null && type !== 'application/pdf')
+  if (text !== null && type !== 'application/pdf') {
     return (
       <>
         <pre tabIndex={0} role="group" aria-label={`Text of ${name}`}>
@@ -75,10 +76,12 @@ function Shown({ content, bytes, type, text }: Pick<Props, 'content' | 'bytes'> 
         {bytes > MAX_TEXT_BYTES && <p class="soft">These are the first {bytesText(MAX_TEXT_BYTES)}.</p>}
       </>
     )
-  if (hasFailed)
+  }
+  if (hasFailed) {
     return (
       <Message title="No preview">The browser does not know this format, or could not read the whole file.</Message>
     )
+  }
   if (kind === 'audio') return <audio {...media} controls preload="metadata" aria-label={name} />
   if (kind === 'video') return <video {...media} controls preload="metadata" aria-label={name} />
   return <Message title="No preview">Download the file, or open it in a new tab.</Message>
@@ -87,8 +90,9 @@ function Shown({ content, bytes, type, text }: Pick<Props, 'content' | 'bytes'> 
 async function readSample(url: string, signal: AbortSignal): Promise<Sample> {
   const headers = { range: `bytes=0-${MAX_TEXT_BYTES - 1}` }
   const response = await fetch(url, { headers, signal, cache: 'no-store', credentials: 'omit' })
-  if (!response.ok)
+  if (!response.ok) {
     throw new Error((await readMessage(response)) ?? `the machine has responded with the status ${response.status}`)
+  }
   const bytes = await response.arrayBuffer().catch((cause: unknown) => {
     throw new Error('the machine could not send the file; its log says why', { cause })
   })

@@ -32,7 +32,7 @@ interface Props {
 export function Unreadable({ error, copies: { complete, mark, isDamaged }, onRetry }: Props): JSX.Element {
   const retry = error !== undefined && <Button label="Read again" look="small" onClick={onRetry} />
   const isNowhere = complete === 0 && mark !== 'unknown'
-  if (isDamaged && (isNowhere || error !== undefined))
+  if (isDamaged && (isNowhere || error !== undefined)) {
     return (
       <Message title="A copy is damaged" action={retry}>
         {isNowhere
@@ -40,19 +40,22 @@ export function Unreadable({ error, copies: { complete, mark, isDamaged }, onRet
           : 'The machine repairs it from another copy. Until then, open this page on another machine.'}
       </Message>
     )
-  if (isNowhere && mark === 'off')
+  }
+  if (isNowhere && mark === 'off') {
     return (
       <Message title="No machine with a copy answers" action={retry}>
         Start one of the machines under “Copies”. The page continues by itself.
       </Message>
     )
-  if (isNowhere)
+  }
+  if (isNowhere) {
     return (
       <Message title="The content has not arrived yet" action={retry}>
         The machines keep looking for it. If you have the files, add them again. If another computer has this content,
         start its IPFS node.
       </Message>
     )
+  }
   if (error === undefined) return <p class="soft late">Reading…</p>
   return (
     <Message title="This cannot be read" action={retry}>

@@ -100,11 +100,13 @@ function RemoveButtons(props: VersionProps & { readonly isShared: boolean }): JS
     location.replace(isLast ? '#' : placeToHash(rest))
   }
   const removeAll = async (): Promise<void> => {
-    // Only the versions that the person has seen are removed. The oldest first, so that the newest stays after a failure.
-    for (const { id } of versions.toReversed())
+    // Only the versions that the person has seen are removed. The oldest first, so that the newest stays after a
+    // failure.
+    for (const { id } of versions.toReversed()) {
       await client.rmRequest(id).catch((error: unknown) => {
         if (!(error instanceof NotFoundError)) throw error
       })
+    }
     notices.show(`${title} was removed`)
     location.replace('#')
   }
@@ -134,7 +136,8 @@ export function OldVersion({ place, shown, versions }: VersionProps): JSX.Elemen
   const newestHash = placeToHash({ ...place, cid: '', version: 0 })
   const rollBack = async (): Promise<void> => {
     try {
-      // `newest` is from the moment when the dialog was opened. The rollback fails if the name has other content by now.
+      // `newest` is from the moment when the dialog was opened. The rollback fails if the name has other content by
+      // now.
       const { request } = await client.rollback(name, { owner, version, ifNewest: newest.cid })
       notices.show(`Version ${request.version} has the content of version ${version}`)
       pins.refresh()
