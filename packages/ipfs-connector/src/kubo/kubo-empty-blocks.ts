@@ -5,8 +5,8 @@
  */
 import { findEmptyBlock, hashNameOf } from '@pinset/dag'
 import type { AddEntry } from '@pinset/interface'
-import { attempt, encodeUpload } from '@pinset/model'
-import { CID } from 'multiformats/cid'
+import { attempt, encodeUpload, parseCid } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 import { Readable } from 'node:stream'
 
@@ -48,7 +48,7 @@ export async function supplyWantedBlocks(rpc: RpcClient, signal: AbortSignal | u
     signal,
   })
   for (const key of Keys ?? []) {
-    await supplyEmptyBlock(rpc, CID.parse(key['/']), signal)
+    await supplyEmptyBlock(rpc, parseCid(key['/']), signal)
   }
 }
 
@@ -63,7 +63,7 @@ export async function repeatWithEmptyBlocks(
       await call()
       return
     } catch (err) {
-      const cid = attempt(() => CID.parse(findMissingBlock(err) ?? ''))
+      const cid = attempt(() => parseCid(findMissingBlock(err) ?? ''))
       if (cid === undefined || repetitions === MAX_REPETITIONS) throw err
       if ((await supplyEmptyBlock(rpc, cid, signal)) === undefined) throw err
     }
