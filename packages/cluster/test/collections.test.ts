@@ -92,10 +92,10 @@ describe.each<[string, () => Promise<unknown>]>([
     const [small, large] = [leaf(100), leaf(2000)]
     const [fitting, tooLarge] = [parent(small, leaf()), parent(large, leaf())]
     await store(node.ipfs, fitting, tooLarge, small, large)
-    for (const owner of ['alice', 'bob']) consensus.setQuota(owner, { maxBytes: 1000 })
+    consensus.setQuota('alice', { maxBytes: 1000 })
     vi.spyOn(tracker.pace, 'putOffMs').mockReturnValue(60_000)
     pinInBurst(fitting, {}, 'alice')
-    pinInBurst(tooLarge, {}, 'bob')
+    pinInBurst(tooLarge, {}, 'alice')
     await collect()
     expect(await readable(node.ipfs, small, large)).toEqual([true, false])
   })

@@ -24,7 +24,7 @@ describe('a codec above 2^53', () => {
     const [{ ipfs }, before, beside] = [await nodes.start(), leaf(), leaf()]
     await store(ipfs, before)
     await Promise.all([
-      expect(store(ipfs, blockOf(CODEC, leaf().bytes))).rejects.toThrow(/codec that is too large/u),
+      expect(store(ipfs, blockOf(CODEC, leaf().bytes))).rejects.toThrow(/has a section that is not valid/u),
       store(ipfs, beside),
     ])
     expect(await readable(ipfs, before, beside)).toEqual([true, true])

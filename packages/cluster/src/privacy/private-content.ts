@@ -121,7 +121,7 @@ export class PrivateContent implements Startable {
    * @param cids - at most `MAX_PROVENANCES`.
    */
   async checkAgain(cids: readonly CID[]): Promise<readonly Verdict[]> {
-    return await this.#askMembers(this.#listReachable(), cids)
+    return await this.#askMembers(this.#listReachable(), cids, (peerIds) => this.#canEndDoubt(peerIds))
   }
 
   #follow(change: PinsetChange): void {
@@ -166,6 +166,18 @@ export class PrivateContent implements Startable {
     return members.every(({ peerId }) => peerIds.includes(peerId)) || (await this.#copies.areAllOn(peerIds))
   }
 
+  /**
+   * An undecided pin becomes public only if all members respond, and have all private pins. The private pin that has
+   * caused the doubt may have been removed since, and a restored cluster may still lack its content.
+   */
+  async #canEndDoubt(peerIds: readonly PeerId[]): Promise<boolean> {
+    const { members } = this.#components.consensus.status()
+    if (!members.every(({ peerId }) => peerIds.includes(peerId))) return false
+
+    // No peer has reported a complete copy of a pin without a size, so its content may never come.
+    return !this.#hasPrivatePins || (await this.#copies.areAllOn(peerIds, ({ bytes }) => bytes === undefined))
+  }
+
   /** The members whose nodes together know all private blocks. Null: there is doubt. */
   async #chooseWitnesses(signal: AbortSignal): Promise<readonly PeerId[] | null> {
     if (!(await this.#catchUp(signal))) return null
@@ -192,12 +204,16 @@ export class PrivateContent implements Startable {
   async #decide(cids: readonly CID[]): Promise<readonly Verdict[]> {
     const pinned = await findVisibilities(this.#components.consensus, cids, this.#stopped.signal)
     const suspects = cids.filter((cid, at) => pinned[at] === undefined && !this.#filter.lacks(cid))
-    const verdicts = await this.#askMembers(this.#chooseMembers(), suspects)
+    const verdicts = await this.#askMembers(this.#chooseMembers(), suspects, (peerIds) => this.#knowAllBlocks(peerIds))
     const asked = new Map(suspects.map((cid, at) => [cid, verdicts[at]]))
     return cids.map((cid, at) => pinned[at] ?? asked.get(cid) ?? 'foreign')
   }
 
-  async #askMembers(peerIds: readonly PeerId[], cids: readonly CID[]): Promise<readonly Verdict[]> {
+  async #askMembers(
+    peerIds: readonly PeerId[],
+    cids: readonly CID[],
+    areEnough: (responders: readonly PeerId[]) => Promise<boolean>,
+  ): Promise<readonly Verdict[]> {
     if (cids.length === 0) return []
     const { signal } = this.#stopped
     const responses = await this.#poll.ask(peerIds, (peerId) =>
@@ -205,7 +221,7 @@ export class PrivateContent implements Startable {
         ? this.#askOwnNode(cids, signal)
         : this.#components.rpc.call(peerId, PROVENANCE, cids, { signal }),
     )
-    const isSure = await this.#knowAllBlocks([...responses.keys()])
+    const isSure = await areEnough([...responses.keys()])
 
     const lists = [...responses.values()]
     return cids.map((_, at) => {

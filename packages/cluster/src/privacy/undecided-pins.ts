@@ -70,16 +70,14 @@ async function decidePage(
  * only other members hold.
  */
 async function decideStored(
-  { cluster, consensus }: UndecidedPinsComponents,
+  { cluster }: UndecidedPinsComponents,
   cids: readonly CID[],
   signal: AbortSignal,
 ): Promise<readonly PinUpdate[]> {
   const updates: PinUpdate[] = []
   for (const cid of cids) {
-    const away = consensus.status().members.filter(({ reachable }) => !reachable)
     const { reason, uncheckedPeers = [] } = await cluster.visibility(cid, { signal })
-    const isMemberStarting = uncheckedPeers.length > away.length
-    if (isMemberStarting) break
+    if (uncheckedPeers.length > 0) break
 
     // A public pin of only the first block does not publish the blocks below it.
     updates.push({ cid, decision: reason === 'parent' ? 'public' : 'private' })

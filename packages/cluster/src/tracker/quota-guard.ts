@@ -33,6 +33,13 @@ interface Charge {
   state: 'partial' | 'measured' | 'kept'
 }
 
+/** What the node has of an incomplete pin. */
+interface StoredPart {
+  readonly pin: Pin
+  readonly owners: readonly string[]
+  readonly bytes: number
+}
+
 type Arrived = Pick<Charge, 'bytes' | 'state'>
 
 /** Further stopped pins continue at their next regular attempt. */
@@ -76,10 +83,14 @@ export class QuotaGuard {
     for (const [pin, bytes] of sizes) {
       if (bytes !== undefined && (await this.#decide(pin.cid, { bytes, state: 'measured' }))) admitted.push(pin)
     }
-    for (const [at, pin] of incomplete.entries()) {
-      const bytes = partSizes[at] ?? 0
-      if (bytes > 0 && (await this.#decide(pin.cid, { bytes, state: 'partial' }))) admitted.push(pin)
-    }
+    const recordOf = new Map(records.map((record) => [record.pin, record]))
+    const parts = incomplete.map((pin, at) => ({ pin, owners: payersOf(recordOf.get(pin)), bytes: partSizes[at] ?? 0 }))
+    admitted.push(
+      ...(await this.#admitParts(
+        parts.filter(({ bytes }) => bytes > 0),
+        signal,
+      )),
+    )
     return admitted
   }
 
@@ -136,6 +147,23 @@ export class QuotaGuard {
       this.#seenRevision = view.revision
       return fitting
     })
+  }
+
+  /** Admits the smallest parts first, so that a pin over the quota costs no other pin its blocks. */
+  async #admitParts(parts: readonly StoredPart[], signal: AbortSignal): Promise<readonly Pin[]> {
+    if (parts.length === 0) return []
+    await using view = await this.#context.consensus.state({ signal })
+    const allOwners = parts.flatMap(({ owners }) => owners)
+    const free = new Map(await freeBytesOf(view, allOwners))
+
+    const admitted: Pin[] = []
+    for (const { pin, owners, bytes } of parts.toSorted((a, b) => a.bytes - b.bytes)) {
+      const payer = owners.find((owner) => bytes <= (free.get(owner) ?? Infinity))
+      if (payer === undefined) continue
+      free.set(payer, (free.get(payer) ?? Infinity) - bytes)
+      admitted.push(pin)
+    }
+    return admitted
   }
 
   async #watch(cid: CID, signal: AbortSignal, fetch: Fetch): Promise<CompleteCopy> {

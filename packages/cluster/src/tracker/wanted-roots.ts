@@ -15,12 +15,14 @@ import { BATCH_ROWS, type JobContext } from './jobs.ts'
 
 /** A peer that cannot catch up must still be able to free its disk. */
 const CATCH_UP_MS = 5_000
+const CATCH_UP_AGAIN_MS = 30_000
 
 export class PinsetRoots implements WantedRoots {
   readonly #context: JobContext
   readonly #signal: AbortSignal
   /** A collection has many steps, and waits only once for a peer that does not respond. */
   readonly #silent = new Set<PeerId>()
+  #nextCatchUpMs = 0
 
   constructor(context: JobContext, signal: AbortSignal) {
     this.#context = context
@@ -69,11 +71,12 @@ export class PinsetRoots implements WantedRoots {
   /** Waits until this peer has applied all pins that any peer has acknowledged, if the leader responds in time. */
   async catchUp(): Promise<void> {
     const { consensus } = this.#context
-    const leader = consensus.leader()
-    if (leader === null || this.#silent.has(leader)) return
+    if (consensus.leader() === null || performance.now() < this.#nextCatchUpMs) return
 
     const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(CATCH_UP_MS)])
-    await consensus.find([], { consistency: 'linearizable', signal }).catch(() => this.#silent.add(leader))
+    await consensus.find([], { consistency: 'linearizable', signal }).catch(() => {
+      this.#nextCatchUpMs = performance.now() + CATCH_UP_AGAIN_MS
+    })
   }
 
   /** After a power cut, acknowledged pins may be only in the log. */
