@@ -80,7 +80,7 @@ describe('a pin by CID while a member is off (N=3)', () => {
     const page = await addFile([carol], 'site', 'public')
     await carol.stop()
 
-    const [film, listed, removed, chosen] = [cidOf('film'), cidOf('listed'), cidOf('removed'), cidOf('chosen')]
+    const [film, listed, removed, chosen] = [cidOf('film'), cidOf('listed'), cidOf('removed'), inlineCidOf('chosen')]
     const inline = inlineCidOf('inline')
     await post(bob, `/pins/${removed}`)
     await bob.fetch(`/pins/${removed}`, { method: 'DELETE' })

@@ -173,9 +173,7 @@ export class PrivateContent implements Startable {
   async #canEndDoubt(peerIds: readonly PeerId[]): Promise<boolean> {
     const { members } = this.#components.consensus.status()
     if (!members.every(({ peerId }) => peerIds.includes(peerId))) return false
-
-    // No peer has reported a complete copy of a pin without a size, so its content may never come.
-    return !this.#hasPrivatePins || (await this.#copies.areAllOn(peerIds, ({ bytes }) => bytes === undefined))
+    return !this.#hasPrivatePins || (await this.#copies.areAllOn(peerIds))
   }
 
   /** The members whose nodes together know all private blocks. Null: there is doubt. */

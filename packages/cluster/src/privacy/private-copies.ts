@@ -33,12 +33,8 @@ export class PrivateCopies {
     this.#stopped = stopped
   }
 
-  /**
-   * True only if it is certain that each private pin has a complete copy on one of these members.
-   *
-   * @param isIgnored - true for a pin that needs no copy.
-   */
-  async areAllOn(peerIds: readonly PeerId[], isIgnored = (_pin: Pin): boolean => false): Promise<boolean> {
+  /** True only if it is certain that each private pin has a complete copy on one of these members. */
+  async areAllOn(peerIds: readonly PeerId[]): Promise<boolean> {
     const { consensus, rpc } = this.#components
     const signal = this.#stopped
     if (!areAllocated(consensus.privatePins(), peerIds)) return false
@@ -53,9 +49,7 @@ export class PrivateCopies {
     const isHeld = (pin: Pin): boolean =>
       members.some(({ peerId, lacking }) => isAllocatedTo(pin, peerId) && !lacking.has(cidKey(pin.cid)))
     const { records } = await consensus.find([...lists.values()].flat(), { signal })
-    return records.every(
-      (record) => record?.pin.visibility !== 'private' || isIgnored(record.pin) || isHeld(record.pin),
-    )
+    return records.every((record) => record?.pin.visibility !== 'private' || isHeld(record.pin))
   }
 
   /** Responds to `LACKING_PRIVATE`. */
