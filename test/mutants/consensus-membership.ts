@@ -46,8 +46,8 @@ export const consensusMembershipMutants: readonly Mutant[] = [
     id: 'c-p39-learner-far-behind-is-promoted',
     breaks: 'P39',
     file: `${replica}/peers/leader-tasks.ts`,
-    find: 'match > 0 && match >= lastIndex - CAUGHT_UP_ENTRIES ?',
-    replace: 'match + lastIndex >= 0 ?',
+    find: 'view.healthOf(peerId)',
+    replace: "'caught-up'",
     harm: 'A quorum needs a peer that has not caught up yet, and writes wait for it.',
   },
   {
@@ -117,7 +117,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   {
     id: 'c-voters-healthy-voter-is-demoted',
     file: `${replica}/membership/voters.ts`,
-    find: 'isSilent(voter) ? -1 - healthOf(voter).forMs : 0',
+    find: 'hasFailed(voter) ? -1 - healthOf(voter).forMs : 0',
     replace: '0',
     harm: 'A dead voter keeps its vote, and a healthy one loses it.',
   },

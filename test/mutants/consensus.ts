@@ -71,7 +71,7 @@ export const consensusMutants: readonly Mutant[] = [
     id: 'c-compaction-before-the-state-is-synced',
     breaks: 'P11',
     file: `${replica}/driver/applier.ts`,
-    find: 'isAwaited || compact !== null ?',
+    find: 'isAwaited || compact !== undefined ?',
     replace: 'isAwaited ?',
     harm: 'The log is compacted, and then a crash removes the same entries from the state.',
   },
@@ -284,7 +284,7 @@ export const consensusMutants: readonly Mutant[] = [
   {
     id: 'c-healthy-peer-is-replaced',
     file: `${replica}/peers/changes.ts`,
-    find: 'if (goesOn && isReachable(loses)) {',
+    find: 'if (goesOn && this.#isRunning(loses)) {',
     replace: 'if (goesOn && loses === null) {',
     harm: 'A second process with the identity of a healthy voter replaces that voter in the cluster.',
   },

@@ -14,6 +14,7 @@ import { releaseMutants } from './content-release.ts'
 import { uncertaintyMutants } from './content-uncertainty.ts'
 import type { Mutant } from './mutant.ts'
 import { pinMutants } from './pins.ts'
+import { progressMutants } from './progress.ts'
 import { raftElectionMutants } from './raft-elections.ts'
 import { raftLogMutants } from './raft-log.ts'
 import { raftMembershipMutants } from './raft-membership.ts'
@@ -27,6 +28,7 @@ export const mutants: readonly Mutant[] = [
   ...raftLogMutants,
   ...raftElectionMutants,
   ...raftMembershipMutants,
+  ...progressMutants,
   ...storageMutants,
   ...storageFailureMutants,
   ...transportMutants,

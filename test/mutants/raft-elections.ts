@@ -194,9 +194,9 @@ export const raftElectionMutants: readonly Mutant[] = [
   {
     id: 'r-early-campaign-without-a-pre-vote',
     file: `${src}/election.ts`,
-    find: 'if (!isPassive && mayCampaign(core)) preCampaign(core)',
+    find: 'if (!isPassive && !isWriting && mayCampaign(core)) preCampaign(core)',
     replace:
-      'if (hasEarlyTurn(core)) campaign(core, false)\n  else if (!isPassive && mayCampaign(core)) preCampaign(core)',
+      'if (hasEarlyTurn(core)) campaign(core, false)\n  else if (!isPassive && !isWriting && mayCampaign(core)) preCampaign(core)',
     harm: 'One closed connection raises the term, and so deposes a working leader.',
     test: { file: 'test/simulator/raft/calm.test.ts', name: 'flapping' },
   },
@@ -226,8 +226,8 @@ export const raftElectionMutants: readonly Mutant[] = [
     id: 'r-leader-without-a-quorum-stays',
     breaks: 'thesis §6.2',
     file: `${src}/election.ts`,
-    find: 'if (!active) becomeFollower(core, core.term, null)',
-    replace: '',
+    find: '!hasWorkingQuorum(core, leader)',
+    replace: 'false',
     harm: 'A leader without connections accepts reads and writes for ever, and can never answer them.',
   },
 ]

@@ -110,8 +110,8 @@ export const raftMembershipMutants: readonly Mutant[] = [
   {
     id: 'p37-compaction-above-what-is-applied',
     file: `${src}/snapshot.ts`,
-    find: 'Math.min(index, core.apply.appliedIndex, lowestLoading(core) - 1)',
-    replace: 'Math.min(index, lowestLoading(core) - 1)',
+    find: 'Math.min(index, unneededIndex, core.apply.appliedIndex, lowestLoading(core) - 1)',
+    replace: 'Math.min(index, unneededIndex, lowestLoading(core) - 1)',
     harm: 'The log deletes entries that are not in the state yet. After a crash they are lost.',
   },
   {

@@ -1,3 +1,4 @@
+/** Runs commands in this process, with an API and a fake cluster. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,7 +9,6 @@ import { isRoot } from '../../../test/tools.ts'
 import type { ApiFixture } from '../../api/test/api-fixture.ts'
 import { LOCAL_TOKEN } from '../../api/test/fake-users.ts'
 import { hasPeer } from '../../peer/src/repo/config.ts'
-/** Runs commands in this process, with an API and a fake cluster. */
 import { lockDirectory } from '../../storage/src/lock.ts'
 import type { Io, PeerModule } from '../src/index.ts'
 import { run } from '../src/index.ts'

@@ -18,6 +18,7 @@ import {
   type ReplicationFactors,
   VOTE_SETTINGS,
 } from '@pinset/interface'
+import { OBSTACLE_KINDS } from '@pinset/interface'
 import * as z from 'zod/mini'
 
 import { cid, integer, peerId, peerIds, status, text, texts, time, unixTime } from './fields.ts'
@@ -87,7 +88,9 @@ const MEMBER = z.object({
   site: text,
   addresses: texts,
   reachable: z.boolean(),
+  obstacle: z.optional(z.object({ kind: z.enum(OBSTACLE_KINDS), detail: z.optional(text) })),
   matchIndex: z.nullable(integer),
+  waitedMs: z.optional(integer),
   appliedIndex: z.nullable(integer),
   respondedAtMs: z.nullable(integer),
   allocatedPins: integer,

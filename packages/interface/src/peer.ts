@@ -92,7 +92,7 @@ export interface MembershipAt {
 }
 
 /** A member as this peer sees it now. Unlike `Member`, this is observed and not replicated. */
-export interface MemberStatus extends MemberSettings {
+export interface MemberStatus extends MemberSettings, Progress {
   readonly peerId: PeerId
   readonly name: string
   readonly suffrage: Suffrage
@@ -102,15 +102,28 @@ export interface MemberStatus extends MemberSettings {
   readonly site: string
   readonly addresses: readonly MultiaddrText[]
   /**
+   * The number of pins whose allocations name this member. Pins for all peers do not count. 0 in a replica of another
+   * state machine.
+   */
+  readonly allocatedPins: number
+}
+
+/** How far a member is, and why it does not advance. */
+export interface Progress {
+  /**
    * Another member is reachable if a Raft message from it came within the last election timeout. This peer is reachable
    * if it has not halted.
    */
   readonly reachable: boolean
+  /** Why this member cannot confirm writes although it is reachable. Missing if it can, or if it is not reachable. */
+  readonly obstacle?: Obstacle | undefined
   /**
    * The highest log index that is certainly on the disk of that peer. Only the leader knows this, so it is null on
    * other peers.
    */
   readonly matchIndex: number | null
+  /** How long this member has been reachable and lacked entries since its last advance. Only the leader knows this. */
+  readonly waitedMs?: number | undefined
   /**
    * How far this member had applied the log when it last said so. Members ask each other every 10 election timeouts.
    * Null: not known yet. For this peer, it is the present index.
@@ -121,9 +134,35 @@ export interface MemberStatus extends MemberSettings {
    * peer.
    */
   readonly respondedAtMs: number | null
-  /**
-   * The number of pins whose allocations name this member. Pins for all peers do not count. 0 in a replica of another
-   * state machine.
-   */
-  readonly allocatedPins: number
+}
+
+/**
+ * The member itself reports:
+ *
+ * - `disk`: a write or a read takes far too long.
+ * - `unreadable`: it cannot decode the next log entry.
+ * - `snapshot-failed`: it needs a snapshot, and cannot store it.
+ * - `diverged`: its state differs from the state of other members.
+ *
+ * The leader reports:
+ *
+ * - `behind`: the member is catching up.
+ * - `stalled`: the member responds, but has taken no entry for ten election timeouts.
+ * - `cut-off`: the member is connected, but does not respond to heartbeats.
+ */
+export const OBSTACLE_KINDS = [
+  'disk',
+  'unreadable',
+  'snapshot-failed',
+  'diverged',
+  'behind',
+  'stalled',
+  'cut-off',
+] as const
+
+/** Why a reachable member cannot confirm writes. */
+export interface Obstacle {
+  readonly kind: (typeof OBSTACLE_KINDS)[number]
+  /** The error behind it, for people. */
+  readonly detail?: string | undefined
 }

@@ -4,6 +4,7 @@
  * @module `@pinset/model`
  */
 export * from './absence.ts'
+export * from './progress.ts'
 export * from './add-source.ts'
 export * from './amounts.ts'
 export * from './attempt.ts'

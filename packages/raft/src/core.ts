@@ -9,6 +9,7 @@ import { advanceCommit } from './commit.ts'
 import { describeCore } from './describe.ts'
 import { checkQuorum, countSelfVote, handleClosed, preCampaign, tickElection } from './election.ts'
 import { halt } from './halt.ts'
+import { tickHealth } from './health.ts'
 import { invariant } from './invariant.ts'
 import { checkAlways, checkEverything } from './invariants.ts'
 import { handleEntriesLoaded } from './loading.ts'
@@ -35,6 +36,7 @@ import { leaderOf, type Core, type LeaderState } from './state.ts'
 import { statusOf, type RaftStatus } from './status.ts'
 import { advanceTransfer, handleTransfer, tickTransfer } from './transfer.ts'
 import type { Input, RaftBoot, RaftInit, Ready } from './types.ts'
+import { Wait } from './wait.ts'
 
 /** One Raft node. Do not call it from within another call (P46). */
 export interface Raft {
@@ -105,6 +107,8 @@ function createCore(init: RaftInit, boot: RaftBoot): Core {
       staged: [],
       loadRequest: 0,
     },
+    writeWait: new Wait(),
+    applyWait: new Wait(),
     loads: new Map(),
     nextLoad: 0,
     receipt: null,
@@ -246,9 +250,10 @@ function dispatch(core: Core, input: Input): void {
       return
     case 'applied':
       handleApplied(core, input.index)
+      core.applyWait.advanced()
       return
     case 'compact':
-      handleCompact(core, input.index)
+      handleCompact(core, input.index, input.forcedIndex)
       return
     case 'entriesLoaded':
       handleEntriesLoaded(core, input.request, input.entries)
@@ -274,6 +279,7 @@ function dispatch(core: Core, input: Input): void {
 
 function handlePersisted(core: Core, seq: number): void {
   core.persistence.acknowledge(seq)
+  core.writeWait.advanced()
   countSelfVote(core)
   if (core.role.role === 'leader') advanceCommit(core, core.role)
   restore(core)
@@ -281,6 +287,7 @@ function handlePersisted(core: Core, seq: number): void {
 
 function tick(core: Core, isPassive: boolean): void {
   core.now += 1
+  tickHealth(core)
   if (core.handover !== null) {
     core.handover.ticksLeft -= 1
     if (core.handover.ticksLeft <= 0) endHandover(core, leaderOf(core))

@@ -150,7 +150,7 @@ function describeProgress(progress: ProgressStatus): string {
     progress.pendingSnapshot === null ? '' : ` pendingSnapshot=${progress.pendingSnapshot}`,
     progress.inflight === 0 ? '' : ` inflight=${progress.inflight}/${progress.inflightBytes}B`,
     progress.paused ? ' paused' : '',
-    progress.recentActive ? '' : ' inactive',
+    progress.health === 'silent' || progress.health === 'stalled' ? ` ${progress.health}` : '',
   ]
   return `-> ${progress.id} ${progress.state} match=${progress.matchIndex} next=${progress.nextIndex}${flags.join('')}`
 }

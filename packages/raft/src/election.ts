@@ -6,15 +6,16 @@
  */
 import { appendOwn } from './appending.ts'
 import { advanceCommit } from './commit.ts'
+import { hasWorkingQuorum, isHoldingUp, isWaitingForDisk } from './health.ts'
 import { invariant } from './invariant.ts'
 import { isVoter } from './membership-history.ts'
 import { syncProgress } from './membership.ts'
-import { hasQuorum, tallyVotes } from './quorum.ts'
+import { tallyVotes } from './quorum.ts'
 import { ReadQueue } from './read-queue.ts'
 import { becomeFollower, drawTimeout, endHandover, grantVote, setHardState } from './roles.ts'
-import { isActive } from './sending.ts'
 import { MAX_TERM } from './settings.ts'
 import { isInstalling, leaderOf, votersOf, type Core, type LeaderState } from './state.ts'
+import { askSuccessor } from './transfer.ts'
 import type { NodeId, RequestVote, RequestVoteResponse, TimeoutNow } from './types.ts'
 
 /**
@@ -78,6 +79,9 @@ export function countSelfVote(core: Core): void {
 export function handleVoteRequest(core: Core, message: RequestVote): void {
   const granted = isGrantable(core, message)
   if (message.kind === 'preVote') {
+    // This node could not vote now, and its last vote may still decide an election.
+    if (isWaitingForDisk(core)) return
+
     // A granted pre-vote has the term of the request. A refused one has this node's term, which the other node may not
     // know.
     const term = granted ? message.term : core.term
@@ -124,9 +128,17 @@ export function handleTimeoutNow(core: Core, message: TimeoutNow): void {
 export function tickElection(core: Core, isPassive: boolean): void {
   const { role } = core
   if (role.role === 'leader' || role.role === 'halted') return
+
+  // A vote leaves only after its write. Another election would only queue a further write behind it.
+  const isWriting = isWaitingForDisk(core)
+  if (isWriting && leaderOf(core) === null) return
+
+  // The voters have to write their votes too, and their disks may be as slow as this one.
+  const votingTicks = role.role === 'candidate' ? 2 * core.writeWait.usualTicks : 0
   role.elapsedTicks += 1
-  if (role.elapsedTicks < role.timeoutTicks && !hasEarlyTurn(core)) return
-  if (!isPassive && mayCampaign(core)) preCampaign(core)
+  if (role.elapsedTicks < role.timeoutTicks + votingTicks && !hasEarlyTurn(core)) return
+
+  if (!isPassive && !isWriting && mayCampaign(core)) preCampaign(core)
   else core.role = { role: 'follower', leader: null, elapsedTicks: 0, timeoutTicks: drawTimeout(core) }
 }
 
@@ -169,14 +181,15 @@ function yieldTurn(core: Core, to: NodeId): void {
   core.role = { role: 'follower', leader: null, elapsedTicks: role.elapsedTicks, timeoutTicks: role.timeoutTicks }
 }
 
-/** Step down if no majority of the voters has responded within an election timeout. */
+/** Step down if no majority of the voters works, or if a majority only waits for this leader. */
 export function checkQuorum(core: Core, leader: LeaderState): void {
-  const active = hasQuorum(votersOf(core), (id) => {
-    if (id === core.id) return true
-    const progress = leader.progress.get(id)
-    return progress !== undefined && isActive(core, progress)
-  })
-  if (!active) becomeFollower(core, core.term, null)
+  if (isHoldingUp(core, leader)) {
+    const request = askSuccessor(core, leader)
+    if (request !== null) core.outbox.send(request)
+    becomeFollower(core, core.term, null)
+  } else if (!hasWorkingQuorum(core, leader)) {
+    becomeFollower(core, core.term, null)
+  }
 }
 
 /** Learners vote too: a node may not know yet that it is a voter (P25). */

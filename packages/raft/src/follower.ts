@@ -1,6 +1,7 @@
 /** Handles the messages of a leader. */
 import { commitTo } from './commit.ts'
 import { halt } from './halt.ts'
+import { isStalled } from './health.ts'
 import { invariant } from './invariant.ts'
 import { highestLoading } from './loading.ts'
 import { tryDecode } from './membership.ts'
@@ -17,6 +18,9 @@ import type {
 } from './types.ts'
 
 export function handleAppendEntries(core: Core, message: AppendEntries): void {
+  // Otherwise the responses would pile up behind a hanging write.
+  if (isStalled(core, core.writeWait)) return
+
   const { log } = core
   const memberships = decodeMemberships(core, message.entries)
   if (memberships === null) return

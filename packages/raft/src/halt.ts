@@ -1,7 +1,7 @@
 /** Stops a node whose disk has failed (P10), or has lost entries that the node had confirmed (P18). */
 import { endHandover } from './roles.ts'
 import { drop, type Core } from './state.ts'
-import { mostCaughtUpVoter } from './transfer.ts'
+import { askSuccessor } from './transfer.ts'
 import type { Message } from './types.ts'
 
 /**
@@ -13,16 +13,7 @@ export function halt(core: Core, reason: string): void {
   let lastMessage: Message | null = null
   let reads: readonly number[] = []
   if (role.role === 'leader') {
-    const successor = mostCaughtUpVoter(core, role)
-    if (successor !== null && core.log.knows(successor.matchIndex)) {
-      lastMessage = {
-        kind: 'timeoutNow',
-        from: core.id,
-        to: successor.id,
-        term: core.term,
-        last: core.log.idAt(successor.matchIndex),
-      }
-    }
+    lastMessage = askSuccessor(core, role)
     reads = role.reads.drain()
     if (role.transfer !== null) core.outbox.transferred({ context: role.transfer.context, leader: null })
   }

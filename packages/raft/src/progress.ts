@@ -1,6 +1,7 @@
 /** What a leader knows about another node, and how it sends entries to this node. */
 import { invariant } from './invariant.ts'
 import type { Entry, Index, NodeId } from './types.ts'
+import { Wait } from './wait.ts'
 
 type Flow =
   /**
@@ -30,6 +31,14 @@ export class Progress {
   heardTick = -1
   /** Tick at which the leader began to send to this node. */
   readonly sinceTick: number
+  /** How long the node has responded without taking the entries that it lacks. */
+  readonly wait = new Wait()
+  /** The present round of catching up began at `tick`, and ends when the node has `index`. */
+  round: { readonly index: Index; readonly tick: number }
+  /** The node has everything that was committed at this tick. Undefined during the first round. */
+  upToDateTick: number | undefined
+  /** The index of the last snapshot that was offered to the node, or 0. The node needs the entries after it. */
+  snapshotIndex: Index = 0
   /** Entries from disk that are sent next. */
   staged: readonly Entry[] = []
   /** Number of the read from disk that is under way, or 0. */
@@ -42,6 +51,7 @@ export class Progress {
     this.id = id
     this.nextIndex = Math.max(1, nextIndex)
     this.sinceTick = sinceTick
+    this.round = { index: Math.max(1, nextIndex - 1), tick: sinceTick }
     this.inflights = new Inflights(maxInflightMessages, maxInflightBytes)
   }
 
@@ -75,6 +85,7 @@ export class Progress {
     this.inflights.clear()
     this.staged = []
     this.flow = { kind: 'snapshot', index }
+    if (index > 0) this.snapshotIndex = index
   }
 
   /** A message was sent, with this number of entries and with `commitIndex`. */
@@ -105,6 +116,7 @@ export class Progress {
   accept(index: Index): boolean {
     if (index <= this.matchIndex) return false
     this.matchIndex = index
+    this.wait.advanced()
     this.nextIndex = Math.max(this.nextIndex, index + 1)
     return true
   }

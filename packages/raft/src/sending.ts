@@ -1,4 +1,5 @@
 /** The leader sends entries and heartbeats. It does not wait for its own disk. */
+import { isHeard } from './health.ts'
 import { requestLoad } from './loading.ts'
 import { nodesOf } from './membership-history.ts'
 import type { Progress } from './progress.ts'
@@ -40,11 +41,6 @@ export function broadcastHeartbeat(core: Core, leader: LeaderState): void {
     })
     progress.sentCommit = Math.max(progress.sentCommit, commitIndex)
   }
-}
-
-/** Whether the node has responded within an election timeout. A new node has the same time for its first response. */
-export function isActive(core: Core, progress: Progress): boolean {
-  return core.now - Math.max(progress.heardTick, progress.sinceTick) < core.settings.electionTicks
 }
 
 function replicateTo(core: Core, leader: LeaderState, progress: Progress, shared: SharedSlices): void {
@@ -110,7 +106,7 @@ function entriesFor(core: Core, progress: Progress, shared: SharedSlices): reado
 
 function askForSnapshot(core: Core, progress: Progress): void {
   // Do not send a whole state to a node that does not respond.
-  const responses = progress.heardTick >= 0 && isActive(core, progress)
+  const responses = progress.heardTick >= 0 && isHeard(core, progress)
   if (!responses || core.now < progress.snapshotRetryTick) {
     if (progress.flow.kind === 'replicate') progress.becomeProbe()
     return

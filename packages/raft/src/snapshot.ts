@@ -6,6 +6,7 @@
  */
 import { commitTo } from './commit.ts'
 import { accept } from './follower.ts'
+import { neededAfter } from './health.ts'
 import { invariant } from './invariant.ts'
 import { lowestLoading } from './loading.ts'
 import { snapshotToBase } from './log.ts'
@@ -47,6 +48,7 @@ export function handleSnapshotSent(core: Core, to: NodeId, received: boolean): v
   if (received && progress.flow.index > 0) {
     // The node uses the snapshot soon. Its next response shows whether it does.
     progress.snapshotFailures = 0
+    progress.wait.advanced()
     progress.snapshotRetryTick = core.now + electionTicks
     progress.becomeProbe(progress.flow.index + 1, true)
     return
@@ -57,19 +59,12 @@ export function handleSnapshotSent(core: Core, to: NodeId, received: boolean): v
   progress.becomeProbe(progress.matchIndex + 1, true)
 }
 
-/**
- * The state is on disk up to `index`. Remove these entries from the log, except those that a node needs after its
- * snapshot (P37).
- */
-export function handleCompact(core: Core, index: Index): void {
+/** The state is on disk up to `index`. Remove these entries from the log, except those that a node still needs (P37). */
+export function handleCompact(core: Core, index: Index, forcedIndex: Index = 0): void {
   if (isInstalling(core)) return
   const { log, role } = core
-  let limit = Math.min(index, core.apply.appliedIndex, lowestLoading(core) - 1)
-  if (role.role === 'leader') {
-    for (const { flow } of role.progress.values()) {
-      if (flow.kind === 'snapshot' && flow.index > 0) limit = Math.min(limit, flow.index)
-    }
-  }
+  const unneededIndex = role.role === 'leader' ? Math.max(neededAfter(core, role), forcedIndex) : Infinity
+  const limit = Math.min(index, unneededIndex, core.apply.appliedIndex, lowestLoading(core) - 1)
   if (limit <= log.base.index) return
   const base = log.baseAt(limit)
   log.compact(base)

@@ -11,6 +11,7 @@ import type { Progress } from './progress.ts'
 import type { ReadQueue } from './read-queue.ts'
 import type { Settings } from './settings.ts'
 import type { Entry, Index, NodeId, SnapshotMeta, SoftState, Term } from './types.ts'
+import type { Wait } from './wait.ts'
 
 interface FollowerState {
   readonly role: 'follower'
@@ -109,6 +110,10 @@ export interface Core {
   role: RoleState
   commitIndex: Index
   readonly apply: ApplyState
+  /** How long this node has waited for a write of its log. */
+  readonly writeWait: Wait
+  /** How long this node has waited for its state machine. */
+  readonly applyWait: Wait
   readonly loads: Map<number, LoadRequest>
   nextLoad: number
   receipt: SnapshotReceipt | null

@@ -1,5 +1,5 @@
 /** The status of a node, for logs, metrics and tests. */
-import { isActive } from './sending.ts'
+import { findOverdue, type Health, healthOf } from './health.ts'
 import { leaderOf, type Core } from './state.ts'
 import type { EntryId, Index, LogBase, NodeId, RaftMembership, Role, Term } from './types.ts'
 
@@ -13,8 +13,9 @@ export interface ProgressStatus {
   readonly inflightBytes: number
   /** Only heartbeats are sent now. */
   readonly paused: boolean
-  /** The node has responded within an election timeout. */
-  readonly recentActive: boolean
+  readonly health: Health
+  /** How long the node has responded without taking the entries that it lacks. */
+  readonly waitedTicks: number
   /** Index of the snapshot that is being sent; null if there is none. */
   readonly pendingSnapshot: Index | null
 }
@@ -49,6 +50,10 @@ export interface RaftStatus {
   /** The node that this leader wants to take over. */
   readonly transferTo: NodeId | null
   readonly cachedBytes: number
+  /** The work of this node that takes too long; null if there is none. */
+  readonly overdue: 'write' | 'apply' | null
+  /** How long the present write of the log has taken so far. */
+  readonly waitedTicks: number
   /** Why this node has halted; null if it has not. */
   readonly halted: string | null
 }
@@ -75,6 +80,8 @@ export function statusOf(core: Core): RaftStatus {
     uncommittedBytes: leader?.uncommittedBytes ?? 0,
     transferTo: leader?.transfer?.to ?? null,
     cachedBytes: log.cachedBytes,
+    overdue: findOverdue(core),
+    waitedTicks: core.writeWait.ticks,
     halted: role.role === 'halted' ? role.reason : null,
   }
 }
@@ -90,7 +97,8 @@ function progressOf(core: Core): readonly ProgressStatus[] {
     inflight: progress.inflights.count,
     inflightBytes: progress.inflights.bytes,
     paused: progress.paused,
-    recentActive: progress.heardTick >= 0 && isActive(core, progress),
+    health: healthOf(core, progress),
+    waitedTicks: progress.wait.ticks,
     pendingSnapshot: progress.flow.kind === 'snapshot' && progress.flow.index > 0 ? progress.flow.index : null,
   }))
 }

@@ -4,11 +4,11 @@
  * Meanwhile, the leader takes no new entries. If the other voter does not take over within an election timeout, the
  * leader continues.
  */
+import { isWorking } from './health.ts'
 import { isVoter } from './membership-history.ts'
 import type { Progress } from './progress.ts'
-import { isActive } from './sending.ts'
 import { drop, leaderOrDrop, votersOf, type Core, type LeaderState } from './state.ts'
-import type { NodeId } from './types.ts'
+import type { NodeId, TimeoutNow } from './types.ts'
 
 export function handleTransfer(core: Core, to: NodeId | null, context: number): void {
   const leader = leaderOrDrop(core, context, 'change')
@@ -51,12 +51,20 @@ export function abortTransfer(core: Core, leader: LeaderState): void {
   leader.transfer = null
 }
 
-/** The active voter with the most entries; null if no other voter is active. */
-export function mostCaughtUpVoter(core: Core, leader: LeaderState): Progress | null {
+/** For a leader that cannot go on: asks the voter with the most entries to take over at once. Null: there is none. */
+export function askSuccessor(core: Core, leader: LeaderState): TimeoutNow | null {
+  const successor = mostCaughtUpVoter(core, leader)
+  if (successor === null || !core.log.knows(successor.matchIndex)) return null
+  const last = core.log.idAt(successor.matchIndex)
+  return { kind: 'timeoutNow', from: core.id, to: successor.id, term: core.term, last }
+}
+
+/** The working voter with the most entries; null if no other voter works. */
+function mostCaughtUpVoter(core: Core, leader: LeaderState): Progress | null {
   let best: Progress | null = null
   for (const id of votersOf(core)) {
     const progress = leader.progress.get(id)
-    if (progress === undefined || !isActive(core, progress)) continue
+    if (!isWorking(core, progress)) continue
     if (best === null || progress.matchIndex > best.matchIndex) best = progress
   }
   return best

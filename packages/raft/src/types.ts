@@ -149,8 +149,11 @@ export type Input =
   | { readonly kind: 'persistFailed' }
   /** The state machine has applied the entries up to `index`. */
   | { readonly kind: 'applied'; readonly index: Index }
-  /** The state is on disk up to `index`, so the log may be compacted up to there. */
-  | { readonly kind: 'compact'; readonly index: Index }
+  /**
+   * The state is on disk up to `index`, so the log may be compacted up to there. A leader keeps the entries that
+   * working nodes still need, but none up to `forcedIndex`.
+   */
+  | { readonly kind: 'compact'; readonly index: Index; readonly forcedIndex?: Index }
   /** The response to one of `loads`. Respond to all of them: meanwhile, the core does not compact the log. */
   | { readonly kind: 'entriesLoaded'; readonly request: number; readonly entries: readonly Entry[] }
   /** The host has opened a snapshot for a follower. If the next `Ready` has no `installSnapshot` for it, close it. */

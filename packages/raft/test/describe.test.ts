@@ -176,7 +176,7 @@ describe('status', () => {
         nextIndex: 3,
         inflight: 0,
         paused: false,
-        recentActive: true,
+        health: 'caught-up',
       })),
     })
     expect(cluster.node('b').status.progress).toEqual([])

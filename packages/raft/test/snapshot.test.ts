@@ -14,7 +14,7 @@ function behind(): Cluster {
   cluster.cut('c')
   for (const value of ['1', '2', '3', '4', '5']) cluster.propose('a', value)
   cluster.settle()
-  cluster.node('a').step({ kind: 'compact', index: 6 })
+  cluster.node('a').step({ kind: 'compact', index: 6, forcedIndex: 6 })
   cluster.heal()
   return cluster
 }
@@ -102,10 +102,10 @@ describe('compact', () => {
     cluster.run(4)
     const [load] = cluster.node('a').pendingLoads
     expect(load?.from).toBe(3)
-    cluster.node('a').step({ kind: 'compact', index: 5 })
+    cluster.node('a').step({ kind: 'compact', index: 5, forcedIndex: 5 })
     expect(cluster.node('a').status.base.index).toBe(2)
     cluster.node('a').completeLoads()
-    cluster.node('a').step({ kind: 'compact', index: 5 })
+    cluster.node('a').step({ kind: 'compact', index: 5, forcedIndex: 5 })
     expect(cluster.node('a').status.base.index).toBe(5)
   })
 })

@@ -34,6 +34,7 @@ import { membershipOf, toRaftMembership } from './codec/membership-codec.ts'
 import { Applier } from './driver/applier.ts'
 import { Driver, type DriverHandler } from './driver/driver.ts'
 import { startTicking, turnScheduler } from './driver/ticker.ts'
+import { MemberProgress } from './membership/member-progress.ts'
 import { knownCluster, Peerset } from './membership/peerset.ts'
 import type { Clock, ReplicaStorage, ReplicaComponents } from './ports.ts'
 import { type ReplicaLimits, DEFAULT_LIMITS, type ReplicaInit, type Timing, timingOf } from './settings.ts'
@@ -82,8 +83,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   /** Calls wait here, for example for an applied index or for a leader. */
   readonly conditions: Conditions
   readonly driver: Driver
-  /** When each other member last responded, and how far it had applied the log then. */
-  readonly memberResponses = new Map<PeerId, { readonly appliedIndex: number | null; readonly timeMs: number }>()
+  readonly progress: MemberProgress
   readonly #core: Raft
   readonly #dialer: Dialer
   readonly #handler: ReplicaHandler<Outcome>
@@ -137,6 +137,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
       log: storage.log,
       handler: this.#effects(),
     })
+    this.progress = new MemberProgress(this, components.dialer)
     const input = this.driver.input.bind(this.driver)
     const { snapshotHoldMs: holdMs } = this.limits
     const { raftTransport } = components
@@ -148,6 +149,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
       clock,
       logger,
       input,
+      onFailure: ({ message }) => this.progress.report('snapshot-failed', message),
       offer: this.driver.offer.bind(this.driver),
       holdMs,
     })
@@ -159,7 +161,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
         codec: this.codec,
         logger,
         input,
-        compactFloor: () => this.#sender.floorIndex,
+        scheduler,
         handler: {
           changed: () => handler.changed(),
           applied: (entries) => this.#applied(entries),
@@ -167,7 +169,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
           failed: (cause) => this.driver.halt(cause),
         },
       },
-      { ...this.limits, baseIndex: boot.base.index },
+      { ...this.limits, maxBusyMs: this.timing.heartbeatMs / 4, baseIndex: boot.base.index },
     )
     components.raftTransport.setHandler({
       onMessage: (message: Message) => {
@@ -203,13 +205,6 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   /** Pause before a call to another peer is repeated, in milliseconds. */
   get retryDelayMs(): number {
     return 2 * this.timing.heartbeatMs
-  }
-
-  /** Whether this peer has heard from `peer` within an election timeout. */
-  isReachable(peer: PeerId): boolean {
-    if (peer === this.peerId) return this.driver.haltCause === null
-    const sinceMs = this.#dialer.sinceHeardMs(peer)
-    return sinceMs !== null && sinceMs <= this.timing.electionTimeoutMs
   }
 
   linkReports(): ReadonlyMap<PeerId, LinkReport> {
@@ -292,6 +287,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
    */
   #canRead(message: Message): boolean {
     const err = message.kind === 'appendEntries' ? this.codec.findUnreadable(message.entries) : null
+    if (err !== null) this.progress.report('unreadable', err.message)
     if (err !== null && err.message !== this.#unreadable) {
       this.#unreadable = err.message
       this.logger.error(
@@ -334,6 +330,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   }
 
   #applied(entries: readonly AppliedEntry<Outcome>[]): void {
+    this.progress.advanced()
     this.#reception.discardUpTo(this.appliedIndex)
     this.#membershipApplied()
     this.conditions.check()
@@ -341,6 +338,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   }
 
   #restored(): void {
+    this.progress.advanced()
     this.#reception.clear()
     this.#sender.releaseAll()
     this.#membershipApplied()

@@ -38,6 +38,7 @@ import { Joiner } from './peers/joiner.ts'
 import { replaceWhenLed } from './peers/leader-search.ts'
 import { describeSelf, promotions, SelfRecord } from './peers/leader-tasks.ts'
 import { MemberClocks } from './peers/member-clocks.ts'
+import { ProgressReports } from './peers/progress-reports.ts'
 import type { ReplicaComponents } from './ports.ts'
 import { type FoundRows, Reader } from './reads.ts'
 import { serve } from './rpc-service.ts'
@@ -75,6 +76,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   readonly #members: ClusterMembers
   readonly #leaderTasks: LeaderTasks
   readonly #selfRecord: SelfRecord
+  readonly #progressReports: ProgressReports
   readonly #statusWatch: StatusWatch
   readonly #stopping = new AbortController()
   /** Resolves when the network can be used, or when this peer stops. */
@@ -124,6 +126,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     this.#leaderTasks = new LeaderTasks(components.clock, logger, replica.timing.electionTimeoutMs)
     this.#leaderTasks.add(promotions(replica, this.#changes, this.#requests))
     this.#selfRecord = new SelfRecord(replica, self, this.#requests)
+    this.#progressReports = new ProgressReports(replica, rpc)
     replica.haltOnFailure()
   }
 
@@ -349,6 +352,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     const nowMs = clock.nowMs()
     if (nowMs >= this.#nextCheckMs) {
       this.#nextCheckMs = nowMs + timing.heartbeatMs
+      this.#progressReports.check(nowMs, this.#stopping.signal)
       this.#statusWatch.check()
       this.#selfRecord.check(nowMs, this.#stopping.signal)
     }

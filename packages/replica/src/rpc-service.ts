@@ -52,6 +52,10 @@ export function serve(rpc: Rpc, served: Served): () => void {
     }),
     rpc.handle(m.propose, (group, { from }) => propose(served, group, from)),
     rpc.handle(m.readIndex, () => confirmCommitIndex(replica)),
+    rpc.handle(m.reportProgress, async (report, { from }) => {
+      replica.progress.received(from, report)
+      return null
+    }),
     rpc.handle(m.checkpoints, async () => ({
       checkpoints: replica.applier.checkpoints(),
       timeMs: replica.clock.wallMs(),

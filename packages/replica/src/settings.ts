@@ -85,9 +85,11 @@ export const DEFAULT_LIMITS = Object.freeze({
   compactAfterBytes: 64 * 1024 * 1024,
   /** Entries kept for slow followers when the log is compacted. */
   trailingEntries: 10_000,
+  /** The leader keeps up to about so many bytes of the log for members that are catching up. */
+  maxRetainedBytes: 512 * 1024 * 1024,
   /** How long a broken snapshot transfer can be resumed. */
   snapshotHoldMs: 600_000,
-  /** How long the leader waits before it moves a vote from a silent voter, or to another site. */
+  /** How long the leader waits before it moves a vote from a voter that does not work, or to another site. */
   moveVoteAfterMs: 60_000,
 })
 

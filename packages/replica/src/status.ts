@@ -6,12 +6,13 @@ import {
   type PeerId,
   type StateMeta,
 } from '@pinset/interface'
-import { absenceText, nameOf } from '@pinset/model'
+import { absenceText, nameOf, obstacleTexts } from '@pinset/model'
 import type { RaftStatus } from '@pinset/raft'
 
 import { toHex } from './codec/fields.ts'
 import type { Driver } from './driver/driver.ts'
 import type { SyncEmitter } from './emitter.ts'
+import type { MemberProgress } from './membership/member-progress.ts'
 import type { Peerset } from './membership/peerset.ts'
 import { quorumOf } from './membership/quorum.ts'
 import { votersOf, wantedSuffrage } from './membership/voters.ts'
@@ -23,11 +24,9 @@ interface StatusSource {
   readonly storage: Pick<ReplicaStorage, 'identity'>
   readonly driver: Pick<Driver, 'haltCause'>
   readonly applier: { meta(): StateMeta }
-  readonly appliedIndex: number
   readonly peerset: Peerset
-  readonly memberResponses: ReadonlyMap<PeerId, { readonly appliedIndex: number | null; readonly timeMs: number }>
+  readonly progress: Pick<MemberProgress, 'of'>
   status(): RaftStatus
-  isReachable(peerId: PeerId): boolean
 }
 
 export function clusterStatus(replica: StatusSource): ClusterStatus {
@@ -39,6 +38,7 @@ export function clusterStatus(replica: StatusSource): ClusterStatus {
     driver.haltCause === null ? replica.status() : { ...replica.status(), role: 'halted', leader: null }
   const { replication, visibility, secrets } = peerset.newest.membership
   const isLearner = raft.role === 'follower' && peerset.self?.suffrage === 'learner'
+  const members = memberStatuses(replica, raft)
   return {
     clusterId,
     epoch,
@@ -54,8 +54,8 @@ export function clusterStatus(replica: StatusSource): ClusterStatus {
     stateDigest: toHex(meta.digest),
     membershipIndex: peerset.newest.index,
     pending: peerset.newest.index > raft.commitIndex,
-    members: memberStatuses(replica, raft),
-    quorum: quorumOf(peerset.members, (peer) => replica.isReachable(peer)),
+    members,
+    quorum: quorumOf(members),
     replication,
     ...(visibility && { visibility }),
     secretIsChanging: secrets.length > 1,
@@ -75,13 +75,18 @@ export function describeQuorum(status: ClusterStatus): string {
   const reachable = `${quorum.reachable} of ${voters.length} voters reachable`
   const missing = voters.filter((member) => !member.reachable)
   const names = missing.map((member) => `${nameOf(member)}${placesOf(member.addresses)}`).sort()
+  const obstacles = obstacleTexts(
+    members.filter((member) => voters.includes(member) || member.peerId === status.peerId),
+  )
   if (quorum.reachable >= quorum.size) {
     const leaderName = nameOf(members.find(({ peerId }) => peerId === leader) ?? { peerId: leader ?? '', name: '' })
     const whoLeads =
       leader === null ? `no leader: ${reachable}, but none leads yet` : `${reachable}, and ${leaderName} leads`
-    return `${whoLeads}${names.length === 0 ? '' : `; missing ${names.join(', ')}`}`
+    return [whoLeads, ...obstacles, ...(names.length === 0 ? [] : [`missing ${names.join(', ')}`])].join('; ')
   }
-  return `no quorum: ${reachable}; start ${names.join(' or ')}`
+  return [`no quorum: ${reachable}`, ...obstacles, ...(names.length === 0 ? [] : [`start ${names.join(' or ')}`])].join(
+    '; ',
+  )
 }
 
 /** Emits `status:change` when an important part of the status has changed. */
@@ -109,14 +114,13 @@ export class StatusWatch {
 /** Indexes are not among the important parts, because they change all the time. */
 function importantOf(status: ClusterStatus): string {
   const { members, relation, isLeftBehind, role, leader, term, membershipIndex, pending, haltedReason } = status
-  const reachable = members.map((member) => member.reachable)
-  return JSON.stringify([relation, isLeftBehind, role, leader, term, membershipIndex, pending, haltedReason, reachable])
+  const progress = members.map(({ reachable, obstacle }) => obstacle?.kind ?? reachable)
+  return JSON.stringify([relation, isLeftBehind, role, leader, term, membershipIndex, pending, haltedReason, progress])
 }
 
 function memberStatuses(replica: StatusSource, raft: RaftStatus): readonly MemberStatus[] {
-  const { appliedIndex, peerset, memberResponses } = replica
+  const { peerset, progress } = replica
   const voterCount = votersOf(peerset.members).length
-  const matchIndexes = matchIndexesOf(raft)
   return peerset.members.map((member) => {
     const { peerId, name, suffrage, vote, mayBeAway, site, addresses } = member
     return {
@@ -128,19 +132,10 @@ function memberStatuses(replica: StatusSource, raft: RaftStatus): readonly Membe
       mayBeAway,
       site,
       addresses,
-      reachable: replica.isReachable(peerId),
-      matchIndex: matchIndexes.get(peerId) ?? null,
-      appliedIndex: peerId === replica.peerId ? appliedIndex : (memberResponses.get(peerId)?.appliedIndex ?? null),
-      respondedAtMs: memberResponses.get(peerId)?.timeMs ?? null,
+      ...progress.of(peerId, raft),
       allocatedPins: 0,
     }
   })
-}
-
-/** By peer id. Empty unless this peer leads. */
-export function matchIndexesOf({ role, id, durableIndex, progress }: RaftStatus): ReadonlyMap<string, number> {
-  if (role !== 'leader') return new Map()
-  return new Map<string, number>(progress.map((each) => [each.id, each.matchIndex])).set(id, durableIndex)
 }
 
 /** Addresses without the part that repeats the peer id. */

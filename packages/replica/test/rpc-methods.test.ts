@@ -60,6 +60,11 @@ const samples: readonly [RpcMethod<never, never>, readonly unknown[], readonly u
   ),
   sample(CONSENSUS_METHODS.propose, [group], [replies]),
   sample(CONSENSUS_METHODS.confirmLeader, [null], [{ ...record, appliedIndex: 3, appliedTerm: 1 }]),
+  sample(
+    CONSENSUS_METHODS.reportProgress,
+    [[], [{ peerId: peer('a'), obstacle: { kind: 'unreadable', detail: 'why' } }]],
+    [null],
+  ),
   sample(CONSENSUS_METHODS.readIndex, [null], [17]),
   sample(
     CONSENSUS_METHODS.checkpoints,

@@ -136,6 +136,8 @@ class PeersInterpreter implements Interpreter {
     const trailing = command.integer('trailing')
     this.#limits = {
       moveVoteAfterMs: parseDuration(command.option('move') ?? '60s'),
+      // Without a budget, a peer that has only just stopped needs a snapshot too.
+      maxRetainedBytes: command.integer('retain') ?? 0,
       ...(compact === undefined ? {} : { compactAfterEntries: compact }),
       ...(trailing === undefined ? {} : { trailingEntries: trailing }),
     }

@@ -59,7 +59,7 @@ class RaftWords {
     ['propose-membership', (command) => this.#proposeMembership(command)],
     ['read', (command) => this.#read(command)],
     ['transfer', (command) => this.#transfer(command)],
-    ['compact', (command) => this.#step(command, (to) => ({ kind: 'compact', index: command.toInteger(to('index')) }))],
+    ['compact', (command) => this.#compact(command)],
     [
       'unreachable',
       (command) => this.#step(command, (to) => ({ kind: 'unreachable', node: to('node'), cause: 'dropped' })),
@@ -141,6 +141,14 @@ class RaftWords {
   #step(command: Command, input: (argument: (name: string) => string) => Input): void {
     const host = this.#host(command)
     host.step(input((name) => command.argument(name)))
+  }
+
+  /** `forced`: also remove the entries that a follower needs. */
+  #compact(command: Command): void {
+    const isForced = command.flag('forced')
+    const host = this.#host(command)
+    const index = command.toInteger(command.argument('index'))
+    host.step({ kind: 'compact', index, forcedIndex: isForced ? index : 0 })
   }
 
   // ---- nodes and disks ----

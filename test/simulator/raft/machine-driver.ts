@@ -113,6 +113,8 @@ export class MachineDriver {
       this.#node.input({
         kind: 'compact',
         index: random.chance(swarm.machine.compactToTip) ? high : random.between(low + 1, high),
+        // Half of the compactions ignore the followers, as when the log is over its budget.
+        forcedIndex: high % 2 === 0 ? high : 0,
       })
     }
   }

@@ -119,7 +119,7 @@ export class EventFeed implements Startable {
 }
 
 /** These numbers change all the time. */
-const HIDDEN = new Set(['matchIndex', 'appliedIndex', 'respondedAtMs', 'allocatedPins', 'term'])
+const HIDDEN = new Set(['matchIndex', 'waitedMs', 'appliedIndex', 'respondedAtMs', 'allocatedPins', 'term'])
 
 function visible(event: ClusterEvent): string {
   return JSON.stringify(event, (key, value: unknown) => (HIDDEN.has(key) ? undefined : value))

@@ -55,8 +55,9 @@ export interface ClusterStatus {
   readonly pending: boolean
   readonly members: readonly MemberStatus[]
   /**
-   * Numbers of voters: needed for a decision, and reachable now. `tolerates` is the number of members that may fail,
-   * whichever they are. In the status of `Cluster`, it also counts members that relay for others.
+   * Numbers of voters: needed for a decision, and reachable without an obstacle now. `tolerates` is the number of
+   * members that may fail, whichever they are. In the status of `Cluster`, it also counts members that relay for
+   * others.
    */
   readonly quorum: { readonly size: number; readonly reachable: number; readonly tolerates: number }
   /**

@@ -3,6 +3,7 @@
  *
  * Every request and response is checked completely when it is decoded.
  */
+import { OBSTACLE_KINDS } from '@pinset/interface'
 import { createCodec, declareCall, field, pb, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
 
@@ -37,6 +38,9 @@ export type CommittedMembership = ValueOf<typeof committedMembership>
 /** The hashes of the state at some indexes, in ascending order, and the clock of the responding peer. */
 const checkpoints = z.object({ checkpoints: field.list(z.object({ index, head: hash, digest: hash }), 64), timeMs })
 
+const obstacle = z.object({ kind: z.literal(OBSTACLE_KINDS), detail: field.note(1024).optional() })
+const progressReport = field.list(z.object({ peerId: field.peerId, obstacle }), LOG_LIMITS.maxMembers + 1)
+
 const responses = field.list(leaderResponse, LOG_LIMITS.maxBatchCommands)
 
 /** Commands go to the leader as protobuf, as they go into the log. */
@@ -66,6 +70,8 @@ export const CONSENSUS_METHODS = Object.freeze({
   propose,
   /** Ask the leader for the index that a linearizable read must wait for. */
   readIndex: declareCall('consensus.readIndex', z.null(), index, { timeoutMs: 5_000 }),
+  /** Tell a member who does not advance, and why. */
+  reportProgress: declareCall('consensus.reportProgress', progressReport, z.null(), { timeoutMs: 2_000 }),
   /** Ask a member for its latest checkpoints and for its clock. */
   checkpoints: declareCall('consensus.checkpoints', z.null(), checkpoints, { timeoutMs: 3_000 }),
   /**

@@ -8,13 +8,14 @@ import { type Logger, type StateMeta, type StateSnapshot, StoppedError, toError 
 import { type Entry, type Index, type Input, invariant, type SnapshotMeta } from '@pinset/raft'
 
 import type { DecodedEntry, EntryCodec } from '../codec/entry-codec.ts'
-import type { Clock, ReplicaStorage } from '../ports.ts'
+import type { Clock, ReplicaStorage, Scheduler } from '../ports.ts'
 import type { ReplicaLimits } from '../settings.ts'
 import type { RowName, StateMachine } from '../state-machine.ts'
 import { AppliedState } from '../state/applied-state.ts'
 import { type AppliedEntry, applyEntry, StateMachineError } from '../state/apply-entry.ts'
 import { ORIGINS } from '../state/origins.ts'
 import { type Checkpoint, CHECKPOINT_ENTRIES, Checkpoints, entriesToCheckpoint } from './checkpoints.ts'
+import { type CompactInput, Compaction, type CompactionLimits } from './compaction.ts'
 
 interface ApplierHandler<Outcome> {
   /**
@@ -37,14 +38,12 @@ interface ApplierComponents<Command, Outcome> {
   readonly logger: Logger
   readonly input: (input: Input) => void
   readonly handler: ApplierHandler<Outcome>
-  /** The log must not be compacted past this index for now. */
-  readonly compactFloor: () => Index
+  readonly scheduler: Scheduler
 }
 
-export interface ApplierInit extends Pick<
-  ReplicaLimits,
-  'compactAfterEntries' | 'compactAfterBytes' | 'trailingEntries' | 'writeBehindMs'
-> {
+export interface ApplierInit extends CompactionLimits, Pick<ReplicaLimits, 'writeBehindMs'> {
+  /** After applying entries for this time, the applier lets heartbeats and other work run. */
+  readonly maxBusyMs: number
   readonly baseIndex: Index
 }
 
@@ -76,8 +75,9 @@ export class Applier<Command, Outcome> {
   #cancelWrite: (() => void) | null = null
   /** The index that callers and the core have learned of. */
   #reportedIndex: Index
-  #baseIndex: Index
-  #bytesSinceBase = 0
+  #compaction: Compaction
+  /** The time that the state machine has taken since the last pause. */
+  #busyMs = 0
   #closed = false
 
   constructor(components: ApplierComponents<Command, Outcome>, init: ApplierInit) {
@@ -85,7 +85,7 @@ export class Applier<Command, Outcome> {
     this.#init = init
     this.#state = new AppliedState(components.storage.state)
     this.#reportedIndex = this.#state.position.appliedIndex
-    this.#baseIndex = init.baseIndex
+    this.#compaction = new Compaction(init, init.baseIndex)
   }
 
   /** A snapshot replaces this object. */
@@ -194,6 +194,7 @@ export class Applier<Command, Outcome> {
   #start(): void {
     if (this.#isRunning || this.#closed) return
     this.#isRunning = true
+    this.#busyMs = 0
     this.#running = this.#run()
   }
 
@@ -207,6 +208,7 @@ export class Applier<Command, Outcome> {
         this.#step = snapshot === null ? this.#applyEntries(this.#take()) : this.#restore(snapshot)
         await this.#step
         if (this.#state.writes > MAX_WRITES) await this.#writing
+        if (this.#busyMs >= this.#init.maxBusyMs) await this.#pause()
       }
     } catch (err) {
       this.#fail(toError(err))
@@ -229,7 +231,7 @@ export class Applier<Command, Outcome> {
   }
 
   async #applyEntries(entries: readonly Entry[]): Promise<void> {
-    const { codec, machine, logger } = this.#components
+    const { clock, codec, machine, logger } = this.#components
     const state = this.#state
     const { decoded, stopped } = codec.decodeEntries(entries)
     await state.prefetch(listKeys(machine, decoded))?.catch((err: unknown) => {
@@ -237,14 +239,27 @@ export class Applier<Command, Outcome> {
       logger.warn('a state that is being replaced could not be read', { err })
     })
     if (this.#isSuperseded || this.#closed) return
+
     const applied: AppliedEntry<Outcome>[] = []
     try {
-      for (const each of decoded) applied.push(state.transaction(() => applyEntry(machine, state, each)))
+      for (const each of decoded) {
+        const startMs = clock.nowMs()
+        applied.push(state.transaction(() => applyEntry(machine, state, each)))
+        this.#busyMs += clock.nowMs() - startMs
+        if (this.#busyMs >= this.#init.maxBusyMs) break
+      }
+      this.#entries.unshift(...entries.slice(applied.length))
     } finally {
-      for (const { data } of entries) this.#bytesSinceBase += data.length
+      for (const entry of entries.slice(0, applied.length)) this.#compaction.applied(entry)
       if (applied.length > 0) await this.#report(applied)
     }
-    if (stopped !== null && !this.#isSuperseded) throw stopped
+    if (stopped !== null && applied.length === decoded.length && !this.#isSuperseded) throw stopped
+  }
+
+  /** Lets the event loop run. Promises alone would not. */
+  async #pause(): Promise<void> {
+    this.#busyMs = 0
+    await new Promise<void>((resolve) => this.#components.scheduler.schedule(resolve))
   }
 
   async #report(applied: readonly AppliedEntry<Outcome>[]): Promise<void> {
@@ -253,19 +268,19 @@ export class Applier<Command, Outcome> {
     const { appliedIndex } = state.position
     if (appliedIndex % CHECKPOINT_ENTRIES === 0) this.#checkpoints.add(this.meta())
     if (!this.#closed) handler.changed()
-    const compact = this.#compactIndex(appliedIndex)
+    const compact = this.#compaction.take()
     // A peer that has lost its log needs the newest members to find its cluster.
     const isAwaited = state.needsSync || applied.some(({ membership }) => membership !== null)
     // The log must keep all entries that a crash could remove from the state. So a compaction needs a sync too, but no
     // caller waits for it.
-    const syncing = isAwaited || compact !== null ? this.#write({ sync: true }) : null
+    const syncing = isAwaited || compact !== undefined ? this.#write({ sync: true }) : null
     if (isAwaited) await syncing
     else if (syncing === null) this.#writeSoon()
     this.#reportedIndex = appliedIndex
     if (this.#closed) return
     handler.applied(applied)
     input({ kind: 'applied', index: appliedIndex })
-    if (compact !== null) this.#compact(compact, syncing).catch(() => {}) // A failed write has halted the peer.
+    if (compact !== undefined) this.#compact(compact, syncing).catch(() => {}) // A failed write has halted the peer.
   }
 
   #writeSoon(): void {
@@ -300,26 +315,12 @@ export class Applier<Command, Outcome> {
     this.#components.handler.failed(cause)
   }
 
-  /** The index up to which the log can be compacted after a sync. Null: do not compact it now. */
-  #compactIndex(appliedIndex: Index): Index | null {
-    const { compactAfterEntries, compactAfterBytes, trailingEntries } = this.#init
-    const held = appliedIndex - this.#baseIndex
-    if (held <= compactAfterEntries && this.#bytesSinceBase <= compactAfterBytes) return null
-    // Keep at most half: a log of a few large entries would not become smaller otherwise.
-    const trailing = Math.min(trailingEntries, Math.floor(held / 2))
-    const index = Math.min(appliedIndex - trailing, this.#components.compactFloor())
-    return index > this.#baseIndex ? index : null
-  }
-
-  async #compact(index: Index, syncing: Promise<void> | null): Promise<void> {
+  async #compact(compact: CompactInput, syncing: Promise<void> | null): Promise<void> {
     const state = this.#state
-    const share = (this.#reportedIndex - index) / Math.max(1, this.#reportedIndex - this.#baseIndex)
-    this.#bytesSinceBase = Math.floor(this.#bytesSinceBase * share)
-    this.#baseIndex = index
     await syncing
     if (this.#closed || this.#state !== state) return
-    this.#components.logger.debug('compacting the log', { index })
-    this.#components.input({ kind: 'compact', index })
+    this.#components.logger.debug('compacting the log', { index: compact.index })
+    this.#components.input(compact)
   }
 
   async #restore({ index, term }: SnapshotMeta): Promise<void> {
@@ -335,8 +336,7 @@ export class Applier<Command, Outcome> {
     this.#state = state
     this.#isSuperseded = false
     this.#reportedIndex = index
-    this.#baseIndex = index
-    this.#bytesSinceBase = 0
+    this.#compaction = new Compaction(this.#init, index)
     logger.info('the state was replaced by a snapshot', { index })
     if (!this.#closed) {
       handler.restored()

@@ -1,11 +1,13 @@
 /** Counts voters: how many must respond, and whether the others are enough without a certain one. */
-import type { ClusterStatus, Member, PeerId } from '@pinset/interface'
-import { nameOf } from '@pinset/model'
+import type { ClusterStatus, Member, PeerId, Progress } from '@pinset/interface'
+import { isWorking, nameOf, obstacleTexts } from '@pinset/model'
 
-export function quorumOf(members: readonly Member[], isReachable: (peer: PeerId) => boolean): ClusterStatus['quorum'] {
+type Observed = Pick<Progress, 'reachable' | 'obstacle'>
+
+export function quorumOf(members: readonly (Pick<Member, 'suffrage'> & Observed)[]): ClusterStatus['quorum'] {
   const voters = members.filter(({ suffrage }) => suffrage === 'voter')
   const size = voters.length === 0 ? 0 : Math.floor(voters.length / 2) + 1
-  const reachable = voters.filter(({ peerId }) => isReachable(peerId)).length
+  const reachable = voters.filter(isWorking).length
   return { size, reachable, tolerates: Math.max(0, reachable - size) }
 }
 
@@ -13,20 +15,21 @@ export function quorumOf(members: readonly Member[], isReachable: (peer: PeerId)
 export function whyNeeded(
   members: readonly Member[],
   peerId: PeerId,
-  isReachable: (peer: PeerId) => boolean,
+  progressOf: (peer: PeerId) => Observed,
 ): string | null {
   const voter = members.find((member) => member.peerId === peerId && member.suffrage === 'voter')
-  const others = members.filter((member) => member !== voter && member.suffrage === 'voter')
-  const { size, reachable } = quorumOf(others, isReachable)
+  const others = members
+    .filter((member) => member !== voter && member.suffrage === 'voter')
+    .map((member) => ({ ...member, ...progressOf(member.peerId) }))
+  const { size, reachable } = quorumOf(others)
   if (voter === undefined || reachable >= size) return null
-  const silent = others
-    .filter((member) => !isReachable(member.peerId))
-    .map(nameOf)
-    .sort()
-  return (
-    `without ${nameOf(voter)}, only ${reachable} of ${others.length} voters could be reached and nothing could be written. ` +
-    `Start ${silent.join(' or ')} again, or remove it first if it is gone for good`
-  )
+
+  const silent = others.flatMap((member) => (member.reachable ? [] : nameOf(member))).sort()
+  return [
+    `without ${nameOf(voter)}, only ${reachable} of ${others.length} voters could be reached and nothing could be written`,
+    ...obstacleTexts(others),
+    ...(silent.length === 0 ? [] : [`Start ${silent.join(' or ')} again, or remove it first if it is gone for good`]),
+  ].join('. ')
 }
 
 /** Why the members cannot do yet what this operation version has added. Null: they can. */

@@ -10,8 +10,8 @@ import type { MembershipChange } from '../codec/membership-change.ts'
 
 /** What the leader has observed of a member, and for how long without a break. */
 export interface Health {
-  /** `behind`: the member responds, but lacks too much of the log. */
-  readonly kind: 'caught-up' | 'behind' | 'silent'
+  /** `behind`: the member responds, but lacks too much of the log. `failed`: it is silent, or cannot take the log. */
+  readonly kind: 'caught-up' | 'behind' | 'failed'
   readonly forMs: number
 }
 
@@ -25,7 +25,7 @@ export interface VoterView {
   /** A learner gets a vote only if it has been caught up for this time. */
   readonly promoteAfterMs: number
   /**
-   * A vote moves only if its voter has been silent for this time, or if a better learner has been caught up for this
+   * A vote moves only if its voter has not worked for this time, or if a better learner has been caught up for this
    * time.
    */
   readonly moveAfterMs: number
@@ -36,22 +36,22 @@ export type VoterChange = MembershipChange & { readonly kind: 'promote-peer' | '
 /** The next change of the voters. Null: none is due. */
 export function nextVoterChange(view: VoterView): VoterChange | null {
   const { members, leader, healthOf, isDirect, promoteAfterMs, moveAfterMs } = view
-  const isSilent = (member: Member): boolean => healthOf(member).kind === 'silent'
-  const isDead = (member: Member): boolean => isSilent(member) && healthOf(member).forMs >= moveAfterMs
+  const hasFailed = (member: Member): boolean => healthOf(member).kind === 'failed'
+  const isDead = (member: Member): boolean => hasFailed(member) && healthOf(member).forMs >= moveAfterMs
   const voters = votersOf(members)
   const votesAt = ({ site }: Member): number => voters.filter((each) => each.site === site && !isDead(each)).length
 
   const surplus = minBy(
     voters.filter((voter) => canDemote(members, voter)),
-    (voter) => [isSilent(voter) ? -1 - healthOf(voter).forMs : 0, -votesAt(voter), voter.peerId === leader ? 1 : 0],
+    (voter) => [hasFailed(voter) ? -1 - healthOf(voter).forMs : 0, -votesAt(voter), voter.peerId === leader ? 1 : 0],
   )
   if (surplus !== undefined) return { kind: 'demote-peer', peerId: surplus.peerId }
 
   const automatic = voters.filter(({ vote }) => vote === 'auto')
   const isNeeded = voters.length < MAX_VOTERS || automatic.some(isDead)
-  // While a voter is silent, the second step would demote that voter, which may only be restarting.
-  const mostVotes = automatic.some(isSilent) ? 0 : Math.max(0, ...automatic.map(votesAt))
-  const live = members.filter((member) => !isSilent(member))
+  // While a voter has failed, the second step would demote that voter, which may only be restarting.
+  const mostVotes = automatic.some(hasFailed) ? 0 : Math.max(0, ...automatic.map(votesAt))
+  const live = members.filter((member) => !hasFailed(member))
   /** Whether the failure of one other member can separate this learner from a voter. */
   const isFragile = (learner: Member): boolean =>
     votersOf(live).some(

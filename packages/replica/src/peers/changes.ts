@@ -8,6 +8,7 @@ import {
   NotAdmittedError,
   NotFoundError,
   type PeerId,
+  type Progress,
   RefusedError,
   type Rpc,
   type StreamIdentity,
@@ -97,7 +98,7 @@ export class MembershipChanges {
     }
     if (peerset.newest.index !== newest.index) return 'again'
     const times = { nowMs: this.#clocks.nowMs(), passedMs: this.#clocks.passedMs() }
-    const decision = nextMembership(newest.membership, change, times, (peer) => this.#replica.isReachable(peer))
+    const decision = nextMembership(newest.membership, change, times, (peer) => this.#isRunning(peer))
     if (decision.kind === 'unchanged') return { kind: 'unchanged', revision: newest.index }
     if (decision.kind === 'refused') throw refusalError(decision)
     if (decision.goesOn && this.#databaseOf(change) !== replaces) {
@@ -122,6 +123,10 @@ export class MembershipChanges {
     return 'again'
   }
 
+  #isRunning(peer: PeerId): boolean {
+    return this.#replica.progress.of(peer).reachable
+  }
+
   /** A new leader has not heard all members yet, so it listens for a while. */
   async #listenUntil(hasHeard: () => boolean, signal: AbortSignal | undefined): Promise<void> {
     const { clock, limits, timing } = this.#replica
@@ -131,8 +136,8 @@ export class MembershipChanges {
 
   /** @throws {RefusedError} the member runs. */
   async #checkSilent(member: PeerId, name: string, signal: AbortSignal | undefined): Promise<void> {
-    await this.#listenUntil(() => this.#replica.isReachable(member), signal)
-    if (!this.#replica.isReachable(member)) return
+    await this.#listenUntil(() => this.#isRunning(member), signal)
+    if (!this.#isRunning(member)) return
     throw new RefusedError(
       `nothing was changed: the member ${member} has the same name, ${name}, and still runs. Stop that member, or give the new peer another name with PINSET_NAME`,
     )
@@ -156,12 +161,12 @@ export class MembershipChanges {
   ): Promise<void> {
     const isForced = change.kind === 'rm-peer' && change.force
     if (loses === null || isForced) return
-    const isReachable = (peer: PeerId): boolean => this.#replica.isReachable(peer)
-    await this.#listenUntil(() => whyNeeded(members, loses, isReachable) === null, signal)
-    if (goesOn && isReachable(loses)) {
+    const progressOf = (peer: PeerId): Progress => this.#replica.progress.of(peer)
+    await this.#listenUntil(() => whyNeeded(members, loses, progressOf) === null, signal)
+    if (goesOn && this.#isRunning(loses)) {
       throw new RefusedError(`nothing was changed: ${loses} still takes part with its former database`)
     }
-    const why = whyNeeded(members, loses, isReachable)
+    const why = whyNeeded(members, loses, progressOf)
     if (why === null) return
     const advice = change.kind === 'rm-peer' ? `. \`--force\` (HTTP: \`?force=true\`) removes ${loses} anyway` : ''
     throw new RefusedError(`nothing was changed: ${why}${advice}`)

@@ -30,13 +30,13 @@ export function watchDivergence(
   clocks: MemberClocks,
   rpc: Pick<Rpc, 'call'>,
 ): () => Promise<void> {
-  const { clock, driver, logger, memberResponses, peerset, timing } = replica
+  const { clock, driver, logger, peerset, progress, timing } = replica
   const logged = new Set<PeerId>()
   const ask = async ({ peerId, suffrage }: Member, signal: AbortSignal): Promise<ToldCheckpoints | null> => {
     try {
       const { checkpoints, timeMs } = await rpc.call(peerId, CONSENSUS_METHODS.checkpoints, null, { signal })
       clocks.heard(peerId, timeMs)
-      memberResponses.set(peerId, { appliedIndex: checkpoints.at(-1)?.index ?? null, timeMs: clock.wallMs() })
+      progress.responded(peerId, checkpoints.at(-1)?.index ?? null)
       return { peerId, isVoter: suffrage === 'voter', checkpoints }
     } catch (err) {
       logger.debug('The states could not be compared', { peer: peerId, err })

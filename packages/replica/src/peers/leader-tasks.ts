@@ -18,7 +18,6 @@ import type { LocalReplica } from '../local-replica.ts'
 import { type Health, nextVoterChange, type VoterView } from '../membership/voters.ts'
 import type { ReplicaComponents } from '../ports.ts'
 import type { ReplicaInit } from '../settings.ts'
-import { matchIndexesOf } from '../status.ts'
 import { delay } from '../waiting.ts'
 import type { MembershipChanges } from './changes.ts'
 
@@ -32,20 +31,18 @@ interface Requests {
  * time.
  */
 export function promotions(replica: LocalReplica, changes: MembershipChanges, requests: Requests): LeaderTask {
-  const { clock, limits, logger, peerset, timing } = replica
+  const { clock, limits, logger, peerset, progress, timing } = replica
   return async ({ signal }) => {
     const watch = new PromotionWatch(replica.peerId, timing.electionTimeoutMs, limits.moveVoteAfterMs)
     for (;;) {
       await delay(clock, timing.electionTimeoutMs / 10, signal)
       const status = replica.status()
-      const matchIndexes = matchIndexesOf(status)
       const change = watch.observe({
         nowMs: clock.nowMs(),
         newest: peerset.newest,
         membershipCommitted: status.membership?.committed === true,
-        lastIndex: status.lastId.index,
-        matchIndex: (peer) => matchIndexes.get(peer) ?? null,
-        isReachable: (peer) => replica.isReachable(peer),
+        matchIndex: (peer) => progress.of(peer, status).matchIndex,
+        healthOf: (peer) => progress.healthOf(peer, status),
         linkReports: () => replica.linkReports(),
       })
       if (change === null || !changes.isIdle) continue
@@ -55,21 +52,13 @@ export function promotions(replica: LocalReplica, changes: MembershipChanges, re
   }
 }
 
-/** A learner has caught up when it lacks at most this many entries. */
-export const CAUGHT_UP_ENTRIES = 64
-
 export interface LeaderView {
   readonly nowMs: number
   readonly newest: MembershipAt
   readonly membershipCommitted: boolean
-  readonly lastIndex: number
   /** Null when not known. */
   readonly matchIndex: (peer: PeerId) => number | null
-  /**
-   * Whether the leader has heard the peer within one election timeout. This must be shorter than the time that a
-   * learner needs for its promotion.
-   */
-  readonly isReachable: (peer: PeerId) => boolean
+  readonly healthOf: (peer: PeerId) => Health['kind']
   /** See `Dialer.linkReports`. */
   readonly linkReports: () => ReadonlyMap<PeerId, LinkReport>
 }
@@ -77,7 +66,7 @@ export interface LeaderView {
 /**
  * Observes the health of the members during one leadership, for `nextVoterChange`.
  *
- * A learner can be promoted after it was close to the end of the log, and responded, for two election timeouts. Its
+ * A learner can be promoted after it was caught up, and responded, for two election timeouts. Its
  * responses matter: in an idle cluster, a stopped learner has all entries too.
  */
 export class PromotionWatch {
@@ -94,7 +83,7 @@ export class PromotionWatch {
     const before = this.#observed
     this.#observed = new Map()
     for (const { peerId, storageId } of view.newest.membership.members) {
-      const kind = healthKind(view, peerId)
+      const kind = view.healthOf(peerId)
       const known = before.get(peerId)
       const isSame = known?.kind === kind && known.storageId === storageId
       this.#observed.set(peerId, isSame ? known : { storageId, kind, sinceMs: view.nowMs })
@@ -109,7 +98,7 @@ export class PromotionWatch {
     const isNewSecretKnown = members.every(({ peerId }) => (matchIndex(peerId) ?? 0) >= newest.index)
     if (secrets.length > 1 && isNewSecretKnown) return { kind: 'rm-old-secret' }
     const healthOf = ({ peerId }: Member): Health => {
-      const { kind = 'silent', sinceMs = nowMs } = this.#observed.get(peerId) ?? {}
+      const { kind = 'failed', sinceMs = nowMs } = this.#observed.get(peerId) ?? {}
       return { kind, forMs: nowMs - sinceMs }
     }
     // Most calls need no links, and a large cluster has thousands.
@@ -122,13 +111,6 @@ export class PromotionWatch {
     }
     return nextVoterChange({ ...this.#settings, members, healthOf, isDirect })
   }
-}
-
-function healthKind({ isReachable, matchIndex, lastIndex }: LeaderView, peerId: PeerId): Health['kind'] {
-  if (!isReachable(peerId)) return 'silent'
-  const match = matchIndex(peerId) ?? 0
-  // In a short log, a learner without any entry is near the end too.
-  return match > 0 && match >= lastIndex - CAUGHT_UP_ENTRIES ? 'caught-up' : 'behind'
 }
 
 /** What this peer reports about itself now. */

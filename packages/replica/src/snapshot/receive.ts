@@ -20,6 +20,8 @@ interface SnapshotReceptionComponents {
   readonly input: (input: Input) => void
   /** Ask the core whether it accepts a snapshot. */
   readonly offer: (message: InstallSnapshot, response: (isAccepted: boolean) => void) => void
+  /** This peer cannot store or use a snapshot. A broken stream does not count. */
+  readonly onFailure: (cause: Error) => void
   /** How long a broken transfer can be resumed. */
   readonly holdMs: number
 }
@@ -91,6 +93,7 @@ export class SnapshotReception {
       return await this.#begin(message.snapshot)
     } catch (err) {
       this.#components.logger.warn('a snapshot could not be received', { from: message.from, err })
+      this.#components.onFailure(toError(err))
       this.#components.input({ kind: 'snapshotReceiveFailed', snapshot: message.snapshot })
       return { kind: 'refused', reason: toError(err).message }
     }
@@ -144,6 +147,7 @@ export class SnapshotReception {
       }
       reception.writing = step().catch((err: unknown) => {
         reception.progress = 'damaged'
+        this.#components.onFailure(toError(err))
         throw err
       })
       return reception.writing

@@ -1,8 +1,8 @@
 /**
  * Sends snapshots to followers that need entries from before the start of the log.
  *
- * The sender keeps one snapshot of the state open for each such follower, so that a broken transfer can be resumed. The
- * log must not be compacted past the index of an open snapshot. After each `needed`, the core gets `snapshotOpened`, or
+ * The sender keeps one snapshot of the state open for each such follower, so that a broken transfer can be resumed.
+ * After each `needed`, the core gets `snapshotOpened`, or
  * `snapshotSent` with `received: false`.
  */
 import type { Logger, StateMeta, StateSnapshot } from '@pinset/interface'
@@ -47,11 +47,6 @@ export class SnapshotSender {
 
   constructor(components: SnapshotSenderComponents) {
     this.#components = components
-  }
-
-  /** The lowest index of an open snapshot. Infinity when none is open. */
-  get floorIndex(): number {
-    return Math.min(...[...this.#open.values()].map(({ meta }) => meta.index))
   }
 
   /** The core needs a snapshot for this follower. */
@@ -148,7 +143,7 @@ export class SnapshotSender {
   async *#chunks(to: NodeId, open: OpenSnapshot, resumeAfter: Uint8Array): AsyncGenerator<Uint8Array> {
     let sequence = sequenceAfter(resumeAfter)
     for await (const chunk of encodeSnapshot(open.snapshot, open.meta.id, resumeAfter)) {
-      // A repeated chunk is no progress. Otherwise, a follower that always fails would block the compaction of the log.
+      // A repeated chunk is no progress. Otherwise, a follower that always fails would keep the snapshot open for ever.
       if (sequence > open.highestSent) {
         open.highestSent = sequence
         this.#closeLater(to, open)

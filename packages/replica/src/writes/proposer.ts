@@ -9,7 +9,6 @@ import { InvalidRequestError, MAX_KEY_BYTES, messageOf, NoLeaderError, RefusedEr
 
 import type { CommandGroup } from '../codec/entry-codec.ts'
 import type { RequestId } from '../codec/fields.ts'
-import { LOG_LIMITS } from '../codec/limits.ts'
 import { errorToResponse, type LeaderResponse, type ProposedCommand } from '../codec/rpc-messages.ts'
 import type { LocalReplica } from '../local-replica.ts'
 import { agreedVersion } from '../membership/quorum.ts'
@@ -28,12 +27,12 @@ interface Taken<Command> {
   readonly respond: Respond
 }
 
-/** Some hundred commands: a peer applies them in a few milliseconds. One larger command has an entry for itself. */
+/** One larger command has an entry for itself. */
 const MAX_ENTRY_BYTES = 32 * 1024
-/**
- * The bytes for the length and the serial of a command, at most. So an entry never has more than `maxBatchCommands`.
- */
-const COMMAND_OVERHEAD_BYTES = Math.ceil(MAX_ENTRY_BYTES / LOG_LIMITS.maxBatchCommands)
+/** An entry is applied without a pause. So even a slow state machine must apply it well within an election timeout. */
+const MAX_ENTRY_COMMANDS = 128
+/** The bytes for the length and the serial of a command, at most. */
+const COMMAND_OVERHEAD_BYTES = 33
 const TAKEN: LeaderResponse = { kind: 'taken' }
 
 export class Proposer<Command> {
@@ -187,7 +186,8 @@ export class Proposer<Command> {
     let count = 0
     for (const taken of this.#waiting) {
       const size = bytes + taken.bytes.length + COMMAND_OVERHEAD_BYTES
-      if (count > 0 && (size > MAX_ENTRY_BYTES || taken.keys.some((key) => used.has(key)))) break
+      const isFull = size > MAX_ENTRY_BYTES || count === MAX_ENTRY_COMMANDS
+      if (count > 0 && (isFull || taken.keys.some((key) => used.has(key)))) break
       for (const key of taken.keys) used.add(key)
       bytes = size
       count += 1

@@ -37,7 +37,7 @@ const founding = membershipEntry(1, [member('a')])
 function setUp(init: Partial<ApplierInit> = {}, store = new RecordingStore()) {
   const inputs: Input[] = []
   const told: string[] = []
-  const floor = { index: Infinity }
+  const turns: (() => void)[] = []
   const clock = new VirtualClock()
   const received = new RecordingStore()
   received.meta = { ...received.meta, appliedIndex: SNAPSHOT.index, appliedTerm: SNAPSHOT.term }
@@ -55,7 +55,7 @@ function setUp(init: Partial<ApplierInit> = {}, store = new RecordingStore()) {
       clock,
       logger: silentLogger,
       input: (input) => inputs.push(input),
-      compactFloor: () => floor.index,
+      scheduler: { schedule: (task) => turns.push(task) },
       handler: {
         changed: () => {},
         applied: (entries) => told.push(`applied ${entries.map(({ index }) => index).join(' ')}`),
@@ -63,13 +63,13 @@ function setUp(init: Partial<ApplierInit> = {}, store = new RecordingStore()) {
         failed: (cause) => told.push(`failed ${cause.name}`),
       },
     },
-    { ...DEFAULT_LIMITS, baseIndex: 0, ...init },
+    { ...DEFAULT_LIMITS, baseIndex: 0, maxBusyMs: 25, ...init },
   )
   const apply = async (...entries: readonly Entry[]): Promise<void> => {
     applier.apply(entries)
     await settle()
   }
-  return { applier, apply, store, inputs, told, floor, clock }
+  return { applier, apply, store, inputs, told, turns, clock }
 }
 
 const settle = () => new Promise((resolve) => setImmediate(resolve))
@@ -248,16 +248,30 @@ describe('Applier', () => {
     await expect(opening).rejects.toThrow('the state at 1 is not applied')
   })
 
-  it('the log is compacted after a synced write, less the trailing entries, and not past the floor', async () => {
-    const { apply, store, inputs, floor } = setUp({ compactAfterEntries: 10, trailingEntries: 3 })
+  it('the log is compacted after a synced write, less the trailing entries', async () => {
+    const { apply, store, inputs } = setUp({ compactAfterEntries: 10, trailingEntries: 3 })
     await apply(founding, ...writes(2, 10))
     expect(compacted(inputs)).toEqual([])
-    floor.index = 6
     await apply(writeEntry(11))
-    floor.index = Infinity
-    await apply(...writes(12, 17))
-    expect(compacted(inputs)).toEqual([6, 14])
-    expect(store.writes).toEqual(['10 synced', '11 synced', '17 synced'])
+    await apply(...writes(12, 19))
+    expect(compacted(inputs)).toEqual([8, 16])
+    expect(store.writes).toEqual(['10 synced', '11 synced', '19 synced'])
+  })
+
+  it('forces the compaction of entries that are beyond the budget', async () => {
+    const maxRetainedBytes = 12 * writeEntry(20).data.length
+    const { apply, inputs } = setUp({ compactAfterEntries: 10, trailingEntries: 3, maxRetainedBytes })
+    await apply(founding, ...writes(2, 30))
+    expect(inputs.at(-1)).toEqual({ kind: 'compact', index: 27, forcedIndex: 18 })
+  })
+
+  it('lets the event loop run when the state machine has used up its time', async () => {
+    const { apply, told, turns } = setUp({ maxBusyMs: 0 })
+    await apply(founding, ...writes(2, 3))
+    expect(told).toEqual(['applied 1'])
+    turns.shift()?.()
+    await settle()
+    expect(told).toEqual(['applied 1', 'applied 2'])
   })
 
   it('responses do not wait for the sync before a compaction', async () => {

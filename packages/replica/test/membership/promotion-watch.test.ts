@@ -1,7 +1,7 @@
 import { type Member, NO_MEMBERS } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { CAUGHT_UP_ENTRIES, type LeaderView, PromotionWatch } from '../../src/peers/leader-tasks.ts'
+import { type LeaderView, PromotionWatch } from '../../src/peers/leader-tasks.ts'
 import { member, peer } from '../support/samples.ts'
 
 const learner = { suffrage: 'learner' } as const
@@ -16,9 +16,8 @@ function view(
     nowMs,
     newest: { index: 900, membership: { ...NO_MEMBERS, members: those } },
     membershipCommitted: true,
-    lastIndex: 1000,
     matchIndex: () => match,
-    isReachable: () => true,
+    healthOf: () => 'caught-up',
     linkReports: () => new Map(),
     ...rest,
   }
@@ -36,9 +35,8 @@ describe('PromotionWatch', () => {
 
   it('begins to count anew when the learner falls behind, goes silent, or is wiped', () => {
     const interruptions: readonly ((watch: PromotionWatch) => void)[] = [
-      (watch) => void watch.observe(view(1_000, { match: 1000 - CAUGHT_UP_ENTRIES - 1 })),
-      (watch) => void watch.observe(view(1_000, { isReachable: () => false })),
-      (watch) => void watch.observe(view(1_000, { matchIndex: () => null })),
+      (watch) => void watch.observe(view(1_000, { healthOf: () => 'behind' })),
+      (watch) => void watch.observe(view(1_000, { healthOf: () => 'failed' })),
       (watch) =>
         void watch.observe(view(1_000, { members: [member('a'), member('b', { ...learner, storageId: 's2' })] })),
     ]
@@ -61,12 +59,6 @@ describe('PromotionWatch', () => {
     expect(watch.observe(view(2_000, changes))).toEqual({ ...promote, peerId: peer('c') })
   })
 
-  it('counts one that is 64 entries behind as caught up', () => {
-    const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
-    watch.observe(view(0, { match: 1000 - CAUGHT_UP_ENTRIES }))
-    expect(watch.observe(view(2_000, { match: 1000 - CAUGHT_UP_ENTRIES }))).toEqual(promote)
-  })
-
   it('proposes nothing while a membership is uncommitted, but keeps counting', () => {
     const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
     watch.observe(view(0))
@@ -77,7 +69,7 @@ describe('PromotionWatch', () => {
   it('replaces a voter only after it was silent without a break', () => {
     const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
     const six = 'abcdef'.split('').map((name) => member(name, name === 'b' ? learner : {}))
-    const silent = { members: six, isReachable: (id: string) => id !== 'c' }
+    const silent = { members: six, healthOf: (id: string) => (id === 'c' ? 'failed' : 'caught-up') } as const
     watch.observe(view(0, silent))
     watch.observe(view(30_000, { members: six }))
     watch.observe(view(31_000, silent))

@@ -8,7 +8,7 @@ function removable(voters: string, silent: string): string {
   const members = [...voters.split('').map((name) => member(name)), member('x', { suffrage: 'learner' })]
   return members
     .map(({ peerId }) => peerId)
-    .filter((peerId) => whyNeeded(members, peerId, (other) => !silent.includes(other)) === null)
+    .filter((peerId) => whyNeeded(members, peerId, (other) => ({ reachable: !silent.includes(other) })) === null)
     .join('')
 }
 
@@ -24,7 +24,7 @@ describe('whyNeeded', () => {
 
   it('names the voters to start or to remove first', () => {
     const members = ['a', 'b', 'c', 'd', 'e'].map((name) => member(name, { name: `peer-${name}` }))
-    expect(whyNeeded(members, peer('b'), (other) => other < 'd')).toBe(
+    expect(whyNeeded(members, peer('b'), (other) => ({ reachable: other < 'd' }))).toBe(
       'without peer-b, only 2 of 4 voters could be reached and nothing could be written. ' +
         'Start peer-d or peer-e again, or remove it first if it is gone for good',
     )

@@ -11,8 +11,8 @@ type Observed = Member & { readonly health: Health; readonly hasOpenPort?: boole
 const MINUTE_MS = 60_000
 const HEALTHY: Health = { kind: 'caught-up', forMs: MINUTE_MS }
 const NEW: Health = { kind: 'caught-up', forMs: 2_000 }
-const RESTARTING: Health = { kind: 'silent', forMs: MINUTE_MS - 1 }
-const DEAD: Health = { kind: 'silent', forMs: MINUTE_MS }
+const RESTARTING: Health = { kind: 'failed', forMs: MINUTE_MS - 1 }
+const DEAD: Health = { kind: 'failed', forMs: MINUTE_MS }
 
 /**
  * Creates the members a, b, c… Each letter names the site of one member. Voters are capitals: `XXy` is two voters at
@@ -96,7 +96,7 @@ describe('nextVoterChange', () => {
     })
     const tolerated = (members: readonly Observed[]): number => {
       const voters = members.filter(({ suffrage }) => suffrage === 'voter')
-      return voters.filter(({ health }) => health.kind !== 'silent').length - (Math.floor(voters.length / 2) + 1)
+      return voters.filter(({ health }) => health.kind !== 'failed').length - (Math.floor(voters.length / 2) + 1)
     }
     fc.assert(
       fc.property(

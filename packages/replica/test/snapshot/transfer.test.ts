@@ -61,6 +61,7 @@ function setUpReceiver() {
     clock,
     logger: silentLogger,
     input: (input) => inputs.push(input),
+    onFailure: () => {},
     offer: (_, response) => response(core.accepts),
     holdMs: 1_000,
   })
@@ -298,12 +299,12 @@ function setUpSender() {
 }
 
 describe('SnapshotSender', () => {
-  it('a broken transfer goes on with the same snapshot, and the log is kept as long', async () => {
+  it('a broken transfer goes on with the same snapshot', async () => {
     const { sender, transfers, handles, opened, sent } = setUpSender()
     sender.needed('b')
     await microtasks()
     const [first] = opened()
-    expect(sender.floorIndex).toBe(first?.index)
+    expect(handles.closed).toBe(0)
     sender.send(offer(must(first)))
     transfers[0]?.settle('broken')
     await microtasks()
@@ -315,11 +316,10 @@ describe('SnapshotSender', () => {
     await microtasks()
     expect(sent()).toEqual([false, true])
     expect(handles).toEqual({ opened: 1, closed: 1 })
-    expect(sender.floorIndex).toBe(Infinity)
   })
 
-  it('attempts that send no chunk do not keep the log any longer', async () => {
-    const { clock, sender, transfers, opened } = setUpSender()
+  it('attempts that send no chunk do not keep the snapshot any longer', async () => {
+    const { clock, sender, transfers, handles, opened } = setUpSender()
     for (const attempt of [0, 1]) {
       sender.needed('b')
       await microtasks()
@@ -328,11 +328,11 @@ describe('SnapshotSender', () => {
       await microtasks()
       clock.advance(500)
     }
-    expect(sender.floorIndex).toBe(Infinity)
+    expect(handles.closed).toBe(1)
   })
 
-  it('a chunk keeps the log for another hold time', async () => {
-    const { clock, sender, transfers, opened } = setUpSender()
+  it('a chunk keeps the snapshot for another hold time', async () => {
+    const { clock, sender, transfers, handles, opened } = setUpSender()
     sender.needed('b')
     await microtasks()
     const snapshot = must(opened()[0])
@@ -340,12 +340,12 @@ describe('SnapshotSender', () => {
     clock.advance(900)
     await must(transfers[0]).readFirstChunk()
     clock.advance(900)
-    expect(sender.floorIndex).toBe(snapshot.index)
+    expect(handles.closed).toBe(0)
   })
 
-  it('a transfer that starts over does not keep the log any longer', async () => {
-    const { clock, sender, transfers, opened, sent } = setUpSender()
-    const floors: number[] = []
+  it('a transfer that starts over does not keep the snapshot any longer', async () => {
+    const { clock, sender, transfers, handles, opened, sent } = setUpSender()
+    const closed: number[] = []
     for (const attempt of [0, 1]) {
       sender.needed('b')
       await microtasks()
@@ -354,14 +354,14 @@ describe('SnapshotSender', () => {
       must(transfers[attempt]).settle('broken')
       await microtasks()
       clock.advance(500)
-      floors.push(sender.floorIndex)
+      closed.push(handles.closed)
     }
-    expect(floors).toEqual([must(opened()[0]).index, Infinity])
+    expect(closed).toEqual([0, 1])
     expect(sent()).toEqual([false, false])
   })
 
-  it('a resumed transfer keeps the log longer only if it gets further than before', async () => {
-    const { clock, sender, transfers, opened } = setUpSender()
+  it('a resumed transfer keeps the snapshot longer only if it gets further than before', async () => {
+    const { clock, sender, transfers, handles, opened } = setUpSender()
     sender.needed('b')
     await microtasks()
     const snapshot = must(opened()[0])
@@ -376,7 +376,7 @@ describe('SnapshotSender', () => {
       must(transfers[attempt]).settle('broken')
       await microtasks()
       clock.advance(600)
-      isKept.push(sender.floorIndex === snapshot.index)
+      isKept.push(handles.closed === 0)
     }
     expect(isKept).toEqual([true, true, false])
   })
@@ -391,13 +391,12 @@ describe('SnapshotSender', () => {
     expect(opened()).toHaveLength(2)
   })
 
-  it('what is still being opened when everything is released is closed, and holds back nothing', async () => {
+  it('what is still being opened when everything is released is closed', async () => {
     const { sender, handles, opened, sent } = setUpSender()
     sender.needed('b')
     sender.releaseAll()
     await microtasks()
     expect(handles).toEqual({ opened: 1, closed: 1 })
-    expect(sender.floorIndex).toBe(Infinity)
     expect(opened()).toEqual([])
     expect(sent()).toEqual([false])
     sender.needed('b')

@@ -1,0 +1,190 @@
+/**
+ * One record of progress for each member, this peer included. Promotion, removal and the status read only these
+ * records.
+ *
+ * A member knows best why it cannot advance, and only the leader sees how far each log is. So both report to all other
+ * members, see `peers/progress-reports.ts`.
+ */
+import type { Dialer, Logger, Obstacle, PeerId, Progress } from '@pinset/interface'
+import { nameOf, obstacleText } from '@pinset/model'
+import type { Health, RaftStatus } from '@pinset/raft'
+
+import type { Clock } from '../ports.ts'
+import type { Timing } from '../settings.ts'
+import type { Peerset } from './peerset.ts'
+
+/** The obstacles that one peer knows at first hand. */
+export type ProgressReport = readonly { readonly peerId: PeerId; readonly obstacle: Obstacle }[]
+
+/** The obstacles that the parts of a replica report. The core knows the others. */
+type ReportedKind = 'unreadable' | 'snapshot-failed' | 'diverged'
+
+/** What the records need of a `LocalReplica`. */
+interface Own {
+  readonly peerId: PeerId
+  readonly leader: PeerId | null
+  readonly appliedIndex: number
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly timing: Timing
+  readonly peerset: Pick<Peerset, 'members'>
+  readonly driver: { readonly haltCause: Error | null }
+  status(): RaftStatus
+}
+
+/** What this peer has collected about one member. */
+interface Facts {
+  /** On the leader: since when the member has been reachable, but not caught up. */
+  lagsSinceMs?: number | undefined
+  report?: { readonly obstacles: ProgressReport; readonly expiresMs: number }
+  response?: Pick<Progress, 'appliedIndex' | 'respondedAtMs'>
+  logged?: Obstacle['kind'] | undefined
+}
+
+/** A report counts for so many election timeouts. Its sender repeats it after each one. */
+const REPORT_LIFETIME = 4
+
+const OBSTACLE_OF_HEALTH: Partial<Record<Health, Obstacle>> = {
+  behind: { kind: 'behind' },
+  stalled: { kind: 'stalled' },
+  silent: { kind: 'cut-off' },
+}
+
+export class MemberProgress {
+  readonly #own: Own
+  readonly #dialer: Pick<Dialer, 'sinceHeardMs'>
+  readonly #reported = new Map<ReportedKind, Obstacle>()
+  #facts = new Map<PeerId, Facts>()
+
+  constructor(own: Own, dialer: Pick<Dialer, 'sinceHeardMs'>) {
+    this.#own = own
+    this.#dialer = dialer
+  }
+
+  /** @param raft - pass one status to read many records. */
+  of(peerId: PeerId, raft = this.#own.status()): Progress {
+    const isSelf = peerId === this.#own.peerId
+    const reachable = this.#isReachable(peerId)
+    const obstacle = reachable ? this.#findObstacle(peerId, raft) : undefined
+    const log = isSelf
+      ? { matchIndex: raft.durableIndex, waitedTicks: raft.waitedTicks }
+      : raft.progress.find(({ id }) => id === peerId)
+    const isKnown = raft.role === 'leader' && log !== undefined
+    const { appliedIndex = null, respondedAtMs = null } = this.#facts.get(peerId)?.response ?? {}
+
+    return {
+      reachable,
+      ...(obstacle && { obstacle }),
+      matchIndex: isKnown ? log.matchIndex : null,
+      ...(isKnown && { waitedMs: Math.round(log.waitedTicks * this.#own.timing.tickMs) }),
+      appliedIndex: isSelf ? this.#own.appliedIndex : appliedIndex,
+      respondedAtMs,
+    }
+  }
+
+  /** For the choice of the voters, on the leader. `failed`: the member is silent, or cannot take the log. */
+  healthOf(peerId: PeerId, raft: RaftStatus): 'caught-up' | 'behind' | 'failed' {
+    const { reachable, obstacle } = this.of(peerId, raft)
+    if (!reachable || (obstacle !== undefined && obstacle.kind !== 'behind')) return 'failed'
+    return peerId === this.#own.peerId || findHealth(raft, peerId) === 'caught-up' ? 'caught-up' : 'behind'
+  }
+
+  /** States why this peer cannot advance. Without `detail`, this obstacle is gone. */
+  report(kind: ReportedKind, detail: string | undefined): void {
+    if (detail === undefined) this.#reported.delete(kind)
+    else this.#reported.set(kind, { kind, detail })
+  }
+
+  /** This peer has applied more of the log. */
+  advanced(): void {
+    this.#reported.delete('unreadable')
+    this.#reported.delete('snapshot-failed')
+  }
+
+  /** Another member has sent its report, which replaces the last one. */
+  received(from: PeerId, obstacles: ProgressReport): void {
+    const { clock, timing } = this.#own
+    this.#factsOf(from).report = { obstacles, expiresMs: clock.nowMs() + REPORT_LIFETIME * timing.electionTimeoutMs }
+  }
+
+  /** Another member has said how far it has applied the log. */
+  responded(from: PeerId, appliedIndex: number | null): void {
+    this.#factsOf(from).response = { appliedIndex, respondedAtMs: this.#own.clock.wallMs() }
+  }
+
+  /**
+   * Call this at each heartbeat. Logs the changes, and forgets removed members.
+   *
+   * @returns the report of this peer.
+   */
+  update(): ProgressReport {
+    const { clock, peerset } = this.#own
+    const raft = this.#own.status()
+    this.#facts = new Map(peerset.members.map(({ peerId }) => [peerId, this.#factsOf(peerId)]))
+
+    for (const [peerId, facts] of this.#facts) {
+      const lags = findHealth(raft, peerId) in OBSTACLE_OF_HEALTH && this.#isReachable(peerId)
+      facts.lagsSinceMs = lags ? (facts.lagsSinceMs ?? clock.nowMs()) : undefined
+    }
+    this.#logChanges(raft)
+
+    // A new member is not in its own log yet.
+    return [...new Set([this.#own.peerId, ...this.#facts.keys()])].flatMap((peerId) => {
+      const obstacle = this.#observe(peerId, raft)
+      return obstacle === undefined ? [] : { peerId, obstacle }
+    })
+  }
+
+  #isReachable(peerId: PeerId): boolean {
+    if (peerId === this.#own.peerId) return this.#own.driver.haltCause === null
+    return (this.#dialer.sinceHeardMs(peerId) ?? Infinity) <= this.#own.timing.electionTimeoutMs
+  }
+
+  /** The member's own reason comes first, because the leader sees only its effect. */
+  #findObstacle(peerId: PeerId, raft: RaftStatus): Obstacle | undefined {
+    return this.#toldBy(peerId, peerId) ?? this.#observe(peerId, raft) ?? this.#toldBy(this.#own.leader, peerId)
+  }
+
+  #toldBy(reporter: PeerId | null, about: PeerId): Obstacle | undefined {
+    const report = reporter === null ? undefined : this.#facts.get(reporter)?.report
+    if (report === undefined || report.expiresMs < this.#own.clock.nowMs()) return undefined
+    return report.obstacles.find(({ peerId }) => peerId === about)?.obstacle
+  }
+
+  /** What this peer knows at first hand: about itself, and as the leader about the others. */
+  #observe(peerId: PeerId, raft: RaftStatus): Obstacle | undefined {
+    const { clock, timing } = this.#own
+    if (peerId === this.#own.peerId) {
+      const [reported] = this.#reported.values()
+      return reported ?? (raft.overdue === null ? undefined : { kind: 'disk' })
+    }
+
+    // A member that has just come back needs a moment to catch up.
+    const laggedMs = clock.nowMs() - (this.#facts.get(peerId)?.lagsSinceMs ?? Infinity)
+    return laggedMs < timing.electionTimeoutMs ? undefined : OBSTACLE_OF_HEALTH[findHealth(raft, peerId)]
+  }
+
+  #logChanges(raft: RaftStatus): void {
+    const { logger, peerset } = this.#own
+    for (const member of peerset.members) {
+      const facts = this.#factsOf(member.peerId)
+      const { reachable, obstacle } = this.of(member.peerId, raft)
+      if (!reachable || obstacle?.kind === facts.logged) continue
+
+      facts.logged = obstacle?.kind
+      if (obstacle === undefined) logger.info(`${nameOf(member)} keeps up with the cluster again`)
+      else if (obstacle.kind === 'behind') logger.info(obstacleText(member, obstacle))
+      else logger.warn(`A member does not advance: ${obstacleText(member, obstacle)}`)
+    }
+  }
+
+  #factsOf(peerId: PeerId): Facts {
+    const facts = this.#facts.get(peerId) ?? {}
+    this.#facts.set(peerId, facts)
+    return facts
+  }
+}
+
+function findHealth({ progress }: RaftStatus, peerId: PeerId): Health {
+  return progress.find(({ id }) => id === peerId)?.health ?? 'unknown'
+}

@@ -1,0 +1,130 @@
+/** Mistakes that stop a healthy majority, or hide a member that does not advance. */
+import type { Mutant } from './mutant.ts'
+
+const raft = 'packages/raft/src'
+const replica = 'packages/replica/src'
+const health = { file: 'packages/raft/test/health.test.ts' }
+const applier = { file: 'packages/replica/test/driver/applier.test.ts' }
+
+export const progressMutants: readonly Mutant[] = [
+  {
+    id: 'progress-leader-waits-for-its-disk',
+    file: `${raft}/election.ts`,
+    find: 'if (isHoldingUp(core, leader))',
+    replace: 'if (false)',
+    harm: 'All writes stop while the disk of the leader hangs.',
+    test: health,
+  },
+  {
+    id: 'progress-leader-waits-for-its-state',
+    file: `${raft}/health.ts`,
+    find: 'isStalled(core, core.applyWait) ? core.applyWait : core.writeWait',
+    replace: 'core.writeWait',
+    harm: 'Writes that read the state stop while the state of the leader hangs.',
+    test: health,
+  },
+  {
+    id: 'progress-leader-hands-over-to-equal-disks',
+    file: `${raft}/health.ts`,
+    find: 'MUCH_SLOWER * Math.max(',
+    replace: '0 * Math.max(',
+    harm: 'Slow disks on all voters cause one election after the other.',
+    test: health,
+  },
+  {
+    id: 'progress-sole-voter-steps-down',
+    file: `${raft}/health.ts`,
+    find: 'voters.length === 1 || ',
+    replace: '',
+    harm: 'A sole voter with a very slow disk never commits.',
+    test: health,
+  },
+  {
+    id: 'progress-stalled-leader-counts-itself',
+    file: `${raft}/health.ts`,
+    find: '|| !isStalled(core, core.writeWait)',
+    replace: '|| true',
+    harm: 'A leader that cannot commit keeps a healthy majority from electing another one.',
+    test: health,
+  },
+  {
+    id: 'progress-stalled-voter-counts',
+    file: `${raft}/health.ts`,
+    find: " && health !== 'stalled'",
+    replace: '',
+    harm: 'A voter with a hanging disk keeps a useless leader, and holds the log back.',
+    test: health,
+  },
+  {
+    id: 'progress-candidate-outruns-its-disk',
+    file: `${raft}/election.ts`,
+    find: 'if (isWriting && leaderOf(core) === null) return',
+    replace: '',
+    harm: 'With slow disks, each election ends before its votes are written.',
+    test: health,
+  },
+  {
+    id: 'progress-candidate-outruns-its-voters',
+    file: `${raft}/election.ts`,
+    find: 'role.timeoutTicks + votingTicks',
+    replace: 'role.timeoutTicks',
+    harm: 'With slow disks, the votes arrive after the end of their election.',
+    test: health,
+  },
+  {
+    id: 'progress-hanging-voter-grants-a-pre-vote',
+    file: `${raft}/election.ts`,
+    find: 'if (isWaitingForDisk(core)) return',
+    replace: '',
+    harm: 'The term rises again and again, although nobody can win.',
+    test: health,
+  },
+  {
+    id: 'progress-responses-pile-up',
+    file: `${raft}/follower.ts`,
+    find: 'if (isStalled(core, core.writeWait)) return',
+    replace: '',
+    harm: 'A peer with a hanging disk runs out of memory.',
+    test: health,
+  },
+  {
+    id: 'progress-log-is-compacted-behind-a-snapshot',
+    file: `${raft}/health.ts`,
+    find: 'Math.max(progress.matchIndex, progress.snapshotIndex)',
+    replace: 'progress.matchIndex',
+    harm: 'A new member needs one snapshot after the other.',
+    test: health,
+  },
+  {
+    id: 'progress-broken-snapshot-holds-the-log-for-ever',
+    file: `${raft}/health.ts`,
+    find: 'RESUME_WITHIN * core',
+    replace: 'Infinity * core',
+    harm: 'A member that is gone keeps the log large.',
+    test: health,
+  },
+  {
+    id: 'progress-late-learner-is-caught-up',
+    file: `${raft}/health.ts`,
+    find: 'isRoundShort && ',
+    replace: '',
+    harm: 'A learner gets a vote just after its disk has begun to hang.',
+    test: health,
+  },
+  {
+    id: 'progress-log-has-no-budget',
+    file: `${replica}/driver/compaction.ts`,
+    find: 'this.#forcedIndex = this.#samples[0].index',
+    replace: '',
+    harm: 'A slow member fills the disk of the leader.',
+    test: applier,
+  },
+  {
+    id: 'progress-apply-never-pauses',
+    file: `${replica}/driver/applier.ts`,
+    find: 'await this.#pause()',
+    replace: 'this.#busyMs = 0',
+    harm: 'A burst of slow commands deposes the leader.',
+    test: applier,
+  },
+]
