@@ -8,13 +8,15 @@
  * ```
  *
  * A crash is SIGKILL for the peer and its node: the system closes the connections of the leader. A hang is SIGSTOP: the
- * leader is silent, as after a power cut. A client sends a new write to a follower every 50 ms, until one is
- * acknowledged. `--quick` does one run. Needs Linux and etcd.
+ * leader is silent, as after a power cut. With a hanging disk, the leader runs, but strace holds its syncs back. A
+ * client sends a new write to a follower every 50 ms, until one is acknowledged. `--quick` does one run. Needs Linux,
+ * root, strace and etcd.
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
 import { inlineCidOf, ipfsNodeOf, TestCluster } from '../test/end-to-end/harness.ts'
+import { delaySyncs, HANGING_MS } from '../test/end-to-end/slow-syncs.ts'
 import { alternate, count, record } from './support/comparison.ts'
 import { EtcdCluster } from './support/etcd.ts'
 
@@ -39,16 +41,16 @@ await using pinset = await TestCluster.of(3)
 await using etcd = await EtcdCluster.start()
 let nextKey = 0
 
-for (const [title, signal] of [
+for (const [title, fault] of [
   ['Outage when the leader crashes', 'SIGKILL'],
   ['Outage when the leader hangs', 'SIGSTOP'],
+  ['Outage when the disk of the leader hangs', 'hanging syncs'],
 ] as const) {
   const outages = await alternate(runs, async (side) => {
     const system = await (side === 'ours' ? healthyPinset() : healthyEtcd())
     await delay(SETTLE_MS)
     await untilWritten(system)
-    for (const pid of system.leaderPids) process.kill(pid, signal)
-    const outageMs = await untilWritten(system)
+    const outageMs = await measureOutage(system, fault)
     await system.restartLeader()
     return outageMs
   })
@@ -57,9 +59,21 @@ for (const [title, signal] of [
     other: 'etcd',
     unit: 'ms',
     better: 'lower',
-    conditions: `${signal}; until a follower accepts a write`,
+    conditions: `${fault}; until a follower accepts a write`,
     ...outages,
   })
+}
+
+/** @returns milliseconds. */
+async function measureOutage(system: System, fault: NodeJS.Signals | 'hanging syncs'): Promise<number> {
+  if (fault !== 'hanging syncs') {
+    for (const pid of system.leaderPids) process.kill(pid, fault)
+    return await untilWritten(system)
+  }
+
+  await using _ = await delaySyncs(system.leaderPids, HANGING_MS)
+  // The followers alone can commit the write that begins the hang. So the outage ends only with a later write.
+  return (await untilWritten(system)) + (await untilWritten(system))
 }
 
 /**

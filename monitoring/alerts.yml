@@ -32,6 +32,15 @@ groups:
             The leader does not hear the peer {{ $labels.member }}. Check whether its machine runs, start the peer with `pinset up`, and check the
             network. Until then, its pins have one copy less.
 
+      - alert: PinsetMemberStuck
+        expr: max by (job, member, obstacle) (pinset_member_obstacle{obstacle!="behind"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The peer {{ $labels.member }} runs, but cannot confirm writes ({{ $labels.obstacle }}). Run `pinset cluster status`, which says what to do.
+
       - alert: PinsetMemberBehind
         expr: >-
           pinset_member_applied_index < on (job, instance) group_left () (pinset_commit_index offset 2m)

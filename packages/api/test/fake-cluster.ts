@@ -287,7 +287,9 @@ export class FakeCluster extends FakePinset implements Cluster {
     }
   }
 
-  async catchUp(): Promise<void> {}
+  async catchUp(): Promise<boolean> {
+    return true
+  }
 
   async ready(): Promise<void> {
     await this.enter('ready', {})

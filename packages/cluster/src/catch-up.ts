@@ -8,8 +8,8 @@ const CATCH_UP_MS = 2_000
 export async function catchUp(
   consensus: Pick<Consensus, 'find' | 'status'>,
   { signal }: AbortOptions = {},
-): Promise<void> {
+): Promise<boolean> {
   const { relation, quorum } = consensus.status()
-  if (relation !== 'member' || quorum.reachable < quorum.size) return
-  await waitBriefly(consensus.find([], { consistency: 'linearizable', signal }), CATCH_UP_MS).catch(() => {})
+  if (relation !== 'member' || quorum.reachable < quorum.size) return false
+  return await waitBriefly(consensus.find([], { consistency: 'linearizable', signal }), CATCH_UP_MS).catch(() => false)
 }

@@ -8,6 +8,7 @@ import {
   type FollowStatus,
   type Invitation,
   type MemberSettingsChange,
+  OBSTACLE_KINDS,
   type OpenInvitation,
   type PeerIdentity,
   type PinListProgress,
@@ -18,7 +19,6 @@ import {
   type ReplicationFactors,
   VOTE_SETTINGS,
 } from '@pinset/interface'
-import { OBSTACLE_KINDS } from '@pinset/interface'
 import * as z from 'zod/mini'
 
 import { cid, integer, peerId, peerIds, status, text, texts, time, unixTime } from './fields.ts'

@@ -6,7 +6,14 @@
  */
 import { type GetBlock, RAW } from '@pinset/dag'
 import { type CONTENT, signedPath } from '@pinset/endpoints'
-import { type Cluster, type IpfsContent, NotFoundError, type SignedLink, type User } from '@pinset/interface'
+import {
+  type Cluster,
+  type IpfsContent,
+  NoLeaderError,
+  NotFoundError,
+  type SignedLink,
+  type User,
+} from '@pinset/interface'
 import { cidOfRequestId, type FoundRequest, ownedBy, requestWithId, seesAllOwners } from '@pinset/model'
 import { readNode, resolvePath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
@@ -127,7 +134,11 @@ async function findShared(
     const visible = onlyOwner === undefined ? record : ownedBy(record, onlyOwner)
     return visible?.pin.mode === 'recursive' || cid.code === RAW ? requestWithId(visible, requestId) : undefined
   }
-  return (await find()) ?? (await cluster.catchUp({ signal }).then(find))
+
+  const found = await find()
+  if (found !== undefined) return found
+  if (!(await cluster.catchUp({ signal }))) throw new NoLeaderError('this peer is not up to date; use another peer')
+  return await find()
 }
 
 function withRecheck(getBlock: GetBlock, check: () => Promise<unknown>): GetBlock {

@@ -13,6 +13,7 @@ import {
   type IpfsContent,
   LIST_FOLDER,
   type Logger,
+  NoLeaderError,
   NotFoundError,
   type OpenOptions,
   type PublicRouting,
@@ -57,7 +58,7 @@ export interface GatewayComponents extends Omit<ApiComponents, 'cluster'>, Pick<
   readonly domains: Pick<Domains, 'find' | 'resolve'>
   /** Without it, the gateway has neither `/ipns/` nor `/routing/v1`. */
   readonly routing?: PublicRouting
-  /** Only for signed links, because it has private content too. */
+  /** Read its content only for signed links, because it has private content too. */
   readonly links: LinkCluster
 }
 
@@ -119,7 +120,8 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
     async handler({ method, raw, caller, abortController: { signal } }, reply) {
       reply.headers(CORS_HEADERS)
       if (method === 'OPTIONS') return reply.code(204).send()
-      const response = (await respond({ raw, signal }, components, subdomainHosts, policy)) as ApiResponse
+      const responding = respond({ raw, signal }, components, subdomainHosts, policy)
+      const response = (await responding.catch((error: unknown) => refuse(error, components, signal))) as ApiResponse
       if (method === 'GET' && isDownload(response)) reply.onClose(await downloads.acquire(caller, signal))
       return await sendResponse(reply, response, sending)
     },
@@ -167,6 +169,12 @@ async function respond(
       return isList ? { ...response, headers: { 'content-security-policy': SANDBOX, ...response.headers } } : response
     },
   )
+}
+
+/** Only a peer that is up to date knows that something does not exist. After a 503, a balancer asks the next peer. */
+async function refuse(error: unknown, { links }: GatewayComponents, signal: AbortSignal): Promise<never> {
+  const isUncertain = error instanceof NotFoundError && !(await links.catchUp({ signal }))
+  throw isUncertain ? new NoLeaderError('this peer is not up to date; use another peer') : error
 }
 
 /** No pin contains the folder of a list as a DAG. So each block needs its own check. */

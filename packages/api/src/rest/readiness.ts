@@ -1,6 +1,6 @@
 /** Explains why a peer is not ready, and which peers to start. */
 import { type Cluster, type ClusterStatus } from '@pinset/interface'
-import { absenceText } from '@pinset/model'
+import { absenceText, obstacleTexts } from '@pinset/model'
 
 import { NotReadyError } from '../failure.ts'
 
@@ -36,7 +36,10 @@ async function checkReadiness(cluster: Cluster): Promise<string | null> {
     return null
   } catch {
     const status = cluster.clusterStatus()
-    const behind = `this peer has applied ${status.appliedIndex} of ${status.commitIndex} committed entries`
+    const behind =
+      status.appliedIndex < status.commitIndex
+        ? `this peer has applied ${status.appliedIndex} of ${status.commitIndex} committed entries`
+        : 'this peer has not caught up with its leader within a second'
     return whyNotReady(status) ?? behind
   }
 }
@@ -48,7 +51,15 @@ function whyNotReady(status: ClusterStatus): string | null {
   if (status.relation === 'joining') {
     return 'this peer is not a member yet. Its log says what it waits for. It needs a valid invitation, or `pinset peers add` on a member'
   }
-  return status.leader === null ? whyNoLeader(status) : null
+
+  const { leader, members, peerId, quorum } = status
+  const [ownObstacle] = obstacleTexts(members.filter((member) => member.peerId === peerId))
+  if (ownObstacle !== undefined) return ownObstacle
+
+  // Voters with hanging disks still confirm reads. So `Cluster.ready` would not notice that nothing can be written.
+  const obstacles = obstacleTexts(members.filter(({ suffrage }) => suffrage === 'voter'))
+  if (obstacles.length > 0 && quorum.reachable < quorum.size) return `no quorum: ${obstacles.join('; ')}`
+  return leader === null ? whyNoLeader(status) : null
 }
 
 function whyNoLeader({ members, quorum }: ClusterStatus): string {

@@ -1,7 +1,7 @@
 /** `pinset cluster`. */
 import { CLUSTER_STATUS } from '@pinset/endpoints'
 import type { ClusterStatus, MemberStatus, ReplicationFactors, Visibility } from '@pinset/interface'
-import { absenceText, followText, linkSentences, publicationText, silentNames } from '@pinset/model'
+import { absenceText, followText, linkSentences, obstacleTexts, publicationText, silentNames } from '@pinset/model'
 import { setTimeout } from 'node:timers/promises'
 
 import type { Command } from '../command.ts'
@@ -16,6 +16,7 @@ import {
   PUBLIC_BY_DEFAULT,
   quorumText,
   replicationText,
+  stateText,
   visible,
   voteText,
   withoutPeerId,
@@ -129,7 +130,7 @@ function memberColumns({ leader }: ClusterStatus): readonly Column<MemberStatus>
   return [
     { title: 'NAME', least: 12, cell: ({ name }) => name },
     { title: 'ROLE', least: 8, cell: (member) => (member.peerId === leader ? 'leader' : voteText(member)) },
-    { title: 'STATE', least: 15, cell: ({ reachable }) => (reachable ? 'ready' : 'does not answer') },
+    { title: 'STATE', least: 15, cell: stateText },
     { title: 'ADDRESS', least: 26, cell: ({ addresses, peerId }) => withoutPeerId(addresses[0] ?? peerId) },
   ]
 }
@@ -141,11 +142,12 @@ function sentencesOf(status: ClusterStatus): string[] {
   if ((relation === 'removed' || isLeftBehind) && absence !== null) return [absence]
   if (relation === 'joining') return [NOT_JOINED]
   const hasQuorum = quorum.reachable >= quorum.size
-  const isCutOff = !hasQuorum && absence === null
+  const isCutOff = !hasQuorum && absence === null && silentNames(status.members).length > 0
   const hasLinkDown = status.links?.some(({ state }) => state === 'down') === true
   return [
     absence,
     quorumText(status),
+    ...obstacleTexts(status.members),
     ...linkSentences(status),
     !hasQuorum &&
       hasLinkDown &&

@@ -1,6 +1,6 @@
 /** Describes events of the cluster in sentences, such as `nas has photos`. Leaves out what a person knows already. */
 import type { ClusterEvent, MemberStatus, PeerId } from '@pinset/interface'
-import { nameOf } from '@pinset/model'
+import { nameOf, obstacleText } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
@@ -79,8 +79,13 @@ export class EventTexts {
       ...members.flatMap((member) => {
         const known = before.get(member.peerId)
         if (known === undefined) return `${nameOf(member)} has joined`
-        if (known.reachable === member.reachable) return []
-        return `${nameOf(member)} ${member.reachable ? 'answers again' : 'does not answer'}`
+        if (member.obstacle !== undefined) {
+          return known.obstacle?.kind === member.obstacle.kind ? [] : obstacleText(member, member.obstacle)
+        }
+        if (known.reachable !== member.reachable) {
+          return `${nameOf(member)} ${member.reachable ? 'answers again' : 'does not answer'}`
+        }
+        return known.obstacle === undefined ? [] : `${nameOf(member)} keeps up again`
       }),
     ]
   }

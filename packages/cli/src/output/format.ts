@@ -13,12 +13,13 @@ import {
   bytesText,
   countText,
   followText,
+  isWorking,
   linkSentences,
   nameOf,
   numberText,
+  obstacleTexts,
   ownerToName,
   publicationText,
-  silentNames,
 } from '@pinset/model'
 
 type NamedPeer = Parameters<typeof nameOf>[0]
@@ -178,6 +179,7 @@ export function clusterText(status: ClusterStatus): string {
     `leader  ${status.leader === null ? 'unknown' : `${status.leader}${leader === undefined ? '' : ` | ${leader.name}`}`} | term ${status.term}`,
     `log     committed ${status.commitIndex} | applied ${status.appliedIndex} | head ${short(status.head)} | state ${short(status.stateDigest)}`,
     `quorum  ${quorum.reachable} of ${voters} voters reachable, ${quorum.size} needed, ${countText(quorum.tolerates, 'failure')} tolerated${pending}`,
+    ...obstacleTexts(status.members).map((text) => `member  ${text}`),
     ...linkSentences(status).map((sentence) => `links   ${sentence}`),
     ...(status.replication.max === -1 ? [] : [`pins    new pins are kept on ${replicationText(status.replication)}`]),
     ...(status.visibility === 'public' ? [`pins    ${PUBLIC_BY_DEFAULT}`] : []),
@@ -205,13 +207,21 @@ export function voteText({ suffrage, wanted, vote, mayBeAway }: MemberStatus): s
   return `${role}${vote === 'auto' ? '' : ' (forced)'}${mayBeAway ? ', may be away' : ''}`
 }
 
+/** Whether a member can confirm writes, for a column of a table. */
+export function stateText({ reachable, obstacle }: MemberStatus): string {
+  if (!reachable) return 'does not answer'
+  if (obstacle === undefined) return 'ready'
+  return obstacle.kind === 'behind' ? 'behind' : 'stuck'
+}
+
 /** For example `3 of 3 voters ready, 2 needed: 1 more may fail`. */
 export function quorumText({ members, quorum }: ClusterStatus): string {
   const voters = members.filter(({ suffrage }) => suffrage === 'voter')
   const ready = `${quorum.reachable} of ${voters.length} voters ready, ${quorum.size} needed`
-  const missing = silentNames(voters)
+  const missing = voters.flatMap((voter) => (isWorking(voter) ? [] : nameOf(voter))).sort()
+  const verb = voters.some(({ obstacle }) => obstacle !== undefined) ? 'advance' : 'answer'
   const needed = quorum.size - quorum.reachable
-  const who = needed === 1 ? `${missing.join(' or ')} answers` : `${needed} of ${missing.join(', ')} answer`
+  const who = needed === 1 ? `${missing.join(' or ')} ${verb}s` : `${needed} of ${missing.join(', ')} ${verb}`
   return needed > 0
     ? `${ready}: nothing can be written until ${who}`
     : `${ready}: ${quorum.tolerates === 0 ? 'no more may fail' : `${quorum.tolerates} more may fail`}`

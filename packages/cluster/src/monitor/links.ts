@@ -1,5 +1,6 @@
 /** The links between members, and how many members may fail with these links. */
 import type { ClusterStatus, LinkReport, MemberLink, PeerId } from '@pinset/interface'
+import { isWorking } from '@pinset/model'
 import type { Transport } from '@pinset/transport'
 
 /** Only very large numbers of voters need more. The result is then too low, never too high. */
@@ -22,7 +23,7 @@ export function withLinks(status: ClusterStatus, source: LinkSource): ClusterSta
     neighbours.get(a)?.add(b)
     neighbours.get(b)?.add(a)
   }
-  const voters = live.filter(({ suffrage }) => suffrage === 'voter').map(({ peerId }) => peerId)
+  const voters = live.filter((member) => member.suffrage === 'voter' && isWorking(member)).map(({ peerId }) => peerId)
   const tolerates = toleratedFailures(neighbours, voters, status.quorum.size)
   return { ...status, links, quorum: { ...status.quorum, tolerates } }
 }

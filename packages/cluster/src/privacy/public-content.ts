@@ -26,6 +26,7 @@ import { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
 import { catchUp } from '../catch-up.ts'
+import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { MemberSearch, type MemberSearchComponents, type Search } from './member-search.ts'
 import { PublicBlocks, type WalkLimits } from './public-blocks.ts'
 import type { PublicRoots } from './public-roots.ts'
@@ -37,6 +38,7 @@ export interface PublicContentComponents extends MemberSearchComponents {
   /** Undefined without `access`. */
   readonly roots?: Pick<PublicRoots, 'flush' | 'hasDenyRules' | 'settle'> | undefined
   readonly content: Pick<IpfsContent, 'open'>
+  readonly watch?: Pick<IpfsWatch, 'check' | 'error'>
   /** Remembers a removal across restarts, although the log of this peer may lack it. */
   readonly removal?: { readonly isRemoved: boolean }
 }
@@ -52,6 +54,8 @@ const CACHE_LIMIT = { maxSize: 10_000, sizeCalculation: () => 1 }
 const MAX_NODE_LOOKUPS = 4
 /** How long a search waits for the revision of the peer that asks. */
 const BEHIND_MS = 1_000
+/** A node that is back responds within this time. */
+const RECHECK_MS = 50
 /**
  * The empty block. Clients read it to test a gateway
  * (https://specs.ipfs.tech/http-gateways/trustless-gateway/#dedicated-probe-paths). Without a pin, other identity CIDs
@@ -131,11 +135,12 @@ export class PublicContent implements Startable {
    *   waited for that.
    * @throws {NotFoundError} the same error for private, removed and unknown CIDs.
    * @throws {NoLeaderError} for every CID, until this peer has caught up after its start, and after its removal. A pin
-   *   may have become private.
+   *   may have become private. Also instead of each `NotFoundError`, while this peer is cut off or behind.
    * @throws {OverloadedError} instead of each `NotFoundError`, while a member searches the public pins of a Kubo, or is
-   *   busy.
+   *   busy. Also for every CID, while the IPFS node of this peer is down.
    */
   async open(root: CID, options: PublicOpenOptions = {}): Promise<DagReader> {
+    await this.#requireNode()
     let cache = this.#cache
     const denyChanges = this.#denyChanges
     let grant = await this.#grantOf(root, options)
@@ -176,15 +181,24 @@ export class PublicContent implements Startable {
 
   /** Responds to the `MemberSearch` of another peer. */
   async search(cids: readonly CID[], { minRevision, signal }: ReadOptions): Promise<readonly Search[]> {
+    await this.#requireNode()
     await waitBriefly(this.#components.consensus.find([], { minRevision, signal }), BEHIND_MS)
     return await Promise.all(cids.map((cid) => this.#searchHere(cid, { signal })))
+  }
+
+  /** @throws {OverloadedError} when the IPFS node is known to be down, so that nobody waits for it. */
+  async #requireNode(): Promise<void> {
+    const { watch } = this.#components
+    if (watch === undefined) return
+    if (watch.error !== null) await waitBriefly(watch.check(), RECHECK_MS)
+    if (watch.error !== null) throw new OverloadedError('the IPFS node of this peer does not answer; use another peer')
   }
 
   /** @param before - the grant of a running read. Its links may have left the cache of `PublicBlocks`. */
   async #grantOf(cid: CID, options: PublicOpenOptions, before?: Grant): Promise<Grant> {
     const { signal, isSite, isOneBlock = false } = options
     if (!(this.#hasCaughtUp || isSite === true) || this.#isAbsent || this.#components.removal?.isRemoved === true) {
-      throw new NoLeaderError('this peer is not up to date; use another peer')
+      throw notUpToDate()
     }
     if (cid.equals(PROBE) || (isOneBlock && isInlined(cid))) return { cid, mode: 'direct' }
     const earlier = before?.mode === 'recursive' ? [before.cid] : []
@@ -192,11 +206,12 @@ export class PublicContent implements Startable {
     // A direct pin is enough if the caller follows no links.
     if (known !== undefined && (known.mode === 'recursive' || isOneBlock || cid.code === RAW)) return known
 
-    await catchUp(this.#components.consensus, { signal })
+    const isUpToDate = await catchUp(this.#components.consensus, { signal })
     const searches: Search[] = []
     const grant = await this.#findGrant(cid, (each) => this.#searchEverywhere(each, searches, { signal }), { signal })
-    if (grant === undefined) throw searches.some(({ isBusy }) => isBusy) ? stillSearching() : notPublic()
-    return grant
+    if (grant !== undefined) return grant
+    if (!isUpToDate) throw notUpToDate()
+    throw searches.some(({ isBusy }) => isBusy) ? stillSearching() : notPublic()
   }
 
   async #findGrant(
@@ -281,6 +296,10 @@ function isInlined({ multihash }: CID): boolean {
 
 function stillSearching(): OverloadedError {
   return new OverloadedError('this peer is searching its public pins; repeat the request later')
+}
+
+function notUpToDate(): NoLeaderError {
+  return new NoLeaderError('this peer is not up to date; use another peer')
 }
 
 function notPublic(): NotFoundError {

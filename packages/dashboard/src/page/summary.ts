@@ -11,6 +11,7 @@ import {
   isSpare,
   nameOf,
   numberText,
+  obstacleTexts,
   type PeerOnNode,
   sharedNodeText,
   silentNames,
@@ -46,6 +47,7 @@ export function summaryOf({ status: { members, ...rest }, peers, copies }: Known
     blocked(status) ??
     unreachablePins(status, peers, copies) ??
     (off.length > 0 ? missingMachines(status, off, held, copies) : null) ??
+    stuck(status) ??
     (status.leader === null ? ELECTION : null) ??
     silent(status, peers) ??
     disconnected(status) ??
@@ -83,6 +85,12 @@ export function blocked(status: ClusterStatus): Summary | null {
   if (quorum.reachable >= quorum.size) return null
   const voters = members.filter(({ suffrage }) => suffrage === 'voter')
   const missing = silentNames(voters)
+  const obstacles = obstacleTexts(voters)
+  if (obstacles.length > 0) {
+    const reasons = [...obstacles, ...missing.map((name) => `${name} does not answer; start it again`)]
+    return problem('Nothing can be added or removed now', `${reasons.join('. ')}.`)
+  }
+
   const needed = quorum.size - quorum.reachable
   return problem(
     'Nothing can be added or removed now',
@@ -91,6 +99,14 @@ export function blocked(status: ClusterStatus): Summary | null {
       'A machine that runs may be cut off, for example without its relay: `pinset cluster status` shows the links. ' +
       'If the others are lost for good, see `pinset cluster recover --help`.',
   )
+}
+
+/** The case that machines run, but cannot take the changes of the cluster. */
+function stuck({ members }: ClusterStatus): Summary | null {
+  const texts = obstacleTexts(members.filter(({ obstacle }) => obstacle?.kind !== 'behind'))
+  if (texts.length === 0) return null
+  const who = texts.length === 1 ? 'One machine does' : `${texts.length} machines do`
+  return problem(`${who} not advance`, `${texts.join('. ')}.`)
 }
 
 /** The case that some pins are only on machines that do not answer. */

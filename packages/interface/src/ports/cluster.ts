@@ -447,6 +447,8 @@ export interface Cluster extends ClusterDenylist, ClusterPeers, ClusterPins, Clu
   /**
    * Afterwards, reads see every acknowledged write. Gives up after two seconds, and at once without a quorum. Never
    * rejects.
+   *
+   * @returns false if it has given up. Then a missing pin may exist.
    */
-  catchUp(options?: AbortOptions): Promise<void>
+  catchUp(options?: AbortOptions): Promise<boolean>
 }

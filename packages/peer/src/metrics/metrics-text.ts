@@ -84,7 +84,7 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
     ({ status }) => status.members.filter(({ suffrage }) => suffrage === 'voter').length,
   ],
   pinset_voters_reachable: [
-    'Number of voters that this peer hears, with itself.',
+    'Number of voters that this peer hears and that have no obstacle, with itself.',
     ({ status }) => status.quorum.reachable,
   ],
   pinset_quorum_size: ['Number of voters that are needed for a decision.', ({ status }) => status.quorum.size],
@@ -99,6 +99,13 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
   pinset_member_reachable: [
     '1 if this peer hears the member. A peer that may be away, and has no vote and no allocated pins, is missing here while it is off.',
     ({ status }) => status.members.map((each) => [labelsOf(each), each.reachable || (isSpare(each) ? null : false)]),
+  ],
+  pinset_member_obstacle: [
+    '1 for the reason why a reachable member does not keep up with the log. Missing for a member without an obstacle.',
+    ({ status }) =>
+      status.members.flatMap((each) =>
+        each.obstacle === undefined ? [] : [[{ ...labelsOf(each), obstacle: each.obstacle.kind }, 1] as const],
+      ),
   ],
   pinset_member_applied_index: [
     'The last log entry that the member has applied, as far as this peer knows. Members ask each other every 10 seconds.',

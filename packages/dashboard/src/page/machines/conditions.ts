@@ -1,6 +1,6 @@
 /** The state of each machine, in the words of the page. */
 import type { MemberStatus, PinCounts } from '@pinset/interface'
-import { countProgress, countText, damageText, isSpare, numberText } from '@pinset/model'
+import { countProgress, countText, damageText, isSpare, numberText, obstacleText } from '@pinset/model'
 
 import type { Mark } from '../copies.ts'
 import { isAlmostFull, type Known } from '../summary.ts'
@@ -21,9 +21,6 @@ export interface Condition {
 type State = Omit<Condition, 'member'>
 type Machines = Pick<Known, 'status' | 'peers'>
 
-/** The members ask each other only now and then, so a smaller difference says nothing. */
-const MAX_CHANGES_BEHIND = 1000
-
 /** The conditions of all members: the most urgent first, and then by name. */
 export function conditionsOf(known: Machines): Condition[] {
   return byName(known.status.members)
@@ -43,8 +40,11 @@ function silent(member: MemberStatus, { status: { quorum } }: Machines): State {
   return failed(`No answer${since}`, `Check its power and its network, and run \`pinset up\` there.${removal}`)
 }
 
-function running(member: MemberStatus, { status, peers }: Machines): State {
+function running(member: MemberStatus, { peers }: Machines): State {
   const info = peers.get(member.peerId)
+  const { obstacle } = member
+  if (obstacle?.kind === 'behind') return fine('arriving', 'Catching up')
+  if (obstacle !== undefined) return failed('Does not advance', `${obstacleText(member, obstacle)}.`)
   if (member.suffrage === 'learner' && member.wanted === 'voter') return fine('arriving', 'Catching up')
   if (info === undefined) return fine('unknown', 'Running')
   if (info.pins === null) return fine('arriving', 'Starting')
@@ -54,8 +54,7 @@ function running(member: MemberStatus, { status, peers }: Machines): State {
   if (isAlmostFull(info.storage)) {
     return warning('Disk almost full', 'Remove what you no longer need, and then see `pinset ipfs gc --help`.')
   }
-  const behind = status.commitIndex - Math.max(member.appliedIndex ?? 0, member.matchIndex ?? 0)
-  return behind > MAX_CHANGES_BEHIND ? fine('arriving', `${countText(behind, 'change')} behind`) : holding(info.pins)
+  return holding(info.pins)
 }
 
 function holding(pins: PinCounts): State {
