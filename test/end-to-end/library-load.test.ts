@@ -88,14 +88,14 @@ it('gives a distant node its vote between bursts of writes', async () => {
   expect((await first(burst)).failures).toBe(0)
 })
 
-it('keeps its leader through bursts of 3,000 commands that take a millisecond each', async () => {
-  const first = startNode({ mode: { kind: 'found' }, applyMs: 1 })
+it('keeps its leader through bursts of 2,000 commands that take 3 ms each', async () => {
+  const first = startNode({ mode: { kind: 'found' }, applyMs: 3 })
   const { addresses } = await first()
-  for (const _ of [2, 3]) startNode({ mode: { kind: 'join', addresses }, applyMs: 1 })
+  for (const _ of [2, 3]) startNode({ mode: { kind: 'join', addresses }, applyMs: 3 })
   await until('all vote', async () => countVoters(await first()) === 3)
 
   const { term } = (await first()).status
-  for (const _ of [1, 2, 3]) {
-    expect(await first({ count: 3_000, keys: 3_000, bytes: 2 })).toMatchObject({ failures: 0, status: { term } })
+  for (const _ of [1, 2]) {
+    expect(await first({ count: 2_000, keys: 2_000, bytes: 2 })).toMatchObject({ failures: 0, status: { term } })
   }
 })

@@ -5,6 +5,7 @@ const raft = 'packages/raft/src'
 const replica = 'packages/replica/src'
 const health = { file: 'packages/raft/test/health.test.ts' }
 const applier = { file: 'packages/replica/test/driver/applier.test.ts' }
+const lastingFaults = 'test/end-to-end/lasting-faults.test.ts'
 
 export const progressMutants: readonly Mutant[] = [
   {
@@ -126,5 +127,53 @@ export const progressMutants: readonly Mutant[] = [
     replace: 'this.#busyMs = 0',
     harm: 'A burst of slow commands deposes the leader.',
     test: applier,
+  },
+  {
+    id: 'progress-entry-has-too-many-commands',
+    file: `${replica}/writes/proposer.ts`,
+    find: ' || count === MAX_ENTRY_COMMANDS',
+    replace: '',
+    harm: 'One entry blocks a slow state machine for longer than an election timeout.',
+    test: { file: 'test/end-to-end/library-load.test.ts', name: 'keeps its leader' },
+  },
+  {
+    id: 'progress-stuck-voter-is-tolerated',
+    file: `${replica}/membership/quorum.ts`,
+    find: 'voters.filter(isWorking)',
+    replace: 'voters.filter((voter) => voter.reachable)',
+    harm: 'The status tolerates a failure that would stop all writes.',
+    test: { file: lastingFaults, name: 'hang on the leader' },
+  },
+  {
+    id: 'progress-stuck-voter-keeps-its-vote',
+    file: `${replica}/membership/member-progress.ts`,
+    find: " || (obstacle !== undefined && obstacle.kind !== 'behind')",
+    replace: '',
+    harm: 'A voter with a hanging disk is never replaced.',
+    test: { file: 'test/scenarios/peer/peers.test.ts', name: 'hanging-disk' },
+  },
+  {
+    id: 'progress-failed-snapshot-is-only-logged',
+    file: `${replica}/local-replica.ts`,
+    find: "this.progress.report('snapshot-failed', message)",
+    replace: 'void message',
+    harm: 'Nobody learns that the disk of a member is too full to catch up.',
+    test: { file: lastingFaults, name: 'does not fit' },
+  },
+  {
+    id: 'progress-cut-off-gateway-denies',
+    file: 'packages/api/src/public-gateway/create-gateway.ts',
+    find: 'throw isUncertain ?',
+    replace: 'throw false ?',
+    harm: 'Visitors get 404 for a name that the other peers serve.',
+    test: { file: lastingFaults, name: 'gateway' },
+  },
+  {
+    id: 'progress-gateway-waits-for-a-dead-node',
+    file: 'packages/cluster/src/privacy/public-content.ts',
+    find: 'if (watch === undefined) return',
+    replace: 'if (watch !== null) return',
+    harm: 'One hanging IPFS node delays the gateways of all peers.',
+    test: { file: lastingFaults, name: 'gateway' },
   },
 ]
