@@ -99,6 +99,41 @@ it('keeps 300 incomplete pins in a full store and after a crash, until they are 
   await until('the files are deleted', () => collect(peer).then(() => countOnDisk(peer, sound) === 0))
 })
 
+it('keeps the sound files of a damaged pin whose rest does not fit, until another peer has all of it', async () => {
+  await using cluster = await TestCluster.of(1)
+  const first = cluster.peer(1)
+  const [{ sound }] = createFolders(1, 50_000) as [Folder]
+  const lost = [leaf(900_000), leaf(900_000)]
+  const root = parent(...sound, ...lost)
+  await store(first, [root, ...sound, ...lost])
+  await pin(first, [root])
+  await until('the pin has a size', async () => {
+    return (await (await first.fetch(`/allocations/${root.cid.toString()}`)).text()).includes('"bytes"')
+  })
+
+  for (const block of packedBlocks(join(first.directory, 'ipfs'))) {
+    if (lost.some(({ cid }) => cid.equals(block.cid))) rot(block)
+  }
+  await first.cli('verify', '--content')
+  const small = await cluster.add()
+  await until('it has the sound files', async () => countOnDisk(small, sound) === 9)
+  await small.stop()
+  await store(first, lost.slice(0, 1))
+  await small.start({ PINSET_IPFS_STORAGE_MAX: '1MB' })
+  await until('the large block has arrived', async () => {
+    const response = await small.fetch(`/pins/${root.cid.toString()}?local=true`)
+    return /"bytes":9\d{5}\b|storage limit/u.test(await response.text())
+  })
+  // This write waits behind the one that does not fit.
+  await store(small, [leaf(16)])
+  await collect(small)
+  expect(countOnDisk(small, sound)).toBe(9)
+
+  await store(first, lost)
+  await first.must('retry')
+  await until('the files are deleted', () => collect(small).then(() => countOnDisk(small, sound) === 0))
+})
+
 it('keeps content that is pinned during the sweep', async () => {
   await using cluster = await TestCluster.of(1)
   const peer = cluster.peer(1)

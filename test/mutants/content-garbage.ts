@@ -60,6 +60,14 @@ export const garbageMutants: readonly Mutant[] = [
     test: { file: collections, name: 'while the peer looks it up' },
   },
   {
+    id: 'content-gc-gives-up-a-repair',
+    file: wantedRoots,
+    find: ' && pin.bytes === undefined',
+    replace: '',
+    harm: 'A repair that does not fit deletes the files that it has rescued.',
+    test: { file: 'test/end-to-end/incomplete-pins.test.ts', name: 'rest does not fit' },
+  },
+  {
     id: 'content-gc-trusts-an-allocation',
     file: wantedRoots,
     find: "responses[at]?.status === 'pinned'",

@@ -100,6 +100,18 @@ describe.each<[string, () => Promise<unknown>]>([
     expect(await readable(node.ipfs, small, large)).toEqual([true, false])
   })
 
+  it('counts the incomplete pins of all its steps for a quota', async () => {
+    const files = Array.from({ length: 600 }, () => leaf(1000))
+    const roots = files.map((block) => parent(block, leaf()))
+    const partBytes = 1000 + must(roots[0]).bytes.length
+    await store(node.ipfs, ...roots, ...files)
+    consensus.setQuota('alice', { maxBytes: 10_000 })
+    vi.spyOn(tracker.pace, 'putOffMs').mockReturnValue(60_000)
+    for (const root of roots) pinInBurst(root, {}, 'alice')
+    await collect()
+    expect((await readable(node.ipfs, ...files)).filter(Boolean)).toHaveLength(Math.floor(10_000 / partBytes))
+  })
+
   it('keeps content that is pinned while the peer looks it up', async () => {
     const block = leaf()
     await store(node.ipfs, block)

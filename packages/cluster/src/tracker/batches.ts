@@ -116,6 +116,6 @@ export async function pinWaiting({ consensus, ipfs, quotas, table }: JobContext,
       // The node has pinned a complete copy already, and its hand-over may be removing that pin now.
       return record === undefined || (queue === 'hand-over' && mode === record.pin.mode) ? [] : record
     })
-    await ipfs.pinStored(await quotas.admitStored(waiting, signal), { isThorough: true, signal })
+    await ipfs.pinStored(await quotas.admitStored(waiting, new Map(), signal), { isThorough: true, signal })
   }
 }

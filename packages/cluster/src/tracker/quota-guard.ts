@@ -40,6 +40,9 @@ interface StoredPart {
   readonly bytes: number
 }
 
+/** The incomplete pins that one garbage collection has kept so far, by `cidKey`. */
+export type AdmittedParts = Map<string, { readonly payer: string; readonly bytes: number }>
+
 type Arrived = Pick<Charge, 'bytes' | 'state'>
 
 /** Further stopped pins continue at their next regular attempt. */
@@ -68,8 +71,16 @@ export class QuotaGuard {
     return owners.map((payers) => payers.length > 0 && payers.every((owner) => free.get(owner) !== Infinity))
   }
 
-  /** The pins whose stored blocks may stay: those without a limit, and those whose stored blocks fit. */
-  async admitStored(records: readonly PinRecord[], signal: AbortSignal): Promise<readonly Pin[]> {
+  /**
+   * The pins whose stored blocks may stay: those without a limit, and those whose stored blocks fit.
+   *
+   * @param earlier - counts for the quotas too, and gets the newly admitted parts.
+   */
+  async admitStored(
+    records: readonly PinRecord[],
+    earlier: AdmittedParts,
+    signal: AbortSignal,
+  ): Promise<readonly Pin[]> {
     const { ipfs } = this.#context
     const areLimited = await this.areLimited(records)
     const pins = records.map(({ pin }) => pin)
@@ -85,13 +96,8 @@ export class QuotaGuard {
     }
     const recordOf = new Map(records.map((record) => [record.pin, record]))
     const parts = incomplete.map((pin, at) => ({ pin, owners: payersOf(recordOf.get(pin)), bytes: partSizes[at] ?? 0 }))
-    admitted.push(
-      ...(await this.#admitParts(
-        parts.filter(({ bytes }) => bytes > 0),
-        signal,
-      )),
-    )
-    return admitted
+    const stored = parts.filter(({ bytes }) => bytes > 0)
+    return [...admitted, ...(await this.#admitParts(stored, earlier, signal))]
   }
 
   /**
@@ -150,17 +156,24 @@ export class QuotaGuard {
   }
 
   /** Admits the smallest parts first, so that a pin over the quota costs no other pin its blocks. */
-  async #admitParts(parts: readonly StoredPart[], signal: AbortSignal): Promise<readonly Pin[]> {
+  async #admitParts(
+    parts: readonly StoredPart[],
+    earlier: AdmittedParts,
+    signal: AbortSignal,
+  ): Promise<readonly Pin[]> {
     if (parts.length === 0) return []
     await using view = await this.#context.consensus.state({ signal })
     const allOwners = parts.flatMap(({ owners }) => owners)
     const free = new Map(await freeBytesOf(view, allOwners))
+    for (const { pin } of parts) earlier.delete(cidKey(pin.cid))
+    for (const { payer, bytes } of earlier.values()) free.set(payer, (free.get(payer) ?? Infinity) - bytes)
 
     const admitted: Pin[] = []
     for (const { pin, owners, bytes } of parts.toSorted((a, b) => a.bytes - b.bytes)) {
       const payer = owners.find((owner) => bytes <= (free.get(owner) ?? Infinity))
       if (payer === undefined) continue
       free.set(payer, (free.get(payer) ?? Infinity) - bytes)
+      earlier.set(cidKey(pin.cid), { payer, bytes })
       admitted.push(pin)
     }
     return admitted

@@ -2,8 +2,8 @@
  * Tells one garbage collection what the pinset wants. Each pin protects its stored blocks, complete or not, unless:
  *
  * - it is over its quota,
- * - it does not fit into this peer, or
- * - it is allocated to other peers, and one of them has a complete copy.
+ * - another peer has a complete copy, and the pin is not allocated here or does not fit here, or
+ * - it does not fit here, and no peer has ever had all of it.
  */
 import { pinsetPages } from '@pinset/consensus'
 import type { PeerId, Pin, PinMode, PinRecord, WantedPin, WantedRoots } from '@pinset/interface'
@@ -12,6 +12,7 @@ import type { CID } from 'multiformats/cid'
 
 import { splitList, STATUS } from '../rpc/methods.ts'
 import { BATCH_ROWS, type JobContext } from './jobs.ts'
+import type { AdmittedParts } from './quota-guard.ts'
 
 /** A peer that cannot catch up must still be able to free its disk. */
 const CATCH_UP_MS = 5_000
@@ -22,6 +23,8 @@ export class PinsetRoots implements WantedRoots {
   readonly #signal: AbortSignal
   /** A collection has many steps, and waits only once for a peer that does not respond. */
   readonly #silent = new Set<PeerId>()
+  readonly #tooLarge = new Set<string>()
+  readonly #admittedParts: AdmittedParts = new Map()
   #nextCatchUpMs = 0
 
   constructor(context: JobContext, signal: AbortSignal) {
@@ -29,13 +32,15 @@ export class PinsetRoots implements WantedRoots {
     this.#signal = signal
   }
 
-  async find(cids: readonly CID[]): Promise<readonly (PinMode | undefined)[]> {
+  async find(cids: readonly CID[], tooLarge: readonly CID[]): Promise<readonly (PinMode | undefined)[]> {
     const { consensus } = this.#context
     const modes = new Map<string, PinMode>()
     const keep = ({ cid, mode }: Omit<WantedPin, 'name'>): void => {
       const key = cidKey(cid.toV1())
       if (modes.get(key) !== 'recursive') modes.set(key, mode)
     }
+
+    for (const cid of tooLarge) this.#tooLarge.add(cidKey(cid.toV1()))
 
     // The pinset may change while this function waits.
     const unsubscribe = consensus.events.on('pin:apply', ({ changes }) => {
@@ -92,23 +97,35 @@ export class PinsetRoots implements WantedRoots {
     const pins = records.map(({ pin }) => pin)
 
     const rows = await table.find(pins.map(({ cid }) => cid))
-    const safeElsewhere = await this.#findPinnedByHolders(pins.filter((pin) => !settings.isAllocatedHere(pin)))
-    const needed = records.filter(({ pin }, at) => rows[at]?.errorCode !== 'ERR_NO_SPACE' && !safeElsewhere.has(pin))
-    return await quotas.admitStored(needed, this.#signal)
+    const tooLarge = new Set(
+      pins.filter(({ cid }, at) => rows[at]?.errorCode === 'ERR_NO_SPACE' || this.#tooLarge.has(cidKey(cid.toV1()))),
+    )
+    const safeElsewhere = await this.#findPinnedByHolders(
+      pins.filter((pin) => tooLarge.has(pin) || !settings.isAllocatedHere(pin)),
+    )
+    // A pin gets its size from its first complete copy.
+    const isFailedDownload = (pin: Pin): boolean => tooLarge.has(pin) && pin.bytes === undefined
+
+    const needed = records.filter(({ pin }) => !safeElsewhere.has(pin) && !isFailedDownload(pin))
+    return await quotas.admitStored(needed, this.#admittedParts, this.#signal)
   }
 
-  /** The pins for which an allocated peer reports `pinned`. */
+  /** The pins for which another allocated peer reports `pinned`. */
   async #findPinnedByHolders(pins: readonly Pin[]): Promise<ReadonlySet<Pin>> {
+    const { consensus, jobs } = this.#context
+    const members = consensus.peers().membership.members.map(({ peerId }) => peerId)
+    const holdersOf = ({ allocations }: Pin): readonly PeerId[] => (allocations.length === 0 ? members : allocations)
+
     const pinned = new Set<Pin>()
     const ask = async (holder: PeerId): Promise<void> => {
-      for (const page of splitList(pins.filter(({ allocations }) => allocations.includes(holder)))) {
+      for (const page of splitList(pins.filter((pin) => holdersOf(pin).includes(holder)))) {
         const cids = page.map(({ cid }) => cid)
         const responses = await this.#context.rpc.call(holder, STATUS, cids, { signal: this.#signal })
         for (const pin of page.filter((_, at) => responses[at]?.status === 'pinned')) pinned.add(pin)
       }
     }
 
-    const holders = new Set(pins.flatMap(({ allocations }) => allocations).filter((id) => !this.#silent.has(id)))
+    const holders = new Set(pins.flatMap(holdersOf).filter((id) => id !== jobs.peerId && !this.#silent.has(id)))
     await Promise.all([...holders].map((holder) => ask(holder).catch(() => this.#silent.add(holder))))
     return pinned
   }

@@ -191,9 +191,10 @@ export interface WantedRoots {
   /**
    * The built-in node asks this about the blocks of each step, just before it deletes them.
    *
+   * @param tooLarge - those of `cids` whose fetch has just failed for lack of space. The peer does not know that yet.
    * @returns for each CID the mode in which it is wanted, or undefined. Both versions of a CID count.
    */
-  find(cids: readonly CID[]): Promise<readonly (PinMode | undefined)[]>
+  find(cids: readonly CID[], tooLarge: readonly CID[]): Promise<readonly (PinMode | undefined)[]>
   /** All these roots, in pages. A Kubo needs them before it begins, because it cannot pause. */
   list(): AsyncIterable<readonly WantedPin[]>
 }

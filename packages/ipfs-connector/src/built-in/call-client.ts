@@ -74,13 +74,13 @@ export class CallClient {
     }
     const abort = (): void => cancel(signal?.reason)
     const timer = setTimeout(() => cancel(silence(this.#describe(name), idleTimeoutMs)), idleTimeoutMs)
-    const sendWanted = async (cids: readonly CID[]): Promise<void> => {
-      socket.send({ kind: 'wanted', id, modes: (await wanted?.find(cids)) ?? [] })
+    const sendWanted = async (cids: readonly CID[], tooLarge: readonly CID[]): Promise<void> => {
+      socket.send({ kind: 'wanted', id, modes: (await wanted?.find(cids, tooLarge)) ?? [] })
     }
     const receive = (message: CallMessage): void => {
       timer.refresh()
       if (message.kind === 'progress') onProgress?.(message.progress)
-      else if (message.kind === 'find-wanted') sendWanted(message.cids).catch(cancel)
+      else if (message.kind === 'find-wanted') sendWanted(message.cids, message.tooLarge).catch(cancel)
       else if (message.kind === 'result') resolve(message.result)
       else reject(messageToError(message))
     }

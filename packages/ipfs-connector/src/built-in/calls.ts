@@ -107,7 +107,12 @@ export type CallMessage =
   | { readonly kind: 'cancel'; readonly id: number }
   | { readonly kind: 'roots'; readonly id: number; readonly roots: readonly CID[] }
   // A garbage collection sends the blocks of its next step, and waits for the response. See `WantedRoots.find`.
-  | { readonly kind: 'find-wanted'; readonly id: number; readonly cids: readonly CID[] }
+  | {
+      readonly kind: 'find-wanted'
+      readonly id: number
+      readonly cids: readonly CID[]
+      readonly tooLarge: readonly CID[]
+    }
   | { readonly kind: 'wanted'; readonly id: number; readonly modes: readonly (PinMode | undefined)[] }
   | { readonly kind: 'progress'; readonly id: number; readonly progress: CallProgress }
   | { readonly kind: 'result'; readonly id: number; readonly result: unknown }

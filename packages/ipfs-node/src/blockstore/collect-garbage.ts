@@ -196,9 +196,9 @@ async function checkReferences({ db }: BlockStore, signal: AbortSignal): Promise
 async function runStep(store: BlockStore, ends: Ends, findWanted: CollectOptions['findWanted']): Promise<Step> {
   const plan = store.db.dryRun(() => planStep(store, ends))
 
-  // The peer learns only later that a pin has not fitted.
-  const asked = plan.filter((block) => canBePinned(block) && !store.hasNotFitted(block))
-  const modes = asked.length === 0 ? [] : await findWanted?.(asked.map(cidOfRow))
+  const asked = plan.filter(canBePinned)
+  const tooLarge = asked.filter((block) => store.hasNotFitted(block))
+  const modes = asked.length === 0 ? [] : await findWanted?.(asked.map(cidOfRow), tooLarge.map(cidOfRow))
   const wanted = new Map(asked.map(({ id }, at) => [id, modes?.[at]]))
 
   // Nothing may wait between the response and the deletion, because the peer may acknowledge a new pin at any time.

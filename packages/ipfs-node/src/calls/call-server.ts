@@ -136,8 +136,8 @@ class Connection {
       },
       write: (bytes) => socket.write(bytes),
       read: (onRoots) => this.#read(onRoots),
-      findWanted: async (cids) => {
-        socket.send({ kind: 'find-wanted', id, cids })
+      findWanted: async (cids, tooLarge) => {
+        socket.send({ kind: 'find-wanted', id, cids, tooLarge })
         return await raceSignal(new Promise((resolve) => this.#onWanted.set(id, resolve)), controller.signal)
       },
     }
