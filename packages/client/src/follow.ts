@@ -24,7 +24,8 @@ export type FollowedEvent =
  * Ends when the signal is aborted.
  *
  * @param connect - called before each connection, because the peer may have a new address after a restart.
- * @throws {UnauthorizedError} {InvalidRequestError} when the peer refuses the request.
+ * @throws {UnauthorizedError} when the peer refuses the credentials.
+ * @throws {InvalidRequestError} when the peer refuses the options.
  */
 export async function* follow(
   connect: () => PinsetClient | Promise<PinsetClient>,

@@ -174,7 +174,8 @@ export interface RequestCalls {
   /**
    * Makes the cluster keep a copy of a name or a list, as `Follows.add` does. A write; needs the scope `admin`.
    *
-   * @throws {SourceError} {NotFoundError} when the source cannot be read now.
+   * @throws {SourceError} when the source cannot be read now.
+   * @throws {NotFoundError} when the name of the source has no record.
    * @throws {RefusedError} when the name is in use.
    */
   addFollow(follow: NewFollow, options?: AbortOptions): Promise<Written>

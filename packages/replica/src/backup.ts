@@ -39,7 +39,8 @@ export async function* encodeBackup(snapshot: StateSnapshot): AsyncGenerator<Uin
 /**
  * Creates the databases for the only member of a new cluster. See `restoreStorage`.
  *
- * @throws {CorruptError} {UpgradeRequiredError}
+ * @throws {CorruptError} when the backup is damaged or incomplete.
+ * @throws {UpgradeRequiredError} when a newer release has written the backup.
  */
 export async function restoreBackup(
   environment: KeyValueEnvironment,

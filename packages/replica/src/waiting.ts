@@ -35,7 +35,9 @@ export class Conditions {
    * Resolves true once `isMet()`, and false at the deadline.
    *
    * @param isMet - must be fast and change nothing: it is called after every change.
-   * @throws {OverloadedError} {StoppedError} and the signal's reason
+   * @throws {OverloadedError} when too many calls are waiting.
+   * @throws {StoppedError} when the replica has stopped.
+   * @throws the reason of the signal when it is aborted.
    */
   async until(isMet: () => boolean, { deadlineMs = Infinity, signal }: WaitOptions = {}): Promise<boolean> {
     signal?.throwIfAborted()

@@ -155,7 +155,8 @@ export interface ListReader {
  * Reads only the blocks that differ. The result also has the unchanged entries of these blocks.
  * `next` may be malformed: it is sound only if `updateList` makes its root from the result.
  *
- * @throws {SourceError} {UnixfsError} when `next` is too large, has lost all its pins, or is no tree of folders.
+ * @throws {SourceError} when `next` is too large or malformed, or has lost all its pins.
+ * @throws {UnixfsError} when `next` is no tree of folders.
  */
 export async function diffLists(
   old: ListReader | undefined,

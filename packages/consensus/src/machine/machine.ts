@@ -89,7 +89,8 @@ function prepareCommand(
 
 /**
  * @param cid - names the pin in a list.
- * @throws {RefusedError} {TypeError}
+ * @throws {RefusedError} when `admit` has returned a reason to refuse the pin.
+ * @throws {TypeError} when `admit` has returned neither a text nor undefined.
  */
 function checkAdmitted(reason: unknown, cid: CID | null): void {
   if (reason === undefined) return

@@ -99,7 +99,8 @@ export interface Follows {
    * Checks the source, and follows it. The first poll begins at once. For the same name and source, the call changes
    * only the given options.
    *
-   * @throws {SourceError} {NotFoundError} when the source cannot be read now.
+   * @throws {SourceError} when the source cannot be read now.
+   * @throws {NotFoundError} when the name of the source has no record.
    * @throws {RefusedError} when the name is in use, or there are too many follows.
    */
   add(follow: NewFollow, options?: AbortOptions): Promise<Written>

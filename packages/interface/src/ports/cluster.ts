@@ -315,7 +315,8 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
   /**
    * Throws the errors that `pin` would throw for these options, to find them before an upload.
    *
-   * @throws {InvalidRequestError} {RefusedError}
+   * @throws {InvalidRequestError} when an option is not valid.
+   * @throws {RefusedError} when the cluster has too few peers for the replication factor.
    */
   checkPinOptions(options: PinOptions): void
   /**

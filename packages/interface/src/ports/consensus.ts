@@ -208,7 +208,8 @@ export interface Consensus extends Replication {
    * Adds or removes a user, or sets a quota. Resolves when the change is applied on this peer.
    *
    * @returns the outcome `refused` if the name of a new user is in use, or the user to remove does not exist.
-   * @throws {NoLeaderError} {CommitOutcomeUnknownError} as `logPin`.
+   * @throws {NoLeaderError} when no leader was found in time. Nothing has changed.
+   * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
    */
   logUserChange(change: UserChange, options?: AbortOptions): Promise<Committed<UserOutcome>>
 
@@ -219,7 +220,8 @@ export interface Consensus extends Replication {
    *
    * @returns the outcome `refused` if the domain serves another name and may not be replaced, or the domain to remove
    *   does not exist.
-   * @throws {NoLeaderError} {CommitOutcomeUnknownError} as `logPin`.
+   * @throws {NoLeaderError} when no leader was found in time. Nothing has changed.
+   * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
    */
   logDomainChange(change: DomainChange, options?: AbortOptions): Promise<Committed<UserOutcome>>
   /** The domains in the applied state, by host name. Reads only memory. */

@@ -165,7 +165,8 @@ export interface Replication extends Startable {
    * @throws {PeerUnreachableError} when no peer responds at the address.
    * @throws {InvalidRequestError} when another peer responds at the address.
    * @throws {RefusedError} when the peer belongs to another cluster, or still takes part with another database.
-   * @throws {NoLeaderError} {CommitOutcomeUnknownError} as any other write.
+   * @throws {NoLeaderError} when no leader was found in time. Nothing has changed.
+   * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
    */
   addPeer(address: MultiaddrText, options?: AbortOptions): Promise<Written & { readonly peerId: PeerId }>
   /**
@@ -174,7 +175,8 @@ export interface Replication extends Startable {
    * @throws {NotFoundError} when the peer is not a member.
    * @throws {RefusedError} when the peer is the last voter, or too few of the other voters are reachable. Nothing was
    *   proposed.
-   * @throws {NoLeaderError} {CommitOutcomeUnknownError} as any other write.
+   * @throws {NoLeaderError} when no leader was found in time. Nothing has changed.
+   * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
    */
   rmPeer(peerId: PeerId, options?: RemoveOptions): Promise<Written>
   /**
@@ -191,7 +193,8 @@ export interface Replication extends Startable {
    *
    * @throws {NotFoundError} when there is no such invitation.
    * @throws {RefusedError} when there are too many invitations, or the last change of the secret is not finished.
-   * @throws {NoLeaderError} {CommitOutcomeUnknownError} as any other write.
+   * @throws {NoLeaderError} when no leader was found in time. Nothing has changed.
+   * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
    */
   changeSettings(change: SettingsChange, options?: AbortOptions): Promise<Written>
 

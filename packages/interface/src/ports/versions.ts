@@ -161,13 +161,15 @@ export interface ClusterVersions {
   /**
    * Changes the given options. A new `keep` of the newest version also prunes its name.
    *
-   * @throws {NotFoundError} {RefusedError}
+   * @throws {NotFoundError} when there is no such request.
+   * @throws {RefusedError} when the cluster does not accept the new options.
    */
   changeRequest(id: string, change: RequestChange, options?: RequestWriteOptions): Promise<RequestResult>
   /**
    * Removes a request: at once, or when the request `successor` is verified.
    *
-   * @throws {NotFoundError} {RefusedError}
+   * @throws {NotFoundError} when there is no such request.
+   * @throws {RefusedError} when the request must stay, for example because its successor is missing or partial.
    */
   rmRequest(
     id: string,

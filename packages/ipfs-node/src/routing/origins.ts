@@ -33,7 +33,8 @@ export class Origins {
   /**
    * @param address - the multiaddr of a gateway, or one that ends with the id of a node.
    * @returns the name by which Bitswap knows the node or the gateway.
-   * @throws {NodeError} {SourceError} when the address is wrong or cannot be reached.
+   * @throws {NodeError} when the address is wrong, the node cannot be reached, or too many dials run.
+   * @throws {SourceError} when the gateway cannot be used.
    */
   async connect(address: string): Promise<string> {
     let dial = this.#dials.get(address)

@@ -94,7 +94,8 @@ export function encodeMembershipEntry({ next, ...entry }: MembershipEntry): Uint
 
 /**
  * @param maxVersion - the highest version that this peer can apply.
- * @throws {UpgradeRequiredError} {CorruptError}
+ * @throws {UpgradeRequiredError} when the version is above `maxVersion`, or the operation is unknown.
+ * @throws {CorruptError} when the entry cannot be decoded.
  */
 export function decodeMembershipEntry(data: Uint8Array, maxVersion = Infinity): MembershipEntry {
   const known = versionOnly.decode(data)

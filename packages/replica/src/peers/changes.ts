@@ -189,7 +189,8 @@ function refusalError({ why, reason }: MembershipDecision & { readonly kind: 're
 /**
  * The new peer at this address, as it describes itself.
  *
- * @throws {InvalidRequestError} {RefusedError} it cannot be added to this cluster.
+ * @throws {InvalidRequestError} when another peer responds at the address.
+ * @throws {RefusedError} when the peer belongs to another cluster, or this cluster was recovered without it.
  */
 export async function newcomerAt(
   address: MultiaddrText,

@@ -67,7 +67,10 @@ export function encodeChunk(chunk: SnapshotChunk): Uint8Array {
   return chunkMessage.encode({ version: FORMAT_VERSION, sequence, kind, payload, checksum })
 }
 
-/** @throws {UpgradeRequiredError} {CorruptError} */
+/**
+ * @throws {UpgradeRequiredError} when the chunk has an unknown format.
+ * @throws {CorruptError} when the chunk cannot be decoded, or its checksum is wrong.
+ */
 export function decodeChunk(bytes: Uint8Array): SnapshotChunk {
   const { version } = versionOnly.decode(bytes)
   if (version !== FORMAT_VERSION) {
@@ -178,7 +181,8 @@ export class SnapshotVerifier {
   /**
    * Check the next chunk. Returns its rows, which are none for the last chunk.
    *
-   * @throws {UpgradeRequiredError} {CorruptError}
+   * @throws {UpgradeRequiredError} when the chunk has an unknown format.
+   * @throws {CorruptError} when the chunk is damaged, or does not fit the earlier chunks.
    */
   accept(chunk: Uint8Array): readonly Row[] {
     const decoded = decodeChunk(chunk)

@@ -72,7 +72,8 @@ export function checkTables({ tables }: Pick<StateMachine<unknown, unknown>, 'ta
 /**
  * Call this in a transaction.
  *
- * @throws {StateMachineError} {CorruptError}
+ * @throws {StateMachineError} when `apply` of the state machine throws.
+ * @throws {CorruptError} when the stored state is damaged.
  */
 export function applyEntry<Command, Outcome>(
   machine: StateMachine<Command, Outcome>,

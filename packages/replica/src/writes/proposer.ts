@@ -82,7 +82,10 @@ export class Proposer<Command> {
     for (const { respond } of this.#waiting.splice(0)) respond({ kind: 'not-now', detail })
   }
 
-  /** @throws {NoLeaderError} {RefusedError} */
+  /**
+   * @throws {NoLeaderError} when this peer does not lead, or accepts no more proposals.
+   * @throws {RefusedError} when the sender of the request is not a member.
+   */
   #checkLeading({ peerId, storageId }: RequestId): void {
     const { isLeader, peerset } = this.#replica
     if (!isLeader || this.#closed !== '') throw new NoLeaderError(this.#closed || 'this peer does not lead')

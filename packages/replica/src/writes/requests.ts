@@ -88,7 +88,10 @@ export class Requests<Command> {
   /**
    * Resolves once this peer has applied the response.
    *
-   * @throws {NoLeaderError} {OverloadedError} {RefusedError} {InvalidRequestError} nothing has changed.
+   * @throws {NoLeaderError} when no leader was found in time. Nothing has changed.
+   * @throws {OverloadedError} when too many requests are waiting. Nothing has changed.
+   * @throws {RefusedError} when the cluster refuses the request. Nothing has changed.
+   * @throws {InvalidRequestError} when the request is not valid. Nothing has changed.
    * @throws {CommitOutcomeUnknownError} the request may have taken effect.
    */
   ask(asked: Asked<Command>, signal?: AbortSignal): Promise<Responded> {
