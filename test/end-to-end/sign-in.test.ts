@@ -1,12 +1,14 @@
 /** The way from the output of `npm start` and `pinset up` to the web page of an administrator, in a browser. */
+import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { join } from 'node:path'
 import type { Browser, Locator, Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
 import { hasTerminal, TestTerminal } from '../../packages/cli/test/terminal.ts'
 import { complaintsOf, expectAccessible, hasBrowser, launchBrowser } from './browser.ts'
-import { TestCluster, type TestPeer } from './harness.ts'
+import { inlineCidOf, TestCluster, type TestPeer } from './harness.ts'
 import { writeFiles } from './sample-files.ts'
 
 const SCRIPT = join(import.meta.dirname, '..', '..', 'scripts', 'local-cluster.ts')
@@ -85,6 +87,33 @@ describe.skipIf(!hasBrowser)('signing in on the machine of a peer', () => {
     await button('Invite a machine').waitFor()
   })
 
+  it.each(['wrong', 'pinset_wrong'])('refuses the token %s, and goes on after Escape', async (token) => {
+    await page.goto(peer.runFile.api)
+    await button('Sign in').click()
+    await page.getByLabel('Token').fill(token)
+    await button('Sign in').click()
+    await page.getByText('This token is wrong').waitFor()
+    expect(await page.evaluate('sessionStorage.length')).toBe(0)
+
+    await page.keyboard.press('Escape')
+    await peer.must('pin', 'add', inlineCidOf(token), '--name', token)
+    await link(token).waitFor()
+  })
+
+  it('offers to go on without the stored token of a removed user', async () => {
+    await page.goto(peer.runFile.api)
+    await button('Sign in').click()
+    await page.getByLabel('Token').fill(await peer.must('users', 'add', 'bob'))
+    await button('Sign in').click()
+    await button('Sign out bob').waitFor()
+    await peer.fetch('/users/bob', { method: 'DELETE' })
+    await page.reload()
+
+    await button('Cancel').click()
+
+    await page.getByRole('banner').getByRole('button', { name: 'Sign in' }).waitFor()
+  })
+
   it('opens files, and sites with absolute paths', async () => {
     const files = { 'index.html': '<body><script src="/a.js"></script>', 'a.js': 'document.write("it runs")' }
     await peer.must('add', writeFiles(cluster.directoryOf('app'), files))
@@ -113,5 +142,46 @@ describe.skipIf(!hasBrowser)('signing in on the machine of a peer', () => {
     expect((await peer.fetch('/id', init)).status).toBe(401)
     await page.getByRole('banner').getByRole('button', { name: 'Sign in' }).waitFor()
     expect(peer.log).not.toContain('pinset_')
+  })
+
+  it('completes a removal at the sign-out, and then shows only a dialog that Escape does not close', async () => {
+    await peer.stop()
+    await peer.start({ PINSET_API_REQUIRE_LOGIN: 'true' })
+    for (const name of ['letter', 'draft']) await peer.must('pin', 'add', inlineCidOf(name), '--name', name)
+    await page.goto(peer.signInUrl)
+    await link('draft').click()
+    await page.getByRole('button', { name: /^Remove/u }).click()
+    await link('letter').waitFor()
+
+    await button('Sign out local').click()
+    await page.getByLabel('Token').waitFor()
+    expect(await page.content()).not.toMatch(/letter|draft|Connected to/u)
+    await expect.poll(() => peer.must('ls'), { timeout: 20_000 }).not.toContain('draft')
+
+    for (let count = 0; count < 3; count += 1) await page.keyboard.press('Escape')
+    await page.getByLabel('Token').fill(peer.token)
+    await button('Sign in').click()
+    await link('letter').waitFor()
+  })
+
+  it('loads no code from a program that has taken the port, and asks for no token', async () => {
+    await peer.must('pin', 'add', inlineCidOf('diary'), '--name', 'diary')
+    await page.goto(peer.signInUrl)
+    await link('diary').waitFor()
+    await peer.kill()
+
+    const destinations = new Set<unknown>()
+    await using stranger = createServer(({ headers }, response) => {
+      destinations.add(headers['sec-fetch-dest'])
+      response.writeHead(401, { connection: 'close', 'content-type': 'text/html' }).end('<h1>A false page</h1>')
+    })
+    await once(stranger.listen(Number(new URL(peer.runFile.api).port), '127.0.0.1'), 'listening')
+    await page.getByRole('heading', { name: /Sign in again|A false page/u }).waitFor()
+    stranger.closeAllConnections()
+
+    expect(destinations).not.toContain('document')
+    expect(destinations).not.toContain('script')
+    expect(await page.evaluate('sessionStorage.length')).toBe(0)
+    expect(await link('diary').or(page.getByLabel('Token')).count()).toBe(0)
   })
 })

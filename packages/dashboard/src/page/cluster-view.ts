@@ -39,6 +39,12 @@ export class ClusterView {
     }
   }
 
+  clear(): void {
+    this.status.value = null
+    this.peers.value = new Map()
+    this.copies.value = null
+  }
+
   async readStatus(signal: AbortSignal): Promise<void> {
     this.status.value = await client.cluster({ signal })
   }

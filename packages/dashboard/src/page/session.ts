@@ -1,17 +1,19 @@
 /** The connection to the peer that has sent this page, and the credentials of the person who uses it. */
 import { createClient } from '@pinset/client'
-import { PAGE_TOKEN_PREFIX, type Permission, SIGN_IN_FRAGMENT, type User } from '@pinset/interface'
+import { PAGE_TOKEN_PREFIX, type Permission, SIGN_IN_FRAGMENT, UnauthorizedError, type User } from '@pinset/interface'
 import { attempt, includesScope } from '@pinset/model'
-import { type ReadonlySignal, type Signal, signal } from '@preact/signals'
+import { batch, type ReadonlySignal, type Signal, signal } from '@preact/signals'
 
-export interface Credentials {
+interface Credentials {
   /** Only a password needs a name. Empty: `token` is a token. */
   readonly name: string
   readonly token: string
 }
 
 /** The browser forgets this when the tab is closed. One host may serve several clusters below different paths. */
-const STORAGE_KEY = `pinset-credentials ${location.pathname}`
+const STORAGE_KEY = `pinset-token ${location.pathname}`
+
+const UNKNOWN_USER: Pick<User, 'name' | 'owner' | 'scope'> = { name: '', owner: '', scope: 'pin' }
 
 /** Everybody reads the signals of a part, but only the part changes them. */
 export type Part<Class> = {
@@ -19,27 +21,37 @@ export type Part<Class> = {
 }
 
 class Session {
-  readonly credentials = signal(attempt(saved) ?? null)
+  /** Null: nobody has signed in. */
+  readonly token = signal(attempt(() => sessionStorage.getItem(STORAGE_KEY)) ?? null)
   /** True if the peer has refused a request because it needs other credentials, or the person wants to sign in. */
   readonly isLocked = signal(false)
   /** The message with which the peer has refused the credentials. Empty: there is none. */
   readonly refusal = signal('')
   /** The name is empty until the peer has said who this person is. An empty owner means the administrators. */
-  readonly user = signal<Pick<User, 'name' | 'owner' | 'scope'>>({ name: '', owner: '', scope: 'pin' })
+  readonly user = signal(UNKNOWN_USER)
   /** The person has a page token, but the peer would also show content without it. */
   readonly isTokenOptional = signal(false)
+  /** The page token was refused. So the peer has stopped, and another program may have its port now. */
+  readonly hasPeerStopped = signal(false)
+  /** Grows with each sign-out. The page then forgets all that it has read. */
+  readonly signOuts = signal(0)
+  /** Aborted at the sign-out, so that the next person sees no late response. */
+  #requests = new AbortController()
 
-  /** Takes the token of `sign-in.html` out of the address. With other tokens, any link could change the user. */
+  /**
+   * `sign-in.html` opens this page with a page token in the address. Signs in with it, and removes it from the address.
+   * Tokens of users are ignored there. Otherwise, a user could send a link that signs its reader in as this user.
+   */
   constructor() {
     if (!location.hash.startsWith(`${SIGN_IN_FRAGMENT}${PAGE_TOKEN_PREFIX}`)) return
 
     const token = location.hash.slice(SIGN_IN_FRAGMENT.length)
     history.replaceState(null, '', location.pathname)
-    this.signIn({ name: '', token })
+    this.#useToken(token)
   }
 
   get #hasPageToken(): boolean {
-    return this.credentials.value?.token.startsWith(PAGE_TOKEN_PREFIX) === true
+    return this.token.value?.startsWith(PAGE_TOKEN_PREFIX) === true
   }
 
   /** `read`: open content, and make links to it. `pin`: remove pins. `admin`: invite machines and manage users. */
@@ -50,7 +62,6 @@ class Session {
   /** Asks the peer what this person may do. */
   async askScope(): Promise<void> {
     try {
-      await this.#replacePassword()
       if (this.#hasPageToken) {
         const response = await fetch(`${client.url}/version`, { method: 'HEAD', credentials: 'omit' })
         this.isTokenOptional.value = response.ok
@@ -62,60 +73,94 @@ class Session {
   }
 
   askForToken(): void {
+    this.hasPeerStopped.value = false
     this.isLocked.value = true
   }
 
-  signIn(credentials: Credentials): void {
-    sessionStorage.setItem(STORAGE_KEY, JSON.stringify(credentials))
-    this.credentials.value = credentials
-    this.isLocked.value = false
+  /** Goes on without a token. */
+  cancelSignIn(): void {
+    if (this.token.value === null) this.isLocked.value = false
+    else this.signOut()
   }
 
-  /** Loads the page again, so that the next person sees nothing of this one. */
+  /**
+   * Lets the peer check the credentials. The browser keeps only the token, never a password.
+   *
+   * @throws {UnauthorizedError} when the credentials are wrong.
+   */
+  async signIn(credentials: Credentials): Promise<void> {
+    const headers = { authorization: authorizationOf(credentials) }
+    const candidate = createClient({
+      url: client.url,
+      fetch: (url, init) => fetch(url, { ...init, headers, credentials: 'omit' }),
+    })
+    const token = await candidate.token({ signal: this.#requests.signal })
+
+    // A peer that needs no token ignores a made-up one, and returns it unchanged.
+    if (!token.startsWith('pinset_')) throw new UnauthorizedError('no user has these credentials')
+    this.#useToken(token)
+  }
+
+  /**
+   * Must not reload the page. If the peer has stopped, the browser would run the page of whoever has taken the port,
+   * and that page could steal later tokens.
+   */
   signOut(): void {
     sessionStorage.removeItem(STORAGE_KEY)
-    location.reload()
+    this.#requests.abort()
+    this.#requests = new AbortController()
+
+    batch(() => {
+      this.token.value = null
+      this.user.value = UNKNOWN_USER
+      this.refusal.value = ''
+      this.isTokenOptional.value = false
+      this.isLocked.value = false
+      this.signOuts.value += 1
+    })
   }
 
   authorization(): Readonly<Record<string, string>> {
-    const credentials = this.credentials.value
-    if (credentials === null) return {}
-    // `fetch` throws for a header with characters outside of Latin-1. No token has them.
-    if (credentials.name === '') return { authorization: `Bearer ${credentials.token.replaceAll(/[^!-~]/gu, '?')}` }
-    const bytes = new TextEncoder().encode(`${credentials.name}:${credentials.token}`)
-    return { authorization: `Basic ${btoa(String.fromCharCode(...bytes))}` }
+    const token = this.token.value
+    return token === null ? {} : { authorization: authorizationOf({ name: '', token }) }
   }
 
   /** Call this with the status of every response. */
   responded(status: number): void {
     if (status !== 401) return
 
-    this.isLocked.value = true
-    // The peer has restarted. The page goes on without a token, if the peer allows that.
-    if (this.#hasPageToken) this.signOut()
-  }
-
-  /** Links are signed with the token. And the browser need not keep a password. */
-  async #replacePassword(): Promise<void> {
-    const given = this.credentials.value
-    if (given === null || given.token.startsWith('pinset_')) return
-    const token = await client.token()
-    if (token !== '' && token !== given.token && this.credentials.value === given) this.signIn({ name: '', token })
+    if (this.#hasPageToken) {
+      // The page goes on without a token, if the peer allows that.
+      this.hasPeerStopped.value = true
+      this.signOut()
+    } else {
+      this.isLocked.value = true
+    }
   }
 
   async fetch(input: RequestInfo | URL, init: RequestInit = {}): Promise<Response> {
-    const headers = { ...(init.headers as Record<string, string>), ...this.authorization() }
+    const sentToken = this.token.value
+    // A pin is also removed when the person signs out or closes the page at once.
+    const keepalive = init.method === 'DELETE'
+    const signals = [init.signal ?? [], keepalive ? [] : this.#requests.signal].flat()
     const response = await fetch(input, {
       ...init,
-      headers,
+      headers: { ...(init.headers as Record<string, string>), ...this.authorization() },
       // Otherwise, some browsers open a login window of their own.
       credentials: 'omit',
-      // A pin is also removed when the person closes the page at once.
-      keepalive: init.method === 'DELETE',
+      keepalive,
+      signal: AbortSignal.any(signals),
     })
+
     if (response.status === 401) this.refusal.value = (await readMessage(response.clone())) ?? ''
-    this.responded(response.status)
+    if (this.token.value === sentToken) this.responded(response.status)
     return response
+  }
+
+  #useToken(token: string): void {
+    sessionStorage.setItem(STORAGE_KEY, token)
+    this.token.value = token
+    this.isLocked.value = false
   }
 }
 
@@ -124,8 +169,12 @@ export async function readMessage(response: Response): Promise<string | undefine
   return ((await response.json().catch(() => null)) as { readonly message?: string } | null)?.message
 }
 
-function saved(): Credentials | null {
-  return JSON.parse(sessionStorage.getItem(STORAGE_KEY) ?? 'null') as Credentials | null
+function authorizationOf({ name, token }: Credentials): string {
+  // `fetch` throws for a header with characters outside of Latin-1. No token has them.
+  if (name === '') return `Bearer ${token.replaceAll(/[^!-~]/gu, '?')}`
+
+  const bytes = new TextEncoder().encode(`${name}:${token}`)
+  return `Basic ${btoa(String.fromCharCode(...bytes))}`
 }
 
 export const session: Part<Session> = new Session()

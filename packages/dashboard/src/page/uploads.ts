@@ -32,6 +32,10 @@ export class Uploads {
     this.#onAdded = onAdded
   }
 
+  get isBusy(): boolean {
+    return this.all.value.some(({ state }) => state !== 'failed')
+  }
+
   add(all: readonly Chosen[]): void {
     const added = all.map((chosen, at): Upload => ({
       id: this.#lastId + 1 + at,
@@ -58,6 +62,10 @@ export class Uploads {
   remove({ id, controller }: Upload): void {
     controller.abort()
     this.all.value = this.all.value.filter((upload) => upload.id !== id)
+  }
+
+  clear(): void {
+    for (const upload of this.all.value) this.remove(upload)
   }
 
   async #run(): Promise<void> {

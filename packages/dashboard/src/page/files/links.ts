@@ -38,7 +38,7 @@ export function pageLinkTo(content: Content): string {
  * `localhost` has such origins. Undefined: the page has another address, or needs a token.
  */
 export function siteLinkTo(content: Content): string | undefined {
-  if (session.credentials.value !== null && !session.isTokenOptional.value) return undefined
+  if (session.token.value !== null && !session.isTokenOptional.value) return undefined
 
   const url = new URL(`${client.url}/ipfs/${content.pin.cid.toString()}`)
   if (content.path !== '' || !url.pathname.startsWith('/ipfs/') || url.protocol !== 'http:') return undefined
@@ -57,8 +57,8 @@ export function downloadLinkTo({ pin, path, name }: Content, format?: Archive): 
 
 /** A person without credentials is on the machine of the peer, and needs no signature. */
 function signed({ pin, path, name }: Content): string {
-  const token = session.credentials.value?.token
-  if (token === undefined) return `${client.url}/ipfs/${pin.cid.toString()}${encodePath(path)}`
+  const token = session.token.value
+  if (token === null) return `${client.url}/ipfs/${pin.cid.toString()}${encodePath(path)}`
   return `${client.url}${signedPath(token, { requestId: pin.id, path, expireAtMs: endOfTomorrow() }, name)}`
 }
 

@@ -28,14 +28,14 @@ export function Page(): JSX.Element {
   return (
     <>
       <header class="top row spread">
-        <a class="brand row" href="./">
+        <a class="brand row" href="#">
           <Icon name="logo" size={26} /> Pinset
         </a>
         <Tabs />
         <Connection />
       </header>
       <main class={cluster.contact.value === 'lost' ? 'is-old' : ''}>
-        {(place.value === null || cluster.contact.value !== 'live') && <Headline />}
+        {(place.value === null || status === null || cluster.contact.value !== 'live') && <Headline />}
         {tab.value === 'machines' && status !== null && <Machines status={status} />}
         {tab.value === 'users' && <Users />}
         {tab.value === 'files' && status !== null && place.value === null && <MachineBar status={status} />}
@@ -46,16 +46,24 @@ export function Page(): JSX.Element {
       <DropArea />
       <Dialog />
       <Toast />
-      {cluster.contact.value !== 'lost' && session.isLocked.value && <Login />}
+      {session.isLocked.value && !isPortInDoubt() && <Login />}
     </>
   )
+}
+
+/** Another program may have the port of a peer that has stopped. Then the page must not ask for a token. */
+function isPortInDoubt(): boolean {
+  return cluster.contact.value === 'lost' || session.hasPeerStopped.value
 }
 
 /** The machine that serves this page, and the person who has signed in. */
 function Connection(): JSX.Element {
   const here = cluster.here.value
-  const maySignIn = here !== undefined && session.credentials.value === null && !session.isLocked.value
+  const isConnected = here !== undefined && cluster.contact.value === 'live'
+  const maySignIn = isConnected && session.token.value === null && !session.isLocked.value
   const signOut = (): void => {
+    if (uploads.isBusy && !confirm('Sign out, and cancel the uploads?')) return
+
     notices.close()
     session.signOut()
   }
@@ -79,7 +87,7 @@ function Connection(): JSX.Element {
         </span>
       )}
       {maySignIn && <Button label="Sign in" look="plain" onClick={() => session.askForToken()} />}
-      {session.credentials.value !== null && (
+      {session.token.value !== null && (
         <Button label={`Sign out ${session.user.value.name}`} look="plain" onClick={signOut} />
       )}
     </p>
@@ -114,6 +122,15 @@ function Headline(): JSX.Element {
 }
 
 function summarize(): Summary {
+  if (session.isLocked.value && isPortInDoubt()) {
+    return {
+      tone: 'warning',
+      title: 'Sign in again',
+      detail:
+        'The peer has stopped or restarted. First make sure that it runs, with `pinset up`. Then open the link that this command prints, or reload this page.',
+    }
+  }
+
   const status = cluster.status.value
   if (cluster.contact.value === 'lost') {
     const here = cluster.here.value

@@ -19,7 +19,7 @@ export function openDialog(form: JSX.Element): void {
   content.value = form
 }
 
-function closeDialog(): void {
+export function closeDialog(): void {
   content.value = null
 }
 

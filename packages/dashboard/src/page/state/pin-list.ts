@@ -103,6 +103,18 @@ export class PinList {
     if (kind === 'begin' || kind === 'pin' || kind === 'unpin') this.#changeSoon()
   }
 
+  clear(): void {
+    this.#reading.abort()
+    this.#reading = new AbortController()
+
+    this.page.value = null
+    this.error.value = ''
+    this.#domains.value = []
+    this.filter.value = { kind: 'everything' }
+    this.#before = []
+    this.#isLong = false
+  }
+
   #begin(before: readonly ListedName[]): void {
     this.#before = before
     this.#reading.abort()

@@ -41,6 +41,10 @@ export class Removals {
     this.#all.value = new Map([...this.#all.value].filter(([other]) => other !== id))
   }
 
+  clear(): void {
+    this.#all.value = new Map()
+  }
+
   handle(event: ClusterEvent): void {
     if (event.kind !== 'pin') return
     for (const [id, { cid, changes, revision }] of this.#all.value) {
@@ -61,6 +65,9 @@ export class Removals {
       }
       removal.revision = (await client.rmRequest(id)).revision
     } catch (error) {
+      // After a sign-out, the next person must not see the title.
+      if (!this.has(id)) return
+
       this.cancel(id)
       notices.show(`${title} was not removed. ${reasonOf(error)}`)
     }

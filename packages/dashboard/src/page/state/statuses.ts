@@ -36,6 +36,10 @@ export class Statuses {
     this.all.value = new Map([...this.all.value, [cid.toString(), { ...info, peers }]])
   }
 
+  clear(): void {
+    this.all.value = new Map()
+  }
+
   async #ask(signal: AbortSignal): Promise<void> {
     if (this.#cids.length === 0) return
     const infos = await Array.fromAsync(client.statusAll({ cids: this.#cids, signal }))
