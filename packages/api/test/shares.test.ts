@@ -111,6 +111,14 @@ describe('the limits of the API', () => {
     expect(await fill(fixture.cluster, `${fixture.url}/allocations`, as(LOCAL_USER))).toBe(8)
   })
 
+  it('let programs without a token use all slots, but not the reserve of the administrator', async () => {
+    await using fixture = await start({ requireLogin: false, maxConcurrentLists: 8 })
+    const { cluster, url } = fixture
+
+    expect(await fill(cluster, `${url}/allocations`, {})).toBe(8)
+    expect(await fill(cluster, `${url}/allocations`, as(LOCAL_USER))).toBe(1)
+  })
+
   it('leave event streams for a third user', async () => {
     await using fixture = await start({ maxConcurrentFollowers: 4 })
     const held: number[] = []

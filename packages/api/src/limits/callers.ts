@@ -8,13 +8,14 @@ import { isLoopback } from '@pinset/model'
 import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
 
-import { type Caller, LOCAL_ADMINISTRATOR } from './shares.ts'
+import { type Caller, LOCAL_ADMINISTRATOR, LOCAL_PROGRAMS } from './shares.ts'
 
 type RequestHead = Pick<IncomingMessage, 'headers' | 'socket'>
 
 /** @param user - null: a program on this machine that needs no token. */
 export function userCaller(user: User | null): Caller {
-  return user === null || user.name === LOCAL_USER ? LOCAL_ADMINISTRATOR : [user.name]
+  if (user === null) return LOCAL_PROGRAMS
+  return user.name === LOCAL_USER ? LOCAL_ADMINISTRATOR : [user.name]
 }
 
 /** Somebody without a token at the API. All strangers together have the share of one user. */
@@ -33,7 +34,7 @@ export function linkCaller(request: RequestHead, signer: User): Caller {
  */
 export function visitorCaller(request: RequestHead): Caller {
   const address = clientAddress(request)
-  return isLoopback(address) ? LOCAL_ADMINISTRATOR : [address]
+  return isLoopback(address) ? LOCAL_PROGRAMS : [address]
 }
 
 /**

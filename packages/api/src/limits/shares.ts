@@ -12,15 +12,16 @@
  */
 export type Caller = readonly string[]
 
-/** May use all free slots, and has a reserve above the limit. */
-export const LOCAL_ADMINISTRATOR: Caller = []
+export const LOCAL_ADMINISTRATOR: Caller = ['local: administrator']
+export const LOCAL_PROGRAMS: Caller = ['local: programs without a token']
+
+/** Each of the two local callers may use all free slots, and has its own reserve: this part of the limit. */
 const RESERVE = 1 / 8
 
 export class Shares {
   readonly #max: number
   readonly #held = new Map<string, number>()
   #used = 0
-  #usedLocally = 0
 
   constructor(max: number) {
     this.#max = max
@@ -28,10 +29,11 @@ export class Shares {
 
   /** Whether this caller may take a slot now. */
   allows(caller: Caller): boolean {
-    let free = this.#max - this.#used
-    if (caller.length === 0) return free > 0 || this.#usedLocally < this.#max * RESERVE
-    for (const name of caller) free -= this.#held.get(name) ?? 0
-    return free > 0
+    const free = this.#max - this.#used
+    const held = caller.reduce((sum, name) => sum + (this.#held.get(name) ?? 0), 0)
+
+    const isLocal = caller === LOCAL_ADMINISTRATOR || caller === LOCAL_PROGRAMS
+    return isLocal ? free > 0 || held < this.#max * RESERVE : held < free
   }
 
   /** Call this only if `allows(caller)`, and call `release` once afterwards. */
@@ -56,7 +58,6 @@ export class Shares {
 
   #add(caller: Caller, slots: number): void {
     this.#used += slots
-    if (caller.length === 0) this.#usedLocally += slots
     for (const name of caller) {
       const held = (this.#held.get(name) ?? 0) + slots
       if (held === 0) this.#held.delete(name)
