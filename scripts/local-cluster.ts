@@ -124,13 +124,11 @@ function init(peer: number, invitation = ''): void {
   run(args, invitation)
 }
 
+/** Shows the messages of the command only if it fails, because its advice is for clusters of several machines. */
 function run(args: readonly string[], input = ''): string {
-  const done = spawnSync(process.execPath, [pinset, ...args], {
-    encoding: 'utf8',
-    input,
-    stdio: ['pipe', 'pipe', 'inherit'],
-  })
+  const done = spawnSync(process.execPath, [pinset, ...args], { encoding: 'utf8', input })
   if (done.status !== 0) {
+    process.stderr.write(done.error?.message ?? done.stderr)
     void stop(1)
     throw new Error(`pinset ${args[0] ?? ''} failed`)
   }
