@@ -19,7 +19,7 @@ export function isUnlocked(directory: string): boolean {
   return probeLock(directory) === 'free'
 }
 
-/** True if it is certain that this process holds the lock of the directory. */
+/** Whether the process with the id `pid` holds the lock of the directory. False if the lock cannot be read. */
 export function isLockedBy(directory: string, pid: number): boolean {
   try {
     return probeLock(directory) === 'held' && Number(readFileSync(join(directory, 'lock'), 'utf8')) === pid

@@ -43,7 +43,10 @@ declare module 'fastify' {
   }
 }
 
-/** Every account on the machine can send such requests. Unlike that of a user, this scope covers all owners. */
+/**
+ * The scope of a local request without a token. It is not `admin`, because every account on the machine can send such a
+ * request. The request reaches the pins of all owners, while a user with the scope `pin` reaches only their own pins.
+ */
 export const SCOPE_WITHOUT_TOKEN: Scope = 'pin'
 
 type Options = ApiSettings & { readonly cluster: Cluster }
@@ -190,7 +193,7 @@ function findUser(given: Credentials | null, { cluster }: Options): User | null 
 const REMOVED =
   'this peer was removed from its cluster, so it accepts only the token in its data directory. Use another peer, or run `pinset` on its machine without --api'
 const NEEDS_ADMINISTRATOR =
-  'this needs the token of an administrator, also on the machine of the peer. Run `pinset` with --data DIR and without --api, or send the token in DIR/local.token as "Authorization: Bearer TOKEN"'
+  'this needs the token of an administrator, also on the machine of the peer. Run `pinset` with --data DIR or PINSET_PATH=DIR, and without --api or PINSET_API. Other programs send the token in DIR/local.token as "Authorization: Bearer TOKEN", or as the password of the user `local`'
 const WRONG_TOKEN =
   'this token or password is not valid: it is wrong or has expired, or its user was removed. An administrator can create a new one with `pinset users add`'
 
