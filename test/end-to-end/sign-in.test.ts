@@ -112,6 +112,7 @@ describe.skipIf(!hasBrowser)('signing in on the machine of a peer', () => {
     await button('Cancel').click()
 
     await page.getByRole('banner').getByRole('button', { name: 'Sign in' }).waitFor()
+    expect(await page.evaluate('sessionStorage.length')).toBe(0)
   })
 
   it('opens files, and sites with absolute paths', async () => {
