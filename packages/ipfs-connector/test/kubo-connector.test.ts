@@ -8,9 +8,10 @@ import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'n
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { startClosingServer } from '../../ipfs-node/test/test-servers.ts'
 import { IdleTimeout } from '../src/idle-timeout.ts'
 import { KuboConnector, type KuboConnectorInit } from '../src/index.ts'
 import { fetchPin } from './conformance/blocks.ts'
@@ -273,6 +274,18 @@ describe('KuboConnector with a node that misbehaves', () => {
     await old.id()
     await old.id()
     expect(told).toEqual([expect.stringContaining('update it to 0.38 or newer')])
+  })
+
+  it('keeps a complete response for a late reader after the node has closed the connection', async () => {
+    const bytes = 64 << 10
+    const { url, closed } = await startClosingServer('a'.repeat(bytes))
+    const ipfs = connect(url)
+    onTestFinished(() => ipfs.stop())
+    const { signal } = new AbortController()
+    const response = await ipfs.call({ command: 'cat', headers: {}, body: streamOf([]), signal })
+
+    await closed
+    expect(await text(response.bytes)).toHaveLength(bytes)
   })
 
   it('stop() ends running calls and refuses new ones', async () => {

@@ -35,6 +35,17 @@ export async function startServer(listener: RequestListener): Promise<string> {
   return `http://127.0.0.1:${await listen(createServer(listener))}`
 }
 
+/** Sends `body`, and ends the connection without notice. `closed` resolves when the client has closed it too. */
+export async function startClosingServer(body: string): Promise<{ url: string; closed: Promise<unknown> }> {
+  const closed = Promise.withResolvers()
+  const url = await startServer(({ socket }, res) => {
+    socket.once('close', closed.resolve)
+    res.end(body, () => socket.end())
+  })
+
+  return { url, closed: closed.promise }
+}
+
 /**
  * A routing server that names one provider for each address.
  *

@@ -2,7 +2,7 @@ import type { RequestListener } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
-import { startServer } from '../../ipfs-node/test/test-servers.ts'
+import { startClosingServer, startServer } from '../../ipfs-node/test/test-servers.ts'
 import { request, type RequestOptions } from '../src/network/http.ts'
 import { resolveToLoopback } from './local-names.ts'
 
@@ -38,6 +38,16 @@ describe('request()', () => {
   it('does not take a stalled body without a length for complete', async () => {
     const url = await startServer(({ socket }) => socket.write('HTTP/1.0 200 OK\r\n\r\na'))
     await expect(get(url, { idleMs: 200 })).rejects.toThrow('has sent nothing')
+  })
+
+  it('keeps a complete response for a late reader after the server has closed the connection', async () => {
+    const maxBytes = 64 << 10
+    const { url, closed } = await startClosingServer('a'.repeat(maxBytes))
+    const { signal } = new AbortController()
+    using response = await request(new URL(url), { allowsPrivate: true, maxBytes, signal })
+
+    await closed
+    expect(await text(response.body)).toHaveLength(maxBytes)
   })
 
   it('follows no redirect', async () => {

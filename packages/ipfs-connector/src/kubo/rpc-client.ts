@@ -7,6 +7,7 @@
  */
 import { type IpfsResponse, type IpfsCall, InvalidRequestError, IpfsError, NotFoundError } from '@pinset/interface'
 import { attempt, hidePassword, readLines } from '@pinset/model'
+import { keepCompleteBodies } from '@pinset/sources'
 import { addAbortListener } from 'node:events'
 import type { Readable } from 'node:stream'
 import { urlToHttpOptions } from 'node:url'
@@ -187,9 +188,12 @@ export class RpcClient {
     const { Pool } = await import('undici')
     // `IdleTimeout` limits the waits, because the limit may change during a call.
     const options = { allowH2: false, headersTimeout: 0, bodyTimeout: 0 }
+    const pool =
+      this.#url === undefined
+        ? new Pool('http://localhost', { ...options, socketPath: this.api })
+        : new Pool(this.#url.origin, options)
 
-    if (this.#url === undefined) return new Pool('http://localhost', { ...options, socketPath: this.api })
-    return new Pool(this.#url.origin, options)
+    return pool.compose(keepCompleteBodies)
   }
 
   #explain(err: unknown, { signal }: RunningCall): unknown {

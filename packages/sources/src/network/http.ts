@@ -11,6 +11,7 @@ import { setImmediate as nextTurn, setTimeout as delay } from 'node:timers/promi
 import { urlToHttpOptions } from 'node:url'
 import type { Dispatcher } from 'undici'
 
+import { keepCompleteBodies } from './complete-bodies.ts'
 import { isPrivateHost, isPublicIp } from './private-hosts.ts'
 
 const IDLE_MS = 60_000
@@ -196,7 +197,10 @@ async function createAgents(): Promise<Agents> {
     keepAliveMaxTimeout: KEEP_ALIVE_MS,
   }
 
-  return { anyAddress: new Agent(options), publicOnly: new Agent({ ...options, connect: { lookup: lookUpPublic } }) }
+  return {
+    anyAddress: new Agent(options).compose(keepCompleteBodies),
+    publicOnly: new Agent({ ...options, connect: { lookup: lookUpPublic } }).compose(keepCompleteBodies),
+  }
 }
 
 /** The socket dials exactly the addresses that were checked here. */
