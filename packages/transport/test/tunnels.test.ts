@@ -112,6 +112,14 @@ describe('tunnels', () => {
     return socket
   }
 
+  it('are not logged as failed handshakes', async () => {
+    const [home, server] = await pair()
+    await startNode(server)
+
+    expect(await echoes(await enter(home, server))).toBe(true)
+    expect(server.logger.matching(/before encryption/)).toEqual([])
+  })
+
   it('carry all bytes unchanged and in order, whichever side has opened the link', async () => {
     const [home, server] = await pair()
     const bytes = randomBytes(12 << 20)

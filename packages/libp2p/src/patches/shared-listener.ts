@@ -69,6 +69,8 @@ function share(listener: Listener, protocol: SharedProtocol, pending: PendingCon
       } else if (received.length >= end) {
         if (!received.subarray(0, prefix.length).equals(prefix)) return void socket.destroy()
         decide(received.subarray(end))
+        // A tunnel takes the handle, and closes this socket before the promise resolves. No handshake has failed then.
+        socket.prependOnceListener('close', passOn)
         void protocol.onConnection(socket, received.subarray(prefix.length, end)).then(passOn)
       }
     }
