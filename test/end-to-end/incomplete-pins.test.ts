@@ -7,6 +7,7 @@ import { expect, it } from 'vitest'
 
 import { leaf, parent } from '../../packages/ipfs-connector/test/conformance/blocks.ts'
 import { carOf } from '../../packages/ipfs-connector/test/samples.ts'
+import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import { packedBlocks, rot } from '../pack-files.ts'
 import { TestCluster, type TestPeer, until } from './harness.ts'
 
@@ -172,4 +173,30 @@ it('keeps the content of a pin for another peer, until that peer has it', async 
   await store(holder, [lost])
   await until('the files are deleted', () => collect(peer).then(() => countOnDisk(peer, sound) === 0))
   expect(countOnDisk(holder, sound)).toBe(9)
+})
+
+it.skipIf(!hasKubo)('lets a Kubo collect while a pin waits for a block, and then continues the pin', async () => {
+  await using kubo = await TestKubo.start()
+  await using cluster = new TestCluster()
+  const peer = await cluster.add(['--ipfs', await kubo.url()])
+  await cluster.leader()
+
+  const [sound, late, garbage] = [leaf(), leaf(), leaf()]
+  const root = parent(sound, late)
+  const isFetching = async (): Promise<boolean> => (await kubo.call('bitswap/wantlist')).includes(late.cid.toString())
+  await store(peer, [root, sound, garbage])
+  await pin(peer, [root], 'visibility=public')
+  await until('Kubo waits for the block', isFetching)
+
+  const response = await peer.fetch('/ipfs/gc?local=true', { method: 'POST', signal: AbortSignal.timeout(15_000) })
+  expect(await response.text()).toContain(garbage.cid.toString())
+  expect(await kubo.call('refs/local')).toContain(sound.cid.toString())
+
+  await until('Kubo waits for the block again', isFetching)
+
+  // The import of a CAR file would not wake the waiting pin.
+  const body = new FormData()
+  body.append('file', new Blob([new Uint8Array(late.bytes)]))
+  await fetch(new URL('/api/v0/block/put', await kubo.url()), { method: 'POST', body })
+  await until('it is pinned', async () => Object.values(await peer.statuses(root.cid.toString())).includes('pinned'))
 })

@@ -40,10 +40,12 @@ const SILENT_SLICE_MS = 20_000
 
 const GIVE_WAY = new Error('others wait for this slot')
 const CHANGED = new Error('the pinset has changed')
+const PAUSED = new Error('the attempts are paused')
 
 export class Attempts {
   readonly #context: AttemptsContext
   readonly #running = new Map<string, Running>()
+  #pauses = 0
 
   constructor(context: AttemptsContext) {
     this.#context = context
@@ -60,6 +62,8 @@ export class Attempts {
    * @returns the time until this is due again.
    */
   async fillSlots(signal: AbortSignal): Promise<number> {
+    if (this.#pauses > 0) return Infinity
+
     const { table } = this.#context
     for (const queue of FETCH_QUEUES) {
       const free = this.#context.settings.concurrency - this.#inSlots(queue).length
@@ -84,6 +88,19 @@ export class Attempts {
     const attempts = [...this.#running.values()]
     for (const { abort } of attempts) abort.abort(reason)
     await Promise.all(attempts.flatMap(({ done }) => done ?? []))
+  }
+
+  /** Ends all attempts, and starts none until `work` has ended. This does not count as a failure of their pins. */
+  async pauseDuring<Result>(work: () => Promise<Result>): Promise<Result> {
+    this.#pauses += 1
+
+    try {
+      await this.abort(PAUSED)
+      return await work()
+    } finally {
+      this.#pauses -= 1
+      this.#context.wake()
+    }
   }
 
   #inSlots(queue: FetchQueue): readonly Running[] {
@@ -128,6 +145,8 @@ export class Attempts {
     const abort = new AbortController()
     const attempt: Running = { row, abort, queue, untilMs: 0, progress: undefined, searched: '' }
     if (stopping.aborted) abort.abort(stopping.reason)
+    // A pause may have begun while the row was read.
+    if (this.#pauses > 0) abort.abort(PAUSED)
     this.#takeSlot(attempt, queue)
     this.#running.set(row.key, attempt)
     attempt.done = this.#context.jobs

@@ -318,7 +318,12 @@ export class PinTracker implements Startable {
     using _ = this.pace.keepHurrying()
     await this.uploads.flush(signal)
     const wanted = await this.reconciled(signal)
-    return await collect({ wanted, signal })
+
+    const { attempts, ipfs } = this.#parts
+    if (ipfs.ownCollections !== undefined) return await collect({ wanted, signal })
+
+    // A Kubo collects only after all running pins have ended, and blocks uploads while it waits for them.
+    return await attempts.pauseDuring(() => collect({ wanted, signal }))
   }
 
   /**
