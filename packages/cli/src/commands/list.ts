@@ -2,7 +2,7 @@
 import type { ListedRequest } from '@pinset/client'
 import { LISTED_REQUEST, PIN, PIN_TYPES } from '@pinset/endpoints'
 import type { PeerId, Pin } from '@pinset/interface'
-import { countText, ownerToName, sizeText, visibilityOf } from '@pinset/model'
+import { countText, ownerToName, sizeText } from '@pinset/model'
 
 import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
@@ -21,6 +21,7 @@ import {
   visible,
 } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
+import { publicText } from '../views/status-list.ts'
 
 /** A pin with more allocated peers shows their number. */
 const MOST_NAMES = 3
@@ -107,7 +108,7 @@ async function printTable(context: Context, all: AsyncIterable<Row>): Promise<vo
     { title: 'CID', least: 16, cell: ({ cid }) => cid.toString() },
     { title: 'PEERS', least: 8, cell: (row) => allocationsText(row, peers) },
     { title: 'ADDED', least: 19, cell: (row) => dateText(addedMs(row)) },
-    { title: 'PUBLIC', least: 6, cell: (row) => (visibilityOf(row) === 'public' ? 'yes' : 'no'), usual: 'no' },
+    { title: 'PUBLIC', least: 9, cell: publicText, usual: 'no' },
     { title: 'PARTIAL', least: 7, cell: (row) => ('id' in row && row.isPartial ? 'yes' : 'no'), usual: 'no' },
     {
       title: 'EXPIRES',

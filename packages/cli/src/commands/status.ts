@@ -9,6 +9,7 @@ import { checkMember } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { duration, OWNER_OPTION, parsing } from '../options/arguments.ts'
 import { dateText, NOTHING_PINNED, requestText } from '../output/format.ts'
+import { noteUndecided } from '../views/pin-notes.ts'
 import { printStatus, printStatusList } from '../views/status-list.ts'
 import { MAX_LISTED, needsSummary, printStatusSummary } from '../views/status-summary.ts'
 import { waitForAll } from '../wait.ts'
@@ -67,6 +68,7 @@ async function status(context: Context, wanted: readonly string[], flags: Status
       const info = await client.status(cid, { local })
       // The CID may have other names too.
       await printStatus(context, { ...info, name: request?.name ?? info.name })
+      noteUndecided(context, info)
       const hint = request === undefined ? await names.otherVersionHint(cid) : undefined
       if (hint !== undefined) context.note(hint)
     }

@@ -20,13 +20,20 @@ export function noteVainAllocations(context: Context, flags: PinFlags, pin: Pick
 
 /** Users expect that a pin by CID is public. */
 export function notePrivate(context: Context, flags: PinFlags, { cid, visibility }: Pin): void {
-  if (visibilityOf({ visibility }) === 'public' || flags.private === true || !context.isTerminal) return
+  if (visibility !== 'private' || flags.private === true || !context.isTerminal) return
   const publish = commandText(`pin set ${cid.toString()} --public`, context.options.owner)
+  context.note(`this content may be private, so the pin is private; to change that: ${publish}`)
+}
+
+/** Says how the doubt about an undecided pin can end. */
+export function noteUndecided(context: Context, { cid, visibility }: Pick<Pin, 'cid' | 'visibility'>): void {
+  if (visibility !== 'undecided' || context.json) return
+  const publish = commandText(`pin set ${cid.toString()} --public`, context.options.owner)
+  context.note('this pin is undecided: it may be a part of private content, so only members are asked for it')
   context.note(
-    visibility === 'undecided'
-      ? `a peer that may know this content as private has not responded, so the pin waits for it; if everybody may read the content: ${publish}`
-      : `this content may be private, so the pin is private; to change that: ${publish}`,
+    'start all peers; if `pinset status` shows a private pin without a copy, bring its content back (`pinset state import-blocks`) or remove that pin',
   )
+  context.note(`if everybody may read this content: ${publish}`)
 }
 
 /** @param before - includes the request as it was, unless it is new. */

@@ -1,6 +1,6 @@
 /** Prints the status of pins: a table of many pins, or all peers of one. */
 import { PIN_STATUS } from '@pinset/endpoints'
-import { type GlobalPinInfo, type PinInfo } from '@pinset/interface'
+import { type GlobalPinInfo, type PinInfo, type PinVisibility } from '@pinset/interface'
 import {
   bytesText,
   countCopies,
@@ -12,7 +12,6 @@ import {
   type PinCopies,
   sharedNodeText,
   sizeText,
-  visibilityOf,
 } from '@pinset/model'
 
 import type { Context } from '../context.ts'
@@ -24,7 +23,7 @@ const COLUMNS: readonly Column<Row>[] = [
   { title: 'CID', least: 16, cell: ({ cid }) => cid },
   { title: 'PINNED ON', least: 9, cell: ({ pinnedOn }) => pinnedOn },
   { title: 'SIZE', least: 7, cell: ({ size }) => size },
-  { title: 'PUBLIC', least: 6, cell: (row) => (row.isPublic ? 'yes' : 'no'), usual: 'no' },
+  { title: 'PUBLIC', least: 9, cell: publicText, usual: 'no' },
   { title: '', least: 36, cell: ({ detail }) => detail },
 ]
 /** Scripts rely on the columns, and find the size and the visibility in --json. */
@@ -44,7 +43,7 @@ interface Row {
   readonly size: string
   readonly pinnedOn: string
   readonly detail: string
-  readonly isPublic: boolean
+  readonly visibility: PinVisibility
   /** False if no peer that responds has a complete copy. */
   readonly hasCopy: boolean
   readonly isOnOneDisk: boolean
@@ -87,12 +86,8 @@ export async function printStatus(context: Context, info: GlobalPinInfo): Promis
   const copies = countCopies(info)
   const cid = info.cid.toString()
   const title = info.name === '' ? cid : `${visible(info.name)} (${cid})`
-  await context.write(`${title}${isPublic(info) ? ', public' : ''}\n`)
-  if (info.visibility === 'undecided') {
-    context.note(
-      `this pin is not searched outside until the peers with private content have responded; start them, or run \`pinset pin set ${info.cid.toString()} --public\``,
-    )
-  }
+  const visibility = shownVisibility(info)
+  await context.write(visibility === 'private' ? `${title}\n` : `${title}, ${visibility}\n`)
   const rows = concerned.toSorted(byPeerName)
   if (rows.length > 0) await context.printTable(PEER_COLUMNS, rows)
   const others = info.peers.filter((peer) => !concerned.includes(peer)).map(nameOf)
@@ -147,8 +142,13 @@ function disksText(copies: PinCopies): string {
 }
 
 /** A CID without a pin has no visibility either. */
-function isPublic(info: GlobalPinInfo): boolean {
-  return visibilityOf(info) === 'public' && !info.peers.every(({ status }) => REMOVING.has(status))
+function shownVisibility({ visibility = 'public', peers }: GlobalPinInfo): PinVisibility {
+  return peers.every(({ status }) => REMOVING.has(status)) ? 'private' : visibility
+}
+
+/** A cell of the column `PUBLIC`. */
+export function publicText({ visibility = 'public' }: Pick<GlobalPinInfo, 'visibility'>): string {
+  return { public: 'yes', private: 'no', undecided: 'undecided' }[visibility]
 }
 
 export function statusToRow(info: GlobalPinInfo): Row {
@@ -165,7 +165,7 @@ export function statusToRow(info: GlobalPinInfo): Row {
     size: isRemoving ? '' : sizeText(info.bytes),
     pinnedOn: isRemoving ? 'removed' : `${complete} of ${wanted}`,
     detail: [problems.join('; ') || underWayText(concernedPeers(info)), disksText(copies)].filter(Boolean).join('; '),
-    isPublic: isPublic(info),
+    visibility: shownVisibility(info),
     state: hasFailed ? 'failed' : isRemoving ? 'being removed' : complete >= wanted ? 'complete' : 'incomplete',
     hasCopy: isRemoving || copies.isReachable,
     isOnOneDisk: copies.onlyOn.length > 0,
@@ -210,13 +210,15 @@ function summary(rows: readonly Row[], isLocal: boolean): string {
   const counts = STATES.flatMap((state) => (byState[state] ? `${byState[state].length} ${state}` : []))
   const silent = [...new Set(rows.flatMap((row) => row.silent))]
   const lacking = rows.filter(({ hasCopy }) => !hasCopy).length
+  const undecided = rows.filter(({ visibility }) => visibility === 'undecided').length
   return [
     `${rows.length === 1 ? '1 pin' : `${rows.length} pins`}: ${counts.join(', ')}`,
     // With --local, the other peers were not asked.
     ...(lacking > 0 && !isLocal ? [`${lacking === 1 ? '1 pin has' : `${lacking} pins have`} no reachable copy`] : []),
     ...oneDiskText(rows.filter(({ isOnOneDisk }) => isOnOneDisk).length),
     ...silent.map((name) => `${name} does not answer`),
-    ...(rows.some(({ state }) => state === 'failed') ? ['see `pinset status NAME`'] : []),
+    ...(undecided > 0 ? [`${countText(undecided, 'pin is', 'pins are')} undecided`] : []),
+    ...(undecided > 0 || rows.some(({ state }) => state === 'failed') ? ['see `pinset status NAME`'] : []),
   ].join('; ')
 }
 

@@ -83,7 +83,7 @@ export type Search = (cid: CID, signal: AbortSignal) => Promise<string>
 export type WantsAccess = Pick<Access, 'addUndecided' | 'isMember' | 'mayAskOutsiders'>
 
 const ONLY_MEMBERS =
-  'the pin is private, so only members are asked; `pinset pin set CID --public` also asks other nodes'
+  'the pin is not public, so only members are asked; `pinset pin set CID --public` also asks other nodes'
 
 const TICK_MS = 500
 const MAX_PENDING = 256
