@@ -18,17 +18,18 @@ import {
   RefusedError,
   SourceError,
   type StoredFollow,
+  type StoredRequest,
   type Written,
 } from '@pinset/interface'
 import {
   cidKey,
   countText,
+  decidedVisibilityOf,
   findRequests,
   followOwner,
   inBatches,
   isFollowOwner,
   listRequests,
-  visibilityOf,
 } from '@pinset/model'
 import {
   copyContent,
@@ -68,6 +69,8 @@ export class ListPoll {
   readonly #lacking: Pick<PinRequest, 'cid' | 'mode' | 'name'>[] = []
   /** How many of them an earlier poll has recorded. */
   #overdue = 0
+  /** The names with a pin that is not recorded, because the source has not decided its visibility. */
+  readonly #undecided = new Set<string>()
   /** Why a part of the list is not recorded. */
   #refusal: string | undefined
 
@@ -90,6 +93,9 @@ export class ListPoll {
     await this.#record(this.#findRemoved())
     const [reason] = failures.values()
     if (reason !== undefined) return `cannot copy ${countText(failures.size, 'pin')}: ${reason}`
+    if (this.#undecided.size > 0) {
+      return `${source.title} has undecided pins, which are copied later; run \`pinset status\` there`
+    }
     return source.getBlock === undefined ? lackingText(this.#overdue) : ''
   }
 
@@ -114,6 +120,12 @@ export class ListPoll {
         const key = toKey({ cid, name, createdMs: versionDate(request) })
         if (this.#listed.has(key)) continue
         this.#listed.add(key)
+        if (request.visibility === 'undecided' && findPresent(request, records[at]) === undefined) {
+          // Only the members of the source can end this doubt.
+          this.#undecided.add(name)
+          continue
+        }
+
         const isLacking = lacking.has(cidKey(cid))
         if (isLacking) this.#lacking.push({ cid, mode, name })
         if (isLacking && records[at] !== undefined) this.#overdue += 1
@@ -162,21 +174,21 @@ export class ListPoll {
       cid: 'path' in listed ? await resolve(listed.path) : listed.cid,
       owner: followOwner(this.#follow),
       createdMs: createdMs > 0 && createdMs <= Date.now() ? createdMs : undefined,
-      visibility: visibilityOf(listed) === 'private' ? 'private' : undefined,
+      visibility: listed.visibility === 'public' ? undefined : listed.visibility,
       origins: allowsPrivate ? origins.map(originToMultiaddr) : publicOrigins(origins),
     }
   }
 
   /**
-   * The old versions of a name get no expiry while a listed version lacks its content. All pins without a name count as
-   * one name.
+   * The old versions of a name get no expiry while a listed version is undecided or lacks its content. All pins without
+   * a name count as one name.
    */
   async *#findRemoved(): AsyncGenerator<PinRequest> {
     const { consensus } = this.#components
     const signal = this.#signal
     const expireAtMs = findExpiry(consensus, this.#follow)
     if (expireAtMs === null) return
-    const incomplete = new Set(this.#lacking.map(({ name }) => name))
+    const incomplete = new Set([...this.#undecided, ...this.#lacking.map(({ name }) => name)])
     const isListed = (request: Keyed): boolean =>
       [request, { ...request, createdMs: undefined }].some((each) => this.#listed.has(toKey(each)))
     await using view = await consensus.state({ signal })
@@ -265,16 +277,20 @@ export function findChange(
   record: PinRecord | undefined,
   isLacking: boolean,
 ): readonly PinRequest[] {
-  const present = record?.requests.find(
-    ({ owner, name, createdMs }) =>
-      owner === listed.owner && name === listed.name && createdMs === (versionDate(listed) ?? createdMs),
-  )
+  const present = findPresent(listed, record)
   if (present === undefined) return [listed]
   const mode = listed.mode === 'recursive' ? listed.mode : present.mode
-  const visibility = listed.visibility ?? present.visibility
+  const visibility = decidedVisibilityOf(listed) ?? present.visibility
   const isSame = present.expireAtMs === null && mode === present.mode && visibility === present.visibility
   const needsOrigin = isLacking && listed.origins.some((origin) => !present.origins.includes(origin))
   return isSame && !needsOrigin ? [] : [{ ...present, expireAtMs: null, mode, visibility, origins: listed.origins }]
+}
+
+function findPresent(listed: PinRequest, record: PinRecord | undefined): StoredRequest | undefined {
+  return record?.requests.find(
+    ({ owner, name, createdMs }) =>
+      owner === listed.owner && name === listed.name && createdMs === (versionDate(listed) ?? createdMs),
+  )
 }
 
 /** Only the dates of versions tell requests apart. Other programs give a pin a new date whenever they write it. */
