@@ -1,7 +1,10 @@
-/** The visibility of pins by CID while a member is off. */
+/** The visibility of pins by CID while private content is out of reach. */
+import { CID } from 'multiformats/cid'
+import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
-import { bytesOf, callProxy, cidOf, inlineCidOf, TestCluster, type TestPeer, until } from './harness.ts'
+import { serve } from '../../packages/sources/test/web-server.ts'
+import { bytesOf, callProxy, cidOf, inlineCidOf, TestCluster, TestPeer, until } from './harness.ts'
 
 interface PinJson {
   readonly cid: string
@@ -38,7 +41,7 @@ async function addFile(holders: readonly [TestPeer, ...TestPeer[]], seed: string
   const ids = holders.map(({ runFile }) => runFile.peerId)
   const form = new FormData()
   form.append('file', new Blob([bytesOf(seed, 300_000)]), seed)
-  const query = `replication=${ids.length}&user-allocations=${ids.join()}&visibility=${visibility}`
+  const query = `name=${seed}&replication=${ids.length}&user-allocations=${ids.join()}&visibility=${visibility}`
   const { cid } = await post(peer, `/add?${query}`, form)
 
   await until('the copies are complete', async () => {
@@ -48,6 +51,19 @@ async function addFile(holders: readonly [TestPeer, ...TestPeer[]], seed: string
 
   const { Links } = JSON.parse(await callProxy(peer, `dag/get?arg=${cid}`)) as { Links: [{ Hash: { '/': string } }] }
   return Links[0].Hash['/']
+}
+
+/** Waits until the leader has looked at all undecided pins. It can always decide the other version of a public pin. */
+async function waitForRound(peer: TestPeer, twin: CID): Promise<void> {
+  await post(peer, `/pins/${twin.toV0().toString()}?visibility=public`)
+  expect(await waitForDecision(peer, twin.toString())).toBe('public')
+}
+
+/** Makes an undecided pin for `waitForRound`. Its CID is sorted after all raw CIDs. */
+async function pinTwin(peer: TestPeer): Promise<CID> {
+  const twin = CID.createV1(0x70, CID.parse(cidOf('twin')).multihash)
+  expect(await post(peer, `/pins/${twin.toString()}`)).toMatchObject({ visibility: 'undecided' })
+  return twin
 }
 
 describe('a pin by CID while a member is off (N=3)', () => {
@@ -80,7 +96,7 @@ describe('a pin by CID while a member is off (N=3)', () => {
     const page = await addFile([carol], 'site', 'public')
     await carol.stop()
 
-    const [film, listed, removed, chosen] = [cidOf('film'), cidOf('listed'), cidOf('removed'), inlineCidOf('chosen')]
+    const [film, listed, removed, chosen] = [cidOf('film'), cidOf('listed'), cidOf('removed'), cidOf('chosen')]
     const inline = inlineCidOf('inline')
     await post(bob, `/pins/${removed}`)
     await bob.fetch(`/pins/${removed}`, { method: 'DELETE' })
@@ -99,5 +115,85 @@ describe('a pin by CID while a member is off (N=3)', () => {
     expect(await Promise.all([secret, chosen].map((cid) => waitForDecision(bob, cid)))).toEqual(['private', 'private'])
     expect(new Set(meanwhile)).toEqual(new Set(['undecided']))
     await cluster.agree()
+  })
+})
+
+describe('private content that no running member has', () => {
+  it('is not published by a restore, or by the removal of its pin (N=3)', async () => {
+    await using cluster = await TestCluster.of(3)
+    const alice = await cluster.leader()
+    const carol = await cluster.follower()
+    const secret = await addFile([carol], 'diary', 'private')
+    const later = await addFile([carol, alice], 'letters', 'private')
+    await carol.stop()
+    await post(alice, `/pins/${secret}`)
+    const twin = await pinTwin(alice)
+    const backup = join(cluster.directory, 'pinset.backup')
+    await alice.must('state', 'export', backup)
+
+    await using newCluster = new TestCluster()
+    const restored = new TestPeer('restored', newCluster.directoryOf('restored'))
+    newCluster.peers.push(restored)
+    await restored.must('init', ...restored.host.initArguments)
+    await restored.must('state', 'import', '--force', backup)
+    await restored.start()
+    await waitForRound(restored, twin)
+    expect(await readVisibility(restored, secret)).toBe('undecided')
+    expect(await post(restored, `/pins/${later}`)).toMatchObject({ visibility: 'undecided' })
+
+    const { stderr } = await restored.cli('pin', 'add', cidOf('film'))
+    expect(stderr.match(/import-blocks/gu)).toHaveLength(1)
+    expect((await restored.cli('status', cidOf('film'))).stderr).toContain('this pin is undecided')
+
+    // The command reports the pins whose content has never existed.
+    expect((await restored.cli('state', 'import-blocks', carol.directory)).stderr).toContain('cannot copy 3 pins')
+    const decisions = await Promise.all([secret, later, cidOf('film')].map((cid) => waitForDecision(restored, cid)))
+    expect(decisions).toEqual(['private', 'private', 'public'])
+
+    for (const name of ['diary', 'letters']) await alice.must('pin', 'rm', name)
+    await waitForRound(alice, twin)
+    expect(await readVisibility(alice, secret)).toBe('undecided')
+  })
+
+  it('is not published after the removal of its holder, and the leader reaches the last page (N=2)', async () => {
+    await using cluster = await TestCluster.of(2)
+    const [alice, bob] = [cluster.peer(1), cluster.peer(2)]
+    const secret = await addFile([bob], 'diary', 'private')
+    await post(alice, `/pins/${cidOf('before')}`)
+    expect(await waitForDecision(alice, cidOf('before'))).toBe('public')
+
+    await alice.must('peers', 'rm', bob.name, '--force')
+    expect(await post(alice, `/pins/${secret}`)).toMatchObject({ visibility: 'undecided' })
+
+    await post(alice, '/pins', Array.from({ length: 300 }, (_, n) => `${cidOf(`film ${n}`)}\n`).join(''))
+    await waitForRound(alice, await pinTwin(alice))
+    expect(await readVisibility(alice, secret)).toBe('undecided')
+  })
+})
+
+describe('an undecided line of a followed list', () => {
+  it('waits for the decision of the source, and the old version stays meanwhile (N=1)', async () => {
+    await using cluster = await TestCluster.of(1)
+    const peer = cluster.peer(1)
+    const [old, next] = [inlineCidOf('old'), inlineCidOf('next')]
+    let line: PinJson = { cid: old }
+    using source = await serve(() => Buffer.from(`${JSON.stringify({ ...line, name: 'site' })}\n`))
+    const listExpiries = (): Promise<unknown[]> =>
+      Array.fromAsync(peer.client.requests({ owner: 'follow:maps' }), ({ cid, expireAtMs }) => [
+        String(cid),
+        expireAtMs,
+      ])
+    await peer.must('follow', `${source.url}/pins.txt`, '--name', 'maps', '--every', '1s')
+    await waitForDecision(peer, old)
+
+    line = { cid: next, visibility: 'undecided' }
+    await until('the peer has read the line', async () => {
+      const { follows } = await peer.client.cluster()
+      return follows?.[0]?.problem.includes('undecided') === true || (await peer.pins()).has(next)
+    })
+    expect(await listExpiries()).toEqual([[old, null]])
+
+    line = { cid: next }
+    expect(await waitForDecision(peer, next)).toBe('public')
   })
 })

@@ -6,6 +6,7 @@ const node = 'packages/ipfs-node/src'
 const privateContent = { file: 'packages/cluster/test/private-content.test.ts' }
 const blockLists = { file: 'packages/ipfs-node/test/block-lists.test.ts' }
 const access = { file: 'packages/ipfs-node/test/access.test.ts' }
+const undecidedPins = 'test/end-to-end/undecided-pins.test.ts'
 const gateway = { file: 'packages/cluster/test/public-content.test.ts' }
 
 export const privacyMutants: readonly Mutant[] = [
@@ -171,9 +172,49 @@ export const privacyMutants: readonly Mutant[] = [
     test: { file: 'packages/consensus/test/machine/undecided-pins.test.ts' },
   },
   {
+    id: 'content-privacy-undecided-ignores-former-member',
+    file: `${cluster}/privacy/private-content.ts`,
+    find: 'if (!(await this.#copies.haveSurvived(peerIds, index))) return Infinity',
+    replace: '',
+    harm: 'A new pin publishes a private block after its only holder has left.',
+    test: { file: undecidedPins, name: 'removal of its holder' },
+  },
+  {
+    id: 'content-privacy-undecided-ends-with-restore',
+    file: `${cluster}/privacy/private-content.ts`,
+    find: '? 0 : index',
+    replace: '? 0 : 0',
+    harm: 'A restore publishes an undecided pin.',
+    test: privateContent,
+  },
+  {
+    id: 'content-privacy-undecided-ends-with-removal',
+    file: `${cluster}/privacy/private-content.ts`,
+    find: 'if (endsPrivatePin(change)) this.#lastRemoval = change.revision',
+    replace: '',
+    harm: 'The removal of a private pin publishes an undecided pin.',
+    test: privateContent,
+  },
+  {
+    id: 'content-privacy-undecided-line-is-recorded',
+    file: `${cluster}/follows/poll-list.ts`,
+    find: "request.visibility === 'undecided' && ",
+    replace: 'false && ',
+    harm: 'A follower publishes a pin that may be private at its source.',
+    test: { file: undecidedPins, name: 'decision of the source' },
+  },
+  {
+    id: 'content-privacy-undecided-line-ends-old-version',
+    file: `${cluster}/follows/poll-list.ts`,
+    find: '...this.#undecided, ',
+    replace: '',
+    harm: 'The old version expires before the new version is recorded.',
+    test: { file: undecidedPins, name: 'decision of the source' },
+  },
+  {
     id: 'content-privacy-filter-ignores-absent-holder',
     file: `${cluster}/privacy/private-content.ts`,
-    find: '(await this.#knowAllBlocks(members))',
+    find: '(await this.#findCertainAfter(members, NOW)) < NOW',
     replace: 'members.length > 0',
     harm: 'A block of a private pin is published while its only holder is down.',
     test: privateContent,

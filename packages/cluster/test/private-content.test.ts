@@ -35,6 +35,7 @@ async function start(
 ): Promise<{ consensus: LaggingConsensus; rpc: FakeRpc; content: PrivateContent }> {
   const [consensus, rpc] = [new LaggingConsensus(), new FakeRpc()]
   consensus.members.push(SELF, HOLDER)
+  for (const { peerId } of consensus.members) rpc.respond(peerId, LACKING_PRIVATE, () => [])
   const access = {
     provenance: async (cids: readonly CID[]) => cids.map(() => node.provenance),
     listBlocks: () => Promise.reject(new Error('the tests respond for the nodes')),
@@ -103,6 +104,40 @@ describe('PrivateContent', () => {
 
     node.hasListed = true
     expect(await content.check([INNER])).toEqual(['private'])
+  })
+})
+
+describe('PrivateContent with a private pin that no member has', () => {
+  const pinnedAt = (modifiedIndex: number) => ({ pin: pinOf('waiting'), requests: [], modifiedIndex })
+
+  async function startWithoutCopy(bytes?: number): ReturnType<typeof start> {
+    const started = await start()
+    started.rpc.respond(HOLDER.peerId, LACKING_PRIVATE, () => [DIARY.cid])
+    started.rpc.respond(HOLDER.peerId, PROVENANCE, (cids) => cids.map(() => 'unknown'))
+    started.consensus.put({ ...DIARY, bytes })
+    return started
+  }
+
+  it('keeps only the doubts from before the last change of the members if the pin has no size', async () => {
+    const { content } = await startWithoutCopy()
+    expect(await content.check([INNER])).toEqual(['foreign'])
+    expect(await content.checkAgain([pinnedAt(1), pinnedAt(2)])).toEqual(['undecided', 'foreign'])
+  })
+
+  it('is undecided if the content arrives right after the response of its node', async () => {
+    const { rpc, content } = await startWithoutCopy(100)
+    rpc.respond(HOLDER.peerId, PROVENANCE, (cids) => {
+      rpc.respond(HOLDER.peerId, LACKING_PRIVATE, () => [])
+      return cids.map(() => 'unknown')
+    })
+    expect(await content.check([INNER])).toEqual(['undecided'])
+  })
+
+  it('ends a doubt without the holder only if the pin was removed before the doubt', async () => {
+    const { consensus, content } = await startWithoutCopy(100)
+    consensus.isReachable = false
+    consensus.remove(DIARY.cid)
+    expect(await content.checkAgain([pinnedAt(1), pinnedAt(3)])).toEqual(['undecided', 'foreign'])
   })
 })
 

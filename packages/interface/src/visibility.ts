@@ -6,7 +6,7 @@ import type { ReadOptions } from './options.ts'
 export type Visibility = 'private' | 'public'
 
 /**
- * `undecided`: the request has named no visibility, and a member that may know its CID as private has not responded.
+ * `undecided`: the request has named no visibility, and the members cannot tell yet whether its CID is private.
  * The pin is treated as private until the leader has decided. Only the cluster sets this value.
  */
 export type PinVisibility = Visibility | 'undecided'

@@ -3,7 +3,7 @@
  * content that was added without a pin. Only the IPFS nodes know inner blocks, so the members are asked, unless the
  * `BlockFilter` lacks the CID.
  *
- * A CID is undecided while a silent member may have the only copy of a private pin.
+ * A CID is undecided while the only copy of a private pin may be on a silent member, or on a former member.
  */
 import {
   type AbortOptions,
@@ -11,6 +11,7 @@ import {
   type IpfsAccess,
   type Logger,
   type PeerId,
+  type PinRecord,
   type PinsetChange,
   type PinVisibility,
   type Provenance,
@@ -31,7 +32,7 @@ import { QuickPoll } from './quick-poll.ts'
 export type Verdict = PinVisibility | 'foreign'
 
 export interface PrivateContentComponents extends PrivateCopiesComponents {
-  readonly consensus: Pick<Consensus, 'events' | 'find' | 'privatePins' | 'status'>
+  readonly consensus: Pick<Consensus, 'events' | 'find' | 'peers' | 'privatePins' | 'status'>
   readonly rpc: Rpc
   /** Undefined: the node knows nothing about privacy. */
   readonly access: Pick<IpfsAccess, 'listBlocks' | 'provenance'> | undefined
@@ -41,6 +42,13 @@ export interface PrivateContentComponents extends PrivateCopiesComponents {
   readonly logger: Logger
 }
 
+interface Question {
+  readonly cid: CID
+  /** The revision at which the CID was pinned, or `NOW`. */
+  readonly since: number
+}
+
+const NOW = Number.MAX_SAFE_INTEGER
 const NO_BLOCKS = { checksums: [], position: '', isComplete: true }
 
 export class PrivateContent implements Startable {
@@ -55,6 +63,8 @@ export class PrivateContent implements Startable {
   readonly #copies: PrivateCopies
   /** Replaced when the leader changes, because this peer may have missed private pins meanwhile. */
   #leadership = { hasCaughtUp: false }
+  /** No private pin was removed after this revision. */
+  #lastRemoval = 0
 
   constructor(components: PrivateContentComponents, self: PeerId) {
     this.#components = components
@@ -65,6 +75,7 @@ export class PrivateContent implements Startable {
 
   async start(): Promise<void> {
     const { consensus, rpc } = this.#components
+    this.#lastRemoval = consensus.status().appliedIndex
     this.#ends.push(
       rpc.handle(PROVENANCE, (cids, { signal }) => this.#askOwnNode(cids, signal)),
       rpc.handle(LACKING_PRIVATE, ({ minRevision }, { signal }) => this.#copies.listLacking(minRevision, signal)),
@@ -78,7 +89,8 @@ export class PrivateContent implements Startable {
       consensus.events.on('leader:change', () => {
         this.#leadership = { hasCaughtUp: false }
       }),
-      consensus.events.on('snapshot:install', () => {
+      consensus.events.on('snapshot:install', ({ revision }) => {
+        this.#lastRemoval = revision
         this.#copies.invalidate()
         this.#filter.invalidate()
       }),
@@ -115,16 +127,19 @@ export class PrivateContent implements Startable {
   }
 
   /**
-   * Like `check`, but ignores the pins of these CIDs. The caller must have caught up.
+   * Like `check`, but for undecided pins. The caller must have caught up.
    * All reachable members are asked, because each of them may have had the doubt.
    *
-   * @param cids - at most `MAX_PROVENANCES`.
+   * @param records - at most `MAX_PROVENANCES`.
    */
-  async checkAgain(cids: readonly CID[]): Promise<readonly Verdict[]> {
-    return await this.#askMembers(this.#listReachable(), cids, (peerIds) => this.#canEndDoubt(peerIds))
+  async checkAgain(records: readonly PinRecord[]): Promise<readonly Verdict[]> {
+    const questions = records.map((each) => ({ cid: each.pin.cid, since: each.createdIndex ?? each.modifiedIndex }))
+    return await this.#askMembers(this.#listReachable(), questions)
   }
 
   #follow(change: PinsetChange): void {
+    if (endsPrivatePin(change)) this.#lastRemoval = change.revision
+
     for (const pin of [change.before?.pin, change.kind === 'pin' ? change.pin : undefined]) {
       if (pin?.visibility !== 'private') continue
       // The node learns of a removed pin later than this peer.
@@ -159,28 +174,29 @@ export class PrivateContent implements Startable {
     return this.#hasPrivatePins ? this.#listReachable() : [this.#self]
   }
 
-  /** Whether no other member can know more about the blocks of private pins. */
-  async #knowAllBlocks(peerIds: readonly PeerId[]): Promise<boolean> {
-    if (!this.#hasPrivatePins) return true
-    const { members } = this.#components.consensus.status()
-    return members.every(({ peerId }) => peerIds.includes(peerId)) || (await this.#copies.areAllOn(peerIds))
-  }
-
   /**
-   * An undecided pin becomes public only if all members respond, and have all private pins. The private pin that has
-   * caused the doubt may have been removed since, and a restored cluster may still lack its content.
+   * The one rule for certainty: a CID that these members do not know is in no private pin, if it was pinned after the
+   * returned revision. Infinity: nothing is certain.
+   *
+   * @param oldest - the caller has no question about an earlier revision.
    */
-  async #canEndDoubt(peerIds: readonly PeerId[]): Promise<boolean> {
-    const { members } = this.#components.consensus.status()
-    if (!members.every(({ peerId }) => peerIds.includes(peerId))) return false
-    return !this.#hasPrivatePins || (await this.#copies.areAllOn(peerIds))
+  async #findCertainAfter(peerIds: readonly PeerId[], oldest: number): Promise<number> {
+    const { membership, index } = this.#components.consensus.peers()
+    if (membership.members.some(({ peerId }) => !peerIds.includes(peerId))) {
+      // A silent member may be the only one that knows the blocks of a removed pin.
+      return (await this.#copies.areAllOn(peerIds)) ? this.#lastRemoval : Infinity
+    }
+    if (!(await this.#copies.haveSurvived(peerIds, index))) return Infinity
+
+    // An older doubt may be about a former member, which has left before it could report the size of its copy.
+    return oldest > index || (await this.#copies.areAllOn(peerIds)) ? 0 : index
   }
 
   /** The members whose nodes together know all private blocks. Null: there is doubt. */
   async #chooseWitnesses(signal: AbortSignal): Promise<readonly PeerId[] | null> {
     if (!(await this.#catchUp(signal))) return null
     const members = this.#chooseMembers()
-    return (await this.#knowAllBlocks(members)) ? members : null
+    return (await this.#findCertainAfter(members, NOW)) < NOW ? members : null
   }
 
   async #drain(): Promise<void> {
@@ -202,32 +218,44 @@ export class PrivateContent implements Startable {
   async #decide(cids: readonly CID[]): Promise<readonly Verdict[]> {
     const pinned = await findVisibilities(this.#components.consensus, cids, this.#stopped.signal)
     const suspects = cids.filter((cid, at) => pinned[at] === undefined && !this.#filter.lacks(cid))
-    const verdicts = await this.#askMembers(this.#chooseMembers(), suspects, (peerIds) => this.#knowAllBlocks(peerIds))
+    const questions = suspects.map((cid) => ({ cid, since: NOW }))
+    const verdicts = await this.#askMembers(this.#chooseMembers(), questions)
     const asked = new Map(suspects.map((cid, at) => [cid, verdicts[at]]))
     return cids.map((cid, at) => pinned[at] ?? asked.get(cid) ?? 'foreign')
   }
 
-  async #askMembers(
-    peerIds: readonly PeerId[],
-    cids: readonly CID[],
-    areEnough: (responders: readonly PeerId[]) => Promise<boolean>,
-  ): Promise<readonly Verdict[]> {
-    if (cids.length === 0) return []
-    const { signal } = this.#stopped
-    const responses = await this.#poll.ask(peerIds, (peerId) =>
-      peerId === this.#self
-        ? this.#askOwnNode(cids, signal)
-        : this.#components.rpc.call(peerId, PROVENANCE, cids, { signal }),
-    )
-    const isSure = await areEnough([...responses.keys()])
+  async #askMembers(peerIds: readonly PeerId[], questions: readonly Question[]): Promise<readonly Verdict[]> {
+    if (questions.length === 0) return []
+    const { lists, certainAfter } = await this.#collectResponses(peerIds, questions)
 
-    const lists = [...responses.values()]
-    return cids.map((_, at) => {
+    return questions.map(({ since }, at) => {
+      const isSure = since > certainAfter
       const isKnownAs = (provenance: Provenance): boolean => lists.some((list) => list[at] === provenance)
       if (isKnownAs('foreign')) return 'foreign'
       if (isKnownAs('private')) return 'private'
       return isSure && !isKnownAs('undecided') ? 'foreign' : 'undecided'
     })
+  }
+
+  /** Checks the copies first. Otherwise a copy could arrive after its node has said that it does not know a block. */
+  async #collectResponses(
+    peerIds: readonly PeerId[],
+    questions: readonly Question[],
+  ): Promise<{ readonly lists: readonly (readonly Provenance[])[]; readonly certainAfter: number }> {
+    const { signal } = this.#stopped
+    const certainAfter = await this.#findCertainAfter(peerIds, Math.min(...questions.map(({ since }) => since)))
+
+    const cids = questions.map(({ cid }) => cid)
+    const responses = await this.#poll.ask(peerIds, (peerId) =>
+      peerId === this.#self
+        ? this.#askOwnNode(cids, signal)
+        : this.#components.rpc.call(peerId, PROVENANCE, cids, { signal }),
+    )
+    const lists = [...responses.values()]
+    if (responses.size === peerIds.length) return { lists, certainAfter }
+
+    const again = await this.#collectResponses([...responses.keys()], questions)
+    return { ...again, lists: [...lists, ...again.lists] }
   }
 
   async #askOwnNode(cids: readonly CID[], signal: AbortSignal): Promise<readonly Provenance[]> {
@@ -250,6 +278,13 @@ export class PrivateContent implements Startable {
     if (watch.error !== null) throw new Error(watch.error)
     return access
   }
+}
+
+/** Whether some blocks may have lost their private pin. */
+function endsPrivatePin(change: PinsetChange): boolean {
+  const before = change.before?.pin
+  if (before?.visibility !== 'private') return false
+  return change.kind !== 'pin' || change.pin.visibility !== 'private' || change.pin.mode !== before.mode
 }
 
 /** Whether outsiders must not learn the CID. */

@@ -1,5 +1,5 @@
 /** Finds out whether some members together have all private pins. Then their nodes know all blocks of these pins. */
-import type { Consensus, PeerId, Pin, PrivatePinCount, Rpc } from '@pinset/interface'
+import type { Consensus, PeerId, Pin, PinRecord, PrivatePinCount, Rpc } from '@pinset/interface'
 import { cidKey, FETCHING_STATUSES, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -27,16 +27,38 @@ export class PrivateCopies {
   readonly #stopped: AbortSignal
   readonly #poll = new QuickPoll()
   #search: Search | undefined
+  /** The last membership for which `haveSurvived` was true. */
+  #survivedIndex: number | undefined
 
   constructor(components: PrivateCopiesComponents, stopped: AbortSignal) {
     this.#components = components
     this.#stopped = stopped
   }
 
-  /** True only if it is certain that each private pin has a complete copy on one of these members. */
-  async areAllOn(peerIds: readonly PeerId[]): Promise<boolean> {
+  /**
+   * True only if it is certain that no private content has left the cluster with a former member.
+   * A pin without a size does not count: no peer has reported a complete copy, so its content may never come.
+   *
+   * @param members - all members.
+   * @param index - the log index of this membership.
+   */
+  async haveSurvived(members: readonly PeerId[], index: number): Promise<boolean> {
+    if (this.#survivedIndex === index) return true
+
+    const knowsOlderPins = this.#components.consensus.status().appliedIndex >= index
+    const mayHaveLeft = ({ pin, modifiedIndex, createdIndex = modifiedIndex }: PinRecord): boolean =>
+      pin.bytes !== undefined && createdIndex <= index
+    if (!(await this.areAllOn(members, mayHaveLeft))) return false
+
+    if (knowsOlderPins) this.#survivedIndex = index
+    return true
+  }
+
+  /** True only if it is certain that each private pin that needs a complete copy has one on one of these members. */
+  async areAllOn(peerIds: readonly PeerId[], needsCopy = (_record: PinRecord): boolean => true): Promise<boolean> {
     const { consensus, rpc } = this.#components
     const signal = this.#stopped
+    if (consensus.privatePins().length === 0) return true
     if (!areAllocated(consensus.privatePins(), peerIds)) return false
 
     const minRevision = consensus.status().appliedIndex
@@ -49,7 +71,7 @@ export class PrivateCopies {
     const isHeld = (pin: Pin): boolean =>
       members.some(({ peerId, lacking }) => isAllocatedTo(pin, peerId) && !lacking.has(cidKey(pin.cid)))
     const { records } = await consensus.find([...lists.values()].flat(), { signal })
-    return records.every((record) => record?.pin.visibility !== 'private' || isHeld(record.pin))
+    return records.every((record) => record?.pin.visibility !== 'private' || !needsCopy(record) || isHeld(record.pin))
   }
 
   /** Responds to `LACKING_PRIVATE`. */

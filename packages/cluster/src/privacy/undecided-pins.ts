@@ -8,6 +8,7 @@ import {
   type Logger,
   PIN_LIMITS,
   PIN_MANY_LIMITS,
+  type PinRecord,
   type PinUpdate,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
@@ -22,34 +23,33 @@ export interface UndecidedPinsComponents {
 }
 
 const ROUND_MS = 2_000
+/** A round reads all undecided pins, so the rounds may take only this share of the time. */
+const TIME_SHARE = 0.25
 /** The decisions for one page fit into one operation, also with the longest CIDs. */
 const PAGE_PINS = Math.floor(PIN_MANY_LIMITS.maxBytes / (PIN_LIMITS.maxCidBytes + 10))
 
 export function decideUndecidedPins(components: UndecidedPinsComponents): LeaderTask {
   const { consensus, logger } = components
   return async ({ signal: leading }) => {
-    const worker = new Worker({ task: 'decide the visibility of pins', logger }, async () => {
+    const worker = new Worker({ task: 'decide the visibility of pins', logger, share: () => TIME_SHARE }, async () => {
       const pages = pinsetPages(consensus, { select: { by: 'undecided' }, pagePins: PAGE_PINS, signal: leading })
-      for await (const { records } of pages) {
-        const cids = records.map(({ pin }) => pin.cid)
-        if (!(await decidePage(components, cids, leading))) break
-      }
+      for await (const { records } of pages) await decidePage(components, records, leading)
       return ROUND_MS
     })
     await worker.runUntil(leading)
   }
 }
 
-/** @returns false if the members know nothing new. Then the other pages would have the same result. */
 async function decidePage(
   components: UndecidedPinsComponents,
-  cids: readonly CID[],
+  records: readonly PinRecord[],
   signal: AbortSignal,
-): Promise<boolean> {
+): Promise<void> {
   const { consensus, privateContent } = components
+  const cids = records.map(({ pin }) => pin.cid)
   const { revision } = await consensus.find([], { consistency: 'linearizable', signal })
   const pinned = await findVisibilities(consensus, cids, signal)
-  const verdicts = await privateContent.checkAgain(cids)
+  const verdicts = await privateContent.checkAgain(records)
 
   const updates: PinUpdate[] = []
   const stored: CID[] = []
@@ -62,7 +62,6 @@ async function decidePage(
   updates.push(...(await decideStored(components, stored, signal)))
 
   if (updates.length > 0) await consensus.logUpdates(updates, { ifUnchangedSince: revision, signal })
-  return verdicts.some((verdict) => verdict !== 'undecided')
 }
 
 /**
