@@ -33,6 +33,7 @@ export function noteUndecided(context: Context, { cid, visibility }: Pick<Pin, '
   context.note(
     'start all peers; if `pinset status` shows a private pin without a copy, bring its content back (`pinset state import-blocks`) or remove that pin',
   )
+  context.note('without that pin, this one becomes public; to prevent that, first use `pinset pin set CID --private`')
   context.note(`if everybody may read this content: ${publish}`)
 }
 
