@@ -7,6 +7,7 @@ import { expect, it } from 'vitest'
 
 import { leaf, parent } from '../../packages/ipfs-connector/test/conformance/blocks.ts'
 import { carOf } from '../../packages/ipfs-connector/test/samples.ts'
+import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import { packedBlocks, rot } from '../pack-files.ts'
 import { TestCluster, type TestPeer, until } from './harness.ts'
 
@@ -99,6 +100,41 @@ it('keeps 300 incomplete pins in a full store and after a crash, until they are 
   await until('the files are deleted', () => collect(peer).then(() => countOnDisk(peer, sound) === 0))
 })
 
+it('keeps the sound files of a damaged pin whose rest does not fit, until another peer has all of it', async () => {
+  await using cluster = await TestCluster.of(1)
+  const first = cluster.peer(1)
+  const [{ sound }] = createFolders(1, 50_000) as [Folder]
+  const lost = [leaf(900_000), leaf(900_000)]
+  const root = parent(...sound, ...lost)
+  await store(first, [root, ...sound, ...lost])
+  await pin(first, [root])
+  await until('the pin has a size', async () => {
+    return (await (await first.fetch(`/allocations/${root.cid.toString()}`)).text()).includes('"bytes"')
+  })
+
+  for (const block of packedBlocks(join(first.directory, 'ipfs'))) {
+    if (lost.some(({ cid }) => cid.equals(block.cid))) rot(block)
+  }
+  await first.cli('verify', '--content')
+  const small = await cluster.add()
+  await until('it has the sound files', async () => countOnDisk(small, sound) === 9)
+  await small.stop()
+  await store(first, lost.slice(0, 1))
+  await small.start({ PINSET_IPFS_STORAGE_MAX: '1MB' })
+  await until('the large block has arrived', async () => {
+    const response = await small.fetch(`/pins/${root.cid.toString()}?local=true`)
+    return /"bytes":9\d{5}\b|storage limit/u.test(await response.text())
+  })
+  // This write waits behind the one that does not fit.
+  await store(small, [leaf(16)])
+  await collect(small)
+  expect(countOnDisk(small, sound)).toBe(9)
+
+  await store(first, lost)
+  await first.must('retry')
+  await until('the files are deleted', () => collect(small).then(() => countOnDisk(small, sound) === 0))
+})
+
 it('keeps content that is pinned during the sweep', async () => {
   await using cluster = await TestCluster.of(1)
   const peer = cluster.peer(1)
@@ -137,4 +173,30 @@ it('keeps the content of a pin for another peer, until that peer has it', async 
   await store(holder, [lost])
   await until('the files are deleted', () => collect(peer).then(() => countOnDisk(peer, sound) === 0))
   expect(countOnDisk(holder, sound)).toBe(9)
+})
+
+it.skipIf(!hasKubo)('lets a Kubo collect while a pin waits for a block, and then continues the pin', async () => {
+  await using kubo = await TestKubo.start()
+  await using cluster = new TestCluster()
+  const peer = await cluster.add(['--ipfs', await kubo.url()])
+  await cluster.leader()
+
+  const [sound, late, garbage] = [leaf(), leaf(), leaf()]
+  const root = parent(sound, late)
+  const isFetching = async (): Promise<boolean> => (await kubo.call('bitswap/wantlist')).includes(late.cid.toString())
+  await store(peer, [root, sound, garbage])
+  await pin(peer, [root], 'visibility=public')
+  await until('Kubo waits for the block', isFetching)
+
+  const response = await peer.fetch('/ipfs/gc?local=true', { method: 'POST', signal: AbortSignal.timeout(15_000) })
+  expect(await response.text()).toContain(garbage.cid.toString())
+  expect(await kubo.call('refs/local')).toContain(sound.cid.toString())
+
+  await until('Kubo waits for the block again', isFetching)
+
+  // The import of a CAR file would not wake the waiting pin.
+  const body = new FormData()
+  body.append('file', new Blob([new Uint8Array(late.bytes)]))
+  await fetch(new URL('/api/v0/block/put', await kubo.url()), { method: 'POST', body })
+  await until('it is pinned', async () => Object.values(await peer.statuses(root.cid.toString())).includes('pinned'))
 })
