@@ -1,7 +1,10 @@
 /** Mutants of consensus: joining, promotion, removal, and comparing the states of members. */
-import type { Mutant } from './mutant.ts'
+import type { Mutant, NamedTest } from './mutant.ts'
 
 const replica = 'packages/replica/src'
+const model = { file: 'packages/replica/test/membership/vouchers.test.ts' }
+const introductions = { file: 'packages/replica/test/membership/cluster-members.test.ts', name: 'an introduction' }
+const scenario = (name: string): NamedTest => ({ file: 'test/scenarios/peer/peers.test.ts', name })
 
 export const consensusMembershipMutants: readonly Mutant[] = [
   {
@@ -11,6 +14,95 @@ export const consensusMembershipMutants: readonly Mutant[] = [
     find: 'if (records.some((record) => record.storageId === storageId)) return null',
     replace: 'if (records.length > 0) return null',
     harm: 'A peer that has lost its disk still takes part as the voter that it was before.',
+  },
+  {
+    id: 'c-voucher-nobody-introduces-itself',
+    file: `${replica}/replica.ts`,
+    find: 'this.#loops.push(keepIntroducing(replica, rpc))',
+    replace: 'void keepIntroducing',
+    harm: 'Two running voters of three elect nobody.',
+    test: scenario('all-it-knew'),
+  },
+  {
+    id: 'c-voucher-away-member-is-forgotten',
+    file: `${replica}/peers/changes.ts`,
+    find: 'matchIndex >= index',
+    replace: 'matchIndex >= 0',
+    harm: 'A member that was away knows none of the signers, and refuses the leader.',
+    test: scenario('all-it-knew'),
+  },
+  {
+    id: 'c-voucher-of-any-age',
+    file: `${replica}/membership/vouchers.ts`,
+    find: 'voucher.index >= trust.index && ',
+    replace: '',
+    harm: 'A removed peer gets in with the entry that removed it.',
+    test: model,
+  },
+  {
+    id: 'c-voucher-of-any-signer',
+    file: `${replica}/membership/vouchers.ts`,
+    find: ' && trust.signers.includes(voucher.signer)',
+    replace: '',
+    harm: 'A stranger vouches for itself.',
+    test: model,
+  },
+  {
+    id: 'c-voucher-list-loses-the-oldest',
+    file: `${replica}/membership/vouchers.ts`,
+    find: 'toSpliced(half, 1)',
+    replace: 'toSpliced(0, 1)',
+    harm: 'A member that was away for long refuses all others.',
+    test: model,
+  },
+  {
+    id: 'c-voucher-is-not-verified',
+    file: `${replica}/peers/introductions.ts`,
+    find: '(await signer.verify(voucher.signer, text, voucher))',
+    replace: 'true',
+    harm: 'A stranger invents a voucher.',
+    test: introductions,
+  },
+  {
+    id: 'c-voucher-outlasts-a-removal',
+    file: `${replica}/membership/peerset.ts`,
+    find: 'index >= trust.index',
+    replace: 'index >= 0',
+    harm: 'An introduced peer stays in after its removal.',
+    test: introductions,
+  },
+  {
+    id: 'c-voucher-outlasts-the-election',
+    file: `${replica}/peers/cluster-members.ts`,
+    find: 'hasLeader && peerset.forgetIntroduced',
+    replace: 'false && peerset.forgetIntroduced',
+    harm: 'A peer whose addition was overwritten stays in, and no list shows it.',
+    test: introductions,
+  },
+  {
+    id: 'c-voucher-counts-under-a-leader',
+    file: `${replica}/peers/cluster-members.ts`,
+    find: '!this.#hasLeader() && ',
+    replace: '',
+    harm: 'A peer whose addition was overwritten gets into a healthy cluster.',
+    test: introductions,
+  },
+  {
+    id: 'c-voucher-is-in-backups',
+    file: `${replica}/backup.ts`,
+    find: ', vouchers: [] }',
+    replace: ' }',
+    harm: 'The reader of a backup can pose as a member.',
+    test: { file: 'packages/replica/test/backup.test.ts' },
+  },
+  {
+    id: 'c-p40-new-database-votes-as-the-old-one',
+    breaks: 'P40',
+    file: `${replica}/local-replica.ts`,
+    find: 'if (this.#isResponseOfNewDatabase(message)) return',
+    replace: '',
+    harm: 'A voter that missed changes leads with the vote of an empty database, and committed entries are lost.',
+    test: scenario('elects-no-old-log'),
   },
   {
     id: 'c-stranger-is-let-in',

@@ -67,7 +67,15 @@ export interface PinsetConsensusComponents extends Omit<ReplicaComponents, 'mach
  *
  * @example
  *   const consensus = new PinsetConsensus(
- *     { storage, raftTransport: transport, rpc: transport, dialer: transport, clock, logger },
+ *     {
+ *       storage,
+ *       raftTransport: transport,
+ *       rpc: transport,
+ *       dialer: transport,
+ *       signer: transport.signer,
+ *       clock,
+ *       logger,
+ *     },
  *     { peerId, name: 'alice', random: Math.random },
  *   )
  *   await transport.start(consensus.admission)

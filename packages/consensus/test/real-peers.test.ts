@@ -73,6 +73,7 @@ async function startPeer(
       raftTransport: transport,
       rpc: transport,
       dialer: transport,
+      signer: transport.signer,
       clock: realClock,
       logger: silentLogger,
       allocate: () => [],

@@ -5,6 +5,7 @@ import { silentLogger, type Member, type PeerId, NO_MEMBERS } from '@pinset/inte
 import type { Message, RaftTransport, RaftTransportHandler } from '@pinset/raft'
 import { createStorage, openStorage } from '@pinset/storage'
 import { MemoryDisk } from '@pinset/storage/testing'
+import { createPlainSigner } from '@pinset/transport/testing'
 import { describe, expect, it } from 'vitest'
 
 import { encodeMembershipEntry } from '../../replica/src/codec/membership-codec.ts'
@@ -76,6 +77,7 @@ async function start(clock: VirtualClock, wire: Wire): Promise<PinsetConsensus> 
         handle: () => () => {},
       },
       dialer: { setPeers: () => {}, setSecrets: () => {}, sinceHeardMs: () => null, listenAddresses: () => [] },
+      signer: createPlainSigner(self),
       clock,
       scheduler: { schedule: (task) => void clock.setTimer(0, task) },
       logger: silentLogger,

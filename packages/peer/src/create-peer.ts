@@ -109,7 +109,13 @@ export async function createPeer(options: CreatePeerOptions, owned: Owned): Prom
   const opened = await openDirectory({ environment, logger }, owned)
   const { storage, clock, steadyMs, random } = opened
   const { transport, joining, start } = await openNetwork(options, opened, () => ended.resolve('founds'), owned)
-  const network = { raftTransport: transport, rpc: transport, dialer: transport, links: transport }
+  const network = {
+    raftTransport: transport,
+    rpc: transport,
+    dialer: transport,
+    signer: transport.signer,
+    links: transport,
+  }
   const consensus = new PinsetConsensus(
     { ...network, storage, clock, steadyMs, logger, admit, allocate: (pin) => allocator.allocate(pin) },
     {

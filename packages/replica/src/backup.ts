@@ -25,7 +25,8 @@ export async function* encodeBackup(snapshot: StateSnapshot): AsyncGenerator<Uin
     throw new RefusedError('this peer has no data of a cluster; make the backup on a member')
   }
   const entry = decodeMembershipEntry(snapshot.meta.membership)
-  const membership = encodeMembershipEntry({ ...entry, next: { ...entry.next, secrets: [], invitations: [] } })
+  const next = { ...entry.next, secrets: [], invitations: [] }
+  const membership = encodeMembershipEntry({ ...entry, next, vouchers: [] })
   const state = { meta: { ...snapshot.meta, membership }, rows: () => snapshot.rows() }
   // A backup of a damaged database must not replace a good backup.
   const verifier = new SnapshotVerifier()

@@ -14,6 +14,7 @@ import {
   type Logger,
   type PeerId,
   RefusedError,
+  type Signer,
   type StateSnapshot,
   StoppedError,
   toError,
@@ -73,6 +74,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   readonly applier: Applier<Command, Outcome>
   readonly peerId: PeerId
   readonly storage: ReplicaStorage
+  readonly signer: Signer
   readonly clock: Clock
   readonly logger: Logger
   /** Uniform in [0, 1). */
@@ -105,6 +107,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     this.codec = new EntryCodec(machine)
     this.peerId = peerId
     this.storage = storage
+    this.signer = components.signer
     this.clock = clock
     this.logger = logger
     this.random = random
@@ -173,6 +176,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     )
     components.raftTransport.setHandler({
       onMessage: (message: Message) => {
+        if (this.#isResponseOfNewDatabase(message)) return
         if (this.#canRead(message)) this.driver.input({ kind: 'message', message })
       },
       onSnapshot: (message: InstallSnapshot) => this.#reception.offer(message),
@@ -296,6 +300,14 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
       )
     }
     return err === null
+  }
+
+  /**
+   * The core knows only peer ids, so it would count this response for the old database. But an empty database votes
+   * for every log, and confirms every entry (P40).
+   */
+  #isResponseOfNewDatabase({ kind, from }: Message): boolean {
+    return kind.endsWith('Response') && this.peerset.isReplaced(from as PeerId)
   }
 
   #tick(): void {

@@ -1,5 +1,5 @@
 /** The interfaces that a replica needs. The packages `storage`, `transport` and `peer` implement them. */
-import type { Dialer, Logger, PeerDatabase, Rpc } from '@pinset/interface'
+import type { Dialer, Logger, PeerDatabase, Rpc, Signer } from '@pinset/interface'
 import type { Raft, RaftBoot, RaftInit, RaftLogStore, RaftTransport } from '@pinset/raft'
 
 import type { StateMachine } from './state-machine.ts'
@@ -34,6 +34,7 @@ export interface ReplicaComponents<Command = unknown, Outcome = unknown> {
   readonly raftTransport: RaftTransport
   readonly rpc: Rpc
   readonly dialer: Dialer
+  readonly signer: Signer
   readonly clock: Clock
   /**
    * Unix milliseconds of a clock that follows a jump only after a wait. Nothing expires before this time.

@@ -34,6 +34,7 @@ import { whyTooOld } from './membership/quorum.ts'
 import { handOver, leadAlone, MembershipChanges, newcomerAt, transferLeadership } from './peers/changes.ts'
 import { ClusterMembers } from './peers/cluster-members.ts'
 import { watchDivergence } from './peers/compare.ts'
+import { keepIntroducing } from './peers/introductions.ts'
 import { Joiner } from './peers/joiner.ts'
 import { replaceWhenLed } from './peers/leader-search.ts'
 import { describeSelf, promotions, SelfRecord } from './peers/leader-tasks.ts'
@@ -158,6 +159,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
       reader: this.#reader,
       proposer: this.#proposer,
       changes: this.#changes,
+      members: this.#members,
     })
     this.#online.resolve()
     this.#members.follow()
@@ -165,6 +167,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     await replica.start()
     if (this.#stopping.signal.aborted) return
     this.#loops.push(this.#members.watch(), watchDivergence(replica, this.clocks, rpc))
+    this.#loops.push(keepIntroducing(replica, rpc))
     const join = storage.rejoin ?? this.#init.join
     if (join) this.#joiner.start(join)
     // So the first reader sees every change that is known to be committed. If this peer halts before, it has started,

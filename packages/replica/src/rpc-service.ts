@@ -21,6 +21,7 @@ import { type CommittedMembership, CONSENSUS_METHODS, type JoinRequest } from '.
 import { type ChangeMembershipRequest, errorToResponse, type LeaderResponse } from './codec/rpc-messages.ts'
 import type { LocalReplica } from './local-replica.ts'
 import type { MembershipChanges } from './peers/changes.ts'
+import type { ClusterMembers } from './peers/cluster-members.ts'
 import { confirmCommitIndex, type Reader } from './reads.ts'
 import type { Proposer } from './writes/proposer.ts'
 
@@ -32,6 +33,7 @@ interface Served {
   readonly reader: Pick<Reader, 'reach'>
   readonly proposer: Pick<Proposer<unknown>, 'submit'>
   readonly changes: MembershipChanges
+  readonly members: Pick<ClusterMembers, 'needsIntroduction' | 'introduced'>
 }
 
 /** Begin to handle calls. Returns a function that ends this. */
@@ -49,6 +51,13 @@ export function serve(rpc: Rpc, served: Served): () => void {
       if (replica.leader === null || replica.driver.haltCause !== null) throw new NoLeaderError('there is no leader')
       await served.reader.reach({ consistency: 'linearizable', signal })
       return committedMembership(replica)
+    }),
+    rpc.handle(m.trust, async (storageId, { from }) =>
+      served.members.needsIntroduction(from, storageId) ? replica.peerset.trust : null,
+    ),
+    rpc.handle(m.introduce, async (introduction, { from, signal }) => {
+      await served.members.introduced(from, introduction, signal)
+      return null
     }),
     rpc.handle(m.propose, (group, { from }) => propose(served, group, from)),
     rpc.handle(m.readIndex, () => confirmCommitIndex(replica)),

@@ -49,6 +49,12 @@ const samples: readonly [RpcMethod<never, never>, readonly unknown[], readonly u
     ],
     [record],
   ),
+  sample(CONSENSUS_METHODS.trust, ['s1'], [null, { index: 3, signers: [newcomer.peerId] }]),
+  sample(
+    CONSENSUS_METHODS.introduce,
+    [{ member: member('b'), voucher: { signer: newcomer.peerId, index: 3, publicKey: bytes(1), signature: bytes(2) } }],
+    [null],
+  ),
   sample(
     CONSENSUS_METHODS.membership,
     [null],
@@ -124,13 +130,15 @@ describe('rpc-methods', () => {
     }
   })
 
-  it('only the methods for a peer that wants to join are open', () => {
+  it('only the methods for a peer that is not known yet are open', () => {
     const open = Object.values(CONSENSUS_METHODS).filter(({ policy }) => policy === 'open')
     expect(open.map(({ name }) => name)).toEqual([
       'consensus.identify',
       'consensus.join',
       'consensus.membership',
       'consensus.confirmLeader',
+      'consensus.trust',
+      'consensus.introduce',
     ])
   })
 

@@ -8,6 +8,7 @@ import {
   type PeerAddresses,
   type PeerId,
   type Rpc,
+  type Signer,
   StoppedError,
   type Traffic,
 } from '@pinset/interface'
@@ -56,6 +57,7 @@ export const NOBODY: Admission = {
 /** Connects one peer with the others. */
 export class Transport implements RaftTransport, Rpc, Dialer {
   readonly peerId: PeerId
+  readonly signer: Signer
   readonly tunnels: Tunnels
   readonly #links: ConnectionManager
   readonly #context: ProtocolContext
@@ -73,6 +75,7 @@ export class Transport implements RaftTransport, Rpc, Dialer {
     { electionTimeoutMs, release = 'unknown', ...init }: NetworkTransportInit,
   ) {
     this.peerId = network.localPeer
+    this.signer = network.signer
     const shared: LinkContext = {
       network,
       localPeer: network.localPeer,

@@ -7,6 +7,7 @@ import type { ClusterStatus, Logger, PeerId } from '@pinset/interface'
 import { type Clock, type ReplicaLimits, encodeAdmissionRecord, foundCluster, recoverCluster } from '@pinset/replica'
 import { createStorage, openStorage, type Storage } from '@pinset/storage'
 import { type DiskEvent, MemoryDisk } from '@pinset/storage/testing'
+import { createPlainSigner } from '@pinset/transport/testing'
 
 import { invitationOf, ticketOf } from '../../../packages/consensus/test/fakes/samples.ts'
 import { START_MS } from './names.ts'
@@ -164,6 +165,7 @@ export class ScenarioPeer implements Owner {
         raftTransport: network,
         rpc: network,
         dialer: network,
+        signer: createPlainSigner(this.peerId),
         clock,
         logger: this.#logger(),
         scheduler: {

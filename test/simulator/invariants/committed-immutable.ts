@@ -62,6 +62,11 @@ export class CommittedImmutable {
     return this.#committed.findLast(({ entry }) => entry.kind === 'membership')?.entry.data ?? new Uint8Array(0)
   }
 
+  /** The data of all committed memberships, the oldest first. */
+  memberships(): readonly Uint8Array[] {
+    return this.#committed.filter(({ entry }) => entry.kind === 'membership').map(({ entry }) => entry.data)
+  }
+
   /** Adds entries that are committed from the start. */
   seed(entries: readonly Entry[]): void {
     for (const entry of entries) {

@@ -87,6 +87,20 @@ export class Calls implements Rpc {
     return () => this.#served.delete(method.name)
   }
 
+  /** Serve a call of the stranger. Null: the call has failed. */
+  async serveStranger<Request, Response>(
+    method: RpcMethod<Request, Response>,
+    request: Request,
+  ): Promise<Response | null> {
+    const served = this.#served.get(method.name)
+    if (served?.policy !== 'open') return null
+
+    return await served.run(method.request.encode(request), stranger, new AbortController().signal).then(
+      (response) => method.response.decode(response),
+      () => null,
+    )
+  }
+
   /** The connection to that peer is broken: what is asked of it will not be answered. */
   broken(peer: PeerId): void {
     for (const { to, reject } of this.#calls.values()) {

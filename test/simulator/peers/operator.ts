@@ -4,8 +4,8 @@
  *
  * - A disk may lose data only if every membership that may be in use has three voters, no other peer has a problem, and
  *   no removal is in progress. No cluster survives the loss of a majority of its disks.
- * - A peer that cannot recover gets an empty disk and joins again. So does a peer that was away while all members that it
- *   knows were replaced, and an invited peer if all peers in its invitation were removed.
+ * - A peer that cannot recover gets an empty disk and joins again. So does a removed peer that is added again when all
+ *   members that it knows are gone, and an invited peer if all peers in its invitation were removed.
  */
 import { isMember, membershipOf, membersOf } from './memberships.ts'
 import type { SimulatedPeer } from './peer.ts'
@@ -62,9 +62,20 @@ export class Operator {
     const membership = membershipOf(this.#world.checker.history.membership())
     const others = this.#world.peers.filter((other) => other.id !== id && isMember(membership, other.id))
     if (transport === null || isStarting || !isMember(membership, id) || others.length === 0) return false
-    if (transport.identity.clusterId !== null) return !others.some((other) => consensus?.admission.isMember(other.id))
+    if (transport.identity.clusterId !== null) {
+      const knowsMember = others.some((other) => consensus?.admission.isMember(other.id))
+      return !knowsMember && membership.learners.includes(id) && this.#wasRemoved(id, transport.identity.storageId)
+    }
     // A peer that has never joined believes only the peers in its invitation.
     return join !== null && !others.some(({ address }) => join.includes(address))
+  }
+
+  /** The cluster keeps no vouchers for a removed peer. */
+  #wasRemoved(id: string, storageId: string): boolean {
+    const listed = this.#world.checker.history
+      .memberships()
+      .map((data) => membersOf(data).members.some((each) => each.peerId === id && each.storageId === storageId))
+    return listed.includes(false, listed.indexOf(true))
   }
 
   #tend(peer: SimulatedPeer): void {

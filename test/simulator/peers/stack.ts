@@ -2,6 +2,7 @@
 import { type Logger, silentLogger } from '@pinset/interface'
 import type { Raft, RaftBoot, RaftInit } from '@pinset/raft'
 import type { Replica, ReplicaComponents, ReplicaInit } from '@pinset/replica'
+import { createPlainSigner } from '@pinset/transport/testing'
 
 import { TICKET } from './memberships.ts'
 import type { SimulatedPeer } from './peer.ts'
@@ -57,6 +58,7 @@ export function createStack(
       raftTransport: transport,
       rpc: transport.calls,
       dialer: transport,
+      signer: createPlainSigner(peer.id),
       clock: process.clock,
       scheduler: process.scheduler,
       logger: { ...silentLogger, error: complains },

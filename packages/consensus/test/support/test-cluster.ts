@@ -111,6 +111,7 @@ export class TestPeer {
         raftTransport: transport,
         rpc: transport,
         dialer: transport,
+        signer: transport.signer,
         clock: realClock,
         logger,
         admit: this.options.admit,

@@ -27,6 +27,20 @@ export interface Admission {
   duplicated(by: PeerId): void
 }
 
+/** A signature, with the key that checks it. */
+export interface Signed {
+  readonly publicKey: Uint8Array
+  readonly signature: Uint8Array
+}
+
+/** Signs with the private key of this peer, and checks the signatures of other peers. */
+export interface Signer {
+  /** The key has other uses too, so the text must begin with its purpose. */
+  sign(text: string): Promise<Signed>
+  /** Whether `peer` has signed this text. Never rejects. */
+  verify(peer: PeerId, text: string, signed: Signed): Promise<boolean>
+}
+
 /** The addresses of a peer to stay connected to. */
 export interface PeerAddresses {
   readonly peerId: PeerId

@@ -8,6 +8,10 @@ export const LOG_LIMITS = Object.freeze({
   maxBatchCommands: 1000,
   /** Voters and learners. Every membership entry contains all of them. */
   maxMembers: 64,
+  /** In one membership entry. */
+  maxVouchers: 64,
+  /** A public key or a signature: enough for RSA with 8192 bits, the largest key of libp2p. */
+  maxSignatureBytes: 1100,
   maxAddressesPerMember: 16,
   maxAddressBytes: 512,
   maxMemberNameBytes: 255,

@@ -32,7 +32,8 @@ const suffrage = field.word(pb.Suffrage)
 const site = field.text({ max: LOG_LIMITS.maxSiteBytes })
 export const vote = field.word(pb.VoteSetting)
 export const newcomer = z.object({ peerId, storageId, name: memberName, site, addresses, supportedVersion: version })
-export const members = field.list(newcomer.extend({ suffrage, vote, mayBeAway: z.boolean() }), LOG_LIMITS.maxMembers)
+export const memberRecord = newcomer.extend({ suffrage, vote, mayBeAway: z.boolean() })
+export const members = field.list(memberRecord, LOG_LIMITS.maxMembers)
 export const replicationFactors = z.object({ min: replicationFactor, max: replicationFactor })
 export const secret = field.bytes({ min: 32, max: 32 })
 
@@ -44,6 +45,12 @@ export const invitation = z.object({
   mayBeAway: z.boolean(),
   used: z.object({ by: memberName, atMs: timeMs }).nullable(),
 })
+
+const signedBytes = field.bytes({ min: 1, max: LOG_LIMITS.maxSignatureBytes })
+export const voucher = z.object({ signer: peerId, index: field.int(), publicKey: signedBytes, signature: signedBytes })
+/** See `vouchers.ts`. */
+export type Voucher = ValueOf<typeof voucher>
+const voucherList = field.list(voucher, LOG_LIMITS.maxVouchers)
 
 /** These fields are the same in every version. */
 const content = z
@@ -78,9 +85,16 @@ export interface MembershipEntry {
   readonly version: number
   readonly cause: MembershipCause
   readonly next: Membership
+  /** The first entry of an epoch has none. */
+  readonly vouchers?: readonly Voucher[]
 }
 
-const encodedEntry = createCodec('membership', pb.MembershipEntry, content.safeExtend({ version, cause }))
+const encodedEntry = createCodec(
+  'membership',
+  pb.MembershipEntry,
+  content.safeExtend({ version, cause, vouchers: voucherList }),
+)
+const vouchersOnly = createCodec('membership', pb.MembershipEntry, z.object({ vouchers: voucherList }))
 const membershipOnly = createCodec('membership', pb.MembershipEntry, content)
 const versionOnly = createCodec(
   'membership',
@@ -88,8 +102,8 @@ const versionOnly = createCodec(
   z.object({ version, cause: z.object({ op: field.int({ min: 1 }) }) }),
 )
 
-export function encodeMembershipEntry({ next, ...entry }: MembershipEntry): Uint8Array {
-  return encodedEntry.encode({ ...entry, ...next })
+export function encodeMembershipEntry({ next, vouchers = [], ...entry }: MembershipEntry): Uint8Array {
+  return encodedEntry.encode({ ...entry, ...next, vouchers })
 }
 
 /**
@@ -104,8 +118,17 @@ export function decodeMembershipEntry(data: Uint8Array, maxVersion = Infinity): 
       `membership operation ${op} of version ${known.version} is unknown here (known up to version ${maxVersion}); upgrade this peer, nothing after it is applied`,
     )
   }
-  const { version, cause, ...next } = encodedEntry.decode(data)
-  return { version, cause, next }
+  const { version, cause, vouchers, ...next } = encodedEntry.decode(data)
+  return { version, cause, next, vouchers }
+}
+
+/**
+ * The vouchers in an entry of any version.
+ *
+ * @throws {CorruptError} when the data is no membership entry.
+ */
+export function vouchersOf(data: Uint8Array): readonly Voucher[] {
+  return vouchersOnly.decode(data).vouchers
 }
 
 const decoded = new WeakMap<Uint8Array, Membership>()

@@ -8,10 +8,10 @@ import { createCodec, declareCall, field, pb, type ValueOf } from '@pinset/proto
 import * as z from 'zod'
 
 import { commandGroup } from './entry-codec.ts'
-import { clusterId, hash, index, timeMs } from './fields.ts'
+import { clusterId, hash, index, peerId, storageId, timeMs } from './fields.ts'
 import { LOG_LIMITS } from './limits.ts'
 import { ticket } from './membership-change.ts'
-import { admission, checkMembers, members, newcomer } from './membership-codec.ts'
+import { admission, checkMembers, memberRecord, members, newcomer, voucher } from './membership-codec.ts'
 import { changeRequest, leaderResponse } from './rpc-messages.ts'
 
 /** `clusterId` is null when the peer belongs to no cluster yet. */
@@ -34,6 +34,12 @@ const committedMembership = z
     if (appliedIndex < index) field.refuse(context, `${appliedIndex} is below the index ${index}`, 'appliedIndex')
   })
 export type CommittedMembership = ValueOf<typeof committedMembership>
+
+/** The signers come from up to three memberships. */
+const trust = z.object({ index, signers: field.list(peerId, 3 * LOG_LIMITS.maxMembers) })
+
+const introduction = z.object({ member: memberRecord, voucher })
+export type Introduction = ValueOf<typeof introduction>
 
 /** The hashes of the state at some indexes, in ascending order, and the clock of the responding peer. */
 const checkpoints = z.object({ checkpoints: field.list(z.object({ index, head: hash, digest: hash }), 64), timeMs })
@@ -64,6 +70,10 @@ export const CONSENSUS_METHODS = Object.freeze({
   membership: declareCall('consensus.membership', z.null(), committedMembership, open(2_000)),
   /** The same, but the member responds only after a quorum has confirmed its leader. */
   confirmLeader: declareCall('consensus.confirmLeader', z.null(), committedMembership, open(5_000)),
+  /** Ask which vouchers a peer accepts. Null: it has a leader, or knows the caller with this database. */
+  trust: declareCall('consensus.trust', storageId, trust.nullable(), open(2_000)),
+  /** Prove that the caller is a member. */
+  introduce: declareCall('consensus.introduce', introduction, z.null(), open(5_000)),
   /**
    * Ask the leader to append commands to its log. It responds before they are committed, in the order of the commands.
    */

@@ -28,6 +28,7 @@ import {
   encodeMembershipEntry,
   type MembershipCause,
   type MembershipOperation,
+  type Voucher,
 } from '../codec/membership-codec.ts'
 import { clusterIdOf } from '../state/digests.ts'
 import { admit, endCommonInvitations, withoutReturning } from './invitations.ts'
@@ -99,9 +100,10 @@ export function encodeChange(
   decision: MembershipDecision & { readonly kind: 'changed' },
   cause: Omit<MembershipCause, 'op'>,
   version: number,
+  vouchers: readonly Voucher[],
 ): Uint8Array {
   const { op, next } = decision
-  const data = encodeMembershipEntry({ version, next, cause: { ...cause, op } })
+  const data = encodeMembershipEntry({ version, next, vouchers, cause: { ...cause, op } })
   try {
     decodeMembershipEntry(data)
   } catch (err) {

@@ -1,10 +1,10 @@
 /**
  * The members that this peer knows, and whether it is a member itself.
  *
- * They come from its log, and from the newest committed membership that a member has sent. The second source is needed
- * while the log is behind: for a new peer, and for a peer that was away. A peer considers itself removed only if a
- * newer committed membership does not contain it. An uncommitted removal does not count: the cluster may still need
- * this peer to elect a leader.
+ * They come from its log, from the newest committed membership that a member has sent, and from introductions. The last
+ * two are needed while the log is behind: for a new peer, and for a peer that was away. A peer considers itself removed
+ * only if a newer committed membership does not contain it. An uncommitted removal does not count: the cluster may
+ * still need this peer to elect a leader.
  */
 import {
   type DatabaseIdentity,
@@ -18,9 +18,17 @@ import {
 } from '@pinset/interface'
 import type { RaftBoot } from '@pinset/raft'
 
-import { type AdmissionRecord, decodeAdmissionRecord, membershipOf } from '../codec/membership-codec.ts'
+import { LOG_LIMITS } from '../codec/limits.ts'
+import {
+  type AdmissionRecord,
+  decodeAdmissionRecord,
+  membershipOf,
+  type Voucher,
+  vouchersOf,
+} from '../codec/membership-codec.ts'
 import type { CommittedMembership } from '../codec/rpc-codec.ts'
 import { isLastVoter } from './next-membership.ts'
+import type { Trust } from './vouchers.ts'
 
 /** The newest committed members, as told by a member that has applied the log up to an entry. */
 export type ToldMembers = Omit<CommittedMembership, 'clusterId' | 'epoch'>
@@ -50,6 +58,9 @@ export class Peerset {
   #told: ToldMembers | null = null
   /** The index of the membership that admitted this peer. */
   #admittedIndex = 0
+  /** Peers that have shown the voucher for this index. Each counts until a later membership is committed. */
+  #introduced: readonly { readonly member: Member; readonly index: number }[] = []
+  #vouchers: readonly Voucher[] = []
   #known: readonly Member[] = []
   /** This peer has no leader, and a member has gone on alone with `pinset cluster recover`. */
   isLeftBehind = false
@@ -93,6 +104,27 @@ export class Peerset {
     return this.members.find((each) => this.#isSelf(each))
   }
 
+  /** As `self`, but also while the removal of this peer is not committed. */
+  get ownRecord(): Member | undefined {
+    if (this.relation !== 'member') return undefined
+    return this.#memberships.flatMap(({ membership }) => membership.members).findLast((each) => this.#isSelf(each))
+  }
+
+  /** Those of the newest membership in the log. Only its members may see them. */
+  get vouchers(): readonly Voucher[] {
+    return this.#vouchers
+  }
+
+  /** The vouchers that this peer accepts. */
+  get trust(): Trust {
+    const index = Math.max(this.#committedIndex, this.#told?.index ?? 0)
+    const told = this.#told?.index === index ? this.#told.members : []
+    // A leader makes one change at a time, so the last but one membership is committed, and earlier ones are replaced.
+    const logged = this.#memberships.slice(-2).filter((each) => each.index >= index)
+    const members = [...told, ...logged.flatMap(({ membership }) => membership.members)]
+    return { index, signers: [...new Set(members.map(({ peerId }) => peerId))] }
+  }
+
   /** No other peer can become leader. */
   get isOnlyVoter(): boolean {
     const { self, newest } = this
@@ -101,6 +133,16 @@ export class Peerset {
 
   member(peerId: PeerId): Member | undefined {
     return this.members.find((each) => each.peerId === peerId)
+  }
+
+  /** Whether a member has told of a new database of this peer, while the log still lists the old one. */
+  isReplaced(peerId: PeerId): boolean {
+    const told = this.#told
+    const present = told?.members.find((each) => each.peerId === peerId)
+    if (told === null || present === undefined) return false
+
+    const logged = this.member(peerId)
+    return logged !== undefined && logged.storageId !== present.storageId && this.#isNewerThanLog(told)
   }
 
   get relation(): PeerRelation {
@@ -130,6 +172,7 @@ export class Peerset {
       index: each.index,
       membership: membershipOf(each.data),
     }))
+    this.#vouchers = vouchersOf(data)
     this.#refresh()
   }
 
@@ -151,6 +194,26 @@ export class Peerset {
     return before.index !== told.index || before.relation !== this.relation
   }
 
+  /** This member has shown a valid voucher for this index. */
+  introduce(member: Member, index: number): void {
+    const others = this.#introduced.filter((each) => each.member.peerId !== member.peerId)
+    this.#introduced = [...others, { member, index }].slice(-LOG_LIMITS.maxMembers)
+    this.#refresh()
+  }
+
+  /**
+   * End all introductions but that of the leader, because the entry that added such a peer may have been overwritten.
+   * Returns whether any has ended.
+   */
+  forgetIntroduced(leader: PeerId | null): boolean {
+    const kept = this.#introduced.filter(({ member }) => member.peerId === leader)
+    if (kept.length === this.#introduced.length) return false
+
+    this.#introduced = kept
+    this.#refresh()
+    return true
+  }
+
   /** Whether the newest membership in the log is older than this one, or will never be committed. */
   #isNewerThanLog({ appliedIndex, appliedTerm }: ToldMembers): boolean {
     // Entries of an earlier term above the applied index will never be committed.
@@ -164,7 +227,12 @@ export class Peerset {
     const told = this.#told !== null && this.#told.index > this.#committedIndex ? this.#told.members : []
     // The log of a new peer begins with members that were removed long ago.
     const present = this.#memberships.filter(({ index }) => index >= this.#admittedIndex)
-    this.#known = [...present.flatMap(({ membership }) => membership.members), ...told]
+
+    const { trust } = this
+    this.#introduced = this.#introduced.filter(({ index }) => index >= trust.index)
+    const introduced = this.#introduced.map(({ member }) => member)
+
+    this.#known = [...present.flatMap(({ membership }) => membership.members), ...told, ...introduced]
   }
 
   #isSelf({ peerId, storageId }: Member): boolean {

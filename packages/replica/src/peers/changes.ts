@@ -17,6 +17,7 @@ import {
 
 import type { RequestId } from '../codec/fields.ts'
 import { type MembershipChange, type Newcomer } from '../codec/membership-change.ts'
+import type { Voucher } from '../codec/membership-codec.ts'
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import { errorToResponse, type LeaderResponse } from '../codec/rpc-messages.ts'
 import type { Dropped } from '../driver/inbox.ts'
@@ -24,6 +25,7 @@ import type { LocalReplica } from '../local-replica.ts'
 import { encodeChange, type MembershipDecision, nextMembership } from '../membership/next-membership.ts'
 import { agreedVersion, whyNeeded } from '../membership/quorum.ts'
 import { votersOf } from '../membership/voters.ts'
+import { nextVouchers, voucherText } from '../membership/vouchers.ts'
 import { delay, type WaitOptions } from '../waiting.ts'
 import type { MemberClocks } from './member-clocks.ts'
 
@@ -115,7 +117,7 @@ export class MembershipChanges {
       await transfer(this.#replica, null, { deadlineMs, signal })
       if (this.#replica.leader !== peerId) return NOT_LEADER
     }
-    const dropped = await this.#propose(decision, newest, requestId)
+    const dropped = await this.#propose(decision, newest, requestId, await this.#vouch(newest))
     if (dropped === null) return decision.goesOn ? 'goes on' : { kind: 'taken' }
     if (dropped.reason === 'not-leader' || dropped.reason === 'halted') return NOT_LEADER
     if (clock.nowMs() >= deadlineMs) return { kind: 'not-now', detail: dropped.detail }
@@ -172,14 +174,27 @@ export class MembershipChanges {
     throw new RefusedError(`nothing was changed: ${why}${advice}`)
   }
 
+  /** The vouchers for the entry that replaces this membership. */
+  async #vouch({ index, membership }: MembershipAt): Promise<readonly Voucher[]> {
+    const { peerId, peerset, signer, storage } = this.#replica
+    const { progress } = this.#replica.status()
+    const upToDate = new Set([peerId, ...progress.filter(({ matchIndex }) => matchIndex >= index).map(({ id }) => id)])
+    const isAnyBehind = membership.members.some((member) => !upToDate.has(member.peerId))
+
+    const signed = await signer.sign(voucherText(storage.identity, index))
+    return nextVouchers(peerset.vouchers, { signer: peerId, index, ...signed }, isAnyBehind)
+  }
+
   /** Resolves with null once the change is in the log. */
   #propose(
     decision: MembershipDecision & { readonly kind: 'changed' },
     { index, membership }: MembershipAt,
     requestId: RequestId,
+    vouchers: readonly Voucher[],
   ): Promise<Dropped | null> {
     const cause = { requestId, timeMs: this.#clocks.nowMs() }
-    const data = encodeChange(decision, cause, Math.min(this.#replica.codec.version, agreedVersion(membership.members)))
+    const version = Math.min(this.#replica.codec.version, agreedVersion(membership.members))
+    const data = encodeChange(decision, cause, version, vouchers)
     return new Promise((resolve) => {
       this.#replica.driver.proposeMembership(data, index, { done: () => resolve(null), dropped: resolve })
     })

@@ -3,14 +3,15 @@
  *
  * A peer that hears no leader asks the members that it knows for the newest committed membership. The response names
  * new members, or shows that this peer was removed. The peer asks and believes only members, because a non-member may
- * know the secret.
+ * know the secret. A member that this peer does not know proves itself first (`introductions.ts`).
  */
 import { type Admission, type Dialer, type PeerId, type Rpc, type StreamIdentity } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
 
-import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
+import { CONSENSUS_METHODS, type Introduction } from '../codec/rpc-codec.ts'
 import type { LocalReplica } from '../local-replica.ts'
 import { repeat } from '../waiting.ts'
+import { acceptIntroduction } from './introductions.ts'
 import type { Joiner } from './joiner.ts'
 
 /** Ask the members after so many election timeouts without a leader. */
@@ -72,6 +73,27 @@ export class ClusterMembers implements Admission {
     if (this.isMember(by)) this.#replica.duplicated(by)
   }
 
+  /** A peer with a leader gets all members from its log. */
+  needsIntroduction(peer: PeerId, storageId: string): boolean {
+    return !this.#hasLeader() && this.refusal(peer, storageId) !== null
+  }
+
+  /**
+   * Let in a member that this peer did not know, and ask it for the others.
+   *
+   * @throws {NotAdmittedError} when the caller does not prove that it is a member.
+   */
+  async introduced(by: PeerId, introduction: Introduction, signal: AbortSignal): Promise<void> {
+    if (!this.needsIntroduction(by, introduction.member.storageId)) return
+
+    await acceptIntroduction(this.#replica, by, introduction)
+    // This peer may have learned of a removal during the check.
+    if (!this.isMember(by)) return
+
+    this.follow()
+    await this.#askOne(by, signal)
+  }
+
   /**
    * Keep connections to all possible members, unless this peer was removed. Use a new secret before it is committed,
    * because others may use it.
@@ -99,10 +121,8 @@ export class ClusterMembers implements Admission {
     let left = 1
     return repeat(clock, timing.electionTimeoutMs, async (signal) => {
       left -= 1
-      const { leader } = this.#replica
-      // A removed leader can be added again and keep its old stream. This peer refuses snapshots from that leader until
-      // a member confirms the change.
-      const hasLeader = leader !== null && this.isMember(leader)
+      const hasLeader = this.#hasLeader()
+      if (hasLeader && peerset.forgetIntroduced(this.#replica.leader)) this.follow()
       if (hasLeader) this.#setLeftBehind(false)
       if (hasLeader || this.identity().clusterId === null) {
         left = PATIENCE
@@ -113,6 +133,15 @@ export class ClusterMembers implements Admission {
     })
   }
 
+  /**
+   * A removed leader can be added again and keep its old stream. This peer refuses snapshots from that leader until a
+   * member confirms the change.
+   */
+  #hasLeader(): boolean {
+    const { leader } = this.#replica
+    return leader !== null && this.isMember(leader)
+  }
+
   async #ask(signal: AbortSignal): Promise<void> {
     const others = new Map(this.#replica.peerset.known.map((member) => [member.peerId, nameOf(member)]))
     others.delete(this.#replica.peerId)
@@ -121,7 +150,7 @@ export class ClusterMembers implements Admission {
     this.#silentRounds = epochs.some((epoch) => epoch !== null) || others.size === 0 ? 0 : this.#silentRounds + 1
     if (this.#silentRounds === MAX_SILENT_ROUNDS && this.#replica.peerset.relation !== 'removed') {
       this.#replica.logger.warn(
-        'No other member answers. If all of them were replaced while this peer was away, ' +
+        'No other member answers. If all of them were replaced, and the new members cannot reach this peer, ' +
           `remove ${this.#replica.peerId} on a member, and run "pinset up --force INVITATION" here. Otherwise, start them`,
         { members: [...others].map(([peerId, name]) => (name === peerId ? name : `${name} ${peerId}`)) },
       )

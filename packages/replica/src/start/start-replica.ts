@@ -158,7 +158,7 @@ export async function startNode<Node extends StartableNode>(
     const transport = await createTransport({ logger }, { ...network, ...known, secrets, electionTimeoutMs })
     owned.push(() => transport.stop())
     const replica = factory.create(
-      { ...parts, raftTransport: transport, rpc: transport, dialer: transport, logger },
+      { ...parts, raftTransport: transport, rpc: transport, dialer: transport, signer: transport.signer, logger },
       { ...options, peerId, name, random, join },
     )
     checkSecret(replica.peers().membership, prepared.ticket)

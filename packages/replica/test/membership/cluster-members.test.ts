@@ -1,8 +1,10 @@
 import { type Member, type PeerId, silentLogger } from '@pinset/interface'
+import { createPlainSigner } from '@pinset/transport/testing'
 import { describe, expect, it } from 'vitest'
 
 import { encodeAdmissionRecord } from '../../src/codec/membership-codec.ts'
 import { Peerset } from '../../src/membership/peerset.ts'
+import { voucherText } from '../../src/membership/vouchers.ts'
 import { ClusterMembers } from '../../src/peers/cluster-members.ts'
 import type { Joiner } from '../../src/peers/joiner.ts'
 import { CLUSTER_ID, committed, HandClock, MemberRpc } from '../fakes/member-rpc.ts'
@@ -26,6 +28,8 @@ function setUp() {
   const replica = partOfReplica({
     peerId: peer('a'),
     storage: { identity },
+    signer: createPlainSigner(peer('a')),
+    driver: { haltCause: null },
     clock,
     logger: { ...silentLogger, warn: (message: string) => void warnings.push(message) },
     timing: { electionTimeoutMs: 1_000 },
@@ -46,7 +50,13 @@ function setUp() {
   )
   const tell = (by: string, index: number, listed: readonly Member[], epoch = 2): void =>
     void rpc.responses.set(by, committed(index, listed, { epoch }))
-  return { cluster, rpc, clock, state, peerset, duplicatedBy, warnings, tell }
+  /** This peer shows a voucher of b. */
+  const introduce = async (name: string, { index = 5, epoch = 2, by = name } = {}): Promise<void> => {
+    const signed = await createPlainSigner(peer('b')).sign(voucherText({ ...identity, epoch }, index))
+    const voucher = { signer: peer('b'), index, ...signed }
+    await cluster.introduced(peer(by), { member: member(name), voucher }, new AbortController().signal)
+  }
+  return { introduce, cluster, rpc, clock, state, peerset, duplicatedBy, warnings, tell }
 }
 
 describe('ClusterMembers', () => {
@@ -56,6 +66,37 @@ describe('ClusterMembers', () => {
     expect(cluster.refusal(peer('b'), 's2')).toMatch(/s2, not s1.*peers rm/)
     expect(cluster.refusal(peer('x'), 's1')).toBe('x is not a member here')
     expect(rpc.asked).toEqual([])
+  })
+
+  it('an introduction needs a present voucher of this epoch, and is about the caller', async () => {
+    const { cluster, introduce } = setUp()
+    await expect(introduce('d', { index: 4 })).rejects.toThrow('has not proven')
+    await expect(introduce('d', { epoch: 1 })).rejects.toThrow('has not proven')
+    await expect(introduce('d', { by: 'x' })).rejects.toThrow('speaks for itself')
+    expect(cluster.isMember(peer('d'))).toBe(false)
+
+    await introduce('d')
+    expect(cluster.refusal(peer('d'), 's1')).toBeNull()
+  })
+
+  it('an introduction ends when a later membership is committed', async () => {
+    const { cluster, introduce, peerset } = setUp()
+    await introduce('d')
+    peerset.learn(committed(9, [member('a'), member('c')]))
+    expect(cluster.isMember(peer('d'))).toBe(false)
+    await expect(introduce('d', { index: 9 }), 'b is removed').rejects.toThrow('has not proven')
+  })
+
+  it('an introduction counts only until another peer leads', async () => {
+    const { cluster, introduce, state, clock } = setUp()
+    await introduce('d')
+    await introduce('e')
+    state.leader = peer('d')
+    const stop = cluster.watch()
+    await clock.advance(1_000)
+    await introduce('f')
+    expect(['d', 'e', 'f'].filter((name) => cluster.isMember(peer(name)))).toEqual(['d'])
+    await stop()
   })
 
   it('duplicated() believes members only', () => {

@@ -256,7 +256,7 @@ describe('nextMembership', () => {
           const decision = decide(current, each)
           if (decision.kind !== 'changed') continue
           const requestId = { peerId: 'a', storageId: 's1', startedMs: 0, serial: 1, lowWater: 0 }
-          const data = encodeChange(decision, { requestId, timeMs: START_MS }, 1)
+          const data = encodeChange(decision, { requestId, timeMs: START_MS }, 1, [])
           expect(decodeMembershipEntry(data).next).toEqual(decision.next)
           const before = new Set(votersOf(current))
           const after = new Set(votersOf(decision.next))

@@ -70,7 +70,7 @@ export class TestReplica {
     const storage = await openStorage(this.disk.mount())
     const transport = this.network.createTransport(peerId, { electionTimeoutMs, logger: silentLogger })
     this.#parts = { storage, transport }
-    const network = { raftTransport: transport, rpc: transport, dialer: transport }
+    const network = { raftTransport: transport, rpc: transport, dialer: transport, signer: transport.signer }
     const join = inviter ? { addresses: [inviter.address], ticket: TICKET } : null
     const limits = { handoverWaitMs: 0, ...this.#limits }
     this.replica = new Replica(

@@ -6,13 +6,14 @@
 import type { Connection, PrivateKey } from '@libp2p/interface'
 import { isLoopback } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import type { Logger, MultiaddrText, PeerId } from '@pinset/interface'
+import type { Logger, MultiaddrText, PeerId, Signer } from '@pinset/interface'
 import { createNode, type Node, textToMultiaddr } from '@pinset/libp2p'
 
 import { peerIdOf } from '../keys.ts'
 import type { TransportLimits } from '../limits.ts'
 import { isLocal, parsePeerMultiaddr, withoutPeerId } from '../multiaddrs.ts'
 import { NoticeLog } from '../notice-log.ts'
+import { createSigner } from '../signer.ts'
 import { CircuitRelay, endCircuits, type RelayComponents, relayOf } from './circuit-relay.ts'
 import { listenFailure, ownAddressError } from './dial-failure.ts'
 import { Libp2pByteStream, openStream, STREAM_LIMITS } from './libp2p-stream.ts'
@@ -78,6 +79,7 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logge
 
 class Libp2pNetwork implements Network {
   readonly localPeer: PeerId
+  readonly signer: Signer
   /** By the address of a pending dial: what to call when the TCP connection is made. */
   readonly onDialed = new Map<string, () => void>()
   handler: NetworkHandler | null = null
@@ -91,6 +93,7 @@ class Libp2pNetwork implements Network {
 
   constructor(node: Node, components: RelayComponents, init: Libp2pNetworkInit) {
     this.localPeer = peerIdOf(init.privateKey)
+    this.signer = createSigner(init.privateKey)
     this.#node = node
     this.#components = components
     this.#init = init

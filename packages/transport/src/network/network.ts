@@ -4,7 +4,7 @@
  * There are three implementations: a libp2p node of the transport, the libp2p node of a program, and a network in
  * memory for tests.
  */
-import type { MultiaddrText, PeerId } from '@pinset/interface'
+import type { MultiaddrText, PeerId, Signer } from '@pinset/interface'
 import type { Socket } from 'node:net'
 
 /** The libp2p protocol ids of the streams between peers. */
@@ -91,6 +91,7 @@ export interface PeerAddress {
 
 export interface Network {
   readonly localPeer: PeerId
+  readonly signer: Signer
   /** Start to listen. */
   start(handler: NetworkHandler): Promise<void>
   stop(): Promise<void>

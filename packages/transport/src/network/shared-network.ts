@@ -9,13 +9,21 @@
  */
 import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import { isLoopback } from '@libp2p/utils'
-import { InvalidRequestError, type Logger, messageOf, type MultiaddrText, type PeerId } from '@pinset/interface'
-import { textToMultiaddr } from '@pinset/libp2p'
+import {
+  InvalidRequestError,
+  type Logger,
+  messageOf,
+  type MultiaddrText,
+  type PeerId,
+  type Signer,
+} from '@pinset/interface'
+import { privateKeyOf, textToMultiaddr } from '@pinset/libp2p'
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 
 import type { TransportLimits } from '../limits.ts'
 import { parseAnyMultiaddr, withoutPeerId } from '../multiaddrs.ts'
+import { createSigner } from '../signer.ts'
 import { FrameStream } from './frame-stream.ts'
 import { Libp2pByteStream, openStream, STREAM_LIMITS } from './libp2p-stream.ts'
 import { type Link, type Network, type NetworkHandler, type PeerAddress, type Protocol, PROTOCOLS } from './network.ts'
@@ -40,6 +48,7 @@ export interface SharedNetworkInit {
 
 export class SharedNetwork implements Network {
   readonly localPeer: PeerId
+  readonly signer: Signer
   readonly #node: Libp2p
   readonly #limits: TransportLimits
   readonly #logger: Logger
@@ -50,6 +59,7 @@ export class SharedNetwork implements Network {
 
   constructor({ libp2p, secrets, limits }: SharedNetworkInit, logger: Logger) {
     this.localPeer = libp2p.peerId.toString() as PeerId
+    this.signer = createSigner(privateKeyOf(libp2p))
     this.#node = libp2p
     this.#secrets = secrets
     this.#limits = limits

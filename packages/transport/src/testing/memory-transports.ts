@@ -6,6 +6,7 @@ import { DEFAULT_LIMITS } from '../limits.ts'
 import type { Link, Network, NetworkHandler, PeerAddress } from '../network/network.ts'
 import { type NetworkTransportInit, Transport } from '../transport.ts'
 import { memoryAddress, MemoryLink } from './memory-link.ts'
+import { createPlainSigner } from './plain-signer.ts'
 
 const STALL_POLL_MS = 20
 
@@ -88,6 +89,7 @@ export class MemoryTransports {
     let own: NetworkHandler | undefined
     return {
       localPeer,
+      signer: createPlainSigner(localPeer),
       start: async (handler) => {
         if (this.#online.has(localPeer)) throw new InvalidRequestError(`${localPeer} is on the network already`)
         own = handler

@@ -1,0 +1,73 @@
+/** A member introduces itself, with a voucher, to the members that may have missed that it was added. */
+import { type Member, NotAdmittedError, type PeerId, type Rpc } from '@pinset/interface'
+
+import { CONSENSUS_METHODS, type Introduction } from '../codec/rpc-codec.ts'
+import type { LocalReplica } from '../local-replica.ts'
+import { isTrusted, voucherText } from '../membership/vouchers.ts'
+import { repeat } from '../waiting.ts'
+
+/** Election timeouts between two rounds. */
+const PAUSE = 2
+
+/**
+ * Introduce this peer whenever a member may not know it.
+ *
+ * @returns a function that stops this.
+ */
+export function keepIntroducing(replica: LocalReplica, rpc: Pick<Rpc, 'call'>): () => Promise<void> {
+  const { clock, driver, logger, peerset, timing } = replica
+
+  const introduce = async (peer: PeerId, member: Member, signal: AbortSignal): Promise<void> => {
+    try {
+      const trust = await rpc.call(peer, CONSENSUS_METHODS.trust, member.storageId, { signal })
+      // The peer may have been removed meanwhile. Then it must not get a newer voucher.
+      if (trust === null || peerset.member(peer) === undefined) return
+
+      const voucher = peerset.vouchers.findLast((each) => isTrusted(each, trust))
+      if (voucher !== undefined) await rpc.call(peer, CONSENSUS_METHODS.introduce, { member, voucher }, { signal })
+    } catch (err) {
+      logger.debug('This peer could not introduce itself to a member', { peer, err })
+    }
+  }
+
+  return repeat(clock, PAUSE * timing.electionTimeoutMs, async (signal) => {
+    const { ownRecord } = peerset
+    if (ownRecord === undefined || driver.haltCause !== null) return
+
+    await Promise.all(listUnsureMembers(replica).map(({ peerId }) => introduce(peerId, ownRecord, signal)))
+  })
+}
+
+/**
+ * Count the caller as a member.
+ *
+ * @throws {NotAdmittedError} when its voucher proves nothing to this peer.
+ */
+export async function acceptIntroduction(
+  { peerset, signer, storage }: LocalReplica,
+  from: PeerId,
+  { member, voucher }: Introduction,
+): Promise<void> {
+  if (member.peerId !== from) throw new NotAdmittedError(`${from} introduces another peer; a peer speaks for itself`)
+
+  const text = voucherText(storage.identity, voucher.index)
+  const isValid = isTrusted(voucher, peerset.trust) && (await signer.verify(voucher.signer, text, voucher))
+  if (!isValid) throw new NotAdmittedError(`${from} has not proven that it is a member; it needs a new invitation`)
+
+  peerset.introduce(member, voucher.index)
+}
+
+/**
+ * A member that does not know this peer is connected, but silent. A member that knows only an earlier database of this
+ * peer is not silent, so a peer without a leader also tries all voters.
+ */
+function listUnsureMembers(replica: LocalReplica): readonly Member[] {
+  const links = replica.linkReports().get(replica.peerId) ?? []
+  const unconnected = new Set(links.filter(({ relay }) => relay === null).map(({ peerId }) => peerId))
+  const raft = replica.status()
+  const isSilent = (peer: PeerId): boolean => !replica.progress.of(peer, raft).reachable
+
+  return replica.peerset.members
+    .filter(({ peerId }) => peerId !== replica.peerId && !unconnected.has(peerId))
+    .filter(({ peerId, suffrage }) => isSilent(peerId) || (replica.leader === null && suffrage === 'voter'))
+}
