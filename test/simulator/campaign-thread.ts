@@ -11,15 +11,16 @@ export interface Task {
   readonly world: WorldName
   readonly seed: number
   readonly events: number
+  readonly lasting?: boolean
   readonly without: readonly string[]
   readonly skip: string
 }
 
-export async function carryOut({ world, seed, events, without, skip }: Task): Promise<RunSummary> {
+export async function carryOut({ world, seed, events, lasting = false, without, skip }: Task): Promise<RunSummary> {
   try {
     const { run } = await loadWorld(world)
     return summaryOf(
-      await run(seed, { events, without: new Set(without), skip: Ordinals.tryParse(skip) ?? Ordinals.none }),
+      await run(seed, { events, lasting, without: new Set(without), skip: Ordinals.tryParse(skip) ?? Ordinals.none }),
     )
   } catch (error) {
     return summaryOfError(world, seed, error)

@@ -17,6 +17,7 @@ export interface CampaignInit {
   /** Infinity for upwards without end. */
   readonly last: number
   readonly events: number
+  readonly lasting?: boolean
   readonly threads: number
   readonly without?: readonly string[]
   readonly skip?: string
@@ -108,11 +109,11 @@ class Campaign {
   }
 
   #feed(thread: Worker, tasks: number[]): void {
-    const { world, last, events, without = [], skip = '' } = this.#init
+    const { world, last, events, lasting = false, without = [], skip = '' } = this.#init
     while (!this.#closed && tasks.length < tasksPerThread && (this.#again.length > 0 || this.#next <= last)) {
       const seed = this.#again.shift() ?? this.#next++
       tasks.push(seed)
-      const task: Task = { world, seed, events, without, skip }
+      const task: Task = { world, seed, events, lasting, without, skip }
       thread.postMessage(task, [])
     }
     if (this.#next > last && [...this.#threads.values()].every((waiting) => waiting.length === 0)) {

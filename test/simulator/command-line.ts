@@ -14,6 +14,7 @@ export const usage = `simulate [--world raft|peers|counters|all] [--seeds A..B |
   --seed N        run one seed, the same again each time
   --minutes M     run seeds upwards from the first until M minutes have passed, shared by the worlds
   --events N      events under faults in each run (default: 5000 in raft, 2000 in the others)
+  --lasting       then heal only a majority, and ask for progress under lasting faults (not in raft)
   --threads T     how many seeds run at once (default: one for each core)
   --keep-going    continue after a failure
   --without K,…   leave out whole kinds of fault, operation and noise
@@ -42,6 +43,7 @@ export interface Request {
   readonly minutes: number | null
   /** Null: the default of each world. */
   readonly events: number | null
+  readonly lasting: boolean
   readonly threads: number
   readonly keepGoing: boolean
   readonly without: readonly string[]
@@ -75,15 +77,20 @@ export function parseCommandLine(args: readonly string[]): Request | null {
   if (values.skip !== undefined && !single) {
     throw new UsageError('--skip names faults and operations of one run: say which with --seed N')
   }
+  const lasting = values.lasting === true
+  if (lasting && values.world === 'raft') {
+    throw new UsageError('--lasting needs whole peers: give --world peers or --world counters')
+  }
   const [first, last] = single ? [integer('seed', values.seed), integer('seed', values.seed)] : range(values.seeds)
   const minutes = values.minutes === undefined ? null : minutesOf(values.minutes)
   return {
-    worlds: worldsNamed(values.world ?? 'all'),
+    worlds: worldsNamed(values.world ?? 'all').filter((world) => !lasting || world !== 'raft'),
     first,
     last: minutes === null ? last : values.seeds === undefined ? Infinity : last,
     single,
     minutes,
     events: values.events === undefined ? null : integer('events', values.events),
+    lasting,
     threads: values.threads === undefined ? availableParallelism() : threadsOf(values.threads),
     keepGoing: values['keep-going'] === true,
     without: values.without === undefined ? [] : values.without.split(',').map((kind) => kind.trim()),
@@ -107,6 +114,7 @@ function parse(args: readonly string[]) {
         without: { type: 'string' },
         skip: { type: 'string' },
         'keep-going': { type: 'boolean' },
+        lasting: { type: 'boolean' },
         trace: { type: 'boolean' },
         shrink: { type: 'boolean' },
         help: { type: 'boolean' },

@@ -70,8 +70,8 @@ interface Asked {
 
 async function runOne(request: Request, { world, events }: Asked, init: CommandInit): Promise<boolean> {
   const { out, err } = init
-  const { first: seed, without, skip, trace } = request
-  const options: RunOptions = { events, without: new Set(without), skip }
+  const { first: seed, lasting, without, skip, trace } = request
+  const options: RunOptions = { events, lasting, without: new Set(without), skip }
   const run = await world.run(seed, { ...options, ...(trace && { print: out }) })
   out(runText(run))
   if (run.violation === null) {
@@ -88,7 +88,7 @@ async function runOne(request: Request, { world, events }: Asked, init: CommandI
 }
 
 async function runMany(request: Request, asked: Asked, init: CommandInit): Promise<boolean> {
-  const { first, last, threads, without, keepGoing } = request
+  const { first, last, lasting, threads, without, keepGoing } = request
   const { name, world, events, minutes } = asked
   const { out, progress, signal } = init
   const time = new AbortController()
@@ -99,6 +99,7 @@ async function runMany(request: Request, asked: Asked, init: CommandInit): Promi
     first,
     last,
     events,
+    lasting,
     threads,
     without,
     keepGoing,
@@ -114,7 +115,7 @@ async function runMany(request: Request, asked: Asked, init: CommandInit): Promi
     clearTimeout(timer)
   }
   progress?.('')
-  const options: RunOptions = { events, without: new Set(without) }
+  const options: RunOptions = { events, lasting, without: new Set(without) }
   // Short runs, and runs without some kinds, do not show everything.
   const isUsual = without.length === 0 && events >= world.defaultEvents
   out(tallyText(tally, threads, options, isUsual ? world.required : []))

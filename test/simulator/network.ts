@@ -6,6 +6,7 @@
  */
 import type { NodeId, UnreachableCause } from '@pinset/raft'
 
+import { second } from './event-heap.ts'
 import type { Random } from './random.ts'
 
 /** Times in µs, all else as a chance. */
@@ -25,7 +26,20 @@ export type PartitionMode = 'none' | 'uniform-size' | 'uniform-assignment' | 'is
 export interface Cargo {
   readonly from: NodeId
   readonly to: NodeId
+  /** The size of its data, for slow links. */
+  readonly bytes?: number
 }
+
+/** How one direction of a link differs from the rest of the network. */
+export interface LinkShape {
+  readonly isCut?: boolean
+  readonly options?: NetworkOptions
+  /** In µs. */
+  readonly latency?: number
+  readonly bytesPerSecond?: number
+}
+
+const headerBytes = 50
 
 /** What the network needs of the world. */
 export interface NetworkHost<Carried extends Cargo> {
@@ -36,6 +50,8 @@ export interface NetworkHost<Carried extends Cargo> {
   lost?(cargo: Carried): void
   reportUnreachable(reporter: NodeId, node: NodeId, cause: UnreachableCause): void
   count(what: string): void
+  /** For how many µs the node is still computing. Its messages leave after that. */
+  busyFor?(node: NodeId): number
 }
 
 interface Link {
@@ -45,6 +61,11 @@ interface Link {
   blocked: boolean
   clearAt: number
   lastAt: number
+  shapes?: readonly LinkShape[]
+  /** All `shapes` together. */
+  shape?: LinkShape
+  /** When a slow link has sent all that waits. */
+  sentAt?: number
 }
 
 export class Network<Carried extends Cargo> {
@@ -70,13 +91,14 @@ export class Network<Carried extends Cargo> {
 
   send(message: Carried): void {
     const link = this.#link(message.from, message.to)
-    if (link.blocked || link.random.chance(this.#options.loss)) {
-      this.#host.count(link.blocked ? 'message blocked' : 'message lost')
+    const { loss, duplicate } = this.#optionsOf(link)
+    if (isBlocked(link) || link.random.chance(loss)) {
+      this.#host.count(isBlocked(link) ? 'message blocked' : 'message lost')
       this.#lost(link, message)
       return
     }
     this.#carry(link, message)
-    if (link.random.chance(this.#options.duplicate)) {
+    if (link.random.chance(duplicate)) {
       this.#host.count('message duplicated')
       this.#carry(link, message)
     }
@@ -88,7 +110,7 @@ export class Network<Carried extends Cargo> {
   }
 
   isOpen(a: NodeId, b: NodeId): boolean {
-    return !this.#link(a, b).blocked && !this.#link(b, a).blocked
+    return !isBlocked(this.#link(a, b)) && !isBlocked(this.#link(b, a))
   }
 
   /**
@@ -106,6 +128,19 @@ export class Network<Carried extends Cargo> {
     }
     const on = (side: boolean): string => this.#nodes.filter((node) => sides.get(node) === side).join(' ')
     return `[${on(true)}] ${symmetric ? '|' : '↛'} [${on(false)}]`
+  }
+
+  /** Adds a shape to those that the link has. Returns a function that takes it away. */
+  shape(from: NodeId, to: NodeId, shape: LinkShape): () => void {
+    const link = this.#link(from, to)
+    const use = (shapes: readonly LinkShape[]): void => {
+      link.shapes = shapes
+      link.shape = Object.assign({}, ...shapes) as LinkShape
+    }
+
+    const own = { ...shape }
+    use([...(link.shapes ?? []), own])
+    return () => use(link.shapes?.filter((each) => each !== own) ?? [])
   }
 
   /** End a partition. */
@@ -155,7 +190,7 @@ export class Network<Carried extends Cargo> {
     const { now } = this.#host
     for (const other of this.#nodes) {
       const link = this.#link(node, other)
-      if (!link.blocked) {
+      if (!isBlocked(link)) {
         link.lastAt = Math.max(now + this.delay(link.random), link.clearAt, link.lastAt)
         this.#lastArrival = Math.max(this.#lastArrival, link.lastAt)
         this.#host.schedule(link.lastAt - now, () => this.#host.reportUnreachable(other, node, 'closed'))
@@ -189,11 +224,13 @@ export class Network<Carried extends Cargo> {
 
   #carry(link: Link, message: Carried): void {
     const { now } = this.#host
-    let at = Math.max(now + this.delay(link.random), link.clearAt)
-    if (link.random.chance(this.#options.reorder)) {
+    const { delayMin, delayMean, reorder } = this.#optionsOf(link)
+    const delay = delayMin + link.random.exponential(delayMean) + (link.shape?.latency ?? 0)
+    let at = Math.max(this.#transmit(link, message) + delay, link.clearAt)
+    if (link.random.chance(reorder)) {
       // Some come so late that terms have passed: what they say was true of another log.
       const lateness = link.random.chance(0.1) ? 60 : 3
-      at += link.random.exponential(lateness * (this.#options.delayMean + 1000))
+      at += link.random.exponential(lateness * (delayMean + 1000))
       this.#host.count('message reordered')
     } else {
       at = Math.max(at, link.lastAt)
@@ -202,7 +239,7 @@ export class Network<Carried extends Cargo> {
     this.#lastArrival = Math.max(this.#lastArrival, at)
     const { resets } = link
     this.#host.schedule(at - now, () => {
-      if (link.blocked || link.resets !== resets) {
+      if (isBlocked(link) || link.resets !== resets) {
         this.#host.count('message cut off')
         this.#host.lost?.(message)
         return
@@ -211,9 +248,24 @@ export class Network<Carried extends Cargo> {
     })
   }
 
-  #lost({ random }: Link, message: Carried): void {
+  /** @returns when the last byte has left the sender. */
+  #transmit(link: Link, { from, bytes = 0 }: Carried): number {
+    const readyAt = this.#host.now + (this.#host.busyFor?.(from) ?? 0)
+    const bytesPerSecond = link.shape?.bytesPerSecond
+    if (bytesPerSecond === undefined) return readyAt
+
+    link.sentAt = Math.max(readyAt, link.sentAt ?? 0) + Math.ceil(((headerBytes + bytes) * second) / bytesPerSecond)
+    return link.sentAt
+  }
+
+  #optionsOf(link: Link): NetworkOptions {
+    return link.shape?.options ?? this.#options
+  }
+
+  #lost(link: Link, message: Carried): void {
+    const { random } = link
     this.#host.lost?.(message)
-    if (random.chance(this.#options.lossReported)) {
+    if (random.chance(this.#optionsOf(link).lossReported)) {
       this.#host.schedule(this.delay(random), () => this.#host.reportUnreachable(message.from, message.to, 'dropped'))
     }
   }
@@ -241,4 +293,8 @@ export class Network<Carried extends Cargo> {
   #link(from: NodeId, to: NodeId): Link {
     return this.#links.get(from)?.get(to) as Link
   }
+}
+
+function isBlocked({ blocked, shape }: Link): boolean {
+  return blocked || shape?.isCut === true
 }

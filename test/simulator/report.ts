@@ -16,6 +16,7 @@ const groups: readonly (readonly [title: string, names: RegExp])[] = [
     'faults',
     /^(fault:|nonsense:|partition |crash|pause|clock jumps|damage:|damage took|write failed|sync failed|read failed|no room|several disks|disk-full|persist lost)/,
   ],
+  ['lasting faults', /^lasting/],
   ['noise', /^noise:/],
   ['messages', /^(message |raft stream )/],
   ['roles and places', /^(role:|place:|halted|suspension |transfer in vain|transferred)/],

@@ -14,6 +14,8 @@ export type WorldName = 'raft' | 'peers' | 'counters'
 export interface RunOptions {
   /** Number of events before the faults end. */
   readonly events?: number
+  /** Adds the phase with lasting faults (`lasting/phase.ts`). The world `raft` does not have it. */
+  readonly lasting?: boolean
   /** Called with every line of the trace. */
   readonly print?: (line: string) => void
   /** Events that are left out. All other events stay the same. */
@@ -46,10 +48,11 @@ export interface Run {
 
 /** The command that repeats this run. */
 export function replayCommand(world: WorldName, seed: number, options: RunOptions): string {
-  const { events, skip, without } = options
+  const { events, lasting, skip, without } = options
   return [
     `npm run simulate -- --world ${world} --seed ${seed}`,
     ...(events === undefined ? [] : [`--events ${events}`]),
+    ...(lasting === true ? ['--lasting'] : []),
     ...(without === undefined || without.size === 0 ? [] : [`--without ${[...without].join(',')}`]),
     ...(skip === undefined || skip.isEmpty ? [] : [`--skip ${skip.toString()}`]),
   ].join(' ')

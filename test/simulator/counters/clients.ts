@@ -9,6 +9,7 @@
 import type { Replica } from '@pinset/replica'
 
 import { Violation } from '../invariants/violation.ts'
+import type { Service } from '../lasting/load.ts'
 import { harmless } from '../peers/attempts.ts'
 import { present, settle, until } from '../peers/liveness.ts'
 import type { SimulatedPeer } from '../peers/peer.ts'
@@ -37,6 +38,16 @@ export class Clients {
   start(): void {
     const { rhythms, swarm } = this.#world
     rhythms.repeat('operation', 'client', swarm.workload.operation / 4, (random) => this.#operate(random))
+  }
+
+  service(): Service {
+    const namesAt = ({ ordinal }: SimulatedPeer): string[] => [NAMES[ordinal % NAMES.length] as string]
+    return {
+      canApplySlowly: true,
+      write: (peer) =>
+        this.#write(peer, { id: this.#world.newNumber(), names: namesAt(peer), kind: 'add', amount: 1 }, null),
+      read: (peer) => this.#read(peer, namesAt(peer), 'linearizable'),
+    }
   }
 
   /**

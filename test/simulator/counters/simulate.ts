@@ -30,6 +30,7 @@ export async function simulateCounters(seed: number, options: Omit<CounterWorldI
     name: 'counters',
     events,
     start: () => clients.start(),
+    service: clients.service(),
     finish: () => clients.finish(),
   })
 }

@@ -51,7 +51,12 @@ export class CounterWorld extends World {
   }
 
   createReplica(peer: SimulatedPeer, { components, init }: ReplicaParts): CreatedReplica {
-    const replica = new Replica({ ...components, machine: this.#machine }, init)
+    const { process } = peer
+    const apply: typeof counterMachine.apply = (command, context) => {
+      process?.compute(peer.applyTime)
+      return this.#machine.apply(command, context)
+    }
+    const replica = new Replica({ ...components, machine: { ...this.#machine, apply } }, init)
     const check = (): void => {
       if (peer.consensus !== replica) return
       const { appliedIndex } = replica.status()

@@ -58,6 +58,6 @@ function isForced({ vote }: Member): boolean {
   return vote === 'on'
 }
 
-function isEligible(member: Member): boolean {
+export function isEligible(member: Member): boolean {
   return member.mayBeAway ? isForced(member) : member.vote !== 'off'
 }

@@ -173,6 +173,7 @@ export class Calls implements Rpc {
     world.network.send({
       from: peer.id,
       to,
+      bytes: body.length,
       arrive: () => {
         if (hasArrived) {
           return

@@ -48,6 +48,8 @@ export class DiskControl {
   faultAtStart: DiskFault | null = null
   readFault: ReadFault | null = null
   readFaultAtStart: ReadFault | null = null
+  /** A lasting fault: an event waits for the returned promise, instead of the usual time. */
+  holdUp: ((event: DiskEvent, process: Process) => Promise<void> | undefined) | undefined
   /** Batches written or synced so far. */
   events = 0
   /** A write of the present run has failed, or a read that the peer cannot do without. */
@@ -88,7 +90,7 @@ export class DiskControl {
         this.hasFailed = true
         throw diskError(code)
       }
-      const waited = this.#wait(process, event)
+      const waited = this.holdUp?.(event, process) ?? this.#wait(process, event)
       return waited === undefined ? this.#needSpace(event) : waited.then(() => this.#needSpace(event))
     }
   }
@@ -105,7 +107,7 @@ export class DiskControl {
 
   /** Resolves when a read that was asked for is begun: as a rule at once. */
   async reading(process: Process): Promise<void> {
-    const { latencyMin, latencyMean } = this.#world.diskOptions
+    const { latencyMin, latencyMean } = this.#world.diskOf(this.#id)
     if (process.random.chance(0.2)) {
       await process.delay(latencyMin + process.random.exponential(latencyMean))
     }
@@ -159,7 +161,7 @@ export class DiskControl {
       if (this.#isAside) {
         return undefined
       }
-      const { slow, mean } = this.#world.readOptions
+      const { slow, mean } = this.#world.readsOf(this.#id)
       if (!read.isBlocking && process.random.chance(slow)) {
         return process.delay(process.random.exponential(mean)).then(() => this.#readEnds(read))
       }
@@ -213,7 +215,7 @@ export class DiskControl {
   }
 
   #wait(process: Process, { phase }: DiskEvent): Promise<void> | undefined {
-    const { latencyMin, latencyMean, stall, stallMean } = this.#world.diskOptions
+    const { latencyMin, latencyMean, stall, stallMean } = this.#world.diskOf(this.#id)
     const { random } = process
     const late = random.chance(stall) ? random.exponential(stallMean) : 0
     const us = phase === 'sync' ? latencyMin + random.exponential(latencyMean) + late : late

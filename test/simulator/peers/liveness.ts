@@ -1,5 +1,5 @@
 /**
- * The second phase of a run: the faults end, every peer runs, and the cluster must recover within a time limit.
+ * The last phase of a run: the faults end, every peer runs, and the cluster must recover within a time limit.
  *
  * - There is one leader. All members have the same membership, log, commit index, state and digest.
  * - The right members vote, spread over the sites (`automatic-voters.ts`).
@@ -48,18 +48,24 @@ function heal(world: World): void {
   world.trace.line(world.now, 'heal', '')
   world.network.heal()
   for (const peer of world.peers) {
-    peer.ipfsDownUntil = 0
-    peer.control.fault = null
-    peer.control.readFault = null
-    peer.control.readFaultAtStart = null
-    peer.control.freeUpSpace()
-    peer.process?.resume()
-    if (peer.role === 'halted') {
-      peer.crash((_, unsynced) => unsynced)
-    }
-    if (!peer.isStopping && !peer.isStuck) {
-      peer.start()
-    }
+    healPeer(world, peer)
+  }
+}
+
+/** Ends the faults and the noise of one peer, and starts it. */
+export function healPeer(world: World, peer: SimulatedPeer): void {
+  world.calmPeers.add(peer.id)
+  peer.ipfsDownUntil = 0
+  peer.control.fault = null
+  peer.control.readFault = null
+  peer.control.readFaultAtStart = null
+  peer.control.freeUpSpace()
+  peer.process?.resume()
+  if (peer.role === 'halted') {
+    peer.crash((_, unsynced) => unsynced)
+  }
+  if (!peer.isStopping && !peer.isStuck) {
+    peer.start()
   }
 }
 

@@ -135,6 +135,7 @@ export class ObservedCore implements Raft {
         break
       case 'transfer':
         this.#ask(input.context, 'transfer')
+        this.#peer.transferTerm = this.#peer.term
         break
       case 'message':
         this.#noteMessage(input.message)

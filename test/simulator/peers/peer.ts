@@ -55,6 +55,14 @@ export class SimulatedPeer implements Observed {
   ipfsDownUntil = 0
   /** Addresses to join by at the next starts; null: none, it waits to be added. */
   join: readonly string[] | null = null
+  /** How long the state machine computes for each command, in µs. Only the counters do that. */
+  applyTime = 0
+  /** How many snapshots it has installed, in all its runs. */
+  snapshots = 0
+  /** The last term in which its core was asked to transfer the leadership. */
+  transferTerm: Term | undefined
+  /** Nobody starts this peer for now. */
+  staysDown = false
   isStarting = false
   isStopping = false
   /** Some of its database is lost, until it has another one and is a member with that. */
@@ -121,7 +129,7 @@ export class SimulatedPeer implements Observed {
   }
 
   start(): void {
-    if (this.process !== null) {
+    if (this.process !== null || this.staysDown) {
       return
     }
     const world = this.#world

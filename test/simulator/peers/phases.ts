@@ -1,5 +1,7 @@
-/** The two phases of a run of whole peers: faults, and then recovery. */
+/** The phases of a run of whole peers: faults, lasting faults if the run asks for them, and then recovery. */
 import { Violation } from '../invariants/violation.ts'
+import type { Service } from '../lasting/load.ts'
+import { runLastingFaults } from '../lasting/phase.ts'
 import type { Run, WorldName } from '../run.ts'
 import { startFaults } from './faults.ts'
 import { healAndWait } from './liveness.ts'
@@ -14,6 +16,8 @@ interface Plan {
   readonly events: number
   /** Starts the clients of the state machine. */
   readonly start: () => void
+  /** For the load under lasting faults. */
+  readonly service: Service
   /** The last checks, when the cluster has recovered. */
   readonly finish: () => Promise<void>
 }
@@ -21,7 +25,11 @@ interface Plan {
 /** If a run has too few events, it ends after this number of ticks per event. */
 const ticksPerEvent = 20
 
-export async function runPhases(world: World, calls: Calls, { name, events, start, finish }: Plan): Promise<Run> {
+export async function runPhases(
+  world: World,
+  calls: Calls,
+  { name, events, start, service, finish }: Plan,
+): Promise<Run> {
   let violation: Violation | null = null
   let counted = { events: 0, ticks: 0 }
   try {
@@ -33,6 +41,7 @@ export async function runPhases(world: World, calls: Calls, { name, events, star
     await world.until(() => world.events >= events || world.happenings >= events * ticksPerEvent)
     world.sweep()
     counted = { events: world.events, ticks: world.ticks }
+    if (world.rounds.length > 0) await runLastingFaults(world, calls, service)
     await healAndWait(world, calls)
     await finish()
     world.sweep()

@@ -1,16 +1,32 @@
 /** Simple reads and writes of pins. Nobody waits for their responses. */
 import type { CID } from 'multiformats/cid'
 
+import type { Service } from '../lasting/load.ts'
 import type { Random } from '../random.ts'
 import type { SimulatedPeer } from './peer.ts'
-import { cidOf } from './pin-options.ts'
+import { cidOf, requestOf } from './pin-options.ts'
 import type { PinsetWorld } from './pinset-world.ts'
 import { drawList, drawWrite } from './request-workload.ts'
 import type { Reply } from './responses.ts'
 import { anyPeer, type Calls } from './workload.ts'
 
+/** Only the load under lasting faults pins these. */
+const firstLastingCid = 4_000_000
+
 export function startPinClients(world: PinsetWorld, calls: Calls): void {
   world.rhythms.repeat('operation', 'client', world.swarm.workload.operation, (random) => operate(world, calls, random))
+}
+
+export function pinService(world: PinsetWorld): Service {
+  const cidAt = ({ ordinal }: SimulatedPeer): CID => cidOf(firstLastingCid + ordinal)
+  return {
+    canApplySlowly: false,
+    write: (peer) => {
+      const request = { ...requestOf(cidAt(peer), 'load'), metadata: { number: `${world.newNumber()}` } }
+      return peer.ask((consensus) => consensus.logPin(request))
+    },
+    read: (peer) => read(peer, cidAt(peer), 'linearizable'),
+  }
 }
 
 function operate(world: PinsetWorld, calls: Calls, random: Random): string | null {

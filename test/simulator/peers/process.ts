@@ -2,7 +2,7 @@
  * One run of the process of a peer, with its clocks, timers and turns. It runs, is paused, or has ended.
  *
  * Everything from outside reaches the process through `when`. A process that has ended gets nothing. A paused process
- * does nothing. Later it handles what has arrived, in the order of each source.
+ * does nothing. Later it handles what has arrived, in the order of each source. So does a process that computes.
  */
 import type { Clock, Scheduler } from '@pinset/replica'
 
@@ -36,6 +36,8 @@ export class Process {
   readonly #init: ProcessInit
   #isAlive = true
   #isPaused = false
+  /** Until then, the process computes. Its own clock shows this time already. */
+  #busyUntil: number | undefined
   #backlog: Waiting[] = []
   readonly #onEnd = new Set<() => void>()
   /** Monotonic time is counted in stretches of one rate. */
@@ -70,7 +72,7 @@ export class Process {
   when(action: () => void, source = 'own', gone: () => void = nothing): void {
     if (!this.#isAlive) {
       gone()
-    } else if (this.#isPaused) {
+    } else if (this.#isPaused || this.#busyUntil !== undefined) {
       this.#backlog.push({ source, run: () => this.when(action, source, gone), gone })
     } else {
       action()
@@ -79,7 +81,7 @@ export class Process {
 
   /** After so many µs. */
   later(delay: number, action: () => void, source = 'own', gone: () => void = nothing): void {
-    this.#host.schedule(delay, () => this.when(action, source, gone))
+    this.#host.schedule(this.busyFor + delay, () => this.when(action, source, gone))
   }
 
   /** Resolves after so many µs, never when the process is gone. */
@@ -94,12 +96,27 @@ export class Process {
   resume(): void {
     if (this.#isPaused) {
       this.#isPaused = false
-      const backlog = interleaved(this.#backlog, this.random)
-      this.#backlog = []
-      for (const { run } of backlog) {
-        run()
-      }
+      this.#runBacklog()
     }
+  }
+
+  /** In µs. */
+  get busyFor(): number {
+    return this.#busyUntil === undefined ? 0 : this.#busyUntil - this.#host.now
+  }
+
+  /** The synchronous code that is running takes so many µs. Only promise callbacks run before this time is over. */
+  compute(us: number): void {
+    if (us === 0) return
+
+    const until = (this.#busyUntil ?? this.#host.now) + us
+    this.#busyUntil = until
+    this.#host.schedule(this.busyFor, () => {
+      if (this.#busyUntil === until) {
+        this.#busyUntil = undefined
+        this.#runBacklog()
+      }
+    })
   }
 
   /** Calls back when the process is gone; returns what takes that back. */
@@ -122,9 +139,17 @@ export class Process {
     }
   }
 
+  #runBacklog(): void {
+    const backlog = interleaved(this.#backlog, this.random)
+    this.#backlog = []
+    for (const { run } of backlog) {
+      run()
+    }
+  }
+
   #nowMs(): number {
     const { rate } = this.#init.clock()
-    const { now } = this.#host
+    const now = this.#busyUntil ?? this.#host.now
     const { rate: before, from, ms } = this.#stretch
     const nowMs = ms + ((now - from) * before) / 1000
     if (rate !== before) {

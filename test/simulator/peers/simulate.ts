@@ -3,7 +3,7 @@ import type { Run } from '../run.ts'
 import { Clients, type ClientsInit } from './clients.ts'
 import { startListings } from './listings.ts'
 import { runPhases } from './phases.ts'
-import { startPinClients } from './pin-clients.ts'
+import { pinService, startPinClients } from './pin-clients.ts'
 import { startPinWorkload } from './pin-workload.ts'
 import { servePins } from './pinset-liveness.ts'
 import { PinsetWorld } from './pinset-world.ts'
@@ -30,6 +30,7 @@ export async function simulatePeers(seed: number, options: SimulateOptions = {})
       startPinWorkload(world, calls)
       clients.start()
     },
+    service: pinService(world),
     finish: async () => {
       await servePins(world, calls)
       await clients.finish()

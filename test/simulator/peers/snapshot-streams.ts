@@ -66,7 +66,7 @@ export class SnapshotStreams {
       const receiving = sink
       for await (const chunk of open(response.resumeAfter)) {
         const copy = chunk.slice()
-        await Promise.race([this.#atReceiver(to, () => receiving.write(copy)), broken.promise])
+        await Promise.race([this.#atReceiver(to, () => receiving.write(copy), copy.length), broken.promise])
       }
       await Promise.race([this.#atReceiver(to, () => receiving.end()), broken.promise])
       world.count('snapshot sent')
@@ -109,7 +109,7 @@ export class SnapshotStreams {
   }
 
   /** Have that process do it, one way there, one way back. Rejects when it is out of reach or goes down meanwhile. */
-  #atReceiver<Value>(to: PeerId, act: (receiver: SimulatedTransport) => Promise<Value>): Promise<Value> {
+  #atReceiver<Value>(to: PeerId, act: (receiver: SimulatedTransport) => Promise<Value>, bytes = 0): Promise<Value> {
     const { world, peer, process } = this.#transport
     return new Promise((resolve, reject) => {
       const failed = (): void => process.when(() => reject(new PeerUnreachableError(`${to} is out of reach`)), to)
@@ -120,6 +120,7 @@ export class SnapshotStreams {
       world.network.send({
         from: peer.id,
         to,
+        bytes,
         lost,
         arrive: () => {
           if (hasArrived) {

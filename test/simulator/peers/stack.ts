@@ -79,5 +79,8 @@ export function createStack(
   replica.consensus.events.on('entries:apply', () => {
     if (process.alive && swarm.comparesOften) peer.guard(() => peer.states.shown(replica.consensus.status()))
   })
+  replica.consensus.events.on('snapshot:install', () => {
+    peer.snapshots++
+  })
   return { ...replica, transport }
 }

@@ -93,6 +93,7 @@ export class SimulatedTransport implements RaftTransport, Dialer {
     world.network.send({
       from,
       to,
+      bytes: message.kind === 'appendEntries' ? message.entries.reduce((sum, { data }) => sum + data.length, 0) : 0,
       arrive: () => world.transportOf(to)?.arrived(this, { from, theirs: identity, reached, message: sent }),
     })
   }

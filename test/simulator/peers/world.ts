@@ -15,6 +15,7 @@ import { decodeMembershipEntry } from '../../../packages/replica/src/codec/membe
 import { checkVoterChange } from '../invariants/automatic-voters.ts'
 import { Checker } from '../invariants/checker.ts'
 import { EqualDigests } from '../invariants/equal-digests.ts'
+import { planRounds, type RoundPlan, withRoomFor } from '../lasting/plan.ts'
 import { Network, type Cargo, type NetworkHost } from '../network.ts'
 import { Random } from '../random.ts'
 import { Rhythms } from '../rhythm.ts'
@@ -74,6 +75,12 @@ export abstract class World extends Timeline implements NetworkHost<Parcel>, Pro
   readonly digests = new EqualDigests()
   readonly crashPlan: CrashPlan | undefined
   readonly distortStorage: DistortStorage
+  /** The rounds of the phase with lasting faults. Empty if the run does not have this phase. */
+  readonly rounds: readonly RoundPlan[]
+  /** The peers whose disks, clocks and processes have no noise any more. */
+  readonly calmPeers = new Set<NodeId>()
+  /** The mean time until somebody restarts a peer that has failed. */
+  restartMean: number
   healed = false
   readonly #byId: ReadonlyMap<NodeId, SimulatedPeer>
   readonly #proposals = new WeakMap<Uint8Array, number>()
@@ -96,8 +103,10 @@ export abstract class World extends Timeline implements NetworkHost<Parcel>, Pro
       new Random(seed, ofNonMembers),
       new Random(seed, ofPins),
     )
-    const swarm = withFleet(small, new Random(seed, ofFleet))
+    this.rounds = init.lasting === true ? planRounds(seed) : []
+    const swarm = withRoomFor(this.rounds, withFleet(small, new Random(seed, ofFleet)))
     this.swarm = noise.quieten(adjust(swarm), without ?? new Set())
+    this.restartMean = this.swarm.faults.downMean
     this.rhythms = new Rhythms(this, { seed, ...(skip && { skip }), ...(without && { without }) })
     this.checker = new Checker({
       node: (id) => this.peer(id),
@@ -149,12 +158,12 @@ export abstract class World extends Timeline implements NetworkHost<Parcel>, Pro
     }
   }
 
-  get diskOptions(): DiskOptions {
-    return this.healed ? healedDisk : this.swarm.disk
+  diskOf(id: NodeId): DiskOptions {
+    return this.calmPeers.has(id) ? healedDisk : this.swarm.disk
   }
 
-  get readOptions(): ReadOptions {
-    return this.healed ? quickReads : this.swarm.reads
+  readsOf(id: NodeId): ReadOptions {
+    return this.calmPeers.has(id) ? quickReads : this.swarm.reads
   }
 
   siteOf({ ordinal }: SimulatedPeer): string {
@@ -162,12 +171,12 @@ export abstract class World extends Timeline implements NetworkHost<Parcel>, Pro
     return sites[ordinal % sites.length] ?? ''
   }
 
-  clockOf({ ordinal }: SimulatedPeer): ClockOptions {
-    return (this.healed ? null : this.swarm.clocks[ordinal]) ?? healedClock
+  clockOf({ id, ordinal }: SimulatedPeer): ClockOptions {
+    return (this.calmPeers.has(id) ? null : this.swarm.clocks[ordinal]) ?? healedClock
   }
 
-  slownessOf({ ordinal }: SimulatedPeer): SlownessOptions {
-    return (this.healed ? null : this.swarm.slowness[ordinal]) ?? healedSlowness
+  slownessOf({ id, ordinal }: SimulatedPeer): SlownessOptions {
+    return (this.calmPeers.has(id) ? null : this.swarm.slowness[ordinal]) ?? healedSlowness
   }
 
   /** The chance of one run of a peer, whatever else has happened. */
@@ -238,6 +247,10 @@ export abstract class World extends Timeline implements NetworkHost<Parcel>, Pro
 
   deliver({ arrive }: Parcel): void {
     arrive()
+  }
+
+  busyFor(node: NodeId): number {
+    return this.peer(node).process?.busyFor ?? 0
   }
 
   lost({ lost }: Parcel): void {
@@ -313,7 +326,7 @@ export abstract class World extends Timeline implements NetworkHost<Parcel>, Pro
   /** A halted process is ended by its operator sooner or later. */
   restartLater(peer: SimulatedPeer, process: Process): void {
     const random = this.random.fork()
-    this.schedule(random.exponential(this.swarm.faults.downMean) + 1, () => {
+    this.schedule(random.exponential(this.restartMean) + 1, () => {
       if (process.alive) {
         peer.crash((_, unsynced) => random.int(unsynced + 1))
         this.startLater(peer)
@@ -322,6 +335,6 @@ export abstract class World extends Timeline implements NetworkHost<Parcel>, Pro
   }
 
   startLater(peer: SimulatedPeer): void {
-    this.schedule(this.random.exponential(this.swarm.faults.downMean) + 1, () => peer.start())
+    this.schedule(this.random.exponential(this.restartMean) + 1, () => peer.start())
   }
 }

@@ -1,0 +1,71 @@
+/** Chooses the rounds of the phase with lasting faults from the seed, and the settings that these rounds need. */
+import { withMembers } from '../peers/fleet.ts'
+import type { Swarm } from '../peers/swarm.ts'
+import { Random } from '../random.ts'
+
+/** A burden that is no fault: the healthy members have it too, and must still make progress. */
+export type Burden =
+  | 'none'
+  /** Each sync of each peer takes 1.5 to 3 election timeouts. */
+  | 'slow-disks'
+  /** One peer has slow links and needs a moment to install a snapshot, and the log is short. */
+  | 'distant-peer'
+  /** One peer is distant, and the writes come in bursts. */
+  | 'bursts'
+  /** Each peer needs three election timeouts to apply a burst. */
+  | 'slow-apply'
+
+export interface RoundPlan {
+  readonly burden: Burden
+  /** An operator adds a new peer. */
+  readonly adds: boolean
+  /** Then the operator removes a healthy voter. The members with faults may miss both changes. */
+  readonly removes: boolean
+  /** For all other choices of the round. */
+  readonly random: Random
+}
+
+const stream = 0x6c617374
+const burdens: readonly Burden[] = ['slow-disks', 'slow-disks', 'distant-peer', 'distant-peer', 'bursts', 'slow-apply']
+
+/** The first round begins in the disorder that the faults have left, and the second one in a cluster that works. */
+export function planRounds(seed: number): readonly RoundPlan[] {
+  const random = new Random(seed, stream)
+  const planRound = (burdenChance: number, changeChance: number): RoundPlan => {
+    const burden = random.chance(burdenChance) ? random.pick(burdens) : 'none'
+    const adds = hasDistantPeer(burden) || random.chance(changeChance)
+    return { burden, adds, removes: random.chance(changeChance), random: random.fork() }
+  }
+  return [planRound(0.1, 0.6), planRound(0.35, 0.1)]
+}
+
+export function hasDistantPeer(burden: Burden): boolean {
+  return burden === 'distant-peer' || burden === 'bursts'
+}
+
+/**
+ * Calls wait for as many election timeouts as in production. With a burden, queues and messages have their production
+ * sizes too: one entry for each round trip would be less than the load.
+ */
+export function withRoomFor(rounds: readonly RoundPlan[], swarm: Swarm): Swarm {
+  if (rounds.length === 0) return swarm
+
+  // Calls between peers have fixed time limits, which are made for an election timeout of up to a second.
+  const electionTimeoutMs = Math.min(swarm.electionTimeoutMs, 1000)
+  const spares = Math.max(swarm.spares, rounds.filter(({ adds }) => adds).length)
+  const limits = {
+    ...swarm.limits,
+    leaderWaitMs: 15 * electionTimeoutMs,
+    revisionWaitMs: 30 * electionTimeoutMs,
+    snapshotHoldMs: 600 * electionTimeoutMs,
+  }
+  const patient = withMembers({ ...swarm, electionTimeoutMs, spares, limits }, swarm.voters)
+  if (rounds.every(({ burden }) => burden === 'none')) return patient
+
+  const shortLog = rounds.some(({ burden }) => burden === 'distant-peer') && { compactAfterEntries: 3 }
+  return {
+    ...patient,
+    raft: {},
+    limits: { ...limits, ...shortLog, maxPendingCalls: 4096, maxQueuedOperations: 32_768 },
+  }
+}
