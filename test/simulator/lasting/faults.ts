@@ -62,7 +62,12 @@ export const commonFaults: readonly LastingFault[] = [
   {
     name: 'slow-links',
     blocksLog: false,
-    begin: (target) => slowDownLinks(target, target.random.pick([0.3, 0.6, 1.2]), target.random.pick([5000, 50_000])),
+    begin: (target) => slowDownLinks(target, 0.2, target.random.pick([20_000, 50_000])),
+  },
+  {
+    name: 'very-slow-links',
+    blocksLog: false,
+    begin: (target) => slowDownLinks(target, target.random.pick([0.6, 1.2]), target.random.pick([5000, 50_000])),
   },
 ]
 

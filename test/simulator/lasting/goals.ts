@@ -25,6 +25,8 @@ export function obligedPeers(world: World, majority: Majority): SimulatedPeer[] 
 
 /** A healthy learner gets a free vote, or the vote of a member that cannot take the log. */
 export function missingVote(world: World, majority: Majority): string | null {
+  if (hasDistantLeader(majority)) return null
+
   const voters = majority.members.filter(isVoter)
   const mustMove = voters.some((voter) => voter.vote === 'auto' && isBlocked(world, majority, voter))
   if (voters.length >= MAX_VOTERS && !mustMove) return null
@@ -42,7 +44,7 @@ export function wrongTolerance(world: World, majority: Majority): string | null 
   const obliged = obligedPeers(world, majority)
   const toleratedBy = (counts: (voter: Member) => boolean): number =>
     Math.max(0, voters.filter(counts).length - Math.floor(voters.length / 2) - 1)
-  const least = toleratedBy(({ peerId }) => obliged.includes(world.peer(peerId)))
+  const least = hasDistantLeader(majority) ? 0 : toleratedBy(({ peerId }) => obliged.includes(world.peer(peerId)))
   const most = toleratedBy((voter) => !isBlocked(world, majority, voter))
 
   for (const { name, consensus } of obliged) {
@@ -54,7 +56,16 @@ export function wrongTolerance(world: World, majority: Majority): string | null 
   return null
 }
 
-export function isBlocked(world: World, majority: Majority, { peerId }: Member): boolean {
+/**
+ * A round trip to this leader takes more than an election timeout. To the leader, all members are far behind: it cannot
+ * tell whose links are slow. So it rightly gives no vote.
+ */
+function hasDistantLeader(majority: Majority): boolean {
+  const { leader } = majority
+  return leader !== undefined && majority.faultOf(leader)?.name === 'very-slow-links'
+}
+
+function isBlocked(world: World, majority: Majority, { peerId }: Member): boolean {
   return majority.faultOf(world.peer(peerId))?.blocksLog === true
 }
 

@@ -102,8 +102,9 @@ class Round {
     world.count(`lasting burden: ${burden}${isAlone ? ', sole voter' : ''}`)
     world.trace.line(world.now, 'lasting', `a round begins, burden: ${burden}`)
 
+    const quick = burden === 'slow-disks' && !isAlone && random.chance(0.3) ? random.pick(world.peers) : undefined
     for (const peer of world.peers) {
-      if (burden === 'slow-disks') slowDownSyncs(this.#target(peer), 1.5)
+      if (burden === 'slow-disks' && peer !== quick) slowDownSyncs(this.#target(peer), 1.5)
       if (burden === 'slow-apply') slowDownApply(this.#target(peer), 3 / burstWrites)
     }
     if (hasDistantPeer(burden)) {
@@ -115,9 +116,10 @@ class Round {
 
   /** The leader often comes first, because its faults are the most interesting. */
   #beginFaults(newcomer: SimulatedPeer | undefined): void {
-    const { random } = this.#plan
+    const { fault, random } = this.#plan
     const { leader, members } = this.#majority
-    const faults = this.#service.canApplySlowly ? [...commonFaults, slowApply] : commonFaults
+    const possible = this.#service.canApplySlowly ? [...commonFaults, slowApply] : commonFaults
+    const faults = possible.filter(({ name }) => fault === undefined || name === fault)
     const first = leader !== undefined && random.chance(0.6) ? [leader] : []
 
     // If a voter has missed new members, the voters that could tell it about them go down.

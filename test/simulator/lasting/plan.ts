@@ -6,7 +6,7 @@ import { Random } from '../random.ts'
 /** A burden that is no fault: the healthy members have it too, and must still make progress. */
 export type Burden =
   | 'none'
-  /** Each sync of each peer takes 1.5 to 3 election timeouts. */
+  /** Each sync takes 1.5 to 3 election timeouts, on all peers or on all but one. */
   | 'slow-disks'
   /** One peer has slow links and needs a moment to install a snapshot, and the log is short. */
   | 'distant-peer'
@@ -21,6 +21,8 @@ export interface RoundPlan {
   readonly adds: boolean
   /** Then the operator removes a healthy voter. The members with faults may miss both changes. */
   readonly removes: boolean
+  /** The name of the only kind of fault. Without it, each peer draws its own. */
+  readonly fault?: string
   /** For all other choices of the round. */
   readonly random: Random
 }

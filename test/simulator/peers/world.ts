@@ -52,6 +52,8 @@ export interface WorldInit extends RunOptions {
   /** Settings that the seed does not choose. */
   readonly adjust?: (swarm: Swarm) => Swarm
   readonly crashPlan?: CrashPlan
+  /** Rounds of lasting faults that the seed does not choose. */
+  readonly rounds?: readonly RoundPlan[]
   /** What the peers have instead of their storage: one that is broken. */
   readonly distortStorage?: DistortStorage
 }
@@ -103,7 +105,7 @@ export abstract class World extends Timeline implements NetworkHost<Parcel>, Pro
       new Random(seed, ofNonMembers),
       new Random(seed, ofPins),
     )
-    this.rounds = init.lasting === true ? planRounds(seed) : []
+    this.rounds = init.rounds ?? (init.lasting === true ? planRounds(seed) : [])
     const swarm = withRoomFor(this.rounds, withFleet(small, new Random(seed, ofFleet)))
     this.swarm = noise.quieten(adjust(swarm), without ?? new Set())
     this.restartMean = this.swarm.faults.downMean

@@ -1,0 +1,52 @@
+/** Chosen rounds in a calm cluster, and a few whole seeds. `.ci/run` checks more seeds. */
+import { describe, expect, it } from 'vitest'
+
+import { simulateCounters } from '../counters/simulate.ts'
+import { withMembers } from '../peers/fleet.ts'
+import { calm, type Swarm } from '../peers/swarm.ts'
+import { Random } from '../random.ts'
+import { loadWorld } from '../worlds.ts'
+import type { RoundPlan } from './plan.ts'
+
+const cases: readonly (readonly [what: string, members: number, round: Partial<RoundPlan>])[] = [
+  ['syncs hang', 3, { fault: 'hanging-syncs' }],
+  ['a voter hears nobody', 5, { fault: 'sends-only', adds: true }],
+  ['a new member is far away', 1, { burden: 'distant-peer', adds: true }],
+  ['writes come in bursts', 1, { burden: 'bursts', adds: true }],
+  ['all peers apply slowly', 3, { burden: 'slow-apply' }],
+  ['all disks are slow', 3, { burden: 'slow-disks' }],
+  ['the disk of the sole voter is slow', 1, { burden: 'slow-disks' }],
+]
+
+describe('lasting faults @long', () => {
+  it.each(cases)('a healthy majority makes progress while %s', async (_, members, round) => {
+    const adjust = (swarm: Swarm): Swarm => ({
+      ...calm(withMembers({ ...swarm, spares: 1 }, members)),
+      isWhole: true,
+      limits: { ...swarm.limits, moveVoteAfterMs: 5 * swarm.electionTimeoutMs },
+    })
+
+    for (const seed of [1, 2]) {
+      const plan: RoundPlan = {
+        burden: 'none',
+        fault: 'down',
+        adds: false,
+        removes: false,
+        random: new Random(seed),
+        ...round,
+      }
+      const { violation } = await simulateCounters(seed, { events: 100, adjust, rounds: [plan] })
+      expect(violation, `seed ${seed}`).toBeNull()
+    }
+  })
+
+  it.each(['peers', 'counters'] as const)('a seed of %s gives the same run each time', async (name) => {
+    const { run } = await loadWorld(name)
+    const first = await run(1, { events: 200, lasting: true })
+    const second = await run(1, { events: 200, lasting: true })
+
+    expect(first.violation).toBeNull()
+    expect(first.coverage.get('load: answered')).toBeGreaterThan(0)
+    expect(second.traceHash).toBe(first.traceHash)
+  })
+})
