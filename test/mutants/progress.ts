@@ -73,6 +73,22 @@ export const progressMutants: readonly Mutant[] = [
     test: health,
   },
   {
+    id: 'progress-candidate-ignores-late-votes',
+    file: `${raft}/election.ts`,
+    find: 'if (isLateVote) core.voteWait.advanced()',
+    replace: '',
+    harm: 'A voter with a quick disk begins one term after the other, before slow voters have written their votes.',
+    test: health,
+  },
+  {
+    id: 'progress-hanging-state-takes-over',
+    file: `${raft}/election.ts`,
+    find: 'if (isStalled(core, core.applyWait)) return',
+    replace: '',
+    harm: 'Two voters hand the leadership to each other for ever.',
+    test: health,
+  },
+  {
     id: 'progress-hanging-voter-grants-a-pre-vote',
     file: `${raft}/election.ts`,
     find: 'if (isWaitingForDisk(core)) return',

@@ -109,6 +109,7 @@ function createCore(init: RaftInit, boot: RaftBoot): Core {
     },
     writeWait: new Wait(),
     applyWait: new Wait(),
+    voteWait: new Wait(),
     loads: new Map(),
     nextLoad: 0,
     receipt: null,

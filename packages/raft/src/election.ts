@@ -6,7 +6,7 @@
  */
 import { appendOwn } from './appending.ts'
 import { advanceCommit } from './commit.ts'
-import { hasWorkingQuorum, isHoldingUp, isWaitingForDisk } from './health.ts'
+import { hasWorkingQuorum, isHoldingUp, isStalled, isWaitingForDisk } from './health.ts'
 import { invariant } from './invariant.ts'
 import { isVoter } from './membership-history.ts'
 import { syncProgress } from './membership.ts'
@@ -61,6 +61,7 @@ function campaign(core: Core, transfer: boolean): void {
   setHardState(core, core.term + 1, core.id)
   const selfVoteSeq = core.persistence.lastSeq
   core.role = { role: 'candidate', elapsedTicks: 0, timeoutTicks: drawTimeout(core), votes: new Map(), selfVoteSeq }
+  core.voteWait.ticks = 0
   const last = core.log.lastId
   for (const to of votersOf(core)) {
     if (to === core.id) continue
@@ -102,6 +103,9 @@ export function refuseOldVoteRequest(core: Core, message: RequestVote): void {
 
 export function handleVoteResponse(core: Core, message: RequestVoteResponse): void {
   const { role } = core
+  const isLateVote = message.kind === 'requestVoteResponse' && message.granted && role.role !== 'candidate'
+  if (isLateVote) core.voteWait.advanced()
+
   const respondsToMe =
     message.kind === 'requestVoteResponse'
       ? role.role === 'candidate' && message.term === core.term
@@ -115,6 +119,9 @@ export function handleVoteResponse(core: Core, message: RequestVoteResponse): vo
 export function handleTimeoutNow(core: Core, message: TimeoutNow): void {
   const { role } = core
   if (role.role !== 'follower' || (role.leader !== null && role.leader !== message.from) || !mayCampaign(core)) return
+  // This node would hand over again at once.
+  if (isStalled(core, core.applyWait)) return
+
   const own = core.log.lastId
   const holdsAll = own.term > message.last.term || (own.term === message.last.term && own.index >= message.last.index)
   if (holdsAll) campaign(core, true)
@@ -133,8 +140,8 @@ export function tickElection(core: Core, isPassive: boolean): void {
   const isWriting = isWaitingForDisk(core)
   if (isWriting && leaderOf(core) === null) return
 
-  // The voters have to write their votes too, and their disks may be as slow as this one.
-  const votingTicks = role.role === 'candidate' ? 2 * core.writeWait.usualTicks : 0
+  // The voters have to write their votes too. Their disks may be as slow as this one, or slower if a vote came late.
+  const votingTicks = role.role === 'candidate' ? 2 * Math.max(core.writeWait.usualTicks, core.voteWait.usualTicks) : 0
   role.elapsedTicks += 1
   if (role.elapsedTicks < role.timeoutTicks + votingTicks && !hasEarlyTurn(core)) return
 

@@ -7,7 +7,7 @@
  */
 import type { Progress } from './progress.ts'
 import { hasQuorum } from './quorum.ts'
-import { type Core, type LeaderState, votersOf } from './state.ts'
+import { type Core, leaderOf, type LeaderState, votersOf } from './state.ts'
 import type { Index } from './types.ts'
 import type { Wait } from './wait.ts'
 
@@ -38,6 +38,7 @@ export function tickHealth(core: Core): void {
   const { apply, persistence, role } = core
   core.writeWait.tick(persistence.durableSeq < persistence.handedOutSeq, stalledTicks(core))
   core.applyWait.tick(apply.appliedIndex < Math.min(core.commitIndex, persistence.durableIndex), stalledTicks(core))
+  core.voteWait.tick(core.vote === core.id && leaderOf(core) === null, stalledTicks(core))
   if (role.role !== 'leader') return
 
   for (const progress of role.progress.values()) {

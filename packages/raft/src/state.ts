@@ -114,6 +114,8 @@ export interface Core {
   readonly writeWait: Wait
   /** How long this node has waited for its state machine. */
   readonly applyWait: Wait
+  /** How long this node has waited for votes. Only a vote that comes too late counts as an advance. */
+  readonly voteWait: Wait
   readonly loads: Map<number, LoadRequest>
   nextLoad: number
   receipt: SnapshotReceipt | null

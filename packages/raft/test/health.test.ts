@@ -22,9 +22,9 @@ function healthOf(cluster: Cluster, id: NodeId): Health | undefined {
 }
 
 /** Each write takes two to three election timeouts. The leader gets a proposal at each tick. */
-function runWithSlowDisks(cluster: Cluster, ticks: number): void {
+function runWithSlowDisks(cluster: Cluster, ticks: number, slow = [...cluster.nodes.keys()]): void {
   const writes = new Map<NodeId, { readonly operations: number; readonly endTick: number }>()
-  for (const id of cluster.nodes.keys()) hangDisk(cluster, id)
+  for (const id of slow) hangDisk(cluster, id)
 
   for (let tick = 0; tick < ticks; tick += 1) {
     for (const [id, node] of cluster.nodes) {
@@ -64,6 +64,14 @@ describe('a leader', () => {
     expect(cluster.node('a').status.overdue).toBe('apply')
   })
 
+  it('does not swap places for ever with another voter whose state machine hangs', () => {
+    const cluster = led([...ABC, 'd', 'e'])
+    for (const id of ['a', 'b']) cluster.node(id).manualApply = true
+    cluster.propose('a', 'x')
+    cluster.run(20 * ELECTION_TICKS)
+    expect(['c', 'd', 'e']).toContain(cluster.leader().id)
+  })
+
   it('stays as the sole voter, however long its disk hangs', () => {
     const cluster = led(['a'], ['b'])
     hangDisk(cluster, 'a')
@@ -90,6 +98,16 @@ describe('slow disks on all voters', () => {
       const { term, commitIndex } = cluster.leader().status
       expect(term).toBeLessThanOrEqual(4)
       expect(commitIndex).toBeGreaterThan(20 * ELECTION_TICKS)
+    }
+  })
+})
+
+describe('slow disks on all voters but one', () => {
+  it('let the voters elect a leader and keep it', () => {
+    for (let seed = 1; seed <= 8; seed += 1) {
+      const cluster = Cluster.of(ABC, { seed })
+      runWithSlowDisks(cluster, 40 * ELECTION_TICKS, ['b', 'c'])
+      expect(cluster.leader().status.term).toBeLessThanOrEqual(5)
     }
   })
 })
