@@ -89,6 +89,14 @@ export const progressMutants: readonly Mutant[] = [
     test: health,
   },
   {
+    id: 'progress-short-silence-clears-the-record',
+    file: `${replica}/membership/member-progress.ts`,
+    find: 'const AWAY_AFTER = 3',
+    replace: 'const AWAY_AFTER = 1',
+    harm: 'A voter that hears nobody counts as working after each of its pre-votes, and keeps its vote.',
+    test: { file: 'test/simulator/lasting/simulate.test.ts', name: 'a voter hears nobody' },
+  },
+  {
     id: 'progress-hanging-voter-grants-a-pre-vote',
     file: `${raft}/election.ts`,
     find: 'if (isWaitingForDisk(core)) return',

@@ -34,8 +34,8 @@ interface Own {
 
 /** What this peer has collected about one member. */
 interface Facts {
-  /** On the leader: since when the member has been reachable, but not caught up. */
-  lagsSinceMs?: number | undefined
+  /** On the leader: for how long the member has been reachable, but not caught up. */
+  laggedMs?: number
   report?: { readonly obstacles: ProgressReport; readonly expiresMs: number }
   response?: Pick<Progress, 'appliedIndex' | 'respondedAtMs'>
   logged?: Obstacle['kind'] | undefined
@@ -43,6 +43,11 @@ interface Facts {
 
 /** A report counts for so many election timeouts. Its sender repeats it after each one. */
 const REPORT_LIFETIME = 4
+/**
+ * A member that was silent for so many election timeouts gets new time to catch up. A shorter silence is not enough: a
+ * voter that hears nobody still asks for votes every one or two election timeouts.
+ */
+const AWAY_AFTER = 3
 
 const OBSTACLE_OF_HEALTH: Partial<Record<Health, Obstacle>> = {
   behind: { kind: 'behind' },
@@ -118,13 +123,14 @@ export class MemberProgress {
    * @returns the report of this peer.
    */
   update(): ProgressReport {
-    const { clock, peerset } = this.#own
+    const { peerset, timing } = this.#own
     const raft = this.#own.status()
     this.#facts = new Map(peerset.members.map(({ peerId }) => [peerId, this.#factsOf(peerId)]))
 
     for (const [peerId, facts] of this.#facts) {
-      const lags = findHealth(raft, peerId) in OBSTACLE_OF_HEALTH && this.#isReachable(peerId)
-      facts.lagsSinceMs = lags ? (facts.lagsSinceMs ?? clock.nowMs()) : undefined
+      const isAway = (this.#dialer.sinceHeardMs(peerId) ?? Infinity) > AWAY_AFTER * timing.electionTimeoutMs
+      if (isAway || !(findHealth(raft, peerId) in OBSTACLE_OF_HEALTH)) facts.laggedMs = 0
+      else if (this.#isReachable(peerId)) facts.laggedMs = (facts.laggedMs ?? 0) + timing.heartbeatMs
     }
     this.#logChanges(raft)
 
@@ -153,14 +159,14 @@ export class MemberProgress {
 
   /** What this peer knows at first hand: about itself, and as the leader about the others. */
   #observe(peerId: PeerId, raft: RaftStatus): Obstacle | undefined {
-    const { clock, timing } = this.#own
+    const { timing } = this.#own
     if (peerId === this.#own.peerId) {
       const [reported] = this.#reported.values()
       return reported ?? (raft.overdue === null ? undefined : { kind: 'disk' })
     }
 
     // A member that has just come back needs a moment to catch up.
-    const laggedMs = clock.nowMs() - (this.#facts.get(peerId)?.lagsSinceMs ?? Infinity)
+    const laggedMs = this.#facts.get(peerId)?.laggedMs ?? 0
     return laggedMs < timing.electionTimeoutMs ? undefined : OBSTACLE_OF_HEALTH[findHealth(raft, peerId)]
   }
 
