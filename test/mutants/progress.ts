@@ -97,6 +97,14 @@ export const progressMutants: readonly Mutant[] = [
     test: { file: 'test/simulator/lasting/simulate.test.ts', name: 'a voter hears nobody' },
   },
   {
+    id: 'progress-hanging-snapshot-is-not-reported',
+    file: `${replica}/snapshot/receive.ts`,
+    find: 'onStall(true)',
+    replace: '',
+    harm: 'A voter whose disk hangs during a snapshot seems to catch up, and keeps its vote.',
+    test: { file: 'packages/replica/test/snapshot/transfer.test.ts' },
+  },
+  {
     id: 'progress-hanging-voter-grants-a-pre-vote',
     file: `${raft}/election.ts`,
     find: 'if (isWaitingForDisk(core)) return',

@@ -153,6 +153,8 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
       logger,
       input,
       onFailure: ({ message }) => this.progress.report('snapshot-failed', message),
+      onStall: (isStalled) => this.progress.report('snapshot-failed', isStalled ? 'a write does not end' : undefined),
+      stallMs: 10 * this.timing.electionTimeoutMs,
       offer: this.driver.offer.bind(this.driver),
       holdMs,
     })

@@ -22,6 +22,9 @@ interface SnapshotReceptionComponents {
   readonly offer: (message: InstallSnapshot, response: (isAccepted: boolean) => void) => void
   /** This peer cannot store or use a snapshot. A broken stream does not count. */
   readonly onFailure: (cause: Error) => void
+  /** A write has not ended within `stallMs`, or has ended after all. The sender cannot tell this from a slow link. */
+  readonly onStall: (isStalled: boolean) => void
+  readonly stallMs: number
   /** How long a broken transfer can be resumed. */
   readonly holdMs: number
 }
@@ -120,7 +123,7 @@ export class SnapshotReception {
         return { kind: 'refused', reason: 'this peer has the whole snapshot from an earlier stream' }
       }
     }
-    const receiver = await this.#components.storage.receiveState()
+    const receiver = await this.#watch(this.#components.storage.receiveState())
     if (this.#stopped) {
       await receiver.abort()
       throw new StoppedError('this peer is stopping')
@@ -145,7 +148,7 @@ export class SnapshotReception {
       if (reception.stream !== stream) {
         return Promise.reject(new StoppedError('this stream was replaced by a newer one'))
       }
-      reception.writing = step().catch((err: unknown) => {
+      reception.writing = this.#watch(step()).catch((err: unknown) => {
         reception.progress = 'damaged'
         this.#components.onFailure(toError(err))
         throw err
@@ -158,6 +161,22 @@ export class SnapshotReception {
       abort: (reason) => {
         if (reception.stream === stream) this.#failed(reception, reason)
       },
+    }
+  }
+
+  async #watch<Value>(writing: Promise<Value>): Promise<Value> {
+    const { clock, onStall, stallMs } = this.#components
+    const write = { isStalled: false }
+    const cancel = clock.setTimer(stallMs, () => {
+      write.isStalled = true
+      onStall(true)
+    })
+
+    try {
+      return await writing
+    } finally {
+      cancel()
+      if (write.isStalled) onStall(false)
     }
   }
 

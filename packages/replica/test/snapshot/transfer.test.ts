@@ -55,6 +55,7 @@ function setUpReceiver() {
     }
   }
   const core = { accepts: true }
+  const stalls: boolean[] = []
   const reception = new SnapshotReception({
     storage: { receiveState },
     machine: notes,
@@ -62,6 +63,8 @@ function setUpReceiver() {
     logger: silentLogger,
     input: (input) => inputs.push(input),
     onFailure: () => {},
+    onStall: (isStalled) => stalls.push(isStalled),
+    stallMs: 10_000,
     offer: (_, response) => response(core.accepts),
     holdMs: 1_000,
   })
@@ -73,7 +76,7 @@ function setUpReceiver() {
     return response
   }
   const reports = () => inputs.flatMap(({ kind }) => (kind.startsWith('snapshot') ? [kind] : []))
-  return { clock, core, receivers, slow, reception, accepted, reports }
+  return { clock, core, receivers, slow, reception, accepted, reports, stalls }
 }
 
 describe('SnapshotReception', () => {
@@ -84,6 +87,23 @@ describe('SnapshotReception', () => {
     expect((await reception.offer(offer(toSnapshotMeta(bench.store.meta, 'x')))).kind).toBe('refused')
     expect(receivers).toEqual([])
     expect(reports()).toEqual([])
+  })
+
+  it('reports a write that hangs, and its end', async () => {
+    const { accepted, clock, slow, stalls } = setUpReceiver()
+    const snapshot = await filledBench().store.snapshot()
+    const finish = Promise.withResolvers<void>()
+    slow.finish = finish.promise
+    const { sink, resumeAfter } = await accepted(offer(toSnapshotMeta(snapshot.meta, 'x')))
+    for await (const chunk of encodeSnapshot(snapshot, 'x', resumeAfter)) await sink.write(chunk)
+
+    const ending = sink.end()
+    clock.advance(10_000)
+    expect(stalls).toEqual([true])
+
+    finish.resolve()
+    await ending
+    expect(stalls).toEqual([true, false])
   })
 
   it('a broken stream goes on after the last chunk, and all rows are there once', async () => {
