@@ -105,6 +105,14 @@ export const progressMutants: readonly Mutant[] = [
     test: { file: 'packages/replica/test/snapshot/transfer.test.ts' },
   },
   {
+    id: 'progress-hanging-leader-waits-for-its-snapshot',
+    file: `${raft}/health.ts`,
+    find: "'snapshot') return isStalled(core, core.applyWait)",
+    replace: "'snapshot') return false",
+    harm: 'A leader with a hanging state stays for ever, because a voter waits for its snapshot.',
+    test: health,
+  },
+  {
     id: 'progress-hanging-voter-grants-a-pre-vote',
     file: `${raft}/election.ts`,
     find: 'if (isWaitingForDisk(core)) return',

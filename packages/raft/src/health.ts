@@ -106,7 +106,11 @@ export function isHoldingUp(core: Core, leader: LeaderState): boolean {
 
   return hasQuorum(votersOf(core), (id) => {
     const progress = leader.progress.get(id)
-    if (!isWorking(core, progress) || progress.flow.kind !== 'replicate') return false
+    if (!isWorking(core, progress)) return false
+
+    // A leader whose state hangs cannot open a snapshot. So the voter that needs one is waiting for this leader too.
+    if (progress.flow.kind === 'snapshot') return isStalled(core, core.applyWait)
+    if (progress.flow.kind === 'probe') return false
     return MUCH_SLOWER * Math.max(progress.wait.ticks, progress.wait.usualTicks) <= ticks
   })
 }

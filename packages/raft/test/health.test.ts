@@ -64,6 +64,20 @@ describe('a leader', () => {
     expect(cluster.node('a').status.overdue).toBe('apply')
   })
 
+  it('hands over when its state machine hangs while a voter waits for a snapshot', () => {
+    const cluster = led()
+    cluster.cut('c')
+    for (const value of 'xy') cluster.propose('a', value)
+    cluster.settle()
+    cluster.node('a').step({ kind: 'compact', index: 4, forcedIndex: 4 })
+
+    cluster.passes = ({ kind }) => kind !== 'installSnapshot'
+    cluster.node('a').manualApply = true
+    cluster.propose('a', 'z')
+    cluster.run(11 * ELECTION_TICKS)
+    expect(cluster.leader().id).toBe('b')
+  })
+
   it('does not swap places for ever with another voter whose state machine hangs', () => {
     const cluster = led([...ABC, 'd', 'e'])
     for (const id of ['a', 'b']) cluster.node(id).manualApply = true
