@@ -113,6 +113,14 @@ export const progressMutants: readonly Mutant[] = [
     test: health,
   },
   {
+    id: 'progress-hanging-start-responds',
+    file: `${replica}/local-replica.ts`,
+    find: 'clock.nowMs() > this.#startByMs',
+    replace: 'false',
+    harm: 'A voter whose disk hangs at its start seems to catch up, and keeps its vote.',
+    test: { file: 'test/simulator/lasting/simulate.test.ts', name: 'hangs at its start' },
+  },
+  {
     id: 'progress-hanging-voter-grants-a-pre-vote',
     file: `${raft}/election.ts`,
     find: 'if (isWaitingForDisk(core)) return',

@@ -97,6 +97,8 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   /** Why the last entry could not be read. */
   #unreadable = ''
   readonly #background = new Set<Promise<void>>()
+  /** When the start is overdue. Undefined once the first write of the start has ended. */
+  #startByMs: number | undefined
   #isStopped = false
 
   constructor(components: ReplicaComponents<Command, Outcome>, init: ReplicaInit, handler: ReplicaHandler<Outcome>) {
@@ -176,8 +178,11 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
       },
       { ...this.limits, maxBusyMs: this.timing.heartbeatMs / 4, baseIndex: boot.base.index },
     )
+    this.#startByMs = clock.nowMs() + 3 * this.timing.electionTimeoutMs
     components.raftTransport.setHandler({
       onMessage: (message: Message) => {
+        // A peer whose disk hangs at its start cannot report that. So it must not seem to work.
+        if (this.#startByMs !== undefined && clock.nowMs() > this.#startByMs) return
         if (this.#isResponseOfNewDatabase(message)) return
         if (this.#canRead(message)) this.driver.input({ kind: 'message', message })
       },
@@ -242,6 +247,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   }
 
   async start(): Promise<void> {
+    this.#startByMs = undefined
     const reading = this.applier.load()
     this.#background.add(reading.catch(() => {})) // So `stop` waits until nobody uses the storage.
     await reading
