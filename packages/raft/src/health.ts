@@ -7,7 +7,7 @@
  */
 import type { Progress } from './progress.ts'
 import { hasQuorum } from './quorum.ts'
-import { type Core, type LeaderState, votersOf } from './state.ts'
+import { type Core, leaderOf, type LeaderState, votersOf } from './state.ts'
 import type { Index } from './types.ts'
 import type { Wait } from './wait.ts'
 
@@ -38,6 +38,7 @@ export function tickHealth(core: Core): void {
   const { apply, persistence, role } = core
   core.writeWait.tick(persistence.durableSeq < persistence.handedOutSeq, stalledTicks(core))
   core.applyWait.tick(apply.appliedIndex < Math.min(core.commitIndex, persistence.durableIndex), stalledTicks(core))
+  core.voteWait.tick(core.vote === core.id && leaderOf(core) === null, stalledTicks(core))
   if (role.role !== 'leader') return
 
   for (const progress of role.progress.values()) {
@@ -105,7 +106,11 @@ export function isHoldingUp(core: Core, leader: LeaderState): boolean {
 
   return hasQuorum(votersOf(core), (id) => {
     const progress = leader.progress.get(id)
-    if (!isWorking(core, progress) || progress.flow.kind !== 'replicate') return false
+    if (!isWorking(core, progress)) return false
+
+    // A leader whose state hangs cannot open a snapshot. So the voter that needs one is waiting for this leader too.
+    if (progress.flow.kind === 'snapshot') return isStalled(core, core.applyWait)
+    if (progress.flow.kind === 'probe') return false
     return MUCH_SLOWER * Math.max(progress.wait.ticks, progress.wait.usualTicks) <= ticks
   })
 }

@@ -14,6 +14,7 @@ import {
   type Logger,
   type PeerId,
   RefusedError,
+  type Signer,
   type StateSnapshot,
   StoppedError,
   toError,
@@ -73,6 +74,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   readonly applier: Applier<Command, Outcome>
   readonly peerId: PeerId
   readonly storage: ReplicaStorage
+  readonly signer: Signer
   readonly clock: Clock
   readonly logger: Logger
   /** Uniform in [0, 1). */
@@ -95,6 +97,8 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   /** Why the last entry could not be read. */
   #unreadable = ''
   readonly #background = new Set<Promise<void>>()
+  /** When the start is overdue. Undefined once the first write of the start has ended. */
+  #startByMs: number | undefined
   #isStopped = false
 
   constructor(components: ReplicaComponents<Command, Outcome>, init: ReplicaInit, handler: ReplicaHandler<Outcome>) {
@@ -105,6 +109,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     this.codec = new EntryCodec(machine)
     this.peerId = peerId
     this.storage = storage
+    this.signer = components.signer
     this.clock = clock
     this.logger = logger
     this.random = random
@@ -150,6 +155,8 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
       logger,
       input,
       onFailure: ({ message }) => this.progress.report('snapshot-failed', message),
+      onStall: (isStalled) => this.progress.report('snapshot-failed', isStalled ? 'a write does not end' : undefined),
+      stallMs: 10 * this.timing.electionTimeoutMs,
       offer: this.driver.offer.bind(this.driver),
       holdMs,
     })
@@ -171,8 +178,12 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
       },
       { ...this.limits, maxBusyMs: this.timing.heartbeatMs / 4, baseIndex: boot.base.index },
     )
+    this.#startByMs = clock.nowMs() + 3 * this.timing.electionTimeoutMs
     components.raftTransport.setHandler({
       onMessage: (message: Message) => {
+        // A peer whose disk hangs at its start cannot report that. So it must not seem to work.
+        if (this.#startByMs !== undefined && clock.nowMs() > this.#startByMs) return
+        if (this.#isResponseOfNewDatabase(message)) return
         if (this.#canRead(message)) this.driver.input({ kind: 'message', message })
       },
       onSnapshot: (message: InstallSnapshot) => this.#reception.offer(message),
@@ -236,6 +247,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   }
 
   async start(): Promise<void> {
+    this.#startByMs = undefined
     const reading = this.applier.load()
     this.#background.add(reading.catch(() => {})) // So `stop` waits until nobody uses the storage.
     await reading
@@ -296,6 +308,14 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
       )
     }
     return err === null
+  }
+
+  /**
+   * The core knows only peer ids, so it would count this response for the old database. But an empty database votes
+   * for every log, and confirms every entry (P40).
+   */
+  #isResponseOfNewDatabase({ kind, from }: Message): boolean {
+    return kind.endsWith('Response') && this.peerset.isReplaced(from as PeerId)
   }
 
   #tick(): void {
