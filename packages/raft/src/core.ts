@@ -14,6 +14,7 @@ import { invariant } from './invariant.ts'
 import { checkAlways, checkEverything } from './invariants.ts'
 import { handleEntriesLoaded } from './loading.ts'
 import { RaftLog } from './log.ts'
+import { handleDiscardState, passLeadershipOn } from './lost-state.ts'
 import { handleProposeMembership } from './membership.ts'
 import { handleMessage } from './messages.ts'
 import { Outbox } from './outbox.ts'
@@ -80,8 +81,9 @@ function createCore(init: RaftInit, boot: RaftBoot): Core {
     decodeMembership: settings.decodeMembership,
   })
   invariant(lastIndex >= base.index, () => `the base ${base.index} must not be above the end of the log, ${lastIndex}`)
+  const isStateLost = appliedIndex === 0 && base.index > 0
   invariant(
-    appliedIndex >= base.index && appliedIndex <= lastIndex,
+    isStateLost || (appliedIndex >= base.index && appliedIndex <= lastIndex),
     () => `the applied index ${appliedIndex} must be in the log, from ${base.index} to ${lastIndex}`,
   )
   invariant(
@@ -98,7 +100,7 @@ function createCore(init: RaftInit, boot: RaftBoot): Core {
     term: hardState.term,
     vote: hardState.vote,
     role: { role: 'follower', leader: null, elapsedTicks: 0, timeoutTicks: drawTimeout({ settings }) },
-    commitIndex: Math.max(appliedIndex, Math.min(boot.commitIndex, lastIndex)),
+    commitIndex: Math.max(appliedIndex, base.index, Math.min(boot.commitIndex, lastIndex)),
     apply: {
       appliedIndex,
       handedOutIndex: appliedIndex,
@@ -112,6 +114,7 @@ function createCore(init: RaftInit, boot: RaftBoot): Core {
     loads: new Map(),
     nextLoad: 0,
     receipt: null,
+    lostState: isStateLost ? { blocksElection: false } : null,
     handover: null,
     lostLeader: null,
     emittedSoft: { role: 'follower', term: hardState.term, leader: null },
@@ -255,6 +258,9 @@ function dispatch(core: Core, input: Input): void {
     case 'compact':
       handleCompact(core, input.index, input.forcedIndex)
       return
+    case 'discardState':
+      handleDiscardState(core)
+      return
     case 'entriesLoaded':
       handleEntriesLoaded(core, input.request, input.entries)
       install(core)
@@ -305,5 +311,6 @@ function tickLeader(core: Core, leader: LeaderState): void {
   leader.heartbeatElapsedTicks = 0
   if (leader.transfer !== null) leader.transfer.told = false
   broadcastHeartbeat(core, leader)
+  if (core.lostState !== null) passLeadershipOn(core, leader)
   leader.dirty = true
 }

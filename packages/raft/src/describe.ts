@@ -43,7 +43,7 @@ export function describeMessage(message: Message): string {
     case 'heartbeat':
       return `${head} commit=${message.commitIndex}${round}`
     case 'heartbeatResponse':
-      return `${head}${round}`
+      return `${head}${round}${message.wantedIndex === undefined ? '' : ` wantsSnapshot=${message.wantedIndex}`}`
     case 'requestVote':
     case 'preVote':
       return `${head} last=${describeId(message.last)}${message.transfer ? ' transfer' : ''}`

@@ -37,6 +37,7 @@ export function holdsToLeader(core: Core): boolean {
 function mayCampaign(core: Core): boolean {
   const { current, previous } = core.log.memberships
   if (current === null || isInstalling(core) || core.term >= MAX_TERM) return false
+  if (core.lostState?.blocksElection === false) return false
   if (isVoter(current.membership, core.id)) return true
   return current.index > core.commitIndex && previous !== null && isVoter(previous.membership, core.id)
 }
@@ -87,6 +88,7 @@ export function handleVoteRequest(core: Core, message: RequestVote): void {
     const term = granted ? message.term : core.term
     core.outbox.send({ kind: 'preVoteResponse', from: core.id, to: message.from, term, granted })
     if (granted) yieldTurn(core, message.from)
+    if (core.lostState !== null && !core.log.isUpToDate(message.last)) core.lostState.blocksElection = true
     return
   }
   // A repeated request changes nothing, because a leader may already be elected.

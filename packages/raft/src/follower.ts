@@ -4,6 +4,7 @@ import { halt } from './halt.ts'
 import { isStalled } from './health.ts'
 import { invariant } from './invariant.ts'
 import { highestLoading } from './loading.ts'
+import { findWantedIndex } from './lost-state.ts'
 import { tryDecode } from './membership.ts'
 import type { Core } from './state.ts'
 import type {
@@ -59,7 +60,11 @@ export function handleHeartbeat(core: Core, message: Heartbeat): void {
     return
   }
   commitTo(core, commitIndex)
-  core.outbox.send({ kind: 'heartbeatResponse', from: core.id, to: from, term: core.term, readRound })
+  if (core.lostState !== null) core.lostState.blocksElection = false
+
+  const response = { kind: 'heartbeatResponse', from: core.id, to: from, term: core.term, readRound } as const
+  const wantedIndex = findWantedIndex(core)
+  core.outbox.send(wantedIndex === undefined ? response : { ...response, wantedIndex })
 }
 
 /** The message is from a leader of an earlier term. Tell it the current term, so that it steps down (P20). */

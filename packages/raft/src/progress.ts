@@ -46,6 +46,8 @@ export class Progress {
   /** Send no snapshot before this tick. */
   snapshotRetryTick = 0
   snapshotFailures = 0
+  /** The node has lost its state, and wants a snapshot with at least this index. */
+  wantedIndex: Index | undefined
 
   constructor(id: NodeId, nextIndex: Index, sinceTick: number, maxInflightMessages: number, maxInflightBytes: number) {
     this.id = id

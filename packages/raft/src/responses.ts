@@ -31,6 +31,7 @@ export function handleHeartbeatResponse(core: Core, message: HeartbeatResponse):
   const progress = role.progress.get(message.from)
   if (progress === undefined) return
   hear(core, role, progress, message.readRound)
+  progress.wantedIndex = message.wantedIndex
   const { flow } = progress
   if (flow.kind === 'probe') {
     flow.paused = false
@@ -64,6 +65,7 @@ function accepted(core: Core, leader: LeaderState, progress: Progress, matchInde
       progress.inflights.freeTo(matchIndex)
       break
     case 'snapshot':
+      if (progress.wantedIndex !== undefined) break
       // The node does not need the snapshot any more: the leader's log has the next entries for it.
       if (isNews && progress.matchIndex >= core.log.base.index) {
         progress.snapshotFailures = 0

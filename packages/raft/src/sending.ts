@@ -47,7 +47,7 @@ function replicateTo(core: Core, leader: LeaderState, progress: Progress, shared
   for (;;) {
     const { flow } = progress
     if (flow.kind === 'snapshot' || (flow.kind === 'probe' && flow.paused)) return
-    if (progress.nextIndex <= core.log.base.index) {
+    if (progress.nextIndex <= core.log.base.index || isSnapshotDue(core, progress)) {
       askForSnapshot(core, progress)
       return
     }
@@ -104,10 +104,21 @@ function entriesFor(core: Core, progress: Progress, shared: SharedSlices): reado
   return NO_ENTRIES
 }
 
-function askForSnapshot(core: Core, progress: Progress): void {
+/** A node without a state gets entries until this leader can send the snapshot that the node wants. */
+function isSnapshotDue(core: Core, progress: Progress): boolean {
+  return (progress.wantedIndex ?? Infinity) <= core.apply.appliedIndex && maySendSnapshot(core, progress)
+}
+
+function maySendSnapshot(core: Core, progress: Progress): boolean {
+  if (core.lostState !== null || (progress.wantedIndex ?? 0) > core.apply.appliedIndex) return false
+
   // Do not send a whole state to a node that does not respond.
   const responses = progress.heardTick >= 0 && isHeard(core, progress)
-  if (!responses || core.now < progress.snapshotRetryTick) {
+  return responses && core.now >= progress.snapshotRetryTick
+}
+
+function askForSnapshot(core: Core, progress: Progress): void {
+  if (!maySendSnapshot(core, progress)) {
     if (progress.flow.kind === 'replicate') progress.becomeProbe()
     return
   }

@@ -10,6 +10,7 @@ import { neededAfter } from './health.ts'
 import { invariant } from './invariant.ts'
 import { lowestLoading } from './loading.ts'
 import { snapshotToBase } from './log.ts'
+import { replacesLostState } from './lost-state.ts'
 import { tryDecode } from './membership.ts'
 import { becomeFollower } from './roles.ts'
 import { isInstalling, leaderOf, type Core } from './state.ts'
@@ -28,8 +29,9 @@ export function handleSnapshotOpened(core: Core, to: NodeId, snapshot: SnapshotM
     snapshot.index <= core.apply.appliedIndex,
     () => `a snapshot must contain only applied entries: up to ${core.apply.appliedIndex}, not ${snapshot.index}`,
   )
-  if (!core.log.matches(snapshot)) {
-    // The log was compacted meanwhile, and the entries after the snapshot are missing.
+  // The log of this leader or of the node may have been compacted past the snapshot meanwhile.
+  const isTooOld = !core.log.matches(snapshot) || snapshot.index < (progress.wantedIndex ?? 0)
+  if (isTooOld || core.lostState !== null) {
     progress.becomeProbe()
     role.dirty = true
     return
@@ -76,16 +78,17 @@ export function handleInstallSnapshot(core: Core, message: InstallSnapshot): voi
   const { log } = core
   const { snapshot, from } = message
   if (snapshotMembership(core, snapshot) === undefined) return
+  const isWanted = replacesLostState(core, snapshot)
   if (snapshot.index <= core.commitIndex) {
     invariant(
       !log.knows(snapshot.index) || log.matches(snapshot),
       () => `a snapshot has term ${snapshot.term} where ${log.termAt(snapshot.index)}/${snapshot.index} is committed`,
     )
     accept(core, from, 0, core.commitIndex)
-    return
+    if (!isWanted) return
   }
   if (isInstalling(core)) return
-  if (log.matches(snapshot)) {
+  if (log.matches(snapshot) && !isWanted) {
     // This log has all entries of the snapshot. They are committed, because a state contains only committed entries.
     commitTo(core, snapshot.index)
     accept(core, from, 0, core.commitIndex)
@@ -117,7 +120,7 @@ export function install(core: Core): void {
     core.receipt = null
     return
   }
-  if (snapshot.index <= core.commitIndex) {
+  if (snapshot.index <= core.commitIndex && !replacesLostState(core, snapshot)) {
     core.receipt = null
     accept(core, leaderOf(core) ?? from, 0, core.commitIndex)
     return
@@ -127,8 +130,8 @@ export function install(core: Core): void {
   // Otherwise, the entries after the snapshot belong to another log (P34).
   const keepEntries = log.matches(snapshot)
   const agreedIndex = core.commitIndex
-  if (keepEntries) log.compact(snapshotToBase(snapshot))
-  else log.reset(snapshot, membership)
+  if (!keepEntries) log.reset(snapshot, membership)
+  else if (snapshot.index > log.base.index) log.compact(snapshotToBase(snapshot))
   commitTo(core, snapshot.index)
   const seq = core.persistence.installSnapshot(snapshot, keepEntries, agreedIndex)
   core.receipt = { kind: 'installing', snapshot, seq }

@@ -1,7 +1,8 @@
 /**
  * The state of a node.
  *
- * base ≤ applied ≤ handed out ≤ committed ≤ last index, and only entries on disk are handed out.
+ * base ≤ applied ≤ handed out ≤ committed ≤ last index, and only entries on disk are handed out. A node that has
+ * lost its state may have applied less than the base.
  */
 import type { RaftLog } from './log.ts'
 import type { MembershipAt } from './membership-history.ts'
@@ -117,6 +118,11 @@ export interface Core {
   readonly loads: Map<number, LoadRequest>
   nextLoad: number
   receipt: SnapshotReceipt | null
+  /**
+   * This node waits for a snapshot, see `lost-state.ts`. `blocksElection`: since the last heartbeat, it has refused a
+   * candidate with an older log.
+   */
+  lostState: { blocksElection: boolean } | null
   /** This node has transferred its leadership, and waits to learn who leads now. */
   handover: { readonly context: number; ticksLeft: number } | null
   /** The last time that the connection to the leader has closed. */
@@ -160,6 +166,10 @@ export function leaderOrDrop(core: Core, context: number, request: 'read' | 'cha
   const { role } = core
   if (role.role !== 'leader') {
     drop(core, context, role.role === 'halted' ? 'halted' : 'not-leader', 'this node does not lead')
+    return null
+  }
+  if (request === 'change' && core.lostState !== null) {
+    drop(core, context, 'busy', 'this node has no state, and leads only until another voter takes over')
     return null
   }
   if (request === 'change' && role.transfer !== null) {

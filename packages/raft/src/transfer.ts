@@ -65,6 +65,7 @@ function mostCaughtUpVoter(core: Core, leader: LeaderState): Progress | null {
   for (const id of votersOf(core)) {
     const progress = leader.progress.get(id)
     if (!isWorking(core, progress)) continue
+    if (progress.wantedIndex !== undefined) continue
     if (best === null || progress.matchIndex > best.matchIndex) best = progress
   }
   return best

@@ -88,6 +88,8 @@ export interface Heartbeat extends MessageBase {
 export interface HeartbeatResponse extends MessageBase {
   readonly kind: 'heartbeatResponse'
   readonly readRound: number
+  /** The sender has lost its state. It wants a snapshot with at least this index. */
+  readonly wantedIndex?: Index | undefined
 }
 
 export interface RequestVote extends MessageBase {
@@ -147,6 +149,8 @@ export type Input =
   | { readonly kind: 'persisted'; readonly seq: number }
   /** A write or sync has failed. The node halts for ever. */
   | { readonly kind: 'persistFailed' }
+  /** The state is wrong. Keep the log, apply nothing more, and get a snapshot. */
+  | { readonly kind: 'discardState' }
   /** The state machine has applied the entries up to `index`. */
   | { readonly kind: 'applied'; readonly index: Index }
   /**
@@ -338,6 +342,6 @@ export interface RaftBoot {
   readonly memberships: readonly { readonly index: Index; readonly data: Uint8Array }[]
   /** The newest `commitIndex` that was written. */
   readonly commitIndex: Index
-  /** The state machine has applied the entries up to here. */
+  /** The state machine has applied the entries up to here. 0 with a compacted log: the state is lost. */
   readonly appliedIndex: Index
 }

@@ -22,7 +22,7 @@ export function makesSense(message: Message, self: NodeId): boolean {
     case 'heartbeat':
       return isCount(message.commitIndex) && isCount(message.readRound)
     case 'heartbeatResponse':
-      return isCount(message.readRound)
+      return isCount(message.readRound) && isCount(message.wantedIndex ?? 0)
     case 'requestVote':
     case 'preVote':
       return isEntryId(message.last) && message.last.term < message.term

@@ -92,6 +92,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   #stopTicking: () => void = () => {}
   #soft: SoftState
   #isDuplicated = false
+  #hasState: boolean
   /** Why the last entry could not be read. */
   #unreadable = ''
   readonly #background = new Set<Promise<void>>()
@@ -112,6 +113,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     this.timing = timingOf(init)
     this.#dialer = components.dialer
     this.#handler = handler
+    this.#hasState = storage.state.meta.appliedIndex >= boot.base.index
     checkTables(machine)
     checkStateVersion(storage.state.meta, machine)
     this.conditions = new Conditions(clock, this.limits.maxWaiters)
@@ -185,8 +187,14 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     return this.#soft.leader as PeerId | null
   }
 
+  /** A peer without a state may lead in Raft for a moment, but does none of a leader's work. */
   get isLeader(): boolean {
-    return this.#soft.role === 'leader'
+    return this.#soft.role === 'leader' && this.#hasState
+  }
+
+  /** False while this peer waits for a snapshot, because its state is lost or wrong. */
+  get hasState(): boolean {
+    return this.#hasState
   }
 
   get term(): number {
@@ -256,6 +264,21 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     await Promise.all([this.driver.stop(), this.#sender.stop(), this.#reception.stop()])
     await this.applier.stop()
     await Promise.all(this.#background)
+  }
+
+  /**
+   * Replaces the state by a snapshot of the leader, and keeps the log, the vote and the identity. Until then, this peer
+   * votes and takes entries, but applies nothing, and reads wait. A leader lets another voter take over first. So do
+   * not call this on the only voter. A restart forgets the call.
+   */
+  discardState(reason: string): void {
+    if (!this.#hasState) return
+
+    this.logger.warn('This peer replaces its state by a snapshot of the leader', { reason })
+    this.#hasState = false
+    this.driver.input({ kind: 'discardState' })
+    this.#sender.releaseAll()
+    this.#handler.softStateChanged(false)
   }
 
   /** The member `by` has seen that another process runs with a copy of this data directory. */
@@ -340,6 +363,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   #restored(): void {
     this.progress.advanced()
     this.#reception.clear()
+    this.#hasState = true
     this.#sender.releaseAll()
     this.#membershipApplied()
     this.conditions.check()

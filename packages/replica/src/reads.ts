@@ -29,6 +29,7 @@ type Own = Pick<
   | 'driver'
   | 'leader'
   | 'appliedIndex'
+  | 'hasState'
   | 'peerset'
   | 'conditions'
   | 'applier'
@@ -133,8 +134,14 @@ export class Reader {
     const deadlineMs = clock.nowMs() + limits.revisionWaitMs
     const confirmed = consistency === 'linearizable' ? await this.#readIndex(signal) : 0
     const index = Math.max(confirmed, minRevision)
-    if (!(await conditions.until(() => this.#replica.appliedIndex >= index, { deadlineMs, signal }))) {
-      const { appliedIndex } = this.#replica
+    const isReached = (): boolean => this.#replica.hasState && this.#replica.appliedIndex >= index
+    if (!(await conditions.until(isReached, { deadlineMs, signal }))) {
+      const { appliedIndex, hasState } = this.#replica
+      if (!hasState) {
+        throw new RevisionTimeoutError(
+          'this peer waits for a snapshot of the state; try again later, or ask another peer',
+        )
+      }
       throw new RevisionTimeoutError(
         `this peer has applied the log up to ${appliedIndex} and did not reach ${index} in time; try again later, or ask another peer`,
       )

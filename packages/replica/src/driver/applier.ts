@@ -57,7 +57,7 @@ const MAX_WRITES = 4
 export class Applier<Command, Outcome> {
   readonly #components: ApplierComponents<Command, Outcome>
   readonly #init: ApplierInit
-  readonly #checkpoints = new Checkpoints()
+  #checkpoints = new Checkpoints()
   #state: AppliedState
   #loading: Promise<void> | null = null
   /** Committed entries that wait. */
@@ -334,6 +334,7 @@ export class Applier<Command, Outcome> {
       () => `the received state is at ${appliedIndex}, the log at ${index}, the old state at ${this.#reportedIndex}`,
     )
     this.#state = state
+    this.#checkpoints = new Checkpoints()
     this.#isSuperseded = false
     this.#reportedIndex = index
     this.#compaction = new Compaction(this.#init, index)

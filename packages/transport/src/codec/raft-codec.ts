@@ -34,7 +34,7 @@ const raftFrame = createCodec(
     appendEntries: z.object({ term, prev: entryId, entries, commitIndex: index, readRound }).check(checkOrder),
     appendEntriesResponse: z.object({ term, readRound, matchIndex: index.nullable(), rejected: rejected.nullable() }),
     heartbeat: z.object({ term, commitIndex: index, readRound }),
-    heartbeatResponse: z.object({ term, readRound }),
+    heartbeatResponse: z.object({ term, readRound, wantedIndex: index.nullable() }),
     requestVote: z.object({ term, last: entryId, transfer: z.boolean(), pre: z.boolean() }),
     requestVoteResponse: z.object({ term, granted: z.boolean(), pre: z.boolean() }),
     timeoutNow: z.object({ term, last: entryId }),
@@ -93,9 +93,10 @@ export function decodeRaftFrame(
     }
     case 'appendEntries':
     case 'heartbeat':
-    case 'heartbeatResponse':
     case 'timeoutNow':
       return { ...frame, from, to }
+    case 'heartbeatResponse':
+      return { ...frame, from, to, wantedIndex: frame.wantedIndex ?? undefined }
   }
 }
 
@@ -115,9 +116,10 @@ function messageToFrame(message: StreamedMessage): RaftFrame {
       return { ...message, kind: 'requestVoteResponse', pre: message.kind === 'preVoteResponse' }
     case 'appendEntries':
     case 'heartbeat':
-    case 'heartbeatResponse':
     case 'timeoutNow':
       return message
+    case 'heartbeatResponse':
+      return { ...message, wantedIndex: message.wantedIndex ?? null }
   }
 }
 

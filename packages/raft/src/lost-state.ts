@@ -1,0 +1,46 @@
+/**
+ * A node that has lost its state keeps its log. It votes and takes entries, but applies nothing until the leader has
+ * sent a snapshot. This is safe, because votes and acknowledgements rest only on the log.
+ *
+ * Such a node is of no use as a leader. But if its log is the newest one, no other node can win. Then it leads only to
+ * pass its entries on, and asks a voter with a state to take over.
+ */
+import { type Core, isInstalling, type LeaderState, votersOf } from './state.ts'
+import type { Index, SnapshotMeta } from './types.ts'
+
+export function handleDiscardState(core: Core): void {
+  // A snapshot is replacing this state already.
+  if (core.lostState !== null || core.receipt?.kind === 'installing' || core.receipt?.kind === 'restoring') return
+
+  core.lostState = { blocksElection: false }
+  core.receipt = null
+}
+
+/** The lowest index of a snapshot that can replace the lost state. Undefined: this node asks for no snapshot now. */
+export function findWantedIndex(core: Core): Index | undefined {
+  return core.lostState === null || isInstalling(core) ? undefined : lowestUsableIndex(core)
+}
+
+/** Whether this node has no state, and can go on from this snapshot. */
+export function replacesLostState(core: Core, snapshot: SnapshotMeta): boolean {
+  return core.lostState !== null && snapshot.index >= lowestUsableIndex(core)
+}
+
+/** A leader without a state asks a voter that has a state and all entries to take over. */
+export function passLeadershipOn(core: Core, leader: LeaderState): void {
+  const last = core.log.lastId
+  const successors = votersOf(core).filter((id) => {
+    const progress = leader.progress.get(id)
+    return progress?.matchIndex === last.index && progress.wantedIndex === undefined
+  })
+
+  // The voters take turns, because one of them may have failed since its last response.
+  const to = successors[Math.floor(core.now / core.settings.electionTicks) % successors.length]
+  if (to !== undefined) core.outbox.send({ kind: 'timeoutNow', from: core.id, to, term: core.term, last })
+}
+
+function lowestUsableIndex({ apply, log }: Core): Index {
+  // Otherwise the last report of the old state would look like the first report of the new one.
+  const afterOldState = apply.appliedIndex < apply.handedOutIndex ? apply.handedOutIndex + 1 : apply.appliedIndex
+  return Math.max(1, log.base.index, afterOldState)
+}
