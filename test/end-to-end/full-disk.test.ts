@@ -62,6 +62,19 @@ class SmallDiskCluster extends TestCluster {
   }
 }
 
+it.skipIf(!canMount)('content leaves room for a second state', async () => {
+  await using cluster = new SmallDiskCluster()
+  const peer = await cluster.add(undefined, ({ directory }) => {
+    // This file stands for the tables of many pins.
+    writeFileSync(join(directory, 'consensus', 'state-1', 'large'), randomBytes(FILE_BYTES))
+  })
+  const [first, second] = [cluster.directoryOf('first'), cluster.directoryOf('second')]
+  for (const path of [first, second]) writeFileSync(path, randomBytes(FILE_BYTES))
+
+  await peer.must('add', first)
+  expect((await peer.cli('add', second)).stderr).toContain('full')
+})
+
 it.skipIf(!canMount)('`pinset init` on a full disk says what to do', async () => {
   await using cluster = new TestCluster()
   const host: Host = {

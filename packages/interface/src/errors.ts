@@ -83,6 +83,9 @@ export class CorruptError extends errorClass('CorruptError', 'ERR_CORRUPT') {}
  */
 export class DataLossError extends errorClass('DataLossError', 'ERR_DATA_LOSS') {}
 
+/** Only the state is damaged. The log is sound, so the peer keeps its database, and replaces the state. */
+export class DamagedStateError extends errorClass('DamagedStateError', 'ERR_DAMAGED_STATE') {}
+
 /** The data directory is in use by another process. */
 export class LockedError extends errorClass('LockedError', 'ERR_LOCKED') {}
 

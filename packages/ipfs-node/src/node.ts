@@ -81,6 +81,7 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
       directory: join(directory, 'blocks'),
       logger,
       maxBytes,
+      stateDirectory: settings.stateDirectory,
       onBroken,
       onPut: ({ cid, bytes }) => {
         garbage.blockAdded()

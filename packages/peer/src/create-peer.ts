@@ -73,7 +73,7 @@ export interface Peer {
    * Resolves when the peer has to be stopped and started again, because its database is damaged, its disk accepts
    * writes again, or it may create the cluster.
    */
-  readonly ended: Promise<'damaged' | 'is-writable' | 'founds'>
+  readonly ended: Promise<'damaged' | 'state-damaged' | 'is-writable' | 'founds'>
   /** As `Consensus.whileLeading`. */
   readonly whileLeading: (leaderTask: LeaderTask) => void
 }
@@ -94,18 +94,22 @@ interface Ground extends Record<'rpc' | 'dialer' | 'links', Transport> {
 }
 
 /**
- * Opens the storage, listens, takes part in consensus, and follows the pinset. Does not wait for a leader.
+ * Opens the storage, listens, takes part in consensus, and follows the pinset. Waits for a leader only if the state is
+ * lost.
  *
  * @param owned - gets each started part. The caller stops them, also if a later part fails to start.
  */
-export async function createPeer(options: CreatePeerOptions, owned: Owned): Promise<Peer> {
+export async function createPeer(options: CreatePeerOptions, owned: Owned, signal?: AbortSignal): Promise<Peer> {
   const { directory, config, identity, logger, admit } = options
   const { peerId } = identity
   const counters = new Counters()
   const ended = Promise.withResolvers<Awaited<Peer['ended']>>()
   // The IPFS node starts at the same time as the other parts.
   const ipfsNode = startIpfsNode(options, owned)
-  const environment = new LevelEnvironment(directory.path, { onSync: (durationMs) => counters.diskSynced(durationMs) })
+  const environment = new LevelEnvironment(directory.path, {
+    onSync: (durationMs) => counters.diskSynced(durationMs),
+    logger,
+  })
   const opened = await openDirectory({ environment, logger }, owned)
   const { storage, clock, steadyMs, random } = opened
   const { transport, joining, start } = await openNetwork(options, opened, () => ended.resolve('founds'), owned)
@@ -127,11 +131,12 @@ export async function createPeer(options: CreatePeerOptions, owned: Owned): Prom
   const repinAfterMs = parseDuration(config.cluster.repinAfter)
   const allocator = new Allocator({ ...network, consensus, reports, clock, logger }, { repinAfterMs })
   consensus.events.on('database:abandon', () => ended.resolve('damaged'))
+  consensus.events.on('state:damage', () => ended.resolve('state-damaged'))
   counters.follow(consensus)
   const endJournal = journalChanges(consensus, peerId, logger)
   await start(consensus)
   owned.push(() => consensus.stop())
-  await consensus.start()
+  await consensus.start({ signal })
   await consensus.leadAlone()
 
   const ground = { ...network, environment, logger, consensus, reports, allocator, counters }

@@ -37,6 +37,7 @@ export async function startIpfsNode(
       dht,
       announcePins,
       maxBytes,
+      stateDirectory: directory.consensus,
       leaseMs: deleteRemovedAfter === OFF ? undefined : parseDuration(deleteRemovedAfter),
       awaitReconciliation: true,
       isPrivate: true,

@@ -2,7 +2,7 @@
 import { type Environment, settingVariables, unknownVariables } from '@pinset/config'
 import type { Admit } from '@pinset/consensus'
 import type { Cluster, LeaderTask, Logger, PeerId } from '@pinset/interface'
-import { foundIfEmpty, type Owned, stopAll } from '@pinset/replica'
+import { foundIfEmpty, type Owned, retryAfterDamage, stopAll } from '@pinset/replica'
 import { LevelEnvironment, lockDirectory } from '@pinset/storage'
 import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
@@ -80,7 +80,7 @@ export interface RunFile extends ApiUrls {
 
 /**
  * Starts the peer. Resolves when its API responds and `run.json` is written. Does not wait for a leader, because a peer
- * without quorum can serve reads.
+ * without quorum can serve reads. Only a peer that has lost its state waits for the snapshot of a leader.
  *
  * If the database of the peer must not be used any more, all parts stop and start again with a new database. After a
  * failed write, they start again with the same database when the disk accepts writes. The API does not respond during
@@ -113,16 +113,16 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
     const identity = await readIdentity(directory)
     checkIdentity(identity.peerId, file, directory)
     const init = { directory, config, identity, logger, admit, bootstrap, environment: settingVariables(env) }
-    let parts = await startParts(init, options.signal)
+    let parts = await retryAfterDamage(() => startParts(init, options.signal))
     const leaderTasks: LeaderTask[] = []
     const stopping = new AbortController()
     const stopped = once(stopping.signal, 'abort')
     const keepRunning = async (): Promise<void> => {
       let hasNewDatabase = false
-      const failedWrites = new RestartPauses()
+      const pauses = new RestartPauses()
       for (;;) {
         const reason = await Promise.race([parts.peer.ended, stopped])
-        if (reason === 'is-writable') await failedWrites.wait(logger, stopping.signal)
+        if (reason === 'is-writable' || reason === 'state-damaged') await pauses.wait(logger, stopping.signal)
         if (stopping.signal.aborted) return
         if (reason === 'is-writable') {
           logger.info('The disk accepts writes again, so this peer takes part again')
@@ -202,7 +202,7 @@ async function startParts(
   const owned: Owned = []
   try {
     signal?.throwIfAborted()
-    const peer = await createPeer(init, owned)
+    const peer = await createPeer(init, owned, signal)
     signal?.throwIfAborted()
     const { api, local } = await startApis({ ...init, peer, owned })
     await writeSignInFile(directory, local.api, peer.pageToken)

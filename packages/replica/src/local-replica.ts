@@ -7,6 +7,7 @@
  */
 import {
   type ClusterStatus,
+  DamagedStateError,
   DataLossError,
   type Dialer,
   type KnownCluster,
@@ -57,6 +58,8 @@ interface ReplicaHandler<Outcome> {
   applied(entries: readonly AppliedEntry<Outcome>[]): void
   restored(): void
   halted(cause: Error): void
+  /** The next start replaces the damaged state. */
+  stateDamaged(cause: Error): void
   /** This peer never uses its database again. */
   abandoned(cluster: KnownCluster, cause: Error): void
 }
@@ -132,6 +135,9 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     const lastTerm = (): number => this.#core.status().lastId.term
     this.peerset = new Peerset({ peerId, identity: storage.identity, boot, lastTerm })
     this.peerset.committed(storage.state.meta.membershipIndex)
+    // Without a state, the log still shows which members were removed.
+    if (!this.#hasState)
+      this.peerset.committed(boot.memberships.findLast(({ index }) => index <= boot.commitIndex)?.index ?? 0)
     this.driver = new Driver({
       ...components,
       scheduler,
@@ -195,6 +201,11 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   /** False while this peer waits for a snapshot, because its state is lost or wrong. */
   get hasState(): boolean {
     return this.#hasState
+  }
+
+  /** Only a leader sends snapshots, and only to members. */
+  get mayGetSnapshot(): boolean {
+    return !this.peerset.isOnlyVoter && this.peerset.relation !== 'removed'
   }
 
   get term(): number {
@@ -363,6 +374,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   #restored(): void {
     this.progress.advanced()
     this.#reception.clear()
+    if (!this.#hasState) this.#rememberCluster()
     this.#hasState = true
     this.#sender.releaseAll()
     this.#membershipApplied()
@@ -381,12 +393,22 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     const stopped = haltedError(cause)
     this.conditions.close(stopped)
     this.#sender.releaseAll()
-    if (cause instanceof DataLossError || this.#isDuplicated) {
+    if (cause instanceof DamagedStateError) {
+      this.#inBackground('this peer could not record that its state is damaged', () => this.#giveUpState(cause))
+    } else if (cause instanceof DataLossError || this.#isDuplicated) {
       this.#inBackground('this peer could not record that its database must not be used again', () =>
         this.#abandon(cause),
       )
     }
     this.#handler.halted(cause)
+  }
+
+  /** A damaged state stays readable if nothing can replace it. */
+  async #giveUpState(cause: Error): Promise<void> {
+    if (this.status().base.index > 0 && !this.mayGetSnapshot) return
+
+    await this.storage.markStateDamaged()
+    this.#handler.stateDamaged(cause)
   }
 
   async #abandon(cause: Error): Promise<void> {

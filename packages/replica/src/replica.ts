@@ -28,6 +28,7 @@ import { type AdmissionRecord, membershipOrNone } from './codec/membership-codec
 import type { ChangeMembershipRequest } from './codec/rpc-messages.ts'
 import { turnScheduler } from './driver/ticker.ts'
 import { SyncEmitter } from './emitter.ts'
+import { waitForFirstState } from './first-state.ts'
 import { LeaderTasks } from './leader-tasks.ts'
 import { haltedError, LocalReplica } from './local-replica.ts'
 import { whyTooOld } from './membership/quorum.ts'
@@ -107,6 +108,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
       applied: (entries) => this.#applied(entries),
       restored: () => this.#restored(),
       halted: (cause) => this.#halted(cause),
+      stateDamaged: ({ message }) => this.emitter.emit('state:damage', { reason: message }),
       abandoned: (cluster, cause) => {
         this.#replacing ??= this.#abandoned(cluster, cause)
       },
@@ -141,7 +143,8 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
 
   /**
    * Take part in the cluster. Resolves once this peer has applied all entries that it knows to be committed. Does not
-   * wait for a leader. If you call `stop` meanwhile, it resolves early, and the tables of `all` may still be empty.
+   * wait for a leader, unless the state is lost and has to come as a snapshot. If you call `stop` meanwhile, it
+   * resolves early, and the tables of `all` may still be empty.
    */
   async start(options: AbortOptions = {}): Promise<void> {
     options.signal?.throwIfAborted()
@@ -161,15 +164,13 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     })
     this.#online.resolve()
     this.#members.follow()
-    const { commitIndex } = replica.status()
+    const atStart = replica.status()
     await replica.start()
     if (this.#stopping.signal.aborted) return
     this.#loops.push(this.#members.watch(), watchDivergence(replica, this.clocks, rpc))
     const join = storage.rejoin ?? this.#init.join
     if (join) this.#joiner.start(join)
-    // So the first reader sees every change that is known to be committed. If this peer halts before, it has started,
-    // too: it serves local reads.
-    await replica.conditions.until(() => replica.appliedIndex >= commitIndex).catch(() => {})
+    await waitForFirstState(replica, atStart, options)
   }
 
   /** Resolves once every call has ended, nothing is sent or written any more, and every view is closed. */

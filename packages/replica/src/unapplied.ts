@@ -4,7 +4,7 @@
  * The state and the commit index are not synced. So after a crash, this peer may have confirmed such commands already,
  * and only a leader can commit them again.
  */
-import { DataLossError } from '@pinset/interface'
+import { DamagedStateError, DataLossError } from '@pinset/interface'
 
 import type { LocalReplica } from './local-replica.ts'
 
@@ -18,7 +18,7 @@ export interface UnappliedCommands {
   readonly isComplete: boolean
   /** Whether a leader has committed or replaced all of them by now. */
   isDecided(): boolean
-  /** Whether the log is damaged, so that it may have had any other commands. */
+  /** Whether the log or the state is damaged, so that any other command may be missing. */
   isLogLost(): boolean
 }
 
@@ -48,6 +48,6 @@ export async function visitUnapplied<Command>(
     lastIndex: last.index,
     isComplete,
     isDecided,
-    isLogLost: () => replica.driver.haltCause instanceof DataLossError,
+    isLogLost: () => [DataLossError, DamagedStateError].some((Loss) => replica.driver.haltCause instanceof Loss),
   }
 }

@@ -42,10 +42,7 @@ export async function createStorage(environment: KeyValueEnvironment, init: Stor
     )
   }
   await environment.remove(CREATING_DIRECTORY)
-  await fill(environment, databasePath(stateName(FIRST_STATE), CREATING_DIRECTORY), [
-    formatOperation('pinset-state'),
-    metaToPut(EMPTY_STATE_META),
-  ])
+  await fill(environment, databasePath(stateName(FIRST_STATE), CREATING_DIRECTORY), emptyState())
   await fill(environment, databasePath(LOG_NAME, CREATING_DIRECTORY), logOperations(init))
   await environment.rename(CREATING_DIRECTORY, DIRECTORY)
 }
@@ -102,6 +99,11 @@ function logOperations({ storageId, cluster }: StorageInit): readonly BatchOpera
     commitIndex: 0,
     stateNumber: FIRST_STATE,
   })
+}
+
+/** All records of a state before the first entry. */
+export function emptyState(): BatchOperation[] {
+  return [formatOperation('pinset-state'), metaToPut(EMPTY_STATE_META)]
 }
 
 /** All records of a new log. `entry` is its only entry: the one after `base`. */

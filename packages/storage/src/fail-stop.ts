@@ -2,13 +2,14 @@
  * After the first failed write, nothing more is written (P10): a second sync may succeed although data is lost.
  *
  * A failed write was never acknowledged, so the database can be opened again: `open` checks it, and writes what it
- * finds to new files. After a read that has found damage, the database must not be used again.
+ * finds to new files. After a read that has found damage, that part must not be used again.
  */
-import { CorruptError, DataLossError, isErrno, messageOf } from '@pinset/interface'
+import { CorruptError, DamagedStateError, DataLossError, isErrno, messageOf } from '@pinset/interface'
 
 import { StorageFailedError } from './errors.ts'
 
-type Failure = StorageFailedError | DataLossError
+type Failure = StorageFailedError | DataLossError | DamagedStateError
+type Part = 'log' | 'state'
 
 export class FailStop {
   readonly #location: string
@@ -43,17 +44,18 @@ export class FailStop {
   }
 
   /** Return the result of a read. If the read has found damage, nothing more is written. */
-  async guard<Value>(reading: Promise<Value>): Promise<Value> {
+  async guard<Value>(part: Part, reading: Promise<Value>): Promise<Value> {
     try {
       return await reading
     } catch (err) {
-      throw this.readFailed(err)
+      throw this.readFailed(part, err)
     }
   }
 
   /** Returns the error to throw. */
-  readFailed(err: unknown): unknown {
-    return err instanceof CorruptError ? this.fail(new DataLossError(err.message, { cause: err })) : err
+  readFailed(part: Part, err: unknown): unknown {
+    const Loss = part === 'state' ? DamagedStateError : DataLossError
+    return err instanceof CorruptError ? this.fail(new Loss(err.message, { cause: err })) : err
   }
 
   /** Refuse all writes from now on. Returns the first failure. */

@@ -105,6 +105,15 @@ export interface OpenOptions {
    * @default false
    */
   readonly checkData?: boolean
+  /**
+   * What may be dropped after a power cut in which sectors have arrived out of order.
+   *
+   * - `synced`: the caller syncs every batch. Only a last batch whose sync may not have ended is dropped.
+   * - `replayable`: the caller can repeat its batches. The first damaged batch and all later ones are dropped.
+   *
+   * @default such a database counts as damaged
+   */
+  readonly batches?: 'synced' | 'replayable'
 }
 
 /** The databases and small files in one directory. Each change is on disk when its promise resolves. */

@@ -1,20 +1,32 @@
 /**
  * Opens the databases of a peer.
  *
- * A damaged database is not repaired. It is read-only until a leader can replace it (`allowReplacement`). Then the peer
- * moves it to another directory, and joins its cluster again with an empty database, which has a new storage id.
+ * A sound log is always kept, whatever has happened to the state (`damaged-state.ts`).
+ *
+ * A database with a damaged log is not repaired. It is read-only until a leader can replace it (`allowReplacement`).
+ * Then the peer moves it to another directory, and joins its cluster again with an empty database, which has a new
+ * storage id.
  */
-import { CorruptError, DataLossError, NotFoundError, type StateMeta } from '@pinset/interface'
+import {
+  CorruptError,
+  DamagedStateError,
+  DataLossError,
+  EMPTY_STATE_META,
+  NotFoundError,
+  type StateMeta,
+} from '@pinset/interface'
 import { randomUUID } from 'node:crypto'
 
 import { ClusterFile, type ClusterRecord } from './cluster-file.ts'
 import { createStorage } from './create-storage.ts'
+import { isMarked, resetState } from './damaged-state.ts'
 import { DatabaseMissingError, StorageFormatError } from './errors.ts'
 import { FailStop } from './fail-stop.ts'
 import type { KeyValueEnvironment, KeyValueStore, OpenOptions } from './key-value.ts'
-import { type BootedLog, bootLog, readRoots } from './log/log-boot.ts'
+import { type BootedLog, bootLog, type LogRoots, readRoots } from './log/log-boot.ts'
 import {
   CREATING_DIRECTORY,
+  DAMAGED_STATE,
   DIRECTORY,
   LOG_NAME,
   SET_ASIDE_DIRECTORY,
@@ -46,6 +58,8 @@ interface OpenStorageInit {
 interface OpenContext {
   readonly environment: KeyValueEnvironment
   readonly clusterFile: ClusterFile
+  /** The peer is about to run, and may have other members. */
+  readonly mayGetSnapshot: boolean
 }
 
 interface OpenState {
@@ -57,22 +71,26 @@ interface OpenState {
 const MAY_HAVE_LOST = 'it may have lost data that this peer had confirmed'
 const WAITS_FOR_LEADER =
   'It gets a new database as soon as the other peers have a leader. If most voters have lost data, stop all peers, and run "pinset cluster recover" on the healthiest one'
+const NO_STATE_ADVICE =
+  'If the cluster has other peers, use one of them. Otherwise restore the newest file of the folder "backups" in a new data directory, with "pinset state import FILE"'
 const ONLY_COPY =
   'No other peer has all of its data. Restore a copy of the data directory; or run "pinset init" in another directory and pin the content there'
 
 /**
- * Open the databases that `createStorage` has made. If they are damaged, only their state can be read. New ones replace
+ * Open the databases that `createStorage` has made. If the log is damaged, only the state can be read. New ones replace
  * them after `allowReplacement`, or if nothing can be read.
  *
  * @throws {NotFoundError} there are none: run "pinset init".
  * @throws {StorageFormatError} another program or a newer version has made them.
  * @throws {CorruptError} they are damaged, and this peer cannot get the data again. The message says what to do.
+ * @throws {DamagedStateError} the state is damaged, and neither the log nor another peer can replace it.
  * @throws {LockedError} another process uses them.
  */
 export async function openStorage(environment: KeyValueEnvironment, init: OpenStorageInit = {}): Promise<Storage> {
   const clusterFile = await ClusterFile.read(environment)
-  const context = { environment, clusterFile }
   const file = clusterFile.record
+  const mayGetSnapshot = init.mayReplace !== false && file?.addresses.length !== 0
+  const context = { environment, clusterFile, mayGetSnapshot }
   const isThere = (await environment.list(DIRECTORY)) !== null
   if (file?.canRejoin === true && init.mayReplace !== false) {
     if (!isThere) return await replace(context, file, 'it is missing', init)
@@ -141,33 +159,82 @@ function isDamage(err: unknown): err is Error {
   return err instanceof CorruptError || err instanceof DatabaseMissingError
 }
 
-async function openDatabases({ environment, clusterFile }: OpenContext, setAside: string | null): Promise<Storage> {
-  const open: KeyValueStore[] = []
-  const openPart = async (name: string, options: Omit<OpenOptions, 'create'> = {}): Promise<KeyValueStore> => {
-    const store = await environment.open(databasePath(name), { ...options, create: false })
-    open.push(store)
-    return store
-  }
+async function openDatabases(context: OpenContext, setAside: string | null): Promise<Storage> {
+  const { environment, clusterFile } = context
+  // The start reads the whole log, and LevelDB does not check what it reads. So check the data first.
+  const logStore = await environment.open(databasePath(LOG_NAME), { create: false, checkData: true, batches: 'synced' })
+  let state: OpenState | undefined
   try {
-    // The start reads the whole log, and LevelDB does not check what it reads. So check the data first.
-    const logStore = await openPart(LOG_NAME, { checkData: true })
     await checkFormat(logStore, 'pinset-log', logStore.path)
     const roots = await readRoots(logStore)
-    const stateStore = await openPart(stateName(roots.head.stateNumber))
-    const meta = await readStateMeta(stateStore)
-    if (meta.appliedIndex < roots.base.index) {
-      throw new CorruptError(
-        `the state in ${stateStore.path} is at index ${meta.appliedIndex}, but the log begins after index ${roots.base.index}: writes to the state are lost`,
-      )
+    const { stateNumber } = roots.head
+    let stateDamage: string | undefined
+    try {
+      state = await openStateOfLog(environment, roots)
+    } catch (err) {
+      if (!isDamage(err)) throw err
+      stateDamage = err.message
     }
+
+    const meta = state?.meta ?? EMPTY_STATE_META
     const log = await bootLog(logStore, roots, meta)
-    await removeLeftovers(environment, stateName(roots.head.stateNumber))
+    const needsSnapshot = meta.appliedIndex < roots.base.index
+    if (needsSnapshot && !context.mayGetSnapshot) throw noStateError(stateDamage)
+
+    if (state === undefined) {
+      await resetState(environment, stateNumber)
+      state = await openState(environment, stateNumber)
+    }
+    await removeLeftovers(environment, stateName(stateNumber))
+    if (!needsSnapshot) await environment.remove(DAMAGED_STATE)
+
     const failStop = new FailStop(environment.location)
-    return new PeerStorage({ environment, clusterFile, setAside, failStop, logStore, log, stateStore, meta })
+    const parts = { logStore, log, stateStore: state.store, meta }
+    return new PeerStorage({ environment, clusterFile, setAside, stateDamage, failStop, ...parts })
   } catch (err) {
-    await Promise.all(open.map((store) => store.close().catch(() => {})))
+    await Promise.allSettled([logStore.close(), state?.store.close()])
     throw err
   }
+}
+
+/** @throws {CorruptError} when the state is damaged, or the log does not reach back to it. An empty state is valid. */
+async function openStateOfLog(
+  environment: KeyValueEnvironment,
+  { head, base, identity }: LogRoots,
+): Promise<OpenState> {
+  if (await isMarked(environment, identity.storageId, head.stateNumber)) {
+    throw new CorruptError('the last run of this peer has found damage in its state')
+  }
+
+  const state = await openState(environment, head.stateNumber)
+  const { store, meta } = state
+  if (meta.appliedIndex === 0 || meta.appliedIndex >= base.index) return state
+
+  await store.close()
+  throw new CorruptError(
+    `the state in ${store.path} is at index ${meta.appliedIndex}, but the log begins after index ${base.index}: writes to the state are lost`,
+  )
+}
+
+async function openState(environment: KeyValueEnvironment, number: number): Promise<OpenState> {
+  const store = await environment.open(databasePath(stateName(number)), { create: false, batches: 'replayable' })
+  try {
+    // Damage in the first batch leaves no record at all, not even the format.
+    const first = await Array.fromAsync(store.range({ limit: 1 }))
+    if (first.length === 0) throw new CorruptError(`${store.path} has lost all of its records`)
+
+    return { number, store, meta: await readStateMeta(store) }
+  } catch (err) {
+    await store.close().catch(() => {})
+    throw err
+  }
+}
+
+/** The log is compacted, and no leader can send a snapshot. */
+function noStateError(damage = 'this peer has lost its state'): DamagedStateError {
+  return new DamagedStateError(
+    `${damage}. The log does not reach back far enough to compute the state again. ${NO_STATE_ADVICE}`,
+  )
 }
 
 /** Delete what a crash has left. Call this only after log and state were checked. */
@@ -189,6 +256,12 @@ async function openReadOnly(
   const newest = await openNewestState(environment)
   if (newest === null) return null
   const { number, store, meta } = newest
+  // This empty state only takes the place of a damaged one, so it must not be shown.
+  if (meta.appliedIndex === 0) {
+    await store.close()
+    return null
+  }
+
   const failStop = new FailStop(environment.location)
   failStop.fail(failure)
   // Whoever goes on with this state has lost confirmed entries, so this must be another database.
@@ -204,7 +277,7 @@ async function openNewestState(environment: KeyValueEnvironment): Promise<OpenSt
   const states: OpenState[] = []
   try {
     for (const number of names.flatMap((name) => stateNumberOf(name) ?? [])) {
-      const state = await openState(environment, number)
+      const state = await tryOpenState(environment, number)
       if (state !== null) states.push(state)
     }
     states.sort((a, b) => a.meta.appliedIndex - b.meta.appliedIndex)
@@ -215,13 +288,10 @@ async function openNewestState(environment: KeyValueEnvironment): Promise<OpenSt
 }
 
 /** Null: the state is damaged or incomplete. */
-async function openState(environment: KeyValueEnvironment, number: number): Promise<OpenState | null> {
-  let store: KeyValueStore | undefined
+async function tryOpenState(environment: KeyValueEnvironment, number: number): Promise<OpenState | null> {
   try {
-    store = await environment.open(databasePath(stateName(number)), { create: false })
-    return { number, store, meta: await readStateMeta(store) }
+    return await openState(environment, number)
   } catch (err) {
-    await store?.close()
     // An I/O error says nothing about the data.
     if (!isDamage(err) && !(err instanceof StorageFormatError)) throw err
     return null

@@ -18,13 +18,22 @@ import { type Entry, type HardState, invariant } from '@pinset/raft'
 
 import type { ClusterFile } from './cluster-file.ts'
 import { fill, newLog } from './create-storage.ts'
+import { markDamaged } from './damaged-state.ts'
 import type { FailStop } from './fail-stop.ts'
 import type { CheckOptions, KeyValueEnvironment, KeyValueStore } from './key-value.ts'
 import { LogBatch, type StateView } from './log/log-batch.ts'
 import type { BootedLog } from './log/log-boot.ts'
 import { type BuiltBatch, LogDatabase } from './log/log-database.ts'
 import { encodeIdentity, IDENTITY_KEY } from './log/log-records.ts'
-import { CREATING_DIRECTORY, DAMAGED_LOG, DIRECTORY, databasePath, LOG_NAME, stateName } from './names.ts'
+import {
+  CREATING_DIRECTORY,
+  DAMAGED_LOG,
+  DAMAGED_STATE,
+  DIRECTORY,
+  databasePath,
+  LOG_NAME,
+  stateName,
+} from './names.ts'
 import { EMPTY } from './record/bytes.ts'
 import { formatOperation } from './record/format.ts'
 import { StateDatabase } from './state/state-database.ts'
@@ -35,6 +44,7 @@ interface PeerStorageInit {
   readonly environment: KeyValueEnvironment
   readonly clusterFile: ClusterFile
   readonly setAside: string | null
+  readonly stateDamage?: string | undefined
   readonly failStop: FailStop
   readonly logStore: KeyValueStore
   readonly log: BootedLog
@@ -45,6 +55,7 @@ interface PeerStorageInit {
 export class PeerStorage implements Storage {
   readonly log: LogDatabase
   readonly setAside: string | null
+  readonly stateDamage: string | undefined
   readonly #environment: KeyValueEnvironment
   readonly #clusterFile: ClusterFile
   readonly #failStop: FailStop
@@ -56,12 +67,14 @@ export class PeerStorage implements Storage {
   readonly #retired = new Map<StateDatabase, Promise<void>>()
   #closing: Promise<void> | null = null
 
-  constructor({ environment, clusterFile, setAside, failStop, logStore, log, stateStore, meta }: PeerStorageInit) {
+  constructor(init: PeerStorageInit) {
+    const { environment, clusterFile, setAside, failStop, logStore, log, stateStore, meta } = init
     this.#environment = environment
     this.#failStop = failStop
     this.#hasLog = logStore !== stateStore
     this.#clusterFile = clusterFile
     this.setAside = setAside
+    this.stateDamage = init.stateDamage
     this.log = new LogDatabase(logStore, failStop, log, () => this.#stateView())
     this.#state = new StateDatabase(this.#numberInUse(), stateStore, failStop, meta, () => this.#numberInUse())
   }
@@ -129,13 +142,16 @@ export class PeerStorage implements Storage {
   }
 
   async check(options: CheckOptions): Promise<void> {
-    try {
-      await this.log.check(options)
-      await this.#state.check(options)
-    } catch (err) {
+    const report = (part: 'log' | 'state', err: unknown): void => {
       if (!(err instanceof CorruptError)) throw err
-      this.#failStop.readFailed(err)
+      this.#failStop.readFailed(part, err)
     }
+    await this.log.check(options).catch((err: unknown) => report('log', err))
+    await this.#state.check(options).catch((err: unknown) => report('state', err))
+  }
+
+  async markStateDamaged(): Promise<void> {
+    await markDamaged(this.#environment, this.identity.storageId, this.#state.stateNumber)
   }
 
   get hasFailedWrite(): boolean {
@@ -237,6 +253,7 @@ export class PeerStorage implements Storage {
       if (this.#closing !== null) return
       await old.close()
       await this.#environment.remove(databasePath(stateName(old.stateNumber)))
+      await this.#environment.remove(DAMAGED_STATE)
     })()
       // The next start deletes it.
       .catch(() => {})

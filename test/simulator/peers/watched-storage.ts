@@ -76,6 +76,10 @@ export class WatchedStorage implements ReplicaStorage {
     return this.#storage.abandon()
   }
 
+  markStateDamaged(): Promise<void> {
+    return this.#storage.markStateDamaged()
+  }
+
   allowReplacement(): Promise<void> {
     return this.#storage.allowReplacement()
   }

@@ -116,7 +116,7 @@ export class SqliteThread {
     const { path, schema } = this.#init
     const worker = new Worker(`(${serve.toString()})()`, {
       eval: true,
-      workerData: { path, schema, commitMs: COMMIT_MS },
+      workerData: { path, schema, commitMs: COMMIT_MS, corruptCode: SQLITE_CORRUPT },
       execArgv: ['--disable-warning=ExperimentalWarning'], // of node:sqlite in Node.js 22
       resourceLimits: { maxYoungGenerationSizeMb: 2 },
     })
@@ -150,7 +150,12 @@ export class SqliteThread {
 function serve(): void {
   const { parentPort, workerData } = process.getBuiltinModule('node:worker_threads')
   const { DatabaseSync } = process.getBuiltinModule('node:sqlite')
-  const { path, schema, commitMs } = workerData as { path: string; schema: string; commitMs: number }
+  const { path, schema, commitMs, corruptCode } = workerData as {
+    path: string
+    schema: string
+    commitMs: number
+    corruptCode: number
+  }
   // The thread before this one may still have the lock.
   const db = new DatabaseSync(path, { timeout: 60_000 })
   const prepared = new Map<string, ReturnType<typeof db.prepare>>()
@@ -159,6 +164,17 @@ function serve(): void {
     'PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA fullfsync = ON',
   )
   db.exec(`PRAGMA temp_store = MEMORY; BEGIN; ${schema}; COMMIT`)
+  checkSchema()
+
+  /** A schema with a changed bit is often still valid, for example with another default value. */
+  function checkSchema(): void {
+    const fresh = new DatabaseSync(':memory:')
+    fresh.exec(schema)
+    const query = 'SELECT type, name, tbl_name, sql FROM sqlite_schema ORDER BY name'
+    const [found, expected] = [db, fresh].map((each) => JSON.stringify(each.prepare(query).all()))
+    fresh.close()
+    if (found !== expected) throw Object.assign(new Error(`${path} has a wrong schema`), { errcode: corruptCode })
+  }
 
   function fail(error: unknown, isCommit: boolean): void {
     if (db.isTransaction) db.exec('ROLLBACK')

@@ -46,6 +46,8 @@ export interface PeerDatabase {
    * the switch.
    */
   adoptState(): Promise<void>
+  /** The next start replaces the present state by an empty one, and keeps the log. Works also after a failure. */
+  markStateDamaged(): Promise<void>
   /** Store this outside the database, in case the database is lost. Resolves once it is on disk. */
   rememberCluster(cluster: KnownCluster): Promise<void>
   /**
@@ -58,6 +60,7 @@ export interface PeerDatabase {
   /**
    * Set the listener for the first failed write, or the first read that finds damage. It is called at once if this has
    * already happened. Nothing is written afterwards. After a `DataLossError`, the database must never be used again.
+   * After a `DamagedStateError`, only the state has to be replaced.
    */
   onFailure(listener: (failure: Error) => void): void
   /** Waits for the writes that are under way, and closes all snapshots. Further calls do nothing. */

@@ -143,6 +143,8 @@ export interface ReplicaEvents {
    * leader can replace it. Restart the peer. It then joins the cluster with a new database.
    */
   'database:abandon': { readonly reason: string }
+  /** The state is damaged, and this peer has halted. Stop it and start it again; it then gets a sound state. */
+  'state:damage': { readonly reason: string }
 }
 
 /** Typed events. Listeners are called synchronously, after the new state is readable. They must not throw. */

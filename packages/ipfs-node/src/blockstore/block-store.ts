@@ -20,6 +20,7 @@ import { BlockDisk, MAX_PACK_BYTES } from './block-disk.ts'
 import type { BlockIndex, BlockRow, StoredRow } from './block-index.ts'
 import { Database } from './database.ts'
 import { DiskCheck } from './disk-check.ts'
+import { SnapshotReserve } from './snapshot-reserve.ts'
 
 const RESERVED_BYTES = 64 << 20
 /** Limit of memory for blocks that wait to be written. Above this limit, `put` applies backpressure. */
@@ -61,6 +62,8 @@ export interface BlockStoreInit {
    * @default 64 MiB
    */
   readonly reservedBytes?: number
+  /** The databases of the peer. Blocks leave room for a second copy of them. */
+  readonly stateDirectory?: string | undefined
   /** Called for every stored block. Its buffer may be reused after the call. */
   readonly onPut?: (block: Block) => void
   /** Called when the store has to be closed and opened again. */
@@ -113,6 +116,7 @@ export class BlockStore {
   readonly index: BlockIndex
   /** Since the start. */
   damagedBlocks = 0
+  readonly #snapshotReserve: SnapshotReserve
   readonly #init: BlockStoreInit
   readonly #transfers = new Set<TransferState>()
   /** The bytes of blocks that wait to be written, by multihash. */
@@ -138,6 +142,7 @@ export class BlockStore {
   private constructor(init: BlockStoreInit) {
     const { directory, logger, onBroken = () => {} } = init
     this.#init = init
+    this.#snapshotReserve = new SnapshotReserve(init.directory, init.stateDirectory)
     mkdirSync(directory, { recursive: true })
     this.diskCheck = new DiskCheck({ directory, onRecovered: onBroken })
     this.db = new Database(directory, onBroken, () => this.diskCheck.suspect())
@@ -248,7 +253,7 @@ export class BlockStore {
     })
   }
 
-  /** `freeBytes` includes the reserve. */
+  /** `freeBytes` includes `reservedBytes`, but not the room for a snapshot. */
   async usage(): Promise<{ readonly blocks: number; readonly bytes: number; readonly freeBytes: number }> {
     const { maxBytes = Infinity } = this.#init
     const diskBytes = await this.#diskBytes()
@@ -416,9 +421,10 @@ export class BlockStore {
     return diskFull()
   }
 
+  /** The free space, without the room for a snapshot. */
   async #diskBytes(): Promise<number> {
     const { bavail, bsize } = await statfs(this.#init.directory)
-    return bavail * bsize
+    return bavail * bsize - (await this.#snapshotReserve.bytes())
   }
 }
 

@@ -77,7 +77,7 @@ const SCHEMA = `
 `
 
 /** https://sqlite.org/rescode.html */
-const SQLITE = { busy: 5, ioError: 10, corrupt: 11, full: 13, notADatabase: 26 }
+const SQLITE = { error: 1, busy: 5, readOnly: 8, ioError: 10, corrupt: 11, full: 13, notADatabase: 26 }
 const BALLAST_BYTES = 4 << 20
 const BATCH_MS = 1000
 /** With less free space, a late commit could fail. So `batch` commits at once. */
@@ -126,7 +126,9 @@ export class Database {
       if (codeOf(cause) === SQLITE.busy) {
         throw new NodeError(`another process uses ${dirname(directory)}; stop it first`, { cause })
       }
-      if (!isCorrupt(cause) && cause !== OTHER_FORMAT) throw cause
+      // A damaged header can also look like a format that SQLite cannot read or write.
+      const isOtherFormat = cause === OTHER_FORMAT || [SQLITE.error, SQLITE.readOnly].includes(codeOf(cause))
+      if (!isCorrupt(cause) && !isOtherFormat) throw cause
       this.#delete()
       this.#db = this.#open()
     }
@@ -275,6 +277,7 @@ export class Database {
       const isEmpty = db.prepare('SELECT 1 FROM sqlite_schema').get() === undefined
       if (isEmpty) db.exec(`PRAGMA user_version = ${FORMAT}`)
       if (db.prepare('PRAGMA user_version').get()?.['user_version'] !== FORMAT) throw OTHER_FORMAT
+      if (!isEmpty && describeSchema(db) !== expectedSchema()) throw OTHER_FORMAT
       db.exec(SCHEMA)
       return db
     } catch (err) {
@@ -361,6 +364,21 @@ export class Database {
 
   #delete(): void {
     for (const suffix of ['-wal', '', DAMAGED]) rmSync(this.#path + suffix, { force: true })
+  }
+}
+
+/** SQLite has no checksums, and a schema with a changed bit is often still valid. */
+function describeSchema(db: DatabaseSync): string {
+  return JSON.stringify(db.prepare('SELECT type, name, tbl_name, sql FROM sqlite_schema ORDER BY name').all())
+}
+
+function expectedSchema(): string {
+  const db = new DatabaseSync(':memory:')
+  try {
+    db.exec(SCHEMA)
+    return describeSchema(db)
+  } finally {
+    db.close()
   }
 }
 

@@ -46,6 +46,11 @@ export async function openDirectory(
       { reason: storage.setAside, formerDatabase: join(environment.location, 'consensus.set-aside') },
     )
   }
+  if (storage.stateDamage !== undefined) {
+    logger.error('The state of this peer was damaged. The peer keeps its log, and rebuilds the state; check the disk', {
+      reason: storage.stateDamage,
+    })
+  }
   owned.push(startDiskCheck(storage, logger))
   const time = {
     file: new StateFile({ environment, logger }, 'clock.json'),

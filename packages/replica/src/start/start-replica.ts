@@ -19,6 +19,7 @@ import {
 } from '@pinset/transport'
 import { randomUUID } from 'node:crypto'
 
+import { retryAfterDamage } from '../first-state.ts'
 import { isPrepared } from '../membership/invitations.ts'
 import type { ReplicaComponents } from '../ports.ts'
 import { Replica } from '../replica.ts'
@@ -76,6 +77,8 @@ export interface StartSettings extends Pick<ReplicaInit, 'site' | 'electionTimeo
   readonly name?: string
   /** @default warnings and errors go to the console */
   readonly logger?: Logger
+  /** Aborts the start. A node that has lost its state waits for a snapshot of the leader. */
+  readonly signal?: AbortSignal
 }
 
 /** The options of `startReplica`, without the state machine. */
@@ -118,6 +121,7 @@ const CONSOLE: Logger = { ...silentLogger, warn: console.warn, error: console.er
  *
  * @throws {InvalidRequestError} when an option is wrong, or the directory belongs to another node.
  * @throws {LockedError} when another node uses the directory.
+ * @throws {DamagedStateError} when the state is damaged, the log is compacted, and there is no other member.
  * @throws {CorruptError} when the database is damaged, and no other member can replace it.
  */
 export async function startReplica<Command, Outcome>(
@@ -135,6 +139,13 @@ export async function startNode<Node extends StartableNode>(
   options: StartOptions,
   factory: NodeFactory<Node>,
 ): Promise<RunningNode<Node>> {
+  return await retryAfterDamage(() => startParts(options, factory))
+}
+
+async function startParts<Node extends StartableNode>(
+  options: StartOptions,
+  factory: NodeFactory<Node>,
+): Promise<RunningNode<Node>> {
   const { directory, mode, name = '', site = '', logger = CONSOLE } = options
   const prepared = parsePreparedSecret(options.secret)
   const join = mode.kind === 'join' ? parseJoin(mode.addresses, prepared.ticket, options) : null
@@ -143,7 +154,7 @@ export async function startNode<Node extends StartableNode>(
   try {
     const lock = await lockDirectory(directory)
     owned.push(() => lock.release())
-    const environment = new LevelEnvironment(directory)
+    const environment = new LevelEnvironment(directory, { logger })
     const { peerId, ...network } = await openIdentity(environment, options)
     if (!(await hasStorage(environment))) await createStorage(environment, { storageId: randomUUID(), cluster: null })
     // A node that knows its cluster need not open its database twice.
@@ -164,7 +175,7 @@ export async function startNode<Node extends StartableNode>(
     checkSecret(replica.peers().membership, prepared.ticket)
     await transport.start(replica.admission)
     owned.push(() => replica.stop())
-    await replica.start()
+    await replica.start({ signal: options.signal })
     await replica.leadAlone()
     let stopped: Promise<void> | undefined
     return {

@@ -5,7 +5,7 @@
  * LevelDB opens them.
  */
 import { renamePath, syncDirectory, writeFileAtomic } from '@pinset/disk'
-import { CorruptError, isErrno, LockedError, messageOf } from '@pinset/interface'
+import { CorruptError, isErrno, LockedError, type Logger, messageOf, silentLogger } from '@pinset/interface'
 import type { ClassicLevel } from 'classic-level'
 import { LevelDatastore } from 'datastore-level'
 import { access, mkdir, readFile, readdir, rm, writeFile } from 'node:fs/promises'
@@ -16,8 +16,9 @@ import { isOutOfSpace } from '../fail-stop.ts'
 import type { KeyValueEnvironment, KeyValueStore, OpenOptions } from '../key-value.ts'
 import { LevelStore, writeError } from './level-store.ts'
 import { dropWritesAfterGap } from './lost-writes.ts'
+import { SyncRecord } from './sync-record.ts'
 import { checkTables } from './table.ts'
-import { checkWriteAheadLogs } from './write-ahead-log.ts'
+import { cutTornWrites } from './torn-writes.ts'
 
 /**
  * This file in the directory of a database counts how often the database was opened since it was last checked or
@@ -40,15 +41,19 @@ const OWNER_ONLY = { directory: 0o700, file: 0o600 }
 export interface LevelEnvironmentInit {
   /** Called after each synced write. */
   readonly onSync?: (durationMs: number) => void
+  /** Gets a warning when a torn write is dropped. */
+  readonly logger?: Logger
 }
 
 export class LevelEnvironment implements KeyValueEnvironment {
   readonly location: string
   readonly #onSync: (durationMs: number) => void
+  readonly #logger: Logger
 
-  constructor(location: string, { onSync = () => {} }: LevelEnvironmentInit = {}) {
+  constructor(location: string, { onSync = () => {}, logger = silentLogger }: LevelEnvironmentInit = {}) {
     this.location = location
     this.#onSync = onSync
+    this.#logger = logger
   }
 
   async list(directory: string): Promise<readonly string[] | null> {
@@ -60,6 +65,7 @@ export class LevelEnvironment implements KeyValueEnvironment {
     const path = join(this.location, name)
     const openFile = join(path, OPEN_FILE)
     let unchecked = 0
+    let sequence = 0
     if (options.create) {
       await mkdir(dirname(path), { recursive: true, mode: OWNER_ONLY.directory })
       await mkdir(path, { mode: OWNER_ONLY.directory })
@@ -69,7 +75,7 @@ export class LevelEnvironment implements KeyValueEnvironment {
       if (!(await exists(join(path, 'CURRENT')))) throw new DatabaseMissingError(path)
       unchecked = Number(await readFile(openFile, 'utf8').catch(() => 0))
       await checkTables(path, { data: options.checkData === true || unchecked >= MAX_UNCHECKED })
-      await checkWriteAheadLogs(path)
+      sequence = await cutTornWrites(path, options, this.#logger)
       if (options.checkData !== true) await dropWritesAfterGap(path)
     }
     await writeFile(openFile, String(unchecked + 1))
@@ -91,7 +97,8 @@ export class LevelEnvironment implements KeyValueEnvironment {
       await db.close().catch(() => {})
       throw openError(err, path)
     }
-    return new LevelStore(db, path, () => rm(openFile, { force: true }), this.#onSync)
+    const syncRecord = options.batches === 'synced' ? new SyncRecord(path, sequence) : undefined
+    return new LevelStore(db, path, () => rm(openFile, { force: true }), this.#onSync, syncRecord)
   }
 
   async readFile(name: string): Promise<Uint8Array | null> {

@@ -16,6 +16,7 @@ import type {
 import { DEFAULT_CHUNK_BYTES, DEFAULT_CHUNK_ENTRIES } from '../key-value.ts'
 import { plain } from '../record/bytes.ts'
 import { type LiveTable, readManifest } from './manifest.ts'
+import type { SyncRecord } from './sync-record.ts'
 import { checkTable } from './table.ts'
 
 type Database = ClassicLevel<string, Uint8Array>
@@ -162,6 +163,7 @@ export class LevelStore extends LevelReader implements KeyValueStore {
   /** Called after the data was checked, and after the database was closed. */
   readonly #onSafe: () => Promise<void>
   readonly #onSync: (durationMs: number) => void
+  readonly #syncRecord: SyncRecord | undefined
   /** Numbers of the tables that were checked. */
   #checked = new Set<number>()
   readonly #snapshots = new Set<LevelSnapshot>()
@@ -171,11 +173,18 @@ export class LevelStore extends LevelReader implements KeyValueStore {
   #closing: Promise<void> | null = null
 
   /** @param onSync - called after each synced write. */
-  constructor(db: Database, path: string, onSafe: () => Promise<void>, onSync: (durationMs: number) => void) {
+  constructor(
+    db: Database,
+    path: string,
+    onSafe: () => Promise<void>,
+    onSync: (durationMs: number) => void,
+    syncRecord?: SyncRecord,
+  ) {
     super(db)
     this.path = path
     this.#onSafe = onSafe
     this.#onSync = onSync
+    this.#syncRecord = syncRecord
   }
 
   /** Only one batch is written at a time, because LevelDB would not keep their order. */
@@ -256,6 +265,7 @@ export class LevelStore extends LevelReader implements KeyValueStore {
     // On macOS, LevelDB's sync only hands the data to the drive. A sync of Node.js then makes the drive write its whole
     // cache.
     if (sync && process.platform === 'darwin') await syncDirectory(this.path)
+    if (sync) this.#syncRecord?.synced(operations.length)
     if (sync) this.#onSync(performance.now() - startMs)
   }
 
@@ -291,6 +301,7 @@ export class LevelStore extends LevelReader implements KeyValueStore {
     await this.#tail
     await Promise.all([...this.#snapshots].map((snapshot) => snapshot.close()))
     await this.closeIterators()
+    await this.#syncRecord?.close()
     await this.db.close()
     await this.#onSafe()
   }

@@ -10,7 +10,7 @@ import { readFile, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 
 import { readManifest } from './manifest.ts'
-import { readLogRecords } from './write-ahead-log.ts'
+import { readLogRecords, sequenceOf } from './write-ahead-log.ts'
 
 /** Delete the logs of a closed database that do not follow the log before them. */
 export async function dropWritesAfterGap(directory: string): Promise<void> {
@@ -19,7 +19,7 @@ export async function dropWritesAfterGap(directory: string): Promise<void> {
   if (logs.length < 2) return
   const { firstLog } = await readManifest(directory)
   const live = logs.filter((name) => numberOf(name) >= firstLog).toSorted((a, b) => numberOf(a) - numberOf(b))
-  let next: bigint | null = null
+  let next: number | null = null
   for (const [at, name] of live.entries()) {
     const batches = [...readLogRecords(await readFile(join(directory, name)))].map(sequenceOf)
     const begin = batches[0]?.begin
@@ -30,11 +30,4 @@ export async function dropWritesAfterGap(directory: string): Promise<void> {
     }
     next = batches.at(-1)?.end ?? null
   }
-}
-
-/** LevelDB numbers all operations. A batch begins with the number of its first operation and with their count. */
-function sequenceOf(batch: Uint8Array): { readonly begin: bigint; readonly end: bigint } {
-  const view = new DataView(batch.buffer, batch.byteOffset, batch.byteLength)
-  const begin = view.getBigUint64(0, true)
-  return { begin, end: begin + BigInt(view.getUint32(8, true)) }
 }

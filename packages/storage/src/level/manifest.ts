@@ -20,7 +20,11 @@ export interface Manifest {
   readonly tables: readonly LiveTable[]
   /** The number of the oldest write-ahead log that is not in a table yet. */
   readonly firstLog: number
+  /** The number of the last operation before the last change of the manifest. */
+  readonly lastSequence: number
 }
+
+type Counters = { firstLog: number; lastSequence: number }
 
 /** @throws {CorruptError} one of the two files is damaged. */
 export async function readManifest(directory: string): Promise<Manifest> {
@@ -52,15 +56,13 @@ export async function readManifest(directory: string): Promise<Manifest> {
  */
 export function parseManifest(edits: Iterable<Uint8Array>): Manifest {
   const tables = new Map<string, LiveTable>()
-  let firstLog = 0
-  for (const edit of edits) firstLog = applyEdit(edit, tables) ?? firstLog
-  return { tables: [...new Map([...tables.values()].map((table) => [table.number, table])).values()], firstLog }
+  const counters = { firstLog: 0, lastSequence: 0 }
+  for (const edit of edits) applyEdit(edit, tables, counters)
+  return { tables: [...new Map([...tables.values()].map((table) => [table.number, table])).values()], ...counters }
 }
 
-/** Returns the number of the oldest write-ahead log if the edit changes it. */
-function applyEdit(edit: Uint8Array, tables: Map<string, LiveTable>): number | undefined {
+function applyEdit(edit: Uint8Array, tables: Map<string, LiveTable>, counters: Counters): void {
   const cursor = new Cursor(edit)
-  let firstLog: number | undefined
   const added: (readonly [string, LiveTable])[] = []
   const bytes = (): Uint8Array => cursor.take(cursor.varint())
   while (!cursor.isAtEnd) {
@@ -70,10 +72,12 @@ function applyEdit(edit: Uint8Array, tables: Map<string, LiveTable>): number | u
         bytes()
         break
       case 2:
-        firstLog = cursor.varint()
+        counters.firstLog = cursor.varint()
+        break
+      case 4:
+        counters.lastSequence = cursor.varint()
         break
       case 3: // next file
-      case 4: // last sequence number
       case 9: // number of the write-ahead log before
         cursor.varint()
         break
@@ -97,5 +101,4 @@ function applyEdit(edit: Uint8Array, tables: Map<string, LiveTable>): number | u
     }
   }
   for (const [key, table] of added) tables.set(key, table)
-  return firstLog
 }

@@ -23,7 +23,7 @@ import {
 import type { EntryRecord, LogHead, LogState } from './log-records.ts'
 
 /** The records of the log that are not entries. */
-interface LogRoots {
+export interface LogRoots {
   readonly head: LogHead
   readonly base: LogState['base']
   readonly identity: DatabaseIdentity

@@ -12,7 +12,8 @@ import { HEAD_KEY, decodeEntry, encodeHead, entryKey } from './log-records.ts'
 import type { EntryRecord, LogState } from './log-records.ts'
 
 /**
- * Old entries are deleted in batches of this size. A batch takes about a millisecond, so other writes do not wait long.
+ * Old entries are deleted in batches of this size. A batch takes about as long as an append, so other writes do not
+ * wait long.
  */
 const PRUNE_CHUNK = 1000
 
@@ -95,7 +96,7 @@ export class LogDatabase implements RaftLogStore {
   async read(from: Index, to: Index, maxBytes: number): Promise<readonly Entry[]> {
     invariant(from >= 1 && to >= from, () => `a range of entries must not be empty: from ${from} to ${to}`)
     this.#failStop.check()
-    return await this.#failStop.guard(this.#read(from, to, maxBytes))
+    return await this.#failStop.guard('log', this.#read(from, to, maxBytes))
   }
 
   async close(): Promise<void> {
@@ -107,7 +108,7 @@ export class LogDatabase implements RaftLogStore {
 
   #readRecord(index: Index): Promise<EntryRecord> {
     const reading = this.#store.get(entryKey(index)).then((value) => mustDecode(index, value, this.#store.path))
-    return this.#failStop.guard(reading)
+    return this.#failStop.guard('log', reading)
   }
 
   async #read(from: Index, to: Index, maxBytes: number): Promise<readonly Entry[]> {
@@ -172,8 +173,8 @@ export class LogDatabase implements RaftLogStore {
   }
 
   /**
-   * Delete compacted entries. This happens later than the compaction and without sync, because no one reads these
-   * entries any more.
+   * Delete compacted entries. This happens later than the compaction, because no one reads these entries any more.
+   * These batches are synced too, so a power cut can tear only the last batch of the log.
    */
   #prune(): void {
     if (this.#pruning !== null || this.#lowestStored > this.#state.base.index) return
@@ -191,7 +192,7 @@ export class LogDatabase implements RaftLogStore {
           operations.push({ kind: 'delete', key: entryKey(index) })
         }
         this.#failStop.check()
-        await this.#store.batch(operations, { sync: false })
+        await this.#store.batch(operations, { sync: true })
         this.#lowestStored = end
       }
     } catch (err) {

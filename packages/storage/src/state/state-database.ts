@@ -78,12 +78,12 @@ export class StateDatabase implements StateStore {
       const value = this.#store.getSync(key)
       return value && decodeRowValue(key, value, this.#store.path)
     } catch (err) {
-      throw this.#failStop.readFailed(err)
+      throw this.#failStop.readFailed('state', err)
     }
   }
 
   async getMany(keys: readonly RowKey[]): Promise<readonly (Uint8Array | undefined)[]> {
-    return await this.#failStop.guard(readMany(this.#store, keys, this.#store.path))
+    return await this.#failStop.guard('state', readMany(this.#store, keys, this.#store.path))
   }
 
   async write(write: StateWrite, options: { readonly sync: boolean }): Promise<void> {
@@ -137,7 +137,7 @@ export class StateDatabase implements StateStore {
           () => reader.range({ ...range, ...indexRangeToKeys(range) }),
           ({ key }) => withoutName(key),
         ),
-      getMany: (keys) => this.#failStop.guard(readMany(reader, keys, path)),
+      getMany: (keys) => this.#failStop.guard('state', readMany(reader, keys, path)),
       close,
       [Symbol.asyncDispose]: close,
     }
@@ -173,7 +173,7 @@ export class StateDatabase implements StateStore {
     try {
       for await (const chunk of read()) yield chunk.map(decode)
     } catch (err) {
-      throw this.#failStop.readFailed(err)
+      throw this.#failStop.readFailed('state', err)
     }
   }
 

@@ -6,10 +6,12 @@
 import { CorruptError, LockedError, StoppedError } from '@pinset/interface'
 
 import { DatabaseMissingError } from '../errors.ts'
-import type { BatchOperation, KeyValue, KeyValueEnvironment, KeyValueStore } from '../key-value.ts'
+import type { BatchOperation, KeyValue, KeyValueEnvironment, KeyValueStore, OpenOptions } from '../key-value.ts'
+import { BLOCK_BYTES, findCut, readLogRecords } from '../level/write-ahead-log.ts'
 import { EMPTY, toHex } from '../record/bytes.ts'
 import { MemoryStore } from './memory-store.ts'
 import { SortedTable } from './sorted-table.ts'
+import { createTornFile } from './torn-file.ts'
 
 /** A batch is about to be written or synced. */
 export interface DiskEvent {
@@ -60,6 +62,8 @@ interface Database {
   isOpen: boolean
   failure: unknown
   damage: CorruptError | null
+  /** The write-ahead log after `reorderSectors`, until the database is opened. */
+  tornFile?: Uint8Array | undefined
 }
 
 export function diskError(code: 'EIO' | 'ENOSPC'): Error {
@@ -113,7 +117,7 @@ export class MemoryDisk {
       },
       open: async (name, options) => {
         assertAlive()
-        return this.#open(name, options.create, assertAlive)
+        return this.#open(name, options, assertAlive)
       },
       readFile: async (name) => {
         assertAlive()
@@ -153,6 +157,20 @@ export class MemoryDisk {
       database.isOpen = false
       database.failure = null
     }
+  }
+
+  /**
+   * For the option `keep` of `crash`: only some sectors of the unsynced batches arrive. When the database is opened,
+   * the check for real files decides whether it can be used.
+   *
+   * @returns the number of batches before the first hole.
+   */
+  reorderSectors(name: string, hasArrived: () => boolean): number {
+    const database = this.#must(name)
+    if (database.unsynced.length === 0) return 0
+
+    database.tornFile = createTornFile(database.durable.bytes % BLOCK_BYTES, database.unsynced, hasArrived)
+    return [...readLogRecords(database.tornFile)].length - 1
   }
 
   /** Let the next write or sync fail, or with `count` 2 the one after it, and so on. */
@@ -198,13 +216,15 @@ export class MemoryDisk {
     this.#must(name).damage = new CorruptError(`${this.location}/${name} is damaged: ${what}`)
   }
 
-  #open(name: string, create: boolean, assertAlive: () => void): KeyValueStore {
+  #open(name: string, { create, batches }: OpenOptions, assertAlive: () => void): KeyValueStore {
     const path = `${this.location}/${name}`
     if (create) this.#make(name)
     const database = this.#databases.get(name)
     if (database === undefined) throw new DatabaseMissingError(path)
     if (database.isOpen) throw new LockedError(`the database ${path} is in use`)
     if (database.damage !== null) throw database.damage
+    if (database.tornFile !== undefined) findCut(database.tornFile, batches, path)
+    database.tornFile = undefined
     database.isOpen = true
     database.failure = null
     // LevelDB syncs everything when it opens a database.

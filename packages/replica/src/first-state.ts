@@ -1,0 +1,55 @@
+/** Ends the start of a replica only when it has a state, so that nobody serves an empty one or acts on it. */
+import { type AbortOptions, CorruptError, DamagedStateError } from '@pinset/interface'
+
+import type { LocalReplica } from './local-replica.ts'
+
+const WARNING_PAUSE_MS = 60_000
+const ADVICE =
+  'run "pinset cluster recover" on a peer with a sound state, or restore a backup with "pinset state import FILE"'
+
+/**
+ * Resolves when the state has all entries up to `commitIndex`, or when the replica stops. A peer that halts before has
+ * started too, unless it began with an empty state: it serves local reads.
+ *
+ * @throws {CorruptError} when the state is lost, and no leader can send a snapshot.
+ */
+export async function waitForFirstState(
+  replica: LocalReplica,
+  { appliedIndex, commitIndex }: { readonly appliedIndex: number; readonly commitIndex: number },
+  { signal }: AbortOptions,
+): Promise<void> {
+  try {
+    while (!replica.hasState) await waitForSnapshot(replica, { signal })
+    await replica.conditions.until(() => replica.appliedIndex >= commitIndex, { signal })
+  } catch (err) {
+    if (err instanceof CorruptError || signal?.aborted === true) throw err
+
+    const { haltCause } = replica.driver
+    if (haltCause !== null && appliedIndex === 0) throw haltCause
+  }
+}
+
+/** A start that finds damage in the state records this. The second start then replaces the state. */
+export async function retryAfterDamage<Started>(start: () => Promise<Started>): Promise<Started> {
+  try {
+    return await start()
+  } catch (err) {
+    if (!(err instanceof DamagedStateError)) throw err
+    return await start()
+  }
+}
+
+async function waitForSnapshot(replica: LocalReplica, { signal }: AbortOptions): Promise<void> {
+  const { clock, conditions, logger } = replica
+  if (!replica.mayGetSnapshot) {
+    throw new CorruptError(
+      `this peer has lost its state, and no leader can send a snapshot. If the peer was removed, invite it again. Otherwise, ${ADVICE}`,
+    )
+  }
+
+  logger.warn(
+    `This peer has no state, and waits for a snapshot. It votes, but serves nothing yet. Start the other peers. If they elect no leader, ${ADVICE}`,
+  )
+  const deadlineMs = clock.nowMs() + WARNING_PAUSE_MS
+  await conditions.until(() => replica.hasState || !replica.mayGetSnapshot, { deadlineMs, signal })
+}
