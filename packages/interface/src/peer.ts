@@ -143,6 +143,7 @@ export interface Progress {
  * - `unreadable`: it cannot decode the next log entry.
  * - `snapshot-failed`: it needs a snapshot, and cannot store it.
  * - `diverged`: its state differs from the state of other members.
+ * - `no-state`: it has lost its state, and waits for a snapshot. It still votes.
  *
  * The leader reports:
  *
@@ -155,6 +156,7 @@ export const OBSTACLE_KINDS = [
   'unreadable',
   'snapshot-failed',
   'diverged',
+  'no-state',
   'behind',
   'stalled',
   'cut-off',

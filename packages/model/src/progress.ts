@@ -10,6 +10,7 @@ const OBSTACLE_TEXTS: Record<Obstacle['kind'], { readonly fact: string; readonly
   unreadable: { fact: 'cannot read the next log entry', advice: 'upgrade that peer' },
   'snapshot-failed': { fact: 'cannot store a snapshot', advice: 'check its disk and free space' },
   diverged: { fact: 'has a different state' },
+  'no-state': { fact: 'has lost its state, and waits for a snapshot', advice: 'check its disk' },
   behind: { fact: 'is catching up' },
   stalled: { fact: 'responds, but takes no log entries', advice: 'check its log and its network' },
   'cut-off': { fact: 'does not respond to the leader', advice: 'check the network between them' },

@@ -45,6 +45,7 @@ describe('a node without a state', () => {
 
     cluster.run(ELECTION_TICKS)
     expect(countRestores(b)).toBe(1)
+    b.step({ kind: 'applied', index: 3 })
     expect(b.status).toMatchObject({ base: { index: 3 }, appliedIndex: 4 })
   })
 

@@ -22,7 +22,7 @@ import { createStorage } from './create-storage.ts'
 import { isMarked, resetState } from './damaged-state.ts'
 import { DatabaseMissingError, StorageFormatError } from './errors.ts'
 import { FailStop } from './fail-stop.ts'
-import type { KeyValueEnvironment, KeyValueStore, OpenOptions } from './key-value.ts'
+import type { KeyValueEnvironment, KeyValueStore } from './key-value.ts'
 import { type BootedLog, bootLog, type LogRoots, readRoots } from './log/log-boot.ts'
 import {
   CREATING_DIRECTORY,

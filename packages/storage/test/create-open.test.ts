@@ -11,7 +11,6 @@ import { describe, expect, it } from 'vitest'
 import { LevelEnvironment, StorageFormatError, createStorage, openStorage } from '../src/index.ts'
 import { BASE_KEY, HEAD_KEY, IDENTITY_KEY } from '../src/log/log-records.ts'
 import { formatOperation } from '../src/record/format.ts'
-import { META_KEY } from '../src/state/state-records.ts'
 import { MemoryDisk } from '../src/testing/index.ts'
 import {
   FOUNDING,
@@ -161,9 +160,7 @@ describe('openStorage', () => {
     ['the head', HEAD_KEY, LOG],
     ['the base', BASE_KEY, LOG],
     ['the identity', IDENTITY_KEY, LOG],
-    ['the meta data', META_KEY, STATE],
     ['the format', bytes(0), LOG],
-    ['the format of the state', bytes(0), STATE],
   ])('openStorage() finds a damaged byte in %s and names the database', async (_, key, name) => {
     // The base of an empty log is only a checksum.
     for (const offset of key === BASE_KEY ? [0, 3] : [0, 3, 4, 5]) {
@@ -177,7 +174,6 @@ describe('openStorage', () => {
     ['the head', HEAD_KEY, LOG],
     ['the base', BASE_KEY, LOG],
     ['the identity', IDENTITY_KEY, LOG],
-    ['the meta data', META_KEY, STATE],
   ])('openStorage() refuses when %s is missing and says what to do', async (_, key, name) => {
     const error = await damaged((disk) => disk.removeRecord(name, key))
     expect(error).toBeInstanceOf(CorruptError)
@@ -191,15 +187,6 @@ describe('openStorage', () => {
     await storage.close()
     disk.putRecord(LOG, IDENTITY_KEY, old)
     await expect(openStorage(disk.mount())).rejects.toThrow(/identity in .* does not match the head/)
-  })
-
-  it('openStorage() refuses if the state is missing or damaged', async () => {
-    const removed = await damaged((disk) => void disk.mount().remove(STATE))
-    expect(removed).toBeInstanceOf(CorruptError)
-    expect(removed.message).toContain('state-1')
-    const destroyed = await damaged((disk) => disk.setDamage(STATE, 'a bad sector'))
-    expect(destroyed).toBeInstanceOf(CorruptError)
-    expect(destroyed.message).toContain('a bad sector')
   })
 
   it('openStorage() refuses databases of other programs and newer formats, and says which', async () => {

@@ -26,10 +26,11 @@ async function fullPeer() {
 
 const compact = { compact: { index: 100, term: 1, membership: membershipEntry(1).data, membershipIndex: 1 } }
 
-/** Let deletions of compacted entries fail. They are the only writes to the log without a sync. */
+/** Let deletions of compacted entries fail. They are the only writes to the log with 100 operations. */
 function failPruning(disk: MemoryDisk): void {
-  disk.intercept = ({ database, sync, phase }) => {
-    if (database === LOG && !sync && phase === 'write') throw Object.assign(new Error('EIO'), { code: 'EIO' })
+  disk.intercept = ({ database, operations, phase }) => {
+    if (database === LOG && operations === 100 && phase === 'write')
+      throw Object.assign(new Error('EIO'), { code: 'EIO' })
   }
 }
 
@@ -70,8 +71,8 @@ describe('onFailure()', () => {
 
   it('reports an earlier failure at once', async () => {
     const { disk, storage, write } = await fullPeer()
-    disk.intercept = ({ sync }) => {
-      if (!sync) throw disk // The process ends before it has deleted anything.
+    disk.intercept = ({ operations }) => {
+      if (operations === 100) throw disk // The process ends before it has deleted anything.
     }
     await write(compact)
     await settle()
@@ -91,8 +92,8 @@ describe('onFailure()', () => {
     'tells nothing when what is to be deleted cannot be found, for %s: it is left, and the log goes on',
     async (_, cause) => {
       const { disk, storage, write } = await fullPeer()
-      disk.intercept = ({ sync }) => {
-        if (!sync) throw cause
+      disk.intercept = ({ operations }) => {
+        if (operations === 100) throw cause
       }
       await write(compact)
       await settle()

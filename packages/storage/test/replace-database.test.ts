@@ -32,8 +32,7 @@ const open = (disk: MemoryDisk, newStorageId = () => 'storage-new') => openStora
 
 describe('openStorage() of a peer that can rejoin its cluster', () => {
   it.each<[string, (disk: MemoryDisk) => unknown, RegExp]>([
-    ['a damaged state', (disk) => disk.setDamage(STATE, 'a bad sector'), /a bad sector/],
-    ['a missing state', (disk) => disk.mount().remove(STATE), /no database at/],
+    ['a damaged log and state', (disk) => [LOG, STATE].map((name) => disk.setDamage(name, 'bad sector')), /bad sector/],
     ['no database', (disk) => disk.mount().remove('consensus'), /missing/],
   ])('replaces %s, and says why', async (_, harm, why) => {
     const disk = await closedPeer(CLUSTER)
@@ -180,9 +179,9 @@ describe('openStorage() of a peer that cannot rejoin its cluster', () => {
     expect(disk.databases().map((name) => disk.records(name))).toEqual(before)
   })
 
-  it('refuses to start if the state is damaged, and says what to do', async () => {
+  it('refuses to start if log and state are damaged, and says what to do', async () => {
     const disk = await closedPeer(needed)
-    disk.setDamage(STATE, 'a bad sector')
+    for (const name of [LOG, STATE]) disk.setDamage(name, 'a bad sector')
     const opening = open(disk)
     await expect(opening).rejects.toBeInstanceOf(CorruptError)
     await expect(opening).rejects.toThrow(/a bad sector.*pinset init/)

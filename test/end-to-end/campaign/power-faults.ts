@@ -8,6 +8,7 @@ import { checkAbility, hasTools } from '../../tools.ts'
 import { TestCluster, TestPeer } from '../harness.ts'
 import { canMountLoopDisks, LoopDisks } from '../loop-disks.ts'
 import { PEERS } from './power-plan.ts'
+import { addSomeLostSectors, readWriteAheadLogs } from './reordered-sectors.ts'
 
 const INJECT = ['-e', 'trace=fdatasync', '-e', 'inject=fdatasync:error=EIO:when=1']
 
@@ -20,6 +21,8 @@ export function canCutPower(): boolean {
 
 export class PowerCluster extends TestCluster {
   readonly #disks = new LoopDisks()
+  /** True at every second cut. */
+  #reordersSectors = false
   /** How often a machine has lost its power. */
   cuts = 0
 
@@ -38,8 +41,12 @@ export class PowerCluster extends TestCluster {
     const paths = peers.map(({ name }) => this.directoryOf(name))
     if (paths.length === 0) return
     // `kill` stops the processes before it returns. So they never see an error of the disk, as in a real power cut.
-    await Promise.all([...peers.map((peer) => peer.kill()), this.#disks.shutDown(...paths)])
+    const kills = peers.map((peer) => peer.kill())
+    this.#reordersSectors = !this.#reordersSectors
+    const cached = this.#reordersSectors ? peers.flatMap(readWriteAheadLogs) : []
+    await Promise.all([...kills, this.#disks.shutDown(...paths)])
     for (const path of paths) await this.#disks.unmount(path).then(() => this.#disks.mount(path))
+    cached.forEach(addSomeLostSectors)
     this.cuts += peers.length
   }
 

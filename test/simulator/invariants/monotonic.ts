@@ -47,6 +47,12 @@ export class Monotonic {
     this.#seen.delete(node)
   }
 
+  /** Call this when a damaged state is replaced by an empty one. The term and the vote must stay. */
+  stateLost(node: NodeId): void {
+    const seen = this.#seen.get(node)
+    if (seen !== undefined) seen.startedAt = 0
+  }
+
   observed(node: NodeId, term: Term, commitIndex: Index): void {
     const seen = this.#seen.get(node) as Seen
     if (term < seen.term) {

@@ -118,6 +118,18 @@ export function damage(world: World, operator: Operator, peer: SimulatedPeer, ra
   return `${name}, ${where}`
 }
 
+/**
+ * The power fails, and any of the unsynced sectors have arrived. This loses no promised data, so it may happen to all
+ * peers at once.
+ */
+export function reorderSectors(world: World, peer: SimulatedPeer, random: Random): void {
+  peer.crash((database, unsynced) => {
+    const kept = peer.control.disk.reorderSectors(database, () => random.chance(0.6))
+    if (kept < unsynced) world.count(`sectors out of order: ${database.endsWith('/log') ? 'log' : 'state'}`)
+    return kept
+  })
+}
+
 /** The whole disk is lost. */
 export function wipe(operator: Operator, peer: SimulatedPeer): string | null {
   if (!operator.mayBreak(peer)) {

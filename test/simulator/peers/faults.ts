@@ -2,7 +2,7 @@
 import type { PartitionMode } from '../network.ts'
 import type { Random } from '../random.ts'
 import type { Strike } from '../rhythm.ts'
-import { damage, failRead, failWrite, fillDisk, wipe } from './disk-faults.ts'
+import { damage, failRead, failWrite, fillDisk, reorderSectors, wipe } from './disk-faults.ts'
 import type { Operator } from './operator.ts'
 import type { SimulatedPeer } from './peer.ts'
 import type { World } from './world.ts'
@@ -32,14 +32,18 @@ export function startFaults(world: World, operator: Operator): void {
 }
 
 /** A power cut, or only the end of the process. Then all written data survives, and the connections close. */
-function crash(world: World, peer: SimulatedPeer, random: Random): string | null {
+function crash(world: World, peer: SimulatedPeer, random: Random, given?: 'sectors'): string | null {
   if (peer.process === null) {
     return null
   }
   const how = !peer.running ? ', starting' : peer.process.paused ? ', paused' : peer.role === 'leader' ? ', leader' : ''
-  const kept = random.pick(['none', 'some', 'all'] as const)
+  const kept = given ?? random.pick(['none', 'some', 'sectors', 'all'] as const)
   world.count(`crash${how}`)
-  peer.crash((_, unsynced) => (kept === 'none' ? 0 : kept === 'all' ? unsynced : random.int(unsynced + 1)))
+  if (kept === 'sectors') {
+    reorderSectors(world, peer, random)
+  } else {
+    peer.crash((_, unsynced) => (kept === 'none' ? 0 : kept === 'all' ? unsynced : random.int(unsynced + 1)))
+  }
   if (kept === 'all') {
     world.network.closeAll(peer.id)
   }
@@ -48,7 +52,8 @@ function crash(world: World, peer: SimulatedPeer, random: Random): string | null
 }
 
 function crashAll(world: World, random: Random): string | null {
-  const crashed = world.peers.filter((peer) => crash(world, peer, random) !== null)
+  const kept = random.chance(0.3) ? 'sectors' : undefined
+  const crashed = world.peers.filter((peer) => crash(world, peer, random, kept) !== null)
   return crashed.length === 0 ? null : crashed.map(({ name }) => name).join(' ')
 }
 

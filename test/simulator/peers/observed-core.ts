@@ -152,6 +152,7 @@ export class ObservedCore implements Raft {
       case 'persisted':
       case 'applied':
       case 'compact':
+      case 'discardState':
       case 'campaign':
       case 'entriesLoaded':
       case 'snapshotOpened':

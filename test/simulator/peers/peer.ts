@@ -6,8 +6,8 @@
  * - At a restart, the disk contains what was synced, either with or without the last write.
  * - What the peer reports about itself is true (`complaints.ts`).
  * - After a restart, the peer shows at least the pins that its disk knew to be committed.
- * - A peer that has lost data comes back by itself, as a new member with another database. No other peer gives up its
- *   database.
+ * - A peer that has lost a part of its log comes back by itself, as a new member with another database. No other peer
+ *   gives up its database.
  */
 import type { PinsetConsensus } from '@pinset/consensus'
 import { CorruptError, type LogFields, type PeerId, type StateStore } from '@pinset/interface'
@@ -66,6 +66,8 @@ export class SimulatedPeer implements Observed {
   readonly #world: World
   #storage: Storage | null = null
   #core: ObservedCore | null = null
+  /** Only the state is damaged. `reset`: an empty state has taken its place, and is not complete yet. */
+  #stateDamage: 'present' | 'reset' | undefined
   #incarnation = 0
   #halted: Process | null = null
   #ending: Process | null = null
@@ -191,6 +193,7 @@ export class SimulatedPeer implements Observed {
     this.#world.checker.databases.lost(this.storageId)
     this.isLost = true
     this.isDamaged = false
+    this.#stateDamage = undefined
     this.storageId = storageId
     this.promises.booted({ term: 0, vote: null }, new SimulatedLog())
     this.states.wiped()
@@ -209,20 +212,30 @@ export class SimulatedPeer implements Observed {
   damaged(where: 'log' | 'roots' | 'state'): void {
     this.isLost = true
     this.isDamaged = true
-    if (where !== 'state') {
+    if (where === 'state') {
+      this.#stateDamage = 'present'
+    } else {
       this.#world.checker.databases.lost(this.storageId)
     }
   }
 
   /** A check of the files finds what no read has found. */
   async checkDisk(storageId: string, database: string): Promise<void> {
-    if (this.storageId !== storageId) return
+    if (this.storageId !== storageId || !this.isDamaged) return
+    if (database.includes('state') && this.#stateDamage !== 'present') return
     if (this.control.disk.databases().includes(database)) {
       this.control.disk.setDamage(database, 'a bad sector')
       await this.#storage?.check({})
+    } else if (this.running) {
+      this.#stateHealed() // A snapshot has replaced the damaged state.
     } else {
-      this.isDamaged = false // A snapshot has replaced the damaged state.
+      this.#stateDamage &&= 'reset'
     }
+  }
+
+  #stateHealed(): void {
+    this.isDamaged = false
+    this.#stateDamage = undefined
   }
 
   /** Read its state beside the run: this takes no time. */
@@ -318,6 +331,7 @@ export class SimulatedPeer implements Observed {
     await consensus.start()
     if (process.alive) {
       started()
+      if (this.#stateDamage === 'reset' && !this.isStopping) this.#stateHealed()
       this.isStuck = this.isLost && consensus.status().haltedReason !== null && !this.control.canRejoin
       this.isStarting = false
       this.guard(() => checkShown(this, consensus, shown))
@@ -331,8 +345,15 @@ export class SimulatedPeer implements Observed {
     this.control.isInDoubt = false
     if (storage.identity.storageId !== this.storageId) {
       if (!this.isLost) throw new Violation('lost databases', `${this.id} gives up a database that has lost nothing`)
+      if (this.#stateDamage !== undefined) throw new Violation('lost databases', `${this.id} gives up a sound log`)
       this.#world.count('database replaced')
       this.#replaced(storage.identity.storageId)
+    }
+    if (this.#stateDamage !== undefined && storage.state.meta.appliedIndex === 0) {
+      this.#world.count(log.base.index === 0 ? 'damaged state is computed again' : 'damaged state needs a snapshot')
+      this.#stateDamage = 'reset'
+      this.states.wiped()
+      this.#world.checker.monotonic.stateLost(this.id)
     }
     const isKnown = promises.explain(hardState, log)
     // Of a database that nobody can replace, only the state is shown. This peer votes no more.

@@ -85,6 +85,8 @@ export const required: readonly string[] = [
   'damage: log',
   'damage: roots',
   'damage: state',
+  'sectors out of order: log',
+  'sectors out of order: state',
   'database replaced',
   'peer with a new database is in again',
   'accepted membership',

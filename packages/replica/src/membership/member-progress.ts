@@ -24,6 +24,7 @@ interface Own {
   readonly peerId: PeerId
   readonly leader: PeerId | null
   readonly appliedIndex: number
+  readonly hasState: boolean
   readonly clock: Clock
   readonly logger: Logger
   readonly timing: Timing
@@ -156,6 +157,7 @@ export class MemberProgress {
     const { clock, timing } = this.#own
     if (peerId === this.#own.peerId) {
       const [reported] = this.#reported.values()
+      if (reported === undefined && !this.#own.hasState) return { kind: 'no-state' }
       return reported ?? (raft.overdue === null ? undefined : { kind: 'disk' })
     }
 

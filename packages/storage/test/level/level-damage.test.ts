@@ -1,13 +1,14 @@
-import { CorruptError, DataLossError } from '@pinset/interface'
+import { CorruptError, DamagedStateError } from '@pinset/interface'
 import { cp, readFile, readdir, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { describe, expect, it } from 'vitest'
 
-import { LevelEnvironment, StorageFormatError, openStorage } from '../../src/index.ts'
+import { LevelEnvironment, StorageFormatError, createStorage, openStorage } from '../../src/index.ts'
 import { findDamageOffset } from '../../src/level/write-ahead-log.ts'
 import { entryKey } from '../../src/log/log-records.ts'
 import {
+  FOUNDING,
   entries,
   entry,
   membershipEntry,
@@ -60,6 +61,17 @@ async function judge(directory: string, last = 12) {
   }
 }
 
+/** Why a start fails, or replaces the state. */
+async function findDamage(directory: string) {
+  try {
+    const storage = await openStorage(new LevelEnvironment(directory))
+    await storage.close()
+    return storage.stateDamage
+  } catch (err) {
+    return String(err)
+  }
+}
+
 const dataOf = (index: number) => Buffer.from(entry(index).data)
 
 describe('damage on LevelDB', () => {
@@ -90,12 +102,10 @@ describe('damage on LevelDB', () => {
     await cp(directory, killed, { recursive: true, filter: (path) => !path.endsWith('LOCK') })
     await writeFile(join(killed, 'consensus/state-1/OPEN'), '2')
     await storage.check({})
-    expect(await failed).toBeInstanceOf(DataLossError)
+    expect(await failed).toBeInstanceOf(DamagedStateError)
     await storage.close()
 
-    await expect(openStorage(new LevelEnvironment(killed))).rejects.toThrow(
-      /state-1.*a wrong checksum of the data block/,
-    )
+    expect(await findDamage(killed)).toMatch(/state-1.*a wrong checksum of the data block/)
   })
 
   it.each(['.log', 'MANIFEST', 'CURRENT'])(
@@ -133,8 +143,7 @@ describe('damage on LevelDB', () => {
       const file = await fileIn(directory, database, '.ldb')
       const { length } = await readFile(file)
       await flipAt(file, length - 48 - 1) // The last checksum, before the footer.
-      const opening = openStorage(new LevelEnvironment(directory))
-      await expect(opening).rejects.toThrow(/\.ldb is damaged: .*index at byte \d+.*run "pinset init"/)
+      expect(await findDamage(directory)).toMatch(/\.ldb is damaged: .*index at byte \d+/)
     }
   })
 
@@ -146,27 +155,27 @@ describe('damage on LevelDB', () => {
     await expect(openStorage(new LevelEnvironment(directory))).rejects.toThrow(/entry 30 .*: missing/)
   })
 
-  it('accepts a write-ahead log that a crash has cut off', async () => {
+  it('accepts a write-ahead log that a crash has cut off, unless that write was synced', async () => {
     const directory = await closedPeer()
     const file = await fileIn(directory, LOG, '.log')
     const { length } = await readFile(file)
     await truncate(file, length - 5)
+    expect(await findDamage(directory)).toContain('has lost its last writes')
+
+    await rm(join(directory, LOG, 'SYNCED'))
     const storage = await openStorage(new LevelEnvironment(directory))
     expect(storage.log.boot).toMatchObject({ lastIndex: 39 })
     await storage.close()
   })
 
-  it('refuses a damaged or missing file of the state, and says what to do', async () => {
-    const directory = await closedPeer()
-    await flipAt(await fileIn(directory, 'consensus/state-1', '.log'), Buffer.from('value of a'))
-    for (let attempt = 0; attempt < 2; attempt++) {
-      const opening = openStorage(new LevelEnvironment(directory))
-      await expect(opening).rejects.toBeInstanceOf(CorruptError)
-      await expect(openStorage(new LevelEnvironment(directory))).rejects.toThrow(
-        /state-1.*wrong checksum.*run "pinset init"/,
-      )
-    }
+  it('replaces a state whose first batch is damaged', async () => {
+    const directory = await temporaryDirectory()
+    await createStorage(new LevelEnvironment(directory), FOUNDING)
+    await flipAt(await fileIn(directory, 'consensus/state-1', '.log'), 20)
+    expect(await findDamage(directory)).toContain('has lost all of its records')
+  })
 
+  it('refuses a log with a missing table', async () => {
     const other = await closedPeer()
     await (await openStorage(new LevelEnvironment(other))).close()
     await rm(await fileIn(other, LOG, '.ldb'))

@@ -140,7 +140,7 @@ describe('bootLog', () => {
     await write({ compact: base(8) })
     await storage.close()
     putMeta(disk, 7)
-    await expect(openStorage(disk.mount())).rejects.toBeInstanceOf(CorruptError)
+    await expect(openStorage(disk.mount(), { mayReplace: false })).rejects.toBeInstanceOf(CorruptError)
     await expect(openStorage(disk.mount())).rejects.toThrow(/state-1 is at index 7, but the log begins after index 8/)
   })
 

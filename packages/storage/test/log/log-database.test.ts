@@ -161,7 +161,7 @@ describe('Raft log', () => {
     expect(await storage.log.read(5, 5, 1e6)).toEqual([])
   })
 
-  it('compact writes the new base, and then deletes the entries in several batches without sync', async () => {
+  it('compact writes the new base, and then deletes the entries in several synced batches', async () => {
     const { disk, storage, write } = await memoryPeer()
     await write({ entries: entries(2, 2500) })
     await storage.state.write({ puts: [row('a', '1')], deletes: [], meta: meta(2400) }, { sync: true })
@@ -172,7 +172,7 @@ describe('Raft log', () => {
     await write({ compact: base(2300) })
     await settle()
 
-    expect(seen).toEqual(['synced 2', 'unsynced 1000', 'unsynced 1000', 'unsynced 300'])
+    expect(seen).toEqual(['synced 2', 'synced 1000', 'synced 1000', 'synced 300'])
     expect(await storage.log.read(2301, 2500, 1e6)).toEqual(entries(2301, 2500))
     expect(await storage.log.read(5, 9, 1e6)).toEqual([])
     const { boot, storage: reopened } = await restart(disk)

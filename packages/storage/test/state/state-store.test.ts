@@ -1,4 +1,4 @@
-import { DataLossError, MAX_ROW_BYTES, type Row, StoppedError } from '@pinset/interface'
+import { DamagedStateError, MAX_ROW_BYTES, type Row, StoppedError } from '@pinset/interface'
 import { InvariantViolation } from '@pinset/raft'
 import { describe, expect, it } from 'vitest'
 
@@ -116,7 +116,7 @@ describe('StateDatabase', () => {
       value: Uint8Array
     }
     disk.putRecord(STATE, rowKeyToKey(row('b', '')), value)
-    await expect(storage.state.getMany([row('b', '')])).rejects.toBeInstanceOf(DataLossError)
+    await expect(storage.state.getMany([row('b', '')])).rejects.toBeInstanceOf(DamagedStateError)
   })
 })
 
