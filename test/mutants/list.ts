@@ -19,6 +19,7 @@ import { raftElectionMutants } from './raft-elections.ts'
 import { raftLogMutants } from './raft-log.ts'
 import { raftMembershipMutants } from './raft-membership.ts'
 import { requestMutants } from './requests.ts'
+import { soundLogMutants } from './sound-log.ts'
 import { storageFailureMutants } from './storage-failures.ts'
 import { storageMutants } from './storage.ts'
 import { transportMutants } from './transport.ts'
@@ -31,6 +32,7 @@ export const mutants: readonly Mutant[] = [
   ...progressMutants,
   ...storageMutants,
   ...storageFailureMutants,
+  ...soundLogMutants,
   ...transportMutants,
   ...consensusMutants,
   ...consensusDriverMutants,

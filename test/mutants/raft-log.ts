@@ -164,7 +164,7 @@ export const raftLogMutants: readonly Mutant[] = [
     id: 'p11-everything-committed-at-boot',
     breaks: 'P11',
     file: `${src}/core.ts`,
-    find: 'commitIndex: Math.max(appliedIndex, Math.min(boot.commitIndex, lastIndex)),',
+    find: 'commitIndex: Math.max(appliedIndex, base.index, Math.min(boot.commitIndex, lastIndex)),',
     replace: 'commitIndex: lastIndex,',
     harm: 'After a restart the whole log counts as committed, although no other node may have these entries.',
   },

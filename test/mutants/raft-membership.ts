@@ -92,10 +92,14 @@ export const raftMembershipMutants: readonly Mutant[] = [
     and: [
       {
         file: `${src}/snapshot.ts`,
-        find: 'if (snapshot.index <= core.commitIndex) {\n    core.receipt = null',
+        find: 'if (snapshot.index <= core.commitIndex && !replacesLostState(core, snapshot)) {\n    core.receipt = null',
         replace: 'if (snapshot.index < log.base.index) {\n    core.receipt = null',
       },
-      { file: `${src}/snapshot.ts`, find: 'if (log.matches(snapshot)) {', replace: 'if (core === null) {' },
+      {
+        file: `${src}/snapshot.ts`,
+        find: 'if (log.matches(snapshot) && !isWanted) {',
+        replace: 'if (core === null) {',
+      },
     ],
     harm: 'An older state replaces a newer one.',
   },

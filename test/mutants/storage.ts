@@ -201,8 +201,8 @@ export const storageMutants: readonly Mutant[] = [
     id: 's-state-behind-the-base-passes',
     breaks: 'P11',
     file: `${src}/open-storage.ts`,
-    find: 'if (meta.appliedIndex < roots.base.index) {',
-    replace: 'if (roots === null) {',
+    find: 'if (meta.appliedIndex === 0 || meta.appliedIndex >= base.index) return state',
+    replace: 'if (base !== null) return state',
     harm: 'The state needs entries that the log does not have any more.',
   },
   {

@@ -242,7 +242,7 @@ export const CONFIG = z.strictObject({
     }),
     storageMax: setting(SIZE, {
       about:
-        'The most space that content may use on this peer. With a Kubo, its `Datastore.StorageMax` counts too. Without a limit, the built-in node leaves 64 MiB of the disk free.',
+        'The most space that content may use on this peer. With a Kubo, its `Datastore.StorageMax` counts too. Without a limit, the built-in node leaves 64 MiB of the disk free, and room for a second pinset.',
       default: undefined,
       example: '500GB',
     }),

@@ -199,7 +199,7 @@ class StorageInterpreter implements Interpreter {
     const storage = await openStorage(this.#mount(), { newStorageId: () => `new-${++this.#newDatabases}` })
     this.#storage = storage
     const { boot } = storage.log
-    const { setAside } = storage
+    const { setAside, stateDamage } = storage
     const failures: string[] = []
     storage.onFailure(({ message }) =>
       failures.push(`read-only: ${message.replace(/\. This peer is read-only.*/u, '')}`),
@@ -208,6 +208,7 @@ class StorageInterpreter implements Interpreter {
       describeBoot(boot),
       `${describeIdentity(storage)} applied=${storage.state.meta.appliedTerm}/${storage.state.meta.appliedIndex}`,
       ...(setAside === null ? [] : [`a new database, for ${setAside}`]),
+      ...(stateDamage === undefined ? [] : [`an empty state, for ${stateDamage}`]),
       ...failures,
     ].join('\n')
   }

@@ -1,4 +1,4 @@
-import { CorruptError } from '@pinset/interface'
+import { CorruptError, DamagedStateError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { openStorage } from '../../src/index.ts'
@@ -140,8 +140,10 @@ describe('bootLog', () => {
     await write({ compact: base(8) })
     await storage.close()
     putMeta(disk, 7)
-    await expect(openStorage(disk.mount(), { mayReplace: false })).rejects.toBeInstanceOf(CorruptError)
-    await expect(openStorage(disk.mount())).rejects.toThrow(/state-1 is at index 7, but the log begins after index 8/)
+    await expect(openStorage(disk.mount(), { mayReplace: false })).rejects.toBeInstanceOf(DamagedStateError)
+    await expect(openStorage(disk.mount(), { mayReplace: false })).rejects.toThrow(
+      /state-1 is at index 7, but the log begins after index 8/,
+    )
   })
 
   it('refuses a base that is older than the head', async () => {

@@ -252,7 +252,7 @@ describe('receive, switch, adopt', () => {
     await receive(storage)
     const outcomes: Promise<unknown>[] = []
     disk.intercept = ({ database, phase }) => {
-      if (database.endsWith('/log') && phase === 'sync') {
+      if (database.endsWith('/log') && phase === 'sync' && outcomes.length === 0) {
         outcomes.push(storage.receiveState().catch((err: unknown) => err))
       }
     }
