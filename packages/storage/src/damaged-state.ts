@@ -4,7 +4,7 @@
  */
 import { emptyState, fill } from './create-storage.ts'
 import type { KeyValueEnvironment } from './key-value.ts'
-import { CREATING_DIRECTORY, DAMAGE_MARKER, DAMAGED_STATE, databasePath, DIRECTORY, stateName } from './names.ts'
+import { CREATING_DIRECTORY, DAMAGE_MARKER, DAMAGED_STATE_NAME, databasePath, DIRECTORY, stateName } from './names.ts'
 
 /** A start does not read all rows, so it would not find the damage that a running peer has found. */
 export async function markDamaged(environment: KeyValueEnvironment, storageId: string, number: number): Promise<void> {
@@ -20,14 +20,19 @@ export async function isMarked(environment: KeyValueEnvironment, storageId: stri
 export async function resetState(environment: KeyValueEnvironment, number: number): Promise<void> {
   const name = stateName(number)
   if ((await environment.list(DIRECTORY))?.includes(name) === true) {
-    await environment.remove(DAMAGED_STATE)
-    await environment.rename(databasePath(name), DAMAGED_STATE)
+    await removeDamagedState(environment)
+    await environment.rename(databasePath(name), databasePath(DAMAGED_STATE_NAME))
   }
   await environment.remove(DAMAGE_MARKER)
 
   await environment.remove(CREATING_DIRECTORY)
   await fill(environment, databasePath(name, CREATING_DIRECTORY), emptyState())
   await environment.rename(databasePath(name, CREATING_DIRECTORY), databasePath(name))
+}
+
+export async function removeDamagedState(environment: KeyValueEnvironment): Promise<void> {
+  const names = await environment.list(DIRECTORY)
+  if (names?.includes(DAMAGED_STATE_NAME) === true) await environment.remove(databasePath(DAMAGED_STATE_NAME))
 }
 
 function markerOf(storageId: string, number: number): Buffer {

@@ -8,7 +8,7 @@ export const SET_ASIDE_DIRECTORY = 'consensus.set-aside'
 /** A damaged log that a recovery has replaced. */
 export const DAMAGED_LOG = 'consensus.damaged-log'
 /** A damaged state. It may be the last one of the cluster, so it stays until a snapshot has replaced it. */
-export const DAMAGED_STATE = 'consensus.damaged-state'
+export const DAMAGED_STATE_NAME = 'damaged-state'
 /** Marker file: a running peer has found damage in its state. */
 export const DAMAGE_MARKER = 'state-is-damaged'
 export const LOG_NAME = 'log'

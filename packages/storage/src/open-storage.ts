@@ -19,14 +19,13 @@ import { randomUUID } from 'node:crypto'
 
 import { ClusterFile, type ClusterRecord } from './cluster-file.ts'
 import { createStorage } from './create-storage.ts'
-import { isMarked, resetState } from './damaged-state.ts'
+import { isMarked, removeDamagedState, resetState } from './damaged-state.ts'
 import { DatabaseMissingError, StorageFormatError } from './errors.ts'
 import { FailStop } from './fail-stop.ts'
 import type { KeyValueEnvironment, KeyValueStore } from './key-value.ts'
 import { type BootedLog, bootLog, type LogRoots, readRoots } from './log/log-boot.ts'
 import {
   CREATING_DIRECTORY,
-  DAMAGED_STATE,
   DIRECTORY,
   LOG_NAME,
   SET_ASIDE_DIRECTORY,
@@ -186,7 +185,7 @@ async function openDatabases(context: OpenContext, setAside: string | null): Pro
       state = await openState(environment, stateNumber)
     }
     await removeLeftovers(environment, stateName(stateNumber))
-    if (!needsSnapshot) await environment.remove(DAMAGED_STATE)
+    if (!needsSnapshot) await removeDamagedState(environment)
 
     const failStop = new FailStop(environment.location)
     const parts = { logStore, log, stateStore: state.store, meta }

@@ -18,22 +18,14 @@ import { type Entry, type HardState, invariant } from '@pinset/raft'
 
 import type { ClusterFile } from './cluster-file.ts'
 import { fill, newLog } from './create-storage.ts'
-import { markDamaged } from './damaged-state.ts'
+import { markDamaged, removeDamagedState } from './damaged-state.ts'
 import type { FailStop } from './fail-stop.ts'
 import type { CheckOptions, KeyValueEnvironment, KeyValueStore } from './key-value.ts'
 import { LogBatch, type StateView } from './log/log-batch.ts'
 import type { BootedLog } from './log/log-boot.ts'
 import { type BuiltBatch, LogDatabase } from './log/log-database.ts'
 import { encodeIdentity, IDENTITY_KEY } from './log/log-records.ts'
-import {
-  CREATING_DIRECTORY,
-  DAMAGED_LOG,
-  DAMAGED_STATE,
-  DIRECTORY,
-  databasePath,
-  LOG_NAME,
-  stateName,
-} from './names.ts'
+import { CREATING_DIRECTORY, DAMAGED_LOG, DIRECTORY, databasePath, LOG_NAME, stateName } from './names.ts'
 import { EMPTY } from './record/bytes.ts'
 import { formatOperation } from './record/format.ts'
 import { StateDatabase } from './state/state-database.ts'
@@ -253,7 +245,7 @@ export class PeerStorage implements Storage {
       if (this.#closing !== null) return
       await old.close()
       await this.#environment.remove(databasePath(stateName(old.stateNumber)))
-      await this.#environment.remove(DAMAGED_STATE)
+      await removeDamagedState(this.#environment)
     })()
       // The next start deletes it.
       .catch(() => {})

@@ -62,7 +62,7 @@ describe('a damaged state', () => {
       disk.crash()
 
       expect((await openStorage(disk.mount())).state.meta.appliedIndex).toBe(0)
-      expect(disk.records('consensus.damaged-state')).toEqual(rows)
+      expect(disk.records('consensus/damaged-state')).toEqual(rows)
     },
   )
 

@@ -21,6 +21,7 @@ import { Rhythms } from '../rhythm.ts'
 import type { RunOptions } from '../run.ts'
 import { Timeline } from '../timeline.ts'
 import type { CrashPlan, CrashPoint } from './disk-control.ts'
+import { reorderSectors } from './disk-faults.ts'
 import { repeatDrained } from './drain.ts'
 import { withFleet } from './fleet.ts'
 import { firstEntry, membershipOf, membersOf } from './memberships.ts'
@@ -306,7 +307,13 @@ export abstract class World extends Timeline implements NetworkHost<Parcel>, Pro
       this.count('crash, starting')
     }
     const random = this.random.fork()
-    peer.crash((name, unsynced) => (name === database ? (point === 'after' ? unsynced : 0) : random.int(unsynced + 1)))
+    if (point === 'after' && this.swarm.faults.crashAtWrite > 0 && random.chance(0.4)) {
+      reorderSectors(this, peer, random)
+    } else {
+      peer.crash((name, unsynced) =>
+        name === database ? (point === 'after' ? unsynced : 0) : random.int(unsynced + 1),
+      )
+    }
     this.startLater(peer)
   }
 
