@@ -60,7 +60,10 @@ async function damageWhileRunning(peer: TestPeer, cids: readonly string[]): Prom
   await peer.start()
   change(listFiles(peer, 'state', '.ldb'), (bytes) => flipBitInEach(bytes, NAME))
 
-  await until('the peer shows its pins again', async () => (await peer.pins()).isSupersetOf(new Set(cids)))
+  await until('the peer shows its pins again', async () => {
+    const pins = await peer.pins()
+    return cids.every((cid) => pins.has(cid))
+  })
   expect(peer.log).toContain('wrong checksum')
 }
 
