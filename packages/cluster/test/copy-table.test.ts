@@ -54,7 +54,7 @@ describe('CopyTable', () => {
   it.each([
     ['a CID', Buffer.from(cidOf('a').bytes)],
     ['its schema', Buffer.from('eckedMs INTEGER')],
-  ])('begins empty again after a flipped bit in %s', async (_, damaged) => {
+  ])('begins empty again after a flipped bit in %s', async (where, damaged) => {
     await table.begin([work('a')])
     await table.close()
     const file = join(directory, 'copies.sqlite')
@@ -62,7 +62,9 @@ describe('CopyTable', () => {
     for (let at = bytes.indexOf(damaged); at >= 0; at = bytes.indexOf(damaged)) bytes[at + 3] = damaged.readUint8(3) ^ 1
     await writeFile(file, bytes)
     await open()
-    await expect(Array.fromAsync(table.pages())).rejects.toMatchObject({ code: 'ERR_CORRUPT' })
+    // The start finds a damaged schema. Only a read finds a damaged row.
+    const found = await Array.fromAsync(table.pages()).catch((error: unknown) => error)
+    expect(found).toMatchObject(where === 'its schema' ? [] : { code: 'ERR_CORRUPT' })
     await table.close()
     await open()
     expect(await Array.fromAsync(table.pages())).toEqual([])

@@ -36,6 +36,7 @@ function setUp(maxViews = 2) {
       driver: { readIndex: () => {} },
       leader: null,
       appliedIndex: 0,
+      hasState: true,
       conditions: new Conditions(clock, 10),
       applier: { openSnapshot: () => state.snapshot() },
       limits: { revisionWaitMs: 1000, leaderWaitMs: 1000, maxViews },
