@@ -1,7 +1,7 @@
 /** Ends the start of a replica only when it has a state, so that nobody serves an empty one or acts on it. */
 import { type AbortOptions, CorruptError, DamagedStateError } from '@pinset/interface'
 
-import type { LocalReplica } from './local-replica.ts'
+import type { LocalReplica } from '../local-replica.ts'
 
 const WARNING_PAUSE_MS = 60_000
 const ADVICE =
