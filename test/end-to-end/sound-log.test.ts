@@ -185,6 +185,7 @@ describe('fault: a bit changes in the name of a column (N=1)', () => {
     await peer.start()
 
     await addFile(peer, 'after')
+    expect(await peer.pins()).toContain(cid)
     await until('the old file is pinned', async () => Object.values(await peer.statuses(cid)).includes('pinned'))
   })
 })

@@ -136,8 +136,9 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     this.peerset = new Peerset({ peerId, identity: storage.identity, boot, lastTerm })
     this.peerset.committed(storage.state.meta.membershipIndex)
     // Without a state, the log still shows which members were removed.
-    if (!this.#hasState)
+    if (!this.#hasState) {
       this.peerset.committed(boot.memberships.findLast(({ index }) => index <= boot.commitIndex)?.index ?? 0)
+    }
     this.driver = new Driver({
       ...components,
       scheduler,

@@ -29,8 +29,9 @@ const compact = { compact: { index: 100, term: 1, membership: membershipEntry(1)
 /** Let deletions of compacted entries fail. They are the only writes to the log with 100 operations. */
 function failPruning(disk: MemoryDisk): void {
   disk.intercept = ({ database, operations, phase }) => {
-    if (database === LOG && operations === 100 && phase === 'write')
+    if (database === LOG && operations === 100 && phase === 'write') {
       throw Object.assign(new Error('EIO'), { code: 'EIO' })
+    }
   }
 }
 

@@ -48,13 +48,15 @@ export class SyncRecord {
 
   #write(): void {
     clearTimeout(this.#timer)
-    this.#writing = this.#writing.then(async () => {
-      this.#timer = undefined
-      const payload = Buffer.alloc(8)
-      payload.writeBigUInt64LE(BigInt(this.#sequence))
+    this.#writing = this.#writing.then(() => this.#writeNow())
+  }
 
-      // After a failure, the file is only behind.
-      await writeFile(this.#path, toRecord(KEY, payload), { flag: OVERWRITE }).catch(() => {})
-    })
+  async #writeNow(): Promise<void> {
+    this.#timer = undefined
+    const payload = Buffer.alloc(8)
+    payload.writeBigUInt64LE(BigInt(this.#sequence))
+
+    // After a failure, the file is only behind.
+    await writeFile(this.#path, toRecord(KEY, payload), { flag: OVERWRITE }).catch(() => {})
   }
 }
