@@ -39,6 +39,7 @@ export const ERROR_STATUS: Readonly<Record<string, number>> = Object.freeze({
   ERR_PEER_UNREACHABLE: 502,
   ERR_IPFS: 502,
   ERR_SOURCE: 502,
+  ERR_DIVERGED: 503,
   ERR_NO_LEADER: 503,
   ERR_NOT_READY: 503,
   ERR_OVERLOADED: 503,

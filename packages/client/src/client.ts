@@ -396,7 +396,8 @@ export interface ContentCalls {
  * - `NoLeaderError` or `OverloadedError`: nothing was proposed. Repeat the call later.
  * - `CommitOutcomeUnknownError`: the write may have taken effect, or may still do so.
  *
- * A read with `minRevision` can throw `RevisionTimeoutError`, and a `linearizable` read `NoLeaderError`.
+ * A read with `minRevision` can throw `RevisionTimeoutError`, and a `linearizable` read `NoLeaderError` or
+ * `DivergedError`.
  */
 export interface PinsetClient extends ClusterCalls, UserCalls, PinCalls, RequestCalls, ContentCalls {
   /** The URL of the API, without credentials and without a slash at its end. */

@@ -19,6 +19,7 @@ export {
   DeniedError,
   DataLossError,
   IncompleteDagError,
+  DivergedError,
   InvalidRequestError,
   IpfsError,
   LockedError,

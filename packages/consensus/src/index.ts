@@ -7,6 +7,7 @@ export {
   CommitOutcomeUnknownError,
   CorruptError,
   DEFAULT_PIN_OPTIONS,
+  DivergedError,
   InvalidRequestError,
   LockedError,
   NoLeaderError,

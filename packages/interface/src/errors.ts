@@ -62,6 +62,9 @@ export class RevisionTimeoutError extends errorClass('RevisionTimeoutError', 'ER
  */
 export class RevisionGoneError extends errorClass('RevisionGoneError', 'ERR_REVISION_GONE') {}
 
+/** The state of this peer differs from that of other voters, so it gives no linearizable read. Ask another peer. */
+export class DivergedError extends errorClass('DivergedError', 'ERR_DIVERGED') {}
+
 /** This peer has stopped, or does not take part any more. */
 export class StoppedError extends errorClass('StoppedError', 'ERR_STOPPED') {}
 

@@ -47,7 +47,8 @@ function replicateTo(core: Core, leader: LeaderState, progress: Progress, shared
   for (;;) {
     const { flow } = progress
     if (flow.kind === 'snapshot' || (flow.kind === 'probe' && flow.paused)) return
-    if (progress.nextIndex <= core.log.base.index || isSnapshotDue(core, progress)) {
+    const startsFromSnapshot = progress.nextIndex === 1 && core.settings.startFromSnapshot
+    if (startsFromSnapshot || progress.nextIndex <= core.log.base.index || isSnapshotDue(core, progress)) {
       askForSnapshot(core, progress)
       return
     }

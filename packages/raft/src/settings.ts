@@ -23,6 +23,7 @@ export function resolveSettings(init: RaftInit): Settings {
     maxApplyingBytes: 1_048_576,
     maxCachedBytes: 4_194_304,
     maxPendingReads: 65_536,
+    startFromSnapshot: false,
     ...init,
   }
   for (const [name, value] of Object.entries(settings)) {

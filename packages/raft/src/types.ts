@@ -278,6 +278,13 @@ export interface RaftInit {
   /** @default 2 */
   readonly heartbeatTicks?: number
   /**
+   * A node with an empty log gets a snapshot, even if the leader still has all entries. A newer state machine may
+   * compute another state from old entries.
+   *
+   * @default false
+   */
+  readonly startFromSnapshot?: boolean
+  /**
    * Entries per message.
    *
    * @default 1024

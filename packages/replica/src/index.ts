@@ -6,6 +6,7 @@
 export {
   CommitOutcomeUnknownError,
   CorruptError,
+  DivergedError,
   InvalidRequestError,
   LockedError,
   NoLeaderError,

@@ -10,6 +10,7 @@ import {
   DamagedStateError,
   DataLossError,
   type Dialer,
+  DivergedError,
   type KnownCluster,
   type LinkReport,
   type Logger,
@@ -96,6 +97,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   #soft: SoftState
   #isDuplicated = false
   #hasState: boolean
+  #difference: string | undefined
   /** Why the last entry could not be read. */
   #unreadable = ''
   readonly #background = new Set<Promise<void>>()
@@ -129,6 +131,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
         heartbeatTicks,
         random,
         decodeMembership: toRaftMembership,
+        startFromSnapshot: true,
       },
       { ...boot, appliedIndex: storage.state.meta.appliedIndex },
     )
@@ -150,7 +153,10 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     const input = this.driver.input.bind(this.driver)
     const { snapshotHoldMs: holdMs } = this.limits
     const { raftTransport } = components
-    const openSnapshot = (): Promise<StateSnapshot> => this.applier.openReportedSnapshot()
+    const openSnapshot = async (): Promise<StateSnapshot> => {
+      this.checkAgreement()
+      return await this.applier.openReportedSnapshot()
+    }
     this.#sender = new SnapshotSender({ id: peerId, openSnapshot, raftTransport, clock, logger, input, random, holdMs })
     this.#reception = new SnapshotReception({
       storage,
@@ -225,6 +231,22 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   /** Pause before a call to another peer is repeated, in milliseconds. */
   get retryDelayMs(): number {
     return 2 * this.timing.heartbeatMs
+  }
+
+  /** How the state differs from that of other voters, and what to do. Undefined: no difference is known. */
+  get difference(): string | undefined {
+    return this.#difference
+  }
+
+  setDifference(difference: string | undefined): void {
+    this.#difference = difference
+    this.progress.report('diverged', difference)
+    if (difference !== undefined) this.#sender.releaseAll()
+  }
+
+  /** @throws {DivergedError} when this peer knows of a difference, so that nobody may rely on its state. */
+  checkAgreement(): void {
+    if (this.#difference !== undefined) throw new DivergedError(`this peer has a different state: ${this.#difference}`)
   }
 
   linkReports(): ReadonlyMap<PeerId, LinkReport> {

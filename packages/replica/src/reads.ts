@@ -36,6 +36,8 @@ type Own = Pick<
   | 'limits'
   | 'retryDelayMs'
   | 'describeQuorum'
+  | 'difference'
+  | 'checkAgreement'
 >
 
 /** The values of some rows at one revision. */
@@ -67,7 +69,7 @@ export class Reader {
   }
 
   async get<Value>(table: Table<Value>, keys: readonly Key[], options: ReadOptions): Promise<FoundRows<Value>> {
-    await this.reach(options)
+    await this.#prepare(options)
     return await this.#replica.applier.read(async (state) => ({
       revision: state.position.appliedIndex,
       values: await state.getMany(table, keys),
@@ -75,7 +77,7 @@ export class Reader {
   }
 
   async view(options: ReadOptions): Promise<StateSnapshot> {
-    await this.reach(options)
+    await this.#prepare(options)
     const count = this.#views.size + this.#opening.size
     if (count >= this.#replica.limits.maxViews) {
       throw new OverloadedError(`${count} views of the state are open on this peer; close some, or try again later`)
@@ -90,13 +92,13 @@ export class Reader {
   }
 
   /**
-   * Resolves once this peer is a member and has applied everything committed before the call. Waits for a leader
-   * without a time limit.
+   * Resolves once this peer is a member and has applied everything committed before the call. Waits for a leader,
+   * and for the end of a known difference, without a time limit.
    */
   async ready(options: AbortOptions): Promise<void> {
     const { conditions, peerset } = this.#replica
     for (;;) {
-      await conditions.until(() => peerset.relation === 'member', options)
+      await conditions.until(() => peerset.relation === 'member' && this.#replica.difference === undefined, options)
       try {
         await this.reach({ ...options, consistency: 'linearizable' })
         return
@@ -147,6 +149,15 @@ export class Reader {
       )
     }
     this.#checkOpen()
+  }
+
+  /** A difference may be known before the wait, or may be found during it. */
+  async #prepare(options: ReadOptions): Promise<void> {
+    if (options.consistency !== 'linearizable') return await this.reach(options)
+
+    this.#replica.checkAgreement()
+    await this.reach(options)
+    this.#replica.checkAgreement()
   }
 
   /**

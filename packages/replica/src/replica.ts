@@ -33,7 +33,7 @@ import { haltedError, LocalReplica } from './local-replica.ts'
 import { whyTooOld } from './membership/quorum.ts'
 import { handOver, leadAlone, MembershipChanges, newcomerAt, transferLeadership } from './peers/changes.ts'
 import { ClusterMembers } from './peers/cluster-members.ts'
-import { watchDivergence } from './peers/compare.ts'
+import { StateComparison } from './peers/compare.ts'
 import { waitForFirstState } from './peers/first-state.ts'
 import { Joiner } from './peers/joiner.ts'
 import { replaceWhenLed } from './peers/leader-search.ts'
@@ -75,6 +75,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   readonly #reader: Reader
   readonly #joiner: Joiner
   readonly #members: ClusterMembers
+  readonly #comparison: StateComparison
   readonly #leaderTasks: LeaderTasks
   readonly #selfRecord: SelfRecord
   readonly #progressReports: ProgressReports
@@ -125,8 +126,9 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     this.#reader = new Reader(replica, rpc)
     this.#joiner = new Joiner(replica, rpc, self, (record) => this.#bound(record))
     this.#members = new ClusterMembers(replica, this.#joiner, components, (index) => this.#membersTold(index))
+    this.#comparison = new StateComparison(replica, clocks, rpc)
     this.#leaderTasks = new LeaderTasks(components.clock, logger, replica.timing.electionTimeoutMs)
-    this.#leaderTasks.add(promotions(replica, this.#changes, this.#requests))
+    this.#leaderTasks.add(promotions(replica, this.#changes, this.#requests, this.#comparison))
     this.#selfRecord = new SelfRecord(replica, self, this.#requests)
     this.#progressReports = new ProgressReports(replica, rpc)
     replica.haltOnFailure()
@@ -167,7 +169,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     const atStart = replica.status()
     await replica.start()
     if (this.#stopping.signal.aborted) return
-    this.#loops.push(this.#members.watch(), watchDivergence(replica, this.clocks, rpc))
+    this.#loops.push(this.#members.watch(), this.#comparison.watch())
     const join = storage.rejoin ?? this.#init.join
     if (join) this.#joiner.start(join)
     await waitForFirstState(replica, atStart, options)
@@ -214,6 +216,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
    * Opens a view of all rows at one revision, as new as the options require. The caller must close it.
    *
    * @throws {RevisionTimeoutError} when this peer did not reach the revision in time.
+   * @throws {DivergedError} when the read is `linearizable` and this peer knows that its state differs.
    * @throws {NoLeaderError} when the read is `linearizable` and no leader has confirmed it in time.
    * @throws {OverloadedError} when too many views are open.
    */
@@ -389,6 +392,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   }
 
   #restored(): void {
+    this.#comparison.restored()
     this.#requests.restored()
     this.emitter.emit('snapshot:install', { revision: this.#replica.appliedIndex })
     this.#statusWatch.check()

@@ -270,6 +270,7 @@ export interface Consensus extends Replication {
    *   for await (const { pin } of view.pins()) console.log(pin.name)
    *
    * @throws {RevisionTimeoutError} when this peer did not reach the revision in time.
+   * @throws {DivergedError} when the read is `linearizable` and this peer knows that its state differs.
    * @throws {NoLeaderError} when the read is `linearizable` and no leader has confirmed it in time.
    * @throws {OverloadedError} when too many views are open.
    */

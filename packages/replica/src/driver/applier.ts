@@ -14,7 +14,7 @@ import type { RowName, StateMachine } from '../state-machine.ts'
 import { AppliedState } from '../state/applied-state.ts'
 import { type AppliedEntry, applyEntry, StateMachineError } from '../state/apply-entry.ts'
 import { ORIGINS } from '../state/origins.ts'
-import { type Checkpoint, CHECKPOINT_ENTRIES, Checkpoints, entriesToCheckpoint } from './checkpoints.ts'
+import { beginsPeriod, type Checkpoint, CHECKPOINT_ENTRIES, Checkpoints, entriesToCheckpoint } from './checkpoints.ts'
 import { type CompactInput, Compaction, type CompactionLimits } from './compaction.ts'
 
 interface ApplierHandler<Outcome> {
@@ -244,6 +244,7 @@ export class Applier<Command, Outcome> {
     try {
       for (const each of decoded) {
         const startMs = clock.nowMs()
+        if (beginsPeriod(each, state.position.committedTimeMs)) this.#checkpoints.add(this.meta())
         applied.push(state.transaction(() => applyEntry(machine, state, each)))
         this.#busyMs += clock.nowMs() - startMs
         if (this.#busyMs >= this.#init.maxBusyMs) break

@@ -1,9 +1,17 @@
-/** Digests of the state at fixed indexes, by which peers compare their states. */
+/**
+ * Digests of the state, by which peers compare their states. Only the log decides where the checkpoints are, so busy
+ * peers have common ones although they are never at the same index.
+ */
 import type { StateMeta } from '@pinset/interface'
 import type { Index } from '@pinset/raft'
 
+import type { DecodedEntry } from '../codec/entry-codec.ts'
+
 /** Peers compare their states at multiples of this index. */
 export const CHECKPOINT_ENTRIES = 1024
+/** They also compare at the end of each period of this length, by the time in the log. */
+export const CHECKPOINT_MS = 1000
+/** Of each of these two kinds. */
 const MAX_KEPT = 16
 
 /** Head of the hash chain and digest of the state, at one applied index. */
@@ -23,13 +31,23 @@ export function entriesToCheckpoint(first: Index): number {
   return CHECKPOINT_ENTRIES - ((first - 1) % CHECKPOINT_ENTRIES)
 }
 
+/** Whether the state before this entry is a checkpoint. */
+export function beginsPeriod({ content }: DecodedEntry<unknown>, committedTimeMs: number): boolean {
+  if (content.kind === 'noop') return false
+  const { timeMs } = content.kind === 'membership' ? content.cause : content
+  return Math.floor(timeMs / CHECKPOINT_MS) !== Math.floor(committedTimeMs / CHECKPOINT_MS)
+}
+
 /** Digests of this peer's state at the last checkpoints. */
 export class Checkpoints {
   #kept: Checkpoint[] = []
 
   add({ appliedIndex, head, digest }: StateMeta): void {
+    if (appliedIndex <= (this.#kept.at(-1)?.index ?? 0)) return
     this.#kept.push({ index: appliedIndex, head, digest })
-    if (this.#kept.length > MAX_KEPT) this.#kept.shift()
+
+    const sameKind = this.#kept.filter(({ index }) => isMultiple(index) === isMultiple(appliedIndex))
+    if (sameKind.length > MAX_KEPT) this.#kept = this.#kept.filter((each) => each !== sameKind[0])
   }
 
   /** In ascending order. The last one is of the present state. */
@@ -37,4 +55,8 @@ export class Checkpoints {
     const newest = this.#kept.at(-1)?.index === appliedIndex ? [] : [{ index: appliedIndex, head, digest }]
     return [...this.#kept, ...newest]
   }
+}
+
+function isMultiple(index: Index): boolean {
+  return index % CHECKPOINT_ENTRIES === 0
 }

@@ -21,6 +21,8 @@ export function whyNeeded(
   const others = members
     .filter((member) => member !== voter && member.suffrage === 'voter')
     .map((member) => ({ ...member, ...progressOf(member.peerId) }))
+    // A voter with a different state still confirms entries, and only a change of the voters can end a dispute.
+    .map((member) => (member.obstacle?.kind === 'diverged' ? { ...member, obstacle: undefined } : member))
   const { size, reachable } = quorumOf(others)
   if (voter === undefined || reachable >= size) return null
 

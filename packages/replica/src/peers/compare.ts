@@ -1,99 +1,188 @@
 /**
- * Compares the states of the members by their checksums at the same index.
+ * Compares the state of this peer with the states of the voters, and acts on the verdict (`state-verdict.ts`).
  *
- * Each difference between two peers is logged once. If a majority of the voters agree with each other and not with this
- * peer, this peer has lost data and halts. Without a majority, nobody knows which side is right. The responses also
- * contain the time of the other peers (`member-clocks.ts`).
+ * The responses also contain the time of the other peers (`member-clocks.ts`).
  */
 import { DataLossError, type Member, type PeerId, type Rpc } from '@pinset/interface'
+import { isWorking, nameOf } from '@pinset/model'
 
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
-import type { Checkpoint } from '../driver/checkpoints.ts'
+import { type Checkpoint, CHECKPOINT_MS } from '../driver/checkpoints.ts'
 import type { LocalReplica } from '../local-replica.ts'
+import { StateVerdict, type Verdict, type VoterCheckpoints } from '../membership/state-verdict.ts'
 import { votersOf } from '../membership/voters.ts'
-import { repeat } from '../waiting.ts'
+import { delay, repeat } from '../waiting.ts'
 import type { MemberClocks } from './member-clocks.ts'
 
-interface ToldCheckpoints {
-  readonly peerId: PeerId
-  readonly isVoter: boolean
-  readonly checkpoints: readonly Checkpoint[]
-}
+/** All members are asked after so many election timeouts. During a difference, the voters are asked after each one. */
+const PAUSE = 10
+/** A learner has so many election timeouts to apply the log up to the next checkpoint. */
+const LEARNER_PATIENCE = 10
+/** A faulty program differs again after each snapshot. So the pause between two snapshots grows up to this time. */
+const MAX_REPAIR_PAUSE_MS = 600_000
 
-/**
- * Compares regularly.
- *
- * @returns a function that stops this.
- */
-export function watchDivergence(
-  replica: LocalReplica,
-  clocks: MemberClocks,
-  rpc: Pick<Rpc, 'call'>,
-): () => Promise<void> {
-  const { clock, driver, logger, peerset, progress, timing } = replica
-  const logged = new Set<PeerId>()
-  const ask = async ({ peerId, suffrage }: Member, signal: AbortSignal): Promise<ToldCheckpoints | null> => {
-    try {
-      const { checkpoints, timeMs } = await rpc.call(peerId, CONSENSUS_METHODS.checkpoints, null, { signal })
-      clocks.heard(peerId, timeMs)
-      progress.responded(peerId, checkpoints.at(-1)?.index ?? null)
-      return { peerId, isVoter: suffrage === 'voter', checkpoints }
-    } catch (err) {
-      logger.debug('The states could not be compared', { peer: peerId, err })
-      return null
-    }
+export class StateComparison {
+  readonly #replica: LocalReplica
+  readonly #clocks: MemberClocks
+  readonly #rpc: Pick<Rpc, 'call'>
+  #verdict = new StateVerdict()
+  #repairs = 0
+  #nextRepairMs = 0
+
+  constructor(replica: LocalReplica, clocks: MemberClocks, rpc: Pick<Rpc, 'call'>) {
+    this.#replica = replica
+    this.#clocks = clocks
+    this.#rpc = rpc
   }
-  return repeat(clock, 10 * timing.electionTimeoutMs, async (signal) => {
-    const members = peerset.relation === 'member' ? peerset.members : []
-    const others = members.filter(({ peerId }) => peerId !== replica.peerId)
-    const told = (await Promise.all(others.map((member) => ask(member, signal)))).filter((each) => each !== null)
+
+  /**
+   * Compares regularly.
+   *
+   * @returns a function that stops this.
+   */
+  watch(): () => Promise<void> {
+    const { clock, peerset, timing } = this.#replica
+    const pauseMs = PAUSE * timing.electionTimeoutMs
+    let askAllAtMs = clock.nowMs() + pauseMs
+
+    return repeat(clock, timing.electionTimeoutMs, async (signal) => {
+      if (peerset.relation !== 'member') return
+
+      if (clock.nowMs() >= askAllAtMs) {
+        await this.#compare(peerset.members, signal)
+        askAllAtMs = clock.nowMs() + pauseMs
+      } else if (this.#hasOpenDifference()) {
+        await this.#compare(this.#reachableVoters(), signal)
+      }
+    })
+  }
+
+  /**
+   * Whether a learner has the same state as a majority of the voters, at the present index or a later one. The leader's
+   * own state is not enough, because the leader may have sent a wrong snapshot.
+   *
+   * @returns false also if this cannot be found out in time.
+   */
+  async confirms(learner: PeerId, signal: AbortSignal): Promise<boolean> {
+    const { appliedIndex, clock, retryDelayMs, timing } = this.#replica
+    const deadlineMs = clock.nowMs() + CHECKPOINT_MS + LEARNER_PATIENCE * timing.electionTimeoutMs
+
+    while (clock.nowMs() < deadlineMs) {
+      const [theirs, told] = await Promise.all([
+        this.#ask(learner, signal),
+        this.#collect(this.#reachableVoters(), signal),
+      ])
+      if (theirs.length === 0) return false
+
+      const verdict = new StateVerdict().update(theirs, told)
+      if (verdict !== undefined && verdict.index >= appliedIndex) return verdict.kind === 'confirmed'
+      await delay(clock, retryDelayMs, signal)
+    }
+    return false
+  }
+
+  /** A snapshot has replaced the state. */
+  restored(): void {
+    this.#verdict = new StateVerdict()
+    this.#replica.setDifference(undefined)
+  }
+
+  /** Whether this peer or a voter reports a difference. */
+  #hasOpenDifference(): boolean {
+    const { difference, peerset, progress } = this.#replica
+    if (difference !== undefined) return true
+    return votersOf(peerset.members).some(({ peerId }) => progress.of(peerId).obstacle?.kind === 'diverged')
+  }
+
+  #reachableVoters(): readonly Member[] {
+    const { peerset, progress } = this.#replica
+    return votersOf(peerset.members).filter(({ peerId }) => progress.of(peerId).reachable)
+  }
+
+  async #compare(members: readonly Member[], signal: AbortSignal): Promise<void> {
+    const { applier, driver } = this.#replica
+    const before = this.#verdict
+    const own = applier.checkpoints()
+    const told = await this.#collect(members, signal)
     if (signal.aborted) return
-    clocks.check()
-    const own = replica.applier.checkpoints()
-    for (const { peerId, checkpoints: theirs } of told) {
-      const index = findDifference(own, theirs)
-      if (index === null || logged.has(peerId)) continue
-      logged.add(peerId)
-      logger.error('The states of two peers differ', { peer: peerId, index })
-    }
-    const index = indexOfMajorityAgainst(own, told, votersOf(members).length)
-    if (index === null) return
-    const what = `the state of this peer at index ${index} differs from the one that a majority of the voters share`
-    driver.halt(new DataLossError(what))
-  })
-}
+    this.#clocks.check()
 
-/** The lowest index at which two peers have different checksums. Null: none. */
-export function findDifference(own: readonly Checkpoint[], theirs: readonly Checkpoint[]): number | null {
-  for (const mine of own) {
-    const other = theirs.find(({ index }) => index === mine.index)
-    if (other !== undefined && textOf(other) !== textOf(mine)) return mine.index
+    const isStateReplaced = this.#verdict !== before
+    if (isStateReplaced || driver.haltCause !== null) return
+    const verdict = this.#verdict.update(own, told)
+    if (verdict !== undefined) this.#act(verdict)
   }
-  return null
-}
 
-/**
- * An index at which a majority of `voters` voters agree with each other and not with this peer; null when there is
- * none.
- */
-export function indexOfMajorityAgainst(
-  own: readonly Checkpoint[],
-  told: readonly ToldCheckpoints[],
-  voters: number,
-): number | null {
-  for (const mine of own) {
-    const votes = new Map<string, number>()
-    for (const { isVoter, checkpoints } of told) {
-      const other = checkpoints.find(({ index }) => index === mine.index)
-      if (isVoter && other !== undefined) votes.set(textOf(other), (votes.get(textOf(other)) ?? 0) + 1)
-    }
-    for (const [text, count] of votes) {
-      if (text !== textOf(mine) && count > voters / 2) return mine.index
+  /** Asks these members. */
+  async #collect(members: readonly Member[], signal: AbortSignal): Promise<VoterCheckpoints> {
+    const asking = members.map(async ({ peerId }) => [peerId, await this.#ask(peerId, signal)] as const)
+    const responses = new Map(await Promise.all(asking))
+    return new Map(votersOf(this.#replica.peerset.members).map(({ peerId }) => [peerId, responses.get(peerId) ?? []]))
+  }
+
+  /** Empty: the member has not responded. */
+  async #ask(peer: PeerId, signal: AbortSignal): Promise<readonly Checkpoint[]> {
+    const { applier, logger, peerId, progress } = this.#replica
+    if (peer === peerId) return applier.checkpoints()
+
+    try {
+      const { checkpoints, timeMs } = await this.#rpc.call(peer, CONSENSUS_METHODS.checkpoints, null, { signal })
+      this.#clocks.heard(peer, timeMs)
+      progress.responded(peer, checkpoints.at(-1)?.index ?? null)
+      return checkpoints
+    } catch (err) {
+      logger.debug('The states could not be compared', { peer, err })
+      return []
     }
   }
-  return null
-}
 
-function textOf({ head, digest }: Checkpoint): string {
-  return Buffer.concat([head, digest]).toString('hex')
+  #act({ kind, index, voters }: Verdict): void {
+    const replica = this.#replica
+    const others = replica.peerset.members.filter(({ peerId }) => voters.includes(peerId))
+    const fact = `it disagrees with ${others.map(nameOf).sort().join(' and ') || 'a former member'}`
+
+    if (kind !== 'confirmed' && replica.difference === undefined) {
+      replica.logger.error('The state of this peer differs from that of other voters', { index, voters })
+    }
+
+    switch (kind) {
+      case 'confirmed':
+        replica.setDifference(undefined)
+        return
+      case 'disputed':
+        replica.setDifference(
+          `${fact}, and no majority decides. Start all voters, with the same release. If that does not help, ` +
+            'choose the state to keep, and run "pinset peers vote NAME off" for the other voters',
+        )
+        return
+      case 'outvoted':
+        replica.setDifference(
+          `${fact}, and will get the state of the majority. If this happens again, run the same release on all peers`,
+        )
+        if (replica.isLeader) this.#handOver(voters)
+        this.#repair(index)
+        return
+      case 'other-log':
+        replica.driver.halt(
+          new DataLossError(`the log of this peer up to index ${index} differs from the log of a majority of the voters`),
+        )
+    }
+  }
+
+  /** If this fails, the next comparison tries again. */
+  #handOver(majority: readonly PeerId[]): void {
+    const { driver, progress } = this.#replica
+    const successor = majority.find((peer) => isWorking(progress.of(peer)))
+    if (successor !== undefined) driver.transfer(successor, { done: () => {}, dropped: () => {} })
+  }
+
+  #repair(index: number): void {
+    const { clock, hasState, timing } = this.#replica
+    if (!hasState || clock.nowMs() < this.#nextRepairMs) return
+
+    const pauseMs = Math.min(2 ** this.#repairs * PAUSE * timing.electionTimeoutMs, MAX_REPAIR_PAUSE_MS)
+    this.#nextRepairMs = clock.nowMs() + pauseMs
+    this.#repairs += 1
+    this.#replica.discardState(`its state at index ${index} differs from that of the majority`)
+  }
 }

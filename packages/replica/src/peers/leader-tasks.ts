@@ -20,6 +20,7 @@ import type { ReplicaComponents } from '../ports.ts'
 import type { ReplicaInit } from '../settings.ts'
 import { delay } from '../waiting.ts'
 import type { MembershipChanges } from './changes.ts'
+import type { StateComparison } from './compare.ts'
 
 /** Sends a change to the leader, and waits until it is applied. */
 interface Requests {
@@ -30,12 +31,11 @@ interface Requests {
  * A leader task: chooses the voters, and removes an old secret that no member needs any more. Makes one change at a
  * time.
  */
-export function promotions(replica: LocalReplica, changes: MembershipChanges, requests: Requests): LeaderTask {
+export function promotions(replica: LocalReplica, changes: MembershipChanges, requests: Requests, comparison: StateComparison): LeaderTask {
   const { clock, limits, logger, peerset, progress, timing } = replica
   return async ({ signal }) => {
     const watch = new PromotionWatch(replica.peerId, timing.electionTimeoutMs, limits.moveVoteAfterMs)
-    for (;;) {
-      await delay(clock, timing.electionTimeoutMs / 10, signal)
+    const findChange = (): MembershipChange | null => {
       const status = replica.status()
       const change = watch.observe({
         nowMs: clock.nowMs(),
@@ -45,7 +45,23 @@ export function promotions(replica: LocalReplica, changes: MembershipChanges, re
         healthOf: (peer) => progress.healthOf(peer, status),
         linkReports: () => replica.linkReports(),
       })
-      if (change === null || !changes.isIdle) continue
+      return changes.isIdle ? change : null
+    }
+
+    for (;;) {
+      await delay(clock, timing.electionTimeoutMs / 10, signal)
+      const change = findChange()
+      if (change === null) continue
+
+      if (change.kind === 'promote-peer') {
+        if (!(await comparison.confirms(change.peerId, signal))) {
+          watch.postpone(change.peerId)
+          continue
+        }
+        // The members may have changed during the comparison.
+        if (!isDeepStrictEqual(findChange(), change)) continue
+      }
+
       logger.info('Changing the members of the cluster', { ...change })
       await requests.ask({ change }, signal)
     }
@@ -89,6 +105,11 @@ export class PromotionWatch {
       this.#observed.set(peerId, isSame ? known : { storageId, kind, sinceMs: view.nowMs })
     }
     return view.membershipCommitted ? this.#due(view) : null
+  }
+
+  /** The time of this learner begins again, so that other learners get their turn. */
+  postpone(learner: PeerId): void {
+    this.#observed.delete(learner)
   }
 
   #due({ nowMs, newest, matchIndex, linkReports }: LeaderView): MembershipChange | null {

@@ -154,7 +154,7 @@ export class Requests<Command> {
 
   /** Send all requests again: the leader or the term has changed. */
   sendAll(): void {
-    const leader = this.#replica.leader
+    const leader = this.#leader
     if (leader === null) return
     for (const open of Array.from(this.#open.values())) this.#send(open, leader)
   }
@@ -176,7 +176,7 @@ export class Requests<Command> {
   tick(): void {
     if (this.count === 0) return
     const nowMs = this.#replica.clock.nowMs()
-    const leader = this.#replica.leader
+    const leader = this.#leader
     for (const open of [...this.#open.values(), ...this.#withoutSerial]) {
       if (nowMs >= open.deadlineMs) this.#fail(open, this.#timeout(open))
       else if (leader !== null && open.serial > 0 && nowMs >= open.retryAtMs) this.#send(open, leader)
@@ -206,7 +206,7 @@ export class Requests<Command> {
       }
       this.#withoutSerial.shift()
       this.#open.set(open.serial, open)
-      const leader = this.#replica.leader
+      const leader = this.#leader
       if (leader !== null) this.#send(open, leader)
     }
   }
@@ -220,6 +220,11 @@ export class Requests<Command> {
       if ('command' in asked) return serial - 1
     }
     return this.#serials.next - 1
+  }
+
+  /** A new peer sends nothing before its first snapshot, which would hide the outcome. */
+  get #leader(): PeerId | null {
+    return this.#replica.peerset.relation === 'joining' ? null : this.#replica.leader
   }
 
   #send(open: Open<Command>, leader: PeerId): void {

@@ -1,0 +1,90 @@
+import { describe, expect, it, onTestFinished } from 'vitest'
+
+import { NOTES, notes, type NotesMachine } from './support/notes-machine.ts'
+import { TestReplica } from './support/test-replicas.ts'
+
+const POLL = { interval: 10, timeout: 15_000 }
+
+/** Applies the value `right` wrongly. */
+const faulty: NotesMachine = {
+  ...notes,
+  apply: (write, context) => notes.apply(write.value === 'right' ? { ...write, value: 'wrong' } : write, context),
+}
+
+/** The note `x`, or the code of the error. */
+function read({ replica }: TestReplica): Promise<string | undefined> {
+  return replica.get(NOTES, ['x'], { consistency: 'linearizable' }).then(
+    ({ values }) => values[0],
+    (err: unknown) => (err as { code: string }).code,
+  )
+}
+
+function recordOf(member: TestReplica, on = member) {
+  return on.replica.status().members.find(({ peerId }) => peerId === member.peerId)
+}
+
+async function addVoter(leader: TestReplica, name: string, machine = notes): Promise<TestReplica> {
+  const peer = await leader.invite(name, machine)
+  await expect.poll(() => recordOf(peer)?.suffrage, POLL).toBe('voter')
+  return peer
+}
+
+/** Writes a new note every 20 ms, until the test ends. */
+function keepWriting({ replica }: TestReplica): void {
+  const write = (): void => void replica.propose({ key: `${performance.now()}`, value: 'right' }).catch(() => {})
+  const timer = setInterval(write, 20)
+  onTestFinished(() => clearInterval(timer))
+}
+
+describe('a new member', { timeout: 60_000 }, () => {
+  it('starts from a snapshot, although the log is complete', async () => {
+    const a = await TestReplica.found()
+    await a.replica.propose({ key: 'x', value: 'right' })
+    expect(await read(await a.invite('b', faulty))).toBe('right')
+  })
+
+  it('gets no vote while it differs under load, and holds up nobody else @long', async () => {
+    const a = await TestReplica.found()
+    await a.replica.propose({ key: 'x', value: 'right' })
+    keepWriting(a)
+
+    const b = await a.invite('b', faulty)
+    const c = await addVoter(a, 'c')
+    await expect.poll(() => recordOf(b, a)?.obstacle?.kind, POLL).toBe('diverged')
+    expect(recordOf(b, a)?.suffrage).toBe('learner')
+    expect([await read(a), await read(c)]).toEqual(['right', 'right'])
+  })
+})
+
+describe('a voter that differs from the majority @long', { timeout: 60_000 }, () => {
+  it('hands over the leadership, gets a snapshot, and stays a voter', async () => {
+    const a = await TestReplica.found(faulty)
+    const b = await addVoter(a, 'b')
+    await addVoter(a, 'c')
+    const { index } = a.replica.peers()
+    await a.replica.propose({ key: 'x', value: 'right' })
+
+    await expect.poll(() => read(a), POLL).toBe('right')
+    expect(await read(b)).toBe('right')
+    expect(a.replica.status()).toMatchObject({ haltedReason: null, membershipIndex: index })
+    await expect.poll(() => b.replica.status().quorum.tolerates, POLL).toBe(1)
+  })
+})
+
+describe('two voters that differ @long', { timeout: 60_000 }, () => {
+  it('refuse linearizable reads and send no snapshot, until one loses its vote', async () => {
+    const a = await TestReplica.found(faulty)
+    const b = await addVoter(a, 'b')
+    await a.replica.propose({ key: 'x', value: 'right' })
+    await expect.poll(() => Promise.all([a, b].map(read)), POLL).toEqual(['ERR_DIVERGED', 'ERR_DIVERGED'])
+    expect((await a.replica.get(NOTES, ['x'])).values).toEqual(['wrong'])
+
+    const joining = a.invite('c')
+    const waiting = () => a.replica.status().members.find(({ suffrage }) => suffrage === 'learner')
+    await expect.poll(waiting, POLL).toMatchObject({ matchIndex: 0, obstacle: {} })
+
+    await b.replica.changeMember(a.peerId, { vote: 'off' })
+    expect(await read(await joining)).toBe('right')
+    await expect.poll(() => Promise.all([a, b].map(read)), POLL).toEqual(['right', 'right'])
+  })
+})
