@@ -57,7 +57,7 @@ const node = await startReplica({
   secret: process.env['SECRET'] ?? '',
   mode: flags.join === undefined ? { kind: 'found' } : { kind: 'join', addresses: flags.join },
   machine,
-  // The log is very short here, so that you soon see a new node get a snapshot.
+  // The log is very short here, so that a node that was off soon needs a snapshot, too.
   limits: { compactAfterEntries: 100, trailingEntries: 10 },
 })
 const { replica } = node

@@ -84,7 +84,10 @@ describe('peers with different states', () => {
     await splitStates(cluster)
 
     for (const peer of cluster.peers) {
-      await until('the read is refused', async () => /ERR_DIVERGED/.test(await (await peer.fetch(LINEARIZABLE)).text()))
+      await until('the read is refused', async () =>
+        (await (await peer.fetch(LINEARIZABLE)).text()).includes('has a different state'),
+      )
+      expect((await peer.fetch(LINEARIZABLE)).status).toBe(503)
       expect((await peer.fetch('/ready')).status).toBe(503)
       expect((await peer.fetch('/allocations')).ok).toBe(true)
     }

@@ -43,7 +43,7 @@ async function startAndKillWhileReceiving(peer: TestPeer, start: () => Promise<u
   }
 }
 
-const hasSnapshot = async ({ log }: TestPeer): Promise<boolean> => log.includes('The state was replaced by a snapshot')
+const hasSnapshot = (log: string): boolean => log.includes('The state was replaced by a snapshot')
 
 describe('snapshots (N=3, a small log)', () => {
   it('a returning peer and a new peer get every pin, even after kill -9 during the transfer', async () => {
@@ -52,13 +52,16 @@ describe('snapshots (N=3, a small log)', () => {
     await cluster.allVoters(3)
     const returning = await cluster.follower()
     await returning.kill()
+    const { length } = returning.log
     const other = cluster.peer(cluster.peer(1) === returning ? 2 : 1)
     const cids = await pinPastTheLog(other, 'away')
 
     await startAndKillWhileReceiving(returning, () => returning.start())
     await returning.start()
     const newcomer = await cluster.add(undefined, keepSmallLog)
-    await until('both have received a snapshot', async () => (await hasSnapshot(returning)) && hasSnapshot(newcomer))
+    await until('both have received a snapshot', async () =>
+      [returning.log.slice(length), newcomer.log].every(hasSnapshot),
+    )
     await cluster.allVoters(4)
     await cluster.agree()
     for (const peer of cluster.peers) {

@@ -100,8 +100,9 @@ describe('fault: the state is damaged', () => {
     await expectAllHold(cluster.peers, cids)
     await restartAll((peer) => change(listFiles(peer, 'state', '.log'), zeroSectorNearEnd))
 
+    const { length } = cluster.peer(2).log
     await damageWhileRunning(cluster.peer(2), cids)
-    expect(cluster.peer(2).log).toContain('The state was replaced by a snapshot')
+    expect(cluster.peer(2).log.slice(length)).toContain('The state was replaced by a snapshot')
     await cluster.agree()
     expectSameDatabases(cluster)
   })

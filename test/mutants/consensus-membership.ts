@@ -1,3 +1,4 @@
+import { promoteUncompared } from './different-states.ts'
 /** Mutants of consensus: joining, promotion, removal, and comparing the states of members. */
 import type { Mutant } from './mutant.ts'
 
@@ -48,21 +49,8 @@ export const consensusMembershipMutants: readonly Mutant[] = [
     file: `${replica}/peers/leader-tasks.ts`,
     find: 'view.healthOf(peerId)',
     replace: "'caught-up'",
+    and: [promoteUncompared],
     harm: 'A quorum needs a peer that has not caught up yet, and writes wait for it.',
-  },
-  {
-    id: 'c-checkpoints-compare-the-chain-alone',
-    file: `${replica}/peers/compare.ts`,
-    find: 'return Buffer.concat([head, digest]).toString',
-    replace: 'return Buffer.concat([head, digest.subarray(digest.length)]).toString',
-    harm: 'A peer whose state differs from the majority still answers reads.',
-  },
-  {
-    id: 'c-one-peer-halts-all-others',
-    file: `${replica}/peers/compare.ts`,
-    find: 'if (text !== textOf(mine) && count > voters / 2) return mine.index',
-    replace: 'if (text !== textOf(mine) && count > 0) return mine.index',
-    harm: 'One peer with a wrong state makes all other peers halt.',
   },
   {
     id: 'c-promotion-waits-for-a-commit',
@@ -70,6 +58,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
     file: `${replica}/peers/leader-tasks.ts`,
     find: 'return view.membershipCommitted ? this.#due(view) : null',
     replace: 'return view.membership.members.length > 0 ? this.#due(view) : null',
+    and: [promoteUncompared],
     harm: 'A learner is promoted although it stopped long ago, because it had caught up before its addition was committed.',
   },
   {

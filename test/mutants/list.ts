@@ -12,6 +12,7 @@ import { publicationMutants } from './content-publications.ts'
 import { reconciliationMutants } from './content-reconciliation.ts'
 import { releaseMutants } from './content-release.ts'
 import { uncertaintyMutants } from './content-uncertainty.ts'
+import { differentStateMutants } from './different-states.ts'
 import type { Mutant } from './mutant.ts'
 import { pinMutants } from './pins.ts'
 import { progressMutants } from './progress.ts'
@@ -37,6 +38,7 @@ export const mutants: readonly Mutant[] = [
   ...consensusMutants,
   ...consensusDriverMutants,
   ...consensusMembershipMutants,
+  ...differentStateMutants,
   ...pinMutants,
   ...requestMutants,
   ...userMutants,

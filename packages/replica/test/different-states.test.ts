@@ -1,3 +1,4 @@
+import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
 import { NOTES, notes, type NotesMachine } from './support/notes-machine.ts'
@@ -43,6 +44,23 @@ describe('a new member', { timeout: 60_000 }, () => {
     expect(await read(await a.invite('b', faulty))).toBe('right')
   })
 
+  it('learns the outcome of a write that began before its snapshot @long', async () => {
+    const a = await TestReplica.found()
+    const b = await a.startJoining('b')
+    b.disk.intercept = ({ database }) => (database.endsWith('log') ? delay(60) : undefined)
+    await expect(b.replica.propose({ key: 'x', value: 'right' })).resolves.toMatchObject({ outcome: null })
+  })
+
+  it('gets a vote under a steady load, although it is always behind @long', async () => {
+    const a = await TestReplica.found()
+    keepWriting(a)
+    const b = await a.invite('b')
+    b.disk.intercept = ({ database }) => (database.endsWith('log') ? delay(60) : undefined)
+
+    await expect.poll(() => recordOf(b)?.suffrage, POLL).toBe('voter')
+    expect(a.replica.peers().index).toBeLessThan(512)
+  })
+
   it('gets no vote while it differs under load, and holds up nobody else @long', async () => {
     const a = await TestReplica.found()
     await a.replica.propose({ key: 'x', value: 'right' })
@@ -68,6 +86,25 @@ describe('a voter that differs from the majority @long', { timeout: 60_000 }, ()
     expect(await read(b)).toBe('right')
     expect(a.replica.status()).toMatchObject({ haltedReason: null, membershipIndex: index })
     await expect.poll(() => b.replica.status().quorum.tolerates, POLL).toBe(1)
+  })
+
+  it('waits longer for its next snapshot if it differs again, and does not lead meanwhile', async () => {
+    const a = await TestReplica.found()
+    await addVoter(a, 'b')
+    const c = await addVoter(a, 'c', faulty)
+    let snapshots = 0
+    c.replica.events.on('snapshot:install', () => {
+      snapshots += 1
+    })
+    keepWriting(a)
+    await expect.poll(() => snapshots, POLL).toBe(2)
+    await expect.poll(() => read(c), POLL).toBe('ERR_DIVERGED')
+
+    const { term } = a.replica.status()
+    await a.replica.transferLeadership(c.peerId)
+    await expect.poll(() => c.replica.status().term, POLL).toBeGreaterThan(term + 1)
+    expect(await c.replica.get(NOTES, ['x'])).toBeDefined()
+    expect(snapshots).toBe(2)
   })
 })
 

@@ -82,8 +82,8 @@ export class Peerset {
   }
 
   /**
-   * The secrets of the cluster. None while this peer joins, because its log begins with older secrets that no other
-   * peer accepts any more.
+   * The secrets of the cluster. None while this peer joins, because its snapshot may have older secrets that no
+   * other peer accepts any more.
    */
   get secrets(): readonly Uint8Array[] {
     return this.relation === 'joining' ? [] : this.newest.membership.secrets
@@ -162,7 +162,7 @@ export class Peerset {
     const inForce = this.#memberships.findLastIndex(({ index }) => index <= this.#committedIndex)
     this.#memberships = this.#memberships.slice(Math.max(0, inForce))
     const told = this.#told !== null && this.#told.index > this.#committedIndex ? this.#told.members : []
-    // The log of a new peer begins with members that were removed long ago.
+    // The snapshot of a new peer may list members that were removed before it joined.
     const present = this.#memberships.filter(({ index }) => index >= this.#admittedIndex)
     this.#known = [...present.flatMap(({ membership }) => membership.members), ...told]
   }

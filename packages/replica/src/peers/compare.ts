@@ -164,7 +164,9 @@ export class StateComparison {
         return
       case 'other-log':
         replica.driver.halt(
-          new DataLossError(`the log of this peer up to index ${index} differs from the log of a majority of the voters`),
+          new DataLossError(
+            `the log of this peer up to index ${index} differs from the log of a majority of the voters`,
+          ),
         )
     }
   }

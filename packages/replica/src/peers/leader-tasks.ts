@@ -31,7 +31,12 @@ interface Requests {
  * A leader task: chooses the voters, and removes an old secret that no member needs any more. Makes one change at a
  * time.
  */
-export function promotions(replica: LocalReplica, changes: MembershipChanges, requests: Requests, comparison: StateComparison): LeaderTask {
+export function promotions(
+  replica: LocalReplica,
+  changes: MembershipChanges,
+  requests: Requests,
+  comparison: StateComparison,
+): LeaderTask {
   const { clock, limits, logger, peerset, progress, timing } = replica
   return async ({ signal }) => {
     const watch = new PromotionWatch(replica.peerId, timing.electionTimeoutMs, limits.moveVoteAfterMs)

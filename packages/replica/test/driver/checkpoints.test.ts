@@ -17,6 +17,13 @@ describe('Checkpoints', () => {
   const indexes = (checkpoints: Checkpoints, newest: number): readonly number[] =>
     checkpoints.list(metaAt(newest)).map(({ index }) => index)
 
+  it('keeps the multiples for a slow peer, however many checkpoints come by time', () => {
+    const checkpoints = new Checkpoints()
+    for (let nth = 0; nth <= 40; nth += 1) checkpoints.add(metaAt(CHECKPOINT_ENTRIES + nth))
+    const listed = indexes(checkpoints, CHECKPOINT_ENTRIES + 40)
+    expect([listed[0], listed.length]).toEqual([CHECKPOINT_ENTRIES, 17])
+  })
+
   it('lists the last checkpoints and the newest state', () => {
     const checkpoints = new Checkpoints()
     expect(indexes(checkpoints, 5)).toEqual([5])

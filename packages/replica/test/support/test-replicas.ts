@@ -58,10 +58,16 @@ export class TestReplica {
 
   /** Starts another member. */
   async invite(name: string, machine = notes): Promise<TestReplica> {
+    const peer = await this.startJoining(name, machine)
+    await peer.replica.ready()
+    return peer
+  }
+
+  /** As `invite`, but does not wait until the peer is a member. */
+  async startJoining(name: string, machine = notes): Promise<TestReplica> {
     const peer = new TestReplica(name, this.#limits, this.network)
     await createStorage(peer.disk.mount(), { storageId: name, cluster: null })
     await peer.start(machine, this)
-    await peer.replica.ready()
     return peer
   }
 

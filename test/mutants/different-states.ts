@@ -1,0 +1,121 @@
+/** Mutants of "a new or differing member starts from a snapshot, and nobody relies on a state that differs". */
+import type { Edit, Mutant } from './mutant.ts'
+
+const replica = 'packages/replica/src'
+const compare = `${replica}/peers/compare.ts`
+const verdict = `${replica}/membership/state-verdict.ts`
+
+const file = 'packages/replica/test/different-states.test.ts'
+const verdictTest = { file: 'packages/replica/test/membership/state-verdict.test.ts' }
+
+/** The comparison also keeps out a learner that has stopped, or is far behind. */
+export const promoteUncompared: Edit = {
+  file: `${replica}/peers/leader-tasks.ts`,
+  find: "if (change.kind === 'promote-peer') {",
+  replace: "if (change.kind === 'promote-peer' && signal.aborted) {",
+}
+
+export const differentStateMutants: readonly Mutant[] = [
+  {
+    id: 'c-states-new-member-replays-the-log',
+    file: `${replica}/local-replica.ts`,
+    find: 'startFromSnapshot: true',
+    replace: 'startFromSnapshot: false',
+    harm: 'A new member applies old entries with a newer release, and gets another state.',
+    test: { file, name: 'although the log is complete' },
+  },
+  {
+    id: 'c-states-write-before-the-first-snapshot',
+    file: `${replica}/writes/requests.ts`,
+    find: "this.#replica.peerset.relation === 'joining' ? null : ",
+    replace: '',
+    harm: 'The first write of a new member has an unknown outcome.',
+    test: { file, name: 'before its snapshot' },
+  },
+  {
+    id: 'c-states-differing-learner-is-promoted',
+    ...promoteUncompared,
+    harm: 'Peers with a wrong state can become the majority.',
+    test: { file, name: 'gets no vote' },
+  },
+  {
+    id: 'c-states-no-checkpoints-by-time',
+    file: `${replica}/driver/checkpoints.ts`,
+    find: "if (content.kind === 'noop') return false",
+    replace: "if (content.kind !== 'membership') return false",
+    harm: 'Under a steady load, a distant learner waits a thousand entries for its vote.',
+    test: { file, name: 'always behind' },
+  },
+  {
+    id: 'c-states-differing-peer-is-read',
+    file: `${replica}/reads.ts`,
+    find: "if (options.consistency !== 'linearizable') return",
+    replace: "if (options.consistency !== 'local') return",
+    harm: 'Linearizable reads on two peers give different values.',
+    test: { file, name: 'two voters' },
+  },
+  {
+    id: 'c-states-differing-leader-sends-snapshots',
+    file: `${replica}/local-replica.ts`,
+    find: '      this.checkAgreement()\n',
+    replace: '',
+    harm: 'A wrong state spreads to other members.',
+    test: { file, name: 'two voters' },
+  },
+  {
+    id: 'c-states-dispute-cannot-be-ended',
+    file: `${replica}/membership/quorum.ts`,
+    find: '{ ...member, obstacle: undefined }',
+    replace: '{ ...member }',
+    harm: 'The operator cannot take the vote from one of two differing voters.',
+    test: { file, name: 'two voters' },
+  },
+  {
+    id: 'c-states-outvoted-peer-stays-wrong',
+    file: compare,
+    find: '        this.#repair(index)\n',
+    replace: '',
+    harm: 'A peer with a wrong state never gives a linearizable read again.',
+    test: { file, name: 'stays a voter' },
+  },
+  {
+    id: 'c-states-outvoted-leader-stays',
+    file: compare,
+    find: 'if (replica.isLeader) this.#handOver(voters)',
+    replace: '',
+    harm: 'A leader prepares commands with a wrong state, until its next snapshot is due.',
+    test: { file, name: 'differs again' },
+  },
+  {
+    id: 'c-states-compare-the-chain-alone',
+    file: verdict,
+    find: ' && bytesEqual(one.digest, other.digest)',
+    replace: '',
+    harm: 'A peer whose state differs from the majority still answers reads.',
+    test: verdictTest,
+  },
+  {
+    id: 'c-states-half-is-a-majority',
+    file: verdict,
+    find: '> told.size / 2',
+    replace: '>= told.size / 2',
+    harm: 'One of two voters gives up its state, which may be the right one.',
+    test: verdictTest,
+  },
+  {
+    id: 'c-states-old-checkpoint-ends-a-dispute',
+    file: verdict,
+    find: 'if (mine.index < (this.#verdict?.index ?? 0)) continue',
+    replace: '',
+    harm: 'A peer forgets a difference when the other voter stops.',
+    test: verdictTest,
+  },
+  {
+    id: 'c-states-other-log-is-kept',
+    file: verdict,
+    find: "return { kind: 'other-log', index, voters }",
+    replace: "return { kind: 'outvoted', index, voters }",
+    harm: 'A peer votes with a log that has other committed entries.',
+    test: verdictTest,
+  },
+]
