@@ -103,11 +103,14 @@ describe('a peer of three that has lost data', () => {
     await expectBack(peer, formerId, ['a'])
   })
 
-  it('is a voter again after a pin has vanished from its state, which the others notice', async () => {
+  it('keeps its database and gets a snapshot after a pin has vanished from its state', async () => {
     const { peer, formerId } = await start()
     peer.disk.removeRecord(stateOf(peer), await pinRow(peer, 'a'))
+    const installed = new Promise((resolve) => peer.consensus.events.on('snapshot:install', resolve))
     await (await cluster.leader()).consensus.logUnpin(await cidOf('a'))
-    await expectBack(peer, formerId, [])
+    await installed
+    await expectBack(peer, undefined, [])
+    expect(peer.running?.storage.identity.storageId).toBe(formerId)
   })
 
   it('gets there also when it crashes at any point of the way', async () => {
