@@ -12,6 +12,7 @@ import { publicationMutants } from './content-publications.ts'
 import { reconciliationMutants } from './content-reconciliation.ts'
 import { releaseMutants } from './content-release.ts'
 import { uncertaintyMutants } from './content-uncertainty.ts'
+import { differentStateMutants } from './different-states.ts'
 import type { Mutant } from './mutant.ts'
 import { pinMutants } from './pins.ts'
 import { progressMutants } from './progress.ts'
@@ -19,6 +20,7 @@ import { raftElectionMutants } from './raft-elections.ts'
 import { raftLogMutants } from './raft-log.ts'
 import { raftMembershipMutants } from './raft-membership.ts'
 import { requestMutants } from './requests.ts'
+import { soundLogMutants } from './sound-log.ts'
 import { storageFailureMutants } from './storage-failures.ts'
 import { storageMutants } from './storage.ts'
 import { transportMutants } from './transport.ts'
@@ -31,10 +33,12 @@ export const mutants: readonly Mutant[] = [
   ...progressMutants,
   ...storageMutants,
   ...storageFailureMutants,
+  ...soundLogMutants,
   ...transportMutants,
   ...consensusMutants,
   ...consensusDriverMutants,
   ...consensusMembershipMutants,
+  ...differentStateMutants,
   ...pinMutants,
   ...requestMutants,
   ...userMutants,

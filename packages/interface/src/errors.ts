@@ -62,6 +62,9 @@ export class RevisionTimeoutError extends errorClass('RevisionTimeoutError', 'ER
  */
 export class RevisionGoneError extends errorClass('RevisionGoneError', 'ERR_REVISION_GONE') {}
 
+/** The state of this peer differs from that of other voters, so it gives no linearizable read. Ask another peer. */
+export class DivergedError extends errorClass('DivergedError', 'ERR_DIVERGED') {}
+
 /** This peer has stopped, or does not take part any more. */
 export class StoppedError extends errorClass('StoppedError', 'ERR_STOPPED') {}
 
@@ -82,6 +85,9 @@ export class CorruptError extends errorClass('CorruptError', 'ERR_CORRUPT') {}
  * again.
  */
 export class DataLossError extends errorClass('DataLossError', 'ERR_DATA_LOSS') {}
+
+/** Only the state is damaged. The log is sound, so the peer keeps its database, and replaces the state. */
+export class DamagedStateError extends errorClass('DamagedStateError', 'ERR_DAMAGED_STATE') {}
 
 /** The data directory is in use by another process. */
 export class LockedError extends errorClass('LockedError', 'ERR_LOCKED') {}

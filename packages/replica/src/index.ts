@@ -6,6 +6,7 @@
 export {
   CommitOutcomeUnknownError,
   CorruptError,
+  DivergedError,
   InvalidRequestError,
   LockedError,
   NoLeaderError,
@@ -44,3 +45,4 @@ export { StateMachineError } from './state/apply-entry.ts'
 export { clusterIdOf, extendChain } from './state/digests.ts'
 export type { UnappliedCommands } from './unapplied.ts'
 export { delay } from './waiting.ts'
+export { retryAfterDamage } from './peers/first-state.ts'

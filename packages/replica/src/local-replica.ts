@@ -7,8 +7,10 @@
  */
 import {
   type ClusterStatus,
+  DamagedStateError,
   DataLossError,
   type Dialer,
+  DivergedError,
   type KnownCluster,
   type LinkReport,
   type Logger,
@@ -58,6 +60,8 @@ interface ReplicaHandler<Outcome> {
   applied(entries: readonly AppliedEntry<Outcome>[]): void
   restored(): void
   halted(cause: Error): void
+  /** The next start replaces the damaged state. */
+  stateDamaged(cause: Error): void
   /** This peer never uses its database again. */
   abandoned(cluster: KnownCluster, cause: Error): void
 }
@@ -94,6 +98,8 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   #stopTicking: () => void = () => {}
   #soft: SoftState
   #isDuplicated = false
+  #hasState: boolean
+  #difference: string | undefined
   /** Why the last entry could not be read. */
   #unreadable = ''
   readonly #background = new Set<Promise<void>>()
@@ -117,6 +123,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     this.timing = timingOf(init)
     this.#dialer = components.dialer
     this.#handler = handler
+    this.#hasState = storage.state.meta.appliedIndex >= boot.base.index
     checkTables(machine)
     checkStateVersion(storage.state.meta, machine)
     this.conditions = new Conditions(clock, this.limits.maxWaiters)
@@ -129,12 +136,17 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
         heartbeatTicks,
         random,
         decodeMembership: toRaftMembership,
+        startFromSnapshot: true,
       },
       { ...boot, appliedIndex: storage.state.meta.appliedIndex },
     )
     const lastTerm = (): number => this.#core.status().lastId.term
     this.peerset = new Peerset({ peerId, identity: storage.identity, boot, lastTerm })
     this.peerset.committed(storage.state.meta.membershipIndex)
+    // Without a state, the log still shows which members were removed.
+    if (!this.#hasState) {
+      this.peerset.committed(boot.memberships.findLast(({ index }) => index <= boot.commitIndex)?.index ?? 0)
+    }
     this.driver = new Driver({
       ...components,
       scheduler,
@@ -146,7 +158,10 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     const input = this.driver.input.bind(this.driver)
     const { snapshotHoldMs: holdMs } = this.limits
     const { raftTransport } = components
-    const openSnapshot = (): Promise<StateSnapshot> => this.applier.openReportedSnapshot()
+    const openSnapshot = async (): Promise<StateSnapshot> => {
+      this.checkAgreement()
+      return await this.applier.openReportedSnapshot()
+    }
     this.#sender = new SnapshotSender({ id: peerId, openSnapshot, raftTransport, clock, logger, input, random, holdMs })
     this.#reception = new SnapshotReception({
       storage,
@@ -196,8 +211,19 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     return this.#soft.leader as PeerId | null
   }
 
+  /** A peer without a state may lead in Raft for a moment, but does none of a leader's work. */
   get isLeader(): boolean {
-    return this.#soft.role === 'leader'
+    return this.#soft.role === 'leader' && this.#hasState
+  }
+
+  /** False while this peer waits for a snapshot, because its state is lost or wrong. */
+  get hasState(): boolean {
+    return this.#hasState
+  }
+
+  /** Only a leader sends snapshots, and only to members. */
+  get mayGetSnapshot(): boolean {
+    return !this.peerset.isOnlyVoter && this.peerset.relation !== 'removed'
   }
 
   get term(): number {
@@ -216,6 +242,22 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   /** Pause before a call to another peer is repeated, in milliseconds. */
   get retryDelayMs(): number {
     return 2 * this.timing.heartbeatMs
+  }
+
+  /** How the state differs from that of other voters, and what to do. Undefined: no difference is known. */
+  get difference(): string | undefined {
+    return this.#difference
+  }
+
+  setDifference(difference: string | undefined): void {
+    this.#difference = difference
+    this.progress.report('diverged', difference)
+    if (difference !== undefined) this.#sender.releaseAll()
+  }
+
+  /** @throws {DivergedError} when this peer knows of a difference, so that nobody may rely on its state. */
+  checkAgreement(): void {
+    if (this.#difference !== undefined) throw new DivergedError(`this peer has a different state: ${this.#difference}`)
   }
 
   linkReports(): ReadonlyMap<PeerId, LinkReport> {
@@ -268,6 +310,21 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     await Promise.all([this.driver.stop(), this.#sender.stop(), this.#reception.stop()])
     await this.applier.stop()
     await Promise.all(this.#background)
+  }
+
+  /**
+   * Replaces the state by a snapshot of the leader, and keeps the log, the vote and the identity. Until then, this peer
+   * votes and takes entries, but applies nothing, and reads wait. A leader lets another voter take over first. So do
+   * not call this on the only voter. A restart forgets the call.
+   */
+  discardState(reason: string): void {
+    if (!this.#hasState) return
+
+    this.logger.warn('This peer replaces its state by a snapshot of the leader', { reason })
+    this.#hasState = false
+    this.driver.input({ kind: 'discardState' })
+    this.#sender.releaseAll()
+    this.#handler.softStateChanged(false)
   }
 
   /** The member `by` has seen that another process runs with a copy of this data directory. */
@@ -360,6 +417,8 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   #restored(): void {
     this.progress.advanced()
     this.#reception.clear()
+    if (!this.#hasState) this.#rememberCluster()
+    this.#hasState = true
     this.#sender.releaseAll()
     this.#membershipApplied()
     this.conditions.check()
@@ -377,12 +436,22 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     const stopped = haltedError(cause)
     this.conditions.close(stopped)
     this.#sender.releaseAll()
-    if (cause instanceof DataLossError || this.#isDuplicated) {
+    if (cause instanceof DamagedStateError) {
+      this.#inBackground('this peer could not record that its state is damaged', () => this.#giveUpState(cause))
+    } else if (cause instanceof DataLossError || this.#isDuplicated) {
       this.#inBackground('this peer could not record that its database must not be used again', () =>
         this.#abandon(cause),
       )
     }
     this.#handler.halted(cause)
+  }
+
+  /** A damaged state stays readable if nothing can replace it. */
+  async #giveUpState(cause: Error): Promise<void> {
+    if (this.status().base.index > 0 && !this.mayGetSnapshot) return
+
+    await this.storage.markStateDamaged()
+    this.#handler.stateDamaged(cause)
   }
 
   async #abandon(cause: Error): Promise<void> {

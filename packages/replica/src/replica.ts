@@ -33,7 +33,8 @@ import { haltedError, LocalReplica } from './local-replica.ts'
 import { whyTooOld } from './membership/quorum.ts'
 import { handOver, leadAlone, MembershipChanges, newcomerAt, transferLeadership } from './peers/changes.ts'
 import { ClusterMembers } from './peers/cluster-members.ts'
-import { watchDivergence } from './peers/compare.ts'
+import { StateComparison } from './peers/compare.ts'
+import { waitForFirstState } from './peers/first-state.ts'
 import { keepIntroducing } from './peers/introductions.ts'
 import { Joiner } from './peers/joiner.ts'
 import { replaceWhenLed } from './peers/leader-search.ts'
@@ -75,6 +76,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   readonly #reader: Reader
   readonly #joiner: Joiner
   readonly #members: ClusterMembers
+  readonly #comparison: StateComparison
   readonly #leaderTasks: LeaderTasks
   readonly #selfRecord: SelfRecord
   readonly #progressReports: ProgressReports
@@ -108,6 +110,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
       applied: (entries) => this.#applied(entries),
       restored: () => this.#restored(),
       halted: (cause) => this.#halted(cause),
+      stateDamaged: ({ message }) => this.emitter.emit('state:damage', { reason: message }),
       abandoned: (cluster, cause) => {
         this.#replacing ??= this.#abandoned(cluster, cause)
       },
@@ -124,8 +127,9 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     this.#reader = new Reader(replica, rpc)
     this.#joiner = new Joiner(replica, rpc, self, (record) => this.#bound(record))
     this.#members = new ClusterMembers(replica, this.#joiner, components, (index) => this.#membersTold(index))
+    this.#comparison = new StateComparison(replica, clocks, rpc)
     this.#leaderTasks = new LeaderTasks(components.clock, logger, replica.timing.electionTimeoutMs)
-    this.#leaderTasks.add(promotions(replica, this.#changes, this.#requests))
+    this.#leaderTasks.add(promotions(replica, this.#changes, this.#requests, this.#comparison))
     this.#selfRecord = new SelfRecord(replica, self, this.#requests)
     this.#progressReports = new ProgressReports(replica, rpc)
     replica.haltOnFailure()
@@ -142,7 +146,8 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
 
   /**
    * Take part in the cluster. Resolves once this peer has applied all entries that it knows to be committed. Does not
-   * wait for a leader. If you call `stop` meanwhile, it resolves early, and the tables of `all` may still be empty.
+   * wait for a leader, unless the state is lost and has to come as a snapshot. If you call `stop` meanwhile, it
+   * resolves early, and the tables of `all` may still be empty.
    */
   async start(options: AbortOptions = {}): Promise<void> {
     options.signal?.throwIfAborted()
@@ -163,16 +168,13 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     })
     this.#online.resolve()
     this.#members.follow()
-    const { commitIndex } = replica.status()
+    const atStart = replica.status()
     await replica.start()
     if (this.#stopping.signal.aborted) return
-    this.#loops.push(this.#members.watch(), watchDivergence(replica, this.clocks, rpc))
-    this.#loops.push(keepIntroducing(replica, rpc))
+    this.#loops.push(this.#members.watch(), this.#comparison.watch(), keepIntroducing(replica, rpc))
     const join = storage.rejoin ?? this.#init.join
     if (join) this.#joiner.start(join)
-    // So the first reader sees every change that is known to be committed. If this peer halts before, it has started,
-    // too: it serves local reads.
-    await replica.conditions.until(() => replica.appliedIndex >= commitIndex).catch(() => {})
+    await waitForFirstState(replica, atStart, options)
   }
 
   /** Resolves once every call has ended, nothing is sent or written any more, and every view is closed. */
@@ -216,6 +218,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
    * Opens a view of all rows at one revision, as new as the options require. The caller must close it.
    *
    * @throws {RevisionTimeoutError} when this peer did not reach the revision in time.
+   * @throws {DivergedError} when the read is `linearizable` and this peer knows that its state differs.
    * @throws {NoLeaderError} when the read is `linearizable` and no leader has confirmed it in time.
    * @throws {OverloadedError} when too many views are open.
    */
@@ -391,6 +394,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   }
 
   #restored(): void {
+    this.#comparison.restored()
     this.#requests.restored()
     this.emitter.emit('snapshot:install', { revision: this.#replica.appliedIndex })
     this.#statusWatch.check()

@@ -18,6 +18,7 @@ import { type Entry, type HardState, invariant } from '@pinset/raft'
 
 import type { ClusterFile } from './cluster-file.ts'
 import { fill, newLog } from './create-storage.ts'
+import { markDamaged, removeDamagedState } from './damaged-state.ts'
 import type { FailStop } from './fail-stop.ts'
 import type { CheckOptions, KeyValueEnvironment, KeyValueStore } from './key-value.ts'
 import { LogBatch, type StateView } from './log/log-batch.ts'
@@ -35,6 +36,7 @@ interface PeerStorageInit {
   readonly environment: KeyValueEnvironment
   readonly clusterFile: ClusterFile
   readonly setAside: string | null
+  readonly stateDamage?: string | undefined
   readonly failStop: FailStop
   readonly logStore: KeyValueStore
   readonly log: BootedLog
@@ -45,6 +47,7 @@ interface PeerStorageInit {
 export class PeerStorage implements Storage {
   readonly log: LogDatabase
   readonly setAside: string | null
+  readonly stateDamage: string | undefined
   readonly #environment: KeyValueEnvironment
   readonly #clusterFile: ClusterFile
   readonly #failStop: FailStop
@@ -56,12 +59,14 @@ export class PeerStorage implements Storage {
   readonly #retired = new Map<StateDatabase, Promise<void>>()
   #closing: Promise<void> | null = null
 
-  constructor({ environment, clusterFile, setAside, failStop, logStore, log, stateStore, meta }: PeerStorageInit) {
+  constructor(init: PeerStorageInit) {
+    const { environment, clusterFile, setAside, failStop, logStore, log, stateStore, meta } = init
     this.#environment = environment
     this.#failStop = failStop
     this.#hasLog = logStore !== stateStore
     this.#clusterFile = clusterFile
     this.setAside = setAside
+    this.stateDamage = init.stateDamage
     this.log = new LogDatabase(logStore, failStop, log, () => this.#stateView())
     this.#state = new StateDatabase(this.#numberInUse(), stateStore, failStop, meta, () => this.#numberInUse())
   }
@@ -129,13 +134,16 @@ export class PeerStorage implements Storage {
   }
 
   async check(options: CheckOptions): Promise<void> {
-    try {
-      await this.log.check(options)
-      await this.#state.check(options)
-    } catch (err) {
+    const report = (part: 'log' | 'state', err: unknown): void => {
       if (!(err instanceof CorruptError)) throw err
-      this.#failStop.readFailed(err)
+      this.#failStop.readFailed(part, err)
     }
+    await this.log.check(options).catch((err: unknown) => report('log', err))
+    await this.#state.check(options).catch((err: unknown) => report('state', err))
+  }
+
+  async markStateDamaged(): Promise<void> {
+    await markDamaged(this.#environment, this.identity.storageId, this.#state.stateNumber)
   }
 
   get hasFailedWrite(): boolean {
@@ -237,6 +245,7 @@ export class PeerStorage implements Storage {
       if (this.#closing !== null) return
       await old.close()
       await this.#environment.remove(databasePath(stateName(old.stateNumber)))
+      await removeDamagedState(this.#environment)
     })()
       // The next start deletes it.
       .catch(() => {})

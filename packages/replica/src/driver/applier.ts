@@ -14,7 +14,7 @@ import type { RowName, StateMachine } from '../state-machine.ts'
 import { AppliedState } from '../state/applied-state.ts'
 import { type AppliedEntry, applyEntry, StateMachineError } from '../state/apply-entry.ts'
 import { ORIGINS } from '../state/origins.ts'
-import { type Checkpoint, CHECKPOINT_ENTRIES, Checkpoints, entriesToCheckpoint } from './checkpoints.ts'
+import { beginsPeriod, type Checkpoint, CHECKPOINT_ENTRIES, Checkpoints, entriesToCheckpoint } from './checkpoints.ts'
 import { type CompactInput, Compaction, type CompactionLimits } from './compaction.ts'
 
 interface ApplierHandler<Outcome> {
@@ -57,7 +57,7 @@ const MAX_WRITES = 4
 export class Applier<Command, Outcome> {
   readonly #components: ApplierComponents<Command, Outcome>
   readonly #init: ApplierInit
-  readonly #checkpoints = new Checkpoints()
+  #checkpoints = new Checkpoints()
   #state: AppliedState
   #loading: Promise<void> | null = null
   /** Committed entries that wait. */
@@ -244,6 +244,7 @@ export class Applier<Command, Outcome> {
     try {
       for (const each of decoded) {
         const startMs = clock.nowMs()
+        if (beginsPeriod(each, state.position.committedTimeMs)) this.#checkpoints.add(this.meta())
         applied.push(state.transaction(() => applyEntry(machine, state, each)))
         this.#busyMs += clock.nowMs() - startMs
         if (this.#busyMs >= this.#init.maxBusyMs) break
@@ -334,6 +335,7 @@ export class Applier<Command, Outcome> {
       () => `the received state is at ${appliedIndex}, the log at ${index}, the old state at ${this.#reportedIndex}`,
     )
     this.#state = state
+    this.#checkpoints = new Checkpoints()
     this.#isSuperseded = false
     this.#reportedIndex = index
     this.#compaction = new Compaction(this.#init, index)
