@@ -14,7 +14,13 @@ import { fileURLToPath } from 'node:url'
 
 const MINIMUM_NODE_MAJOR = 24
 /** The build reads these files, and the packages. */
-const BUILD_SETTINGS = ['tsconfig.json', 'tsconfig.base.json', 'scripts/generate-protobuf.ts', 'package-lock.json']
+const BUILD_SETTINGS = [
+  'tsconfig.json',
+  'tsconfig.base.json',
+  'scripts/generate-protobuf.ts',
+  'scripts/formats',
+  'package-lock.json',
+]
 /** The build writes these folders of a package. */
 const BUILT_FOLDERS = ['dist', 'bundle', 'generated']
 

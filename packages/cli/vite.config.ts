@@ -2,6 +2,7 @@
  * Puts everything that `npm install pinset` needs into `bundle`: the program and its libraries in a few files, which
  * load more than twice as fast as a thousand modules, the web page, and the licenses of the libraries.
  */
+import { hash } from 'node:crypto'
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { defineConfig, mergeConfig, type Plugin, type UserConfig } from 'vite'
@@ -114,6 +115,15 @@ const pageAndLicenses: Plugin = {
   },
 }
 
+/** Tells two builds of one version apart. `VERSION` of `@pinset/peer` reads the file. */
+export const buildId: Plugin = {
+  name: 'pinset:build-id',
+  generateBundle(_options, files) {
+    const hashes = Object.values(files).flatMap((file) => (file.type === 'chunk' ? hash('sha256', file.code) : []))
+    this.emitFile({ type: 'asset', fileName: 'build-id', source: hash('sha256', hashes.sort().join('')).slice(0, 7) })
+  },
+}
+
 const config: UserConfig = mergeConfig(common, {
   build: {
     rolldownOptions: {
@@ -122,7 +132,7 @@ const config: UserConfig = mergeConfig(common, {
       output: { codeSplitting: { includeDependenciesRecursively: false, groups: await findStartupGroups(common) } },
     },
   },
-  plugins: [plainBuiltins, pageAndLicenses],
+  plugins: [plainBuiltins, buildId, pageAndLicenses],
 })
 
 export default config

@@ -22,6 +22,7 @@ import { requestMutants } from './requests.ts'
 import { storageFailureMutants } from './storage-failures.ts'
 import { storageMutants } from './storage.ts'
 import { transportMutants } from './transport.ts'
+import { upgradeMutants } from './upgrades.ts'
 import { userMutants } from './users.ts'
 
 export const mutants: readonly Mutant[] = [
@@ -37,6 +38,7 @@ export const mutants: readonly Mutant[] = [
   ...consensusMembershipMutants,
   ...pinMutants,
   ...requestMutants,
+  ...upgradeMutants,
   ...userMutants,
   ...releaseMutants,
   ...reconciliationMutants,

@@ -144,6 +144,7 @@ describe('commands/peers.ts', () => {
         `    - /ip4/10.0.0.${index + 1}/tcp/4001/p2p/${PEERS[index]}`,
         '  > Storage: 2.0 GB used, 120 GB free',
         ...(index === 0 ? ['  > Tags: site=berlin'] : []),
+        '  > Build: 0.1.0-fake',
         '',
       ].join('\n')
 

@@ -340,12 +340,12 @@ describe('a terminal window', () => {
     await pin('photos')
     fixture.cluster.fetching.push(1)
     fixture.cluster.peersDown = fixture.cluster.peerIds.slice(2)
-    const terminal = openWindow(100)
+    const terminal = openWindow(112)
 
     const [title, ...rows] = (await terminal.run('pinset peers ls')).split('\n')
-    expect(title).toMatch(/^NAME +PINS +FREE +TAGS +ADDRESS +PEER ID$/)
-    expect(rows[0]).toMatch(/^p0 +0 pinned, 1 fetching \(1.2 MB so far\) +120 GB +site=berlin +\/ip4/)
-    expect(rows[1]).toMatch(/^p1 +1 pinned +120 GB +\/ip4/)
+    expect(title).toMatch(/^NAME +PINS +FREE +TAGS +BUILD +ADDRESS +PEER ID$/)
+    expect(rows[0]).toMatch(/^p0 +0 pinned, 1 fetching \(1.2 MB so far\) +120 GB +site=berlin +0.1.0-fake +\/ip4/)
+    expect(rows[1]).toMatch(/^p1 +1 pinned +120 GB +0.1.0-fake +\/ip4/)
     expect(rows[2]).toMatch(/^p2 +does not answer +12D3/)
   })
 

@@ -35,7 +35,7 @@ import { InvalidRequestError, messageOf, NotFoundError, RefusedError } from '@pi
 import { Replica, type ReplicaComponents, type ReplicaInit } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
 
-import { ADDED_IN_VERSION, type PinsetCommand, toCommand } from './codec/command-codec.ts'
+import { type PinsetCommand, toCommand } from './codec/command-codec.ts'
 import { type PinsetRequest, toLoggedRequest, toRemoval } from './codec/pin-codec.ts'
 import { expiry } from './expiry.ts'
 import type { CommandOutcome } from './machine/apply-command.ts'
@@ -213,8 +213,7 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
     request: PinsetRequest,
     options: PinWriteOptions & PinManyOptions,
   ): Promise<Committed<Outcome>> {
-    const version = ADDED_IN_VERSION[request.kind]
-    const committed = await this.propose(toCommand(request, options), { signal: options.signal, version })
+    const committed = await this.propose(toCommand(request, options), { signal: options.signal })
     if (committed.outcome.revision === undefined) return committed as Committed<Outcome>
     const { revision, ...outcome } = committed.outcome
     return { outcome: outcome as Outcome, revision }

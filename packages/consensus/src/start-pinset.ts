@@ -1,6 +1,6 @@
 import { type RunningNode, startNode, type StartOptions } from '@pinset/replica'
 
-import { OPERATION_VERSION } from './codec/limits.ts'
+import { createPinsetMachine } from './machine/machine.ts'
 import { PinsetConsensus, type PinsetConsensusComponents } from './pinset-consensus.ts'
 
 /** The options of `startPinset`. */
@@ -18,7 +18,7 @@ export type StartPinsetOptions = StartOptions & Pick<PinsetConsensusComponents, 
 export async function startPinset(options: StartPinsetOptions): Promise<RunningNode<PinsetConsensus>> {
   const { admit, allocate } = options
   return await startNode(options, {
-    version: OPERATION_VERSION,
+    machine: createPinsetMachine(),
     create: (components, init) => new PinsetConsensus({ ...components, admit, allocate }, init),
   })
 }

@@ -17,7 +17,7 @@ import {
   releaseOldVersions,
 } from '@pinset/cluster'
 import { type Config, OFF } from '@pinset/config'
-import { type Admit, PinsetConsensus } from '@pinset/consensus'
+import { type Admit, createPinsetMachine, PinsetConsensus } from '@pinset/consensus'
 import type { Cluster, IpfsRpc, LeaderTask, Logger, PeerId, PublicRouting } from '@pinset/interface'
 import { BuiltInConnector, KuboConnector } from '@pinset/ipfs-connector'
 import { isAllocatedTo, parseDuration } from '@pinset/model'
@@ -106,7 +106,7 @@ export async function createPeer(options: CreatePeerOptions, owned: Owned): Prom
   // The IPFS node starts at the same time as the other parts.
   const ipfsNode = startIpfsNode(options, owned)
   const environment = new LevelEnvironment(directory.path, { onSync: (durationMs) => counters.diskSynced(durationMs) })
-  const opened = await openDirectory({ environment, logger }, owned)
+  const opened = await openDirectory({ environment, logger, machine: createPinsetMachine() }, owned)
   const { storage, clock, steadyMs, random } = opened
   const { transport, joining, start } = await openNetwork(options, opened, () => ended.resolve('founds'), owned)
   const network = { raftTransport: transport, rpc: transport, dialer: transport, links: transport }

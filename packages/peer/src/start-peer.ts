@@ -1,9 +1,9 @@
 /** Runs the peer of a data directory: takes the lock, starts the parts and the HTTP API, and writes `run.json`. */
 import { type Environment, settingVariables, unknownVariables } from '@pinset/config'
-import type { Admit } from '@pinset/consensus'
+import { type Admit, OPERATION_VERSION } from '@pinset/consensus'
 import type { Cluster, LeaderTask, Logger, PeerId } from '@pinset/interface'
-import { foundIfEmpty, type Owned, stopAll } from '@pinset/replica'
-import { LevelEnvironment, lockDirectory } from '@pinset/storage'
+import { foundIfEmpty, lockForVersion, type Owned, stopAll } from '@pinset/replica'
+import { LevelEnvironment } from '@pinset/storage'
 import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -92,6 +92,7 @@ export interface RunFile extends ApiUrls {
  *   await peer.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid })
  *   await peer.stop()
  *
+ * @throws {UpgradeRequiredError} when a newer release has used the directory. Nothing was changed.
  * @throws {LockedError} when another process runs this peer.
  * @throws {InvalidRequestError} when the directory contains no peer, or its files are wrong.
  */
@@ -106,7 +107,7 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
     }
     const { file, config } = await readConfig(directory, env)
     for (const problem of unknownVariables(env)) logger.warn(problem)
-    const lock = await lockDirectory(directory.path)
+    const lock = await lockForVersion(directory.path, OPERATION_VERSION)
     owned.push(() => lock.release())
     // After a crash, the old file may have the id of this process, and a port that another program has taken.
     await rm(directory.run, { force: true })

@@ -1,6 +1,10 @@
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 
-/** The version in package.json, such as `0.1.0`. */
-export const { version: VERSION } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')) as {
+const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')) as {
   readonly version: string
 }
+/** The bundler writes this file. */
+const buildId = new URL('build-id', import.meta.url)
+
+/** The version in package.json. The program `pinset` adds a hash of its code, as in `0.1.0+3f9a1c2`. */
+export const VERSION = existsSync(buildId) ? `${version}+${readFileSync(buildId, 'utf8')}` : version

@@ -1,12 +1,14 @@
 /**
  * Declares the calls between members. Each message is the JSON of its schema, which also gives its type.
  *
- * The decoder ignores unknown fields. So a newer version may send further fields, but must also do without them.
+ * A request with an unknown field is refused, because the handler would do something else than the caller wants. A
+ * response may have further fields, which an older caller has not asked for.
  */
 import type { Codec, RpcMethod } from '@pinset/interface'
-import type * as z from 'zod'
+import * as z from 'zod'
 
-import { createCodec } from './codec.ts'
+import { createSchemaCodec, declaredSchemas } from './codec.ts'
+import { definitionOf } from './describe-schema.ts'
 
 /** JSON has no bytes. So they are an object with this one name, and base64 as its value. */
 const BYTES = '$bytes'
@@ -32,9 +34,30 @@ export function declareCall<Request, Response>(
   response: z.ZodType<Response>,
   { policy = 'member', timeoutMs }: Partial<Pick<RpcMethod<Request, Response>, 'policy' | 'timeoutMs'>> = {},
 ): RpcMethod<Request, Response> {
-  const toCodec = <Value>(schema: z.ZodType<Value>): Codec<Value> => createCodec(name, JSON_MESSAGE, schema as never)
-  const codecs = { request: toCodec(request), response: toCodec(response) }
+  declaredSchemas.push({ [`json ${name} request`]: request, [`json ${name} response`]: response })
+
+  const toCodec = <Value>(schema: z.ZodType<Value>): Codec<Value> => createSchemaCodec(name, JSON_MESSAGE, schema)
+  const codecs = { request: toCodec(toStrict(request)), response: toCodec(response) }
   return { name, policy, ...codecs, timeoutMs: timeoutMs ?? 5_000, isQuick: timeoutMs === undefined }
+}
+
+/** The same schema, but each of its objects refuses unknown fields. */
+function toStrict<Schema extends z.core.$ZodType>(schema: Schema): Schema {
+  const def = definitionOf(schema)
+  const copyWith = (changes: object): Schema => z.clone(schema, { ...def, ...changes })
+
+  if (def.type === 'array') return copyWith({ element: toStrict(def.element) })
+  if (def.type === 'optional' || def.type === 'nullable') return copyWith({ innerType: toStrict(def.innerType) })
+  if (def.type === 'pipe') return copyWith({ in: toStrict(def.in), out: toStrict(def.out) })
+  if (def.type !== 'object') return schema
+
+  const shape = Object.fromEntries(Object.entries(def.shape).map(([name, field]) => [name, toStrict(field)]))
+  return copyWith({ shape, catchall: z.never(), error: explainUnknownField })
+}
+
+function explainUnknownField(issue: z.core.$ZodRawIssue): string | undefined {
+  if (issue.code !== 'unrecognized_keys') return undefined
+  return `the field ${JSON.stringify(issue.keys[0]?.slice(0, 64))} is unknown; upgrade the peer that was called`
 }
 
 function hasBytes(value: unknown): boolean {

@@ -1,5 +1,6 @@
 /** Joins a generated protobuf class with the checks of its values. */
 import { CorruptError, InvalidRequestError, messageOf } from '@pinset/interface'
+import protobuf from 'protobufjs/minimal.js'
 import * as z from 'zod'
 
 import { invertSchema } from './invert-schema.ts'
@@ -65,8 +66,20 @@ type Matching<Input, Message> = [WrongFields<Input, Message>] extends [never]
   ? unknown
   : { readonly notInProtoFile: WrongFields<Input, Message> }
 
+/** One item for each codec and call of the loaded modules. `npm run formats` compares them with the records. */
+export const declaredSchemas: Readonly<Record<string, z.ZodType>>[] = []
+
+/** A class whose decoder skips unknown fields. Use it only where a reader without these fields still acts correctly. */
+export function skipUnknownFields<Message>(type: MessageClass<Message>): MessageClass<Message> {
+  return {
+    prototype: type.prototype,
+    encode: (message) => type.encode(message),
+    decode: (bytes) => type.decode(Object.assign(protobuf.Reader.create(bytes), { skipsUnknown: true }) as never),
+  }
+}
+
 /**
- * Creates the codec of a message.
+ * Creates the codec of a message. Its decoder refuses unknown fields. Call it at the top level of a module.
  *
  * @example
  *   const row = createCodec('expiry row', pb.ExpiryRow, z.object({ dueMs: field.uint(), key: field.bytes({ max: 16 }) }))
@@ -80,6 +93,17 @@ export function createCodec<Message, Schema extends z.ZodType>(
   name: string,
   type: MessageClass<Message>,
   schema: Schema & Matching<z.input<Schema>, Message>,
+  options?: CodecOptions,
+): MessageCodec<Readonly<z.output<Schema>>> {
+  declaredSchemas.push({ [`schema ${name}`]: schema })
+  return createSchemaCodec<Message, Schema>(name, type, schema, options)
+}
+
+/** As `createCodec`, but the caller declares the schema. */
+export function createSchemaCodec<Message, Schema extends z.ZodType>(
+  name: string,
+  type: MessageClass<Message>,
+  schema: Schema,
   options?: CodecOptions,
 ): MessageCodec<Readonly<z.output<Schema>>> {
   let decoder: Schema | undefined

@@ -17,6 +17,7 @@ interface Range {
 /** An integer, by default from 0 to 2⁵³ − 1. protobufjs rounds larger numbers, so they are refused. */
 export function int({ min = 0, max = Number.MAX_SAFE_INTEGER }: Range = {}): z.ZodType<number, number> {
   return checked(
+    `int ${min}..${max}`,
     (value) => Number.isSafeInteger(value) && value >= min && value <= max,
     (value) => `${value} is not an integer from ${min} to ${max}`,
   )
@@ -25,6 +26,7 @@ export function int({ min = 0, max = Number.MAX_SAFE_INTEGER }: Range = {}): z.Z
 /** The limits count bytes. */
 export function bytes({ min = 0, max = Infinity }: Range = {}): z.ZodType<Uint8Array, Uint8Array> {
   return checked(
+    `bytes ${min}..${max}`,
     (value) => value instanceof Uint8Array && value.length >= min && value.length <= max,
     (value) => (value instanceof Uint8Array ? `${value.length} bytes, must be ${min} to ${max}` : 'not bytes'),
   )
@@ -36,6 +38,7 @@ export function bytes({ min = 0, max = Infinity }: Range = {}): z.ZodType<Uint8A
 export function text({ min = 0, max = Infinity }: Range = {}): z.ZodType<string, string> {
   const fits = (length: number): boolean => length >= min && length <= max
   return checked(
+    `text ${min}..${max}`,
     (value) => fits(Buffer.byteLength(value)) && value.isWellFormed(),
     (value) =>
       value.isWellFormed() ? `${Buffer.byteLength(value)} bytes, must be ${min} to ${max}` : 'not a Unicode text',
@@ -53,6 +56,7 @@ export function note(max: number): z.ZodType<string, string> {
 /** A text that matches the pattern. The pattern must limit the length, and allow only ASCII. */
 export function id<Id extends string = string>(pattern: RegExp): z.ZodType<Id, Id> {
   return checked(
+    `text ${pattern.source}`,
     (value) => typeof value === 'string' && pattern.test(value),
     (value) => (value === '' ? 'missing' : `${JSON.stringify(value.slice(0, 64))} does not match ${pattern.source}`),
   )
@@ -95,6 +99,7 @@ export function list<Value, Input>(
   maxItems: number,
 ): z.ZodType<readonly Value[], readonly Input[]> {
   const short = checked<Input[]>(
+    `0..${maxItems}`,
     ({ length }) => length <= maxItems,
     () => `more than ${maxItems} items`,
   )
@@ -143,6 +148,7 @@ export function word<Enum extends object>(values: Enum, unspecified?: WordOf<Enu
   // Older messages lack the field.
   if (unspecified !== undefined) words.set(0, unspecified)
   const known = checked<number>(
+    'enum',
     (number) => words.has(number),
     (number) => `${number} is not the number of ${[...numbers.keys()].join(', ')}`,
   )
@@ -229,6 +235,14 @@ export function refuse(context: z.core.ParsePayload, message: string, ...path: (
   return z.NEVER
 }
 
-function checked<Value>(isValid: (value: Value) => boolean, why: (value: Value) => string): z.ZodType<Value, Value> {
-  return z.custom<Value>(isValid as (value: unknown) => boolean, { error: ({ input }) => why(input as Value) })
+/** @param format - the type and its limits, for `describeSchema`. */
+function checked<Value>(
+  format: string,
+  isValid: (value: Value) => boolean,
+  why: (value: Value) => string,
+): z.ZodType<Value, Value> {
+  return z.custom<Value>(isValid as (value: unknown) => boolean, {
+    params: { format },
+    error: ({ input }) => why(input as Value),
+  })
 }

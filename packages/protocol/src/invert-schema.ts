@@ -1,5 +1,7 @@
 import * as z from 'zod'
 
+import { definitionOf } from './describe-schema.ts'
+
 /**
  * Returns a schema whose `parse` does what `schema.encode` does, with all checks. `z.compile` speeds up only `parse`,
  * and `z.invertCodec` does not invert the schemas inside of a codec.
@@ -7,7 +9,7 @@ import * as z from 'zod'
  * @throws {TypeError} for a type of schema that no protobuf field needs.
  */
 export function invertSchema(schema: z.core.$ZodType): z.ZodType {
-  const def = (schema as z.ZodType).def as z.core.$ZodTypes['_zod']['def']
+  const def = definitionOf(schema)
   // The checks of a schema see its output, so here they run first.
   const withChecks = (inverse: z.ZodType): z.ZodType =>
     def.checks?.length ? z.pipe(z.any().check(...(def.checks as z.core.$ZodCheck<unknown>[])), inverse) : inverse

@@ -23,10 +23,14 @@ describe('a call', () => {
     expect(() => request.decode(json({ name: '', ticket }))).toThrow(CorruptError)
   })
 
-  it('ignores the fields of a newer version', () => {
-    const decoded = request.decode(json({ name: 'a', ticket: { $bytes: 'AQ==' }, newer: 1 }))
+  it('refuses an unknown field at any depth of a request, but not in a response', () => {
+    const schema = field.oneof({ add: ['items', field.list(z.object({ size: field.int() }), 1)] })
+    const call = declareCall('test', schema, schema)
 
-    expect(decoded).toEqual({ name: 'a', ticket: Uint8Array.of(1) })
+    for (const newer of [{ add: [{ size: 1 }], newer: 1 }, { add: [{ size: 1, newer: 1 }] }]) {
+      expect(() => call.request.decode(json(newer))).toThrow('"newer" is unknown')
+      expect(call.response.decode(json(newer))).toEqual({ kind: 'add', items: [{ size: 1 }] })
+    }
   })
 
   it('is only for members and quick, unless it has other limits', () => {

@@ -5,7 +5,7 @@ import { identity } from 'multiformats/hashes/identity'
 import { describe, expect, it } from 'vitest'
 import * as z from 'zod'
 
-import { createCodec, field, pb, type ValueOf } from '../src/index.ts'
+import { createCodec, field, pb, skipUnknownFields, type ValueOf } from '../src/index.ts'
 
 /** With a field of almost every type. */
 const schema = z.object({
@@ -101,9 +101,14 @@ describe('createCodec', () => {
     expect(Buffer.from(pin.encode(small)).toString('hex')).toBe(fields.replaceAll(' ', ''))
   })
 
-  it('skips the fields of newer versions, and uses the last value of a field that comes twice', () => {
+  it('refuses the fields of newer versions, unless it was told to skip them', () => {
     // Field 100, a text, and field 101, four bytes.
-    expect(pin.decode(Uint8Array.of(...pin.encode(small), 0xa2, 6, 1, 0x78, 0xad, 6, 1, 0, 0, 0))).toEqual(small)
+    const newer = Uint8Array.of(...pin.encode(small), 0xa2, 6, 1, 0x78, 0xad, 6, 1, 0, 0, 0)
+    expect(() => pin.decode(newer)).toThrow('field 100 is unknown here')
+    expect(createCodec('pin', skipUnknownFields(pb.Pin), schema).decode(newer)).toEqual(small)
+  })
+
+  it('uses the last value of a field that comes twice', () => {
     expect(pin.decode(smallWith({ timestampMs: 9 })).timestampMs).toBe(9)
   })
 

@@ -6,7 +6,7 @@ import { RefusedError, type StateSnapshot } from '@pinset/interface'
 import { type KeyValueEnvironment, restoreStorage } from '@pinset/storage'
 
 import { UpgradeRequiredError } from './codec/limits.ts'
-import { decodeMembershipEntry, encodeMembershipEntry, membershipOf } from './codec/membership-codec.ts'
+import { decodeMembershipEntry, encodeMembershipEntry } from './codec/membership-codec.ts'
 import { foundCluster, type NewCluster } from './membership/next-membership.ts'
 import { encodeSnapshot, SnapshotVerifier } from './snapshot/chunks.ts'
 import { listIndexKeys } from './snapshot/receive.ts'
@@ -61,7 +61,7 @@ export async function restoreBackup(
     if (meta.operationVersion > first.version) {
       throw new UpgradeRequiredError('a newer release has written this backup; install that release, and try again')
     }
-    const next = { ...membershipOf(meta.membership), members, secrets, invitations, returning, replaced }
+    const next = { ...decodeMembershipEntry(meta.membership).next, members, secrets, invitations, returning, replaced }
     const membership = encodeMembershipEntry({ ...first, next })
     const index = meta.appliedIndex + SKIPPED_REVISIONS
     return { ...meta, membership, appliedIndex: index, membershipIndex: index }

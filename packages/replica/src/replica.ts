@@ -30,7 +30,6 @@ import { turnScheduler } from './driver/ticker.ts'
 import { SyncEmitter } from './emitter.ts'
 import { LeaderTasks } from './leader-tasks.ts'
 import { haltedError, LocalReplica } from './local-replica.ts'
-import { whyTooOld } from './membership/quorum.ts'
 import { handOver, leadAlone, MembershipChanges, newcomerAt, transferLeadership } from './peers/changes.ts'
 import { ClusterMembers } from './peers/cluster-members.ts'
 import { watchDivergence } from './peers/compare.ts'
@@ -42,7 +41,7 @@ import { ProgressReports } from './peers/progress-reports.ts'
 import type { ReplicaComponents } from './ports.ts'
 import { type FoundRows, Reader } from './reads.ts'
 import { serve } from './rpc-service.ts'
-import type { ProposeOptions, ReplicaInit } from './settings.ts'
+import type { ReplicaInit } from './settings.ts'
 import type { Key, Table } from './state-machine.ts'
 import type { AppliedEntry } from './state/apply-entry.ts'
 import { StatusWatch } from './status.ts'
@@ -117,7 +116,8 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     this.#serials = new Serials((reservation) => replica.orHalt(storage.reserveSerials(reservation)))
     this.#proposer = new Proposer(replica, clocks)
     this.#changes = new MembershipChanges(replica, clocks)
-    const own = { peerId: init.peerId, proposer: this.#proposer, codec: replica.codec, changes: this.#changes }
+    const { codec, peerset } = replica
+    const own = { peerId: init.peerId, proposer: this.#proposer, codec, peerset, changes: this.#changes }
     this.#forwarder = new Forwarder(rpc, scheduler, own)
     this.#requests = new Requests(replica, this.#serials, (...sent) => this.#forwarder.send(...sent))
     this.#reader = new Reader(replica, rpc)
@@ -187,15 +187,12 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
    * @throws {NoLeaderError} when there was no leader in time. Nothing was proposed.
    * @throws {OverloadedError} when too many commands wait. Nothing was proposed.
    * @throws {InvalidRequestError} when the command cannot be encoded or decoded. Nothing was proposed.
-   * @throws {RefusedError} when `prepare` has refused the command, or this peer was removed. Nothing was proposed.
+   * @throws {RefusedError} when `prepare` has refused the command, a member is too old for it, or this peer was
+   *   removed. Nothing was proposed.
    * @throws {CommitOutcomeUnknownError} when the command was proposed, but its outcome is unknown.
    */
-  async propose(command: Command, { signal, version = 1 }: ProposeOptions = {}): Promise<Committed<Outcome>> {
+  async propose(command: Command, { signal }: AbortOptions = {}): Promise<Committed<Outcome>> {
     this.#checkWritable()
-    // An older leader would not understand the command. The common version of the committed members never becomes
-    // lower.
-    const why = version === 1 ? null : whyTooOld(membershipOrNone(this.#replica.meta.membership).members, version)
-    if (why !== null) throw new RefusedError(why)
     return (await this.#requests.ask({ command }, signal)) as Committed<Outcome>
   }
 

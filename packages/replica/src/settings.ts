@@ -1,5 +1,5 @@
 /** Settings of a replica, each with its unit and its default. */
-import type { AbortOptions, MultiaddrText, PeerId } from '@pinset/interface'
+import type { MultiaddrText, PeerId } from '@pinset/interface'
 
 /** Where a new peer asks to be added. */
 export interface JoinInit {
@@ -122,14 +122,4 @@ export function timingOf(init: Pick<ReplicaInit, 'electionTimeoutMs' | 'heartbea
     electionTicks: Math.max(3, Math.round(electionTimeoutMs / tickMs)),
     heartbeatTicks: 2,
   }
-}
-
-/** The options of `Replica.propose`. */
-export interface ProposeOptions extends AbortOptions {
-  /**
-   * The `StateMachine.version` that has added this command. The call is refused until all members run that version.
-   *
-   * @default 1
-   */
-  readonly version?: number | undefined
 }

@@ -19,7 +19,8 @@ export interface Table<Value> {
   decode(bytes: Uint8Array, key: Uint8Array): Value
   /**
    * The entries of secondary indexes for a row. No two rows may have the same entry. Read them with
-   * `StateSnapshot.indexKeys`.
+   * `StateSnapshot.indexKeys`. `startReplica` builds the indexes again when the text of this function or
+   * `StateMachine.version` has changed. So increase the version if you change only a function that this one calls.
    */
   indexKeys?(value: Value): readonly IndexKey[]
   /**
@@ -67,6 +68,11 @@ export interface ApplyContext {
    * behind.
    */
   readonly timeMs: number
+  /**
+   * The `StateMachine.version` of the entry: the highest version that all members had when it was proposed. To change
+   * what a command does, keep the old behaviour for the old versions.
+   */
+  readonly version: number
   /** The members and settings at this index. */
   readonly membership: Membership
 }
@@ -94,12 +100,20 @@ export interface PrepareContext {
 export interface StateMachine<Command, Outcome> {
   readonly tables: readonly Table<unknown>[]
   /**
-   * Increase this number when a release adds or changes commands. A peer stops at an entry of a newer version than its
-   * own. See `ProposeOptions.version`.
+   * Increase this number when a release changes commands, rows or `apply`. A peer stops at an entry of a newer version
+   * than its own, and refuses a directory that a newer version has used.
    *
    * @default 1
    */
   readonly version?: number
+  /**
+   * The oldest `version` that can apply this command with all its fields. The leader refuses the command until all
+   * members run that version, and names the peers to upgrade. It gets commands before and after `prepare`.
+   *
+   * @default `version`, so an upgraded peer refuses all commands until the other members are upgraded too
+   * @param bytes - the encoded command.
+   */
+  versionOf?(command: Command, bytes: Uint8Array): number
   /** Returns a new buffer of at most 32 KiB. Throw to refuse an invalid command. */
   encode(command: Command): Uint8Array
   /**

@@ -248,15 +248,4 @@ describe('before the log', () => {
     const [first, second, third] = results.map(({ revision }) => revision)
     expect([second, third]).toEqual([first, (first ?? 0) + 1])
   })
-
-  it('a command of a new version is refused until all members run that version', async () => {
-    const write = { key: 'a', value: '1' }
-    const peer = await TestReplica.found()
-    await expect(peer.replica.propose(write, { version: 2 })).rejects.toThrow('needs a newer release')
-    await peer.stop()
-    await peer.start({ ...notes, version: 2 })
-    await expect.poll(() => peer.replica.propose(write, { version: 2 }), { timeout: 15_000 }).toBeDefined()
-    await peer.stop()
-    await expect(peer.start()).rejects.toThrow('a newer release')
-  })
 })

@@ -56,6 +56,7 @@ function changedState(storage: ReplicaStorage, change: (write: StateWrite) => St
         },
         get: (key) => state.get(key),
         getMany: (keys) => state.getMany(keys),
+        clearIndexes: () => state.clearIndexes(),
         write: (write, options) => state.write(change(write), options),
         snapshot: () => state.snapshot(),
       }

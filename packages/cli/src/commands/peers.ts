@@ -183,7 +183,8 @@ async function listPeers(context: Context): Promise<void> {
     { title: 'PINS', least: 12, cell: ({ pins }) => (pins === null ? '' : pinCountsText(pins)) },
     { title: 'FREE', least: 8, cell: ({ storage }) => (storage === null ? '' : bytesText(storage.freeBytes)) },
     { title: 'TAGS', least: 8, cell: remarks },
-    { title: 'ADDRESS', least: 26, cell: address },
+    { title: 'BUILD', least: 13, cell: ({ version }) => version },
+    { title: 'ADDRESS', least: 15, cell: address },
     { title: 'PEER ID', least: 8, cell: ({ id }) => id },
   ]
   await context.printTable(columns, (await Array.fromAsync(client.peers())).sort(byName))

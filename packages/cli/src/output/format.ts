@@ -72,6 +72,7 @@ export function peerText(peer: PeerInfo): string {
       ? []
       : [`  > Storage: ${bytesText(peer.storage.usedBytes)} used, ${bytesText(peer.storage.freeBytes)} free`]),
     ...(Object.keys(peer.tags).length === 0 ? [] : [`  > Tags: ${tagsText(peer.tags)}`]),
+    `  > Build: ${peer.version}`,
   )
 }
 

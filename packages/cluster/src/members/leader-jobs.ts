@@ -20,6 +20,10 @@ const result = z.object({
   nextMs: field.int(),
   problem: field.note(3 * MAX_PROBLEM_CHARACTERS),
 })
+const RESULTS = {
+  follows: declareCall('follows.results', z.null(), field.list(result, MAX_RESULTS)),
+  publications: declareCall('publications.results', z.null(), field.list(result, MAX_RESULTS)),
+}
 type Result = z.output<typeof result>
 /** By name. A new revision restarts the job, without a result. */
 type Rows = ReadonlyMap<string, { readonly revision: number }>
@@ -54,7 +58,7 @@ export class LeaderJobs implements Startable {
   constructor({ consensus, logger, rpc }: LeaderJobsComponents, init: LeaderJobsInit) {
     const { self, table } = init
     this.#init = { ...init, logger }
-    const results = declareCall(`${table}.results`, z.null(), field.list(result, MAX_RESULTS))
+    const results = RESULTS[table]
     let known: Rows = consensus[table]()
     const subscribe = (): (() => void)[] => [
       rpc.handle(results, async () => [...this.#results.values()]),

@@ -27,12 +27,6 @@ export const commandCodec = createCodec(
 /** A request, who has asked for it, and under which conditions. log.proto describes the fields. */
 export type PinsetCommand = ValueOf<typeof commandCodec>
 
-/**
- * The operation version of each request that version 1 did not have. The cluster refuses the request until all members
- * know that version. There is no such request yet; `docs/decisions/formats.md` says how to add one.
- */
-export const ADDED_IN_VERSION: Readonly<Partial<Record<PinsetRequest['kind'], number>>> = Object.freeze({})
-
 /** @throws {InvalidRequestError} an option is invalid. */
 export function toCommand(request: PinsetRequest, options: PinWriteOptions & PinManyOptions): PinsetCommand {
   const { idempotencyKey: key, actor = '', isNew = false, isUpload = false, ifNameUnchangedSince = null } = options

@@ -1,7 +1,8 @@
 /** Limits of the data in the log. */
+import { FORMAT_VERSION } from '@pinset/protocol'
 
 /** The highest operation version that this code can apply. Each peer tells it to the others in its member record. */
-export const OPERATION_VERSION = 1
+export const OPERATION_VERSION = FORMAT_VERSION
 
 /** For idempotency keys. All times are committed time. */
 export const IDEMPOTENCY_LIMITS = Object.freeze({

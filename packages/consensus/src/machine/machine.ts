@@ -1,5 +1,6 @@
 /** The pinset as a state machine: LogPin, LogUnpin, and the changes of users, domains and follows. */
 import { type PinRequest, type PinsetChange, RefusedError } from '@pinset/interface'
+import { neededVersion } from '@pinset/protocol'
 import type { PrepareContext, StateMachine } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
 
@@ -39,6 +40,7 @@ export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMa
   const { onChange = () => {} } = options
   return {
     version: OPERATION_VERSION,
+    versionOf: (_command, bytes) => neededVersion('PinsetCommand', bytes),
     tables: [
       PINS,
       TOTALS,

@@ -125,6 +125,8 @@ export interface StateStore {
    * Writes one atomic batch. With `sync`, this batch and all earlier ones are safely on disk when the promise resolves.
    */
   write(write: StateWrite, options: { readonly sync: boolean }): Promise<void>
+  /** Deletes the keys of all indexes, in several batches and without a sync. No write may run meanwhile. */
+  clearIndexes(): Promise<void>
   /**
    * Opens a view with all writes that have begun, also failed ones: a peer with a full disk stays readable. The caller
    * must close it.

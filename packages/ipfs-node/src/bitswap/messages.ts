@@ -1,6 +1,6 @@
 /** One message of Bitswap 1.2.0, https://specs.ipfs.tech/bitswap-protocol/. bitswap.proto describes the fields. */
 import { cidFromBytes } from '@pinset/model'
-import { countFields, createPlainCodec, pb } from '@pinset/protocol'
+import { countFields, createPlainCodec, pb, skipUnknownFields } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
 
 const MAX_CID_BYTES = 512
@@ -35,7 +35,7 @@ export interface BitswapMessage {
 /** Without zod, which would go on after the first wrong item. Any node on the internet can send these messages. */
 export const bitswapMessage = createPlainCodec(
   'a Bitswap message',
-  pb.BitswapMessage,
+  skipUnknownFields(pb.BitswapMessage),
   {
     decode: ({ wantList, blocks, presences }): BitswapMessage => ({
       wantList: wantList && {

@@ -1,6 +1,6 @@
 /** The messages of the DAG transfer. dag_transfer.proto explains them. */
 import { cidFromBytes } from '@pinset/model'
-import { createPlainCodec, pb, type ValueOf } from '@pinset/protocol'
+import { createPlainCodec, pb, skipUnknownFields, type ValueOf } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
 
 export const PROTOCOL = '/pinset/dag/1.0.0'
@@ -17,7 +17,7 @@ export type Request = ValueOf<typeof REQUEST>
 
 export const REQUEST = createPlainCodec(
   'a request for a DAG',
-  pb.DagRequest,
+  skipUnknownFields(pb.DagRequest),
   {
     decode: ({ wantsBlocks, cids, limit, acceptsReferrals }) => ({
       wantsBlocks,
@@ -32,7 +32,7 @@ export const REQUEST = createPlainCodec(
 
 export const MANIFEST = createPlainCodec(
   'the manifest of a DAG',
-  pb.DagManifest,
+  skipUnknownFields(pb.DagManifest),
   {
     decode: ({ cids, sizes }): readonly Listed[] => toCids(cids).map((cid, at) => ({ cid, size: sizes[at] ?? 0 })),
     encode: (blocks) => ({ cids: blocks.map(({ cid }) => cid.bytes), sizes: blocks.map(({ size }) => size) }),
@@ -40,7 +40,7 @@ export const MANIFEST = createPlainCodec(
   { maxBytes: MAX_LIST_BYTES },
 )
 
-export const BLOCKS = createPlainCodec('blocks of a DAG', pb.DagBlocks, {
+export const BLOCKS = createPlainCodec('blocks of a DAG', skipUnknownFields(pb.DagBlocks), {
   decode: ({ sizes, referrals, pending }) => ({ sizes, referrals, pending }),
   encode: (response) => response,
 })

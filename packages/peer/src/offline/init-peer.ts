@@ -20,7 +20,13 @@ import {
 import { createPinsetMachine, OPERATION_VERSION } from '@pinset/consensus'
 import { renamePath, restrictToOwner } from '@pinset/disk'
 import { InvalidRequestError, isErrno, type PeerId } from '@pinset/interface'
-import { foundCluster, type Founder, restoreBackup } from '@pinset/replica'
+import {
+  foundCluster,
+  type Founder,
+  checkDirectoryVersion,
+  raiseDirectoryVersion,
+  restoreBackup,
+} from '@pinset/replica'
 import { createStorage, LevelEnvironment, lockDirectory, readClusterFile } from '@pinset/storage'
 import { generateSecret, parseMultiaddr, parseSecret } from '@pinset/transport'
 import { randomUUID } from 'node:crypto'
@@ -130,6 +136,7 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
   }
   const exists = await hasPeer(directory.path)
   if (options.ifMissing === true && exists) {
+    await checkDirectoryVersion(directory.path, OPERATION_VERSION)
     const { peerId } = await readIdentity(directory)
     if (options.mode?.kind === 'join') await inviteAgain(directory, tokenToInvitation(options.mode.token))
     const nothing = { movedAside: null, keepsContent: false, replacedPeerId: null, ipfsHint: null }
@@ -163,6 +170,7 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
     const peerId = await build(dataDirectory(directory.building), made, mode)
     const movedAside = old.length === 0 ? null : await clear(directory, old, keepsContent)
     await install(directory, { ...made, isInPlace: made.isInPlace && !exists }, peerId)
+    await raiseDirectoryVersion(directory.path, OPERATION_VERSION)
     const advice = { ipfsHint: await ipfsHint(directory, made.config) }
     return { peerId, directory: directory.path, isNew: true, movedAside, keepsContent, replacedPeerId, ...advice }
   } catch (error) {

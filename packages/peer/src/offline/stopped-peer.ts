@@ -1,4 +1,6 @@
-import { LevelEnvironment, lockDirectory, openStorage, type Storage } from '@pinset/storage'
+import { OPERATION_VERSION } from '@pinset/consensus'
+import { lockForVersion } from '@pinset/replica'
+import { LevelEnvironment, openStorage, type Storage } from '@pinset/storage'
 
 import { atEnd } from '../at-end.ts'
 
@@ -8,7 +10,7 @@ import { atEnd } from '../at-end.ts'
  * @throws {LockedError} when the peer runs.
  */
 export async function openStoppedPeer(directory: string): Promise<{ readonly storage: Storage } & AsyncDisposable> {
-  const lock = await lockDirectory(directory)
+  const lock = await lockForVersion(directory, OPERATION_VERSION)
   try {
     const storage = await openStorage(new LevelEnvironment(directory), { mayReplace: false })
     const close = async (): Promise<void> => {

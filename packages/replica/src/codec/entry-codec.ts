@@ -5,7 +5,7 @@
  * version is an `UpgradeRequiredError`. It is never skipped.
  */
 import { CorruptError, InvalidRequestError, messageOf } from '@pinset/interface'
-import { createCodec, field, pb } from '@pinset/protocol'
+import { createCodec, field, pb, skipUnknownFields } from '@pinset/protocol'
 import type { Entry } from '@pinset/raft'
 import * as z from 'zod'
 
@@ -56,7 +56,7 @@ export const commandGroup = origin
 
 const maxBatch = { maxBytes: maxBatchBytes }
 const header = z.object({ version: field.int({ min: 1 }) })
-const versionOnly = createCodec('batch', pb.BatchHeader, header, maxBatch)
+const versionOnly = createCodec('batch', skipUnknownFields(pb.BatchHeader), header, maxBatch)
 export const batch = createCodec(
   'batch',
   pb.Batch,
@@ -66,13 +66,13 @@ export const batch = createCodec(
 
 /** Encodes and decodes the entries of one state machine. */
 export class EntryCodec<Command> {
-  readonly #machine: Pick<StateMachine<Command, unknown>, 'encode' | 'decode'>
+  readonly #machine: Pick<StateMachine<Command, unknown>, 'encode' | 'decode' | 'versionOf'>
   /** The highest version that this peer can apply. */
   readonly version: number
   /** Entries that are decoded but not applied yet, by their data. So no entry is decoded twice. */
   readonly #decoded = new WeakMap<Uint8Array, EntryContent<Command>>()
 
-  constructor(machine: Pick<StateMachine<Command, unknown>, 'encode' | 'decode' | 'version'>) {
+  constructor(machine: Pick<StateMachine<Command, unknown>, 'encode' | 'decode' | 'version' | 'versionOf'>) {
     this.#machine = machine
     this.version = machine.version ?? 1
   }
@@ -96,6 +96,22 @@ export class EntryCodec<Command> {
     } catch (cause) {
       throw new InvalidRequestError(messageOf(cause), { cause })
     }
+  }
+
+  /**
+   * See `StateMachine.versionOf`.
+   *
+   * @throws {InvalidRequestError} when the state machine throws, or names a version that it does not have.
+   */
+  versionOf(command: Command, bytes: Uint8Array): number {
+    let needed: number
+    try {
+      needed = this.#machine.versionOf?.(command, bytes) ?? this.version
+    } catch (cause) {
+      throw new InvalidRequestError(messageOf(cause), { cause })
+    }
+    if (needed <= this.version) return needed
+    throw new InvalidRequestError(`the command needs version ${needed}; increase the version of the state machine`)
   }
 
   /**

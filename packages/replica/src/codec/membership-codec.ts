@@ -5,7 +5,7 @@
  * version wrote; it needs that version to apply the entry.
  */
 import { EVERYWHERE, INVITATION_LIMITS, type Member, type Membership, NO_MEMBERS } from '@pinset/interface'
-import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import { createCodec, field, pb, skipUnknownFields, type ValueOf } from '@pinset/protocol'
 import type { RaftMembership } from '@pinset/raft'
 import * as z from 'zod'
 
@@ -45,7 +45,7 @@ export const invitation = z.object({
   used: z.object({ by: memberName, atMs: timeMs }).nullable(),
 })
 
-/** These fields are the same in every version. */
+/** Every version has these fields. */
 const content = z
   .object({
     members,
@@ -81,10 +81,10 @@ export interface MembershipEntry {
 }
 
 const encodedEntry = createCodec('membership', pb.MembershipEntry, content.safeExtend({ version, cause }))
-const membershipOnly = createCodec('membership', pb.MembershipEntry, content)
+const membershipOnly = createCodec('membership', skipUnknownFields(pb.MembershipEntry), content)
 const versionOnly = createCodec(
   'membership',
-  pb.MembershipEntry,
+  skipUnknownFields(pb.MembershipEntry),
   z.object({ version, cause: z.object({ op: field.int({ min: 1 }) }) }),
 )
 

@@ -4,7 +4,7 @@
  * Every request and response is checked completely when it is decoded.
  */
 import { OBSTACLE_KINDS } from '@pinset/interface'
-import { createCodec, declareCall, field, pb, type ValueOf } from '@pinset/protocol'
+import { createCodec, declareCall, field, pb, skipUnknownFields, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
 
 import { commandGroup } from './entry-codec.ts'
@@ -48,7 +48,7 @@ const propose = {
   name: 'consensus.propose',
   policy: 'member',
   request: createCodec('propose', pb.CommandGroup, commandGroup, { maxBytes: LOG_LIMITS.maxBatchBytes }),
-  response: createCodec('propose', pb.ProposeResponse, field.single('responses', responses)),
+  response: createCodec('propose', skipUnknownFields(pb.ProposeResponse), field.single('responses', responses)),
   timeoutMs: 15_000,
 } as const
 

@@ -1,5 +1,5 @@
 /** Counts voters: how many must respond, and whether the others are enough without a certain one. */
-import type { ClusterStatus, Member, PeerId, Progress } from '@pinset/interface'
+import { type ClusterStatus, type Member, type PeerId, type Progress, RefusedError } from '@pinset/interface'
 import { isWorking, nameOf, obstacleTexts } from '@pinset/model'
 
 type Observed = Pick<Progress, 'reachable' | 'obstacle'>
@@ -40,6 +40,12 @@ export function whyTooOld(members: readonly Member[], version: number): string |
     .sort()
   if (old.length === 0) return null
   return `nothing was changed: this request needs a newer release of Pinset on ${old.join(' and ')}; upgrade it there, or remove that peer`
+}
+
+/** @throws {RefusedError} when a member lacks this operation version. The message names the peers to upgrade. */
+export function checkMembersKnow(members: readonly Member[], version: number): void {
+  const why = version === 1 ? null : whyTooOld(members, version)
+  if (why !== null) throw new RefusedError(why)
 }
 
 /** The operation version that the leader uses: the highest one that all members know. It never becomes lower. */

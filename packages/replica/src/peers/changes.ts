@@ -14,6 +14,7 @@ import {
   type StreamIdentity,
   toError,
 } from '@pinset/interface'
+import { neededVersion } from '@pinset/protocol'
 
 import type { RequestId } from '../codec/fields.ts'
 import { type MembershipChange, type Newcomer } from '../codec/membership-change.ts'
@@ -22,7 +23,7 @@ import { errorToResponse, type LeaderResponse } from '../codec/rpc-messages.ts'
 import type { Dropped } from '../driver/inbox.ts'
 import type { LocalReplica } from '../local-replica.ts'
 import { encodeChange, type MembershipDecision, nextMembership } from '../membership/next-membership.ts'
-import { agreedVersion, whyNeeded } from '../membership/quorum.ts'
+import { agreedVersion, checkMembersKnow, whyNeeded } from '../membership/quorum.ts'
 import { votersOf } from '../membership/voters.ts'
 import { delay, type WaitOptions } from '../waiting.ts'
 import type { MemberClocks } from './member-clocks.ts'
@@ -179,7 +180,14 @@ export class MembershipChanges {
     requestId: RequestId,
   ): Promise<Dropped | null> {
     const cause = { requestId, timeMs: this.#clocks.nowMs() }
-    const data = encodeChange(decision, cause, Math.min(this.#replica.codec.version, agreedVersion(membership.members)))
+    const { codec, meta } = this.#replica
+    const data = encodeChange(decision, cause, Math.min(codec.version, agreedVersion(membership.members)))
+
+    // All members can read the present entry. They report the version of their state machine, which need not count as
+    // the formats do. So only a member with the version of this leader certainly knows a newer format.
+    const hasNewerFormat = neededVersion('MembershipEntry', data) > neededVersion('MembershipEntry', meta.membership)
+    if (hasNewerFormat) checkMembersKnow(membership.members, codec.version)
+
     return new Promise((resolve) => {
       this.#replica.driver.proposeMembership(data, index, { done: () => resolve(null), dropped: resolve })
     })

@@ -14,7 +14,7 @@ import {
   type StateSnapshot,
   TABLE_NAME,
 } from '@pinset/interface'
-import { createCodec, field, pb, stateMeta } from '@pinset/protocol'
+import { createCodec, field, pb, skipUnknownFields, stateMeta } from '@pinset/protocol'
 import type { SnapshotMeta } from '@pinset/raft'
 import { crc32 } from 'node:zlib'
 import * as z from 'zod'
@@ -52,7 +52,7 @@ const rows = createCodec(
 const chunkKind = field.word(pb.SnapshotChunk.Kind)
 const header = z.object({ version: field.int() })
 const maxChunk = { maxBytes: SNAPSHOT_LIMITS.maxChunkBytes }
-const versionOnly = createCodec('snapshot chunk', pb.SnapshotChunkHeader, header, maxChunk)
+const versionOnly = createCodec('snapshot chunk', skipUnknownFields(pb.SnapshotChunkHeader), header, maxChunk)
 const chunkMessage = createCodec(
   'snapshot chunk',
   pb.SnapshotChunk,

@@ -1,6 +1,6 @@
 /** Opens what a replica keeps in its directory. The caller has locked the directory. */
 import type { Logger } from '@pinset/interface'
-import { type LevelEnvironment, openStorage, StateFile, type Storage } from '@pinset/storage'
+import { openStorage, StateFile, type Storage } from '@pinset/storage'
 import type { AddressBook } from '@pinset/transport'
 import { randomInt } from 'node:crypto'
 import { join } from 'node:path'
@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import type { Clock } from '../ports.ts'
 import { repeat } from '../waiting.ts'
 import { openAddressBook } from './address-book.ts'
+import { type DirectoryComponents, updateIndexes } from './indexes.ts'
 import { startSteadyClock } from './steady-clock.ts'
 import type { Owned } from './stop-all.ts'
 
@@ -35,7 +36,7 @@ export interface OpenedDirectory {
 
 /** @param owned - gets each opened part. The caller stops them, also if a later part fails. */
 export async function openDirectory(
-  { environment, logger }: { readonly environment: LevelEnvironment; readonly logger: Logger },
+  { environment, logger, machine }: DirectoryComponents,
   owned: Owned,
 ): Promise<OpenedDirectory> {
   const storage = await openStorage(environment)
@@ -46,6 +47,7 @@ export async function openDirectory(
       { reason: storage.setAside, formerDatabase: join(environment.location, 'consensus.set-aside') },
     )
   }
+  await updateIndexes({ environment, logger, machine }, storage.state)
   owned.push(startDiskCheck(storage, logger))
   const time = {
     file: new StateFile({ environment, logger }, 'clock.json'),

@@ -8,7 +8,7 @@ import {
   type PeerId,
   silentLogger,
 } from '@pinset/interface'
-import { createStorage, hasStorage, LevelEnvironment, lockDirectory, readClusterFile } from '@pinset/storage'
+import { createStorage, hasStorage, LevelEnvironment, readClusterFile } from '@pinset/storage'
 import {
   createTransport,
   parseAnyMultiaddr,
@@ -24,8 +24,10 @@ import type { ReplicaComponents } from '../ports.ts'
 import { Replica } from '../replica.ts'
 import { type JoinInit, type ReplicaInit, timingOf } from '../settings.ts'
 import type { StateMachine } from '../state-machine.ts'
+import { lockForVersion } from './directory-version.ts'
 import { foundIfEmpty } from './found.ts'
 import { claimDirectory, openKey } from './identity.ts'
+import type { StoredMachine } from './indexes.ts'
 import { openDirectory } from './open-directory.ts'
 import { parsePreparedSecret } from './prepared-secret.ts'
 import { type Owned, stopAll } from './stop-all.ts'
@@ -93,8 +95,8 @@ export interface RunningNode<Node> {
 
 /** Makes a kind of replica, such as `PinsetConsensus`. */
 export interface NodeFactory<Node> {
-  /** See `StateMachine.version`. */
-  readonly version: number
+  /** The tables and the version of the node's state machine. */
+  readonly machine: StoredMachine
   create(components: Omit<ReplicaComponents, 'machine'>, init: ReplicaInit): Node
 }
 
@@ -117,6 +119,7 @@ const CONSOLE: Logger = { ...silentLogger, warn: console.warn, error: console.er
  *   await node.stop()
  *
  * @throws {InvalidRequestError} when an option is wrong, or the directory belongs to another node.
+ * @throws {UpgradeRequiredError} when a newer release has used the directory. Nothing was changed.
  * @throws {LockedError} when another node uses the directory.
  * @throws {CorruptError} when the database is damaged, and no other member can replace it.
  */
@@ -125,7 +128,7 @@ export async function startReplica<Command, Outcome>(
 ): Promise<RunningNode<Replica<Command, Outcome>>> {
   const { machine } = options
   return await startNode(options, {
-    version: machine.version ?? 1,
+    machine,
     create: (components, init) => new Replica({ ...components, machine }, init),
   })
 }
@@ -139,19 +142,21 @@ export async function startNode<Node extends StartableNode>(
   const prepared = parsePreparedSecret(options.secret)
   const join = mode.kind === 'join' ? parseJoin(mode.addresses, prepared.ticket, options) : null
   const { electionTimeoutMs } = timingOf(options)
+  const { machine } = factory
+  const { version = 1 } = machine
   const owned: Owned = []
   try {
-    const lock = await lockDirectory(directory)
+    const lock = await lockForVersion(directory, version)
     owned.push(() => lock.release())
     const environment = new LevelEnvironment(directory)
     const { peerId, ...network } = await openIdentity(environment, options)
     if (!(await hasStorage(environment))) await createStorage(environment, { storageId: randomUUID(), cluster: null })
     // A node that knows its cluster need not open its database twice.
     if (mode.kind === 'found' && (await readClusterFile(environment)) === null) {
-      await foundIfEmpty(environment, { peerId, name, site, supportedVersion: factory.version }, prepared)
+      await foundIfEmpty(environment, { peerId, name, site, supportedVersion: version }, prepared)
     }
 
-    const { addressBook, random, ...parts } = await openDirectory({ environment, logger }, owned)
+    const { addressBook, random, ...parts } = await openDirectory({ environment, logger, machine }, owned)
     const secrets = [prepared.secret]
     // The address book has only TCP addresses.
     const known = 'libp2p' in network ? {} : { addressBook }

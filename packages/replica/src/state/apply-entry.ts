@@ -96,7 +96,9 @@ export function applyEntry<Command, Outcome>(
     operationVersion: Math.max(before.operationVersion, content.kind === 'noop' ? 0 : content.version),
   }
   if (content.kind !== 'operations') return { index, groups: [], membership: isMembership ? content : null }
-  const context = { rows: state, index, timeMs: content.timeMs, membership: membershipOrNone(before.membership) }
+
+  const { timeMs, version } = content
+  const context = { rows: state, index, timeMs, version, membership: membershipOrNone(before.membership) }
   const groups = content.groups.map((group) => [group, applyGroup(machine, group, context)] as const)
   return { index, groups, membership: null }
 }

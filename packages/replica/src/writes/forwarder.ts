@@ -2,13 +2,15 @@
  * Passes requests to the leader. If another peer leads, one call contains all requests that wait, and only a few calls
  * run at a time.
  */
-import { type PeerId, type Rpc, toError } from '@pinset/interface'
+import { InvalidRequestError, type PeerId, RefusedError, type Rpc, toError } from '@pinset/interface'
 
 import type { EntryCodec } from '../codec/entry-codec.ts'
 import type { RequestId } from '../codec/fields.ts'
 import { LOG_LIMITS } from '../codec/limits.ts'
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import { errorToResponse, type LeaderResponse } from '../codec/rpc-messages.ts'
+import type { Peerset } from '../membership/peerset.ts'
+import { checkMembersKnow, whyTooOld } from '../membership/quorum.ts'
 import type { MembershipChanges } from '../peers/changes.ts'
 import type { Scheduler } from '../ports.ts'
 import { type Proposer, toGroup } from './proposer.ts'
@@ -27,7 +29,8 @@ interface Waiting {
 interface Own<Command> {
   readonly peerId: PeerId
   readonly proposer: Pick<Proposer<Command>, 'submit'>
-  readonly codec: Pick<EntryCodec<Command>, 'encodeCommand'>
+  readonly codec: Pick<EntryCodec<Command>, 'encodeCommand' | 'version' | 'versionOf'>
+  readonly peerset: Pick<Peerset, 'newest'>
   readonly changes: Pick<MembershipChanges, 'make'>
 }
 
@@ -49,7 +52,7 @@ export class Forwarder<Command> {
   }
 
   send(leader: PeerId, request: Sent<Command>, respond: (response: LeaderResponse) => void): void {
-    const { peerId, proposer, codec, changes } = this.#own
+    const { peerId, proposer, codec, changes, peerset } = this.#own
     if (leader === peerId) {
       if ('change' in request) void changes.make(request.change, request.requestId).then(respond)
       else proposer.submit(request, respond)
@@ -59,12 +62,15 @@ export class Forwarder<Command> {
     if ('change' in request) {
       const { signal } = this.#ending
       this.#rpc.call(leader, CONSENSUS_METHODS.changeMembership, request, { signal }).then(respond, (err: unknown) => {
-        respond(errorToResponse(toError(err)))
+        respond(errorToResponse(this.#explainFailedChange(leader, toError(err))))
       })
       return
     }
     try {
-      this.#waiting.push({ requestId: request.requestId, encoded: codec.encodeCommand(request.command), respond })
+      const encoded = codec.encodeCommand(request.command)
+      // An older leader cannot know which version the command needs, and its `decode` may drop a field.
+      checkMembersKnow(peerset.newest.membership.members, codec.versionOf(request.command, encoded))
+      this.#waiting.push({ requestId: request.requestId, encoded, respond })
     } catch (err) {
       respond(errorToResponse(toError(err)))
       return
@@ -76,6 +82,18 @@ export class Forwarder<Command> {
   close(): void {
     this.#ending.abort()
     for (const { respond } of this.#waiting.splice(0)) respond({ kind: 'not-now', detail: 'the leader has changed' })
+  }
+
+  /** An older leader refuses a change that it cannot decode, but cannot name the peers to upgrade. */
+  #explainFailedChange(leader: PeerId, error: Error): Error {
+    const { codec, peerset } = this.#own
+    const { members } = peerset.newest.membership
+    const isOlder = members.some(
+      ({ peerId, supportedVersion }) => peerId === leader && supportedVersion < codec.version,
+    )
+    if (!isOlder || !(error instanceof InvalidRequestError)) return error
+
+    return new RefusedError(`${whyTooOld(members, codec.version)} (${error.message})`, { cause: error })
   }
 
   /** The callers send their requests again, to the new leader. */

@@ -11,7 +11,7 @@ import type { CommandGroup } from '../codec/entry-codec.ts'
 import type { RequestId } from '../codec/fields.ts'
 import { errorToResponse, type LeaderResponse, type ProposedCommand } from '../codec/rpc-messages.ts'
 import type { LocalReplica } from '../local-replica.ts'
-import { agreedVersion } from '../membership/quorum.ts'
+import { agreedVersion, checkMembersKnow } from '../membership/quorum.ts'
 import type { MemberClocks } from '../peers/member-clocks.ts'
 import type { Key, PrepareContext, Table } from '../state-machine.ts'
 import { toId } from '../state/applied-state.ts'
@@ -23,6 +23,8 @@ interface Taken<Command> {
   /** Decoded from `bytes`, as on every other peer. */
   readonly command: Command
   readonly bytes: Uint8Array
+  /** Every member needs this version to apply the command. */
+  readonly version: number
   readonly keys: readonly string[]
   readonly respond: Respond
 }
@@ -167,7 +169,7 @@ export class Proposer<Command> {
         `a key of the table ${table.name} has ${id.length} bytes; at most ${MAX_KEY_BYTES} fit`,
       )
     })
-    this.#waiting.push({ requestId, command, bytes, keys, respond })
+    this.#waiting.push({ requestId, command, bytes, version: codec.versionOf(command, bytes), keys, respond })
     this.#waitingBytes += bytes.length + COMMAND_OVERHEAD_BYTES
   }
 
@@ -176,8 +178,23 @@ export class Proposer<Command> {
     const { driver } = this.#replica
     if (this.#submitted.length > 0) this.#prepareSubmitted()
     while (this.#waiting.length > 0 && (driver.persisterFree || this.#waitingBytes >= MAX_ENTRY_BYTES)) {
-      this.#propose(this.#nextEntry())
+      const taken = this.#refuseTooNew(this.#nextEntry())
+      if (taken.length > 0) this.#propose(taken)
     }
+  }
+
+  /** Returns the commands that all members can apply. The members may have changed while the commands waited. */
+  #refuseTooNew(taken: readonly Taken<Command>[]): readonly Taken<Command>[] {
+    const { members } = this.#replica.peerset.newest.membership
+    return taken.filter(({ version, respond }) => {
+      try {
+        checkMembersKnow(members, version)
+        return true
+      } catch (err) {
+        respond(toRefusal(err))
+        return false
+      }
+    })
   }
 
   #nextEntry(): readonly Taken<Command>[] {

@@ -43,6 +43,10 @@ export class MemoryStateStore implements StateStore {
     this.meta = meta
   }
 
+  async clearIndexes(): Promise<void> {
+    this.index.clear()
+  }
+
   ordered(): readonly Row[] {
     return [...this.rows.values()].sort(compareRowKeys)
   }

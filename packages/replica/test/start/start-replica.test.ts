@@ -2,7 +2,7 @@ import { CommitOutcomeUnknownError, InvalidRequestError, LockedError, silentLogg
 import { createNode } from '@pinset/libp2p'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -58,6 +58,39 @@ describe('startReplica()', () => {
     expect([second.peerId, second.replica.status().clusterId]).toEqual([first.peerId, clusterId])
     expect((await second.replica.propose(3)).outcome).toBe(5)
     expect((await stat(join(directory, 'replica.json'))).mode & 0o777).toBe(reportedMode(0o600))
+  })
+
+  it('builds a new or changed index, and deletes the old keys', async () => {
+    const directory = await newDirectory()
+    const first = await start(directory)
+    await first.replica.propose(2)
+    await first.stop()
+
+    const keysWith = async (table: Table<number>): Promise<number[]> => {
+      const node = await start(directory, { machine: { ...machine, tables: [table] } })
+      const view = await node.replica.view()
+      const keys = await Array.fromAsync(view.indexKeys({ index: 'sum' }))
+      await view.close()
+      await node.stop()
+      return [...Buffer.concat(keys.flat())]
+    }
+    expect(await keysWith({ ...sums, indexKeys: (sum) => [{ index: 'sum', key: Uint8Array.of(sum) }] })).toEqual([2])
+    expect(await keysWith({ ...sums, indexKeys: (sum) => [{ index: 'sum', key: Uint8Array.of(-sum) }] })).toEqual([254])
+    expect(await keysWith(sums)).toEqual([])
+  })
+
+  it('refuses the directory of a newer release, and changes nothing in it', async () => {
+    const directory = await newDirectory()
+    const newer = await start(directory, { machine: { ...machine, version: 2 } })
+    await newer.stop()
+    const listFiles = async (): Promise<unknown> => {
+      const names = await readdir(directory, { recursive: true })
+      return await Promise.all(names.map(async (name) => [name, (await stat(join(directory, name))).ctimeMs]))
+    }
+
+    const before = await listFiles()
+    await expect(start(directory)).rejects.toThrow('a newer release')
+    expect(await listFiles()).toEqual(before)
   })
 
   it('applies the command that has halted a node when the corrected program starts', async () => {

@@ -14,7 +14,7 @@ describe('Forwarder', () => {
     const own = {
       peerId: peer('a'),
       proposer: { submit: nobody },
-      codec: new EntryCodec(notes),
+      peerset: { newest: { index: 0, membership: NO_MEMBERS } }, codec: new EntryCodec(notes),
       changes: { make: nobody },
     }
     const forwarder = new Forwarder({ call: nobody }, { schedule: () => {} }, own)

@@ -13,6 +13,7 @@ import type {
 } from '../key-value.ts'
 import { checkFormat } from '../record/format.ts'
 import {
+  ALL_INDEX_KEYS,
   META_KEY,
   decodeMeta,
   decodeRow,
@@ -113,6 +114,18 @@ export class StateDatabase implements StateStore {
     }
     this.#unwritten.delete(batch)
     if (options.sync) this.#durableAppliedIndex = Math.max(this.#durableAppliedIndex, meta.appliedIndex)
+  }
+
+  async clearIndexes(): Promise<void> {
+    const toDelete = ({ key }: KeyValue): BatchOperation => ({ kind: 'delete', key })
+    for await (const deletes of this.#decode(() => this.#store.range(ALL_INDEX_KEYS), toDelete)) {
+      this.#failStop.check()
+      try {
+        await this.#store.batch(deletes, { sync: false })
+      } catch (err) {
+        throw this.#failStop.writeFailed('the indexes', err)
+      }
+    }
   }
 
   async snapshot(): Promise<StateSnapshot> {

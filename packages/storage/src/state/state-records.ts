@@ -59,6 +59,8 @@ export function withoutName(key: Uint8Array): Uint8Array {
   return key.subarray(key.indexOf(0) + 1)
 }
 
+export const ALL_INDEX_KEYS: KeyRange = { gte: Uint8Array.of(INDEX_PREFIX), lt: Uint8Array.of(INDEX_PREFIX + 1) }
+
 /** Not empty: see findings/classic-level-empty-values-keep-memory.sh. */
 const INDEX_VALUE = Uint8Array.of(0)
 

@@ -1,5 +1,5 @@
 /** The first frame of every stream, in both directions. */
-import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import { createCodec, field, pb, skipUnknownFields, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
 
 const hello = z.object({
@@ -13,9 +13,9 @@ const hello = z.object({
 /** transport.proto describes the fields. */
 export type Hello = ValueOf<typeof hello>
 
-export const helloFrame = createCodec('the first frame', pb.Hello, hello)
+export const helloFrame = createCodec('the first frame', skipUnknownFields(pb.Hello), hello)
 export const helloResponseFrame = createCodec(
   'the response to the first frame',
-  pb.HelloResponse,
+  skipUnknownFields(pb.HelloResponse),
   z.object({ hello, refusal: field.note(2048), isDuplicate: z.boolean() }),
 )

@@ -3,7 +3,7 @@
  * is authenticated.
  */
 import { CorruptError, type LinkReport, type PeerId } from '@pinset/interface'
-import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import { createCodec, field, pb, skipUnknownFields, type ValueOf } from '@pinset/protocol'
 import type { Entry, InstallSnapshot, Message, NodeId } from '@pinset/raft'
 import * as z from 'zod'
 
@@ -27,7 +27,7 @@ const indirectLink = z.object({ peerId: field.peerId, relay: field.id<PeerId | '
 
 const raftFrame = createCodec(
   'a Raft frame',
-  pb.RaftFrame,
+  skipUnknownFields(pb.RaftFrame),
   field.oneof({
     keepAlive: field.empty,
     linkReport: z.object({ links: field.list(indirectLink, MAX_REPORTED_LINKS) }),

@@ -1,5 +1,5 @@
 /** The frames of an RPC stream after the handshake. Each method has its own codec for the body. */
-import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import { createCodec, field, pb, skipUnknownFields, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
 
 const uint32 = field.int({ max: 0xffff_ffff })
@@ -7,7 +7,7 @@ const name = field.text({ min: 1, max: 128 })
 
 export const rpcFrame = createCodec(
   'an RPC frame',
-  pb.RpcFrame,
+  skipUnknownFields(pb.RpcFrame),
   field.oneof({
     request: z.object({ id: uint32, method: name, timeoutMs: uint32, body: field.bytes() }),
     response: z.object({ id: uint32, body: field.bytes() }),

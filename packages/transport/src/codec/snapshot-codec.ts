@@ -1,5 +1,5 @@
 /** The frames of a snapshot stream after the handshake. */
-import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import { createCodec, field, pb, skipUnknownFields, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
 
 import { entryId } from './raft-codec.ts'
@@ -19,7 +19,7 @@ const install = z
 
 export const snapshotFrame = createCodec(
   'a snapshot frame',
-  pb.SnapshotFrame,
+  skipUnknownFields(pb.SnapshotFrame),
   field.oneof({
     working: field.empty,
     install,

@@ -1,0 +1,42 @@
+/**
+ * Checks that all stored and sent formats are as recorded. `npm run formats -- N` first records them as version N.
+ * docs/decisions/formats.md has the rules.
+ */
+import { join } from 'node:path'
+
+import { describeProtoFiles, findBreaks, readRecords, writeRecord } from './formats/records.ts'
+import { describeSchemas } from './formats/schemas.ts'
+
+const repository = join(import.meta.dirname, '..')
+const protocol = join(repository, 'packages', 'protocol')
+const records = readRecords(protocol)
+const newest = records.length
+const lines = [...new Set([...describeProtoFiles(protocol), ...(await describeSchemas(repository))])]
+
+function check(): string[] {
+  const recorded = records.flat()
+  const changes = [
+    ...recorded.filter((line) => !lines.includes(line)).map((line) => `- ${line}`),
+    ...lines.filter((line) => !recorded.includes(line)).map((line) => `+ ${line}`),
+  ]
+  if (changes.length === 0) return []
+
+  return [
+    ...changes,
+    `A format has changed without its version. Run \`npm run formats -- ${newest + 1}\`.`,
+    `Only if no cluster runs version ${newest} yet, you may run \`npm run formats -- ${newest}\` instead.`,
+  ]
+}
+
+function record(version: number): string[] {
+  if (version !== newest && version !== newest + 1) return [`Give the version ${newest} or ${newest + 1}.`]
+
+  const breaks = findBreaks(records.slice(0, version - 1), lines)
+  if (breaks.length === 0) writeRecord(protocol, version, lines)
+  return breaks
+}
+
+const [given] = process.argv.slice(2)
+const problems = given === undefined ? check() : record(Number(given))
+for (const problem of problems) process.stderr.write(`${problem}\n`)
+if (problems.length > 0) process.exitCode = 1
