@@ -3,6 +3,14 @@ import type { Mutant } from './mutant.ts'
 
 export const upgradeMutants: readonly Mutant[] = [
   {
+    id: 'c-upgrade-leader-takes-a-new-membership',
+    file: 'packages/replica/src/peers/changes.ts',
+    find: 'if (hasNewerFormat)',
+    replace: 'if (false)',
+    harm: 'A membership that old members cannot read blocks the log.',
+    test: { file: 'packages/replica/test/upgrades.test.ts', name: 'field of the membership' },
+  },
+  {
     id: 'c-upgrade-leader-takes-a-new-command',
     file: 'packages/replica/src/writes/proposer.ts',
     find: 'checkMembersKnow(members, version)',

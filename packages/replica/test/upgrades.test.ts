@@ -1,6 +1,7 @@
 /** Two releases of a program in one cluster. */
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 
+import { ADDITIONS } from '../../protocol/generated/messages.js'
 import { NOTES, notes, type NotesMachine } from './support/notes-machine.ts'
 import { TestReplica } from './support/test-replicas.ts'
 
@@ -41,6 +42,20 @@ describe('an upgrade', () => {
   it('the leader refuses what its own prepare has made new', async () => {
     const [, b] = await startMixed({ ...next, prepare: () => NEW })
     await expect(b.replica.propose(OLD)).rejects.toThrow('newer release')
+  })
+
+  it('the leader refuses a new field of the membership until all members know it', async () => {
+    // As if the newest record had added the field `visibility`.
+    const recorded = ADDITIONS['MembershipEntry']
+    ADDITIONS['MembershipEntry'] = { ...recorded, 10: { version: 1000, type: 'Visibility' } }
+    onTestFinished(() => void Object.assign(ADDITIONS, { MembershipEntry: recorded }))
+
+    const [a, b] = await startMixed(next)
+    const change = { kind: 'set-visibility', visibility: 'public' } as const
+    await expect(a.replica.changeSettings(change)).rejects.toThrow(`newer release of Pinset on ${b.peerId};`)
+
+    await upgrade(b, next)
+    await a.replica.changeSettings(change)
   })
 
   it('every command counts as new without versionOf', async () => {

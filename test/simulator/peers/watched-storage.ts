@@ -105,6 +105,7 @@ export class WatchedStorage implements ReplicaStorage {
         await inner.write(write, options)
         if (options.sync) this.#look(() => states.synced(write.meta))
       },
+      clearIndexes: () => inner.clearIndexes(),
       snapshot: () => inner.snapshot(),
     }
   }

@@ -1,3 +1,4 @@
+import { NO_MEMBERS } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { EntryCodec } from '../../src/codec/entry-codec.ts'
@@ -14,7 +15,8 @@ describe('Forwarder', () => {
     const own = {
       peerId: peer('a'),
       proposer: { submit: nobody },
-      peerset: { newest: { index: 0, membership: NO_MEMBERS } }, codec: new EntryCodec(notes),
+      peerset: { newest: { index: 0, membership: NO_MEMBERS } },
+      codec: new EntryCodec(notes),
       changes: { make: nobody },
     }
     const forwarder = new Forwarder({ call: nobody }, { schedule: () => {} }, own)
