@@ -35,7 +35,7 @@ async function expectRefusals(peer: TestPeer, oldPeers: string): Promise<void> {
     // The members learn of an upgrade a moment after the start.
     const { stderr } = await until(`${command.join(' ')} names ${oldPeers}`, async () => {
       const result = await peer.cli(...command)
-      if (result.code !== 0) expect(result.stderr).toContain(refusal)
+      if (result.code !== 0 && !result.stderr.includes(refusal)) throw new Error(result.stderr)
       return result
     })
     expect(stderr).toContain(refusal)

@@ -72,7 +72,7 @@ describe('startReplica()', () => {
       const keys = await Array.fromAsync(view.indexKeys({ index: 'sum' }))
       await view.close()
       await node.stop()
-      return [...Buffer.concat(keys.flat())]
+      return Array.from(Buffer.concat(keys.flat()))
     }
     expect(await keysWith({ ...sums, indexKeys: (sum) => [{ index: 'sum', key: Uint8Array.of(sum) }] })).toEqual([2])
     expect(await keysWith({ ...sums, indexKeys: (sum) => [{ index: 'sum', key: Uint8Array.of(-sum) }] })).toEqual([254])
