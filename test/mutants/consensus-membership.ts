@@ -1,5 +1,5 @@
-import { promoteUncompared } from './different-states.ts'
 /** Mutants of consensus: joining, promotion, removal, and comparing the states of members. */
+import { promoteUncompared } from './different-states.ts'
 import type { Mutant, NamedTest } from './mutant.ts'
 
 const replica = 'packages/replica/src'

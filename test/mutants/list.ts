@@ -24,6 +24,7 @@ import { soundLogMutants } from './sound-log.ts'
 import { storageFailureMutants } from './storage-failures.ts'
 import { storageMutants } from './storage.ts'
 import { transportMutants } from './transport.ts'
+import { upgradeMutants } from './upgrades.ts'
 import { userMutants } from './users.ts'
 
 export const mutants: readonly Mutant[] = [
@@ -41,6 +42,7 @@ export const mutants: readonly Mutant[] = [
   ...differentStateMutants,
   ...pinMutants,
   ...requestMutants,
+  ...upgradeMutants,
   ...userMutants,
   ...releaseMutants,
   ...reconciliationMutants,

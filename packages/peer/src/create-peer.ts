@@ -17,7 +17,7 @@ import {
   releaseOldVersions,
 } from '@pinset/cluster'
 import { type Config, OFF } from '@pinset/config'
-import { type Admit, PinsetConsensus } from '@pinset/consensus'
+import { type Admit, createPinsetMachine, PinsetConsensus } from '@pinset/consensus'
 import type { Cluster, IpfsRpc, LeaderTask, Logger, PeerId, PublicRouting } from '@pinset/interface'
 import { BuiltInConnector, KuboConnector } from '@pinset/ipfs-connector'
 import { isAllocatedTo, parseDuration } from '@pinset/model'
@@ -110,7 +110,7 @@ export async function createPeer(options: CreatePeerOptions, owned: Owned, signa
     onSync: (durationMs) => counters.diskSynced(durationMs),
     logger,
   })
-  const opened = await openDirectory({ environment, logger }, owned)
+  const opened = await openDirectory({ environment, logger, machine: createPinsetMachine() }, owned)
   const { storage, clock, steadyMs, random } = opened
   const { transport, joining, start } = await openNetwork(options, opened, () => ended.resolve('founds'), owned)
   const network = {

@@ -5,7 +5,7 @@
  * version wrote; it needs that version to apply the entry.
  */
 import { EVERYWHERE, INVITATION_LIMITS, type Member, type Membership, NO_MEMBERS } from '@pinset/interface'
-import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import { createCodec, field, pb, skipUnknownFields, type ValueOf } from '@pinset/protocol'
 import type { RaftMembership } from '@pinset/raft'
 import * as z from 'zod'
 
@@ -52,7 +52,7 @@ export const voucher = z.object({ signer: peerId, index: field.int(), publicKey:
 export type Voucher = ValueOf<typeof voucher>
 const voucherList = field.list(voucher, LOG_LIMITS.maxVouchers)
 
-/** These fields are the same in every version. */
+/** Every version has these fields. */
 const content = z
   .object({
     members,
@@ -94,11 +94,15 @@ const encodedEntry = createCodec(
   pb.MembershipEntry,
   content.safeExtend({ version, cause, vouchers: voucherList }),
 )
-const vouchersOnly = createCodec('membership', pb.MembershipEntry, z.object({ vouchers: voucherList }))
-const membershipOnly = createCodec('membership', pb.MembershipEntry, content)
+const vouchersOnly = createCodec(
+  'membership',
+  skipUnknownFields(pb.MembershipEntry),
+  z.object({ vouchers: voucherList }),
+)
+const membershipOnly = createCodec('membership', skipUnknownFields(pb.MembershipEntry), content)
 const versionOnly = createCodec(
   'membership',
-  pb.MembershipEntry,
+  skipUnknownFields(pb.MembershipEntry),
   z.object({ version, cause: z.object({ op: field.int({ min: 1 }) }) }),
 )
 
