@@ -91,7 +91,10 @@ describe('peers with different states', () => {
       expect((await peer.fetch('/ready')).status).toBe(503)
       expect((await peer.fetch('/allocations')).ok).toBe(true)
     }
-    expect((await kept.cli('cluster', 'status')).stdout).toContain('pinset peers vote NAME off')
+    const { stdout } = await kept.cli('cluster', 'status')
+    expect(stdout).toContain('pinset peers vote NAME off')
+    expect(stdout).toContain('2 of 2 voters reachable')
+    expect(JSON.stringify(await other.cli('ipfs', 'gc', '--local'))).toContain('deletes no content')
 
     await kept.must('peers', 'vote', other.name, 'off')
     await cluster.agree()

@@ -1,5 +1,5 @@
 /** A peer whose database may have lost what the peer had confirmed makes another one, and joins its cluster again. */
-import { DataLossError } from '@pinset/interface'
+import { DamagedStateError } from '@pinset/interface'
 import { afterEach, describe, expect, it } from 'vitest'
 
 import { cidOf, namesIn, requestOf, TestCluster, until, votersOf, type TestPeer } from './support/test-cluster.ts'
@@ -60,7 +60,6 @@ describe('a peer of three that has lost data', () => {
     ['an entry of the log', flipLastEntry],
     ['term and vote', ({ disk }: TestPeer) => disk.flipByte(LOG, Uint8Array.of(1), 5)],
     ['the identity', ({ disk }: TestPeer) => disk.flipByte(LOG, Uint8Array.of(3), 5)],
-    ['the state', (peer: TestPeer) => peer.disk.flipByte(stateOf(peer), Uint8Array.of(1), 5)],
     ['bytes that hold no record', ({ disk }: TestPeer) => disk.setDamage(LOG, 'a bad sector')],
   ])('is a voter again after %s was damaged while it was stopped', async (_, harm) => {
     const { peer, formerId } = await start()
@@ -89,11 +88,27 @@ describe('a peer of three that has lost data', () => {
     },
   )
 
-  it('is a voter again after a damaged pin was read', async () => {
+  it('keeps its log after the state was damaged while it was stopped', async () => {
+    const { peer, formerId } = await start()
+    await peer.stop()
+    peer.disk.flipByte(stateOf(peer), Uint8Array.of(1), 5)
+
+    await peer.start()
+    await expectBack(peer, undefined, ['a'])
+    expect(peer.running?.storage.identity.storageId).toBe(formerId)
+  })
+
+  it('keeps its log after a damaged pin was read', async () => {
     const { peer, formerId } = await start()
     peer.disk.flipByte(stateOf(peer), await pinRow(peer, 'a'), 5)
-    await expect(peer.consensus.find([await cidOf('a')])).rejects.toThrow(DataLossError)
-    await expectBack(peer, formerId, ['a'])
+    const marked = new Promise((resolve) => peer.consensus.events.on('state:damage', resolve))
+    await expect(peer.consensus.find([await cidOf('a')])).rejects.toThrow(DamagedStateError)
+    await marked
+
+    await peer.stop()
+    await peer.start()
+    await expectBack(peer, undefined, ['a'])
+    expect(peer.running?.storage.identity.storageId).toBe(formerId)
   })
 
   it('is a voter again after a check has found damage that no read finds', async () => {
@@ -170,7 +185,7 @@ describe('a peer that the others cannot replace', () => {
     const cluster = await TestCluster.start(1)
     const peer = await cluster.leader()
     await peer.stop()
-    peer.disk.setDamage(stateOf(peer), 'a bad sector')
+    for (const database of [LOG, stateOf(peer)]) peer.disk.setDamage(database, 'a bad sector')
     await expect(peer.start()).rejects.toThrow(/a bad sector.*Restore a copy of the data directory.*pinset init/)
   })
 })

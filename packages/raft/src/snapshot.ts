@@ -61,7 +61,7 @@ export function handleSnapshotSent(core: Core, to: NodeId, received: boolean): v
   progress.becomeProbe(progress.matchIndex + 1, true)
 }
 
-/** The state is on disk up to `index`. Remove these entries from the log, except those that a node still needs (P37). */
+/** The state is on disk up to `index`. Remove these entries from the log, unless a node still needs them (P37). */
 export function handleCompact(core: Core, index: Index, forcedIndex: Index = 0): void {
   if (isInstalling(core)) return
   const { log, role } = core

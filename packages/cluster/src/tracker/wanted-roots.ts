@@ -6,7 +6,15 @@
  * - it does not fit here, and no peer has ever had all of it.
  */
 import { pinsetPages } from '@pinset/consensus'
-import type { PeerId, Pin, PinMode, PinRecord, WantedPin, WantedRoots } from '@pinset/interface'
+import {
+  DivergedError,
+  type PeerId,
+  type Pin,
+  type PinMode,
+  type PinRecord,
+  type WantedPin,
+  type WantedRoots,
+} from '@pinset/interface'
 import { bothVersionsOf, cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -73,8 +81,23 @@ export class PinsetRoots implements WantedRoots {
     }
   }
 
-  /** Waits until this peer has applied all pins that any peer has acknowledged, if the leader responds in time. */
+  /**
+   * Waits until this peer has applied all pins that any peer has acknowledged, if the leader responds in time.
+   *
+   * @throws {DivergedError} when other voters have another state, which may have more pins.
+   */
   async catchUp(): Promise<void> {
+    await this.#awaitLeader()
+
+    const { members, peerId } = this.#context.consensus.status()
+    if (members.some((member) => member.peerId === peerId && member.obstacle?.kind === 'diverged')) {
+      throw new DivergedError(
+        'this peer deletes no content while it has a different state; see "pinset cluster status"',
+      )
+    }
+  }
+
+  async #awaitLeader(): Promise<void> {
     const { consensus } = this.#context
     if (consensus.leader() === null || performance.now() < this.#nextCatchUpMs) return
 

@@ -160,16 +160,19 @@ export class MemberProgress {
 
   /** What this peer knows at first hand: about itself, and as the leader about the others. */
   #observe(peerId: PeerId, raft: RaftStatus): Obstacle | undefined {
-    const { timing } = this.#own
-    if (peerId === this.#own.peerId) {
-      const [reported] = this.#reported.values()
-      if (reported === undefined && !this.#own.hasState) return { kind: 'no-state' }
-      return reported ?? (raft.overdue === null ? undefined : { kind: 'disk' })
-    }
+    if (peerId === this.#own.peerId) return this.#observeSelf(raft)
 
     // A member that has just come back needs a moment to catch up.
     const laggedMs = this.#facts.get(peerId)?.laggedMs ?? 0
-    return laggedMs < timing.electionTimeoutMs ? undefined : OBSTACLE_OF_HEALTH[findHealth(raft, peerId)]
+    return laggedMs < this.#own.timing.electionTimeoutMs ? undefined : OBSTACLE_OF_HEALTH[findHealth(raft, peerId)]
+  }
+
+  #observeSelf(raft: RaftStatus): Obstacle | undefined {
+    // A difference comes first, because other parts must not rely on the state while it lasts.
+    const reported = this.#reported.get('diverged') ?? this.#reported.values().next().value
+    if (reported !== undefined) return reported
+    if (!this.#own.hasState) return { kind: 'no-state' }
+    return raft.overdue === null ? undefined : { kind: 'disk' }
   }
 
   #logChanges(raft: RaftStatus): void {

@@ -7,8 +7,11 @@ type Observed = Pick<Progress, 'reachable' | 'obstacle'>
 export function quorumOf(members: readonly (Pick<Member, 'suffrage'> & Observed)[]): ClusterStatus['quorum'] {
   const voters = members.filter(({ suffrage }) => suffrage === 'voter')
   const size = voters.length === 0 ? 0 : Math.floor(voters.length / 2) + 1
-  const reachable = voters.filter(isWorking).length
-  return { size, reachable, tolerates: Math.max(0, reachable - size) }
+  const working = voters.filter(isWorking).length
+
+  // A voter with a different state still confirms entries, but is no reserve for a failure.
+  const diverged = voters.filter(({ obstacle }) => obstacle?.kind === 'diverged').length
+  return { size, reachable: working + diverged, tolerates: Math.max(0, working - size) }
 }
 
 /** The reason why the cluster needs this voter to write. Null: it does not. */
@@ -21,8 +24,6 @@ export function whyNeeded(
   const others = members
     .filter((member) => member !== voter && member.suffrage === 'voter')
     .map((member) => ({ ...member, ...progressOf(member.peerId) }))
-    // A voter with a different state still confirms entries, and only a change of the voters can end a dispute.
-    .map((member) => (member.obstacle?.kind === 'diverged' ? { ...member, obstacle: undefined } : member))
   const { size, reachable } = quorumOf(others)
   if (voter === undefined || reachable >= size) return null
 

@@ -3,7 +3,7 @@
  * when their definition has changed. `indexes.json` has a hash of the definition, and exists only while they are
  * complete.
  */
-import { DataLossError, type Logger, type StateStore } from '@pinset/interface'
+import { DamagedStateError, DataLossError, type Logger, type StateStore } from '@pinset/interface'
 import { type LevelEnvironment, StateFile } from '@pinset/storage'
 import { hash } from 'node:crypto'
 
@@ -35,7 +35,7 @@ export async function updateIndexes(components: DirectoryComponents, state: Stat
       await buildIndexes(machine, state)
     } catch (error) {
       // The storage reports the damage to the replica, which then halts and gives up this state.
-      if (error instanceof DataLossError) return
+      if (error instanceof DamagedStateError || error instanceof DataLossError) return
       throw error
     }
   }
