@@ -19,8 +19,8 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   {
     id: 'c-voucher-nobody-introduces-itself',
     file: `${replica}/replica.ts`,
-    find: 'this.#loops.push(keepIntroducing(replica, rpc))',
-    replace: 'void keepIntroducing',
+    find: ', keepIntroducing(replica, rpc))',
+    replace: ')\nvoid keepIntroducing',
     harm: 'Two running voters of three elect nobody.',
     test: scenario('all-it-knew'),
   },

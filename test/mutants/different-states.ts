@@ -65,8 +65,8 @@ export const differentStateMutants: readonly Mutant[] = [
   {
     id: 'c-states-dispute-cannot-be-ended',
     file: `${replica}/membership/quorum.ts`,
-    find: '{ ...member, obstacle: undefined }',
-    replace: '{ ...member }',
+    find: 'working + diverged',
+    replace: 'working + 0 * diverged',
     harm: 'The operator cannot take the vote from one of two differing voters.',
     test: { file, name: 'two voters' },
   },
