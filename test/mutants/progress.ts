@@ -219,8 +219,8 @@ export const progressMutants: readonly Mutant[] = [
   {
     id: 'progress-gateway-waits-for-a-dead-node',
     file: 'packages/cluster/src/privacy/public-content.ts',
-    find: 'if (watch === undefined) return',
-    replace: 'if (watch !== null) return',
+    find: 'typeof this.#components.watch?.error',
+    replace: 'typeof (null as unknown)',
     harm: 'One hanging IPFS node delays the gateways of all peers.',
     test: { file: lastingFaults, name: 'gateway' },
   },

@@ -12,9 +12,9 @@ describe('a storage that fails unasked', () => {
     try {
       const peer = await cluster.leader()
       const failed = { times: 0 }
-      peer.disk.intercept = ({ database, sync }) => {
-        // Only deletions are not synced.
-        if (database === 'consensus/log' && !sync) {
+      peer.disk.intercept = ({ database, operations }) => {
+        // The pins come one by one, so only a deletion has many operations.
+        if (database === 'consensus/log' && operations > 30) {
           failed.times += 1
           throw EIO
         }

@@ -226,6 +226,11 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     return !this.peerset.isOnlyVoter && this.peerset.relation !== 'removed'
   }
 
+  /** Whether the whole log or a snapshot can give this peer a new state. */
+  get canReplaceState(): boolean {
+    return this.status().base.index === 0 || this.mayGetSnapshot
+  }
+
   get term(): number {
     return this.#soft.term
   }
@@ -448,7 +453,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
 
   /** A damaged state stays readable if nothing can replace it. */
   async #giveUpState(cause: Error): Promise<void> {
-    if (this.status().base.index > 0 && !this.mayGetSnapshot) return
+    if (!this.canReplaceState) return
 
     await this.storage.markStateDamaged()
     this.#handler.stateDamaged(cause)

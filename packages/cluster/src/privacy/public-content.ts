@@ -140,7 +140,7 @@ export class PublicContent implements Startable {
    *   busy. Also for every CID, while the IPFS node of this peer is down.
    */
   async open(root: CID, options: PublicOpenOptions = {}): Promise<DagReader> {
-    await this.#requireNode()
+    if (this.#isNodeDown) await this.#recheckNode()
     let cache = this.#cache
     const denyChanges = this.#denyChanges
     let grant = await this.#grantOf(root, options)
@@ -181,17 +181,20 @@ export class PublicContent implements Startable {
 
   /** Responds to the `MemberSearch` of another peer. */
   async search(cids: readonly CID[], { minRevision, signal }: ReadOptions): Promise<readonly Search[]> {
-    await this.#requireNode()
+    if (this.#isNodeDown) await this.#recheckNode()
     await waitBriefly(this.#components.consensus.find([], { minRevision, signal }), BEHIND_MS)
     return await Promise.all(cids.map((cid) => this.#searchHere(cid, { signal })))
   }
 
-  /** @throws {OverloadedError} when the IPFS node is known to be down, so that nobody waits for it. */
-  async #requireNode(): Promise<void> {
+  get #isNodeDown(): boolean {
+    return typeof this.#components.watch?.error === 'string'
+  }
+
+  /** @throws {OverloadedError} when the IPFS node is still down, so that nobody waits for it. */
+  async #recheckNode(): Promise<void> {
     const { watch } = this.#components
-    if (watch === undefined) return
-    if (watch.error !== null) await waitBriefly(watch.check(), RECHECK_MS)
-    if (watch.error !== null) throw new OverloadedError('the IPFS node of this peer does not answer; use another peer')
+    if (watch !== undefined) await waitBriefly(watch.check(), RECHECK_MS)
+    if (this.#isNodeDown) throw new OverloadedError('the IPFS node of this peer does not answer; use another peer')
   }
 
   /** @param before - the grant of a running read. Its links may have left the cache of `PublicBlocks`. */

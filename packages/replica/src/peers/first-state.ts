@@ -12,6 +12,7 @@ const ADVICE =
  * started too, unless it began with an empty state: it serves local reads.
  *
  * @throws {CorruptError} when the state is lost, and no leader can send a snapshot.
+ * @throws {DamagedStateError} when the state is damaged, and the next start replaces it.
  */
 export async function waitForFirstState(
   replica: LocalReplica,
@@ -27,6 +28,8 @@ export async function waitForFirstState(
     const { haltCause } = replica.driver
     if (haltCause !== null && appliedIndex === 0) throw haltCause
   }
+
+  if (replica.driver.haltCause instanceof DamagedStateError && replica.canReplaceState) throw replica.driver.haltCause
 }
 
 /** A start that finds damage in the state records this. The second start then replaces the state. */

@@ -1,5 +1,6 @@
 import { CommitOutcomeUnknownError, InvalidRequestError, LockedError, silentLogger } from '@pinset/interface'
 import { createNode } from '@pinset/libp2p'
+import { LevelEnvironment } from '@pinset/storage'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
@@ -12,16 +13,17 @@ import { reportedMode } from '../../../../test/tools.ts'
 import { type StartNetwork, startReplica, type StartSettings, type StateMachine, type Table } from '../../src/index.ts'
 
 const sums: Table<number> = { name: 'sums', encode: (sum) => Uint8Array.of(sum), decode: ([sum = 0]) => sum }
-const machine: StateMachine<number, number> = {
-  tables: [sums],
+const machineWith = (table: Table<number>): StateMachine<number, number> => ({
+  tables: [table],
   encode: (summand) => Uint8Array.of(summand),
   decode: ([summand = 0]) => summand,
   apply(summand, { rows }) {
-    const sum = (rows.get(sums, 'sum') ?? 0) + summand
-    rows.set(sums, 'sum', sum)
+    const sum = (rows.get(table, 'sum') ?? 0) + summand
+    rows.set(table, 'sum', sum)
     return sum
   },
-}
+})
+const machine = machineWith(sums)
 type Settings = Partial<StartSettings & { machine: typeof machine }>
 const ANY_PORT = { listen: ['/ip4/127.0.0.1/tcp/0'] }
 
@@ -77,6 +79,26 @@ describe('startReplica()', () => {
     expect(await keysWith({ ...sums, indexKeys: (sum) => [{ index: 'sum', key: Uint8Array.of(sum) }] })).toEqual([2])
     expect(await keysWith({ ...sums, indexKeys: (sum) => [{ index: 'sum', key: Uint8Array.of(-sum) }] })).toEqual([254])
     expect(await keysWith(sums)).toEqual([])
+  })
+
+  it('computes the state again if building a new index finds damage', async () => {
+    const directory = await newDirectory()
+    const first = await start(directory)
+    await first.replica.propose(2)
+    await first.stop()
+
+    const store = await new LevelEnvironment(directory).open('consensus/state-1', { create: false })
+    const rows = (await Array.fromAsync(store.range({}))).flat().filter(({ key }) => Buffer.from(key).includes('sums'))
+    expect(rows).toHaveLength(1)
+    await store.batch(
+      rows.map(({ key }) => ({ kind: 'put', key, value: Buffer.from('not a row') })),
+      { sync: true },
+    )
+    await store.close()
+
+    const table: Table<number> = { ...sums, indexKeys: (sum) => [{ index: 'sum', key: Uint8Array.of(sum) }] }
+    const second = await start(directory, { machine: machineWith(table) })
+    expect((await second.replica.propose(3)).outcome).toBe(5)
   })
 
   it('refuses the directory of a newer release, and changes nothing in it', async () => {
