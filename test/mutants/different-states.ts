@@ -63,6 +63,14 @@ export const differentStateMutants: readonly Mutant[] = [
     test: { file, name: 'two voters' },
   },
   {
+    id: 'c-states-garbage-is-collected',
+    file: 'packages/cluster/src/tracker/wanted-roots.ts',
+    find: 'member.peerId === peerId &&',
+    replace: 'member.peerId === peerId && members.length === 0 &&',
+    harm: 'A peer deletes the content of pins that its wrong state lacks.',
+    test: { file: 'test/end-to-end/different-states.test.ts', name: 'two voters' },
+  },
+  {
     id: 'c-states-dispute-cannot-be-ended',
     file: `${replica}/membership/quorum.ts`,
     find: 'working + diverged',

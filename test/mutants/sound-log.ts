@@ -10,7 +10,7 @@ export const soundLogMutants: readonly Mutant[] = [
   {
     id: 'sound-log-applies-without-a-state',
     file: 'packages/raft/src/applying.ts',
-    find: '    core.lostState === null &&\n',
+    find: '    !core.isStateLost &&\n',
     replace: '',
     harm: 'Entries are applied to a wrong state.',
     test: raft,
@@ -18,7 +18,7 @@ export const soundLogMutants: readonly Mutant[] = [
   {
     id: 'sound-log-campaigns-without-a-state',
     file: 'packages/raft/src/election.ts',
-    find: 'if (core.lostState?.blocksElection === false) return false',
+    find: 'if (!canApply(core) && !isStalled(core, core.electionWait)) return false',
     replace: '',
     harm: 'A node that can serve nothing wins elections.',
     test: raft,
@@ -26,15 +26,15 @@ export const soundLogMutants: readonly Mutant[] = [
   {
     id: 'sound-log-newest-log-blocks-elections',
     file: 'packages/raft/src/election.ts',
-    find: 'core.lostState.blocksElection = true',
-    replace: 'core.lostState.blocksElection = false',
+    find: ' && !isStalled(core, core.electionWait)',
+    replace: '',
     harm: 'Two running voters of three never elect a leader.',
     test: raft,
   },
   {
     id: 'sound-log-leads-without-a-state',
     file: 'packages/raft/src/core.ts',
-    find: 'if (core.lostState !== null) passLeadershipOn(core, leader)',
+    find: 'if (core.isStateLost) passLeadershipOn(core, leader)',
     replace: '',
     harm: 'A leader without a state stops all writes for good.',
     test: raft,
@@ -42,7 +42,7 @@ export const soundLogMutants: readonly Mutant[] = [
   {
     id: 'sound-log-takes-proposals-without-a-state',
     file: 'packages/raft/src/state.ts',
-    find: "request === 'change' && core.lostState !== null",
+    find: "request === 'change' && core.isStateLost",
     replace: 'false',
     harm: 'Decisions on a wrong state enter the log.',
     test: raft,
@@ -50,7 +50,7 @@ export const soundLogMutants: readonly Mutant[] = [
   {
     id: 'sound-log-sends-a-wrong-state',
     file: 'packages/raft/src/sending.ts',
-    find: 'core.lostState !== null || ',
+    find: 'core.isStateLost || ',
     replace: '',
     harm: 'The leader opens snapshots of a wrong state without end.',
     test: raft,

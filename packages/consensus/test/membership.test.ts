@@ -29,6 +29,26 @@ async function settled(
 }
 
 describe.concurrent('PinsetConsensus: membership', () => {
+  it('two voters that leave at once do not hand over to each other for ever', async ({ onTestFinished }) => {
+    const cluster = await startCluster(onTestFinished, 2)
+    const [leader, follower] = [await cluster.leader(), await cluster.follower()]
+    const { term } = leader.status
+
+    const leaving = [leader, follower].map((peer) => peer.consensus.rmPeer(peer.peerId))
+    await Promise.any(leaving)
+    expect(leader.status.term).toBeLessThanOrEqual(term + 4)
+  })
+
+  it('a follower does not count on a voter that only the leader cannot hear', async ({ onTestFinished }) => {
+    const cluster = await startCluster(onTestFinished, 3)
+    const [leader, cutOff] = [await cluster.leader(), await cluster.follower()]
+    const witness = cluster.running.find((peer) => peer !== leader && peer !== cutOff)
+
+    cluster.network.cut(leader.peerId, cutOff.peerId)
+    await until(() => witness?.status.members.some(({ obstacle }) => obstacle?.kind === 'cut-off'))
+    expect(witness?.status.quorum.tolerates).toBe(0)
+  })
+
   it('addPeer() of a peer that waits makes it a learner, then a voter that holds all pins', async ({
     onTestFinished,
   }) => {

@@ -19,7 +19,7 @@ function applicableTo(core: Core): Index {
 function mayHandOut(core: Core): boolean {
   return (
     core.role.role !== 'halted' &&
-    core.lostState === null &&
+    !core.isStateLost &&
     !isInstalling(core) &&
     core.apply.handedOutIndex < applicableTo(core) &&
     core.apply.outstandingBytes < core.settings.maxApplyingBytes
@@ -66,7 +66,7 @@ export function handleApplied(core: Core, index: Index): void {
   const { apply, receipt } = core
   if (receipt?.kind === 'restoring' && index === receipt.snapshot.index) {
     core.receipt = null
-    core.lostState = null
+    core.isStateLost = false
     apply.appliedIndex = index
     apply.handedOutIndex = index
     apply.outstanding.length = 0

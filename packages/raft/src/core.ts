@@ -112,10 +112,11 @@ function createCore(init: RaftInit, boot: RaftBoot): Core {
     writeWait: new Wait(),
     applyWait: new Wait(),
     voteWait: new Wait(),
+    electionWait: new Wait(),
     loads: new Map(),
     nextLoad: 0,
     receipt: null,
-    lostState: isStateLost ? { blocksElection: false } : null,
+    isStateLost,
     handover: null,
     lostLeader: null,
     emittedSoft: { role: 'follower', term: hardState.term, leader: null },
@@ -312,6 +313,6 @@ function tickLeader(core: Core, leader: LeaderState): void {
   leader.heartbeatElapsedTicks = 0
   if (leader.transfer !== null) leader.transfer.told = false
   broadcastHeartbeat(core, leader)
-  if (core.lostState !== null) passLeadershipOn(core, leader)
+  if (core.isStateLost) passLeadershipOn(core, leader)
   leader.dirty = true
 }

@@ -6,7 +6,7 @@
  */
 import { appendOwn } from './appending.ts'
 import { advanceCommit } from './commit.ts'
-import { hasWorkingQuorum, isHoldingUp, isStalled, isWaitingForDisk } from './health.ts'
+import { canApply, hasSlowLinks, hasWorkingQuorum, isHoldingUp, isStalled, isWaitingForDisk } from './health.ts'
 import { invariant } from './invariant.ts'
 import { isVoter } from './membership-history.ts'
 import { syncProgress } from './membership.ts'
@@ -29,7 +29,8 @@ export function holdsToLeader(core: Core): boolean {
 }
 
 /**
- * Only voters may campaign.
+ * Only voters may campaign. A voter that cannot apply its log is of no use as a leader, so it lets the others go
+ * first. If they begin no election for long, they probably need its entries.
  *
  * A voter that is being removed may campaign until it knows that the removal is committed. It may be the only node that
  * has this entry, and then no other node can win (thesis §4.2.2).
@@ -37,7 +38,7 @@ export function holdsToLeader(core: Core): boolean {
 function mayCampaign(core: Core): boolean {
   const { current, previous } = core.log.memberships
   if (current === null || isInstalling(core) || core.term >= MAX_TERM) return false
-  if (core.lostState?.blocksElection === false) return false
+  if (!canApply(core) && !isStalled(core, core.electionWait)) return false
   if (isVoter(current.membership, core.id)) return true
   return current.index > core.commitIndex && previous !== null && isVoter(previous.membership, core.id)
 }
@@ -89,7 +90,6 @@ export function handleVoteRequest(core: Core, message: RequestVote): void {
     const term = granted ? message.term : core.term
     core.outbox.send({ kind: 'preVoteResponse', from: core.id, to: message.from, term, granted })
     if (granted) yieldTurn(core, message.from)
-    if (core.lostState !== null && !core.log.isUpToDate(message.last)) core.lostState.blocksElection = true
     return
   }
   // A repeated request changes nothing, because a leader may already be elected.
@@ -122,7 +122,7 @@ export function handleTimeoutNow(core: Core, message: TimeoutNow): void {
   const { role } = core
   if (role.role !== 'follower' || (role.leader !== null && role.leader !== message.from) || !mayCampaign(core)) return
   // This node would hand over again at once.
-  if (isStalled(core, core.applyWait)) return
+  if (!canApply(core)) return
 
   const own = core.log.lastId
   const holdsAll = own.term > message.last.term || (own.term === message.last.term && own.index >= message.last.index)
@@ -192,7 +192,7 @@ function yieldTurn(core: Core, to: NodeId): void {
 
 /** Step down if no majority of the voters works, or if a majority only waits for this leader. */
 export function checkQuorum(core: Core, leader: LeaderState): void {
-  if (isHoldingUp(core, leader)) {
+  if (isHoldingUp(core, leader) || hasSlowLinks(core, leader)) {
     const request = askSuccessor(core, leader)
     if (request !== null) core.outbox.send(request)
     becomeFollower(core, core.term, null)
@@ -243,6 +243,7 @@ function becomeLeader(core: Core): void {
     reads: new ReadQueue(core.settings.maxPendingReads),
     transfer: null,
     heartbeatElapsedTicks: 0,
+    commitRound: { index: 0, tick: core.now },
     uncommitted: [],
     uncommittedBytes: 0,
     dirty: true,

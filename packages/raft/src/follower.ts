@@ -60,7 +60,6 @@ export function handleHeartbeat(core: Core, message: Heartbeat): void {
     return
   }
   commitTo(core, commitIndex)
-  if (core.lostState !== null) core.lostState.blocksElection = false
 
   const response = { kind: 'heartbeatResponse', from: core.id, to: from, term: core.term, readRound } as const
   const wantedIndex = findWantedIndex(core)

@@ -39,7 +39,10 @@ export function tickHealth(core: Core): void {
   core.writeWait.tick(persistence.durableSeq < persistence.handedOutSeq, stalledTicks(core))
   core.applyWait.tick(apply.appliedIndex < Math.min(core.commitIndex, persistence.durableIndex), stalledTicks(core))
   core.voteWait.tick(core.vote === core.id && leaderOf(core) === null, stalledTicks(core))
+  core.electionWait.tick(leaderOf(core) === null, stalledTicks(core))
   if (role.role !== 'leader') return
+
+  if (core.commitIndex >= role.commitRound.index) role.commitRound = { index: core.log.lastIndex, tick: core.now }
 
   for (const progress of role.progress.values()) {
     // The transfer of a snapshot has its own time limits.
@@ -81,6 +84,11 @@ export function isStalled(core: Core, wait: Wait): boolean {
   return wait.ticks >= stalledTicks(core)
 }
 
+/** Whether this node has a state, and its state machine does not hang. */
+export function canApply(core: Core): boolean {
+  return !core.isStateLost && !isStalled(core, core.applyWait)
+}
+
 /** The work of this node that takes too long. */
 export function findOverdue(core: Core): 'write' | 'apply' | null {
   if (core.writeWait.ticks >= Math.min(allowedTicks(core, PATIENCE), stalledTicks(core))) return 'write'
@@ -112,6 +120,19 @@ export function isHoldingUp(core: Core, leader: LeaderState): boolean {
     if (progress.flow.kind === 'snapshot') return isStalled(core, core.applyWait)
     if (progress.flow.kind === 'probe') return false
     return MUCH_SLOWER * Math.max(progress.wait.ticks, progress.wait.usualTicks) <= ticks
+  })
+}
+
+/**
+ * Whether a commit takes very long, although a majority without this leader keeps taking entries. Then the links of
+ * this leader may be too slow for the load, and only another leader can show that.
+ */
+export function hasSlowLinks(core: Core, leader: LeaderState): boolean {
+  if (core.now - leader.commitRound.tick < allowedTicks(core, STALLED_AFTER)) return false
+
+  return hasQuorum(votersOf(core), (id) => {
+    const progress = leader.progress.get(id)
+    return isWorking(core, progress) && progress.flow.kind === 'replicate'
   })
 }
 

@@ -10,20 +10,20 @@ import type { Index, SnapshotMeta } from './types.ts'
 
 export function handleDiscardState(core: Core): void {
   // A snapshot is replacing this state already.
-  if (core.lostState !== null || core.receipt?.kind === 'installing' || core.receipt?.kind === 'restoring') return
+  if (core.isStateLost || core.receipt?.kind === 'installing' || core.receipt?.kind === 'restoring') return
 
-  core.lostState = { blocksElection: false }
+  core.isStateLost = true
   core.receipt = null
 }
 
 /** The lowest index of a snapshot that can replace the lost state. Undefined: this node asks for no snapshot now. */
 export function findWantedIndex(core: Core): Index | undefined {
-  return core.lostState === null || isInstalling(core) ? undefined : lowestUsableIndex(core)
+  return !core.isStateLost || isInstalling(core) ? undefined : lowestUsableIndex(core)
 }
 
 /** Whether this node has no state, and can go on from this snapshot. */
 export function replacesLostState(core: Core, snapshot: SnapshotMeta): boolean {
-  return core.lostState !== null && snapshot.index >= lowestUsableIndex(core)
+  return core.isStateLost && snapshot.index >= lowestUsableIndex(core)
 }
 
 /** A leader without a state asks a voter that has a state and all entries to take over. */

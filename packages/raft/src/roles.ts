@@ -20,6 +20,7 @@ export function setHardState(core: Core, term: Term, vote: NodeId | null): void 
     // The new leader may replace entries before they are written. So do not confirm them to the old leader.
     core.outbox.discardAcknowledgements()
     core.persistence.beginTerm(core.commitIndex)
+    core.electionWait.advanced()
   }
   core.term = term
   core.vote = vote

@@ -111,7 +111,7 @@ function isSnapshotDue(core: Core, progress: Progress): boolean {
 }
 
 function maySendSnapshot(core: Core, progress: Progress): boolean {
-  if (core.lostState !== null || (progress.wantedIndex ?? 0) > core.apply.appliedIndex) return false
+  if (core.isStateLost || (progress.wantedIndex ?? 0) > core.apply.appliedIndex) return false
 
   // Do not send a whole state to a node that does not respond.
   const responses = progress.heardTick >= 0 && isHeard(core, progress)

@@ -31,7 +31,7 @@ export function handleSnapshotOpened(core: Core, to: NodeId, snapshot: SnapshotM
   )
   // The log of this leader or of the node may have been compacted past the snapshot meanwhile.
   const isTooOld = !core.log.matches(snapshot) || snapshot.index < (progress.wantedIndex ?? 0)
-  if (isTooOld || core.lostState !== null) {
+  if (isTooOld || core.isStateLost) {
     progress.becomeProbe()
     role.dirty = true
     return

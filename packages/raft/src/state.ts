@@ -55,6 +55,8 @@ export interface LeaderState {
   readonly reads: ReadQueue
   transfer: Transfer | null
   heartbeatElapsedTicks: number
+  /** Measures the time of a commit: at `tick`, the log ended with `index`. */
+  commitRound: { readonly index: Index; readonly tick: number }
   /** Sizes of the leader's own uncommitted entries, oldest first. */
   readonly uncommitted: number[]
   uncommittedBytes: number
@@ -117,14 +119,13 @@ export interface Core {
   readonly applyWait: Wait
   /** How long this node has waited for votes. Only a vote that comes too late counts as an advance. */
   readonly voteWait: Wait
+  /** How long this node has had no leader in the present term. */
+  readonly electionWait: Wait
   readonly loads: Map<number, LoadRequest>
   nextLoad: number
   receipt: SnapshotReceipt | null
-  /**
-   * This node waits for a snapshot, see `lost-state.ts`. `blocksElection`: since the last heartbeat, it has refused a
-   * candidate with an older log.
-   */
-  lostState: { blocksElection: boolean } | null
+  /** This node waits for a snapshot, see `lost-state.ts`. */
+  isStateLost: boolean
   /** This node has transferred its leadership, and waits to learn who leads now. */
   handover: { readonly context: number; ticksLeft: number } | null
   /** The last time that the connection to the leader has closed. */
@@ -170,7 +171,7 @@ export function leaderOrDrop(core: Core, context: number, request: 'read' | 'cha
     drop(core, context, role.role === 'halted' ? 'halted' : 'not-leader', 'this node does not lead')
     return null
   }
-  if (request === 'change' && core.lostState !== null) {
+  if (request === 'change' && core.isStateLost) {
     drop(core, context, 'busy', 'this node has no state, and leads only until another voter takes over')
     return null
   }

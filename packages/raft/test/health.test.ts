@@ -86,6 +86,20 @@ describe('a leader', () => {
     expect(['c', 'd', 'e']).toContain(cluster.leader().id)
   })
 
+  it('hands over when its links carry less than the load', () => {
+    const cluster = Cluster.of(ABC, { maxEntriesPerMessage: 1, maxInflightMessages: 1 })
+    const leader = cluster.elect('a')
+    for (let tick = 0; tick < 30 * ELECTION_TICKS && leader.status.role === 'leader'; tick += 1) {
+      for (const value of 'xyz') cluster.propose('a', value)
+      for (const id of ABC) cluster.tick(id)
+      // Each message takes one tick.
+      for (let left = cluster.messages.length; left > 0; left -= 1) cluster.deliver()
+    }
+
+    cluster.settle()
+    expect(cluster.leader().id).not.toBe('a')
+  })
+
   it('stays as the sole voter, however long its disk hangs', () => {
     const cluster = led(['a'], ['b'])
     hangDisk(cluster, 'a')

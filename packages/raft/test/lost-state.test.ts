@@ -78,7 +78,7 @@ describe('a node without a state', () => {
     cluster.settle()
     cluster.cut('a')
     restartWithoutState(cluster.node('b'))
-    cluster.run(10 * ELECTION_TICKS)
+    cluster.run(14 * ELECTION_TICKS)
 
     expect(cluster.leader().id).toBe('c')
     expect(cluster.node('b').disk.state).toContainEqual({ term: 2, index: 4 })

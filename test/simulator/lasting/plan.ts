@@ -46,8 +46,8 @@ export function hasDistantPeer(burden: Burden): boolean {
 }
 
 /**
- * Calls wait for as many election timeouts as in production. With a burden, queues and messages have their production
- * sizes too: one entry for each round trip would be less than the load.
+ * Calls wait for as many election timeouts as in production. One entry for each round trip would be less than the load,
+ * so at least eight messages are in flight. With a burden, queues and messages have their production sizes.
  */
 export function withRoomFor(rounds: readonly RoundPlan[], swarm: Swarm): Swarm {
   if (rounds.length === 0) return swarm
@@ -61,7 +61,13 @@ export function withRoomFor(rounds: readonly RoundPlan[], swarm: Swarm): Swarm {
     revisionWaitMs: 30 * electionTimeoutMs,
     snapshotHoldMs: 600 * electionTimeoutMs,
   }
-  const patient = withMembers({ ...swarm, electionTimeoutMs, spares, limits }, swarm.voters)
+  const { maxInflightMessages = 0, maxInflightBytes = 0 } = swarm.raft
+  const raft = {
+    ...swarm.raft,
+    maxInflightMessages: Math.max(8, maxInflightMessages),
+    maxInflightBytes: Math.max(20_000, maxInflightBytes),
+  }
+  const patient = withMembers({ ...swarm, electionTimeoutMs, spares, limits, raft }, swarm.voters)
   if (rounds.every(({ burden }) => burden === 'none')) return patient
 
   const shortLog = rounds.some(({ burden }) => burden === 'distant-peer') && { compactAfterEntries: 3 }

@@ -35,7 +35,7 @@ interface Own {
 
 /** What this peer has collected about one member. */
 interface Facts {
-  /** On the leader: for how long the member has been reachable, but not caught up. */
+  /** For how long this peer has heard the member, while the leader finds an obstacle. */
   laggedMs?: number
   report?: { readonly obstacles: ProgressReport; readonly expiresMs: number }
   response?: Pick<Progress, 'appliedIndex' | 'respondedAtMs'>
@@ -130,16 +130,24 @@ export class MemberProgress {
 
     for (const [peerId, facts] of this.#facts) {
       const isAway = (this.#dialer.sinceHeardMs(peerId) ?? Infinity) > AWAY_AFTER * timing.electionTimeoutMs
-      if (isAway || !(findHealth(raft, peerId) in OBSTACLE_OF_HEALTH)) facts.laggedMs = 0
+      if (isAway || this.#askLeader(peerId, raft) === undefined) facts.laggedMs = 0
       else if (this.#isReachable(peerId)) facts.laggedMs = (facts.laggedMs ?? 0) + timing.heartbeatMs
     }
     this.#logChanges(raft)
 
-    // A new member is not in its own log yet.
-    return [...new Set([this.#own.peerId, ...this.#facts.keys()])].flatMap((peerId) => {
-      const obstacle = this.#observe(peerId, raft)
-      return obstacle === undefined ? [] : { peerId, obstacle }
-    })
+    return this.#createReport(raft)
+  }
+
+  #createReport(raft: RaftStatus): ProgressReport {
+    const { peerId: self, peerset } = this.#own
+    const obstacles = new Map([[self, this.#observeSelf(raft)]])
+
+    for (const { peerId, suffrage } of raft.role === 'leader' ? peerset.members : []) {
+      // Other members may hear a voter that this leader does not hear. They must not count on it.
+      const matters = suffrage === 'voter' || this.#isReachable(peerId)
+      if (peerId !== self && matters) obstacles.set(peerId, this.#askLeader(peerId, raft))
+    }
+    return [...obstacles].flatMap(([peerId, obstacle]) => (obstacle === undefined ? [] : { peerId, obstacle }))
   }
 
   #isReachable(peerId: PeerId): boolean {
@@ -149,22 +157,25 @@ export class MemberProgress {
 
   /** The member's own reason comes first, because the leader sees only its effect. */
   #findObstacle(peerId: PeerId, raft: RaftStatus): Obstacle | undefined {
-    return this.#toldBy(peerId, peerId) ?? this.#observe(peerId, raft) ?? this.#toldBy(this.#own.leader, peerId)
+    const ownReason = peerId === this.#own.peerId ? this.#observeSelf(raft) : this.#toldBy(peerId, peerId)
+    if (ownReason !== undefined) return ownReason
+
+    // A member that has just come back needs a moment to catch up.
+    const laggedMs = this.#facts.get(peerId)?.laggedMs ?? 0
+    return laggedMs < this.#own.timing.electionTimeoutMs ? undefined : this.#askLeader(peerId, raft)
+  }
+
+  /** What the leader thinks of a member. */
+  #askLeader(peerId: PeerId, raft: RaftStatus): Obstacle | undefined {
+    return raft.role === 'leader'
+      ? OBSTACLE_OF_HEALTH[findHealth(raft, peerId)]
+      : this.#toldBy(this.#own.leader, peerId)
   }
 
   #toldBy(reporter: PeerId | null, about: PeerId): Obstacle | undefined {
     const report = reporter === null ? undefined : this.#facts.get(reporter)?.report
     if (report === undefined || report.expiresMs < this.#own.clock.nowMs()) return undefined
     return report.obstacles.find(({ peerId }) => peerId === about)?.obstacle
-  }
-
-  /** What this peer knows at first hand: about itself, and as the leader about the others. */
-  #observe(peerId: PeerId, raft: RaftStatus): Obstacle | undefined {
-    if (peerId === this.#own.peerId) return this.#observeSelf(raft)
-
-    // A member that has just come back needs a moment to catch up.
-    const laggedMs = this.#facts.get(peerId)?.laggedMs ?? 0
-    return laggedMs < this.#own.timing.electionTimeoutMs ? undefined : OBSTACLE_OF_HEALTH[findHealth(raft, peerId)]
   }
 
   #observeSelf(raft: RaftStatus): Obstacle | undefined {

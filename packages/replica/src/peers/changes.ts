@@ -48,6 +48,11 @@ export class MembershipChanges {
   readonly #clocks: MemberClocks
   #last: Promise<unknown> = Promise.resolve()
   #waiting = 0
+  /**
+   * The membership in which this peer has handed over in order to leave. It does so only once, because two voters that
+   * both leave would hand over to each other for ever.
+   */
+  #handedOverAt: number | undefined
 
   constructor(replica: LocalReplica, clocks: MemberClocks) {
     this.#replica = replica
@@ -113,8 +118,9 @@ export class MembershipChanges {
     }
     await this.#checkNotNeeded(request, decision, newest.membership.members)
     if (!this.#replica.isLeader) return NOT_LEADER
-    if (decision.loses === peerId) {
+    if (decision.loses === peerId && this.#handedOverAt !== newest.index) {
       // First try to hand over leadership. The new leader then makes the change.
+      this.#handedOverAt = newest.index
       await transfer(this.#replica, null, { deadlineMs, signal })
       if (this.#replica.leader !== peerId) return NOT_LEADER
     }
