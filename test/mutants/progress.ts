@@ -97,9 +97,9 @@ export const progressMutants: readonly Mutant[] = [
     test: health,
   },
   {
-    id: 'progress-candidate-ignores-late-votes',
+    id: 'progress-candidate-never-backs-off',
     file: `${raft}/election.ts`,
-    find: 'if (isLateVote) core.voteWait.advanced()',
+    find: ' && !isBackingOff(core, role.timeoutTicks)',
     replace: '',
     harm: 'A voter with a quick disk begins one term after the other, before slow voters have written their votes.',
     test: health,

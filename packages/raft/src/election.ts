@@ -18,6 +18,9 @@ import { isInstalling, leaderOf, votersOf, type Core, type LeaderState } from '.
 import { askSuccessor } from './transfer.ts'
 import type { NodeId, RequestVote, RequestVoteResponse, TimeoutNow } from './types.ts'
 
+/** A term gets at most so many times the usual time to elect a leader. */
+const MAX_BACKOFF = 8
+
 /**
  * Whether this node leads, or has heard from the leader within an election timeout. Then it ignores vote requests
  * (P23).
@@ -63,7 +66,6 @@ function campaign(core: Core, transfer: boolean): void {
   setHardState(core, core.term + 1, core.id)
   const selfVoteSeq = core.persistence.lastSeq
   core.role = { role: 'candidate', elapsedTicks: 0, timeoutTicks: drawTimeout(core), votes: new Map(), selfVoteSeq }
-  core.voteWait.ticks = 0
   const last = core.log.lastId
   for (const to of votersOf(core)) {
     if (to === core.id) continue
@@ -105,9 +107,6 @@ export function refuseOldVoteRequest(core: Core, message: RequestVote): void {
 
 export function handleVoteResponse(core: Core, message: RequestVoteResponse): void {
   const { role } = core
-  const isLateVote = message.kind === 'requestVoteResponse' && message.granted && role.role !== 'candidate'
-  if (isLateVote) core.voteWait.advanced()
-
   const respondsToMe =
     message.kind === 'requestVoteResponse'
       ? role.role === 'candidate' && message.term === core.term
@@ -142,13 +141,23 @@ export function tickElection(core: Core, isPassive: boolean): void {
   const isWriting = isWaitingForDisk(core)
   if (isWriting && leaderOf(core) === null) return
 
-  // The voters have to write their votes too. Their disks may be as slow as this one, or slower if a vote came late.
-  const votingTicks = role.role === 'candidate' ? 2 * Math.max(core.writeWait.usualTicks, core.voteWait.usualTicks) : 0
+  // The voters have to write their votes too, and their disks may be as slow as this one.
+  const votingTicks = role.role === 'candidate' ? 2 * core.writeWait.usualTicks : 0
   role.elapsedTicks += 1
-  if (role.elapsedTicks < role.timeoutTicks + votingTicks && !hasEarlyTurn(core)) return
+  const isDue = role.elapsedTicks >= role.timeoutTicks + votingTicks && !isBackingOff(core, role.timeoutTicks)
+  if (!isDue && !hasEarlyTurn(core)) return
 
   if (!isPassive && !isWriting && mayCampaign(core)) preCampaign(core)
   else core.role = { role: 'follower', leader: null, elapsedTicks: 0, timeoutTicks: drawTimeout(core) }
+}
+
+/**
+ * If elections fail again and again, votes probably take longer than the timeout. So each further term gets twice the
+ * time, which also moves the campaigns of the voters apart.
+ */
+function isBackingOff({ electionWait, termsWithoutLeader }: Core, timeoutTicks: number): boolean {
+  if (termsWithoutLeader < 2) return false
+  return electionWait.ticks < timeoutTicks * Math.min(2 ** (termsWithoutLeader - 1), MAX_BACKOFF)
 }
 
 /**

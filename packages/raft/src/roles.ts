@@ -21,6 +21,7 @@ export function setHardState(core: Core, term: Term, vote: NodeId | null): void 
     core.outbox.discardAcknowledgements()
     core.persistence.beginTerm(core.commitIndex)
     core.electionWait.advanced()
+    core.termsWithoutLeader += 1
   }
   core.term = term
   core.vote = vote

@@ -117,10 +117,10 @@ export interface Core {
   readonly writeWait: Wait
   /** How long this node has waited for its state machine. */
   readonly applyWait: Wait
-  /** How long this node has waited for votes. Only a vote that comes too late counts as an advance. */
-  readonly voteWait: Wait
   /** How long this node has had no leader in the present term. */
   readonly electionWait: Wait
+  /** How many terms this node has entered since it last knew a leader. */
+  termsWithoutLeader: number
   readonly loads: Map<number, LoadRequest>
   nextLoad: number
   receipt: SnapshotReceipt | null
