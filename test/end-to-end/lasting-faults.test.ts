@@ -43,6 +43,7 @@ async function expectObstacle(peers: readonly TestPeer[], member: TestPeer, kind
     })
     expect((await peer.cli('cluster', 'status')).stdout).toContain(`${member.name} ${text}`)
     expect(await (await peer.fetch('/metrics')).text()).toContain(`obstacle="${kind}"`)
+    expect(await (await peer.fetch('/health/alerts')).text()).toContain(`${member.name} ${text}`)
     expect(peer.log).toContain(`${member.name} ${text}`)
   }
 

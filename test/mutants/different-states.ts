@@ -65,8 +65,8 @@ export const differentStateMutants: readonly Mutant[] = [
   {
     id: 'c-states-garbage-is-collected',
     file: 'packages/cluster/src/tracker/wanted-roots.ts',
-    find: 'member.peerId === peerId &&',
-    replace: 'member.peerId === peerId && members.length === 0 &&',
+    find: 'consensus.isDiverged()',
+    replace: 'consensus.isDiverged() && Date.now() < 0',
     harm: 'A peer deletes the content of pins that its wrong state lacks.',
     test: { file: 'test/end-to-end/different-states.test.ts', name: 'two voters' },
   },

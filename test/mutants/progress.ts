@@ -107,7 +107,7 @@ export const progressMutants: readonly Mutant[] = [
   {
     id: 'progress-hanging-state-takes-over',
     file: `${raft}/election.ts`,
-    find: 'if (!canApply(core)) return',
+    find: 'if (!hasWorkingState(core)) return',
     replace: '',
     harm: 'Two voters hand the leadership to each other for ever.',
     test: health,

@@ -18,7 +18,7 @@ export const soundLogMutants: readonly Mutant[] = [
   {
     id: 'sound-log-campaigns-without-a-state',
     file: 'packages/raft/src/election.ts',
-    find: 'if (!canApply(core) && !isStalled(core, core.electionWait)) return false',
+    find: 'if (!hasWorkingState(core) && !isStalled(core, core.electionWait)) return false',
     replace: '',
     harm: 'A node that can serve nothing wins elections.',
     test: raft,

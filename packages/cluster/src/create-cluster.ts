@@ -13,7 +13,14 @@ import { ServedVersions } from './domains/served-versions.ts'
 import { EventFeed } from './events/event-feed.ts'
 import { ClusterFollows } from './follows/cluster-follows.ts'
 import { handleMemberRequests } from './member-requests.ts'
-import { Alerts, findIpfsProblems, findJobProblems, findRoutingProblems, type Problem } from './monitor/alerts.ts'
+import {
+  Alerts,
+  findIpfsProblems,
+  findJobProblems,
+  findRoutingProblems,
+  findStuckMembers,
+  type Problem,
+} from './monitor/alerts.ts'
 import { withLinks } from './monitor/links.ts'
 import { clusterVisibility } from './privacy/content-visibility.ts'
 import { ListBuilder } from './public-list/list-builder.ts'
@@ -50,7 +57,8 @@ export function createCluster(
   }
   const observeProblems = (): void => {
     const jobs = { follows: follows.list(), publications: publications.list() }
-    alerts.observeProblems([...findProblems(), ...findJobProblems(jobs, init.peerId)], Date.now())
+    const stuck = findStuckMembers(consensus.status())
+    alerts.observeProblems([...stuck, ...findProblems(), ...findJobProblems(jobs, init.peerId)], Date.now())
   }
   const ends: (() => void)[] = []
   return {
@@ -61,6 +69,7 @@ export function createCluster(
       ends.push(consensus.events.on('status:change', (status) => alerts.observe(status, Date.now())))
       ends.push(ipfsConnections.onAlert((alert) => alerts.add(alert)))
       ends.push(reports.onReport(observeProblems), watch.onCheck(observeProblems))
+      ends.push(consensus.events.on('status:change', observeProblems))
     },
     async stop() {
       await Promise.all([feed.stop(), follows.stop(), list.stop(), publisher.stop()])

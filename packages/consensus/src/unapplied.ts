@@ -20,7 +20,7 @@ export async function findUnapplied(
   }
   return {
     lastIndex: commands.lastIndex,
-    pins: () => (isKnown() && !commands.isLogLost() ? [...affected.pins.values()] : null),
+    pins: () => (isKnown() && !commands.isDataLost() ? [...affected.pins.values()] : null),
     mayChange: (subject) => !isKnown() || (affected.subjects.size > 0 && affected.subjects.has(keyOf(subject))),
   }
 }

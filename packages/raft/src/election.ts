@@ -6,7 +6,7 @@
  */
 import { appendOwn } from './appending.ts'
 import { advanceCommit } from './commit.ts'
-import { canApply, hasSlowLinks, hasWorkingQuorum, isHoldingUp, isStalled, isWaitingForDisk } from './health.ts'
+import { hasWorkingState, hasSlowLinks, hasWorkingQuorum, isHoldingUp, isStalled, isWaitingForDisk } from './health.ts'
 import { invariant } from './invariant.ts'
 import { isVoter } from './membership-history.ts'
 import { syncProgress } from './membership.ts'
@@ -41,7 +41,7 @@ export function holdsToLeader(core: Core): boolean {
 function mayCampaign(core: Core): boolean {
   const { current, previous } = core.log.memberships
   if (current === null || isInstalling(core) || core.term >= MAX_TERM) return false
-  if (!canApply(core) && !isStalled(core, core.electionWait)) return false
+  if (!hasWorkingState(core) && !isStalled(core, core.electionWait)) return false
   if (isVoter(current.membership, core.id)) return true
   return current.index > core.commitIndex && previous !== null && isVoter(previous.membership, core.id)
 }
@@ -84,7 +84,7 @@ export function countSelfVote(core: Core): void {
 export function handleVoteRequest(core: Core, message: RequestVote): void {
   const granted = isGrantable(core, message)
   if (message.kind === 'preVote') {
-    // This node could not vote now, and its last vote may still decide an election.
+    // Do not respond while a write is pending. A new election would end the term that this node's vote may decide.
     if (isWaitingForDisk(core)) return
 
     // A granted pre-vote has the term of the request. A refused one has this node's term, which the other node may not
@@ -121,7 +121,7 @@ export function handleTimeoutNow(core: Core, message: TimeoutNow): void {
   const { role } = core
   if (role.role !== 'follower' || (role.leader !== null && role.leader !== message.from) || !mayCampaign(core)) return
   // This node would hand over again at once.
-  if (!canApply(core)) return
+  if (!hasWorkingState(core)) return
 
   const own = core.log.lastId
   const holdsAll = own.term > message.last.term || (own.term === message.last.term && own.index >= message.last.index)

@@ -13,7 +13,7 @@ import type { Wait } from './wait.ts'
 
 /** What a leader thinks of another node. */
 export type Health =
-  /** The node has everything that was committed before its present round, which began a moment ago. */
+  /** The node has all entries that were committed about one election timeout ago. */
   | 'caught-up'
   /** The leader has only just begun to send to the node, or the node is a little late. */
   | 'unknown'
@@ -25,9 +25,9 @@ export type Health =
   | 'silent'
 
 /** After so many election timeouts, a node is behind, and a write is overdue. */
-const PATIENCE = 3
+export const PATIENCE = 3
 /** After so many election timeouts without an advance, a node no longer counts for a quorum. */
-const STALLED_AFTER = 10
+export const STALLED_AFTER = 10
 /** For so many election timeouts, the log waits for a node that fell silent during a snapshot. */
 const RESUME_WITHIN = 60
 /** An election costs about three writes in a row. So a smaller difference between two disks is not worth one. */
@@ -85,7 +85,7 @@ export function isStalled(core: Core, wait: Wait): boolean {
 }
 
 /** Whether this node has a state, and its state machine does not hang. */
-export function canApply(core: Core): boolean {
+export function hasWorkingState(core: Core): boolean {
   return !core.isStateLost && !isStalled(core, core.applyWait)
 }
 

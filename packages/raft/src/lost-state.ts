@@ -40,7 +40,8 @@ export function passLeadershipOn(core: Core, leader: LeaderState): void {
 }
 
 function lowestUsableIndex({ apply, log }: Core): Index {
-  // Otherwise the last report of the old state would look like the first report of the new one.
+  // The old state may still report `applied` up to `handedOutIndex`. The snapshot needs a higher index, so that the two
+  // reports differ.
   const afterOldState = apply.appliedIndex < apply.handedOutIndex ? apply.handedOutIndex + 1 : apply.appliedIndex
   return Math.max(1, log.base.index, afterOldState)
 }

@@ -27,9 +27,11 @@ import {
   type InstallSnapshot,
   type Message,
   type NodeId,
+  PATIENCE,
   type Raft,
   type RaftStatus,
   type SoftState,
+  STALLED_AFTER,
 } from '@pinset/raft'
 
 import { EntryCodec } from './codec/entry-codec.ts'
@@ -99,6 +101,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   #soft: SoftState
   #isDuplicated = false
   #hasState: boolean
+  #appliedMembershipIndex: number
   #difference: string | undefined
   /** Why the last entry could not be read. */
   #unreadable = ''
@@ -142,11 +145,10 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     )
     const lastTerm = (): number => this.#core.status().lastId.term
     this.peerset = new Peerset({ peerId, identity: storage.identity, boot, lastTerm })
-    this.peerset.committed(storage.state.meta.membershipIndex)
-    // Without a state, the log still shows which members were removed.
-    if (!this.#hasState) {
-      this.peerset.committed(boot.memberships.findLast(({ index }) => index <= boot.commitIndex)?.index ?? 0)
-    }
+    this.#appliedMembershipIndex = storage.state.meta.membershipIndex
+    this.peerset.committed(this.#appliedMembershipIndex)
+    // If the state is lost or behind, the log still shows which members were removed.
+    this.peerset.committed(boot.memberships.findLast(({ index }) => index <= boot.commitIndex)?.index ?? 0)
     this.driver = new Driver({
       ...components,
       scheduler,
@@ -171,7 +173,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
       input,
       onFailure: ({ message }) => this.progress.report('snapshot-failed', message),
       onStall: (isStalled) => this.progress.report('snapshot-failed', isStalled ? 'a write does not end' : undefined),
-      stallMs: 10 * this.timing.electionTimeoutMs,
+      stallMs: STALLED_AFTER * this.timing.electionTimeoutMs,
       offer: this.driver.offer.bind(this.driver),
       holdMs,
     })
@@ -193,7 +195,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
       },
       { ...this.limits, maxBusyMs: this.timing.heartbeatMs / 4, baseIndex: boot.base.index },
     )
-    this.#startByMs = clock.nowMs() + 3 * this.timing.electionTimeoutMs
+    this.#startByMs = clock.nowMs() + PATIENCE * this.timing.electionTimeoutMs
     components.raftTransport.setHandler({
       onMessage: (message: Message) => {
         // A peer whose disk hangs at its start cannot report that. So it must not seem to work.
@@ -256,7 +258,6 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
 
   setDifference(difference: string | undefined): void {
     this.#difference = difference
-    this.progress.report('diverged', difference)
     if (difference !== undefined) this.#sender.releaseAll()
   }
 
@@ -422,7 +423,6 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   #restored(): void {
     this.progress.advanced()
     this.#reception.clear()
-    if (!this.#hasState) this.#rememberCluster()
     this.#hasState = true
     this.#sender.releaseAll()
     this.#membershipApplied()
@@ -431,10 +431,13 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   }
 
   #membershipApplied(): void {
-    if (this.peerset.committed(this.meta.membershipIndex)) {
-      this.#rememberCluster()
-      this.#handler.membershipCommitted()
-    }
+    const { membershipIndex } = this.meta
+    if (membershipIndex <= this.#appliedMembershipIndex) return
+
+    this.#appliedMembershipIndex = membershipIndex
+    this.peerset.committed(membershipIndex)
+    this.#rememberCluster()
+    this.#handler.membershipCommitted()
   }
 
   #halted(cause: Error): void {

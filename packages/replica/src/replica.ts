@@ -269,6 +269,10 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     this.#leaderTasks.add(leaderTask)
   }
 
+  isDiverged(): boolean {
+    return this.#replica.difference !== undefined
+  }
+
   leader(): PeerId | null {
     return this.#replica.leader
   }

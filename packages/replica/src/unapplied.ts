@@ -19,7 +19,7 @@ export interface UnappliedCommands {
   /** Whether a leader has committed or replaced all of them by now. */
   isDecided(): boolean
   /** Whether the log or the state is damaged, so that any other command may be missing. */
-  isLogLost(): boolean
+  isDataLost(): boolean
 }
 
 export async function visitUnapplied<Command>(
@@ -48,6 +48,6 @@ export async function visitUnapplied<Command>(
     lastIndex: last.index,
     isComplete,
     isDecided,
-    isLogLost: () => [DataLossError, DamagedStateError].some((Loss) => replica.driver.haltCause instanceof Loss),
+    isDataLost: () => [DataLossError, DamagedStateError].some((Loss) => replica.driver.haltCause instanceof Loss),
   }
 }

@@ -6,6 +6,7 @@ import {
   followText,
   isSpare,
   nameOf,
+  obstacleText,
   publicationText,
   sharedNodeText,
 } from '@pinset/model'
@@ -86,6 +87,15 @@ export function findIpfsProblems(states: readonly NodeState[]): readonly Problem
     problems.push({ peerId: (sharing.at(-1) as NodeState).peerId, kind: 'ipfs', message })
   }
   return problems
+}
+
+/** Finds the members that run, but do not advance. Catching up is no problem. */
+export function findStuckMembers({ members }: Pick<ClusterStatus, 'members'>): readonly Problem[] {
+  return members.flatMap((member) => {
+    const { peerId, obstacle } = member
+    if (obstacle === undefined || obstacle.kind === 'behind') return []
+    return { peerId, kind: 'progress', key: `${obstacle.kind} ${peerId}`, message: obstacleText(member, obstacle) }
+  })
 }
 
 export function findJobProblems(

@@ -89,8 +89,7 @@ export class PinsetRoots implements WantedRoots {
   async catchUp(): Promise<void> {
     await this.#awaitLeader()
 
-    const { members, peerId } = this.#context.consensus.status()
-    if (members.some((member) => member.peerId === peerId && member.obstacle?.kind === 'diverged')) {
+    if (this.#context.consensus.isDiverged()) {
       throw new DivergedError(
         'this peer deletes no content while it has a different state; see "pinset cluster status"',
       )

@@ -299,6 +299,10 @@ export class FakeConsensus implements Consensus {
     return { index: 1, membership: { ...NO_MEMBERS, members: this.members } }
   }
 
+  isDiverged(): boolean {
+    return false
+  }
+
   leader(): PeerId | null {
     return this.members[0]?.peerId ?? null
   }

@@ -9,6 +9,7 @@ import {
   damageText,
   findSharedNodes,
   isSpare,
+  isWorking,
   nameOf,
   numberText,
   obstacleTexts,
@@ -366,7 +367,7 @@ function relayWarning({ members, quorum, links = [] }: ClusterStatus): string {
 export function othersText(status: ClusterStatus | null): string {
   if (status === null || status.members.length < 2) return ''
   const { members, peerId, quorum } = status
-  const voters = members.filter((each) => each.peerId !== peerId && each.reachable && each.suffrage === 'voter')
+  const voters = members.filter((each) => each.peerId !== peerId && isWorking(each) && each.suffrage === 'voter')
   return voters.length >= quorum.size
     ? ' The other machines go on without it.'
     : ' Until then, the other machines keep their files, but cannot add or remove anything.'

@@ -82,9 +82,9 @@ export interface Alert {
   readonly message?: string
   /**
    * `copies`: the member has damaged or missing copies. `ipfs`: its IPFS node does not work, or another member uses it
-   * too. `follow`: a source fails. `ipns`: a publication fails.
+   * too. `follow`: a source fails. `ipns`: a publication fails. `progress`: the member has an `Obstacle`.
    */
-  readonly kind?: 'copies' | 'ipfs' | 'follow' | 'ipns'
+  readonly kind?: 'copies' | 'ipfs' | 'follow' | 'ipns' | 'progress'
 }
 
 /** What is left to do before a peer can be removed. */

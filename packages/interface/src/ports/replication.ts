@@ -218,6 +218,8 @@ export interface Replication extends Startable {
   whileLeading(leaderTask: LeaderTask): void
   /** The leader that this peer knows. Null: none, for example during an election. */
   leader(): PeerId | null
+  /** Whether this peer knows that its state differs from that of other voters. */
+  isDiverged(): boolean
   /**
    * Resolves when this peer is a member, knows a leader, and has applied all entries that were committed at the time of
    * the call.

@@ -3,7 +3,7 @@
  *
  * Every request and response is checked completely when it is decoded.
  */
-import { OBSTACLE_KINDS } from '@pinset/interface'
+import { type Obstacle, OBSTACLE_KINDS } from '@pinset/interface'
 import { createCodec, declareCall, field, pb, skipUnknownFields, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
 
@@ -44,7 +44,12 @@ export type Introduction = ValueOf<typeof introduction>
 /** The hashes of the state at some indexes, in ascending order, and the clock of the responding peer. */
 const checkpoints = z.object({ checkpoints: field.list(z.object({ index, head: hash, digest: hash }), 64), timeMs })
 
-const obstacle = z.object({ kind: z.literal(OBSTACLE_KINDS), detail: field.note(1024).optional() })
+/** A later release may report further kinds. Each of them means that the member does not advance. */
+const obstacleKind = field.mapped(field.text({ max: 64 }), {
+  decode: (text) => OBSTACLE_KINDS.find((kind) => kind === text) ?? 'stalled',
+  encode: (kind: Obstacle['kind']) => kind,
+})
+const obstacle = z.object({ kind: obstacleKind, detail: field.note(1024).optional() })
 const progressReport = field.list(z.object({ peerId: field.peerId, obstacle }), LOG_LIMITS.maxMembers + 1)
 
 const responses = field.list(leaderResponse, LOG_LIMITS.maxBatchCommands)

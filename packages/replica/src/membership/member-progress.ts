@@ -17,7 +17,7 @@ import type { Peerset } from './peerset.ts'
 export type ProgressReport = readonly { readonly peerId: PeerId; readonly obstacle: Obstacle }[]
 
 /** The obstacles that the parts of a replica report. The core knows the others. */
-type ReportedKind = 'unreadable' | 'snapshot-failed' | 'diverged'
+type ReportedKind = 'unreadable' | 'snapshot-failed'
 
 /** What the records need of a `LocalReplica`. */
 interface Own {
@@ -25,6 +25,7 @@ interface Own {
   readonly leader: PeerId | null
   readonly appliedIndex: number
   readonly hasState: boolean
+  readonly difference: string | undefined
   readonly clock: Clock
   readonly logger: Logger
   readonly timing: Timing
@@ -155,14 +156,17 @@ export class MemberProgress {
     return (this.#dialer.sinceHeardMs(peerId) ?? Infinity) <= this.#own.timing.electionTimeoutMs
   }
 
-  /** The member's own reason comes first, because the leader sees only its effect. */
+  /**
+   * The member's own reason comes first, because the leader sees only its effect. But a different state comes last: it
+   * is the only obstacle with which a member still confirms entries.
+   */
   #findObstacle(peerId: PeerId, raft: RaftStatus): Obstacle | undefined {
     const ownReason = peerId === this.#own.peerId ? this.#observeSelf(raft) : this.#toldBy(peerId, peerId)
-    if (ownReason !== undefined) return ownReason
+    if (ownReason !== undefined && ownReason.kind !== 'diverged') return ownReason
 
     // A member that has just come back needs a moment to catch up.
     const laggedMs = this.#facts.get(peerId)?.laggedMs ?? 0
-    return laggedMs < this.#own.timing.electionTimeoutMs ? undefined : this.#askLeader(peerId, raft)
+    return laggedMs < this.#own.timing.electionTimeoutMs ? ownReason : (this.#askLeader(peerId, raft) ?? ownReason)
   }
 
   /** What the leader thinks of a member. */
@@ -179,11 +183,13 @@ export class MemberProgress {
   }
 
   #observeSelf(raft: RaftStatus): Obstacle | undefined {
-    // A difference comes first, because other parts must not rely on the state while it lasts.
-    const reported = this.#reported.get('diverged') ?? this.#reported.values().next().value
+    const { difference, hasState } = this.#own
+    const [reported] = this.#reported.values()
     if (reported !== undefined) return reported
-    if (!this.#own.hasState) return { kind: 'no-state' }
-    return raft.overdue === null ? undefined : { kind: 'disk' }
+    if (raft.overdue === 'write') return { kind: 'disk' }
+    if (raft.overdue === 'apply' && hasState) return { kind: 'disk', detail: 'it cannot apply its log' }
+    if (difference !== undefined) return { kind: 'diverged', detail: difference }
+    return hasState ? undefined : { kind: 'no-state' }
   }
 
   #logChanges(raft: RaftStatus): void {

@@ -176,12 +176,11 @@ export class Peerset {
     this.#refresh()
   }
 
-  /** Memberships up to this index are committed. Returns false if this was known. */
-  committed(index: number): boolean {
-    if (index <= this.#committedIndex) return false
+  /** Memberships up to this index are committed. */
+  committed(index: number): void {
+    if (index <= this.#committedIndex) return
     this.#committedIndex = index
     this.#refresh()
-    return true
   }
 
   /** A member has sent its newest membership. Returns whether this is news. */

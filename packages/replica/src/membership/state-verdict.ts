@@ -31,6 +31,10 @@ export class StateVerdict {
   /** The voters that a majority has contradicted. They begin no dispute when a voter of this majority stops. */
   readonly #outvoted = new Set<PeerId>()
 
+  get isKnown(): boolean {
+    return this.#verdict !== undefined
+  }
+
   /**
    * @param own - in ascending order.
    * @returns undefined until enough voters have had an index in common with this peer.

@@ -203,8 +203,8 @@ export class MembershipChanges {
     const { codec, meta } = this.#replica
     const data = encodeChange(decision, cause, Math.min(codec.version, agreedVersion(membership.members)), vouchers)
 
-    // All members can read the present entry. They report the version of their state machine, which need not count as
-    // the formats do. So only a member with the version of this leader certainly knows a newer format.
+    // Members report the version of their state machine, not of the formats. So a new field of the membership needs
+    // this leader's version on all members.
     const hasNewerFormat = neededVersion('MembershipEntry', data) > neededVersion('MembershipEntry', meta.membership)
     if (hasNewerFormat) checkMembersKnow(membership.members, codec.version)
 

@@ -14,7 +14,10 @@ import { votersOf } from '../membership/voters.ts'
 import { delay, repeat } from '../waiting.ts'
 import type { MemberClocks } from './member-clocks.ts'
 
-/** All members are asked after so many election timeouts. During a difference, the voters are asked after each one. */
+/**
+ * All members are asked after so many election timeouts. Until the first verdict, and during a difference, the voters
+ * are asked after each one.
+ */
 const PAUSE = 10
 /** A learner has so many election timeouts to apply the log up to the next checkpoint. */
 const LEARNER_PATIENCE = 10
@@ -51,7 +54,7 @@ export class StateComparison {
       if (clock.nowMs() >= askAllAtMs) {
         await this.#compare(peerset.members, signal)
         askAllAtMs = clock.nowMs() + pauseMs
-      } else if (this.#hasOpenDifference()) {
+      } else if (!this.#verdict.isKnown || this.#hasOpenDifference()) {
         await this.#compare(this.#reachableVoters(), signal)
       }
     })
@@ -159,8 +162,9 @@ export class StateComparison {
         replica.setDifference(
           `${fact}, and will get the state of the majority. If this happens again, run the same release on all peers`,
         )
-        if (replica.isLeader) this.#handOver(voters)
         this.#repair(index)
+        // A repair ends the leadership by itself, but may have to wait.
+        if (replica.isLeader) this.#handOver(voters)
         return
       case 'other-log':
         replica.driver.halt(

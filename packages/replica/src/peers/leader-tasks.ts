@@ -93,6 +93,7 @@ export interface LeaderView {
 export class PromotionWatch {
   readonly #settings: Pick<VoterView, 'leader' | 'promoteAfterMs' | 'moveAfterMs'>
   #observed = new Map<PeerId, { readonly storageId: string; readonly kind: Health['kind']; readonly sinceMs: number }>()
+  readonly #postponed = new Set<PeerId>()
 
   /** @param electionTimeoutMs - the shortest one. */
   constructor(leader: PeerId, electionTimeoutMs: number, moveAfterMs: number) {
@@ -104,17 +105,21 @@ export class PromotionWatch {
     const before = this.#observed
     this.#observed = new Map()
     for (const { peerId, storageId } of view.newest.membership.members) {
-      const kind = view.healthOf(peerId)
+      const kind = this.#postponed.has(peerId) ? 'behind' : view.healthOf(peerId)
       const known = before.get(peerId)
       const isSame = known?.kind === kind && known.storageId === storageId
       this.#observed.set(peerId, isSame ? known : { storageId, kind, sinceMs: view.nowMs })
     }
-    return view.membershipCommitted ? this.#due(view) : null
+    if (!view.membershipCommitted) return null
+
+    const change = this.#due(view)
+    if (change === null) this.#postponed.clear()
+    return change
   }
 
-  /** The time of this learner begins again, so that other learners get their turn. */
+  /** The time of this learner begins again when no other learner waits for its turn. */
   postpone(learner: PeerId): void {
-    this.#observed.delete(learner)
+    this.#postponed.add(learner)
   }
 
   #due({ nowMs, newest, matchIndex, linkReports }: LeaderView): MembershipChange | null {

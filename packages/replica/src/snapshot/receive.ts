@@ -69,7 +69,7 @@ export class SnapshotReception {
     this.#reception = null
   }
 
-  /** Deletes a complete snapshot that is not newer than the state in use. The core never installs such a snapshot. */
+  /** Deletes a complete snapshot that the applied entries have overtaken. */
   discardUpTo(appliedIndex: number): void {
     const reception = this.#reception
     if (reception?.progress === 'complete' && reception.snapshot.index <= appliedIndex) this.#discard(reception)

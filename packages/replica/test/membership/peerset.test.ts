@@ -79,8 +79,7 @@ describe('Peerset', () => {
     expect(names(peerset.known)).toBe('a b')
     peerset.update(10, bc, [{ index: 4, data: ab }]) // In place of the one at 12.
     expect(names(peerset.known)).toBe('a b c')
-    expect(peerset.committed(10)).toBe(true)
-    expect(peerset.committed(10)).toBe(false)
+    peerset.committed(10)
     expect(names(peerset.known)).toBe('b c')
   })
 

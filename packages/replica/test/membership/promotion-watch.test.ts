@@ -49,6 +49,16 @@ describe('PromotionWatch', () => {
     }
   })
 
+  it('lets no better learner whose state is not confirmed block another one', () => {
+    const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
+    const changes = { members: [...members, member('c', { ...learner, site: 'elsewhere' })] }
+    watch.observe(view(0, changes))
+    expect(watch.observe(view(2_000, changes))).toEqual({ ...promote, peerId: peer('c') })
+
+    watch.postpone(peer('c'))
+    for (const nowMs of [3_000, 9_000]) expect(watch.observe(view(nowMs, changes))).toEqual(promote)
+  })
+
   it('prefers a learner with direct links to one that a voter reaches only through the leader', () => {
     const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
     const changes = {

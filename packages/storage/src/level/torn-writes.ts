@@ -1,12 +1,14 @@
 /** Checks the write-ahead logs of a closed database, and cuts off the writes that a power cut has torn. */
 import { CorruptError, type Logger } from '@pinset/interface'
-import { readdir, readFile, truncate } from 'node:fs/promises'
+import { copyFile, readdir, readFile, rm, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 
 import type { OpenOptions } from '../key-value.ts'
 import { readManifest } from './manifest.ts'
 import { readSyncRecord } from './sync-record.ts'
 import { findCut, readLogRecords, sequenceOf } from './write-ahead-log.ts'
+
+const COPY_SUFFIX = '.uncut'
 
 /**
  * @returns the number of the last operation that is left.
@@ -35,9 +37,18 @@ export async function cutTornWrites(directory: string, { batches }: OpenOptions,
     )
   }
 
+  if (cuts.length > 0) await keepCopies(directory, names)
   for (const cut of cuts) {
     logger.warn('An incomplete write is dropped. This is normal after a power cut; otherwise check the disk', cut)
     await truncate(cut.path, cut.offset)
   }
   return lastSequence
+}
+
+/** If the damage is no torn write, the records after it may be the last copy. Only the newest copies are kept. */
+async function keepCopies(directory: string, logs: readonly string[]): Promise<void> {
+  for (const name of await readdir(directory)) {
+    if (name.endsWith(COPY_SUFFIX)) await rm(join(directory, name))
+  }
+  for (const name of logs) await copyFile(join(directory, name), join(directory, name + COPY_SUFFIX))
 }

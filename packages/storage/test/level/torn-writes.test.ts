@@ -67,6 +67,7 @@ describe('a database of synced batches', () => {
 
     await rm(join(directory, 'SYNCED'))
     expect(await countKeys(torn)).toBe(2)
+    expect(await readFile(`${path}.uncut`)).toEqual(torn)
   })
 
   it('records its syncs while it is open, and counts on after a restart', async () => {
