@@ -95,6 +95,13 @@ describe('peers with different states', () => {
     expect(stdout).toContain('pinset peers vote NAME off')
     expect(stdout).toContain('2 of 2 voters reachable')
     expect(JSON.stringify(await other.cli('ipfs', 'gc', '--local'))).toContain('deletes no content')
+    expect((await fetch(`${other.runFile.gateway}/ipfs/bafkqaaa`)).status).toBe(503)
+
+    // Without the other voter, a restart could not find the difference again.
+    await Promise.all(cluster.peers.map((peer) => peer.stop()))
+    await other.start()
+    expect(JSON.stringify(await other.cli('ipfs', 'gc', '--local'))).toContain('deletes no content')
+    await kept.start()
 
     await kept.must('peers', 'vote', other.name, 'off')
     await cluster.agree()

@@ -47,6 +47,7 @@ async function expectObstacle(peers: readonly TestPeer[], member: TestPeer, kind
     expect(peer.log).toContain(`${member.name} ${text}`)
   }
 
+  expect((await member.cli('peers', 'ls')).stderr).toContain('may lack the newest changes')
   const ready = await member.fetch('/ready')
   expect([ready.status, await ready.text()]).toEqual([503, expect.stringContaining(text)])
 }

@@ -122,8 +122,12 @@ describe('fault: the state is damaged', () => {
     // The wait survives a restart, and does not delay a stop.
     const interrupted = damaged.start().catch(() => {})
     await until('the peer waits', async () => damaged.log.includes('waits for a snapshot'))
-    expect(existsSync(join(damaged.directory, 'run.json'))).toBe(false)
-    await Promise.all([damaged.stop(), interrupted])
+    const { api } = damaged.runFile
+    expect((await fetch(`${api}/health`)).status).toBe(204)
+    for (const path of ['/ready', '/allocations']) expect((await fetch(api + path)).status).toBe(503)
+    expect((await damaged.cli('cluster', 'status')).stderr).toContain('waits for a snapshot')
+    expect(await damaged.must('down')).toContain('has stopped')
+    await interrupted
     expect(await damaged.cli('state', 'export')).toMatchObject({ code: 1, stdout: '' })
 
     await Promise.all(cluster.peers.map((peer) => peer.start()))

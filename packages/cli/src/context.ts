@@ -1,5 +1,6 @@
 /** The global options, the client for the API, and the output. Every command uses them. */
 import { createClient, type Fetch, type PinsetClient } from '@pinset/client'
+import { obstacleTexts } from '@pinset/model'
 import { once } from 'node:events'
 
 import { CommandError, DISK_FULL, OutputClosedError } from './command-error.ts'
@@ -107,12 +108,14 @@ export class Context {
     return client
   }
 
-  /** Names the peers that are missing, because changes wait for them. */
+  /** Names the peers that are missing or stuck, because changes wait for them. */
   async #explainWaiting(client: PinsetClient): Promise<void> {
     const status = await client.cluster().catch(() => null)
-    if (status?.relation === 'member' && status.quorum.reachable < status.quorum.size) {
-      this.note(`still waiting: ${quorumText(status)}`)
-    }
+    if (status?.relation !== 'member') return
+
+    const [ownObstacle] = obstacleTexts(status.members.filter(({ peerId }) => peerId === status.peerId))
+    const reason = status.quorum.reachable < status.quorum.size ? quorumText(status) : ownObstacle
+    if (reason !== undefined) this.note(`still waiting: ${reason}`)
   }
 
   /** @throws {CommandError} when the disk of standard output is full. For a closed output, see `OnClosedOutput`. */

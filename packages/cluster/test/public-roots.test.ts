@@ -53,6 +53,19 @@ function start(maxChanges?: number, consensus = new FakeConsensus()) {
 }
 
 describe('PublicRoots', () => {
+  it('takes all public pins from the node while the state of this peer differs', async () => {
+    await using started = start()
+    const { consensus, roots } = started
+    consensus.put(pinOf('a'))
+    await expect.poll(() => roots.size, WAIT).toBe(1)
+
+    for (const isDiverged of [true, false]) {
+      consensus.isDiverged = () => isDiverged
+      consensus.emit('status:change', consensus.status())
+      await expect.poll(() => roots.size, WAIT).toBe(isDiverged ? 0 : 1)
+    }
+  })
+
   it('lets `parentOf` find a public pin in a burst, and right after a restart of the node', async () => {
     const [nodes, consensus, pace] = [new TestNodes(), new FakeConsensus(), new WritePace()]
     onTestFinished(() => nodes.close())

@@ -93,13 +93,23 @@ interface Ground extends Record<'rpc' | 'dialer' | 'links', Transport> {
   readonly logger: Logger
 }
 
+interface StartHooks {
+  readonly signal: AbortSignal | undefined
+  /** Called before the peer waits for a snapshot, with the addresses on which it listens. */
+  readonly onWaiting: (addresses: readonly string[]) => Promise<void>
+}
+
 /**
  * Opens the storage, listens, takes part in consensus, and follows the pinset. Waits for a leader only if the state is
  * lost.
  *
  * @param owned - gets each started part. The caller stops them, also if a later part fails to start.
  */
-export async function createPeer(options: CreatePeerOptions, owned: Owned, signal?: AbortSignal): Promise<Peer> {
+export async function createPeer(
+  options: CreatePeerOptions,
+  owned: Owned,
+  { signal, onWaiting }: StartHooks,
+): Promise<Peer> {
   const { directory, config, identity, logger, admit } = options
   const { peerId } = identity
   const counters = new Counters()
@@ -142,6 +152,7 @@ export async function createPeer(options: CreatePeerOptions, owned: Owned, signa
   const endJournal = journalChanges(consensus, peerId, logger)
   await start(consensus)
   owned.push(() => consensus.stop())
+  if (!consensus.hasState()) await onWaiting(transport.listenAddresses())
   await consensus.start({ signal })
   await consensus.leadAlone()
 

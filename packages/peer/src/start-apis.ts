@@ -8,6 +8,7 @@ import {
   createGateway,
   createIpfsProxy,
   createPinningService,
+  createWaitingApi,
 } from '@pinset/api'
 import { apiAddress, type Config, DEFAULT_GATEWAY, OFF } from '@pinset/config'
 import { pageDirectory } from '@pinset/dashboard'
@@ -27,10 +28,8 @@ export interface ApiUrls {
   readonly gateway?: string
 }
 
-type StartOptions = Pick<CreatePeerOptions, 'directory' | 'config' | 'logger'> & {
-  readonly peer: Peer
-  readonly owned: Owned
-}
+type ListenOptions = Pick<CreatePeerOptions, 'directory' | 'config' | 'logger'> & { readonly owned: Owned }
+type StartOptions = ListenOptions & { readonly peer: Peer }
 
 const CREATE = { api: createApi, ipfsProxy: createIpfsProxy, pinningService: createPinningService }
 
@@ -39,12 +38,8 @@ const CREATE = { api: createApi, ipfsProxy: createIpfsProxy, pinningService: cre
  *   it.
  */
 export async function startApis(options: StartOptions): Promise<{ readonly api: string; readonly local: ApiUrls }> {
-  const { peer, directory, config, logger, owned } = options
-  const { listen, ipfsProxy, pinningService, gateway, hostNames, tls, cors, maxRequestsPerSecond } = config.api
-  const files =
-    tls.cert === undefined || tls.key === undefined
-      ? undefined
-      : { cert: resolve(directory.path, tls.cert), key: resolve(directory.path, tls.key) }
+  const { peer, config, logger, owned } = options
+  const { listen, ipfsProxy, pinningService, gateway, hostNames, cors, maxRequestsPerSecond } = config.api
   const common = {
     requireLogin: requiresLogin(config.api),
     maxRequestsPerSecond,
@@ -59,9 +54,9 @@ export async function startApis(options: StartOptions): Promise<{ readonly api: 
   }
   const start = async (name: keyof typeof CREATE, address: string): Promise<string> => {
     const { host, port: wanted } = apiAddress(address)
-    const usedTls = isLoopback(host) ? undefined : files
-    const url = await listenOn(options, name, wanted, (port) => create(name, { host, port, tls: usedTls ?? null }))
-    if (!isLoopback(host) && usedTls === undefined) {
+    const tls = findTlsFiles(options, host)
+    const url = await listenOn(options, name, wanted, (port) => create(name, { host, port, tls }))
+    if (!isLoopback(host) && tls === null) {
       logger.warn(
         'Other machines can reach an HTTP API without encryption, so anybody on the way can read the tokens. Set api.tls.cert and api.tls.key, or use a VPN',
         { listen: address },
@@ -80,6 +75,25 @@ export async function startApis(options: StartOptions): Promise<{ readonly api: 
       ...(gateway === OFF ? {} : { gateway: await startGateway(options) }),
     },
   }
+}
+
+/**
+ * Listens on the address of the REST API while the peer waits for a snapshot.
+ *
+ * @returns the URL for programs on this machine.
+ */
+export async function startWaitingApi(options: ListenOptions): Promise<string> {
+  const { host, port: wanted } = apiAddress(options.config.api.listen)
+  const tls = findTlsFiles(options, host)
+  const url = await listenOn(options, 'api', wanted, (port) => createWaitingApi({ host, port, tls }))
+  return tls === null ? url : await startOne(createWaitingApi({ port: 0 }), options.owned)
+}
+
+/** Null: this listener uses no TLS. */
+function findTlsFiles({ directory, config }: ListenOptions, host: string): { cert: string; key: string } | null {
+  const { cert, key } = config.api.tls
+  if (isLoopback(host) || cert === undefined || key === undefined) return null
+  return { cert: resolve(directory.path, cert), key: resolve(directory.path, key) }
 }
 
 /**
@@ -121,7 +135,7 @@ async function startGateway(options: StartOptions): Promise<string> {
  * @returns its URL.
  */
 async function listenOn(
-  options: StartOptions,
+  options: ListenOptions,
   name: ApiName,
   port: number,
   create: (port: number) => Api,

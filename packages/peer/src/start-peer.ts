@@ -17,7 +17,7 @@ import { dataDirectory, explainUnwritable, writeFileAtomic } from './repo/data-d
 import { REOPEN_PAUSE_MS } from './repo/disk-check.ts'
 import { readIdentity } from './repo/keys.ts'
 import { RestartPauses } from './restart-pauses.ts'
-import { type ApiUrls, startApis } from './start-apis.ts'
+import { type ApiUrls, startApis, startWaitingApi } from './start-apis.ts'
 
 /** After so many failed restarts in a row, the peer ends. */
 const MAX_RESTARTS = 12
@@ -44,6 +44,8 @@ export interface StartPeerOptions {
    * @default none
    */
   readonly env?: Environment
+  /** Called when the peer has lost its state. It runs and votes, but its start ends only after a leader's snapshot. */
+  readonly onWaiting?: (() => Promise<void>) | undefined
   /** Aborts the start. */
   readonly signal?: AbortSignal
 }
@@ -98,7 +100,7 @@ export interface RunFile extends ApiUrls {
  */
 export async function startPeer(options: StartPeerOptions): Promise<RunningPeer> {
   const directory = dataDirectory(options.directory)
-  const { logger, admit, env = {} } = options
+  const { logger, admit, onWaiting, env = {} } = options
   const owned: Owned = []
   try {
     const bootstrap = options.bootstrap && parseBootstrap(options.bootstrap)
@@ -113,7 +115,16 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
     await rm(directory.run, { force: true })
     const identity = await readIdentity(directory)
     checkIdentity(identity.peerId, file, directory)
-    const init = { directory, config, identity, logger, admit, bootstrap, environment: settingVariables(env) }
+    const init = {
+      directory,
+      config,
+      identity,
+      logger,
+      admit,
+      bootstrap,
+      onWaiting,
+      environment: settingVariables(env),
+    }
     let parts = await retryAfterDamage(() => startParts(init, options.signal))
     const leaderTasks: LeaderTask[] = []
     const stopping = new AbortController()
@@ -196,21 +207,30 @@ async function restartParts(init: Parameters<typeof startParts>[0], signal: Abor
 
 /** The parts that run while the directory is locked. */
 async function startParts(
-  init: CreatePeerOptions & Pick<RunFile, 'environment'>,
+  init: CreatePeerOptions & Pick<RunFile, 'environment'> & Pick<StartPeerOptions, 'onWaiting'>,
   signal: AbortSignal | undefined,
 ): Promise<Parts> {
-  const { directory, logger, environment } = init
+  const { directory, identity, logger, environment } = init
   const owned: Owned = []
+  const untilState: Owned = []
+  const writeRunFile = async (urls: ApiUrls, addresses: readonly string[], owner: Owned): Promise<void> => {
+    const run: RunFile = { pid: process.pid, peerId: identity.peerId, ...urls, addresses, environment }
+    await writeFileAtomic(directory.run, `${JSON.stringify(run, null, 2)}\n`)
+    owner.push(() => rm(directory.run, { force: true }))
+  }
+  const onWaiting = async (addresses: readonly string[]): Promise<void> => {
+    await writeRunFile({ api: await startWaitingApi({ ...init, owned: untilState }) }, addresses, untilState)
+    await init.onWaiting?.()
+  }
+
   try {
     signal?.throwIfAborted()
-    const peer = await createPeer(init, owned, signal)
+    const peer = await createPeer(init, owned, { signal, onWaiting }).finally(() => stopAll(untilState, logger))
     signal?.throwIfAborted()
     const { api, local } = await startApis({ ...init, peer, owned })
     await writeSignInFile(directory, local.api, peer.pageToken)
     owned.push(() => rm(directory.signIn, { force: true }))
-    const run: RunFile = { pid: process.pid, peerId: peer.peerId, ...local, addresses: peer.addresses, environment }
-    await writeFileAtomic(directory.run, `${JSON.stringify(run, null, 2)}\n`)
-    owned.push(() => rm(directory.run, { force: true }))
+    await writeRunFile(local, peer.addresses, owned)
     signal?.throwIfAborted()
     return { peer, api, owned }
   } catch (error) {

@@ -105,3 +105,12 @@ describe('backups', () => {
     expect(errors).toEqual([expect.stringContaining('could not be written')])
   })
 })
+
+it('keeps the older backups while the state of this peer differs', async () => {
+  const names = [await old(3), await old(2)]
+  consensus.isDiverged = () => true
+  const backups = start()
+
+  await expect.poll(() => backups.status?.failure).toContain('different state')
+  expect((await readdir(directory)).toSorted()).toEqual(names)
+})

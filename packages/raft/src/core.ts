@@ -136,6 +136,7 @@ class RaftNode implements Raft {
     this.#enter()
     const core = this.#core
     dispatch(core, input)
+    if (leaderOf(core) !== null) core.termsWithoutLeader = 0
     checkAlways(core)
     this.#busy = false
   }

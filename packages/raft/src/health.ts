@@ -39,7 +39,6 @@ export function tickHealth(core: Core): void {
   core.writeWait.tick(persistence.durableSeq < persistence.handedOutSeq, stalledTicks(core))
   core.applyWait.tick(apply.appliedIndex < Math.min(core.commitIndex, persistence.durableIndex), stalledTicks(core))
   core.electionWait.tick(leaderOf(core) === null, stalledTicks(core))
-  if (leaderOf(core) !== null) core.termsWithoutLeader = 0
   if (role.role !== 'leader') return
 
   if (core.commitIndex >= role.commitRound.index) role.commitRound = { index: core.log.lastIndex, tick: core.now }

@@ -61,6 +61,8 @@ interface ReplicaHandler<Outcome> {
   changed(): void
   applied(entries: readonly AppliedEntry<Outcome>[]): void
   restored(): void
+  /** This leader is about to open a snapshot for another member. */
+  beforeSnapshot(): Promise<void>
   halted(cause: Error): void
   /** The next start replaces the damaged state. */
   stateDamaged(cause: Error): void
@@ -127,6 +129,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     this.#dialer = components.dialer
     this.#handler = handler
     this.#hasState = storage.state.meta.appliedIndex >= boot.base.index
+    if (storage.wasDiverged) this.#difference = 'it disagreed with other voters before its restart; start all voters'
     checkTables(machine)
     checkStateVersion(storage.state.meta, machine)
     this.conditions = new Conditions(clock, this.limits.maxWaiters)
@@ -161,6 +164,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     const { snapshotHoldMs: holdMs } = this.limits
     const { raftTransport } = components
     const openSnapshot = async (): Promise<StateSnapshot> => {
+      await handler.beforeSnapshot()
       this.checkAgreement()
       return await this.applier.openReportedSnapshot()
     }
@@ -257,8 +261,14 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   }
 
   setDifference(difference: string | undefined): void {
+    const [wasDiverged, isDiverged] = [this.#difference !== undefined, difference !== undefined]
     this.#difference = difference
-    if (difference !== undefined) this.#sender.releaseAll()
+    if (isDiverged === wasDiverged) return
+
+    this.#sender.releaseAll()
+    this.#inBackground('this peer could not record whether its state differs', () =>
+      this.storage.markDiverged(isDiverged),
+    )
   }
 
   /** @throws {DivergedError} when this peer knows of a difference, so that nobody may rely on its state. */

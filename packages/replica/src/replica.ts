@@ -108,6 +108,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
       changed: () => this.emitter.emit('entries:apply', { revision: replica.appliedIndex }),
       applied: (entries) => this.#applied(entries),
       restored: () => this.#restored(),
+      beforeSnapshot: () => this.#comparison.compareNow(this.#stopping.signal),
       halted: (cause) => this.#halted(cause),
       stateDamaged: ({ message }) => this.emitter.emit('state:damage', { reason: message }),
       abandoned: (cluster, cause) => {
@@ -267,6 +268,11 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
 
   whileLeading(leaderTask: LeaderTask): void {
     this.#leaderTasks.add(leaderTask)
+  }
+
+  /** False while this peer waits for a snapshot, because its state is lost or wrong. */
+  hasState(): boolean {
+    return this.#replica.hasState
   }
 
   isDiverged(): boolean {

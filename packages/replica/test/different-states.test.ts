@@ -109,6 +109,16 @@ describe('a voter that differs from the majority @long', { timeout: 60_000 }, ()
 })
 
 describe('two voters that differ @long', { timeout: 60_000 }, () => {
+  it('send no snapshot before they have noticed it, because the copy would decide the dispute', async () => {
+    const a = await TestReplica.found(faulty)
+    await addVoter(a, 'b')
+    await a.replica.propose({ key: 'x', value: 'right' })
+
+    const c = await a.startJoining('c')
+    await expect.poll(() => recordOf(c, a)?.obstacle, POLL).toBeDefined()
+    expect(c.replica.status().appliedIndex).toBe(0)
+  })
+
   it('refuse linearizable reads and send no snapshot, until one loses its vote', async () => {
     const a = await TestReplica.found(faulty)
     const b = await addVoter(a, 'b')

@@ -6,14 +6,23 @@ import { emptyState, fill } from './create-storage.ts'
 import type { KeyValueEnvironment } from './key-value.ts'
 import { CREATING_DIRECTORY, DAMAGE_MARKER, DAMAGED_STATE_NAME, databasePath, DIRECTORY, stateName } from './names.ts'
 
-/** A start does not read all rows, so it would not find the damage that a running peer has found. */
-export async function markDamaged(environment: KeyValueEnvironment, storageId: string, number: number): Promise<void> {
-  await environment.writeFile(DAMAGE_MARKER, markerOf(storageId, number))
+/**
+ * A marker file keeps what a running peer has found out about its state, and what a start would not find. It names the
+ * state, so it does not count for a later snapshot or database.
+ */
+export interface Marker {
+  readonly file: string
+  readonly storageId: string
+  readonly stateNumber: number
 }
 
-export async function isMarked(environment: KeyValueEnvironment, storageId: string, number: number): Promise<boolean> {
-  const content = await environment.readFile(DAMAGE_MARKER)
-  return content !== null && markerOf(storageId, number).equals(content)
+export async function writeMarker(environment: KeyValueEnvironment, marker: Marker): Promise<void> {
+  await environment.writeFile(marker.file, contentOf(marker))
+}
+
+export async function hasMarker(environment: KeyValueEnvironment, marker: Marker): Promise<boolean> {
+  const content = await environment.readFile(marker.file)
+  return content !== null && contentOf(marker).equals(content)
 }
 
 /** After a crash, the state is missing at worst, and this is repeated. */
@@ -35,6 +44,6 @@ export async function removeDamagedState(environment: KeyValueEnvironment): Prom
   if (names?.includes(DAMAGED_STATE_NAME) === true) await environment.remove(databasePath(DAMAGED_STATE_NAME))
 }
 
-function markerOf(storageId: string, number: number): Buffer {
-  return Buffer.from(`${storageId} ${stateName(number)}\n`)
+function contentOf({ storageId, stateNumber }: Marker): Buffer {
+  return Buffer.from(`${storageId} ${stateName(stateNumber)}\n`)
 }

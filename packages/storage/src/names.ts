@@ -11,6 +11,8 @@ export const DAMAGED_LOG = 'consensus.damaged-log'
 export const DAMAGED_STATE_NAME = 'damaged-state'
 /** Marker file: a running peer has found damage in its state. */
 export const DAMAGE_MARKER = 'state-is-damaged'
+/** Marker file: the state differs from that of other voters. */
+export const DIFFERENCE_MARKER = 'state-differs'
 export const LOG_NAME = 'log'
 
 export function stateName(stateNumber: number): string {

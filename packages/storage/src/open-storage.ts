@@ -19,17 +19,19 @@ import { randomUUID } from 'node:crypto'
 
 import { ClusterFile, type ClusterRecord } from './cluster-file.ts'
 import { createStorage } from './create-storage.ts'
-import { isMarked, removeDamagedState, resetState } from './damaged-state.ts'
+import { hasMarker, removeDamagedState, resetState } from './damaged-state.ts'
 import { DatabaseMissingError, StorageFormatError } from './errors.ts'
 import { FailStop } from './fail-stop.ts'
-import type { KeyValueEnvironment, KeyValueStore } from './key-value.ts'
+import type { KeyValueEnvironment, KeyValueStore, OpenOptions } from './key-value.ts'
 import { type BootedLog, bootLog, type LogRoots, readRoots } from './log/log-boot.ts'
 import {
   CREATING_DIRECTORY,
+  DAMAGE_MARKER,
+  databasePath,
+  DIFFERENCE_MARKER,
   DIRECTORY,
   LOG_NAME,
   SET_ASIDE_DIRECTORY,
-  databasePath,
   stateName,
   stateNumberOf,
 } from './names.ts'
@@ -188,8 +190,13 @@ async function openDatabases(context: OpenContext, setAside: string | null): Pro
     if (!needsSnapshot) await removeDamagedState(environment)
 
     const failStop = new FailStop(environment.location)
+    const wasDiverged = await hasMarker(environment, {
+      file: DIFFERENCE_MARKER,
+      storageId: roots.identity.storageId,
+      stateNumber,
+    })
     const parts = { logStore, log, stateStore: state.store, meta }
-    return new PeerStorage({ environment, clusterFile, setAside, stateDamage, failStop, ...parts })
+    return new PeerStorage({ environment, clusterFile, setAside, stateDamage, wasDiverged, failStop, ...parts })
   } catch (err) {
     await Promise.allSettled([logStore.close(), state?.store.close()])
     throw err
@@ -201,11 +208,13 @@ async function openStateOfLog(
   environment: KeyValueEnvironment,
   { head, base, identity }: LogRoots,
 ): Promise<OpenState> {
-  if (await isMarked(environment, identity.storageId, head.stateNumber)) {
+  if (
+    await hasMarker(environment, { file: DAMAGE_MARKER, storageId: identity.storageId, stateNumber: head.stateNumber })
+  ) {
     throw new CorruptError('the last run of this peer has found damage in its state')
   }
 
-  const state = await openState(environment, head.stateNumber)
+  const state = await openState(environment, head.stateNumber, { batches: 'replayable' })
   const { store, meta } = state
   if (meta.appliedIndex === 0 || meta.appliedIndex >= base.index) return state
 
@@ -215,8 +224,13 @@ async function openStateOfLog(
   )
 }
 
-async function openState(environment: KeyValueEnvironment, number: number): Promise<OpenState> {
-  const store = await environment.open(databasePath(stateName(number)), { create: false, batches: 'replayable' })
+/** Only a state whose log can repeat the dropped writes may be opened as `replayable`. */
+async function openState(
+  environment: KeyValueEnvironment,
+  number: number,
+  options: Pick<OpenOptions, 'batches'> = {},
+): Promise<OpenState> {
+  const store = await environment.open(databasePath(stateName(number)), { ...options, create: false })
   try {
     // Damage in the first batch leaves no record at all, not even the format.
     const first = await Array.fromAsync(store.range({ limit: 1 }))

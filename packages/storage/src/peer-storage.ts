@@ -18,14 +18,23 @@ import { type Entry, type HardState, invariant } from '@pinset/raft'
 
 import type { ClusterFile } from './cluster-file.ts'
 import { fill, newLog } from './create-storage.ts'
-import { markDamaged, removeDamagedState } from './damaged-state.ts'
+import { removeDamagedState, writeMarker } from './damaged-state.ts'
 import type { FailStop } from './fail-stop.ts'
 import type { CheckOptions, KeyValueEnvironment, KeyValueStore } from './key-value.ts'
 import { LogBatch, type StateView } from './log/log-batch.ts'
 import type { BootedLog } from './log/log-boot.ts'
 import { type BuiltBatch, LogDatabase } from './log/log-database.ts'
 import { encodeIdentity, IDENTITY_KEY } from './log/log-records.ts'
-import { CREATING_DIRECTORY, DAMAGED_LOG, DIRECTORY, databasePath, LOG_NAME, stateName } from './names.ts'
+import {
+  CREATING_DIRECTORY,
+  DAMAGE_MARKER,
+  DAMAGED_LOG,
+  databasePath,
+  DIFFERENCE_MARKER,
+  DIRECTORY,
+  LOG_NAME,
+  stateName,
+} from './names.ts'
 import { EMPTY } from './record/bytes.ts'
 import { formatOperation } from './record/format.ts'
 import { StateDatabase } from './state/state-database.ts'
@@ -37,6 +46,7 @@ interface PeerStorageInit {
   readonly clusterFile: ClusterFile
   readonly setAside: string | null
   readonly stateDamage?: string | undefined
+  readonly wasDiverged?: boolean
   readonly failStop: FailStop
   readonly logStore: KeyValueStore
   readonly log: BootedLog
@@ -48,6 +58,7 @@ export class PeerStorage implements Storage {
   readonly log: LogDatabase
   readonly setAside: string | null
   readonly stateDamage: string | undefined
+  readonly wasDiverged: boolean
   readonly #environment: KeyValueEnvironment
   readonly #clusterFile: ClusterFile
   readonly #failStop: FailStop
@@ -67,6 +78,7 @@ export class PeerStorage implements Storage {
     this.#clusterFile = clusterFile
     this.setAside = setAside
     this.stateDamage = init.stateDamage
+    this.wasDiverged = init.wasDiverged ?? false
     this.log = new LogDatabase(logStore, failStop, log, () => this.#stateView())
     this.#state = new StateDatabase(this.#numberInUse(), stateStore, failStop, meta, () => this.#numberInUse())
   }
@@ -143,7 +155,16 @@ export class PeerStorage implements Storage {
   }
 
   async markStateDamaged(): Promise<void> {
-    await markDamaged(this.#environment, this.identity.storageId, this.#state.stateNumber)
+    await this.#mark(DAMAGE_MARKER)
+  }
+
+  async markDiverged(isDiverged: boolean): Promise<void> {
+    await (isDiverged ? this.#mark(DIFFERENCE_MARKER) : this.#environment.remove(DIFFERENCE_MARKER))
+  }
+
+  async #mark(file: string): Promise<void> {
+    const { stateNumber } = this.#state
+    await writeMarker(this.#environment, { file, storageId: this.identity.storageId, stateNumber })
   }
 
   get hasFailedWrite(): boolean {

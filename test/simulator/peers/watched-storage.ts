@@ -76,6 +76,14 @@ export class WatchedStorage implements ReplicaStorage {
     return this.#storage.abandon()
   }
 
+  get wasDiverged(): boolean {
+    return this.#storage.wasDiverged
+  }
+
+  markDiverged(isDiverged: boolean): Promise<void> {
+    return this.#storage.markDiverged(isDiverged)
+  }
+
   markStateDamaged(): Promise<void> {
     return this.#storage.markStateDamaged()
   }

@@ -1,6 +1,6 @@
 /** Explains why a peer is not ready, and which peers to start. */
 import { type Cluster, type ClusterStatus } from '@pinset/interface'
-import { absenceText, obstacleTexts } from '@pinset/model'
+import { absenceText, obstacleTexts, silentNames } from '@pinset/model'
 
 import { NotReadyError } from '../failure.ts'
 
@@ -57,8 +57,11 @@ function whyNotReady(status: ClusterStatus): string | null {
   if (ownObstacle !== undefined) return ownObstacle
 
   // Voters with hanging disks still confirm reads. So `Cluster.ready` would not notice that nothing can be written.
-  const obstacles = obstacleTexts(members.filter(({ suffrage }) => suffrage === 'voter'))
-  if (obstacles.length > 0 && quorum.reachable < quorum.size) return `no quorum: ${obstacles.join('; ')}`
+  const voters = members.filter(({ suffrage }) => suffrage === 'voter')
+  const obstacles = obstacleTexts(voters)
+  if (obstacles.length > 0 && quorum.reachable < quorum.size) {
+    return `no quorum: ${[...obstacles, ...silentNames(voters).map((name) => `start ${name}`)].join('; ')}`
+  }
   return leader === null ? whyNoLeader(status) : null
 }
 

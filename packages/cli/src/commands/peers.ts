@@ -22,6 +22,7 @@ import {
   peerText,
   pinCountsText,
   quorumText,
+  stuckTexts,
   tagsText,
   visible,
   voteText,
@@ -171,9 +172,11 @@ export async function removeWithReport(
 async function listPeers(context: Context): Promise<void> {
   const { client } = context
   if (context.json) return await context.printAll(client.peers(), PEER.write)
-  const { members } = await checkMember(client)
+  const status = await checkMember(client)
+  for (const text of stuckTexts(status)) context.note(text)
+
   if (!context.isTerminal) return await context.printAll(client.peers(), PEER.write, peerText)
-  const votes = new Map(members.map((member) => [member.peerId, voteText(member)]))
+  const votes = new Map(status.members.map((member) => [member.peerId, voteText(member)]))
   const remarks = ({ id, tags }: PeerInfo): string =>
     [votes.get(id) === 'voter' ? '' : votes.get(id), tagsText(tags)].filter(Boolean).join(', ')
   const address = ({ addresses, error }: PeerInfo): string =>

@@ -47,11 +47,19 @@ export async function runPeer(context: Context, bootstrap: Bootstrap): Promise<v
   const { createLogger } = await import('../output/logger.ts') // only this command needs the libraries for logs
   const logger = createLogger(context.io)
   const { startPeer } = await context.io.loadPeer()
+
+  // `pinset down` must also end a start that waits for the other peers.
+  const stopping = new AbortController()
+  const signal = AbortSignal.any([interrupt, stopping.signal])
+  const stopRequested = waitForStop(context.directory, { signal }).then(() => stopping.abort())
+  const onWaiting = (): Promise<void> => notifyReady(env, logger)
+
   let running: Awaited<ReturnType<PeerModule['startPeer']>>
   try {
-    running = await startPeer({ directory: context.directory, env, bootstrap, logger, signal: interrupt })
+    running = await startPeer({ directory: context.directory, env, bootstrap, logger, onWaiting, signal })
   } catch (error) {
-    if (interrupt.aborted) return
+    if (signal.aborted) return
+    stopping.abort()
     throw error
   }
   try {
@@ -62,11 +70,7 @@ export async function runPeer(context: Context, bootstrap: Bootstrap): Promise<v
       context.note(`As an administrator: ${signInUrl(context.directory)}`)
     }
     await notifyReady(env, logger)
-    await Promise.race([
-      aborted(interrupt, context),
-      waitForStop(context.directory, { signal: interrupt }),
-      running.failed,
-    ])
+    await Promise.race([aborted(interrupt, context), stopRequested, running.failed])
     logger.info('Stopping', { signal: String(interrupt.reason ?? 'none') })
   } finally {
     await running.stop()

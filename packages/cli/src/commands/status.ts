@@ -8,7 +8,7 @@ import type { Command, Flags } from '../command.ts'
 import { checkMember } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { duration, OWNER_OPTION, parsing } from '../options/arguments.ts'
-import { dateText, NOTHING_PINNED, requestText } from '../output/format.ts'
+import { dateText, NOTHING_PINNED, requestText, stuckTexts } from '../output/format.ts'
 import { noteUndecided } from '../views/pin-notes.ts'
 import { printStatus, printStatusList } from '../views/status-list.ts'
 import { MAX_LISTED, needsSummary, printStatusSummary } from '../views/status-summary.ts'
@@ -49,7 +49,10 @@ export const STATUS: Command = {
 async function status(context: Context, wanted: readonly string[], flags: StatusFlags): Promise<void> {
   const { client, names } = context
   const { local = false } = flags
-  const { members = [], follows = [], publications = [] } = context.json || local ? {} : await checkMember(client)
+  const cluster = context.json || local ? undefined : await checkMember(client)
+  for (const text of cluster === undefined ? [] : stuckTexts(cluster)) context.note(text)
+
+  const { members = [], follows = [], publications = [] } = cluster ?? {}
   for (const follow of follows) {
     if (follow.problem !== '') context.note(followText(follow, dateText))
   }

@@ -21,6 +21,9 @@ const POLL_MS = 200
 /** Each of the two waits has this limit, unless `--timeout` is given: for the process, and for the cluster. */
 const WAIT_MS = 45_000
 const CLEAN_UP_MS = 120_000
+const SLOW_STOP_MS = 10_000
+const SLOW_STOP =
+  'still waiting: the peer ends its writes first. If its disk hangs, kill the process; no acknowledged change is lost'
 
 const OPTIONS = {
   '--foreground': 'install no service, and run the peer until you press Ctrl-C',
@@ -50,7 +53,8 @@ export const DOWN: Command = {
   async run(context) {
     const { directory, options, signal } = context
     if (options.api !== undefined) throw new CommandError('run this command on the machine of the peer, without --api')
-    const stopped = await takeDown(directory, signal)
+    const explaining = setTimeout(() => context.note(SLOW_STOP), SLOW_STOP_MS)
+    const stopped = await takeDown(directory, signal).finally(() => clearTimeout(explaining))
     const text = stopped
       ? `The peer has stopped. Its data stays in ${directory}; \`pinset up\` starts it again.`
       : `No peer runs in ${directory}, and it has no service.`

@@ -215,6 +215,16 @@ export function stateText({ reachable, obstacle }: MemberStatus): string {
   return obstacle.kind === 'behind' ? 'behind' : 'stuck'
 }
 
+/** Names the members that are stuck, and warns if this peer may lack the newest changes. */
+export function stuckTexts({ members, peerId, quorum }: ClusterStatus): readonly string[] {
+  const stuck = members.filter((member) => stateText(member) === 'stuck')
+  const mayBeOld = quorum.reachable < quorum.size || stuck.some((member) => member.peerId === peerId)
+  return [
+    ...obstacleTexts(stuck),
+    ...(mayBeOld ? ['this peer may lack the newest changes; see `pinset cluster status`'] : []),
+  ]
+}
+
 /** For example `3 of 3 voters ready, 2 needed: 1 more may fail`. */
 export function quorumText({ members, quorum }: ClusterStatus): string {
   const voters = members.filter(({ suffrage }) => suffrage === 'voter')

@@ -32,7 +32,10 @@ import { PublicBlocks, type WalkLimits } from './public-blocks.ts'
 import type { PublicRoots } from './public-roots.ts'
 
 export interface PublicContentComponents extends MemberSearchComponents {
-  readonly consensus: Pick<Consensus, 'denylist' | 'events' | 'find' | 'follows' | 'ready' | 'state' | 'status'>
+  readonly consensus: Pick<
+    Consensus,
+    'denylist' | 'events' | 'find' | 'follows' | 'isDiverged' | 'ready' | 'state' | 'status'
+  >
   /** Undefined: the node has no index of links, so this peer walks the public pins. */
   readonly access: Pick<IpfsAccess, 'publicPins'> | undefined
   /** Undefined without `access`. */
@@ -203,6 +206,8 @@ export class PublicContent implements Startable {
     if (!(this.#hasCaughtUp || isSite === true) || this.#isAbsent || this.#components.removal?.isRemoved === true) {
       throw notUpToDate()
     }
+    // The state of the others may have a deny rule or a private pin that this state lacks.
+    if (this.#components.consensus.isDiverged()) throw notUpToDate()
     if (cid.equals(PROBE) || (isOneBlock && isInlined(cid))) return { cid, mode: 'direct' }
     const earlier = before?.mode === 'recursive' ? [before.cid] : []
     const known = await this.#findGrant(cid, (each) => this.#findKnownPin(each, { signal }, earlier), { signal })

@@ -29,7 +29,7 @@ const BATCH_DENY_ROWS = 64
 const MAX_CHANGES = 100_000
 
 export interface PublicRootsComponents {
-  readonly consensus: Pick<Consensus, 'denylist' | 'events' | 'ready' | 'state'>
+  readonly consensus: Pick<Consensus, 'denylist' | 'events' | 'isDiverged' | 'ready' | 'state'>
   readonly access: IpfsAccess
   readonly watch: Pick<IpfsWatch, 'check' | 'onCheck' | 'store'>
   readonly privateContent: Pick<PrivateContent, 'check'>
@@ -68,6 +68,7 @@ export class PublicRoots implements Startable {
       consensus.events.on('pin:apply', ({ changes }) => this.#onApply(changes)),
       consensus.events.on('snapshot:install', () => this.#beginAgain()),
       consensus.events.on('denylist:change', () => this.#sender.wake()),
+      consensus.events.on('status:change', () => this.#sender.wake()),
       pace.onHurry(() => this.#sender.wake()),
       watch.onCheck(() => this.#sender.wake()),
     ]
@@ -194,9 +195,15 @@ export class PublicRoots implements Startable {
    * @returns when to call this again, in milliseconds.
    */
   async #send(signal: AbortSignal): Promise<number> {
-    const { access, pace, watch } = this.#components
+    const { access, consensus, pace, watch } = this.#components
     const instance = watch.store?.instance
     if (instance === undefined) return IDLE_MS
+    if (consensus.isDiverged()) {
+      // No pin is certainly public now. The node gets the whole pinset when the difference has ended.
+      this.#instance = undefined
+      await access.setRoots([], 'first', { signal })
+      return IDLE_MS
+    }
     if (instance !== this.#instance) {
       this.#instance = instance
       this.#pages = 'all'

@@ -106,8 +106,8 @@ export function blocked(status: ClusterStatus): Summary | null {
 function stuck({ members }: ClusterStatus): Summary | null {
   const texts = obstacleTexts(members.filter(({ obstacle }) => obstacle?.kind !== 'behind'))
   if (texts.length === 0) return null
-  const who = texts.length === 1 ? 'One machine does' : `${texts.length} machines do`
-  return problem(`${who} not advance`, `${texts.join('. ')}.`)
+  const who = texts.length === 1 ? 'One machine is' : `${texts.length} machines are`
+  return problem(`${who} stuck`, `${texts.join('. ')}.`)
 }
 
 /** The case that some pins are only on machines that do not answer. */

@@ -48,6 +48,10 @@ export interface PeerDatabase {
   adoptState(): Promise<void>
   /** The next start replaces the present state by an empty one, and keeps the log. Works also after a failure. */
   markStateDamaged(): Promise<void>
+  /** Whether the last run knew that the present state differs from that of other voters. */
+  readonly wasDiverged: boolean
+  /** Sets `wasDiverged` of the next start. */
+  markDiverged(isDiverged: boolean): Promise<void>
   /** Store this outside the database, in case the database is lost. Resolves once it is on disk. */
   rememberCluster(cluster: KnownCluster): Promise<void>
   /**

@@ -6,7 +6,7 @@
 import type { PinsetConsensus } from '@pinset/consensus'
 import { Worker } from '@pinset/dag'
 import { renamePath, syncDirectory } from '@pinset/disk'
-import { type BackupStatus, type Cluster, type Logger, messageOf, NoSpaceError } from '@pinset/interface'
+import { type BackupStatus, type Cluster, DivergedError, type Logger, messageOf, NoSpaceError } from '@pinset/interface'
 import { mkdir, readdir, rm, statfs, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 
@@ -60,6 +60,8 @@ export function startBackups(
     const waitMs = lastMs === null ? 0 : lastMs + everyMs - Date.now()
     if (waitMs > 0) return waitMs
     if (consensus.status().relation !== 'member') return RETRY_MS
+    if (consensus.isDiverged())
+      throw new DivergedError('this peer has a different state, so it keeps its older backups')
     await using view = await consensus.state()
     if (view.count === 0) return Math.min(RETRY_MS, everyMs)
     const timeMs = Date.now()

@@ -202,7 +202,7 @@ export class MemberProgress {
       facts.logged = obstacle?.kind
       if (obstacle === undefined) logger.info(`${nameOf(member)} keeps up with the cluster again`)
       else if (obstacle.kind === 'behind') logger.info(obstacleText(member, obstacle))
-      else logger.warn(`A member does not advance: ${obstacleText(member, obstacle)}`)
+      else logger.warn(`A member is stuck: ${obstacleText(member, obstacle)}`)
     }
   }
 

@@ -31,8 +31,9 @@ export class StateVerdict {
   /** The voters that a majority has contradicted. They begin no dispute when a voter of this majority stops. */
   readonly #outvoted = new Set<PeerId>()
 
-  get isKnown(): boolean {
-    return this.#verdict !== undefined
+  /** The index of the newest verdict, or 0. */
+  get index(): Index {
+    return this.#verdict?.index ?? 0
   }
 
   /**
@@ -45,7 +46,7 @@ export class StateVerdict {
     }
 
     for (const mine of own) {
-      if (mine.index < (this.#verdict?.index ?? 0)) continue
+      if (mine.index < this.index) continue
       this.#verdict = this.#askMajority(mine, told) ?? this.#findDispute(mine, told) ?? this.#verdict
     }
     return this.#verdict

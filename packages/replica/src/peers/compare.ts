@@ -23,6 +23,8 @@ const PAUSE = 10
 const LEARNER_PATIENCE = 10
 /** A faulty program differs again after each snapshot. So the pause between two snapshots grows up to this time. */
 const MAX_REPAIR_PAUSE_MS = 600_000
+/** The other voters may need a moment to reach the index of the leader. */
+const ATTEMPTS_BEFORE_SNAPSHOT = 2
 
 export class StateComparison {
   readonly #replica: LocalReplica
@@ -54,7 +56,7 @@ export class StateComparison {
       if (clock.nowMs() >= askAllAtMs) {
         await this.#compare(peerset.members, signal)
         askAllAtMs = clock.nowMs() + pauseMs
-      } else if (!this.#verdict.isKnown || this.#hasOpenDifference()) {
+      } else if (this.#verdict.index === 0 || this.#hasOpenDifference()) {
         await this.#compare(this.#reachableVoters(), signal)
       }
     })
@@ -82,6 +84,18 @@ export class StateComparison {
       await delay(clock, retryDelayMs, signal)
     }
     return false
+  }
+
+  /**
+   * Tries to get a verdict on the present state, before this peer sends a snapshot. A copy of a wrong state could make
+   * it the majority. There may be no verdict, because the only other voter may be the one that needs the snapshot.
+   */
+  async compareNow(signal: AbortSignal): Promise<void> {
+    const { appliedIndex, clock, retryDelayMs } = this.#replica
+    for (let attempt = 0; attempt < ATTEMPTS_BEFORE_SNAPSHOT && this.#verdict.index < appliedIndex; attempt += 1) {
+      if (attempt > 0) await delay(clock, retryDelayMs, signal)
+      await this.#compare(this.#reachableVoters(), signal)
+    }
   }
 
   /** A snapshot has replaced the state. */

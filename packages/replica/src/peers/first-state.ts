@@ -44,10 +44,13 @@ export async function retryAfterDamage<Started>(start: () => Promise<Started>): 
 
 async function waitForSnapshot(replica: LocalReplica, { signal }: AbortOptions): Promise<void> {
   const { clock, conditions, logger } = replica
-  if (!replica.mayGetSnapshot) {
+  if (replica.peerset.relation === 'removed') {
     throw new CorruptError(
-      `this peer has lost its state, and no leader can send a snapshot. If the peer was removed, invite it again. Otherwise, ${ADVICE}`,
+      'this peer has lost its state, and was removed; run "pinset up --force INVITATION" to join again',
     )
+  }
+  if (!replica.mayGetSnapshot) {
+    throw new CorruptError(`this peer has lost its state, and no leader can send a snapshot; ${ADVICE}`)
   }
 
   logger.warn(
