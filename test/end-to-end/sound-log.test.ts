@@ -137,6 +137,16 @@ describe('fault: the state is damaged', () => {
     expectSameDatabases(cluster)
   })
 
+  it('a peer whose log is damaged too does not serve an older pinset', async () => {
+    await using cluster = new PinsetCluster()
+    const peer = await cluster.add()
+    await pinMany(peer, 20)
+    await peer.stop()
+    for (const part of ['state', 'log'] as const) change(listFiles(peer, part, '.log'), zeroSectorNearEnd)
+
+    await expect(peer.start()).rejects.toThrow('before it was ready')
+  })
+
   it('a sole voter computes it again while its log reaches back, and otherwise does not start', async () => {
     await using cluster = new PinsetCluster()
     const peer = await cluster.add(undefined, keepSmallLog)

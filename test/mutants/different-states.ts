@@ -105,7 +105,7 @@ export const differentStateMutants: readonly Mutant[] = [
   {
     id: 'c-states-snapshot-before-comparison',
     file: 'packages/replica/src/local-replica.ts',
-    find: 'await handler.beforeSnapshot()',
+    find: 'await handler.beforeSnapshot(to as PeerId)',
     replace: '',
     harm: 'A wrong leader makes its own majority.',
     test: { file, name: 'before they have noticed' },

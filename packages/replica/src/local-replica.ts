@@ -62,7 +62,7 @@ interface ReplicaHandler<Outcome> {
   applied(entries: readonly AppliedEntry<Outcome>[]): void
   restored(): void
   /** This leader is about to open a snapshot for another member. */
-  beforeSnapshot(): Promise<void>
+  beforeSnapshot(receiver: PeerId): Promise<void>
   halted(cause: Error): void
   /** The next start replaces the damaged state. */
   stateDamaged(cause: Error): void
@@ -163,8 +163,8 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
     const input = this.driver.input.bind(this.driver)
     const { snapshotHoldMs: holdMs } = this.limits
     const { raftTransport } = components
-    const openSnapshot = async (): Promise<StateSnapshot> => {
-      await handler.beforeSnapshot()
+    const openSnapshot = async (to: NodeId): Promise<StateSnapshot> => {
+      await handler.beforeSnapshot(to as PeerId)
       this.checkAgreement()
       return await this.applier.openReportedSnapshot()
     }

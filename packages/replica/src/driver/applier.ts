@@ -339,7 +339,7 @@ export class Applier<Command, Outcome> {
     this.#isSuperseded = false
     this.#reportedIndex = index
     this.#compaction = new Compaction(this.#init, index)
-    logger.debug('the state was replaced by a snapshot', { index })
+    logger.info('the state was replaced by a snapshot', { index })
     if (!this.#closed) {
       handler.restored()
       input({ kind: 'applied', index })

@@ -88,13 +88,16 @@ export class StateComparison {
 
   /**
    * Tries to get a verdict on the present state, before this peer sends a snapshot. A copy of a wrong state could make
-   * it the majority. There may be no verdict, because the only other voter may be the one that needs the snapshot.
+   * it the majority. The snapshot does not wait for voters that are off, because the quorum may need its receiver.
    */
-  async compareNow(signal: AbortSignal): Promise<void> {
+  async compareNow(receiver: PeerId, signal: AbortSignal): Promise<void> {
     const { appliedIndex, clock, retryDelayMs } = this.#replica
+    const voters = this.#reachableVoters().filter(({ peerId }) => peerId !== receiver)
+    if (voters.length < 2) return
+
     for (let attempt = 0; attempt < ATTEMPTS_BEFORE_SNAPSHOT && this.#verdict.index < appliedIndex; attempt += 1) {
       if (attempt > 0) await delay(clock, retryDelayMs, signal)
-      await this.#compare(this.#reachableVoters(), signal)
+      await this.#compare(voters, signal)
     }
   }
 

@@ -14,7 +14,7 @@ import { encodeSnapshot, sequenceAfter } from './chunks.ts'
 interface SnapshotSenderComponents {
   /** This peer. */
   readonly id: NodeId
-  readonly openSnapshot: () => Promise<StateSnapshot>
+  readonly openSnapshot: (to: NodeId) => Promise<StateSnapshot>
   readonly raftTransport: Pick<RaftTransport, 'sendSnapshot'>
   readonly clock: Clock
   readonly logger: Logger
@@ -91,7 +91,7 @@ export class SnapshotSender {
   async #openFor(to: NodeId, opening: Set<NodeId>): Promise<void> {
     const { input, logger, id, random, openSnapshot } = this.#components
     try {
-      const snapshot = await openSnapshot()
+      const snapshot = await openSnapshot(to)
       opening.delete(to)
       if (this.#opening !== opening) {
         await snapshot.close()

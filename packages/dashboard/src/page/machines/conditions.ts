@@ -44,7 +44,7 @@ function running(member: MemberStatus, { peers }: Machines): State {
   const info = peers.get(member.peerId)
   const { obstacle } = member
   if (obstacle?.kind === 'behind') return fine('arriving', 'Catching up')
-  if (obstacle !== undefined) return failed('Does not advance', `${obstacleText(member, obstacle)}.`)
+  if (obstacle !== undefined) return failed('Stuck', `${obstacleText(member, obstacle)}.`)
   if (member.suffrage === 'learner' && member.wanted === 'voter') return fine('arriving', 'Catching up')
   if (info === undefined) return fine('unknown', 'Running')
   if (info.pins === null) return fine('arriving', 'Starting')
