@@ -1,5 +1,5 @@
 /** A voter was away while the members changed. It must accept the new members, and nobody else. */
-import { type Member, NO_MEMBERS, silentLogger } from '@pinset/interface'
+import { NO_MEMBERS, silentLogger } from '@pinset/interface'
 import { CONSENSUS_METHODS, decodeMembershipEntry } from '@pinset/replica'
 import { createTransport, generatePrivateKey, NOBODY } from '@pinset/transport'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -57,7 +57,7 @@ describe('a voter that missed changes of the members', () => {
 
     const { identity, entries, privateKey: removedKey } = await readDisk(b)
     const { members, secrets } = entries.at(-1)?.next ?? NO_MEMBERS
-    const record = members[0] as Member
+    const record = members[0]
     const oldVouchers = entries.flatMap(({ vouchers = [] }) => vouchers)
     expect(oldVouchers).not.toEqual([])
     const address = c.runFile.addresses[0] ?? ''

@@ -153,7 +153,7 @@ export const differentStateMutants: readonly Mutant[] = [
   {
     id: 'c-states-old-checkpoint-ends-a-dispute',
     file: verdict,
-    find: 'if (mine.index < (this.#verdict?.index ?? 0)) continue',
+    find: 'if (mine.index < this.index) continue',
     replace: '',
     harm: 'A peer forgets a difference when the other voter stops.',
     test: verdictTest,

@@ -225,7 +225,8 @@ async function startParts(
 
   try {
     signal?.throwIfAborted()
-    const peer = await createPeer(init, owned, { signal, onWaiting }).finally(() => stopAll(untilState, logger))
+    const peer = await createPeer(init, owned, { signal, onWaiting })
+    await stopAll(untilState.splice(0), logger)
     signal?.throwIfAborted()
     const { api, local } = await startApis({ ...init, peer, owned })
     await writeSignInFile(directory, local.api, peer.pageToken)
@@ -234,7 +235,7 @@ async function startParts(
     signal?.throwIfAborted()
     return { peer, api, owned }
   } catch (error) {
-    await stopAll(owned, logger)
+    await stopAll([...owned, ...untilState], logger)
     throw error
   }
 }

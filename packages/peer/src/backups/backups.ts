@@ -60,8 +60,9 @@ export function startBackups(
     const waitMs = lastMs === null ? 0 : lastMs + everyMs - Date.now()
     if (waitMs > 0) return waitMs
     if (consensus.status().relation !== 'member') return RETRY_MS
-    if (consensus.isDiverged())
+    if (consensus.isDiverged()) {
       throw new DivergedError('this peer has a different state, so it keeps its older backups')
+    }
     await using view = await consensus.state()
     if (view.count === 0) return Math.min(RETRY_MS, everyMs)
     const timeMs = Date.now()
