@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
 import { StateDigest } from '../../packages/replica/src/state/digests.ts'
-import { cidOf, PinsetCluster, type TestPeer, until } from './harness.ts'
+import { cidOf, PinsetCluster, TestCluster, type TestPeer, until } from './harness.ts'
 
 const LINEARIZABLE = '/allocations?consistency=linearizable'
 
@@ -29,7 +29,7 @@ async function dropUsers({ directory }: TestPeer): Promise<void> {
 }
 
 /** Afterwards only the first peer has the user `builder`. */
-async function splitStates(cluster: PinsetCluster): Promise<void> {
+async function splitStates(cluster: TestCluster): Promise<void> {
   await cluster.peer(1).must('users', 'add', 'builder')
   await cluster.agree()
   await Promise.all(cluster.peers.map((peer) => peer.stop()))
@@ -79,7 +79,7 @@ describe('peers with different states', () => {
   })
 
   it('two voters show the difference and refuse linearizable reads, until one gives up its vote', async () => {
-    await using cluster = await PinsetCluster.of(2)
+    await using cluster = await TestCluster.of(2)
     const [kept, other] = [cluster.peer(1), cluster.peer(2)]
     await splitStates(cluster)
 
