@@ -41,6 +41,14 @@ export const progressMutants: readonly Mutant[] = [
     test: { file: 'packages/consensus/test/membership.test.ts', name: 'only the leader cannot hear' },
   },
   {
+    id: 'progress-unconfirmed-learner-blocks-others',
+    file: `${replica}/peers/leader-tasks.ts`,
+    find: 'if (change === null) this.#postponed.clear()',
+    replace: 'this.#postponed.clear()',
+    harm: 'A healthy learner gets no vote while a better placed one applies slowly.',
+    test: { file: 'packages/replica/test/membership/promotion-watch.test.ts' },
+  },
+  {
     id: 'progress-leader-waits-for-its-state',
     file: `${raft}/health.ts`,
     find: 'isStalled(core, core.applyWait) ? core.applyWait : core.writeWait',
@@ -106,8 +114,8 @@ export const progressMutants: readonly Mutant[] = [
   },
   {
     id: 'progress-hanging-state-takes-over',
-    file: `${raft}/election.ts`,
-    find: 'if (!hasWorkingState(core)) return',
+    file: `${raft}/health.ts`,
+    find: ' && !isStalled(core, core.applyWait)',
     replace: '',
     harm: 'Two voters hand the leadership to each other for ever.',
     test: health,
@@ -142,7 +150,7 @@ export const progressMutants: readonly Mutant[] = [
     find: 'clock.nowMs() > this.#startByMs',
     replace: 'false',
     harm: 'A voter whose disk hangs at its start seems to catch up, and keeps its vote.',
-    test: { file: 'test/simulator/lasting/simulate.test.ts', name: 'hangs at its start' },
+    test: { file: 'packages/consensus/test/membership.test.ts', name: 'hangs at its start' },
   },
   {
     id: 'progress-hanging-voter-grants-a-pre-vote',

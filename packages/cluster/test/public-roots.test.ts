@@ -62,7 +62,7 @@ describe('PublicRoots', () => {
     for (const isDiverged of [true, false]) {
       consensus.isDiverged = () => isDiverged
       consensus.emit('status:change', consensus.status())
-      await expect.poll(() => roots.size, WAIT).toBe(isDiverged ? 0 : 1)
+      await expect.poll(() => roots.size, { timeout: 10_000 }).toBe(isDiverged ? 0 : 1)
     }
   })
 

@@ -39,6 +39,24 @@ describe.concurrent('PinsetConsensus: membership', () => {
     expect(leader.status.term).toBeLessThanOrEqual(term + 4)
   })
 
+  it('the leader does not count on a voter whose disk hangs at its start', async ({ expect, onTestFinished }) => {
+    const cluster = await startCluster(onTestFinished, 3)
+    const [leader, hanging] = [await cluster.leader(), await cluster.follower()]
+    await cluster.agreed()
+    await hanging.stop()
+
+    const disk = Promise.withResolvers<void>()
+    hanging.disk.intercept = () => disk.promise
+    const starting = hanging.start()
+    try {
+      const findObstacle = () => leader.status.members.find(({ peerId }) => peerId === hanging.peerId)?.obstacle?.kind
+      await expect.poll(findObstacle, { timeout: 15_000 }).toBe('cut-off')
+    } finally {
+      disk.resolve()
+      await starting
+    }
+  })
+
   it('a follower does not count on a voter that only the leader cannot hear', async ({ onTestFinished }) => {
     const cluster = await startCluster(onTestFinished, 3)
     const [leader, cutOff] = [await cluster.leader(), await cluster.follower()]

@@ -120,8 +120,6 @@ export function handleVoteResponse(core: Core, message: RequestVoteResponse): vo
 export function handleTimeoutNow(core: Core, message: TimeoutNow): void {
   const { role } = core
   if (role.role !== 'follower' || (role.leader !== null && role.leader !== message.from) || !mayCampaign(core)) return
-  // This node would hand over again at once.
-  if (!hasWorkingState(core)) return
 
   const own = core.log.lastId
   const holdsAll = own.term > message.last.term || (own.term === message.last.term && own.index >= message.last.index)

@@ -40,11 +40,6 @@ describe('lasting faults @long', () => {
     }
   })
 
-  it('a vote moves away from a voter whose disk hangs at its start', async () => {
-    const { violation } = await simulateCounters(376, { events: 200, lasting: true })
-    expect(violation).toBeNull()
-  })
-
   it.each(['peers', 'counters'] as const)('a seed of %s gives the same run each time', async (name) => {
     const { run } = await loadWorld(name)
     const first = await run(1, { events: 200, lasting: true })
