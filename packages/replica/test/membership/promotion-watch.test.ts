@@ -56,7 +56,7 @@ describe('PromotionWatch', () => {
     expect(watch.observe(view(2_000, changes))).toEqual({ ...promote, peerId: peer('c') })
 
     watch.postpone(peer('c'))
-    for (const nowMs of [3_000, 9_000]) expect(watch.observe(view(nowMs, changes))).toEqual(promote)
+    for (const nowMs of [3_000, 4_000, 9_000]) expect(watch.observe(view(nowMs, changes))).toEqual(promote)
   })
 
   it('prefers a learner with direct links to one that a voter reaches only through the leader', () => {
