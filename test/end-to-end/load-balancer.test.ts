@@ -151,8 +151,11 @@ describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo
     const [cid, unknown] = [inlineCidOf('without a quorum'), cidOf('unknown')]
     await last.must('pin', 'add', cid, '--public')
     await Promise.all(cluster.peers.filter((peer) => peer !== last).map((peer) => peer.kill()))
-    for (const base of [`${last.runFile.api}/allocations`, `${last.runFile.gateway}/ipfs`]) {
-      expect([(await fetch(`${base}/${cid}`)).status, (await fetch(`${base}/${unknown}`)).status]).toEqual([200, 404])
-    }
+    const read = (base: string): Promise<number[]> =>
+      Promise.all([cid, unknown].map(async (each) => (await fetch(`${base}/${each}`)).status))
+
+    expect(await read(`${last.runFile.api}/allocations`)).toEqual([200, 404])
+    // Another peer may know the CID, so the balancer has to try the next gateway.
+    expect(await read(`${last.runFile.gateway}/ipfs`)).toEqual([200, 503])
   })
 })

@@ -39,7 +39,7 @@ export async function cutTornWrites(directory: string, { batches }: OpenOptions,
 
   if (cuts.length > 0) await keepCopies(directory, names)
   for (const cut of cuts) {
-    logger.warn('An incomplete write is dropped. This is normal after a power cut; otherwise check the disk', cut)
+    logger.warn('An incomplete write is dropped. This is normal after a power cut', cut)
     await truncate(cut.path, cut.offset)
   }
   return lastSequence
