@@ -5,7 +5,7 @@ import { simulatePeers } from './simulate.ts'
 
 /** Most runs are short, to test many different settings. Some are long. */
 function eventsOf(seed: number): number {
-  return seed % 20 === 0 ? 10_000 : 2000 + (seed % 3) * 1000
+  return seed % 10 === 0 ? 10_000 : 2000 + (seed % 3) * 1000
 }
 
 /** Limit of runs per hundred that end early because there is no leader for a long time. */
