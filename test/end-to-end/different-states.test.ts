@@ -1,9 +1,10 @@
-import type { ClusterStatus } from '@pinset/interface'
+import { BACKUP_SIGNATURE, type ClusterStatus } from '@pinset/interface'
 import { LevelEnvironment, openStorage } from '@pinset/storage'
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { gunzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
 
 import { StateDigest } from '../../packages/replica/src/state/digests.ts'
@@ -28,13 +29,14 @@ async function dropUsers({ directory }: TestPeer): Promise<void> {
   }
 }
 
-/** Afterwards only the first peer has the user `builder`. */
-async function splitStates(cluster: TestCluster): Promise<void> {
-  await cluster.peer(1).must('users', 'add', 'builder')
+/** Afterwards only the first peer has the user `builder`. Returns its token. */
+async function splitStates(cluster: TestCluster): Promise<string> {
+  const token = (await cluster.peer(1).must('users', 'add', 'builder')).trim()
   await cluster.agree()
   await Promise.all(cluster.peers.map((peer) => peer.stop()))
   for (const peer of cluster.peers.slice(1)) await dropUsers(peer)
   await Promise.all(cluster.peers.map((peer) => peer.start()))
+  return token
 }
 
 /** Runs `counter-node.ts`. */
@@ -71,6 +73,9 @@ describe('peers with different states', () => {
     expect(existsSync(join(odd.directory, 'consensus.set-aside'))).toBe(false)
     expect(odd.log).not.toMatch(/halted|Check the disk/)
 
+    const saved = readFileSync(join(odd.directory, 'backups', 'outvoted-first.backup'))
+    expect(gunzipSync(saved.subarray(BACKUP_SIGNATURE.length)).includes('builder')).toBe(true)
+
     const newcomer = await cluster.add()
     await cluster.allVoters(4)
     await newcomer.must('pin', 'add', cidOf('later'))
@@ -81,7 +86,7 @@ describe('peers with different states', () => {
   it('two voters show the difference and refuse linearizable reads, until one gives up its vote', async () => {
     await using cluster = await TestCluster.of(2)
     const [kept, other] = [cluster.peer(1), cluster.peer(2)]
-    await splitStates(cluster)
+    const token = await splitStates(cluster)
 
     for (const peer of cluster.peers) {
       await until('the read is refused', async () =>
@@ -96,6 +101,9 @@ describe('peers with different states', () => {
     expect(stdout).toContain('2 of 2 voters reachable')
     expect(JSON.stringify(await other.cli('ipfs', 'gc', '--local'))).toContain('deletes no content')
     expect((await fetch(`${other.runFile.gateway}/ipfs/bafkqaaa`)).status).toBe(503)
+    const headers = { authorization: `Bearer ${token}` }
+    expect((await fetch(`${kept.runFile.api}/allocations`, { headers })).status).toBe(503)
+    expect((await kept.cli('state', 'export')).stderr).toContain('different state')
 
     // Without the other voter, a restart could not find the difference again.
     await Promise.all(cluster.peers.map((peer) => peer.stop()))

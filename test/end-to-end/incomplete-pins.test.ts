@@ -125,7 +125,7 @@ it('keeps the sound files of a damaged pin whose rest does not fit, until anothe
     const response = await small.fetch(`/pins/${root.cid.toString()}?local=true`)
     return /"bytes":9\d{5}\b|storage limit/u.test(await response.text())
   })
-  // This write waits behind the one that does not fit.
+  // This write waits behind the earlier write, which does not fit.
   await store(small, [leaf(16)])
   await collect(small)
   expect(countOnDisk(small, sound)).toBe(9)

@@ -35,7 +35,7 @@ export const uncertaintyMutants: readonly Mutant[] = [
   {
     id: 'content-power-cut-accepts-a-removed-user',
     file: `${peer}/auth/users.ts`,
-    find: ' && !mayBeRemoved',
+    find: ' || mayBeRemoved',
     replace: '',
     harm: 'A peer that starts alone gives content to a removed user.',
     test: { file: wanted, name: 'accepts no token' },

@@ -111,6 +111,22 @@ export const differentStateMutants: readonly Mutant[] = [
     test: { file, name: 'before they have noticed' },
   },
   {
+    id: 'c-states-outvoted-is-not-saved',
+    file: 'packages/replica/src/peers/compare.ts',
+    find: 'await this.#saveOutvoted',
+    replace: 'if (index < 0) await this.#saveOutvoted',
+    harm: 'A wrong majority erases the only right state.',
+    test: { file: 'test/end-to-end/different-states.test.ts', name: 'one of three' },
+  },
+  {
+    id: 'c-states-tokens-are-accepted',
+    file: 'packages/peer/src/auth/users.ts',
+    find: 'consensus.isDiverged()',
+    replace: 'consensus.isDiverged() && Date.now() < 0',
+    harm: 'A removed user still reads private content.',
+    test: { file: 'test/end-to-end/different-states.test.ts', name: 'two voters' },
+  },
+  {
     id: 'c-states-dispute-cannot-be-ended',
     file: `${replica}/membership/quorum.ts`,
     find: 'working + diverged',
@@ -121,7 +137,7 @@ export const differentStateMutants: readonly Mutant[] = [
   {
     id: 'c-states-outvoted-peer-stays-wrong',
     file: compare,
-    find: '        this.#repair(index)\n',
+    find: "if (verdict?.kind === 'outvoted') await this.#repair(verdict.index, signal)",
     replace: '',
     harm: 'A peer with a wrong state never gives a linearizable read again.',
     test: { file, name: 'stays a voter' },

@@ -13,7 +13,7 @@ export const userMutants: readonly Mutant[] = [
   {
     id: 'u-expired-token',
     file: 'packages/peer/src/auth/users.ts',
-    find: ' && !hasExpired(user, Date.now())',
+    find: 'hasExpired(user, Date.now()) || ',
     replace: '',
     harm: 'A token works after it has expired.',
   },

@@ -30,7 +30,7 @@ import { deleteWhenJoined, readInvitation } from './auth/invitation-text.ts'
 import { createInvitations } from './auth/invitations.ts'
 import { RemovalMarker } from './auth/removal-marker.ts'
 import { ClusterUsers, localToken } from './auth/users.ts'
-import { startBackups } from './backups/backups.ts'
+import { saveOutvoted, startBackups } from './backups/backups.ts'
 import { forgetBlocksAtRemovals } from './block-cache.ts'
 import { type Bootstrap, joinByList } from './bootstrap/bootstrap.ts'
 import { ownListedAddress } from './bootstrap/peer-list.ts'
@@ -131,7 +131,16 @@ export async function createPeer(
     links: transport,
   }
   const consensus = new PinsetConsensus(
-    { ...network, storage, clock, steadyMs, logger, admit, allocate: (pin) => allocator.allocate(pin) },
+    {
+      ...network,
+      storage,
+      clock,
+      steadyMs,
+      logger,
+      admit,
+      allocate: (pin) => allocator.allocate(pin),
+      saveOutvoted: (...call) => saveOutvoted({ directory: directory.backups, logger }, ...call),
+    },
     {
       peerId,
       name: config.name,

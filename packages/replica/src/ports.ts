@@ -1,5 +1,5 @@
 /** The interfaces that a replica needs. The packages `storage`, `transport` and `peer` implement them. */
-import type { Dialer, Logger, PeerDatabase, Rpc, Signer } from '@pinset/interface'
+import type { AbortOptions, Dialer, Logger, PeerDatabase, Rpc, Signer, StateSnapshot } from '@pinset/interface'
 import type { Raft, RaftBoot, RaftInit, RaftLogStore, RaftTransport } from '@pinset/raft'
 
 import type { StateMachine } from './state-machine.ts'
@@ -43,6 +43,11 @@ export interface ReplicaComponents<Command = unknown, Outcome = unknown> {
    */
   readonly steadyMs?: () => number
   readonly logger: Logger
+  /**
+   * Saves an outvoted state before a snapshot replaces it, because the majority may be wrong. If this fails, the state
+   * stays, and the call is repeated later.
+   */
+  readonly saveOutvoted?: (snapshot: StateSnapshot, options: AbortOptions) => Promise<void>
   /**
    * When the loop runs.
    *

@@ -128,7 +128,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     this.#reader = new Reader(replica, rpc)
     this.#joiner = new Joiner(replica, rpc, self, (record) => this.#bound(record))
     this.#members = new ClusterMembers(replica, this.#joiner, components, (index) => this.#membersTold(index))
-    this.#comparison = new StateComparison(replica, clocks, rpc)
+    this.#comparison = new StateComparison(replica, clocks, components)
     this.#leaderTasks = new LeaderTasks(components.clock, logger, replica.timing.electionTimeoutMs)
     this.#leaderTasks.add(promotions(replica, this.#changes, this.#requests, this.#comparison))
     this.#selfRecord = new SelfRecord(replica, self, this.#requests)

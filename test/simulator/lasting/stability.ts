@@ -2,7 +2,7 @@
  * What must not happen during a round of lasting faults.
  *
  * - There are only a few elections. A healthy leader that has served all healthy members stays, while it has a vote.
- * - A healthy member needs only one snapshot from a healthy leader, after the one that may be on its way.
+ * - A healthy member needs only one snapshot from a healthy leader. A transfer that has already begun does not count.
  */
 import type { Term } from '@pinset/raft'
 

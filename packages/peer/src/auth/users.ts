@@ -8,6 +8,7 @@ import {
   type AbortOptions,
   type AddedUser,
   type Consensus,
+  DivergedError,
   InvalidRequestError,
   LOCAL_USER,
   type NewUser,
@@ -20,8 +21,8 @@ import {
   TOKEN_ID_BYTES,
   type UnappliedEntries,
   type User,
-  type Users,
   USER_LIMITS,
+  type Users,
 } from '@pinset/interface'
 import { cidOfRequestId, countText, ownerOfNewUser } from '@pinset/model'
 import { timingSafeEqual } from 'node:crypto'
@@ -42,7 +43,7 @@ export class ClusterUsers implements Users {
    * stopped peer, where another account may listen.
    */
   readonly pageToken = createPageToken()
-  readonly #consensus: Pick<Consensus, 'find' | 'logUserChange' | 'time' | 'users'>
+  readonly #consensus: Pick<Consensus, 'find' | 'isDiverged' | 'logUserChange' | 'time' | 'users'>
   readonly #local: StoredUser
   readonly #page: StoredUser
   readonly #unapplied: UnappliedEntries
@@ -53,7 +54,7 @@ export class ClusterUsers implements Users {
    * @param localToken - the token of the administrator of this machine. It also counts when the cluster has no quorum.
    */
   constructor(
-    consensus: Pick<Consensus, 'find' | 'logUserChange' | 'time' | 'users'>,
+    consensus: Pick<Consensus, 'find' | 'isDiverged' | 'logUserChange' | 'time' | 'users'>,
     localToken: string,
     unapplied: UnappliedEntries,
     removal: { readonly isRemoved: boolean } = { isRemoved: false },
@@ -164,7 +165,13 @@ export class ClusterUsers implements Users {
   #find(tokenId: Uint8Array, isRight: (user: StoredUser) => boolean): User | null {
     const user = this.#withTokenId(tokenId)
     const mayBeRemoved = user.name !== LOCAL_USER && this.#unapplied.mayChange({ kind: 'user', name: user.name })
-    return isRight(user) && !hasExpired(user, Date.now()) && !mayBeRemoved ? withoutHash(user) : null
+    if (!isRight(user) || hasExpired(user, Date.now()) || mayBeRemoved) return null
+
+    // The other voters may have removed this user, or the content of this link.
+    if (user.name !== LOCAL_USER && this.#consensus.isDiverged()) {
+      throw new DivergedError('this peer has a different state, so it cannot check tokens and links; use another peer')
+    }
+    return withoutHash(user)
   }
 
   /** The only user that this id can belong to. The caller must compare the rest of the hash. */

@@ -6,7 +6,18 @@
 import type { PinsetConsensus } from '@pinset/consensus'
 import { Worker } from '@pinset/dag'
 import { renamePath, syncDirectory } from '@pinset/disk'
-import { type BackupStatus, type Cluster, DivergedError, type Logger, messageOf, NoSpaceError } from '@pinset/interface'
+import {
+  type AbortOptions,
+  type BackupStatus,
+  type Cluster,
+  CorruptError,
+  DivergedError,
+  type Logger,
+  messageOf,
+  NoSpaceError,
+  type StateSnapshot,
+} from '@pinset/interface'
+import { existsSync } from 'node:fs'
 import { mkdir, readdir, rm, statfs, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 
@@ -22,6 +33,8 @@ const MAX_PAUSE_MS = 86_400_000
 /** The peer needs this space for its log. */
 const RESERVED_BYTES = 256 << 20
 const MAX_BYTES_PER_PIN = 256
+const FIRST_OUTVOTED = 'outvoted-first.backup'
+const LAST_OUTVOTED = 'outvoted-last.backup'
 const FILE = /^pinset-(\d{4}-\d\d-\d\dT)(\d\d)-(\d\d)-(\d\d)Z\.backup$/u
 
 export interface BackupsInit {
@@ -46,6 +59,9 @@ export function startBackups(
 ): Backups {
   let status: BackupStatus = { lastMs: null, failure: null }
   const create: Backups['create'] = async function* (options) {
+    if (consensus.isDiverged()) {
+      throw new DivergedError('this peer has a different state, so it writes no backup; see "pinset cluster status"')
+    }
     await using snapshot = await consensus.view(options)
     yield* writeBackupFile(snapshot, options?.signal)
   }
@@ -60,13 +76,10 @@ export function startBackups(
     const waitMs = lastMs === null ? 0 : lastMs + everyMs - Date.now()
     if (waitMs > 0) return waitMs
     if (consensus.status().relation !== 'member') return RETRY_MS
-    if (consensus.isDiverged()) {
-      throw new DivergedError('this peer has a different state, so it keeps its older backups')
-    }
     await using view = await consensus.state()
     if (view.count === 0) return Math.min(RETRY_MS, everyMs)
     const timeMs = Date.now()
-    await write(directory, create({ signal }), view.count, timeMs)
+    await write(directory, nameAt(timeMs), create({ signal }), view.count)
     status = { lastMs: timeMs, failure: null }
     const written = (await backupsIn(directory)).filter((backup) => backup.timeMs <= timeMs)
     for (const { name } of written.slice(0, -keep)) await rm(join(directory, name))
@@ -95,7 +108,33 @@ export function startBackups(
   }
 }
 
-async function write(directory: string, file: AsyncIterable<Uint8Array>, pins: number, timeMs: number): Promise<void> {
+/**
+ * Saves a state that the majority has outvoted. A faulty release differs again and again, so only the first and the
+ * last of these states are kept.
+ */
+export async function saveOutvoted(
+  { directory, logger }: { readonly directory: string; readonly logger: Logger },
+  snapshot: StateSnapshot,
+  { signal }: AbortOptions,
+): Promise<void> {
+  const name = existsSync(join(directory, FIRST_OUTVOTED)) ? LAST_OUTVOTED : FIRST_OUTVOTED
+  try {
+    await write(directory, name, writeBackupFile(snapshot, signal), 0)
+    logger.warn('This peer has saved its different state. Check whether the cluster lacks any of its pins', {
+      file: join(directory, name),
+    })
+  } catch (error) {
+    // A state that does not match its own digest is certainly wrong.
+    if (!(error instanceof CorruptError)) throw error
+  }
+}
+
+function nameAt(timeMs: number): string {
+  const time = new Date(timeMs).toISOString().replace(/\.\d+Z$/u, 'Z')
+  return `pinset-${time.replaceAll(':', '-')}.backup`
+}
+
+async function write(directory: string, name: string, file: AsyncIterable<Uint8Array>, pins: number): Promise<void> {
   await mkdir(directory, { recursive: true, mode: 0o700 })
   const { bavail, bsize } = await statfs(directory)
   if (bavail * bsize < RESERVED_BYTES + pins * MAX_BYTES_PER_PIN) {
@@ -103,11 +142,10 @@ async function write(directory: string, file: AsyncIterable<Uint8Array>, pins: n
       'the disk is nearly full; free some space, or keep fewer backups with the setting backups.keep',
     )
   }
-  const temporary = join(directory, 'new')
+  const temporary = join(directory, FILE.test(name) ? 'new' : `${name}.new`)
   await using _ = atEnd(() => rm(temporary, { force: true }))
   await writeFile(temporary, file, { mode: 0o600, flush: true })
-  const time = new Date(timeMs).toISOString().replace(/\.\d+Z$/u, 'Z')
-  await renamePath(temporary, join(directory, `pinset-${time.replaceAll(':', '-')}.backup`))
+  await renamePath(temporary, join(directory, name))
   await syncDirectory(directory)
 }
 

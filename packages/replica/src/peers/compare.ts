@@ -11,6 +11,7 @@ import { type Checkpoint, CHECKPOINT_MS } from '../driver/checkpoints.ts'
 import type { LocalReplica } from '../local-replica.ts'
 import { StateVerdict, type Verdict, type VoterCheckpoints } from '../membership/state-verdict.ts'
 import { votersOf } from '../membership/voters.ts'
+import { type ReplicaComponents } from '../ports.ts'
 import { delay, repeat } from '../waiting.ts'
 import type { MemberClocks } from './member-clocks.ts'
 
@@ -30,14 +31,20 @@ export class StateComparison {
   readonly #replica: LocalReplica
   readonly #clocks: MemberClocks
   readonly #rpc: Pick<Rpc, 'call'>
+  readonly #saveOutvoted: ReplicaComponents['saveOutvoted']
   #verdict = new StateVerdict()
   #repairs = 0
   #nextRepairMs = 0
 
-  constructor(replica: LocalReplica, clocks: MemberClocks, rpc: Pick<Rpc, 'call'>) {
+  constructor(
+    replica: LocalReplica,
+    clocks: MemberClocks,
+    { rpc, saveOutvoted }: Pick<ReplicaComponents, 'rpc' | 'saveOutvoted'>,
+  ) {
     this.#replica = replica
     this.#clocks = clocks
     this.#rpc = rpc
+    this.#saveOutvoted = saveOutvoted
   }
 
   /**
@@ -131,6 +138,7 @@ export class StateComparison {
     if (isStateReplaced || driver.haltCause !== null) return
     const verdict = this.#verdict.update(own, told)
     if (verdict !== undefined) this.#act(verdict)
+    if (verdict?.kind === 'outvoted') await this.#repair(verdict.index, signal)
   }
 
   /** Asks these members. */
@@ -179,8 +187,6 @@ export class StateComparison {
         replica.setDifference(
           `${fact}, and will get the state of the majority. If this happens again, run the same release on all peers`,
         )
-        this.#repair(index)
-        // A repair ends the leadership by itself, but may have to wait.
         if (replica.isLeader) this.#handOver(voters)
         return
       case 'other-log':
@@ -199,13 +205,24 @@ export class StateComparison {
     if (successor !== undefined) driver.transfer(successor, { done: () => {}, dropped: () => {} })
   }
 
-  #repair(index: number): void {
-    const { clock, hasState, timing } = this.#replica
+  async #repair(index: number, signal: AbortSignal): Promise<void> {
+    const { applier, clock, hasState, logger, timing } = this.#replica
     if (!hasState || clock.nowMs() < this.#nextRepairMs) return
 
     const pauseMs = Math.min(2 ** this.#repairs * PAUSE * timing.electionTimeoutMs, MAX_REPAIR_PAUSE_MS)
     this.#nextRepairMs = clock.nowMs() + pauseMs
     this.#repairs += 1
+
+    try {
+      await using snapshot = await applier.openReportedSnapshot()
+      await this.#saveOutvoted?.(snapshot, { signal })
+    } catch (err) {
+      if (!signal.aborted) logger.error('This peer keeps its different state, because it cannot save a copy', { err })
+      return
+    }
+
+    // The difference or the other voters may be gone by now.
+    if (this.#replica.difference === undefined || !this.#replica.mayGetSnapshot) return
     this.#replica.discardState(`its state at index ${index} differs from that of the majority`)
   }
 }
