@@ -66,6 +66,7 @@ describe('peers with different states', () => {
   it('one of three gets the state of the majority and keeps its log, and a new peer gets this state too', async () => {
     await using cluster = await PinsetCluster.of(3)
     const odd = cluster.peer(1)
+    await odd.must('pin', 'add', cidOf('earlier'))
     await splitStates(cluster)
 
     await cluster.agree()
@@ -73,7 +74,10 @@ describe('peers with different states', () => {
     expect(existsSync(join(odd.directory, 'consensus.set-aside'))).toBe(false)
     expect(odd.log).not.toMatch(/halted|Check the disk/)
 
-    const saved = readFileSync(join(odd.directory, 'backups', 'outvoted-first.backup'))
+    const file = join(odd.directory, 'backups', 'outvoted-first.backup')
+    await odd.must('pin', 'rm', cidOf('earlier'))
+    expect(await odd.must('state', 'import', '--pins-only', '--dry-run', file)).toContain(cidOf('earlier'))
+    const saved = readFileSync(file)
     expect(gunzipSync(saved.subarray(BACKUP_SIGNATURE.length)).includes('builder')).toBe(true)
 
     const newcomer = await cluster.add()
@@ -103,6 +107,7 @@ describe('peers with different states', () => {
     expect((await fetch(`${other.runFile.gateway}/ipfs/bafkqaaa`)).status).toBe(503)
     const headers = { authorization: `Bearer ${token}` }
     expect((await fetch(`${kept.runFile.api}/allocations`, { headers })).status).toBe(503)
+    expect((await fetch(`${kept.runFile.api}/health`, { headers })).status).toBe(204)
     expect((await kept.cli('state', 'export')).stderr).toContain('different state')
 
     // Without the other voter, a restart could not find the difference again.

@@ -59,6 +59,14 @@ async function start(
 }
 
 describe('PrivateContent', () => {
+  it('decides nothing while the state of this peer differs', async () => {
+    const { consensus, content } = await start()
+    expect(await content.check([INNER])).toEqual(['foreign'])
+
+    consensus.isDiverged = () => true
+    expect(await content.check([INNER])).toEqual(['undecided'])
+  })
+
   it.each(['has just started', 'was cut off'])('catches up first on a peer that %s', async (past) => {
     const { consensus, rpc, content } = await start()
     rpc.respond(HOLDER.peerId, PROVENANCE, (cids) => cids.map((cid) => (cid.equals(INNER) ? 'private' : 'unknown')))

@@ -51,6 +51,16 @@ describe('PublicContent', () => {
     for (const reader of readers) await expect(reader.getBlock(INNER)).rejects.toMatchObject(REFUSED)
   })
 
+  it('ends a running read when the state of this peer differs', async () => {
+    const { consensus, content } = await start()
+    consensus.put(PUBLIC)
+    const reader = await content.open(ROOT)
+
+    consensus.isDiverged = () => true
+    consensus.emit('status:change', consensus.status())
+    await expect(reader.getBlock(INNER)).rejects.toMatchObject(UNAVAILABLE)
+  })
+
   it('serves only the first block of a direct pin', async () => {
     const { consensus, content } = await start()
     consensus.put({ ...PUBLIC, mode: 'direct' })

@@ -139,7 +139,7 @@ export async function createPeer(
       logger,
       admit,
       allocate: (pin) => allocator.allocate(pin),
-      saveOutvoted: (...call) => saveOutvoted({ directory: directory.backups, logger }, ...call),
+      saveOutvoted: (...call): Promise<void> => saveOutvoted({ consensus, logger }, directory.backups, ...call),
     },
     {
       peerId,

@@ -68,6 +68,8 @@ export class PeerStorage implements Storage {
   #received: ReceivedState | null = null
   /** Old states that still have open snapshots. */
   readonly #retired = new Map<StateDatabase, Promise<void>>()
+  /** Keeps the order of the calls of `markDiverged`. */
+  #marking = Promise.resolve()
   #closing: Promise<void> | null = null
 
   constructor(init: PeerStorageInit) {
@@ -159,7 +161,10 @@ export class PeerStorage implements Storage {
   }
 
   async markDiverged(isDiverged: boolean): Promise<void> {
-    await (isDiverged ? this.#mark(DIFFERENCE_MARKER) : this.#environment.remove(DIFFERENCE_MARKER))
+    const change = (): Promise<void> =>
+      isDiverged ? this.#mark(DIFFERENCE_MARKER) : this.#environment.remove(DIFFERENCE_MARKER)
+    this.#marking = this.#marking.then(change, change)
+    await this.#marking
   }
 
   async #mark(file: string): Promise<void> {

@@ -14,6 +14,7 @@
 import {
   type Cluster,
   CommitOutcomeUnknownError,
+  DivergedError,
   LOCAL_USER,
   messageOf,
   type Permission,
@@ -78,7 +79,7 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
       done()
     }
     if (scope === 'open') {
-      const user = findUser(credentialsOf(request.headers), options)
+      const user = findOptionalUser(request, options)
       request.isAnonymous = isShutOut(user, options) || (user === null && mustLogIn(request, options))
       request.caller = request.isAnonymous ? strangerCaller(request.raw) : userCaller(user)
       done()
@@ -91,6 +92,16 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
     }
   })
 })
+
+/** A probe must succeed also while this peer cannot check its token. */
+function findOptionalUser({ headers }: FastifyRequest, options: Options): User | null {
+  try {
+    return findUser(credentialsOf(headers), options)
+  } catch (error) {
+    if (error instanceof DivergedError) return null
+    throw error
+  }
+}
 
 function mustLogIn({ raw }: FastifyRequest, { requireLogin, hostNames }: Options): boolean {
   return requireLogin || !isFromThisMachine(raw, hostNames)

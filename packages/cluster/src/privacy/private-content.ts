@@ -32,7 +32,7 @@ import { QuickPoll } from './quick-poll.ts'
 export type Verdict = PinVisibility | 'foreign'
 
 export interface PrivateContentComponents extends PrivateCopiesComponents {
-  readonly consensus: Pick<Consensus, 'events' | 'find' | 'peers' | 'privatePins' | 'status'>
+  readonly consensus: Pick<Consensus, 'events' | 'find' | 'isDiverged' | 'peers' | 'privatePins' | 'status'>
   readonly rpc: Rpc
   /** Undefined: the node knows nothing about privacy. */
   readonly access: Pick<IpfsAccess, 'listBlocks' | 'provenance'> | undefined
@@ -109,7 +109,7 @@ export class PrivateContent implements Startable {
     this.#filter.countLookup()
     // The state machine keeps the visibility of the same CID, but does not look at its other version.
     const mayHavePrivateTwin = this.#hasPrivatePins && bothVersionsOf(cid).length > 1
-    return mayHavePrivateTwin || !this.#filter.lacks(cid)
+    return this.#components.consensus.isDiverged() || mayHavePrivateTwin || !this.#filter.lacks(cid)
   }
 
   /**
@@ -133,6 +133,8 @@ export class PrivateContent implements Startable {
    * @param records - at most `MAX_PROVENANCES`.
    */
   async checkAgain(records: readonly PinRecord[]): Promise<readonly Verdict[]> {
+    if (this.#components.consensus.isDiverged()) return records.map(() => 'undecided')
+
     const questions = records.map((each) => ({ cid: each.pin.cid, since: each.createdIndex ?? each.modifiedIndex }))
     return await this.#askMembers(this.#listReachable(), questions)
   }
@@ -149,9 +151,11 @@ export class PrivateContent implements Startable {
     }
   }
 
-  /** @returns false if this peer is out of its cluster. */
+  /** @returns false if this peer is out of its cluster, or if its different state may lack private pins. */
   async #catchUp(signal: AbortSignal | undefined): Promise<boolean> {
     const { consensus } = this.#components
+    if (consensus.isDiverged()) return false
+
     const leadership = this.#leadership
     if (leadership.hasCaughtUp) return true
     if (absenceText(consensus.status()) !== null) return false

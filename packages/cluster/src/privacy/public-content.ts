@@ -96,7 +96,7 @@ export class PublicContent implements Startable {
     }
     const onStatus = ({ relation, isLeftBehind }: ClusterStatus): void => {
       this.#isAbsent = relation === 'removed' || isLeftBehind
-      if (this.#isAbsent) invalidate()
+      if (this.#isAbsent || consensus.isDiverged()) invalidate()
     }
     this.#ends.push(
       consensus.events.on('pin:apply', ({ changes }) => {

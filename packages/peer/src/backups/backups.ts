@@ -37,6 +37,11 @@ const FIRST_OUTVOTED = 'outvoted-first.backup'
 const LAST_OUTVOTED = 'outvoted-last.backup'
 const FILE = /^pinset-(\d{4}-\d\d-\d\dT)(\d\d)-(\d\d)-(\d\d)Z\.backup$/u
 
+interface BackupsComponents {
+  readonly consensus: PinsetConsensus
+  readonly logger: Logger
+}
+
 export interface BackupsInit {
   /** The folder of the backups. Created when it is needed. */
   readonly directory: string
@@ -54,7 +59,7 @@ export interface Backups extends Pick<Worker, 'stop'> {
 }
 
 export function startBackups(
-  { consensus, logger }: { readonly consensus: PinsetConsensus; readonly logger: Logger },
+  { consensus, logger }: BackupsComponents,
   { directory, everyMs, keep, firstAfterMs = RETRY_MS }: BackupsInit,
 ): Backups {
   let status: BackupStatus = { lastMs: null, failure: null }
@@ -113,19 +118,21 @@ export function startBackups(
  * last of these states are kept.
  */
 export async function saveOutvoted(
-  { directory, logger }: { readonly directory: string; readonly logger: Logger },
+  { consensus, logger }: BackupsComponents,
+  directory: string,
   snapshot: StateSnapshot,
   { signal }: AbortOptions,
 ): Promise<void> {
   const name = existsSync(join(directory, FIRST_OUTVOTED)) ? LAST_OUTVOTED : FIRST_OUTVOTED
   try {
-    await write(directory, name, writeBackupFile(snapshot, signal), 0)
+    await using view = await consensus.state({ signal })
+    await write(directory, name, writeBackupFile(snapshot, signal), view.count)
     logger.warn('This peer has saved its different state. Check whether the cluster lacks any of its pins', {
       file: join(directory, name),
     })
   } catch (error) {
-    // A state that does not match its own digest is certainly wrong.
     if (!(error instanceof CorruptError)) throw error
+    logger.warn('This peer does not save its different state, because the state is damaged', { err: error })
   }
 }
 

@@ -3,7 +3,7 @@
  *
  * The responses also contain the time of the other peers (`member-clocks.ts`).
  */
-import { DataLossError, type Member, type PeerId, type Rpc } from '@pinset/interface'
+import { DataLossError, type Member, messageOf, type PeerId, type Rpc } from '@pinset/interface'
 import { isWorking, nameOf } from '@pinset/model'
 
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
@@ -33,6 +33,8 @@ export class StateComparison {
   readonly #rpc: Pick<Rpc, 'call'>
   readonly #saveOutvoted: ReplicaComponents['saveOutvoted']
   #verdict = new StateVerdict()
+  /** Why the last repair could not save the state. */
+  #saveFailure: string | undefined
   #repairs = 0
   #nextRepairMs = 0
 
@@ -185,7 +187,9 @@ export class StateComparison {
         return
       case 'outvoted':
         replica.setDifference(
-          `${fact}, and will get the state of the majority. If this happens again, run the same release on all peers`,
+          this.#saveFailure === undefined
+            ? `${fact}, and will get the state of the majority. If this happens again, run the same release on all peers`
+            : `${fact}, and cannot save its own state before the repair: ${this.#saveFailure}`,
         )
         if (replica.isLeader) this.#handOver(voters)
         return
@@ -216,7 +220,9 @@ export class StateComparison {
     try {
       await using snapshot = await applier.openReportedSnapshot()
       await this.#saveOutvoted?.(snapshot, { signal })
+      this.#saveFailure = undefined
     } catch (err) {
+      this.#saveFailure = messageOf(err)
       if (!signal.aborted) logger.error('This peer keeps its different state, because it cannot save a copy', { err })
       return
     }

@@ -1,6 +1,6 @@
 /** Checks the write-ahead logs of a closed database, and cuts off the writes that a power cut has torn. */
 import { CorruptError, type Logger } from '@pinset/interface'
-import { copyFile, readdir, readFile, rm, truncate } from 'node:fs/promises'
+import { readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 
 import type { OpenOptions } from '../key-value.ts'
@@ -50,5 +50,7 @@ async function keepCopies(directory: string, logs: readonly string[]): Promise<v
   for (const name of await readdir(directory)) {
     if (name.endsWith(COPY_SUFFIX)) await rm(join(directory, name))
   }
-  for (const name of logs) await copyFile(join(directory, name), join(directory, name + COPY_SUFFIX))
+  for (const name of logs) {
+    await writeFile(join(directory, name + COPY_SUFFIX), await readFile(join(directory, name)), { flush: true })
+  }
 }
