@@ -74,7 +74,11 @@ class LongestFirst extends BaseSequencer {
 
 const IN_PROCESS = [
   ...readdirSync(join(root, 'packages')).map((name) => ({ name, folder: `packages/${name}/test`, timeoutMs: 20_000 })),
-  ...['scenarios', 'linearizability', 'mutants'].map((name) => ({ name, folder: `test/${name}`, timeoutMs: 60_000 })),
+  ...['library', 'scenarios', 'linearizability', 'mutants'].map((name) => ({
+    name,
+    folder: `test/${name}`,
+    timeoutMs: 60_000,
+  })),
   { name: 'simulator', folder: 'test/simulator', timeoutMs: 300_000 },
 ]
 

@@ -1,5 +1,5 @@
 /** A replicated pinset alone: three Raft nodes over libp2p, each with its LevelDB, without IPFS and without HTTP. */
-import { DEFAULT_PIN_OPTIONS, parseCid, startPinset } from '@pinset/consensus'
+import { startPinset } from '@pinset/consensus'
 import { randomBytes } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -12,29 +12,29 @@ const start = (name: string, kind: 'found' | 'wait') =>
 
 const [alice, bob, carol] = await Promise.all([start('alice', 'found'), start('bob', 'wait'), start('carol', 'wait')])
 const printMembers = (): void => {
-  const { members } = alice.replica.status()
+  const { members } = alice.status()
   console.log('members:', ...members.map(({ name }) => name).toSorted())
 }
 
 try {
   // A new member is a learner. It becomes a voter when it has caught up.
-  for (const { replica, addresses } of [bob, carol]) {
-    await alice.replica.addPeer(addresses[0] ?? '')
-    await replica.ready()
+  for (const node of [bob, carol]) {
+    await alice.addPeer(node.addresses[0] ?? '')
+    await node.ready()
   }
   printMembers()
 
   // Every node takes writes. A follower forwards them to the leader.
-  const cid = parseCid('bafkqac3imvwgy3zao5xxe3de')
-  const pinned = await bob.replica.logPin({ ...DEFAULT_PIN_OPTIONS, cid, name: 'hello' })
-  const before = await carol.replica.find([cid], { minRevision: pinned.revision })
+  const cid = 'bafkqac3imvwgy3zao5xxe3de'
+  const pinned = await bob.logPin({ cid, name: 'hello' })
+  const before = await carol.find([cid], { minRevision: pinned.revision })
   console.log(`bob: ${pinned.outcome.kind}; carol reads: ${before.records[0]?.pin.name}`)
 
-  const unpinned = await carol.replica.logUnpin(cid)
-  const after = await alice.replica.find([cid], { consistency: 'linearizable' })
+  const unpinned = await carol.logUnpin(cid)
+  const after = await alice.find([cid], { consistency: 'linearizable' })
   console.log(`carol: ${unpinned.outcome.kind}; alice reads: ${after.records[0]?.pin.name ?? 'nothing'}`)
 
-  await alice.replica.rmPeer(carol.peerId)
+  await alice.rmPeer(carol.peerId)
   printMembers()
 } finally {
   for (const node of [carol, bob, alice]) await node.stop()

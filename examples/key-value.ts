@@ -60,17 +60,16 @@ const node = await startReplica({
   // The log is very short here, so that a node that was off soon needs a snapshot, too.
   limits: { compactAfterEntries: 100, trailingEntries: 10 },
 })
-const { replica } = node
-replica.events.on('snapshot:install', ({ revision }) => console.log(`got a snapshot of revision ${revision}`))
+node.events.on('snapshot:install', ({ revision }) => console.log(`got a snapshot of revision ${revision}`))
 
 async function respond(request: IncomingMessage): Promise<readonly [status: number, body: string]> {
   const key = decodeURIComponent(request.url?.slice(1) ?? '')
-  if (key === '') return [200, JSON.stringify(replica.status())]
+  if (key === '') return [200, JSON.stringify(node.status())]
   if (request.method === 'PUT' || request.method === 'DELETE') {
-    const { outcome } = await replica.propose({ key, value: request.method === 'PUT' ? await text(request) : null })
+    const { outcome } = await node.propose({ key, value: request.method === 'PUT' ? await text(request) : null })
     return [200, outcome ?? '']
   }
-  const [value] = (await replica.get(values, [key], { consistency: 'linearizable' })).values
+  const [value] = (await node.get(values, [key], { consistency: 'linearizable' })).values
   return value === undefined ? [404, 'no such key'] : [200, value]
 }
 

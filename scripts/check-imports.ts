@@ -79,7 +79,9 @@ function checkFile(name: string, file: string): void {
     if (target === 'pinset' || (other !== undefined && (levels.get(other) ?? Infinity) >= (levels.get(name) ?? 0))) {
       problems.push(`${file}: imports ${target}, which has no lower level in ARCHITECTURE.md`)
     }
-    if (path !== undefined) problems.push(`${file}: imports ${target}; import other packages only by their name`)
+    if (path !== undefined && path !== '/internal') {
+      problems.push(`${file}: imports ${target}, which is no entry point for the program`)
+    }
     if (target.startsWith('node:') && WITHOUT_NODE.has(name)) {
       problems.push(`${file}: imports ${target}, but this package must also run outside Node`)
     }

@@ -29,12 +29,12 @@ const node = await startReplica({
   secret: '5e'.repeat(32),
   mode: addresses.length === 0 ? { kind: 'found' } : { kind: 'join', addresses },
 })
-await node.replica.ready()
+await node.ready()
 
 async function respond({ method, url }: IncomingMessage): Promise<unknown> {
-  if (url === '/status') return node.replica.status()
-  if (method === 'POST') return await node.replica.propose('count')
-  return (await node.replica.get(counters, ['count'], { consistency: 'linearizable' })).values[0]
+  if (url === '/status') return node.status()
+  if (method === 'POST') return await node.propose('count')
+  return (await node.get(counters, ['count'], { consistency: 'linearizable' })).values[0]
 }
 
 const server = createServer((request, response) => {

@@ -1,6 +1,6 @@
 /** A voter was away while the members changed. It must accept the new members, and nobody else. */
 import { NO_MEMBERS, silentLogger } from '@pinset/interface'
-import { CONSENSUS_METHODS, decodeMembershipEntry } from '@pinset/replica'
+import { CONSENSUS_METHODS, decodeMembershipEntry } from '@pinset/replica/internal'
 import { createTransport, generatePrivateKey, NOBODY } from '@pinset/transport'
 import { describe, expect, it, onTestFinished } from 'vitest'
 

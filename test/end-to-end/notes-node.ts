@@ -41,22 +41,22 @@ const machine: StateMachine<string, void> = {
   },
 }
 
-const { addresses, replica } = await startReplica({
+const node = await startReplica({
   ...settings,
   machine,
   listen: ['/ip4/127.0.0.1/tcp/0'],
   logger: silentLogger,
 })
 let snapshots = 0
-replica.events.on('snapshot:install', () => {
+node.events.on('snapshot:install', () => {
   snapshots += 1
 })
 
 async function carryOut({ count, keys, bytes }: Order): Promise<void> {
   const notes = Array.from({ length: count }, (_, at) => `${at % keys} ${randomBytes(bytes / 2).toString('hex')}`)
-  const results = await Promise.allSettled(notes.map((note) => replica.propose(note)))
+  const results = await Promise.allSettled(notes.map((note) => node.propose(note)))
   const failures = results.filter(({ status }) => status === 'rejected').length
-  process.send?.({ addresses, status: replica.status(), snapshots, failures } satisfies Report)
+  process.send?.({ addresses: node.addresses, status: node.status(), snapshots, failures } satisfies Report)
 }
 
 process.on('message', (order: Order) => void carryOut(order))

@@ -37,12 +37,12 @@ export const consensusDriverMutants: readonly Mutant[] = [
   },
   {
     id: 'c-failed-binding-or-reservation-does-not-halt',
-    file: `${replica}/local-replica.ts`,
+    file: `${replica}/raft-runtime.ts`,
     find: 'this.driver.halt(failure)',
     replace: 'void failure',
     and: [
       {
-        file: `${replica}/local-replica.ts`,
+        file: `${replica}/raft-runtime.ts`,
         find: 'if (!(err instanceof RefusedError || err instanceof StoppedError))',
         replace: 'if (err instanceof RefusedError && err instanceof StoppedError)',
       },

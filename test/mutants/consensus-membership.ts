@@ -19,7 +19,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   {
     id: 'c-voucher-nobody-introduces-itself',
     file: `${replica}/replica.ts`,
-    find: ', keepIntroducing(replica, rpc))',
+    find: ', keepIntroducing(runtime, rpc))',
     replace: ')\nvoid keepIntroducing',
     harm: 'Two running voters of three elect nobody.',
     test: scenario('all-it-knew'),
@@ -90,7 +90,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   },
   {
     id: 'c-voucher-is-in-backups',
-    file: `${replica}/backup.ts`,
+    file: `${replica}/recovery/backup.ts`,
     find: ', vouchers: [] }',
     replace: ' }',
     harm: 'The reader of a backup can pose as a member.',
@@ -99,7 +99,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   {
     id: 'c-p40-new-database-votes-as-the-old-one',
     breaks: 'P40',
-    file: `${replica}/local-replica.ts`,
+    file: `${replica}/raft-runtime.ts`,
     find: 'if (this.#isResponseOfNewDatabase(message)) return',
     replace: '',
     harm: 'A voter that missed changes leads with the vote of an empty database, and committed entries are lost.',

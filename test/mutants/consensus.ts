@@ -21,7 +21,7 @@ export const consensusMutants: readonly Mutant[] = [
     replace: 'this.#handler.persisted(last)',
     and: [
       {
-        file: `${replica}/local-replica.ts`,
+        file: `${replica}/raft-runtime.ts`,
         find: 'if (!this.#isStopped) this.driver.halt(failure)',
         replace: '',
       },
@@ -30,7 +30,7 @@ export const consensusMutants: readonly Mutant[] = [
   },
   {
     id: 'c-unreadable-entry-is-appended',
-    file: `${replica}/local-replica.ts`,
+    file: `${replica}/raft-runtime.ts`,
     find: 'if (this.#canRead(message)) this.driver.input(',
     replace: 'this.driver.input(',
     harm: 'Every log gets an entry that no peer can read, and no peer can apply any later entry.',
@@ -269,7 +269,7 @@ export const consensusMutants: readonly Mutant[] = [
   {
     id: 'c-lost-data-is-not-abandoned',
     breaks: 'P18',
-    file: `${replica}/local-replica.ts`,
+    file: `${replica}/raft-runtime.ts`,
     find: 'if (cause instanceof DataLossError || this.#isDuplicated) {',
     replace: 'if (this.#isDuplicated) {',
     harm: 'A peer that has lost confirmed entries votes after its restart.',
@@ -382,8 +382,8 @@ export const consensusMutants: readonly Mutant[] = [
     id: 'c-leader-reads-without-a-quorum',
     breaks: 'P15, P19',
     file: `${replica}/reads.ts`,
-    find: '? confirmCommitIndex(this.#replica)',
-    replace: '? Promise.resolve(this.#replica.appliedIndex)',
+    find: '? confirmCommitIndex(this.#runtime)',
+    replace: '? Promise.resolve(this.#runtime.appliedIndex)',
     harm: 'A former leader that does not know its successor yet answers with an old state.',
   },
   {

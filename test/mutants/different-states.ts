@@ -18,7 +18,7 @@ export const promoteUncompared: Edit = {
 export const differentStateMutants: readonly Mutant[] = [
   {
     id: 'c-states-new-member-replays-the-log',
-    file: `${replica}/local-replica.ts`,
+    file: `${replica}/raft-runtime.ts`,
     find: 'startFromSnapshot: true',
     replace: 'startFromSnapshot: false',
     harm: 'A new member applies old entries with a newer release, and gets another state.',
@@ -27,7 +27,7 @@ export const differentStateMutants: readonly Mutant[] = [
   {
     id: 'c-states-write-before-the-first-snapshot',
     file: `${replica}/writes/requests.ts`,
-    find: "this.#replica.peerset.relation === 'joining' ? null : ",
+    find: "this.#runtime.peerset.relation === 'joining' ? null : ",
     replace: '',
     harm: 'The first write of a new member has an unknown outcome.',
     test: { file, name: 'before its snapshot' },
@@ -56,7 +56,7 @@ export const differentStateMutants: readonly Mutant[] = [
   },
   {
     id: 'c-states-differing-leader-sends-snapshots',
-    file: `${replica}/local-replica.ts`,
+    file: `${replica}/raft-runtime.ts`,
     find: '      this.checkAgreement()\n',
     replace: '',
     harm: 'A wrong state spreads to other members.',
@@ -72,7 +72,7 @@ export const differentStateMutants: readonly Mutant[] = [
   },
   {
     id: 'c-states-restart-forgets',
-    file: 'packages/replica/src/local-replica.ts',
+    file: 'packages/replica/src/raft-runtime.ts',
     find: 'markDiverged(isDiverged)',
     replace: 'markDiverged(false)',
     harm: 'After a restart, a peer deletes the content that its wrong state lacks.',
@@ -104,7 +104,7 @@ export const differentStateMutants: readonly Mutant[] = [
   },
   {
     id: 'c-states-snapshot-before-comparison',
-    file: 'packages/replica/src/local-replica.ts',
+    file: 'packages/replica/src/raft-runtime.ts',
     find: 'await handler.beforeSnapshot(to as PeerId)',
     replace: '',
     harm: 'A wrong leader makes its own majority.',
@@ -145,7 +145,7 @@ export const differentStateMutants: readonly Mutant[] = [
   {
     id: 'c-states-outvoted-leader-stays',
     file: compare,
-    find: 'if (replica.isLeader) this.#handOver(voters)',
+    find: 'if (runtime.isLeader) this.#handOver(voters)',
     replace: '',
     harm: 'A leader prepares commands with a wrong state, until its next snapshot is due.',
     test: { file, name: 'differs again' },

@@ -146,7 +146,7 @@ export const progressMutants: readonly Mutant[] = [
   },
   {
     id: 'progress-hanging-start-responds',
-    file: `${replica}/local-replica.ts`,
+    file: `${replica}/raft-runtime.ts`,
     find: 'clock.nowMs() > this.#startByMs',
     replace: 'false',
     harm: 'A voter whose disk hangs at its start seems to catch up, and keeps its vote.',
@@ -234,7 +234,7 @@ export const progressMutants: readonly Mutant[] = [
   },
   {
     id: 'progress-failed-snapshot-is-only-logged',
-    file: `${replica}/local-replica.ts`,
+    file: `${replica}/raft-runtime.ts`,
     find: "this.progress.report('snapshot-failed', message)",
     replace: 'void message',
     harm: 'Nobody learns that the disk of a member is too full to catch up.',

@@ -98,7 +98,7 @@ export const soundLogMutants: readonly Mutant[] = [
   {
     id: 'sound-log-reads-an-empty-state',
     file: 'packages/replica/src/reads.ts',
-    find: 'this.#replica.hasState && ',
+    find: 'this.#runtime.hasState && ',
     replace: '',
     harm: 'A read finds no pin.',
     test: replica,

@@ -12,7 +12,7 @@ import { createPinsetMachine } from '../../consensus/src/index.ts'
 import { writeBackupFile } from '../../peer/src/backups/backup-file.ts'
 import { openStoppedPeer } from '../../peer/src/offline/stopped-peer.ts'
 import { startOwnersPeer } from '../../peer/test/owners-fixture.ts'
-import { membershipOf } from '../../replica/src/index.ts'
+import { membershipOf } from '../../replica/src/internal.ts'
 import { runCommand, type RunOptions } from './cli-fixture.ts'
 
 /** A new setting needs a decision here. */

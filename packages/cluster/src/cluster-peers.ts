@@ -11,7 +11,7 @@ import {
   RefusedError,
 } from '@pinset/interface'
 import { absenceText } from '@pinset/model'
-import { CONSENSUS_METHODS } from '@pinset/replica'
+import { CONSENSUS_METHODS } from '@pinset/replica/internal'
 import { parseMultiaddr, parsePeerId, PROTOCOLS } from '@pinset/transport'
 import { setTimeout as sleep } from 'node:timers/promises'
 

@@ -1,7 +1,7 @@
 /** A leader task: removes each pin request once its time has passed. */
 import type { Consensus, LeaderTask, PinRecord, StoredRequest } from '@pinset/interface'
 import { requestIdOf } from '@pinset/model'
-import { delay, type ReplicaComponents } from '@pinset/replica'
+import { delay, type ReplicaComponents } from '@pinset/replica/internal'
 
 const INTERVAL_MS = 1000
 /** Unpins that are under way at the same time. */

@@ -32,7 +32,7 @@ import type {
   Written,
 } from '@pinset/interface'
 import { InvalidRequestError, messageOf, NotFoundError, RefusedError } from '@pinset/interface'
-import { Replica, type ReplicaComponents, type ReplicaInit } from '@pinset/replica'
+import { Replica, type ReplicaComponents, type ReplicaInit } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 
 import { type PinsetCommand, toCommand } from './codec/command-codec.ts'

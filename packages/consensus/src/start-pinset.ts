@@ -1,4 +1,22 @@
-import { type RunningNode, startNode, type StartOptions } from '@pinset/replica'
+/** The replicated pinset as a library, without IPFS and without HTTP. */
+import {
+  type Committed,
+  DEFAULT_PIN_OPTIONS,
+  type FoundPins,
+  InvalidRequestError,
+  messageOf,
+  type Pin,
+  type PinOptions,
+  type PinOutcome,
+  type PinRequest,
+  type ReadOptions,
+  type UnpinOutcome,
+  type WriteOptions,
+} from '@pinset/interface'
+import { parseCid } from '@pinset/model'
+import type { PeerIdInput, StartOptions } from '@pinset/replica'
+import { ClusterNode, type StartedNode, startNode, toPeerId } from '@pinset/replica/internal'
+import { CID } from 'multiformats/cid'
 
 import { createPinsetMachine } from './machine/machine.ts'
 import { PinsetConsensus, type PinsetConsensusComponents } from './pinset-consensus.ts'
@@ -6,19 +24,95 @@ import { PinsetConsensus, type PinsetConsensusComponents } from './pinset-consen
 /** The options of `startPinset`. */
 export type StartPinsetOptions = StartOptions & Pick<PinsetConsensusComponents, 'admit' | 'allocate'>
 
+/** A CID with any of its options. By default, the pin is recursive, has no name, and never expires. */
+export interface PinInput extends Partial<Omit<PinOptions, 'userAllocations'>> {
+  readonly cid: CID | string
+  /** Peers that the user prefers for the allocation. */
+  readonly userAllocations?: readonly PeerIdInput[]
+}
+
 /**
- * Starts one node of a replicated pinset, without IPFS and without HTTP. Promises and errors are those of
- * `startReplica`.
+ * Starts one node of a replicated pinset. Its promises and errors are those of `startReplica`.
  *
  * @example
  *   const node = await startPinset({ directory, listen: ['/ip4/0.0.0.0/tcp/9096'], secret, mode: { kind: 'found' } })
- *   await node.replica.logPin({ ...DEFAULT_PIN_OPTIONS, cid })
+ *   await node.logPin({ cid })
  *   await node.stop()
  */
-export async function startPinset(options: StartPinsetOptions): Promise<RunningNode<PinsetConsensus>> {
+export async function startPinset(options: StartPinsetOptions): Promise<PinsetNode> {
   const { admit, allocate } = options
-  return await startNode(options, {
+  const started = await startNode(options, {
     machine: createPinsetMachine(),
     create: (components, init) => new PinsetConsensus({ ...components, admit, allocate }, init),
   })
+  return new PinsetNode(started)
+}
+
+/** A running node of a replicated pinset. Every node takes writes, and forwards them to the leader. */
+export class PinsetNode extends ClusterNode {
+  readonly #consensus: PinsetConsensus
+
+  constructor(started: StartedNode<PinsetConsensus>) {
+    super(started)
+    this.#consensus = started.replica
+  }
+
+  /**
+   * Adds a CID to the pinset, or changes its options. Resolves when the change is on disk on a majority, and applied on
+   * this node. Only the outcome `pinned` is a success.
+   *
+   * @throws {InvalidRequestError} when the CID or an option is wrong. Nothing was proposed.
+   * @throws {RefusedError} when `admit` has refused the pin, or this node was removed. Nothing was proposed.
+   * @throws {NoLeaderError} when there was no leader in time. Nothing was proposed.
+   * @throws {OverloadedError} when too many writes wait. Nothing was proposed.
+   * @throws {CommitOutcomeUnknownError} when the pin was proposed, but the result is unknown.
+   */
+  async logPin(pin: PinInput, options?: WriteOptions): Promise<Committed<PinOutcome>> {
+    return await this.#consensus.logPin(toPinRequest(pin), options)
+  }
+
+  /**
+   * Removes a CID from the pinset.
+   *
+   * @throws the same errors as `logPin`.
+   */
+  async logUnpin(cid: CID | string, options?: WriteOptions): Promise<Committed<UnpinOutcome>> {
+    return await this.#consensus.logUnpin(toCid(cid), options)
+  }
+
+  /**
+   * Reads the pins of some CIDs at one revision, as new as the options require.
+   *
+   * @throws {RevisionTimeoutError} when this node did not reach `minRevision` in time.
+   * @throws {NoLeaderError} when the read is `linearizable`, and no leader has confirmed it in time.
+   * @throws {DivergedError} when the read is `linearizable`, and this node knows that its state differs.
+   */
+  async find(cids: readonly (CID | string)[], options?: ReadOptions): Promise<FoundPins> {
+    return await this.#consensus.find(cids.map(toCid), options)
+  }
+
+  /**
+   * Lists all pins at one revision, in the order of their CID bytes.
+   *
+   * @throws the same errors as `find`.
+   */
+  async *pins(options: ReadOptions = {}): AsyncIterable<Pin> {
+    await using view = await this.#consensus.state(options)
+    for await (const { pin } of view.pins({ signal: options.signal })) yield pin
+  }
+}
+
+function toPinRequest({ cid, userAllocations = [], ...options }: PinInput): PinRequest {
+  // JavaScript callers pass `undefined` for "the default".
+  const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined))
+  return { ...DEFAULT_PIN_OPTIONS, ...given, cid: toCid(cid), userAllocations: userAllocations.map(toPeerId) }
+}
+
+function toCid(input: CID | string): CID {
+  try {
+    // The program may have another copy of multiformats.
+    return CID.asCID(input) ?? parseCid(String(input))
+  } catch (cause) {
+    throw new InvalidRequestError(`give a CID, as an object or as text: ${messageOf(cause)}`, { cause })
+  }
 }

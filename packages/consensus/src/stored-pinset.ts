@@ -1,6 +1,6 @@
 /** Reads the pinset of a peer that does not run, or of a backup. */
 import type { PeerId, PinRecord, Row } from '@pinset/interface'
-import { readWholeLog, type ReplicaStorage } from '@pinset/replica'
+import { readWholeLog, type ReplicaStorage } from '@pinset/replica/internal'
 
 import { createPinsetMachine } from './machine/machine.ts'
 import { decodePinRecord, PINS } from './machine/pin-table.ts'

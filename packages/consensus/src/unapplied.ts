@@ -1,7 +1,7 @@
 /** What the commands that are in the log, but not in the pinset, may change. See `Consensus.unapplied`. */
 import type { EntrySubject, PinMode, UnappliedEntries } from '@pinset/interface'
 import { bytesKey, visibilityOf } from '@pinset/model'
-import type { UnappliedCommands } from '@pinset/replica'
+import type { UnappliedCommands } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 
 import { listCids, type PinsetCommand } from './codec/command-codec.ts'

@@ -21,7 +21,7 @@ import { type Admit, createPinsetMachine, PinsetConsensus } from '@pinset/consen
 import type { Cluster, IpfsRpc, LeaderTask, Logger, PeerId, PublicRouting } from '@pinset/interface'
 import { BuiltInConnector, KuboConnector } from '@pinset/ipfs-connector'
 import { isAllocatedTo, parseDuration } from '@pinset/model'
-import { isEmpty, type JoinInit, openDirectory, type OpenedDirectory, type Owned } from '@pinset/replica'
+import { isEmpty, type JoinInit, openDirectory, type OpenedDirectory, type Owned } from '@pinset/replica/internal'
 import { LevelEnvironment } from '@pinset/storage'
 import { createTransport, type Transport } from '@pinset/transport'
 import { join } from 'node:path'

@@ -13,7 +13,7 @@ import {
 import { apiAddress, type Config, DEFAULT_GATEWAY, OFF } from '@pinset/config'
 import { pageDirectory } from '@pinset/dashboard'
 import { isLoopback } from '@pinset/model'
-import type { Owned } from '@pinset/replica'
+import type { Owned } from '@pinset/replica/internal'
 import { hostname, networkInterfaces } from 'node:os'
 import { resolve } from 'node:path'
 

@@ -2,7 +2,7 @@
 import { type Environment, settingVariables, unknownVariables } from '@pinset/config'
 import { type Admit, OPERATION_VERSION } from '@pinset/consensus'
 import type { Cluster, LeaderTask, Logger, PeerId } from '@pinset/interface'
-import { foundIfEmpty, lockForVersion, type Owned, retryAfterDamage, stopAll } from '@pinset/replica'
+import { foundIfEmpty, lockForVersion, type Owned, retryAfterDamage, stopAll } from '@pinset/replica/internal'
 import { LevelEnvironment } from '@pinset/storage'
 import { once } from 'node:events'
 import { rm } from 'node:fs/promises'

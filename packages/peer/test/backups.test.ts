@@ -1,5 +1,6 @@
-import { type PinsetConsensus, startPinset } from '@pinset/consensus'
+import { createPinsetMachine, PinsetConsensus } from '@pinset/consensus'
 import { DEFAULT_PIN_OPTIONS, silentLogger } from '@pinset/interface'
+import { type StartedNode, startNode } from '@pinset/replica/internal'
 import { randomBytes } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises'
@@ -16,14 +17,17 @@ const DAY_MS = 86_400_000
 let parent: string
 let directory: string
 let consensus: PinsetConsensus
-let node: Awaited<ReturnType<typeof startPinset>>
+let node: StartedNode<PinsetConsensus>
 let running: Backups | undefined
 
 beforeEach(async () => {
   parent = await mkdtemp(join(tmpdir(), 'pinset-backups-'))
   directory = join(parent, 'backups')
   const network = { listen: ['/ip4/127.0.0.1/tcp/0'], secret: randomBytes(32).toString('hex') }
-  node = await startPinset({ directory: join(parent, 'node'), ...network, mode: { kind: 'found' } })
+  node = await startNode(
+    { directory: join(parent, 'node'), ...network, mode: { kind: 'found' } },
+    { machine: createPinsetMachine(), create: (components, init) => new PinsetConsensus(components, init) },
+  )
   consensus = node.replica
   await consensus.logPin({ ...DEFAULT_PIN_OPTIONS, cid: cidOf('a'), name: 'a' })
 })

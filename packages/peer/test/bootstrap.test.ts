@@ -1,5 +1,5 @@
 import type { PeerId } from '@pinset/interface'
-import { parsePreparedSecret } from '@pinset/replica'
+import { parsePreparedSecret } from '@pinset/replica/internal'
 import { describe, expect, it } from 'vitest'
 
 import { type Finding, nextStep } from '../src/bootstrap/founding-rule.ts'

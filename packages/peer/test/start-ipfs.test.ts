@@ -1,5 +1,5 @@
 import { silentLogger } from '@pinset/interface'
-import { type Owned, stopAll } from '@pinset/replica'
+import { type Owned, stopAll } from '@pinset/replica/internal'
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { describe, expect, it } from 'vitest'

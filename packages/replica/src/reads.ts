@@ -17,12 +17,12 @@ import {
 } from '@pinset/interface'
 
 import { CONSENSUS_METHODS } from './codec/rpc-codec.ts'
-import type { LocalReplica } from './local-replica.ts'
+import type { RaftRuntime } from './raft-runtime.ts'
 import type { Key, Table } from './state-machine.ts'
 
 /** What the reader uses of the replica. */
 type Own = Pick<
-  LocalReplica,
+  RaftRuntime,
   | 'peerId'
   | 'clock'
   | 'random'
@@ -48,7 +48,7 @@ export interface FoundRows<Value> {
 }
 
 export class Reader {
-  readonly #replica: Own
+  readonly #runtime: Own
   readonly #rpc: Pick<Rpc, 'call'>
   readonly #views = new Set<StateSnapshot>()
   readonly #opening = new Set<Promise<StateSnapshot>>()
@@ -63,14 +63,14 @@ export class Reader {
   #retryAtMs = 0
   #detail = ''
 
-  constructor(replica: Own, rpc: Pick<Rpc, 'call'>) {
-    this.#replica = replica
+  constructor(runtime: Own, rpc: Pick<Rpc, 'call'>) {
+    this.#runtime = runtime
     this.#rpc = rpc
   }
 
   async get<Value>(table: Table<Value>, keys: readonly Key[], options: ReadOptions): Promise<FoundRows<Value>> {
     await this.#prepare(options)
-    return await this.#replica.applier.read(async (state) => ({
+    return await this.#runtime.applier.read(async (state) => ({
       revision: state.position.appliedIndex,
       values: await state.getMany(table, keys),
     }))
@@ -79,7 +79,7 @@ export class Reader {
   async view(options: ReadOptions): Promise<StateSnapshot> {
     await this.#prepare(options)
     const count = this.#views.size + this.#opening.size
-    if (count >= this.#replica.limits.maxViews) {
+    if (count >= this.#runtime.limits.maxViews) {
       throw new OverloadedError(`${count} views of the state are open on this peer; close some, or try again later`)
     }
     const opening = this.#openView()
@@ -96,9 +96,9 @@ export class Reader {
    * and for the end of a known difference, without a time limit.
    */
   async ready(options: AbortOptions): Promise<void> {
-    const { conditions, peerset } = this.#replica
+    const { conditions, peerset } = this.#runtime
     for (;;) {
-      await conditions.until(() => peerset.relation === 'member' && this.#replica.difference === undefined, options)
+      await conditions.until(() => peerset.relation === 'member' && this.#runtime.difference === undefined, options)
       try {
         await this.reach({ ...options, consistency: 'linearizable' })
         return
@@ -110,7 +110,7 @@ export class Reader {
 
   /** Ask the leader again when the last request has failed. Call this at every tick. */
   tick(): void {
-    if (this.#replica.clock.nowMs() >= this.#retryAtMs) this.#ask()
+    if (this.#runtime.clock.nowMs() >= this.#retryAtMs) this.#ask()
   }
 
   /** Another peer leads: do not wait for the response of the former leader. */
@@ -132,13 +132,13 @@ export class Reader {
     if (!Number.isSafeInteger(minRevision) || minRevision < 0) {
       throw new InvalidRequestError(`minRevision must be an integer from 0, not ${minRevision}`)
     }
-    const { clock, conditions, limits } = this.#replica
+    const { clock, conditions, limits } = this.#runtime
     const deadlineMs = clock.nowMs() + limits.revisionWaitMs
     const confirmed = consistency === 'linearizable' ? await this.#readIndex(signal) : 0
     const index = Math.max(confirmed, minRevision)
-    const isReached = (): boolean => this.#replica.hasState && this.#replica.appliedIndex >= index
+    const isReached = (): boolean => this.#runtime.hasState && this.#runtime.appliedIndex >= index
     if (!(await conditions.until(isReached, { deadlineMs, signal }))) {
-      const { appliedIndex, hasState } = this.#replica
+      const { appliedIndex, hasState } = this.#runtime
       if (!hasState) {
         throw new RevisionTimeoutError(
           'this peer waits for a snapshot of the state; try again later, or ask another peer',
@@ -155,9 +155,9 @@ export class Reader {
   async #prepare(options: ReadOptions): Promise<void> {
     if (options.consistency !== 'linearizable') return await this.reach(options)
 
-    this.#replica.checkAgreement()
+    this.#runtime.checkAgreement()
     await this.reach(options)
-    this.#replica.checkAgreement()
+    this.#runtime.checkAgreement()
   }
 
   /**
@@ -166,7 +166,7 @@ export class Reader {
    * @throws {NoLeaderError}
    */
   async #readIndex(signal: AbortSignal | undefined): Promise<number> {
-    const { clock, conditions, limits } = this.#replica
+    const { clock, conditions, limits } = this.#runtime
     // The leader may have responded to the present request before this read began. So wait for the next one.
     const request = this.#requests + 1
     this.#wanted = request
@@ -176,12 +176,12 @@ export class Reader {
     if (await conditions.until(isConfirmed, { deadlineMs, signal })) return this.#confirmed.index
     const last = this.#detail === '' ? '' : ` (last: ${this.#detail})`
     throw new NoLeaderError(
-      `no leader confirmed the read within ${limits.leaderWaitMs / 1000} s: ${this.#replica.describeQuorum()}${last}`,
+      `no leader confirmed the read within ${limits.leaderWaitMs / 1000} s: ${this.#runtime.describeQuorum()}${last}`,
     )
   }
 
   #ask(): void {
-    const { leader, peerId } = this.#replica
+    const { leader, peerId } = this.#runtime
     const isWanted = this.#wanted > this.#confirmed.request && !this.#stopping.signal.aborted
     if (!isWanted || this.#isAsking || leader === null) return
     this.#isAsking = true
@@ -189,7 +189,7 @@ export class Reader {
     const request = this.#requests
     const response =
       leader === peerId
-        ? confirmCommitIndex(this.#replica)
+        ? confirmCommitIndex(this.#runtime)
         : this.#rpc.call(leader, CONSENSUS_METHODS.readIndex, null, { signal: this.#stopping.signal })
     response.then(
       (index) => this.#responded(request, index),
@@ -200,20 +200,20 @@ export class Reader {
   #responded(request: number, index: number): void {
     if (request > this.#confirmed.request) this.#confirmed = { request, index }
     if (request === this.#requests) this.#isAsking = false
-    this.#replica.conditions.check()
+    this.#runtime.conditions.check()
     this.#ask()
   }
 
   #failed(request: number, { message }: Error): void {
     if (request !== this.#requests) return
-    const { clock, random, retryDelayMs } = this.#replica
+    const { clock, random, retryDelayMs } = this.#runtime
     this.#isAsking = false
     this.#detail = message
     this.#retryAtMs = clock.nowMs() + retryDelayMs * (0.5 + random())
   }
 
   async #openView(): Promise<StateSnapshot> {
-    const snapshot = await this.#replica.applier.openSnapshot()
+    const snapshot = await this.#runtime.applier.openSnapshot()
     const close = async (): Promise<void> => {
       this.#views.delete(view)
       await snapshot.close()
@@ -244,7 +244,7 @@ export class Reader {
  *
  * @throws {NoLeaderError}
  */
-export function confirmCommitIndex({ driver }: Pick<LocalReplica, 'driver'>): Promise<number> {
+export function confirmCommitIndex({ driver }: Pick<RaftRuntime, 'driver'>): Promise<number> {
   return new Promise((resolve, reject) => {
     driver.readIndex({
       done: resolve,

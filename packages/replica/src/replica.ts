@@ -29,7 +29,6 @@ import type { ChangeMembershipRequest } from './codec/rpc-messages.ts'
 import { turnScheduler } from './driver/ticker.ts'
 import { SyncEmitter } from './emitter.ts'
 import { LeaderTasks } from './leader-tasks.ts'
-import { haltedError, LocalReplica } from './local-replica.ts'
 import { handOver, leadAlone, MembershipChanges, newcomerAt, transferLeadership } from './peers/changes.ts'
 import { ClusterMembers } from './peers/cluster-members.ts'
 import { StateComparison } from './peers/compare.ts'
@@ -41,6 +40,7 @@ import { describeSelf, promotions, SelfRecord } from './peers/leader-tasks.ts'
 import { MemberClocks } from './peers/member-clocks.ts'
 import { ProgressReports } from './peers/progress-reports.ts'
 import type { ReplicaComponents } from './ports.ts'
+import { haltedError, RaftRuntime } from './raft-runtime.ts'
 import { type FoundRows, Reader } from './reads.ts'
 import { serve } from './rpc-service.ts'
 import type { ReplicaInit } from './settings.ts'
@@ -66,7 +66,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   protected readonly clocks: MemberClocks
   readonly #components: ReplicaComponents<Command, Outcome>
   readonly #init: ReplicaInit
-  readonly #replica: LocalReplica<Command, Outcome>
+  readonly #runtime: RaftRuntime<Command, Outcome>
   readonly #serials: Serials
   readonly #requests: Requests<Command>
   readonly #forwarder: Forwarder<Command>
@@ -100,12 +100,12 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
       logger.error('a listener of consensus has thrown', { err }),
     ) as typeof this.emitter
     this.#statusWatch = new StatusWatch(this.emitter, () => this.status())
-    const replica: LocalReplica<Command, Outcome> = new LocalReplica(components, init, {
+    const runtime: RaftRuntime<Command, Outcome> = new RaftRuntime(components, init, {
       ticked: () => this.#ticked(),
       softStateChanged: (isLeaderOrTermNew) => this.#softStateChanged(isLeaderOrTermNew),
       membershipChanged: () => this.#membershipChanged(),
       membershipCommitted: () => this.#membershipCommitted(),
-      changed: () => this.emitter.emit('entries:apply', { revision: replica.appliedIndex }),
+      changed: () => this.emitter.emit('entries:apply', { revision: runtime.appliedIndex }),
       applied: (entries) => this.#applied(entries),
       restored: () => this.#restored(),
       beforeSnapshot: (receiver) => this.#comparison.compareNow(receiver, this.#stopping.signal),
@@ -115,25 +115,25 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
         this.#replacing ??= this.#abandoned(cluster, cause)
       },
     })
-    const clocks = new MemberClocks(replica, components.steadyMs)
+    const clocks = new MemberClocks(runtime, components.steadyMs)
     this.clocks = clocks
-    this.#replica = replica
-    this.#serials = new Serials((reservation) => replica.orHalt(storage.reserveSerials(reservation)))
-    this.#proposer = new Proposer(replica, clocks)
-    this.#changes = new MembershipChanges(replica, clocks)
-    const { codec, peerset } = replica
+    this.#runtime = runtime
+    this.#serials = new Serials((reservation) => runtime.orHalt(storage.reserveSerials(reservation)))
+    this.#proposer = new Proposer(runtime, clocks)
+    this.#changes = new MembershipChanges(runtime, clocks)
+    const { codec, peerset } = runtime
     const own = { peerId: init.peerId, proposer: this.#proposer, codec, peerset, changes: this.#changes }
     this.#forwarder = new Forwarder(rpc, scheduler, own)
-    this.#requests = new Requests(replica, this.#serials, (...sent) => this.#forwarder.send(...sent))
-    this.#reader = new Reader(replica, rpc)
-    this.#joiner = new Joiner(replica, rpc, self, (record) => this.#bound(record))
-    this.#members = new ClusterMembers(replica, this.#joiner, components, (index) => this.#membersTold(index))
-    this.#comparison = new StateComparison(replica, clocks, components)
-    this.#leaderTasks = new LeaderTasks(components.clock, logger, replica.timing.electionTimeoutMs)
-    this.#leaderTasks.add(promotions(replica, this.#changes, this.#requests, this.#comparison))
-    this.#selfRecord = new SelfRecord(replica, self, this.#requests)
-    this.#progressReports = new ProgressReports(replica, rpc)
-    replica.haltOnFailure()
+    this.#requests = new Requests(runtime, this.#serials, (...sent) => this.#forwarder.send(...sent))
+    this.#reader = new Reader(runtime, rpc)
+    this.#joiner = new Joiner(runtime, rpc, self, (record) => this.#bound(record))
+    this.#members = new ClusterMembers(runtime, this.#joiner, components, (index) => this.#membersTold(index))
+    this.#comparison = new StateComparison(runtime, clocks, components)
+    this.#leaderTasks = new LeaderTasks(components.clock, logger, runtime.timing.electionTimeoutMs)
+    this.#leaderTasks.add(promotions(runtime, this.#changes, this.#requests, this.#comparison))
+    this.#selfRecord = new SelfRecord(runtime, self, this.#requests)
+    this.#progressReports = new ProgressReports(runtime, rpc)
+    runtime.haltOnFailure()
   }
 
   get events(): Emitter<Events> {
@@ -154,12 +154,12 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     options.signal?.throwIfAborted()
     if (this.#isStarted || this.#stopping.signal.aborted) throw new StoppedError('consensus starts only once')
     const { storage, rpc } = this.#components
-    const replica = this.#replica
-    await resumeSerials(replica, this.#serials)
+    const runtime = this.#runtime
+    await resumeSerials(runtime, this.#serials)
     if (this.#stopping.signal.aborted) return
     this.#isStarted = true
     this.#endService = serve(rpc, {
-      replica,
+      runtime,
       self: () => describeSelf(this.#components, this.#init),
       change: (change, signal) => this.#change(change, signal),
       reader: this.#reader,
@@ -169,13 +169,13 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     })
     this.#online.resolve()
     this.#members.follow()
-    const atStart = replica.status()
-    await replica.start()
+    const atStart = runtime.status()
+    await runtime.start()
     if (this.#stopping.signal.aborted) return
-    this.#loops.push(this.#members.watch(), this.#comparison.watch(), keepIntroducing(replica, rpc))
+    this.#loops.push(this.#members.watch(), this.#comparison.watch(), keepIntroducing(runtime, rpc))
     const join = storage.rejoin ?? this.#init.join
     if (join) this.#joiner.start(join)
-    await waitForFirstState(replica, atStart, options)
+    await waitForFirstState(runtime, atStart, options)
   }
 
   /** Resolves once every call has ended, nothing is sent or written any more, and every view is closed. */
@@ -184,19 +184,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     return this.#stopped
   }
 
-  /**
-   * Has the leader append a command to the log. Resolves with the outcome when the command is applied on this peer. If
-   * the leader changes, the replica sends the command again; it is applied at most once.
-   *
-   * @param command - must not change afterwards.
-   * @param options.signal - ends the waiting, not the command, which may still be committed.
-   * @throws {NoLeaderError} when there was no leader in time. Nothing was proposed.
-   * @throws {OverloadedError} when too many commands wait. Nothing was proposed.
-   * @throws {InvalidRequestError} when the command cannot be encoded or decoded. Nothing was proposed.
-   * @throws {RefusedError} when `prepare` has refused the command, a member is too old for it, or this peer was
-   *   removed. Nothing was proposed.
-   * @throws {CommitOutcomeUnknownError} when the command was proposed, but its outcome is unknown.
-   */
+  /** Resolves when the command is applied on this peer. `ReplicaNode.propose` lists the errors. */
   async propose(command: Command, { signal }: AbortOptions = {}): Promise<Committed<Outcome>> {
     this.#checkWritable()
     return (await this.#requests.ask({ command }, signal)) as Committed<Outcome>
@@ -230,7 +218,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
    * row makes a new map.
    */
   all<Value>(table: Table<Value>): ReadonlyMap<string, Value> {
-    return this.#replica.applier.state.all(table)
+    return this.#runtime.applier.state.all(table)
   }
 
   async addPeer(address: MultiaddrText, options: AbortOptions = {}): Promise<Written & { readonly peerId: PeerId }> {
@@ -258,12 +246,12 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   }
 
   settings(): Omit<Membership, 'members'> {
-    return membershipOrNone(this.#replica.meta.membership)
+    return membershipOrNone(this.#runtime.meta.membership)
   }
 
   async transferLeadership(to: PeerId | null): Promise<PeerId | null> {
     this.#checkWritable()
-    return await transferLeadership(this.#replica, to, this.#wait())
+    return await transferLeadership(this.#runtime, to, this.#wait())
   }
 
   whileLeading(leaderTask: LeaderTask): void {
@@ -272,15 +260,15 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
 
   /** False while this peer waits for a snapshot, because its state is lost or wrong. */
   hasState(): boolean {
-    return this.#replica.hasState
+    return this.#runtime.hasState
   }
 
   isDiverged(): boolean {
-    return this.#replica.difference !== undefined
+    return this.#runtime.difference !== undefined
   }
 
   leader(): PeerId | null {
-    return this.#replica.leader
+    return this.#runtime.leader
   }
 
   /**
@@ -288,7 +276,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
    * whole log. Otherwise, do nothing.
    */
   async leadAlone(): Promise<void> {
-    await leadAlone(this.#replica, this.#wait(this.#stopping.signal))
+    await leadAlone(this.#runtime, this.#wait(this.#stopping.signal))
   }
 
   async ready(options: AbortOptions = {}): Promise<void> {
@@ -297,11 +285,11 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   }
 
   peers(): MembershipAt {
-    return this.#replica.peerset.newest
+    return this.#runtime.peerset.newest
   }
 
   status(): ClusterStatus {
-    return this.#replica.clusterStatus()
+    return this.#runtime.clusterStatus()
   }
 
   time(): ReturnType<Replication['time']> {
@@ -310,23 +298,23 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
 
   /** The index of the last entry in the log. */
   lastIndex(): number {
-    return this.#replica.status().lastId.index
+    return this.#runtime.status().lastId.index
   }
 
   /** The state of the Raft core as text, for debugging. */
   describe(): string {
-    return this.#replica.describe()
+    return this.#runtime.describe()
   }
 
   /** Calls `visit` for each command that was in the log at the start, and is not applied yet. */
   protected async visitUnapplied(visit: (command: Command) => void): Promise<UnappliedCommands> {
     this.#checkRunning()
-    return await visitUnapplied(this.#replica, visit)
+    return await visitUnapplied(this.#runtime, visit)
   }
 
   async #stop(): Promise<void> {
     const cause = new StoppedError('this peer has stopped')
-    if (this.#isStarted) await handOver(this.#replica, this.#requests)
+    if (this.#isStarted) await handOver(this.#runtime, this.#requests)
     this.#stopping.abort(cause)
     this.#online.resolve()
     this.#endService()
@@ -340,7 +328,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
       this.#leaderTasks.stop(),
     ])
     await this.#reader.close(cause)
-    await this.#replica.stop()
+    await this.#runtime.stop()
     await this.#selfRecord.settled()
   }
 
@@ -348,18 +336,18 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     this.#checkWritable()
     const wait = this.#wait(signal)
     const { revision } = await this.#requests.ask({ change }, signal)
-    await this.#replica.conditions.until(() => this.#replica.appliedIndex >= revision, wait).catch(() => false)
+    await this.#runtime.conditions.until(() => this.#runtime.appliedIndex >= revision, wait).catch(() => false)
     return { revision }
   }
 
   /** The longest time that a call may look for a leader. */
   #wait(signal?: AbortSignal): { readonly deadlineMs: number; readonly signal: AbortSignal | undefined } {
-    const { clock, limits } = this.#replica
+    const { clock, limits } = this.#runtime
     return { deadlineMs: clock.nowMs() + limits.leaderWaitMs, signal }
   }
 
   #ticked(): void {
-    const { clock, timing } = this.#replica
+    const { clock, timing } = this.#runtime
     this.#requests.tick()
     this.#reader.tick()
     const nowMs = clock.nowMs()
@@ -373,9 +361,9 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
 
   #softStateChanged(isLeaderOrTermNew: boolean): void {
     // First end the leader tasks. Otherwise their requests would go to the next leader.
-    this.#leaderTasks.changed(this.#replica.isLeader ? this.#replica.term : null)
+    this.#leaderTasks.changed(this.#runtime.isLeader ? this.#runtime.term : null)
     if (isLeaderOrTermNew) {
-      const { leader, term } = this.#replica
+      const { leader, term } = this.#runtime
       this.#requests.sendAll()
       this.#reader.leaderChanged()
       this.emitter.emit('leader:change', { leader, term })
@@ -395,7 +383,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   }
 
   #applied(entries: readonly AppliedEntry<Outcome>[]): void {
-    const { peerset, meta } = this.#replica
+    const { peerset, meta } = this.#runtime
     this.#requests.applied(entries)
     if (peerset.relation === 'removed') this.#requests.removed(meta.membershipIndex)
   }
@@ -403,7 +391,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   #restored(): void {
     this.#comparison.restored()
     this.#requests.restored()
-    this.emitter.emit('snapshot:install', { revision: this.#replica.appliedIndex })
+    this.emitter.emit('snapshot:install', { revision: this.#runtime.appliedIndex })
     this.#statusWatch.check()
   }
 
@@ -420,7 +408,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     const { logger, rpc } = this.#components
     await this.#online.promise
     try {
-      await replaceWhenLed(this.#replica, rpc, cluster, signal)
+      await replaceWhenLed(this.#runtime, rpc, cluster, signal)
       this.emitter.emit('database:abandon', { reason })
     } catch (err) {
       if (!signal.aborted) {
@@ -430,12 +418,12 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   }
 
   #bound(record: AdmissionRecord): void {
-    this.#replica.peerset.admitted(record)
+    this.#runtime.peerset.admitted(record)
     this.#members.follow()
   }
 
   #membersTold(index: number): void {
-    if (this.#replica.peerset.relation === 'removed') this.#requests.removed(index)
+    if (this.#runtime.peerset.relation === 'removed') this.#requests.removed(index)
     this.#members.follow()
     this.#statusWatch.check()
   }
@@ -447,8 +435,11 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
 
   #checkWritable(): void {
     this.#checkRunning()
-    if (this.#replica.peerset.relation === 'removed') {
-      throw new RefusedError(`nothing was changed: ${this.#replica.describeQuorum()}`)
+    if (this.#runtime.peerset.relation === 'removed') {
+      throw new RefusedError(`nothing was changed: ${this.#runtime.describeQuorum()}`)
     }
   }
 }
+
+/** The methods of a replica that do not depend on its state machine. */
+export type AnyReplica = Omit<Replica<unknown, unknown>, 'propose'>

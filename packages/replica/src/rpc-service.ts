@@ -19,14 +19,14 @@ import type { Newcomer } from './codec/membership-change.ts'
 import { type AdmissionRecord, membershipOf, membershipOrNone } from './codec/membership-codec.ts'
 import { type CommittedMembership, CONSENSUS_METHODS, type JoinRequest } from './codec/rpc-codec.ts'
 import { type ChangeMembershipRequest, errorToResponse, type LeaderResponse } from './codec/rpc-messages.ts'
-import type { LocalReplica } from './local-replica.ts'
 import type { MembershipChanges } from './peers/changes.ts'
 import type { ClusterMembers } from './peers/cluster-members.ts'
+import type { RaftRuntime } from './raft-runtime.ts'
 import { confirmCommitIndex, type Reader } from './reads.ts'
 import type { Proposer } from './writes/proposer.ts'
 
 interface Served {
-  readonly replica: LocalReplica
+  readonly runtime: RaftRuntime
   readonly self: () => Newcomer
   /** Ask for a change of the membership; resolves once it is applied here. */
   readonly change: (change: ChangeMembershipRequest['change'], signal: AbortSignal) => Promise<unknown>
@@ -38,36 +38,36 @@ interface Served {
 
 /** Begin to handle calls. Returns a function that ends this. */
 export function serve(rpc: Rpc, served: Served): () => void {
-  const { replica, self } = served
+  const { runtime, self } = served
   const m = CONSENSUS_METHODS
   const handlers = [
     rpc.handle(m.identify, async () => {
-      const { clusterId, epoch } = replica.storage.identity
+      const { clusterId, epoch } = runtime.storage.identity
       return { self: self(), clusterId, epoch }
     }),
     rpc.handle(m.join, (request, context) => join(served, request, context)),
-    rpc.handle(m.membership, async () => committedMembership(replica)),
+    rpc.handle(m.membership, async () => committedMembership(runtime)),
     rpc.handle(m.confirmLeader, async (_, { signal }) => {
-      if (replica.leader === null || replica.driver.haltCause !== null) throw new NoLeaderError('there is no leader')
+      if (runtime.leader === null || runtime.driver.haltCause !== null) throw new NoLeaderError('there is no leader')
       await served.reader.reach({ consistency: 'linearizable', signal })
-      return committedMembership(replica)
+      return committedMembership(runtime)
     }),
     rpc.handle(m.trust, async (storageId, { from }) =>
-      served.members.needsIntroduction(from, storageId) ? replica.peerset.trust : null,
+      served.members.needsIntroduction(from, storageId) ? runtime.peerset.trust : null,
     ),
     rpc.handle(m.introduce, async (introduction, { from, signal }) => {
       await served.members.introduced(from, introduction, signal)
       return null
     }),
     rpc.handle(m.propose, (group, { from }) => propose(served, group, from)),
-    rpc.handle(m.readIndex, () => confirmCommitIndex(replica)),
+    rpc.handle(m.readIndex, () => confirmCommitIndex(runtime)),
     rpc.handle(m.reportProgress, async (report, { from }) => {
-      replica.progress.received(from, report)
+      runtime.progress.received(from, report)
       return null
     }),
     rpc.handle(m.checkpoints, async () => ({
-      checkpoints: replica.applier.checkpoints(),
-      timeMs: replica.clock.wallMs(),
+      checkpoints: runtime.applier.checkpoints(),
+      timeMs: runtime.clock.wallMs(),
     })),
     rpc.handle(m.changeMembership, (request, context) => changeMembership(served.changes, request, context)),
   ]
@@ -77,11 +77,11 @@ export function serve(rpc: Rpc, served: Served): () => void {
 }
 
 async function join(
-  { change, replica }: Served,
+  { change, runtime }: Served,
   { newcomer, clusterId, ticket, mayBeAway }: JoinRequest,
   { from, signal }: RpcContext,
 ): Promise<AdmissionRecord> {
-  const { identity } = replica.storage
+  const { identity } = runtime.storage
   if (newcomer.peerId !== from) {
     throw new RefusedError(`${from} asks to let in ${newcomer.peerId}; a peer asks for itself`)
   }
@@ -91,11 +91,11 @@ async function join(
     )
   }
   await change({ kind: 'add-peer', newcomer, mayBeAway, ticket }, signal)
-  const { membershipIndex: index, membership } = replica.meta
+  const { membershipIndex: index, membership } = runtime.meta
   return { clusterId, epoch: identity.epoch, index, members: membershipOf(membership).members }
 }
 
-function committedMembership({ storage, meta }: LocalReplica): CommittedMembership {
+function committedMembership({ storage, meta }: RaftRuntime): CommittedMembership {
   const { clusterId, epoch } = storage.identity
   if (clusterId === null) throw new NotAdmittedError('this peer belongs to no cluster yet')
   const { membershipIndex, membership, appliedIndex, appliedTerm } = meta
@@ -104,16 +104,16 @@ function committedMembership({ storage, meta }: LocalReplica): CommittedMembersh
 }
 
 async function propose(
-  { proposer, replica }: Served,
+  { proposer, runtime }: Served,
   { peerId, storageId, startedMs, lowWater, serials, commands }: CommandGroup<Uint8Array>,
   from: PeerId,
 ): Promise<readonly LeaderResponse[]> {
   if (peerId !== from) throw new RefusedError(`${from} proposes in the name of another peer`)
-  replica.driver.awaitedBy(from)
+  runtime.driver.awaitedBy(from)
   const submit = (serial: number, at: number): Promise<LeaderResponse> =>
     new Promise((respond) => {
       try {
-        const command = replica.codec.decodeCommand(commands[at] as Uint8Array)
+        const command = runtime.codec.decodeCommand(commands[at] as Uint8Array)
         proposer.submit({ requestId: { peerId, storageId, startedMs, serial, lowWater }, command }, respond)
       } catch (err) {
         respond(errorToResponse(toError(err)))

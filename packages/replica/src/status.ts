@@ -18,7 +18,7 @@ import { quorumOf } from './membership/quorum.ts'
 import { votersOf, wantedSuffrage } from './membership/voters.ts'
 import type { ReplicaStorage } from './ports.ts'
 
-/** What the status needs of a `LocalReplica`. */
+/** What the status needs of a `RaftRuntime`. */
 interface StatusSource {
   readonly peerId: PeerId
   readonly storage: Pick<ReplicaStorage, 'identity'>
@@ -29,16 +29,16 @@ interface StatusSource {
   status(): RaftStatus
 }
 
-export function clusterStatus(replica: StatusSource): ClusterStatus {
-  const { peerId, storage, driver, peerset } = replica
-  const meta = replica.applier.meta()
+export function clusterStatus(runtime: StatusSource): ClusterStatus {
+  const { peerId, storage, driver, peerset } = runtime
+  const meta = runtime.applier.meta()
   const { clusterId, epoch } = storage.identity
   // A halted peer sends nothing, so the role in its core has no meaning any more.
   const raft: RaftStatus =
-    driver.haltCause === null ? replica.status() : { ...replica.status(), role: 'halted', leader: null }
+    driver.haltCause === null ? runtime.status() : { ...runtime.status(), role: 'halted', leader: null }
   const { replication, visibility, secrets } = peerset.newest.membership
   const isLearner = raft.role === 'follower' && peerset.self?.suffrage === 'learner'
-  const members = memberStatuses(replica, raft)
+  const members = memberStatuses(runtime, raft)
   return {
     clusterId,
     epoch,
@@ -118,8 +118,8 @@ function importantOf(status: ClusterStatus): string {
   return JSON.stringify([relation, isLeftBehind, role, leader, term, membershipIndex, pending, haltedReason, progress])
 }
 
-function memberStatuses(replica: StatusSource, raft: RaftStatus): readonly MemberStatus[] {
-  const { peerset, progress } = replica
+function memberStatuses(runtime: StatusSource, raft: RaftStatus): readonly MemberStatus[] {
+  const { peerset, progress } = runtime
   const voterCount = votersOf(peerset.members).length
   return peerset.members.map((member) => {
     const { peerId, name, suffrage, vote, mayBeAway, site, addresses } = member

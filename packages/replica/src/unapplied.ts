@@ -6,7 +6,7 @@
  */
 import { DamagedStateError, DataLossError } from '@pinset/interface'
 
-import type { LocalReplica } from './local-replica.ts'
+import type { RaftRuntime } from './raft-runtime.ts'
 
 const READ_BYTES = 256 << 10
 
@@ -23,31 +23,31 @@ export interface UnappliedCommands {
 }
 
 export async function visitUnapplied<Command>(
-  replica: LocalReplica<Command>,
+  runtime: RaftRuntime<Command>,
   visit: (command: Command) => void,
 ): Promise<UnappliedCommands> {
-  const { log } = replica.storage
+  const { log } = runtime.storage
   const last = { index: log.boot.lastIndex, term: log.boot.termRuns.at(-1)?.term ?? 0 }
   // Terms never decrease in a log. So after an entry of a newer term, no entry of the old log can be committed.
-  const isDecided = (): boolean => replica.appliedIndex >= last.index || replica.meta.appliedTerm > last.term
+  const isDecided = (): boolean => runtime.appliedIndex >= last.index || runtime.meta.appliedTerm > last.term
   let isComplete = true
   for (let next = 0; isComplete && !isDecided() && next <= last.index;) {
-    const from = Math.max(next, replica.appliedIndex + 1)
+    const from = Math.max(next, runtime.appliedIndex + 1)
     const entries = await log.read(from, last.index, READ_BYTES).catch(() => [])
-    const { decoded, stopped } = replica.codec.decodeEntries(entries)
+    const { decoded, stopped } = runtime.codec.decodeEntries(entries)
     for (const { content } of decoded) {
       if (content.kind === 'operations') {
         for (const { commands } of content.groups) commands.forEach(visit)
       }
     }
     next = from + entries.length
-    const isCompacted = replica.appliedIndex >= from
+    const isCompacted = runtime.appliedIndex >= from
     isComplete = stopped === null && (entries.length > 0 || isCompacted)
   }
   return {
     lastIndex: last.index,
     isComplete,
     isDecided,
-    isDataLost: () => [DataLossError, DamagedStateError].some((Loss) => replica.driver.haltCause instanceof Loss),
+    isDataLost: () => [DataLossError, DamagedStateError].some((Loss) => runtime.driver.haltCause instanceof Loss),
   }
 }

@@ -1,7 +1,7 @@
 import { openStorage } from '@pinset/storage'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { decodeMembershipEntry, encodeBackup, SnapshotVerifier } from '../src/index.ts'
+import { decodeMembershipEntry, encodeBackup, SnapshotVerifier } from '../src/internal.ts'
 import { TestReplica } from './support/test-replicas.ts'
 
 describe('encodeBackup', () => {

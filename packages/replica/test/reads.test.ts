@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { Reader } from '../src/reads.ts'
 import { Conditions } from '../src/waiting.ts'
 import { MemoryStateStore } from './fakes/memory-state-store.ts'
-import { partOfReplica } from './support/part-of-replica.ts'
+import { partOfRuntime } from './support/part-of-runtime.ts'
 import { VirtualClock } from './support/virtual-clock.ts'
 
 /** A state whose snapshots are opened when the test says so. */
@@ -29,7 +29,7 @@ function setUp(maxViews = 2) {
   const state = new SlowState()
   const clock = new VirtualClock()
   const reader = new Reader(
-    partOfReplica({
+    partOfRuntime({
       peerId: 'peer',
       clock,
       random: () => 0.5,

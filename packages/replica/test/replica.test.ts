@@ -3,7 +3,7 @@ import { InvalidRequestError, MAX_KEY_BYTES, MAX_ROW_BYTES, RefusedError, Stoppe
 import { diskError, readError } from '@pinset/storage/testing'
 import { describe, expect, it } from 'vitest'
 
-import { LOG_LIMITS } from '../src/index.ts'
+import { LOG_LIMITS } from '../src/internal.ts'
 import { NOTES, notes, type NotesMachine, SETTINGS } from './support/notes-machine.ts'
 import { TestReplica } from './support/test-replicas.ts'
 

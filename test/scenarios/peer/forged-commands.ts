@@ -1,6 +1,6 @@
 /** Commands for a dishonest peer: it sends false lists of members, or acts as leader without an election. */
 import type { Member } from '@pinset/interface'
-import { CONSENSUS_METHODS } from '@pinset/replica'
+import { CONSENSUS_METHODS } from '@pinset/replica/internal'
 
 import { toCommand } from '../../../packages/consensus/src/codec/command-codec.ts'
 import type { Command } from '../scenario-file.ts'

@@ -4,7 +4,8 @@
  */
 import { OPERATION_VERSION, PinsetConsensus } from '@pinset/consensus'
 import type { ClusterStatus, Logger, PeerId } from '@pinset/interface'
-import { type Clock, type ReplicaLimits, encodeAdmissionRecord, foundCluster, recoverCluster } from '@pinset/replica'
+import type { ReplicaLimits } from '@pinset/replica'
+import { type Clock, encodeAdmissionRecord, foundCluster, recoverCluster } from '@pinset/replica/internal'
 import { createStorage, openStorage, type Storage } from '@pinset/storage'
 import { type DiskEvent, MemoryDisk } from '@pinset/storage/testing'
 import { createPlainSigner } from '@pinset/transport/testing'

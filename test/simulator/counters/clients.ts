@@ -6,7 +6,7 @@
  * - A write, a linearizable read and the leader's `prepare` come after every response that was there before the call.
  * - A command whose error says "nothing has changed" never takes effect.
  */
-import type { Replica } from '@pinset/replica'
+import type { Replica } from '@pinset/replica/internal'
 
 import { Violation } from '../invariants/violation.ts'
 import type { Service } from '../lasting/load.ts'

@@ -7,7 +7,7 @@
  */
 import type { StateWrite } from '@pinset/interface'
 import type { Entry, Index, NodeId } from '@pinset/raft'
-import { Replica } from '@pinset/replica'
+import { Replica } from '@pinset/replica/internal'
 import { isDeepStrictEqual } from 'node:util'
 
 import { Violation } from '../invariants/violation.ts'

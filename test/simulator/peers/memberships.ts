@@ -5,7 +5,12 @@
 import { OPERATION_VERSION } from '@pinset/consensus'
 import { type Member, type Membership, NO_MEMBERS } from '@pinset/interface'
 import type { Entry, NodeId, RaftMembership } from '@pinset/raft'
-import { clusterIdOf, encodeMembershipEntry, membershipOf as decodeMembers, toRaftMembership } from '@pinset/replica'
+import {
+  clusterIdOf,
+  encodeMembershipEntry,
+  membershipOf as decodeMembers,
+  toRaftMembership,
+} from '@pinset/replica/internal'
 
 import { invitationOf, ticketOf } from '../../../packages/consensus/test/fakes/samples.ts'
 

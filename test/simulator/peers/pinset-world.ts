@@ -1,7 +1,7 @@
 /** The world whose peers run the pinset, and the allocation of pins above it. */
 import { type Rpc, silentLogger, type StateWrite } from '@pinset/interface'
 import type { Entry, Index, NodeId } from '@pinset/raft'
-import type { Clock } from '@pinset/replica'
+import type { Clock } from '@pinset/replica/internal'
 
 import { Allocator } from '../../../packages/cluster/src/allocator/allocator.ts'
 import { MemberReports } from '../../../packages/cluster/src/members/member-reports.ts'

@@ -4,7 +4,7 @@
  * Everything from outside reaches the process through `when`. A process that has ended gets nothing. A paused process
  * does nothing. Later it handles what has arrived, in the order of each source. So does a process that computes.
  */
-import type { Clock, Scheduler } from '@pinset/replica'
+import type { Clock, Scheduler } from '@pinset/replica/internal'
 
 import { interleaved, type Waiting } from '../backlog.ts'
 import type { Random } from '../random.ts'

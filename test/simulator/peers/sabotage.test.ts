@@ -1,7 +1,7 @@
 /** Each test breaks the storage of whole peers in one way. The invariants must find each mistake. */
 import type { Row, RowKey, StateStore, StateWrite } from '@pinset/interface'
 import type { PersistOp } from '@pinset/raft'
-import type { ReplicaStorage } from '@pinset/replica'
+import type { ReplicaStorage } from '@pinset/replica/internal'
 import { describe, expect, it } from 'vitest'
 
 import { simulatePeers } from './simulate.ts'

@@ -1,7 +1,7 @@
 /** Connects the production code of one process of a peer to the simulated ports. */
 import { type Logger, silentLogger } from '@pinset/interface'
 import type { Raft, RaftBoot, RaftInit } from '@pinset/raft'
-import type { Replica, ReplicaComponents, ReplicaInit } from '@pinset/replica'
+import type { Replica, ReplicaComponents, ReplicaInit } from '@pinset/replica/internal'
 import { createPlainSigner } from '@pinset/transport/testing'
 
 import { TICKET } from './memberships.ts'

@@ -6,7 +6,7 @@
  * accept Raft messages from it. Otherwise it could vote or become leader.
  */
 import type { PeerId } from '@pinset/interface'
-import { CONSENSUS_METHODS } from '@pinset/replica'
+import { CONSENSUS_METHODS } from '@pinset/replica/internal'
 import { createPlainSigner } from '@pinset/transport/testing'
 
 import { voucherText } from '../../../packages/replica/src/membership/vouchers.ts'

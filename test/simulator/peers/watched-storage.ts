@@ -1,7 +1,7 @@
 /** Passes all calls to the production storage unchanged, and reports to the invariants what is written and on disk. */
 import type { DatabaseIdentity, KnownCluster, StateReceiver, StateStore } from '@pinset/interface'
 import type { RaftLogStore } from '@pinset/raft'
-import type { ReplicaStorage } from '@pinset/replica'
+import type { ReplicaStorage } from '@pinset/replica/internal'
 
 import type { SimulatedPeer } from './peer.ts'
 import type { Process } from './process.ts'

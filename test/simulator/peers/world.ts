@@ -9,7 +9,7 @@
  */
 import { EMPTY_STATE_META, MAX_VOTERS, type Member, type PeerId, type StateWrite } from '@pinset/interface'
 import type { Entry, Index, NodeId, UnreachableCause } from '@pinset/raft'
-import { type ReplicaStorage, extendChain } from '@pinset/replica'
+import { type ReplicaStorage, extendChain } from '@pinset/replica/internal'
 
 import { decodeMembershipEntry } from '../../../packages/replica/src/codec/membership-codec.ts'
 import { checkVoterChange } from '../invariants/automatic-voters.ts'

@@ -22,7 +22,7 @@ import {
   type Rpc,
 } from '@pinset/interface'
 import { cidKey, countText } from '@pinset/model'
-import { delay } from '@pinset/replica'
+import { delay } from '@pinset/replica/internal'
 
 import type { PinsLeft } from '../rpc/methods.ts'
 import { allocate, type Candidate, hasRoom } from './allocate.ts'

@@ -2,7 +2,7 @@
 import { Worker } from '@pinset/dag'
 import type { Consensus, IpfsStorage, Logger, PeerId, PinStatus } from '@pinset/interface'
 import { countNodes } from '@pinset/model'
-import type { Clock } from '@pinset/replica'
+import type { Clock } from '@pinset/replica/internal'
 
 import type { MemberReports, Report } from '../members/member-reports.ts'
 import type { Candidate } from './allocate.ts'

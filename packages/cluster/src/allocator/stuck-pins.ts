@@ -6,7 +6,7 @@
  */
 import { type Consensus, type PeerId, type PinRecord, type Rpc } from '@pinset/interface'
 import { cidKey, hasCopy } from '@pinset/model'
-import type { Clock } from '@pinset/replica'
+import type { Clock } from '@pinset/replica/internal'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 

@@ -5,7 +5,7 @@
  * answers from the store.
  */
 import type { AbortOptions, Consensus, IpfsIdentity, Member, PeerId, Rpc } from '@pinset/interface'
-import type { Clock } from '@pinset/replica'
+import type { Clock } from '@pinset/replica/internal'
 
 import { askMember, type MemberResponse } from '../rpc/ask-members.ts'
 import { INFO, type InfoRequest, type PeerResponse } from '../rpc/methods.ts'

@@ -5,7 +5,7 @@
  * know. They remember the checksums of some older revisions.
  */
 import type { AbortOptions, Consensus, PeerId, PinsetAgreement, Rpc } from '@pinset/interface'
-import { CONSENSUS_METHODS } from '@pinset/replica'
+import { CONSENSUS_METHODS } from '@pinset/replica/internal'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import { askMembers } from '../rpc/ask-members.ts'

@@ -2,7 +2,7 @@
 import { InvalidRequestError, PIN_LIMITS, PIN_MANY_LIMITS, USER_LIMITS } from '@pinset/interface'
 import { cidOfRequestId } from '@pinset/model'
 import { field } from '@pinset/protocol'
-import { logField } from '@pinset/replica'
+import { logField } from '@pinset/replica/internal'
 import type * as z from 'zod'
 
 /** The CIDs of one request. */

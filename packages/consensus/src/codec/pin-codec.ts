@@ -18,7 +18,7 @@ import {
 } from '@pinset/interface'
 import { cidOfRequestId, haveSameOptions } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
-import { LOG_LIMITS, logField } from '@pinset/replica'
+import { LOG_LIMITS, logField } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 

@@ -1,7 +1,7 @@
 /** Users in rows, and the operation that changes users and quotas. */
 import { type QuotaChange, USER_LIMITS } from '@pinset/interface'
 import { createCodec, field, pb } from '@pinset/protocol'
-import { logField } from '@pinset/replica'
+import { logField } from '@pinset/replica/internal'
 import * as z from 'zod'
 
 const { hash, optionalVisibility, timeMs } = logField

@@ -5,7 +5,8 @@
  */
 import type { PinManyOutcome, PinsetChange, StoredRequest } from '@pinset/interface'
 import { createCodec, field, pb } from '@pinset/protocol'
-import { type ApplyContext, logField, type Table } from '@pinset/replica'
+import type { ApplyContext, Table } from '@pinset/replica'
+import { logField } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 import { crc32 } from 'node:zlib'
 

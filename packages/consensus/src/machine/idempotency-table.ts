@@ -11,7 +11,8 @@
  */
 import { CorruptError, OverloadedError } from '@pinset/interface'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
-import { logField, type PrepareContext, type Rows, type Table } from '@pinset/replica'
+import type { PrepareContext, Rows, Table } from '@pinset/replica'
+import { logField } from '@pinset/replica/internal'
 import * as z from 'zod'
 
 import type { PinsetCommand } from '../codec/command-codec.ts'

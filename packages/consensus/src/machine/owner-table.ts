@@ -2,7 +2,8 @@
 import type { OwnerUsage, PinRecord, QuotaChange } from '@pinset/interface'
 import { ownedBy } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
-import { logField, type Rows, type Table } from '@pinset/replica'
+import type { Rows, Table } from '@pinset/replica'
+import { logField } from '@pinset/replica/internal'
 import * as z from 'zod'
 
 import { REFUSALS } from './refusals.ts'

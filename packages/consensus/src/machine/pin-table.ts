@@ -11,7 +11,8 @@ import {
 } from '@pinset/interface'
 import { cidOfRequestId, mergeRequests, ownedBy } from '@pinset/model'
 import { createCodec, field, pb } from '@pinset/protocol'
-import { type ApplyContext, logField, type Table } from '@pinset/replica'
+import type { ApplyContext, Table } from '@pinset/replica'
+import { logField } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 

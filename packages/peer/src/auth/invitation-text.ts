@@ -14,7 +14,7 @@ import {
   TICKET_BYTES,
 } from '@pinset/interface'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
-import type { JoinInit } from '@pinset/replica'
+import type { JoinInit } from '@pinset/replica/internal'
 import { parseMultiaddr } from '@pinset/transport'
 import { createHash } from 'node:crypto'
 import { rm } from 'node:fs/promises'

@@ -5,7 +5,7 @@ import { rowsToPins } from '@pinset/consensus'
 import { FrameReader, pause } from '@pinset/dag'
 import { exportedRequests } from '@pinset/endpoints'
 import { BACKUP_SIGNATURE, CorruptError, type ExportedRequest, isErrno, type StateSnapshot } from '@pinset/interface'
-import { encodeBackup, SnapshotVerifier } from '@pinset/replica'
+import { encodeBackup, SnapshotVerifier } from '@pinset/replica/internal'
 import { pipeline } from 'node:stream'
 import { createGunzip, createGzip } from 'node:zlib'
 

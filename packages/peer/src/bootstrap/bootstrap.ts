@@ -4,7 +4,13 @@
  */
 import { type Logger, messageOf, type MultiaddrText, RefusedError } from '@pinset/interface'
 import { declareCall, field } from '@pinset/protocol'
-import { CONSENSUS_METHODS, isEmpty, type JoinInit, parsePreparedSecret, type PreparedSecret } from '@pinset/replica'
+import {
+  CONSENSUS_METHODS,
+  isEmpty,
+  type JoinInit,
+  parsePreparedSecret,
+  type PreparedSecret,
+} from '@pinset/replica/internal'
 import type { Storage } from '@pinset/storage'
 import { peerAt, type Transport } from '@pinset/transport'
 

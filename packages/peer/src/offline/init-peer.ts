@@ -26,7 +26,7 @@ import {
   checkDirectoryVersion,
   raiseDirectoryVersion,
   restoreBackup,
-} from '@pinset/replica'
+} from '@pinset/replica/internal'
 import { createStorage, LevelEnvironment, lockDirectory, readClusterFile } from '@pinset/storage'
 import { generateSecret, parseMultiaddr, parseSecret } from '@pinset/transport'
 import { randomUUID } from 'node:crypto'

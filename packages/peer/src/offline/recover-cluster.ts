@@ -11,7 +11,7 @@ import {
   type StreamIdentity,
 } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
-import { CONSENSUS_METHODS, newestMembership, recoverCluster as beginAlone } from '@pinset/replica'
+import { CONSENSUS_METHODS, newestMembership, recoverCluster as beginAlone } from '@pinset/replica/internal'
 import { createTransport, NOBODY } from '@pinset/transport'
 
 import { atEnd } from '../at-end.ts'

@@ -4,7 +4,7 @@
 import { createPinsetMachine } from '@pinset/consensus'
 import type { AbortOptions, ExportedRequest } from '@pinset/interface'
 import { openReadOnlyStore } from '@pinset/ipfs-node'
-import { readWholeLog } from '@pinset/replica'
+import { readWholeLog } from '@pinset/replica/internal'
 import { createReadStream } from 'node:fs'
 import { mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

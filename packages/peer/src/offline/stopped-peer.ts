@@ -1,5 +1,5 @@
 import { OPERATION_VERSION } from '@pinset/consensus'
-import { lockForVersion } from '@pinset/replica'
+import { lockForVersion } from '@pinset/replica/internal'
 import { LevelEnvironment, openStorage, type Storage } from '@pinset/storage'
 
 import { atEnd } from '../at-end.ts'

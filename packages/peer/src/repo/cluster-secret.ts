@@ -14,7 +14,7 @@ import {
   RefusedError,
   type Startable,
 } from '@pinset/interface'
-import { preparedInvitation, type PreparedSecret } from '@pinset/replica'
+import { preparedInvitation, type PreparedSecret } from '@pinset/replica/internal'
 import { generateSecret } from '@pinset/transport'
 
 import type { DataDirectory } from './data-directory.ts'

@@ -19,7 +19,7 @@ export type ProgressReport = readonly { readonly peerId: PeerId; readonly obstac
 /** The obstacles that the parts of a replica report. The core knows the others. */
 type ReportedKind = 'unreadable' | 'snapshot-failed'
 
-/** What the records need of a `LocalReplica`. */
+/** What the records need of a `RaftRuntime`. */
 interface Own {
   readonly peerId: PeerId
   readonly leader: PeerId | null

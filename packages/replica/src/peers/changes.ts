@@ -22,11 +22,11 @@ import type { Voucher } from '../codec/membership-codec.ts'
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import { errorToResponse, type LeaderResponse } from '../codec/rpc-messages.ts'
 import type { Dropped } from '../driver/inbox.ts'
-import type { LocalReplica } from '../local-replica.ts'
 import { encodeChange, type MembershipDecision, nextMembership } from '../membership/next-membership.ts'
 import { agreedVersion, checkMembersKnow, whyNeeded } from '../membership/quorum.ts'
 import { votersOf } from '../membership/voters.ts'
 import { nextVouchers, voucherText } from '../membership/vouchers.ts'
+import type { RaftRuntime } from '../raft-runtime.ts'
 import { delay, type WaitOptions } from '../waiting.ts'
 import type { MemberClocks } from './member-clocks.ts'
 
@@ -44,7 +44,7 @@ interface ChangeRequest {
 }
 
 export class MembershipChanges {
-  readonly #replica: LocalReplica
+  readonly #runtime: RaftRuntime
   readonly #clocks: MemberClocks
   #last: Promise<unknown> = Promise.resolve()
   #waiting = 0
@@ -54,8 +54,8 @@ export class MembershipChanges {
    */
   #handedOverAt: number | undefined
 
-  constructor(replica: LocalReplica, clocks: MemberClocks) {
-    this.#replica = replica
+  constructor(runtime: RaftRuntime, clocks: MemberClocks) {
+    this.#runtime = runtime
     this.#clocks = clocks
   }
 
@@ -80,7 +80,7 @@ export class MembershipChanges {
    * added.
    */
   async #make(request: ChangeRequest): Promise<LeaderResponse> {
-    const deadlineMs = this.#replica.clock.nowMs() + this.#replica.limits.leaderWaitMs
+    const deadlineMs = this.#runtime.clock.nowMs() + this.#runtime.limits.leaderWaitMs
     let isFirstStepTaken = false
     for (;;) {
       const response = await this.#step(request, deadlineMs).catch((err: unknown) => errorToResponse(toError(err)))
@@ -97,11 +97,11 @@ export class MembershipChanges {
 
   async #step(request: ChangeRequest, deadlineMs: number): Promise<LeaderResponse | 'goes on' | 'again'> {
     const { change, requestId, replaces, signal } = request
-    const { clock, conditions, peerId, peerset, retryDelayMs } = this.#replica
+    const { clock, conditions, peerId, peerset, retryDelayMs } = this.#runtime
     signal?.throwIfAborted()
-    if (!this.#replica.isLeader) return NOT_LEADER
+    if (!this.#runtime.isLeader) return NOT_LEADER
     const { newest } = peerset
-    if (!(await conditions.until(() => this.#replica.appliedIndex >= newest.index, { deadlineMs, signal }))) {
+    if (!(await conditions.until(() => this.#runtime.appliedIndex >= newest.index, { deadlineMs, signal }))) {
       return { kind: 'not-now', detail: `the membership at ${newest.index} is not committed` }
     }
     if (peerset.newest.index !== newest.index) return 'again'
@@ -117,12 +117,12 @@ export class MembershipChanges {
       await this.#checkSilent(decision.loses as PeerId, change.newcomer.name, signal)
     }
     await this.#checkNotNeeded(request, decision, newest.membership.members)
-    if (!this.#replica.isLeader) return NOT_LEADER
+    if (!this.#runtime.isLeader) return NOT_LEADER
     if (decision.loses === peerId && this.#handedOverAt !== newest.index) {
       // First try to hand over leadership. The new leader then makes the change.
       this.#handedOverAt = newest.index
-      await transfer(this.#replica, null, { deadlineMs, signal })
-      if (this.#replica.leader !== peerId) return NOT_LEADER
+      await transfer(this.#runtime, null, { deadlineMs, signal })
+      if (this.#runtime.leader !== peerId) return NOT_LEADER
     }
     const dropped = await this.#propose(decision, newest, requestId, await this.#vouch(newest))
     if (dropped === null) return decision.goesOn ? 'goes on' : { kind: 'taken' }
@@ -133,12 +133,12 @@ export class MembershipChanges {
   }
 
   #isRunning(peer: PeerId): boolean {
-    return this.#replica.progress.of(peer).reachable
+    return this.#runtime.progress.of(peer).reachable
   }
 
   /** A new leader has not heard all members yet, so it listens for a while. */
   async #listenUntil(hasHeard: () => boolean, signal: AbortSignal | undefined): Promise<void> {
-    const { clock, limits, timing } = this.#replica
+    const { clock, limits, timing } = this.#runtime
     const endMs = clock.nowMs() + Math.min(SILENT_ELECTION_TIMEOUTS * timing.electionTimeoutMs, limits.leaderWaitMs / 3)
     while (!hasHeard() && clock.nowMs() < endMs) await delay(clock, timing.heartbeatMs, signal)
   }
@@ -155,7 +155,7 @@ export class MembershipChanges {
   /** The present database of the peer that this change adds. */
   #databaseOf(change: MembershipChange): string | undefined {
     if (change.kind !== 'add-peer') return undefined
-    const { members } = this.#replica.peerset.newest.membership
+    const { members } = this.#runtime.peerset.newest.membership
     return members.find(({ peerId }) => peerId === change.newcomer.peerId)?.storageId
   }
 
@@ -170,7 +170,7 @@ export class MembershipChanges {
   ): Promise<void> {
     const isForced = change.kind === 'rm-peer' && change.force
     if (loses === null || isForced) return
-    const progressOf = (peer: PeerId): Progress => this.#replica.progress.of(peer)
+    const progressOf = (peer: PeerId): Progress => this.#runtime.progress.of(peer)
     await this.#listenUntil(() => whyNeeded(members, loses, progressOf) === null, signal)
     if (goesOn && this.#isRunning(loses)) {
       throw new RefusedError(`nothing was changed: ${loses} still takes part with its former database`)
@@ -183,8 +183,8 @@ export class MembershipChanges {
 
   /** The vouchers for the entry that replaces this membership. */
   async #vouch({ index, membership }: MembershipAt): Promise<readonly Voucher[]> {
-    const { peerId, peerset, signer, storage } = this.#replica
-    const { progress } = this.#replica.status()
+    const { peerId, peerset, signer, storage } = this.#runtime
+    const { progress } = this.#runtime.status()
     const upToDate = new Set([peerId, ...progress.filter(({ matchIndex }) => matchIndex >= index).map(({ id }) => id)])
     const isAnyBehind = membership.members.some((member) => !upToDate.has(member.peerId))
 
@@ -200,7 +200,7 @@ export class MembershipChanges {
     vouchers: readonly Voucher[],
   ): Promise<Dropped | null> {
     const cause = { requestId, timeMs: this.#clocks.nowMs() }
-    const { codec, meta } = this.#replica
+    const { codec, meta } = this.#runtime
     const data = encodeChange(decision, cause, Math.min(codec.version, agreedVersion(membership.members)), vouchers)
 
     // Members report the version of their state machine, not of the formats. So a new field of the membership needs
@@ -209,7 +209,7 @@ export class MembershipChanges {
     if (hasNewerFormat) checkMembersKnow(membership.members, codec.version)
 
     return new Promise((resolve) => {
-      this.#replica.driver.proposeMembership(data, index, { done: () => resolve(null), dropped: resolve })
+      this.#runtime.driver.proposeMembership(data, index, { done: () => resolve(null), dropped: resolve })
     })
   }
 }
@@ -255,12 +255,12 @@ export async function newcomerAt(
 /**
  * Before this peer stops: let another voter lead, so that no election is needed. Then wait a moment for open requests.
  */
-export async function handOver(replica: LocalReplica, requests: { readonly count: number }): Promise<void> {
-  const { clock, conditions, limits, logger, peerset } = replica
+export async function handOver(runtime: RaftRuntime, requests: { readonly count: number }): Promise<void> {
+  const { clock, conditions, limits, logger, peerset } = runtime
   const deadlineMs = clock.nowMs() + limits.handoverWaitMs
-  if (!replica.isLeader || votersOf(peerset.members).length < 2) return
+  if (!runtime.isLeader || votersOf(peerset.members).length < 2) return
   try {
-    await transfer(replica, null, { deadlineMs })
+    await transfer(runtime, null, { deadlineMs })
     await conditions.until(() => requests.count === 0, { deadlineMs })
   } catch (err) {
     logger.warn('leadership was not handed over', { err })
@@ -271,12 +271,12 @@ export async function handOver(replica: LocalReplica, requests: { readonly count
  * If this peer is the only voter, let it lead now, and apply its whole log. After a crash, the state may lack the last
  * writes until then.
  */
-export async function leadAlone(replica: LocalReplica, options: WaitOptions): Promise<void> {
-  if (!replica.peerset.isOnlyVoter) return
-  replica.driver.input({ kind: 'campaign' })
+export async function leadAlone(runtime: RaftRuntime, options: WaitOptions): Promise<void> {
+  if (!runtime.peerset.isOnlyVoter) return
+  runtime.driver.input({ kind: 'campaign' })
   // If this peer halts, do not fail: callers can still read from it, and its status gives the reason.
-  const isUpToDate = (): boolean => replica.leader !== null && replica.meta.appliedTerm === replica.term
-  await replica.conditions.until(isUpToDate, options).catch(() => {})
+  const isUpToDate = (): boolean => runtime.leader !== null && runtime.meta.appliedTerm === runtime.term
+  await runtime.conditions.until(isUpToDate, options).catch(() => {})
 }
 
 /**
@@ -284,31 +284,31 @@ export async function leadAlone(replica: LocalReplica, options: WaitOptions): Pr
  * known.
  */
 export async function transferLeadership(
-  replica: LocalReplica,
+  runtime: RaftRuntime,
   to: PeerId | null,
   options: WaitOptions,
 ): Promise<PeerId | null> {
-  if (replica.isLeader && to === replica.peerId) return to
-  const ended = await transfer(replica, to, options)
+  if (runtime.isLeader && to === runtime.peerId) return to
+  const ended = await transfer(runtime, to, options)
   if (ended !== null && typeof ended !== 'string') {
     throw new RefusedError(`the leadership was not transferred: ${ended.detail}`)
   }
-  await replica.conditions.until(() => replica.leader !== null, options)
-  return replica.leader
+  await runtime.conditions.until(() => runtime.leader !== null, options)
+  return runtime.leader
 }
 
 /** The new leader, if this peer knows it, or the reason why leadership was not transferred. */
 async function transfer(
-  replica: LocalReplica,
+  runtime: RaftRuntime,
   to: PeerId | null,
   options: WaitOptions,
 ): Promise<PeerId | Dropped | null> {
   let result: PeerId | Dropped | null | undefined
   const end = (ended: PeerId | Dropped | null): void => {
     result = ended
-    replica.conditions.check()
+    runtime.conditions.check()
   }
-  replica.driver.transfer(to, { done: (leader) => end(leader as PeerId | null), dropped: end })
-  await replica.conditions.until(() => result !== undefined, options)
+  runtime.driver.transfer(to, { done: (leader) => end(leader as PeerId | null), dropped: end })
+  await runtime.conditions.until(() => result !== undefined, options)
   return result ?? null
 }

@@ -9,7 +9,7 @@ import { type Admission, type Dialer, type PeerId, type Rpc, type StreamIdentity
 import { nameOf } from '@pinset/model'
 
 import { CONSENSUS_METHODS, type Introduction } from '../codec/rpc-codec.ts'
-import type { LocalReplica } from '../local-replica.ts'
+import type { RaftRuntime } from '../raft-runtime.ts'
 import { repeat } from '../waiting.ts'
 import { acceptIntroduction } from './introductions.ts'
 import type { Joiner } from './joiner.ts'
@@ -29,7 +29,7 @@ interface Network {
 }
 
 export class ClusterMembers implements Admission {
-  readonly #replica: LocalReplica
+  readonly #runtime: RaftRuntime
   readonly #joiner: Joiner
   readonly #rpc: Pick<Rpc, 'call'>
   readonly #dialer: Pick<Dialer, 'setPeers' | 'setSecrets'>
@@ -40,8 +40,8 @@ export class ClusterMembers implements Admission {
    * @param onNews - is called when a member knows a newer membership, or one without this peer. Gets the log index of
    *   this membership.
    */
-  constructor(replica: LocalReplica, joiner: Joiner, { rpc, dialer }: Network, onNews: (index: number) => void) {
-    this.#replica = replica
+  constructor(runtime: RaftRuntime, joiner: Joiner, { rpc, dialer }: Network, onNews: (index: number) => void) {
+    this.#runtime = runtime
     this.#joiner = joiner
     this.#rpc = rpc
     this.#dialer = dialer
@@ -49,15 +49,15 @@ export class ClusterMembers implements Admission {
   }
 
   identity(): StreamIdentity {
-    return this.#replica.storage.identity
+    return this.#runtime.storage.identity
   }
 
   isMember(peer: PeerId): boolean {
-    return this.#replica.peerset.known.some(({ peerId }) => peerId === peer)
+    return this.#runtime.peerset.known.some(({ peerId }) => peerId === peer)
   }
 
   refusal(peer: PeerId, storageId: string): string | null {
-    const { peerset } = this.#replica
+    const { peerset } = this.#runtime
     const records = peerset.known.filter(({ peerId }) => peerId === peer)
     const [known] = records
     if (known === undefined) return `${peer} is not a member here`
@@ -70,7 +70,7 @@ export class ClusterMembers implements Admission {
   }
 
   duplicated(by: PeerId): void {
-    if (this.isMember(by)) this.#replica.duplicated(by)
+    if (this.isMember(by)) this.#runtime.duplicated(by)
   }
 
   /** A peer with a leader gets all members from its log. */
@@ -86,7 +86,7 @@ export class ClusterMembers implements Admission {
   async introduced(by: PeerId, introduction: Introduction, signal: AbortSignal): Promise<void> {
     if (!this.needsIntroduction(by, introduction.member.storageId)) return
 
-    await acceptIntroduction(this.#replica, by, introduction)
+    await acceptIntroduction(this.#runtime, by, introduction)
     // This peer may have learned of a removal during the check.
     if (!this.isMember(by)) return
 
@@ -99,7 +99,7 @@ export class ClusterMembers implements Admission {
    * because others may use it.
    */
   follow(): void {
-    const { driver, peerId, peerset } = this.#replica
+    const { driver, peerId, peerset } = this.#runtime
     if (driver.haltCause !== null) return
     const { secrets } = peerset
     if (secrets.length > 0) this.#dialer.setSecrets(secrets)
@@ -115,14 +115,14 @@ export class ClusterMembers implements Admission {
    * @returns a function that stops this.
    */
   watch(): () => Promise<void> {
-    const { clock, peerset, timing } = this.#replica
+    const { clock, peerset, timing } = this.#runtime
     // Election timeouts until the next request. The first one comes soon, because this peer may have been removed while
     // it was down.
     let left = 1
     return repeat(clock, timing.electionTimeoutMs, async (signal) => {
       left -= 1
       const hasLeader = this.#hasLeader()
-      if (hasLeader && peerset.forgetIntroduced(this.#replica.leader)) this.follow()
+      if (hasLeader && peerset.forgetIntroduced(this.#runtime.leader)) this.follow()
       if (hasLeader) this.#setLeftBehind(false)
       if (hasLeader || this.identity().clusterId === null) {
         left = PATIENCE
@@ -138,27 +138,27 @@ export class ClusterMembers implements Admission {
    * member confirms the change.
    */
   #hasLeader(): boolean {
-    const { leader } = this.#replica
+    const { leader } = this.#runtime
     return leader !== null && this.isMember(leader)
   }
 
   async #ask(signal: AbortSignal): Promise<void> {
-    const others = new Map(this.#replica.peerset.known.map((member) => [member.peerId, nameOf(member)]))
-    others.delete(this.#replica.peerId)
+    const others = new Map(this.#runtime.peerset.known.map((member) => [member.peerId, nameOf(member)]))
+    others.delete(this.#runtime.peerId)
     const epochs = await Promise.all([...others.keys()].map((peer) => this.#askOne(peer, signal)))
     this.#setLeftBehind(epochs.some((epoch) => epoch !== null && epoch > this.identity().epoch))
     this.#silentRounds = epochs.some((epoch) => epoch !== null) || others.size === 0 ? 0 : this.#silentRounds + 1
-    if (this.#silentRounds === MAX_SILENT_ROUNDS && this.#replica.peerset.relation !== 'removed') {
-      this.#replica.logger.warn(
+    if (this.#silentRounds === MAX_SILENT_ROUNDS && this.#runtime.peerset.relation !== 'removed') {
+      this.#runtime.logger.warn(
         'No other member answers. If all of them were replaced, and the new members cannot reach this peer, ' +
-          `remove ${this.#replica.peerId} on a member, and run "pinset up --force INVITATION" here. Otherwise, start them`,
+          `remove ${this.#runtime.peerId} on a member, and run "pinset up --force INVITATION" here. Otherwise, start them`,
         { members: [...others].map(([peerId, name]) => (name === peerId ? name : `${name} ${peerId}`)) },
       )
     }
   }
 
   #setLeftBehind(isLeftBehind: boolean): void {
-    const { peerset } = this.#replica
+    const { peerset } = this.#runtime
     if (peerset.isLeftBehind === isLeftBehind) return
     peerset.isLeftBehind = isLeftBehind
     this.#onNews(peerset.newest.index)
@@ -166,7 +166,7 @@ export class ClusterMembers implements Admission {
 
   /** Returns the epoch of the cluster if the peer still belongs to it, otherwise 0. Null: no response. */
   async #askOne(peer: PeerId, signal: AbortSignal): Promise<number | null> {
-    const { peerset, logger } = this.#replica
+    const { peerset, logger } = this.#runtime
     try {
       const response = await this.#rpc.call(peer, CONSENSUS_METHODS.membership, null, { signal })
       const { clusterId, epoch } = this.identity()

@@ -8,10 +8,10 @@ import { isWorking, nameOf } from '@pinset/model'
 
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import { type Checkpoint, CHECKPOINT_MS } from '../driver/checkpoints.ts'
-import type { LocalReplica } from '../local-replica.ts'
 import { StateVerdict, type Verdict, type VoterCheckpoints } from '../membership/state-verdict.ts'
 import { votersOf } from '../membership/voters.ts'
 import { type ReplicaComponents } from '../ports.ts'
+import type { RaftRuntime } from '../raft-runtime.ts'
 import { delay, repeat } from '../waiting.ts'
 import type { MemberClocks } from './member-clocks.ts'
 
@@ -28,7 +28,7 @@ const MAX_REPAIR_PAUSE_MS = 600_000
 const ATTEMPTS_BEFORE_SNAPSHOT = 2
 
 export class StateComparison {
-  readonly #replica: LocalReplica
+  readonly #runtime: RaftRuntime
   readonly #clocks: MemberClocks
   readonly #rpc: Pick<Rpc, 'call'>
   readonly #saveOutvoted: ReplicaComponents['saveOutvoted']
@@ -39,11 +39,11 @@ export class StateComparison {
   #nextRepairMs = 0
 
   constructor(
-    replica: LocalReplica,
+    runtime: RaftRuntime,
     clocks: MemberClocks,
     { rpc, saveOutvoted }: Pick<ReplicaComponents, 'rpc' | 'saveOutvoted'>,
   ) {
-    this.#replica = replica
+    this.#runtime = runtime
     this.#clocks = clocks
     this.#rpc = rpc
     this.#saveOutvoted = saveOutvoted
@@ -55,7 +55,7 @@ export class StateComparison {
    * @returns a function that stops this.
    */
   watch(): () => Promise<void> {
-    const { clock, peerset, timing } = this.#replica
+    const { clock, peerset, timing } = this.#runtime
     const pauseMs = PAUSE * timing.electionTimeoutMs
     let askAllAtMs = clock.nowMs() + pauseMs
 
@@ -78,7 +78,7 @@ export class StateComparison {
    * @returns false also if this cannot be found out in time.
    */
   async confirms(learner: PeerId, signal: AbortSignal): Promise<boolean> {
-    const { appliedIndex, clock, retryDelayMs, timing } = this.#replica
+    const { appliedIndex, clock, retryDelayMs, timing } = this.#runtime
     const deadlineMs = clock.nowMs() + CHECKPOINT_MS + LEARNER_PATIENCE * timing.electionTimeoutMs
 
     while (clock.nowMs() < deadlineMs) {
@@ -100,7 +100,7 @@ export class StateComparison {
    * it the majority. The snapshot does not wait for voters that are off, because the quorum may need its receiver.
    */
   async compareNow(receiver: PeerId, signal: AbortSignal): Promise<void> {
-    const { appliedIndex, clock, retryDelayMs } = this.#replica
+    const { appliedIndex, clock, retryDelayMs } = this.#runtime
     const voters = this.#reachableVoters().filter(({ peerId }) => peerId !== receiver)
     if (voters.length < 2) return
 
@@ -113,23 +113,23 @@ export class StateComparison {
   /** A snapshot has replaced the state. */
   restored(): void {
     this.#verdict = new StateVerdict()
-    this.#replica.setDifference(undefined)
+    this.#runtime.setDifference(undefined)
   }
 
   /** Whether this peer or a voter reports a difference. */
   #hasOpenDifference(): boolean {
-    const { difference, peerset, progress } = this.#replica
+    const { difference, peerset, progress } = this.#runtime
     if (difference !== undefined) return true
     return votersOf(peerset.members).some(({ peerId }) => progress.of(peerId).obstacle?.kind === 'diverged')
   }
 
   #reachableVoters(): readonly Member[] {
-    const { peerset, progress } = this.#replica
+    const { peerset, progress } = this.#runtime
     return votersOf(peerset.members).filter(({ peerId }) => progress.of(peerId).reachable)
   }
 
   async #compare(members: readonly Member[], signal: AbortSignal): Promise<void> {
-    const { applier, driver } = this.#replica
+    const { applier, driver } = this.#runtime
     const before = this.#verdict
     const own = applier.checkpoints()
     const told = await this.#collect(members, signal)
@@ -147,12 +147,12 @@ export class StateComparison {
   async #collect(members: readonly Member[], signal: AbortSignal): Promise<VoterCheckpoints> {
     const asking = members.map(async ({ peerId }) => [peerId, await this.#ask(peerId, signal)] as const)
     const responses = new Map(await Promise.all(asking))
-    return new Map(votersOf(this.#replica.peerset.members).map(({ peerId }) => [peerId, responses.get(peerId) ?? []]))
+    return new Map(votersOf(this.#runtime.peerset.members).map(({ peerId }) => [peerId, responses.get(peerId) ?? []]))
   }
 
   /** Empty: the member has not responded. */
   async #ask(peer: PeerId, signal: AbortSignal): Promise<readonly Checkpoint[]> {
-    const { applier, logger, peerId, progress } = this.#replica
+    const { applier, logger, peerId, progress } = this.#runtime
     if (peer === peerId) return applier.checkpoints()
 
     try {
@@ -167,34 +167,34 @@ export class StateComparison {
   }
 
   #act({ kind, index, voters }: Verdict): void {
-    const replica = this.#replica
-    const others = replica.peerset.members.filter(({ peerId }) => voters.includes(peerId))
+    const runtime = this.#runtime
+    const others = runtime.peerset.members.filter(({ peerId }) => voters.includes(peerId))
     const fact = `it disagrees with ${others.map(nameOf).sort().join(' and ') || 'a former member'}`
 
-    if (kind !== 'confirmed' && replica.difference === undefined) {
-      replica.logger.error('The state of this peer differs from that of other voters', { index, voters })
+    if (kind !== 'confirmed' && runtime.difference === undefined) {
+      runtime.logger.error('The state of this peer differs from that of other voters', { index, voters })
     }
 
     switch (kind) {
       case 'confirmed':
-        replica.setDifference(undefined)
+        runtime.setDifference(undefined)
         return
       case 'disputed':
-        replica.setDifference(
+        runtime.setDifference(
           `${fact}, and no majority decides. Start all voters, with the same release. If that does not help, ` +
             'choose the state to keep, and run "pinset peers vote NAME off" for the other voters',
         )
         return
       case 'outvoted':
-        replica.setDifference(
+        runtime.setDifference(
           this.#saveFailure === undefined
             ? `${fact}, and will get the state of the majority. If this happens again, run the same release on all peers`
             : `${fact}, and cannot save its own state before the repair: ${this.#saveFailure}`,
         )
-        if (replica.isLeader) this.#handOver(voters)
+        if (runtime.isLeader) this.#handOver(voters)
         return
       case 'other-log':
-        replica.driver.halt(
+        runtime.driver.halt(
           new DataLossError(
             `the log of this peer up to index ${index} differs from the log of a majority of the voters`,
           ),
@@ -204,13 +204,13 @@ export class StateComparison {
 
   /** If this fails, the next comparison tries again. */
   #handOver(majority: readonly PeerId[]): void {
-    const { driver, progress } = this.#replica
+    const { driver, progress } = this.#runtime
     const successor = majority.find((peer) => isWorking(progress.of(peer)))
     if (successor !== undefined) driver.transfer(successor, { done: () => {}, dropped: () => {} })
   }
 
   async #repair(index: number, signal: AbortSignal): Promise<void> {
-    const { applier, clock, hasState, logger, timing } = this.#replica
+    const { applier, clock, hasState, logger, timing } = this.#runtime
     if (!hasState || clock.nowMs() < this.#nextRepairMs) return
 
     const pauseMs = Math.min(2 ** this.#repairs * PAUSE * timing.electionTimeoutMs, MAX_REPAIR_PAUSE_MS)
@@ -228,7 +228,7 @@ export class StateComparison {
     }
 
     // The difference or the other voters may be gone by now.
-    if (this.#replica.difference === undefined || !this.#replica.mayGetSnapshot) return
-    this.#replica.discardState(`its state at index ${index} differs from that of the majority`)
+    if (this.#runtime.difference === undefined || !this.#runtime.mayGetSnapshot) return
+    this.#runtime.discardState(`its state at index ${index} differs from that of the majority`)
   }
 }

@@ -1,7 +1,7 @@
 /** Ends the start of a replica only when it has a state, so that nobody serves an empty one or acts on it. */
 import { type AbortOptions, CorruptError, DamagedStateError } from '@pinset/interface'
 
-import type { LocalReplica } from '../local-replica.ts'
+import type { RaftRuntime } from '../raft-runtime.ts'
 
 const WARNING_PAUSE_MS = 60_000
 const ADVICE =
@@ -15,21 +15,21 @@ const ADVICE =
  * @throws {DamagedStateError} when the state is damaged, and the next start replaces it.
  */
 export async function waitForFirstState(
-  replica: LocalReplica,
+  runtime: RaftRuntime,
   { appliedIndex, commitIndex }: { readonly appliedIndex: number; readonly commitIndex: number },
   { signal }: AbortOptions,
 ): Promise<void> {
   try {
-    while (!replica.hasState) await waitForSnapshot(replica, { signal })
-    await replica.conditions.until(() => replica.appliedIndex >= commitIndex, { signal })
+    while (!runtime.hasState) await waitForSnapshot(runtime, { signal })
+    await runtime.conditions.until(() => runtime.appliedIndex >= commitIndex, { signal })
   } catch (err) {
     if (err instanceof CorruptError || signal?.aborted === true) throw err
 
-    const { haltCause } = replica.driver
+    const { haltCause } = runtime.driver
     if (haltCause !== null && appliedIndex === 0) throw haltCause
   }
 
-  if (replica.driver.haltCause instanceof DamagedStateError && replica.canReplaceState) throw replica.driver.haltCause
+  if (runtime.driver.haltCause instanceof DamagedStateError && runtime.canReplaceState) throw runtime.driver.haltCause
 }
 
 /** A start that finds damage in the state records this. The second start then replaces the state. */
@@ -42,14 +42,14 @@ export async function retryAfterDamage<Started>(start: () => Promise<Started>): 
   }
 }
 
-async function waitForSnapshot(replica: LocalReplica, { signal }: AbortOptions): Promise<void> {
-  const { clock, conditions, logger } = replica
-  if (replica.peerset.relation === 'removed') {
+async function waitForSnapshot(runtime: RaftRuntime, { signal }: AbortOptions): Promise<void> {
+  const { clock, conditions, logger } = runtime
+  if (runtime.peerset.relation === 'removed') {
     throw new CorruptError(
       'this peer has lost its state, and was removed; run "pinset up --force INVITATION" to join again',
     )
   }
-  if (!replica.mayGetSnapshot) {
+  if (!runtime.mayGetSnapshot) {
     throw new CorruptError(`this peer has lost its state, and no leader can send a snapshot; ${ADVICE}`)
   }
 
@@ -57,5 +57,5 @@ async function waitForSnapshot(replica: LocalReplica, { signal }: AbortOptions):
     `This peer has no state, and waits for a snapshot. It votes, but serves nothing yet. Start the other peers. If they elect no leader, ${ADVICE}`,
   )
   const deadlineMs = clock.nowMs() + WARNING_PAUSE_MS
-  await conditions.until(() => replica.hasState || !replica.mayGetSnapshot, { deadlineMs, signal })
+  await conditions.until(() => runtime.hasState || !runtime.mayGetSnapshot, { deadlineMs, signal })
 }

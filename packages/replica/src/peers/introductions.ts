@@ -2,8 +2,8 @@
 import { type Member, NotAdmittedError, type PeerId, type Rpc } from '@pinset/interface'
 
 import { CONSENSUS_METHODS, type Introduction } from '../codec/rpc-codec.ts'
-import type { LocalReplica } from '../local-replica.ts'
 import { isTrusted, voucherText } from '../membership/vouchers.ts'
+import type { RaftRuntime } from '../raft-runtime.ts'
 import { repeat } from '../waiting.ts'
 
 /** Election timeouts between two rounds. */
@@ -14,8 +14,8 @@ const PAUSE = 2
  *
  * @returns a function that stops this.
  */
-export function keepIntroducing(replica: LocalReplica, rpc: Pick<Rpc, 'call'>): () => Promise<void> {
-  const { clock, driver, logger, peerset, timing } = replica
+export function keepIntroducing(runtime: RaftRuntime, rpc: Pick<Rpc, 'call'>): () => Promise<void> {
+  const { clock, driver, logger, peerset, timing } = runtime
 
   const introduce = async (peer: PeerId, member: Member, signal: AbortSignal): Promise<void> => {
     try {
@@ -34,7 +34,7 @@ export function keepIntroducing(replica: LocalReplica, rpc: Pick<Rpc, 'call'>): 
     const { ownRecord } = peerset
     if (ownRecord === undefined || driver.haltCause !== null) return
 
-    await Promise.all(listUnsureMembers(replica).map(({ peerId }) => introduce(peerId, ownRecord, signal)))
+    await Promise.all(listUnsureMembers(runtime).map(({ peerId }) => introduce(peerId, ownRecord, signal)))
   })
 }
 
@@ -44,7 +44,7 @@ export function keepIntroducing(replica: LocalReplica, rpc: Pick<Rpc, 'call'>): 
  * @throws {NotAdmittedError} when its voucher proves nothing to this peer.
  */
 export async function acceptIntroduction(
-  { peerset, signer, storage }: LocalReplica,
+  { peerset, signer, storage }: RaftRuntime,
   from: PeerId,
   { member, voucher }: Introduction,
 ): Promise<void> {
@@ -61,13 +61,13 @@ export async function acceptIntroduction(
  * A member that does not know this peer is connected, but silent. A member that knows only an earlier database of this
  * peer is not silent, so a peer without a leader also tries all voters.
  */
-function listUnsureMembers(replica: LocalReplica): readonly Member[] {
-  const links = replica.linkReports().get(replica.peerId) ?? []
+function listUnsureMembers(runtime: RaftRuntime): readonly Member[] {
+  const links = runtime.linkReports().get(runtime.peerId) ?? []
   const unconnected = new Set(links.filter(({ relay }) => relay === null).map(({ peerId }) => peerId))
-  const raft = replica.status()
-  const isSilent = (peer: PeerId): boolean => !replica.progress.of(peer, raft).reachable
+  const raft = runtime.status()
+  const isSilent = (peer: PeerId): boolean => !runtime.progress.of(peer, raft).reachable
 
-  return replica.peerset.members
-    .filter(({ peerId }) => peerId !== replica.peerId && !unconnected.has(peerId))
-    .filter(({ peerId, suffrage }) => isSilent(peerId) || (replica.leader === null && suffrage === 'voter'))
+  return runtime.peerset.members
+    .filter(({ peerId }) => peerId !== runtime.peerId && !unconnected.has(peerId))
+    .filter(({ peerId, suffrage }) => isSilent(peerId) || (runtime.leader === null && suffrage === 'voter'))
 }

@@ -20,18 +20,18 @@ import {
 import type { Newcomer } from '../codec/membership-change.ts'
 import { type AdmissionRecord, encodeAdmissionRecord } from '../codec/membership-codec.ts'
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
-import type { LocalReplica } from '../local-replica.ts'
+import type { RaftRuntime } from '../raft-runtime.ts'
 import type { JoinInit } from '../settings.ts'
 import { delay } from '../waiting.ts'
 
 /** What the joiner uses of the replica. */
-type Own = Pick<LocalReplica, 'storage' | 'clock' | 'logger' | 'random' | 'timing' | 'orHalt'>
+type Own = Pick<RaftRuntime, 'storage' | 'clock' | 'logger' | 'random' | 'timing' | 'orHalt'>
 
 const MAX_PAUSE_MS = 30_000
 const NO_TICKET = new Uint8Array(0)
 
 export class Joiner {
-  readonly #replica: Own
+  readonly #runtime: Own
   readonly #rpc: Rpc
   readonly #self: () => Newcomer
   readonly #onBound: (record: AdmissionRecord) => void
@@ -43,8 +43,8 @@ export class Joiner {
   readonly #problems = new Map<MultiaddrText, string>()
   #invitation: JoinInit | undefined
 
-  constructor(replica: Own, rpc: Rpc, self: () => Newcomer, onBound: (record: AdmissionRecord) => void) {
-    this.#replica = replica
+  constructor(runtime: Own, rpc: Rpc, self: () => Newcomer, onBound: (record: AdmissionRecord) => void) {
+    this.#runtime = runtime
     this.#rpc = rpc
     this.#self = self
     this.#onBound = onBound
@@ -55,7 +55,7 @@ export class Joiner {
     if (!this.#isBound() && !this.#stopping.signal.aborted) {
       this.#invitation ??= join
       this.#joining ??= this.#join(join).catch((err: unknown) => {
-        if (!this.#stopping.signal.aborted) this.#replica.logger.error('joining was given up', { err })
+        if (!this.#stopping.signal.aborted) this.#runtime.logger.error('joining was given up', { err })
       })
     }
   }
@@ -73,7 +73,7 @@ export class Joiner {
   /** This peer has halted, so the cluster must not count on it. */
   halted(cause: Error): void {
     if (this.#joining !== null && !this.#isBound() && !this.#stopping.signal.aborted) {
-      this.#replica.logger.error('this peer has halted: it does not ask to be admitted any more', { err: cause })
+      this.#runtime.logger.error('this peer has halted: it does not ask to be admitted any more', { err: cause })
     }
     this.#stopping.abort()
   }
@@ -86,7 +86,7 @@ export class Joiner {
   }
 
   async #look(by: PeerId): Promise<void> {
-    const { logger } = this.#replica
+    const { logger } = this.#runtime
     try {
       const { signal } = this.#stopping
       const { clusterId, epoch, index, members } = await this.#rpc.call(by, CONSENSUS_METHODS.membership, null, {
@@ -110,7 +110,7 @@ export class Joiner {
   }
 
   async #bind(record: AdmissionRecord): Promise<void> {
-    const { storage, logger } = this.#replica
+    const { storage, logger } = this.#runtime
     const { clusterId, storageId } = storage.identity
     if (clusterId !== null && clusterId !== record.clusterId) {
       throw new NotAdmittedError(
@@ -127,13 +127,13 @@ export class Joiner {
       throw new NotAdmittedError(`${record.clusterId} does not list ${peerId} with its database ${storageId}`)
     }
     const admission = encodeAdmissionRecord(record)
-    await this.#replica.orHalt(storage.bind({ clusterId: record.clusterId, epoch: record.epoch, admission }))
+    await this.#runtime.orHalt(storage.bind({ clusterId: record.clusterId, epoch: record.epoch, admission }))
     logger.info('This peer has joined the cluster', { clusterId: record.clusterId, epoch: record.epoch })
     this.#onBound(record)
   }
 
   async #join(join: JoinInit): Promise<void> {
-    const { clock, random, timing } = this.#replica
+    const { clock, random, timing } = this.#runtime
     const { signal } = this.#stopping
     // Peers that start together wait for each other, so long pauses would add up.
     const maxPauseMs = join.discover === undefined ? MAX_PAUSE_MS : timing.electionTimeoutMs
@@ -149,7 +149,7 @@ export class Joiner {
 
   /** Returns whether this peer is a member now. */
   async #ask(address: MultiaddrText, { ticket = NO_TICKET, mayBeAway = false, ...join }: JoinInit): Promise<boolean> {
-    const { logger } = this.#replica
+    const { logger } = this.#runtime
     const { signal } = this.#stopping
     try {
       const clusterId =
@@ -177,6 +177,6 @@ export class Joiner {
   }
 
   #isBound(): boolean {
-    return this.#replica.storage.identity.clusterId !== null
+    return this.#runtime.storage.identity.clusterId !== null
   }
 }

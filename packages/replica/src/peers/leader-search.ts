@@ -8,7 +8,7 @@
 import type { KnownCluster, Rpc } from '@pinset/interface'
 
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
-import type { LocalReplica } from '../local-replica.ts'
+import type { RaftRuntime } from '../raft-runtime.ts'
 import { delay } from '../waiting.ts'
 
 /** Ask again after so many election timeouts. */
@@ -16,7 +16,7 @@ const PAUSE = 2
 
 /** Asks the members until one has a leader. Resolves once the next start will create a new database. */
 export async function replaceWhenLed(
-  { clock, logger, storage, timing }: LocalReplica,
+  { clock, logger, storage, timing }: RaftRuntime,
   rpc: Pick<Rpc, 'callAddress'>,
   { addresses, clusterId }: KnownCluster,
   signal: AbortSignal,

@@ -14,9 +14,9 @@ import { isDeepStrictEqual } from 'node:util'
 
 import { LOG_LIMITS } from '../codec/limits.ts'
 import { type MembershipChange, type Newcomer } from '../codec/membership-change.ts'
-import type { LocalReplica } from '../local-replica.ts'
 import { type Health, nextVoterChange, type VoterView } from '../membership/voters.ts'
 import type { ReplicaComponents } from '../ports.ts'
+import type { RaftRuntime } from '../raft-runtime.ts'
 import type { ReplicaInit } from '../settings.ts'
 import { delay } from '../waiting.ts'
 import type { MembershipChanges } from './changes.ts'
@@ -32,23 +32,23 @@ interface Requests {
  * time.
  */
 export function promotions(
-  replica: LocalReplica,
+  runtime: RaftRuntime,
   changes: MembershipChanges,
   requests: Requests,
   comparison: StateComparison,
 ): LeaderTask {
-  const { clock, limits, logger, peerset, progress, timing } = replica
+  const { clock, limits, logger, peerset, progress, timing } = runtime
   return async ({ signal }) => {
-    const watch = new PromotionWatch(replica.peerId, timing.electionTimeoutMs, limits.moveVoteAfterMs)
+    const watch = new PromotionWatch(runtime.peerId, timing.electionTimeoutMs, limits.moveVoteAfterMs)
     const findChange = (): MembershipChange | null => {
-      const status = replica.status()
+      const status = runtime.status()
       const change = watch.observe({
         nowMs: clock.nowMs(),
         newest: peerset.newest,
         membershipCommitted: status.membership?.committed === true,
         matchIndex: (peer) => progress.of(peer, status).matchIndex,
         healthOf: (peer) => progress.healthOf(peer, status),
-        linkReports: () => replica.linkReports(),
+        linkReports: () => runtime.linkReports(),
       })
       return changes.isIdle ? change : null
     }
@@ -162,15 +162,15 @@ export function describeSelf(
 
 /** Keeps the record of this peer in the membership up to date: name, site, addresses and version. */
 export class SelfRecord {
-  readonly #replica: LocalReplica
+  readonly #runtime: RaftRuntime
   readonly #self: () => Newcomer
   readonly #requests: Requests
   #updating: Promise<void> | null = null
   #notBeforeMs = 0
 
   /** @param self - what this peer is now. */
-  constructor(replica: LocalReplica, self: () => Newcomer, requests: Requests) {
-    this.#replica = replica
+  constructor(runtime: RaftRuntime, self: () => Newcomer, requests: Requests) {
+    this.#runtime = runtime
     this.#self = self
     this.#requests = requests
   }
@@ -181,7 +181,7 @@ export class SelfRecord {
    * @param nowMs - of `clock.nowMs()`.
    */
   check(nowMs: number, stopping: AbortSignal): void {
-    const { peerset, leader } = this.#replica
+    const { peerset, leader } = this.#runtime
     if (this.#updating !== null || nowMs < this.#notBeforeMs || stopping.aborted) return
     const said = peerset.relation === 'member' ? peerset.self : undefined
     if (said === undefined || leader === null) return
@@ -197,7 +197,7 @@ export class SelfRecord {
   }
 
   async #update(self: Newcomer, stopping: AbortSignal): Promise<void> {
-    const { clock, logger, timing } = this.#replica
+    const { clock, logger, timing } = this.#runtime
     try {
       await this.#requests.ask({ change: { kind: 'update-peer', newcomer: self } }, stopping)
     } catch (err) {

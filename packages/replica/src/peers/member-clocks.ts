@@ -8,32 +8,32 @@
  */
 import type { PeerId } from '@pinset/interface'
 
-import type { LocalReplica } from '../local-replica.ts'
 import { votersOf } from '../membership/voters.ts'
+import type { RaftRuntime } from '../raft-runtime.ts'
 
 /** A clock that is further off is wrong. Slow responses alone make a difference of some seconds. */
 const TOLERANCE_MS = 10_000
 
 export class MemberClocks {
-  readonly #replica: Pick<LocalReplica, 'peerId' | 'clock' | 'peerset' | 'logger'>
+  readonly #runtime: Pick<RaftRuntime, 'peerId' | 'clock' | 'peerset' | 'logger'>
   /** For each peer: its time when this peer's monotonic clock was 0. */
   readonly #origins = new Map<PeerId, number>()
   readonly #steadyMs: (() => number) | undefined
   #isWrong = false
 
-  constructor(replica: Pick<LocalReplica, 'peerId' | 'clock' | 'peerset' | 'logger'>, steadyMs?: () => number) {
-    this.#replica = replica
+  constructor(runtime: Pick<RaftRuntime, 'peerId' | 'clock' | 'peerset' | 'logger'>, steadyMs?: () => number) {
+    this.#runtime = runtime
     this.#steadyMs = steadyMs
   }
 
   /** Another member has just said what time it is, in Unix milliseconds. */
   heard(peer: PeerId, wallMs: number): void {
-    this.#origins.set(peer, wallMs - this.#replica.clock.nowMs())
+    this.#origins.set(peer, wallMs - this.#runtime.clock.nowMs())
   }
 
   /** Unix milliseconds. */
   nowMs(): number {
-    const ownMs = this.#replica.clock.wallMs()
+    const ownMs = this.#runtime.clock.wallMs()
     const { earliestMs, latestMs } = this.#limits(ownMs)
     const limitedMs = Math.min(Math.max(ownMs, earliestMs), latestMs)
     return Math.abs(ownMs - limitedMs) > TOLERANCE_MS ? limitedMs : ownMs
@@ -44,7 +44,7 @@ export class MemberClocks {
    * wrong clock removes nothing.
    */
   agreedMs(): number {
-    return Math.min(this.#limits(this.#replica.clock.wallMs()).earliestMs, this.nowMs())
+    return Math.min(this.#limits(this.#runtime.clock.wallMs()).earliestMs, this.nowMs())
   }
 
   /**
@@ -52,19 +52,19 @@ export class MemberClocks {
    * clock.
    */
   passedMs(): number {
-    const hasFewVoters = votersOf(this.#replica.peerset.members).length < 3
+    const hasFewVoters = votersOf(this.#runtime.peerset.members).length < 3
     return Math.min(this.agreedMs(), (hasFewVoters ? this.#steadyMs?.() : undefined) ?? Infinity)
   }
 
   /** A later date comes from a wrong clock. Infinity until a majority have sent their time. */
   latestMs(): number {
-    const ownMs = this.#replica.clock.wallMs()
+    const ownMs = this.#runtime.clock.wallMs()
     return Math.max(this.#limits(ownMs).latestMs, this.#steadyMs?.() ?? ownMs)
   }
 
   /** The clocks of a majority are not before `earliestMs`, and the clocks of a majority are not after `latestMs`. */
   #limits(ownMs: number): { readonly earliestMs: number; readonly latestMs: number } {
-    const { clock, peerId, peerset } = this.#replica
+    const { clock, peerId, peerset } = this.#runtime
     const sinceMs = clock.nowMs()
     const peers = peerset.members.filter(({ suffrage }) => suffrage === 'voter')
     const times: number[] = []
@@ -80,7 +80,7 @@ export class MemberClocks {
 
   /** Log when this peer's clock becomes wrong, and when it is right again. */
   check(): void {
-    const { clock, logger } = this.#replica
+    const { clock, logger } = this.#runtime
     const aheadMs = clock.wallMs() - this.nowMs()
     // The two readings of the clock may differ by a millisecond.
     const isWrong = Math.abs(aheadMs) >= TOLERANCE_MS

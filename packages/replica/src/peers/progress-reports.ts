@@ -2,22 +2,22 @@
 import type { Rpc } from '@pinset/interface'
 
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
-import type { LocalReplica } from '../local-replica.ts'
+import type { RaftRuntime } from '../raft-runtime.ts'
 
 export class ProgressReports {
-  readonly #replica: LocalReplica
+  readonly #runtime: RaftRuntime
   readonly #rpc: Pick<Rpc, 'call'>
   #sent = '[]'
   #repeatAtMs = Infinity
 
-  constructor(replica: LocalReplica, rpc: Pick<Rpc, 'call'>) {
-    this.#replica = replica
+  constructor(runtime: RaftRuntime, rpc: Pick<Rpc, 'call'>) {
+    this.#runtime = runtime
     this.#rpc = rpc
   }
 
   /** Call this at each heartbeat. A report may get lost, so it is repeated while it has an obstacle. */
   check(nowMs: number, signal: AbortSignal): void {
-    const { logger, peerId: self, peerset, progress, timing } = this.#replica
+    const { logger, peerId: self, peerset, progress, timing } = this.#runtime
     const report = progress.update()
     const text = JSON.stringify(report)
     if (signal.aborted || (text === this.#sent && nowMs < this.#repeatAtMs)) return

@@ -10,9 +10,9 @@ import { InvalidRequestError, MAX_KEY_BYTES, messageOf, NoLeaderError, RefusedEr
 import type { CommandGroup } from '../codec/entry-codec.ts'
 import type { RequestId } from '../codec/fields.ts'
 import { errorToResponse, type LeaderResponse, type ProposedCommand } from '../codec/rpc-messages.ts'
-import type { LocalReplica } from '../local-replica.ts'
 import { agreedVersion, checkMembersKnow } from '../membership/quorum.ts'
 import type { MemberClocks } from '../peers/member-clocks.ts'
+import type { RaftRuntime } from '../raft-runtime.ts'
 import type { Key, PrepareContext, Table } from '../state-machine.ts'
 import { toId } from '../state/applied-state.ts'
 
@@ -38,7 +38,7 @@ const COMMAND_OVERHEAD_BYTES = 33
 const TAKEN: LeaderResponse = { kind: 'taken' }
 
 export class Proposer<Command> {
-  readonly #replica: LocalReplica<Command>
+  readonly #runtime: RaftRuntime<Command>
   readonly #clocks: MemberClocks
   /**
    * Commands are prepared together in the next turn of the driver, so that this code stays in the caches of the
@@ -51,15 +51,15 @@ export class Proposer<Command> {
   #waitingBytes = 0
   #closed = ''
 
-  constructor(replica: LocalReplica<Command>, clocks: MemberClocks) {
-    this.#replica = replica
+  constructor(runtime: RaftRuntime<Command>, clocks: MemberClocks) {
+    this.#runtime = runtime
     this.#clocks = clocks
-    replica.driver.onTurnBegins(() => this.#proposeWaiting())
+    runtime.driver.onTurnBegins(() => this.#proposeWaiting())
   }
 
   /** Take a command. `respond` is called once: when it is in the log, or when it certainly is not. */
   submit(proposed: ProposedCommand<Command>, respond: Respond): void {
-    const { limits, driver } = this.#replica
+    const { limits, driver } = this.#runtime
     if (this.#preparing.size > 0) this.#giveUpOverdue()
     const queued = this.#submitted.length + this.#preparing.size + this.#waiting.length
     if (queued >= limits.maxQueuedOperations) {
@@ -88,7 +88,7 @@ export class Proposer<Command> {
    * @throws {RefusedError} when the sender of the request is not a member.
    */
   #checkLeading({ peerId, storageId }: RequestId): void {
-    const { isLeader, peerset } = this.#replica
+    const { isLeader, peerset } = this.#runtime
     if (!isLeader || this.#closed !== '') throw new NoLeaderError(this.#closed || 'this peer does not lead')
     const { members } = peerset.newest.membership
     if (!members.some((member) => member.peerId === peerId && member.storageId === storageId)) {
@@ -99,7 +99,7 @@ export class Proposer<Command> {
   }
 
   #prepareSubmitted(): void {
-    const { machine, peerset, applier } = this.#replica
+    const { machine, peerset, applier } = this.#runtime
     const context: PrepareContext = {
       timeMs: this.#clocks.nowMs(),
       membership: peerset.newest.membership,
@@ -118,15 +118,15 @@ export class Proposer<Command> {
   }
 
   async #readCommitted<Value>(table: Table<Value>, keys: readonly Key[]): Promise<readonly (Value | undefined)[]> {
-    const replica = this.#replica
-    const { commitIndex } = replica.status()
+    const runtime = this.#runtime
+    const { commitIndex } = runtime.status()
     // A new leader knows what is committed once it has applied an entry of its own term.
     const isUpToDate = (): boolean =>
-      !replica.isLeader || (replica.meta.appliedTerm === replica.term && replica.appliedIndex >= commitIndex)
-    const deadlineMs = replica.clock.nowMs() + replica.limits.leaderWaitMs
+      !runtime.isLeader || (runtime.meta.appliedTerm === runtime.term && runtime.appliedIndex >= commitIndex)
+    const deadlineMs = runtime.clock.nowMs() + runtime.limits.leaderWaitMs
     try {
-      if (await replica.conditions.until(isUpToDate, { deadlineMs })) {
-        if (replica.isLeader) return await replica.applier.read((state) => state.getMany(table, keys))
+      if (await runtime.conditions.until(isUpToDate, { deadlineMs })) {
+        if (runtime.isLeader) return await runtime.applier.read((state) => state.getMany(table, keys))
       }
     } catch (cause) {
       throw new NoLeaderError(messageOf(cause), { cause })
@@ -135,14 +135,14 @@ export class Proposer<Command> {
   }
 
   async #takeLater(requestId: RequestId, preparing: Promise<Command>, respond: Respond): Promise<void> {
-    const { clock, limits } = this.#replica
+    const { clock, limits } = this.#runtime
     this.#preparing.set(respond, clock.nowMs() + limits.leaderWaitMs)
     try {
       const command = await preparing
       if (!this.#preparing.has(respond)) return
       this.#checkLeading(requestId)
       this.#take(requestId, command, respond)
-      this.#replica.driver.wake()
+      this.#runtime.driver.wake()
     } catch (err) {
       if (this.#preparing.has(respond)) respond(toRefusal(err))
     } finally {
@@ -152,7 +152,7 @@ export class Proposer<Command> {
 
   /** Otherwise promises that never settle would fill the queue for ever. */
   #giveUpOverdue(): void {
-    const nowMs = this.#replica.clock.nowMs()
+    const nowMs = this.#runtime.clock.nowMs()
     for (const [respond, deadlineMs] of this.#preparing) {
       if (deadlineMs >= nowMs) return
       this.#preparing.delete(respond)
@@ -162,7 +162,7 @@ export class Proposer<Command> {
 
   /** A command that the followers cannot decode would stop the log for ever. So the leader decodes it first. */
   #take(requestId: RequestId, prepared: Command, respond: Respond): void {
-    const { codec, machine } = this.#replica
+    const { codec, machine } = this.#runtime
     const bytes = codec.encodeCommand(prepared)
     const command = codec.decodeCommand(bytes)
     const keys = (machine.keys?.(command) ?? []).map(([table, key]) => {
@@ -178,7 +178,7 @@ export class Proposer<Command> {
 
   /** Propose what waits, at the beginning of a turn of the driver. */
   #proposeWaiting(): void {
-    const { driver } = this.#replica
+    const { driver } = this.#runtime
     if (this.#submitted.length > 0) this.#prepareSubmitted()
     while (this.#waiting.length > 0 && (driver.persisterFree || this.#waitingBytes >= MAX_ENTRY_BYTES)) {
       const taken = this.#refuseTooNew(this.#nextEntry())
@@ -188,7 +188,7 @@ export class Proposer<Command> {
 
   /** Returns the commands that all members can apply. The members may have changed while the commands waited. */
   #refuseTooNew(taken: readonly Taken<Command>[]): readonly Taken<Command>[] {
-    const { members } = this.#replica.peerset.newest.membership
+    const { members } = this.#runtime.peerset.newest.membership
     return taken.filter(({ version, respond }) => {
       try {
         checkMembersKnow(members, version)
@@ -217,7 +217,7 @@ export class Proposer<Command> {
   }
 
   #propose(taken: readonly Taken<Command>[]): void {
-    const { codec, driver, peerset } = this.#replica
+    const { codec, driver, peerset } = this.#runtime
     const byOrigin: Taken<Command>[][] = []
     for (const each of taken) {
       const group = byOrigin.find(([first]) => isSameOrigin((first as Taken<Command>).requestId, each.requestId))

@@ -21,7 +21,7 @@ import {
 import type { RequestId } from '../codec/fields.ts'
 import { LOG_LIMITS } from '../codec/limits.ts'
 import type { ChangeMembershipRequest, LeaderResponse, ProposedCommand } from '../codec/rpc-messages.ts'
-import type { LocalReplica } from '../local-replica.ts'
+import type { RaftRuntime } from '../raft-runtime.ts'
 import type { AppliedEntry, CommandResult } from '../state/apply-entry.ts'
 import type { Serials } from './serials.ts'
 
@@ -37,7 +37,7 @@ type Send<Command> = (leader: PeerId, request: Sent<Command>, respond: (response
 
 /** What requests use of the replica. */
 type Own = Pick<
-  LocalReplica,
+  RaftRuntime,
   'peerId' | 'storage' | 'clock' | 'random' | 'limits' | 'retryDelayMs' | 'leader' | 'peerset' | 'driver'
 > & { describeQuorum(): string }
 
@@ -65,7 +65,7 @@ interface Open<Command = unknown> {
 const MAX_MORE_CHANGES = 64
 
 export class Requests<Command> {
-  readonly #replica: Own
+  readonly #runtime: Own
   readonly #serials: Serials
   readonly #sendTo: Send<Command>
   readonly #startedMs: number
@@ -74,11 +74,11 @@ export class Requests<Command> {
   #withoutSerial: Open<Command>[] = []
   #closed: Error | null = null
 
-  constructor(replica: Own, serials: Serials, send: Send<Command>) {
-    this.#replica = replica
+  constructor(runtime: Own, serials: Serials, send: Send<Command>) {
+    this.#runtime = runtime
     this.#serials = serials
     this.#sendTo = send
-    this.#startedMs = replica.clock.wallMs()
+    this.#startedMs = runtime.clock.wallMs()
   }
 
   get count(): number {
@@ -99,14 +99,14 @@ export class Requests<Command> {
       signal?.throwIfAborted()
       if (this.#closed !== null) throw this.#closed
       const isChange = 'change' in asked
-      if (this.count >= this.#replica.limits.maxPendingCalls + (isChange ? MAX_MORE_CHANGES : 0)) {
+      if (this.count >= this.#runtime.limits.maxPendingCalls + (isChange ? MAX_MORE_CHANGES : 0)) {
         throw new OverloadedError(
           `${this.count} requests are already waiting on this peer; nothing has changed, try again later`,
         )
       }
       const open: Open<Command> = {
         asked,
-        deadlineMs: this.#replica.clock.nowMs() + this.#replica.limits.leaderWaitMs,
+        deadlineMs: this.#runtime.clock.nowMs() + this.#runtime.limits.leaderWaitMs,
         resolve,
         reject,
         signal,
@@ -166,8 +166,8 @@ export class Requests<Command> {
   removed(index: number): void {
     for (const open of [...this.#open.values(), ...this.#withoutSerial]) {
       const { asked, doubts } = open
-      const why = this.#replica.describeQuorum()
-      if ('change' in asked && asked.change.kind === 'rm-peer' && asked.change.peerId === this.#replica.peerId) {
+      const why = this.#runtime.describeQuorum()
+      if ('change' in asked && asked.change.kind === 'rm-peer' && asked.change.peerId === this.#runtime.peerId) {
         this.#done(open, { outcome: null, revision: index })
       } else {
         this.#fail(open, doubts === 0 ? new RefusedError(why) : mayHaveTakenEffect(open, why))
@@ -178,7 +178,7 @@ export class Requests<Command> {
   /** At every tick of the clock: end what takes too long, and send again what was not taken. */
   tick(): void {
     if (this.count === 0) return
-    const nowMs = this.#replica.clock.nowMs()
+    const nowMs = this.#runtime.clock.nowMs()
     const leader = this.#leader
     for (const open of [...this.#open.values(), ...this.#withoutSerial]) {
       if (nowMs >= open.deadlineMs) this.#fail(open, this.#timeout(open))
@@ -227,12 +227,12 @@ export class Requests<Command> {
 
   /** A new peer sends nothing before its first snapshot, which would hide the outcome. */
   get #leader(): PeerId | null {
-    return this.#replica.peerset.relation === 'joining' ? null : this.#replica.leader
+    return this.#runtime.peerset.relation === 'joining' ? null : this.#runtime.leader
   }
 
   #send(open: Open<Command>, leader: PeerId): void {
     const { asked, serial } = open
-    const { peerId, storage } = this.#replica
+    const { peerId, storage } = this.#runtime
     const { storageId } = storage.identity
     const requestId = {
       peerId,
@@ -275,7 +275,7 @@ export class Requests<Command> {
   #repeat(open: Open, why: string): void {
     const growth = Math.min(4, 1 + open.attempt / 4)
     open.detail = why
-    open.retryAtMs = this.#replica.clock.nowMs() + this.#replica.retryDelayMs * growth * (0.5 + this.#replica.random())
+    open.retryAtMs = this.#runtime.clock.nowMs() + this.#runtime.retryDelayMs * growth * (0.5 + this.#runtime.random())
   }
 
   #refused(open: Open, error: Error): void {
@@ -283,7 +283,7 @@ export class Requests<Command> {
     const isRemoval = 'change' in asked && asked.change.kind.startsWith('rm-')
     if (doubts > 0 && isRemoval && error instanceof NotFoundError) {
       // An earlier attempt has removed it.
-      this.#done(open, { outcome: null, revision: this.#replica.peerset.newest.index })
+      this.#done(open, { outcome: null, revision: this.#runtime.peerset.newest.index })
       return
     }
     const why = `an earlier attempt was proposed, and a later one was refused (${error.message})`
@@ -302,13 +302,13 @@ export class Requests<Command> {
     } else {
       // The log of this peer would have shown the first use of this serial.
       const why = 'the cluster knows requests of this peer that its database does not know'
-      this.#replica.driver.halt(new DataLossError(`${why}. Was an old copy of its data directory put back?`))
+      this.#runtime.driver.halt(new DataLossError(`${why}. Was an old copy of its data directory put back?`))
     }
   }
 
   #isOwn({ peerId, storageId, startedMs }: Omit<RequestId, 'serial'>): boolean {
-    const { storage } = this.#replica
-    return peerId === this.#replica.peerId && storageId === storage.identity.storageId && startedMs === this.#startedMs
+    const { storage } = this.#runtime
+    return peerId === this.#runtime.peerId && storageId === storage.identity.storageId && startedMs === this.#startedMs
   }
 
   #done(open: Open, responded: Responded): void {
@@ -330,8 +330,8 @@ export class Requests<Command> {
   }
 
   #timeout(open: Open): Error {
-    const seconds = this.#replica.limits.leaderWaitMs / 1000
-    const why = this.#replica.describeQuorum()
+    const seconds = this.#runtime.limits.leaderWaitMs / 1000
+    const why = this.#runtime.describeQuorum()
     if (open.doubts > 0) {
       return new CommitOutcomeUnknownError(
         `the ${nameOf(open)} was not confirmed within ${seconds} s (${why}) and may have taken effect; check whether it has, or repeat it`,

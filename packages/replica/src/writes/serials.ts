@@ -1,8 +1,8 @@
 import { OverloadedError } from '@pinset/interface'
 import { invariant } from '@pinset/raft'
 
-import type { LocalReplica } from '../local-replica.ts'
 import type { ReplicaStorage } from '../ports.ts'
+import type { RaftRuntime } from '../raft-runtime.ts'
 import { highestSerial, originKey, ORIGINS } from '../state/origins.ts'
 
 /** Three hours of 100 000 requests per second. 2^53 serials last for eight million starts. */
@@ -62,8 +62,8 @@ export class Serials {
  * Reserves the first block, above all serials of this peer that the state knows. A peer that halts meanwhile can still
  * start, to serve reads.
  */
-export async function resumeSerials(replica: LocalReplica, serials: Serials): Promise<void> {
-  const { peerId, storage, applier, driver } = replica
+export async function resumeSerials(runtime: RaftRuntime, serials: Serials): Promise<void> {
+  const { peerId, storage, applier, driver } = runtime
   const [row] = await applier.state.getMany(ORIGINS, [originKey({ peerId, storageId: storage.identity.storageId })])
   await serials.reserveAbove(highestSerial(row)).catch((err: unknown) => {
     if (driver.haltCause === null) throw err

@@ -8,7 +8,7 @@ import { voucherText } from '../../src/membership/vouchers.ts'
 import { ClusterMembers } from '../../src/peers/cluster-members.ts'
 import type { Joiner } from '../../src/peers/joiner.ts'
 import { CLUSTER_ID, committed, HandClock, MemberRpc } from '../fakes/member-rpc.ts'
-import { partOfReplica } from '../support/part-of-replica.ts'
+import { partOfRuntime } from '../support/part-of-runtime.ts'
 import { member, membershipEntry, peer } from '../support/samples.ts'
 
 /** Peer a of epoch 2, whose log holds the membership (a b c) at 5; election timeout: one second. */
@@ -25,7 +25,7 @@ function setUp() {
   const state = { leader: null as PeerId | null, news: 0 }
   const duplicatedBy: PeerId[] = []
   const warnings: string[] = []
-  const replica = partOfReplica({
+  const replica = partOfRuntime({
     peerId: peer('a'),
     storage: { identity },
     signer: createPlainSigner(peer('a')),

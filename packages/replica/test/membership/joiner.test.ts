@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { Joiner } from '../../src/peers/joiner.ts'
 import { CLUSTER_ID, committed, MemberRpc } from '../fakes/member-rpc.ts'
 import { microtasks } from '../support/manual-scheduler.ts'
-import { partOfReplica } from '../support/part-of-replica.ts'
+import { partOfRuntime } from '../support/part-of-runtime.ts'
 import { member, peer } from '../support/samples.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
@@ -29,7 +29,7 @@ function setUp() {
     },
   } as unknown as Rpc
   const joiner = new Joiner(
-    partOfReplica({
+    partOfRuntime({
       storage: {
         identity: { storageId: 'storage-b', clusterId: null, epoch: 0, admission: new Uint8Array(0) },
         bind: async ({ epoch }: { epoch: number }) => void bound.push(epoch),

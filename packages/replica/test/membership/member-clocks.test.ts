@@ -2,7 +2,7 @@ import { silentLogger } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { MemberClocks } from '../../src/peers/member-clocks.ts'
-import { partOfReplica } from '../support/part-of-replica.ts'
+import { partOfRuntime } from '../support/part-of-runtime.ts'
 import { member, START_MS } from '../support/samples.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
@@ -17,7 +17,7 @@ function clocksOf(errors: readonly (number | null)[]) {
   const tell = (message: string): void => void told.push(message)
   let ownError = errors[0] ?? 0
   const clocks = new MemberClocks(
-    partOfReplica({
+    partOfRuntime({
       peerId: members[0]?.peerId,
       clock: {
         nowMs: () => clock.nowMs(),

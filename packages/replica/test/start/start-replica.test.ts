@@ -11,6 +11,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 
 import { reportedMode } from '../../../../test/tools.ts'
 import { type StartNetwork, startReplica, type StartSettings, type StateMachine, type Table } from '../../src/index.ts'
+import { Replica, startNode } from '../../src/internal.ts'
 
 const sums: Table<number> = { name: 'sums', encode: (sum) => Uint8Array.of(sum), decode: ([sum = 0]) => sum }
 const machineWith = (table: Table<number>): StateMachine<number, number> => ({
@@ -52,24 +53,28 @@ describe('startReplica()', () => {
   it('keeps the key, the cluster and the state across a restart', async () => {
     const directory = await newDirectory()
     const first = await start(directory)
-    await first.replica.propose(2)
-    const { clusterId } = first.replica.status()
+    await first.propose(2)
+    const { clusterId } = first.status()
     await first.stop()
 
     const second = await start(directory)
-    expect([second.peerId, second.replica.status().clusterId]).toEqual([first.peerId, clusterId])
-    expect((await second.replica.propose(3)).outcome).toBe(5)
+    expect([second.peerId, second.status().clusterId]).toEqual([first.peerId, clusterId])
+    expect((await second.propose(3)).outcome).toBe(5)
     expect((await stat(join(directory, 'replica.json'))).mode & 0o777).toBe(reportedMode(0o600))
   })
 
   it('builds a new or changed index, and deletes the old keys', async () => {
     const directory = await newDirectory()
     const first = await start(directory)
-    await first.replica.propose(2)
+    await first.propose(2)
     await first.stop()
 
     const keysWith = async (table: Table<number>): Promise<number[]> => {
-      const node = await start(directory, { machine: { ...machine, tables: [table] } })
+      const changed = { ...machine, tables: [table] }
+      const node = await startNode(
+        { directory, listen: ['/ip4/127.0.0.1/tcp/0'], secret: 'ab'.repeat(32), mode: { kind: 'found' } },
+        { machine: changed, create: (components, init) => new Replica({ ...components, machine: changed }, init) },
+      )
       const view = await node.replica.view()
       const keys = await Array.fromAsync(view.indexKeys({ index: 'sum' }))
       await view.close()
@@ -84,7 +89,7 @@ describe('startReplica()', () => {
   it('computes the state again if building a new index finds damage', async () => {
     const directory = await newDirectory()
     const first = await start(directory)
-    await first.replica.propose(2)
+    await first.propose(2)
     await first.stop()
 
     const store = await new LevelEnvironment(directory).open('consensus/state-1', { create: false })
@@ -98,7 +103,7 @@ describe('startReplica()', () => {
 
     const table: Table<number> = { ...sums, indexKeys: (sum) => [{ index: 'sum', key: Uint8Array.of(sum) }] }
     const second = await start(directory, { machine: machineWith(table) })
-    expect((await second.replica.propose(3)).outcome).toBe(5)
+    expect((await second.propose(3)).outcome).toBe(5)
   })
 
   it('refuses the directory of a newer release, and changes nothing in it', async () => {
@@ -123,26 +128,26 @@ describe('startReplica()', () => {
       return sum
     }
     const broken = await start(directory, { machine: { ...machine, apply } })
-    await broken.replica.propose(1)
-    await expect(broken.replica.propose(13)).rejects.toThrow(CommitOutcomeUnknownError)
-    expect(broken.replica.status().haltedReason).toContain('unlucky')
+    await broken.propose(1)
+    await expect(broken.propose(13)).rejects.toThrow(CommitOutcomeUnknownError)
+    expect(broken.status().haltedReason).toContain('unlucky')
     await broken.stop()
 
     const corrected = await start(directory)
-    expect((await corrected.replica.propose(1)).outcome).toBe(15)
+    expect((await corrected.propose(1)).outcome).toBe(15)
   })
 
   it('joins by address, or waits to be added @long', async () => {
     const founder = await start(await newDirectory())
     const joining = await start(await newDirectory(), { mode: { kind: 'join', addresses: founder.addresses } })
-    await joining.replica.ready()
+    await joining.ready()
     const waiting = await start(await newDirectory(), { mode: { kind: 'wait' } })
-    expect(waiting.replica.status().relation).toBe('joining')
-    await joining.replica.addPeer(waiting.addresses[0] ?? '')
-    await waiting.replica.ready()
+    expect(waiting.status().relation).toBe('joining')
+    await joining.addPeer(waiting.addresses[0] ?? '')
+    await waiting.ready()
 
-    await joining.replica.propose(1)
-    expect((await waiting.replica.propose(1)).outcome).toBe(2)
+    await joining.propose(1)
+    expect((await waiting.propose(1)).outcome).toBe(2)
   })
 
   it('says why it cannot join with another secret @long', async () => {
@@ -154,7 +159,7 @@ describe('startReplica()', () => {
       logger: { ...silentLogger, warn: (_message, fields) => warned.resolve(fields?.['err']) },
     })
     expect(String(await warned.promise)).toContain('secret')
-    expect(founder.replica.peers().membership.members).toHaveLength(1)
+    expect(founder.members()).toHaveLength(1)
   })
 
   it('joins again with a new database after it has lost the old one @long', async () => {
@@ -165,21 +170,21 @@ describe('startReplica()', () => {
     await expect
       .poll(async () => JSON.parse(await readFile(join(directory, 'cluster.json'), 'utf8')), { timeout: 15_000 })
       .toMatchObject({ canRejoin: true })
-    await founder.replica.propose(7)
+    await founder.propose(7)
     await founder.stop()
     await rm(join(directory, 'consensus'), { recursive: true })
 
     const again = await start(directory)
-    await again.replica.ready()
-    expect(again.replica.status().clusterId).toBe(others[0]?.replica.status().clusterId)
-    expect((await again.replica.propose(1)).outcome).toBe(8)
+    await again.ready()
+    expect(again.status().clusterId).toBe(others[0]?.status().clusterId)
+    expect((await again.propose(1)).outcome).toBe(8)
   }, 60_000)
 
   it('refuses another secret for its cluster', async () => {
     const directory = await newDirectory()
     await (await start(directory)).stop()
     await expect(start(directory, { secret: 'cd'.repeat(32) })).rejects.toThrow('has another secret')
-    expect((await (await start(directory)).replica.propose(1)).outcome).toBe(1)
+    expect((await (await start(directory)).propose(1)).outcome).toBe(1)
   })
 
   it('lets a node of a program join that has many addresses, also of other transports @long', async () => {
@@ -188,15 +193,15 @@ describe('startReplica()', () => {
     const addresses = [`/ip4/127.0.0.1/udp/1/quic-v1/p2p/${founder.peerId}`, founder.addresses[0] ?? '']
     const libp2p = await ownNode(many)
     const joining = await start(await newDirectory(), { mode: { kind: 'join', addresses } }, { libp2p })
-    await joining.replica.ready()
-    expect((await joining.replica.propose(4)).outcome).toBe(4)
+    await joining.ready()
+    expect((await joining.propose(4)).outcome).toBe(4)
   })
 
   it('refuses a directory that is in use', async () => {
     const directory = await newDirectory()
     const running = await start(directory)
     await expect(start(directory)).rejects.toThrow(LockedError)
-    expect((await running.replica.propose(1)).outcome).toBe(1)
+    expect((await running.propose(1)).outcome).toBe(1)
   })
 
   it('releases the directory if it cannot listen', async () => {
@@ -206,7 +211,7 @@ describe('startReplica()', () => {
     const listen = [`/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}`]
     const directory = await newDirectory()
     await expect(start(directory, {}, { listen })).rejects.toThrow(/in use/u)
-    expect((await (await start(directory)).replica.propose(1)).outcome).toBe(1)
+    expect((await (await start(directory)).propose(1)).outcome).toBe(1)
   })
 
   it.each<[Partial<StartSettings>, RegExp]>([
@@ -234,8 +239,8 @@ describe('startReplica()', () => {
     const founder = await start(directory, {}, { libp2p: one })
     const mode = { kind: 'join', addresses: founder.addresses } as const
     const joining = await start(await newDirectory(), { mode }, { libp2p: other })
-    await joining.replica.ready()
-    expect((await joining.replica.propose(4)).outcome).toBe(4)
+    await joining.ready()
+    expect((await joining.propose(4)).outcome).toBe(4)
     await founder.stop()
 
     expect([founder.peerId, one.status]).toEqual([one.peerId.toString(), 'started'])

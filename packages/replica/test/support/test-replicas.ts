@@ -6,7 +6,8 @@ import type { Transport } from '@pinset/transport'
 import { MemoryTransports } from '@pinset/transport/testing'
 import { expect, onTestFinished } from 'vitest'
 
-import { type Clock, foundCluster, Replica, type ReplicaLimits } from '../../src/index.ts'
+import type { ReplicaLimits } from '../../src/index.ts'
+import { type Clock, foundCluster, Replica } from '../../src/internal.ts'
 import { notes, type NotesMachine, type Write } from './notes-machine.ts'
 import { invitationOf, ticketOf } from './samples.ts'
 

@@ -6,7 +6,7 @@ import type { MemberClocks } from '../../src/peers/member-clocks.ts'
 import { Conditions } from '../../src/waiting.ts'
 import { Proposer } from '../../src/writes/proposer.ts'
 import { NOTES, notes, type NotesMachine } from '../support/notes-machine.ts'
-import { partOfReplica } from '../support/part-of-replica.ts'
+import { partOfRuntime } from '../support/part-of-runtime.ts'
 import { member, requestId } from '../support/samples.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
@@ -16,7 +16,7 @@ function setUp(maxQueuedOperations: number) {
   const conditions = new Conditions(clock, 10)
   const prepare: NotesMachine['prepare'] = (write, context) => context.get(NOTES, [write.key]).then(() => write)
   let beginTurn = (): void => {}
-  const replica = partOfReplica({
+  const replica = partOfRuntime({
     machine: { ...notes, prepare },
     clock,
     conditions,

@@ -12,7 +12,7 @@ import { type LeaderResponse } from '../../src/codec/rpc-messages.ts'
 import type { CommandResult } from '../../src/state/apply-entry.ts'
 import { Requests, type Sent } from '../../src/writes/requests.ts'
 import { Serials } from '../../src/writes/serials.ts'
-import { partOfReplica } from '../support/part-of-replica.ts'
+import { partOfRuntime } from '../support/part-of-runtime.ts'
 import { peer } from '../support/samples.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
@@ -45,7 +45,7 @@ describe('Requests', () => {
     })
     await serials.reserveAbove(0)
     requests = new Requests(
-      partOfReplica({
+      partOfRuntime({
         peerId: peer('a'),
         storage: { identity: { storageId: 's1' } },
         clock,

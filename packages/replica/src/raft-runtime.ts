@@ -51,7 +51,7 @@ import { type AppliedEntry, checkStateVersion, checkTables, StateMachineError } 
 import { clusterStatus, describeQuorum } from './status.ts'
 import { Conditions } from './waiting.ts'
 
-interface ReplicaHandler<Outcome> {
+interface RuntimeHandler<Outcome> {
   ticked(): void
   /** The role, the leader or the term has changed. */
   softStateChanged(isLeaderOrTermNew: boolean): void
@@ -76,7 +76,7 @@ export function haltedError(cause: Error): StoppedError {
   return new StoppedError(hasOwnAdvice ? cause.message : haltedText(cause.message), { cause })
 }
 
-export class LocalReplica<Command = unknown, Outcome = unknown> {
+export class RaftRuntime<Command = unknown, Outcome = unknown> {
   readonly machine: StateMachine<Command, Outcome>
   readonly codec: EntryCodec<Command>
   readonly applier: Applier<Command, Outcome>
@@ -96,7 +96,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   readonly progress: MemberProgress
   readonly #core: Raft
   readonly #dialer: Dialer
-  readonly #handler: ReplicaHandler<Outcome>
+  readonly #handler: RuntimeHandler<Outcome>
   readonly #sender: SnapshotSender
   readonly #reception: SnapshotReception
   #stopTicking: () => void = () => {}
@@ -112,7 +112,7 @@ export class LocalReplica<Command = unknown, Outcome = unknown> {
   #startByMs: number | undefined
   #isStopped = false
 
-  constructor(components: ReplicaComponents<Command, Outcome>, init: ReplicaInit, handler: ReplicaHandler<Outcome>) {
+  constructor(components: ReplicaComponents<Command, Outcome>, init: ReplicaInit, handler: RuntimeHandler<Outcome>) {
     const { machine, storage, clock, logger, scheduler = turnScheduler, createCore = createRaft } = components
     const { peerId, random } = init
     const { boot } = storage.log

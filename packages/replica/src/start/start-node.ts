@@ -22,13 +22,13 @@ import { randomUUID } from 'node:crypto'
 import { isPrepared } from '../membership/invitations.ts'
 import { retryAfterDamage } from '../peers/first-state.ts'
 import type { ReplicaComponents } from '../ports.ts'
-import { Replica } from '../replica.ts'
+import type { AnyReplica } from '../replica.ts'
 import { type JoinInit, type ReplicaInit, timingOf } from '../settings.ts'
-import type { StateMachine } from '../state-machine.ts'
 import { lockForVersion } from './directory-version.ts'
 import { foundIfEmpty } from './found.ts'
 import { claimDirectory, openKey } from './identity.ts'
 import type { StoredMachine } from './indexes.ts'
+import type { Address } from './inputs.ts'
 import { openDirectory } from './open-directory.ts'
 import { parsePreparedSecret } from './prepared-secret.ts'
 import { type Owned, stopAll } from './stop-all.ts'
@@ -38,7 +38,7 @@ export type StartMode =
   /** Create a new cluster. Give this mode to one node only, and change it if this node loses its directory. */
   | { readonly kind: 'found' }
   /** Ask these members until one of them adds this node. Each address ends in `/p2p/<peerId>`. */
-  | { readonly kind: 'join'; readonly addresses: readonly MultiaddrText[] }
+  | { readonly kind: 'join'; readonly addresses: readonly Address[] }
   /** Wait until a member calls `addPeer`. */
   | { readonly kind: 'wait' }
 
@@ -49,13 +49,13 @@ export type StartMode =
 export type StartNetwork =
   | {
       /** Port 0 takes a free port, and another one at the next start. */
-      readonly listen: readonly MultiaddrText[]
+      readonly listen: readonly Address[]
       /**
        * Where the other members reach this node.
        *
        * @default the addresses in `listen`
        */
-      readonly announce?: readonly MultiaddrText[]
+      readonly announce?: readonly Address[]
     }
   | Pick<SharedNodeTransportInit, 'libp2p'>
 
@@ -86,14 +86,14 @@ export interface StartSettings extends Pick<ReplicaInit, 'site' | 'electionTimeo
 /** The options of `startReplica`, without the state machine. */
 export type StartOptions = StartSettings & StartNetwork
 
-/** A node in this process. Call `stop()` before the process ends. */
-export interface RunningNode<Node> {
+/** A replica with its storage and its transport. */
+export interface StartedNode<Node> {
   readonly replica: Node
   readonly peerId: PeerId
   /** Where this node listens. Each address ends in `/p2p/<peerId>`. */
   readonly addresses: readonly MultiaddrText[]
   /** Lets another node lead, stops all parts, and unlocks the directory. Idempotent. */
-  stop(): Promise<void>
+  readonly stop: () => Promise<void>
 }
 
 /** Makes a kind of replica, such as `PinsetConsensus`. */
@@ -105,53 +105,25 @@ export interface NodeFactory<Node> {
 
 /** How the transport gets its libp2p node. */
 type NodeOptions = Pick<TransportInit, 'privateKey' | 'listen' | 'announce'> | Pick<SharedNodeTransportInit, 'libp2p'>
-type StartableNode = Pick<Replica<unknown, unknown>, 'admission' | 'peers' | 'start' | 'leadAlone' | 'stop'>
 
 // oxlint-disable-next-line no-console -- Without a logger, nobody would learn why a node cannot join.
 const CONSOLE: Logger = { ...silentLogger, warn: console.warn, error: console.error }
 
-/**
- * Starts one node of a replicated state machine. Resolves when the node listens and can serve local reads.
- * `replica.ready()` also waits until it is a member and has a leader. After a crash, local reads can lack the last
- * writes until then. If the start fails, nothing keeps running, and the directory is unlocked.
- *
- * @example
- *   const listen = ['/ip4/0.0.0.0/tcp/9096']
- *   const node = await startReplica({ directory, listen, secret, mode: { kind: 'found' }, machine })
- *   const { outcome } = await node.replica.propose(command)
- *   await node.stop()
- *
- * @throws {InvalidRequestError} when an option is wrong, or the directory belongs to another node.
- * @throws {UpgradeRequiredError} when a newer release has used the directory. Nothing was changed.
- * @throws {LockedError} when another node uses the directory.
- * @throws {DamagedStateError} when the state is damaged, the log is compacted, and there is no other member.
- * @throws {CorruptError} when the database is damaged, and no other member can replace it.
- */
-export async function startReplica<Command, Outcome>(
-  options: StartOptions & { readonly machine: StateMachine<Command, Outcome> },
-): Promise<RunningNode<Replica<Command, Outcome>>> {
-  const { machine } = options
-  return await startNode(options, {
-    machine,
-    create: (components, init) => new Replica({ ...components, machine }, init),
-  })
-}
-
-/** As `startReplica`, for a subclass of `Replica`. */
-export async function startNode<Node extends StartableNode>(
+/** Opens the directory, listens, and starts the replica that the factory makes. See `startReplica`. */
+export async function startNode<Node extends AnyReplica>(
   options: StartOptions,
   factory: NodeFactory<Node>,
-): Promise<RunningNode<Node>> {
+): Promise<StartedNode<Node>> {
   return await retryAfterDamage(() => startParts(options, factory))
 }
 
-async function startParts<Node extends StartableNode>(
+async function startParts<Node extends AnyReplica>(
   options: StartOptions,
   factory: NodeFactory<Node>,
-): Promise<RunningNode<Node>> {
+): Promise<StartedNode<Node>> {
   const { directory, mode, name = '', site = '', logger = CONSOLE } = options
   const prepared = parsePreparedSecret(options.secret)
-  const join = mode.kind === 'join' ? parseJoin(mode.addresses, prepared.ticket, options) : null
+  const join = mode.kind === 'join' ? parseJoin(mode.addresses.map(String), prepared.ticket, options) : null
   const { electionTimeoutMs } = timingOf(options)
   const { machine } = factory
   const { version = 1 } = machine
@@ -226,5 +198,6 @@ async function openIdentity(
     return { peerId, libp2p: network.libp2p }
   }
   const privateKey = await openKey(environment)
-  return { peerId: peerIdOf(privateKey), privateKey, listen: network.listen, announce: network.announce ?? [] }
+  const { listen, announce = [] } = network
+  return { peerId: peerIdOf(privateKey), privateKey, listen: listen.map(String), announce: announce.map(String) }
 }

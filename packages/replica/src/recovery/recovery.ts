@@ -2,12 +2,12 @@
 import { type Member, type Membership, type PeerId, PREPARED_INVITATION, type StateWrite } from '@pinset/interface'
 import type { NodeId } from '@pinset/raft'
 
-import { EntryCodec } from './codec/entry-codec.ts'
-import { encodeMembershipEntry, membershipOrNone } from './codec/membership-codec.ts'
-import type { ReplicaStorage } from './ports.ts'
-import type { Rows, StateMachine } from './state-machine.ts'
-import { AppliedState } from './state/applied-state.ts'
-import { applyEntry } from './state/apply-entry.ts'
+import { EntryCodec } from '../codec/entry-codec.ts'
+import { encodeMembershipEntry, membershipOrNone } from '../codec/membership-codec.ts'
+import type { ReplicaStorage } from '../ports.ts'
+import type { Rows, StateMachine } from '../state-machine.ts'
+import { AppliedState } from '../state/applied-state.ts'
+import { applyEntry } from '../state/apply-entry.ts'
 
 const CHUNK_BYTES = 64 * 1024
 

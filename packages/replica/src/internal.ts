@@ -1,0 +1,35 @@
+/**
+ * The inner parts, for programs that connect storage and transport themselves. They may change in any release.
+ *
+ * @module `@pinset/replica/internal`
+ */
+export { encodeBackup, restoreBackup } from './recovery/backup.ts'
+export * as logField from './codec/fields.ts'
+export { LOG_LIMITS } from './codec/limits.ts'
+export {
+  decodeMembershipEntry,
+  encodeAdmissionRecord,
+  encodeMembershipEntry,
+  membershipOf,
+  toRaftMembership,
+} from './codec/membership-codec.ts'
+export { CONSENSUS_METHODS } from './codec/rpc-codec.ts'
+export { foundCluster } from './membership/next-membership.ts'
+export type * from './ports.ts'
+export { ClusterNode } from './library/cluster-node.ts'
+export { newestMembership, readWholeLog, recoverCluster } from './recovery/recovery.ts'
+export { Replica } from './replica.ts'
+export { DEFAULT_LIMITS } from './settings.ts'
+export type { JoinInit, ReplicaInit } from './settings.ts'
+export { SnapshotVerifier } from './snapshot/chunks.ts'
+export { type Founder, foundIfEmpty, isEmpty } from './start/found.ts'
+export { checkDirectoryVersion, lockForVersion, raiseDirectoryVersion } from './start/directory-version.ts'
+export { openDirectory, type OpenedDirectory } from './start/open-directory.ts'
+export { parsePreparedSecret, preparedInvitation, type PreparedSecret } from './start/prepared-secret.ts'
+export { toPeerId } from './start/inputs.ts'
+export { type StartedNode, startNode } from './start/start-node.ts'
+export { type Owned, stopAll } from './start/stop-all.ts'
+export { clusterIdOf, extendChain } from './state/digests.ts'
+export type { UnappliedCommands } from './unapplied.ts'
+export { delay } from './waiting.ts'
+export { retryAfterDamage } from './peers/first-state.ts'

@@ -1,0 +1,121 @@
+/** What a program sees of a running replica. The secret and the inner parts stay hidden. */
+import type {
+  AbortOptions,
+  ClusterStatus,
+  Emitter,
+  LeaderTask,
+  MemberSettingsChange,
+  MemberStatus,
+  RemoveOptions,
+  ReplicaEvents,
+  Written,
+} from '@pinset/interface'
+
+import type { AnyReplica } from '../replica.ts'
+import { type Address, type PeerIdInput, toPeerId } from '../start/inputs.ts'
+import type { StartedNode } from '../start/start-node.ts'
+
+/** The events of a node, by name. */
+export type NodeEvents = Omit<ReplicaEvents, 'membership:change' | 'settings:change'>
+
+/** A running node of a cluster, whatever its state machine. Call `stop()` before the process ends. */
+export class ClusterNode implements AsyncDisposable {
+  /** The libp2p peer id, such as `12D3Koo…`. */
+  readonly peerId: string
+  /** Where this node listens. Each address ends in `/p2p/<peerId>`. */
+  readonly addresses: readonly string[]
+  readonly events: Emitter<NodeEvents>
+  readonly #replica: AnyReplica
+  readonly #stop: () => Promise<void>
+
+  constructor({ replica, peerId, addresses, stop }: StartedNode<AnyReplica>) {
+    this.peerId = peerId
+    this.addresses = addresses
+    this.events = replica.events
+    this.#replica = replica
+    this.#stop = stop
+  }
+
+  /**
+   * Resolves when this node is a member, knows a leader, and has applied everything that was committed before the call.
+   * Only the signal limits the wait.
+   */
+  async ready(options?: AbortOptions): Promise<void> {
+    await this.#replica.ready(options)
+  }
+
+  /** The role, the log indexes and the quorum, as this node sees them. Reads only memory. */
+  status(): ClusterStatus {
+    return this.#replica.status()
+  }
+
+  /** The members in the log of this node, with their votes and their progress. */
+  members(): readonly MemberStatus[] {
+    return this.status().members
+  }
+
+  /** The peer id of the leader. Null: this node knows no leader, for example during an election. */
+  leader(): string | null {
+    return this.#replica.leader()
+  }
+
+  /**
+   * Adds the node that waits at this address. It starts as a learner, and gets a vote when it has caught up. It is safe
+   * to repeat the call.
+   *
+   * @throws {PeerUnreachableError} when no node responds at the address.
+   * @throws {InvalidRequestError} when the address is malformed, or a node with another peer id responds.
+   * @throws {RefusedError} when the node belongs to another cluster.
+   * @throws {NoLeaderError} when there was no leader in time. Nothing has changed.
+   * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
+   */
+  async addPeer(address: Address, options?: AbortOptions): Promise<Written & { readonly peerId: string }> {
+    return await this.#replica.addPeer(String(address), options)
+  }
+
+  /**
+   * Removes a member. Resolves when the change is committed.
+   *
+   * @throws {InvalidRequestError} when the peer id is malformed.
+   * @throws {NotFoundError} when the node is not a member.
+   * @throws {RefusedError} when the node is the last voter, or too few of the other voters work.
+   * @throws {NoLeaderError} when there was no leader in time. Nothing has changed.
+   * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
+   */
+  async rmPeer(peerId: PeerIdInput, options?: RemoveOptions): Promise<Written> {
+    return await this.#replica.rmPeer(toPeerId(peerId), options)
+  }
+
+  /**
+   * Changes whether a member votes. It loses its vote at once, and gets a vote when it has caught up.
+   *
+   * @throws the same errors as `rmPeer`.
+   */
+  async changeMember(peerId: PeerIdInput, change: MemberSettingsChange, options?: AbortOptions): Promise<Written> {
+    return await this.#replica.changeMember(toPeerId(peerId), change, options)
+  }
+
+  /**
+   * Lets another voter lead: the given one, or else the voter with the newest log. Call this on the leader.
+   *
+   * @returns the new leader, or null if it is not known yet.
+   * @throws {RefusedError} when that voter cannot lead now.
+   */
+  async transferLeadership(to?: PeerIdInput): Promise<string | null> {
+    return await this.#replica.transferLeadership(to === undefined ? null : toPeerId(to))
+  }
+
+  /** Runs a task whenever this node leads. Pass the task's signal to its writes, so that they end with the term. */
+  whileLeading(task: LeaderTask): void {
+    this.#replica.whileLeading(task)
+  }
+
+  /** Lets another node lead, stops all parts, and unlocks the directory. It is safe to repeat the call. */
+  async stop(): Promise<void> {
+    await this.#stop()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop()
+  }
+}

@@ -1,0 +1,84 @@
+import type { AbortOptions, Committed, ReadOptions } from '@pinset/interface'
+
+import type { FoundRows } from '../reads.ts'
+import { Replica } from '../replica.ts'
+import { type StartedNode, startNode, type StartOptions } from '../start/start-node.ts'
+import type { Key, StateMachine, Table } from '../state-machine.ts'
+import { ClusterNode } from './cluster-node.ts'
+
+/** The options of `startReplica`. */
+export type StartReplicaOptions<Command, Outcome> = StartOptions & { readonly machine: StateMachine<Command, Outcome> }
+
+/**
+ * Starts one node of a replicated state machine. Resolves when the node listens and can serve local reads.
+ * `ready()` also waits until it is a member and has a leader. After a crash, local reads can lack the last
+ * writes until then. If the start fails, nothing keeps running, and the directory is unlocked.
+ *
+ * @example
+ *   const listen = ['/ip4/0.0.0.0/tcp/9096']
+ *   const node = await startReplica({ directory, listen, secret, mode: { kind: 'found' }, machine })
+ *   const { outcome } = await node.propose(command)
+ *   await node.stop()
+ *
+ * @throws {InvalidRequestError} when an option is wrong, or the directory belongs to another node.
+ * @throws {UpgradeRequiredError} when a newer release has used the directory. Nothing was changed.
+ * @throws {LockedError} when another node uses the directory.
+ * @throws {DamagedStateError} when the state is damaged, the log is compacted, and there is no other member.
+ * @throws {CorruptError} when the database is damaged, and no other member can replace it.
+ */
+export async function startReplica<Command, Outcome>(
+  options: StartReplicaOptions<Command, Outcome>,
+): Promise<ReplicaNode<Command, Outcome>> {
+  const { machine } = options
+  const started = await startNode(options, {
+    machine,
+    create: (components, init) => new Replica({ ...components, machine }, init),
+  })
+  return new ReplicaNode(started)
+}
+
+/** A running node of a replicated state machine. Every node takes commands, and forwards them to the leader. */
+export class ReplicaNode<Command, Outcome> extends ClusterNode {
+  readonly #replica: Replica<Command, Outcome>
+
+  constructor(started: StartedNode<Replica<Command, Outcome>>) {
+    super(started)
+    this.#replica = started.replica
+  }
+
+  /**
+   * Has the leader append a command to the log. Resolves with the outcome when the command is applied on this node. If
+   * the leader changes, the replica sends the command again; it is applied at most once.
+   *
+   * @param command - must not change afterwards.
+   * @param options.signal - ends the waiting, not the command, which may still be committed.
+   * @throws {NoLeaderError} when there was no leader in time. Nothing was proposed.
+   * @throws {OverloadedError} when too many commands wait. Nothing was proposed.
+   * @throws {InvalidRequestError} when the command cannot be encoded or decoded. Nothing was proposed.
+   * @throws {RefusedError} when `prepare` has refused the command, a member is too old for it, or this node was
+   *   removed. Nothing was proposed.
+   * @throws {CommitOutcomeUnknownError} when the command was proposed, but its outcome is unknown.
+   */
+  async propose(command: Command, options?: AbortOptions): Promise<Committed<Outcome>> {
+    return await this.#replica.propose(command, options)
+  }
+
+  /**
+   * Reads some rows at one revision, as new as the options require.
+   *
+   * @throws {RevisionTimeoutError} when this node did not reach `minRevision` in time.
+   * @throws {NoLeaderError} when the read is `linearizable`, and no leader has confirmed it in time.
+   * @throws {DivergedError} when the read is `linearizable`, and this node knows that its state differs.
+   */
+  async get<Value>(table: Table<Value>, keys: readonly Key[], options?: ReadOptions): Promise<FoundRows<Value>> {
+    return await this.#replica.get(table, keys, options)
+  }
+
+  /**
+   * The applied rows of a table with `inMemory`, by key. Works without a quorum. The map never changes; a change of a
+   * row makes a new map.
+   */
+  all<Value>(table: Table<Value>): ReadonlyMap<string, Value> {
+    return this.#replica.all(table)
+  }
+}
