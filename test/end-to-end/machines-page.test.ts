@@ -85,7 +85,7 @@ describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the we
 
   it('invites a machine with a command that joins a peer, using only the keyboard', async () => {
     await link('Machines').press('Enter')
-    expect(await page.getByRole('img').count(), 'one machine has no links').toBe(0)
+    expect(await page.getByRole('img').count(), 'one machine has no connections').toBe(0)
     await button('Invite a machine').press('Enter')
     await page.locator('input:focus').fill('peer-1')
     await page.keyboard.press('Enter')
@@ -101,7 +101,7 @@ describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the we
     await heading('peer-2 has joined').waitFor()
     await page.keyboard.press('Escape')
     await expect.poll(() => page.locator(':focus').innerText(), WAIT).toContain('Invite a machine')
-    await page.getByText('All links are direct').waitFor()
+    await page.getByText('All connections are direct').waitFor()
     await page.getByRole('list', { name: 'Open invitations' }).waitFor({ state: 'detached' })
   })
 
@@ -176,7 +176,7 @@ describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the we
     expect(await page.evaluate('JSON.stringify(sessionStorage)')).not.toContain('als 3')
   })
 
-  it('shows a failed machine first, with its missing links, until it is back', async () => {
+  it('shows a failed machine first, with its missing connections, until it is back', async () => {
     const last = await cluster.add()
     await cluster.allVoters(3)
     await link('Machines').click()
@@ -185,7 +185,7 @@ describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the we
     const failed = /^peer-3\s+No answer.*pinset peers rm --help/su
     await expect.poll(() => machines().first().innerText(), WAIT).toMatch(failed)
     await expect.poll(() => page.locator('.graph .edge-down').count(), WAIT).toBe(2)
-    await page.getByText('The link between peer-1 and peer-3 is down').waitFor()
+    await page.getByText('The connection between peer-1 and peer-3 is down').waitFor()
     await page.setViewportSize({ width: 360, height: 640 })
     for (const colorScheme of ['light', 'dark'] as const) {
       await page.emulateMedia({ colorScheme })

@@ -11,7 +11,7 @@ import { nft } from './namespaces.ts'
 const PREFIX = Buffer.from('/pinset/tunnel/1').toString('hex')
 const REFUSE_TUNNELS = `iifname eth0 tcp dport 9096 @ih,0,128 0x${PREFIX} reject with tcp reset`
 
-describe.skipIf(!canMakeMachines())('two servers whose firewalls pass the link, but no tunnel', () => {
+describe.skipIf(!canMakeMachines())('two servers whose firewalls pass the connection, but no tunnel', () => {
   it('name each other and the port, and copy a file when the port is open', async () => {
     await using cluster = new Layout()
     const [oak, elm] = [cluster.addMachine('oak'), cluster.addMachine('elm')]

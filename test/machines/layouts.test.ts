@@ -75,7 +75,7 @@ describe.skipIf(!canMakeMachines())('content reaches every peer', () => {
     await server.stop()
     await layout.start(server)
     await layout.lead(office)
-    const file = await until('the homes have their link again', () =>
+    const file = await until('the homes have their connection again', () =>
       layout.addFile(nas, '--replication', '2', '--allocations', 'nas,office'),
     )
     await layout.copied(file, [office])

@@ -193,7 +193,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
     file: `${replica}/membership/voters.ts`,
     find: ' || automatic.some(isDead)',
     replace: ' || automatic.some(isSilent)',
-    harm: 'Each restart, and each short break of a link, changes the voters.',
+    harm: 'Each restart, and each short break of a connection, changes the voters.',
   },
   {
     id: 'c-voters-healthy-voter-is-demoted',

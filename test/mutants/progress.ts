@@ -17,11 +17,11 @@ export const progressMutants: readonly Mutant[] = [
     test: health,
   },
   {
-    id: 'progress-leader-keeps-its-slow-links',
+    id: 'progress-leader-keeps-its-slow-connections',
     file: `${raft}/election.ts`,
-    find: ' || hasSlowLinks(core, leader)',
+    find: ' || hasSlowConnections(core, leader)',
     replace: '',
-    harm: 'All writes time out while the links of the leader carry less than the load.',
+    harm: 'All writes time out while the connections of the leader carry less than the load.',
     test: health,
   },
   {

@@ -1,5 +1,5 @@
 /**
- * Mutants that give a stranger a link on the libp2p node of a program, where only the proof of the secret keeps
+ * Mutants that give a stranger a connection on the libp2p node of a program, where only the proof of the secret keeps
  * strangers out.
  */
 import type { Mutant } from './mutant.ts'
@@ -14,7 +14,7 @@ export const transportMutants: readonly Mutant[] = [
     file,
     find: "this.#secrets.find((each) => includes(request, prove(each, 'request', peer, this.localPeer)))",
     replace: 'this.#secrets.find(() => request.length > 0)',
-    harm: 'A stranger who dials a member gets a link.',
+    harm: 'A stranger who dials a member gets a connection.',
     test: replayedProof,
   },
   {
@@ -22,7 +22,7 @@ export const transportMutants: readonly Mutant[] = [
     file,
     find: "!this.#secrets.some((secret) => includes(response, prove(secret, 'response', peer, this.localPeer)))",
     replace: 'response.length === 0',
-    harm: 'A stranger whom a member dials gets a link.',
+    harm: 'A stranger whom a member dials gets a connection.',
     test: replayedProof,
   },
   {
@@ -30,7 +30,7 @@ export const transportMutants: readonly Mutant[] = [
     file,
     find: '${step} ${from} ${to}',
     replace: '${step}',
-    harm: 'A stranger gets a link with the proof that a member has sent to it.',
+    harm: 'A stranger gets a connection with the proof that a member has sent to it.',
     test: replayedProof,
   },
 ]

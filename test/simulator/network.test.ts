@@ -37,7 +37,7 @@ describe('Network', () => {
 
   const numbers = Array.from({ length: 50 }, (_, i) => i + 1)
 
-  it('keeps the order of a link', () => {
+  it('keeps the order of a connection', () => {
     const { network, arrived, run } = build({})
     numbers.forEach((term) => network.send(message(term)))
     run()

@@ -1,8 +1,8 @@
 /**
  * The simulated network between nodes: delay, loss, duplication, reordering, clogs, partitions, resets.
  *
- * A link keeps the order of its messages, unless the seed asks for reordering. A reset loses all messages that are on
- * their way.
+ * A connection keeps the order of its messages, unless the seed asks for reordering. A reset loses all messages that
+ * are on their way.
  */
 import type { NodeId, UnreachableCause } from '@pinset/raft'
 
@@ -26,12 +26,12 @@ export type PartitionMode = 'none' | 'uniform-size' | 'uniform-assignment' | 'is
 export interface Cargo {
   readonly from: NodeId
   readonly to: NodeId
-  /** The size of its data, for slow links. */
+  /** The size of its data, for slow connections. */
   readonly bytes?: number
 }
 
-/** How one direction of a link differs from the rest of the network. */
-export interface LinkShape {
+/** How one direction of a connection differs from the rest of the network. */
+export interface ConnectionShape {
   readonly isCut?: boolean
   readonly options?: NetworkOptions
   /** In µs. */
@@ -54,17 +54,17 @@ export interface NetworkHost<Carried extends Cargo> {
   busyFor?(node: NodeId): number
 }
 
-interface Link {
-  /** Of its own, so that what one link draws does not shift the others. */
+interface Connection {
+  /** Of its own, so that what one connection draws does not shift the others. */
   readonly random: Random
   resets: number
   blocked: boolean
   clearAt: number
   lastAt: number
-  shapes?: readonly LinkShape[]
+  shapes?: readonly ConnectionShape[]
   /** All `shapes` together. */
-  shape?: LinkShape
-  /** When a slow link has sent all that waits. */
+  shape?: ConnectionShape
+  /** When a slow connection has sent all that waits. */
   sentAt?: number
 }
 
@@ -72,7 +72,7 @@ export class Network<Carried extends Cargo> {
   readonly #host: NetworkHost<Carried>
   readonly #random: Random
   readonly #nodes: readonly NodeId[]
-  readonly #links = new Map<NodeId, Map<NodeId, Link>>()
+  readonly #connections = new Map<NodeId, Map<NodeId, Connection>>()
   #options: NetworkOptions
   #lastArrival = 0
 
@@ -82,7 +82,7 @@ export class Network<Carried extends Cargo> {
     this.#nodes = nodes
     this.#options = options
     for (const from of nodes) {
-      this.#links.set(
+      this.#connections.set(
         from,
         new Map(nodes.map((to) => [to, { random: random.fork(), resets: 0, blocked: false, clearAt: 0, lastAt: 0 }])),
       )
@@ -90,17 +90,17 @@ export class Network<Carried extends Cargo> {
   }
 
   send(message: Carried): void {
-    const link = this.#link(message.from, message.to)
-    const { loss, duplicate } = this.#optionsOf(link)
-    if (isBlocked(link) || link.random.chance(loss)) {
-      this.#host.count(isBlocked(link) ? 'message blocked' : 'message lost')
-      this.#lost(link, message)
+    const connection = this.#connection(message.from, message.to)
+    const { loss, duplicate } = this.#optionsOf(connection)
+    if (isBlocked(connection) || connection.random.chance(loss)) {
+      this.#host.count(isBlocked(connection) ? 'message blocked' : 'message lost')
+      this.#lost(connection, message)
       return
     }
-    this.#carry(link, message)
-    if (link.random.chance(duplicate)) {
+    this.#carry(connection, message)
+    if (connection.random.chance(duplicate)) {
       this.#host.count('message duplicated')
-      this.#carry(link, message)
+      this.#carry(connection, message)
     }
   }
 
@@ -110,7 +110,7 @@ export class Network<Carried extends Cargo> {
   }
 
   isOpen(a: NodeId, b: NodeId): boolean {
-    return !isBlocked(this.#link(a, b)) && !isBlocked(this.#link(b, a))
+    return !isBlocked(this.#connection(a, b)) && !isBlocked(this.#connection(b, a))
   }
 
   /**
@@ -123,49 +123,49 @@ export class Network<Carried extends Cargo> {
     for (const from of this.#nodes) {
       for (const to of this.#nodes) {
         const apart = sides.get(from) !== sides.get(to)
-        this.#link(from, to).blocked = apart && (symmetric || sides.get(from) === true)
+        this.#connection(from, to).blocked = apart && (symmetric || sides.get(from) === true)
       }
     }
     const on = (side: boolean): string => this.#nodes.filter((node) => sides.get(node) === side).join(' ')
     return `[${on(true)}] ${symmetric ? '|' : '↛'} [${on(false)}]`
   }
 
-  /** Adds a shape to those that the link has. Returns a function that takes it away. */
-  shape(from: NodeId, to: NodeId, shape: LinkShape): () => void {
-    const link = this.#link(from, to)
-    const use = (shapes: readonly LinkShape[]): void => {
-      link.shapes = shapes
-      link.shape = Object.assign({}, ...shapes) as LinkShape
+  /** Adds a shape to those that the connection has. Returns a function that takes it away. */
+  shape(from: NodeId, to: NodeId, shape: ConnectionShape): () => void {
+    const connection = this.#connection(from, to)
+    const use = (shapes: readonly ConnectionShape[]): void => {
+      connection.shapes = shapes
+      connection.shape = Object.assign({}, ...shapes) as ConnectionShape
     }
 
     const own = { ...shape }
-    use([...(link.shapes ?? []), own])
-    return () => use(link.shapes?.filter((each) => each !== own) ?? [])
+    use([...(connection.shapes ?? []), own])
+    return () => use(connection.shapes?.filter((each) => each !== own) ?? [])
   }
 
   /** End a partition. */
   open(): void {
-    for (const links of this.#links.values()) {
-      for (const link of links.values()) {
-        link.blocked = false
+    for (const connections of this.#connections.values()) {
+      for (const connection of connections.values()) {
+        connection.blocked = false
       }
     }
   }
 
-  /** @returns which link. */
+  /** @returns which connection. */
   clog(duration: number, random: Random): string {
-    const { link, name } = this.#anyLink(random)
-    link.clearAt = Math.max(link.clearAt, this.#host.now + duration)
+    const { connection, name } = this.#anyConnection(random)
+    connection.clearAt = Math.max(connection.clearAt, this.#host.now + duration)
     return name
   }
 
-  /** @returns which link. */
+  /** @returns which connection. */
   reset(random: Random): string {
-    const { from, to, link, name } = this.#anyLink(random)
-    link.resets++
+    const { from, to, connection, name } = this.#anyConnection(random)
+    connection.resets++
     this.#host.reportUnreachable(from, to, 'closed')
     if (random.chance(0.5)) {
-      this.#link(to, from).resets++
+      this.#connection(to, from).resets++
       this.#host.reportUnreachable(to, from, 'closed')
     }
     return name
@@ -177,8 +177,8 @@ export class Network<Carried extends Cargo> {
       [a, b],
       [b, a],
     ] as const) {
-      this.#link(from, to).blocked = true
-      this.#link(from, to).resets++
+      this.#connection(from, to).blocked = true
+      this.#connection(from, to).resets++
       this.#host.reportUnreachable(from, to, 'closed')
     }
   }
@@ -189,11 +189,11 @@ export class Network<Carried extends Cargo> {
   closeAll(node: NodeId): void {
     const { now } = this.#host
     for (const other of this.#nodes) {
-      const link = this.#link(node, other)
-      if (!isBlocked(link)) {
-        link.lastAt = Math.max(now + this.delay(link.random), link.clearAt, link.lastAt)
-        this.#lastArrival = Math.max(this.#lastArrival, link.lastAt)
-        this.#host.schedule(link.lastAt - now, () => this.#host.reportUnreachable(other, node, 'closed'))
+      const connection = this.#connection(node, other)
+      if (!isBlocked(connection)) {
+        connection.lastAt = Math.max(now + this.delay(connection.random), connection.clearAt, connection.lastAt)
+        this.#lastArrival = Math.max(this.#lastArrival, connection.lastAt)
+        this.#host.schedule(connection.lastAt - now, () => this.#host.reportUnreachable(other, node, 'closed'))
       }
     }
   }
@@ -201,8 +201,8 @@ export class Network<Carried extends Cargo> {
   /** Lose all that is on its way from or to this node. */
   resetNode(node: NodeId): void {
     for (const other of this.#nodes) {
-      this.#link(node, other).resets++
-      this.#link(other, node).resets++
+      this.#connection(node, other).resets++
+      this.#connection(other, node).resets++
     }
   }
 
@@ -214,32 +214,32 @@ export class Network<Carried extends Cargo> {
   heal(): number {
     this.#options = { delayMin: 500, delayMean: 500, loss: 0, lossReported: 0, duplicate: 0, reorder: 0 }
     this.open()
-    for (const links of this.#links.values()) {
-      for (const link of links.values()) {
-        link.clearAt = 0
+    for (const connections of this.#connections.values()) {
+      for (const connection of connections.values()) {
+        connection.clearAt = 0
       }
     }
     return this.#lastArrival
   }
 
-  #carry(link: Link, message: Carried): void {
+  #carry(connection: Connection, message: Carried): void {
     const { now } = this.#host
-    const { delayMin, delayMean, reorder } = this.#optionsOf(link)
-    const delay = delayMin + link.random.exponential(delayMean) + (link.shape?.latency ?? 0)
-    let at = Math.max(this.#transmit(link, message) + delay, link.clearAt)
-    if (link.random.chance(reorder)) {
+    const { delayMin, delayMean, reorder } = this.#optionsOf(connection)
+    const delay = delayMin + connection.random.exponential(delayMean) + (connection.shape?.latency ?? 0)
+    let at = Math.max(this.#transmit(connection, message) + delay, connection.clearAt)
+    if (connection.random.chance(reorder)) {
       // Some come so late that terms have passed: what they say was true of another log.
-      const lateness = link.random.chance(0.1) ? 60 : 3
-      at += link.random.exponential(lateness * (delayMean + 1000))
+      const lateness = connection.random.chance(0.1) ? 60 : 3
+      at += connection.random.exponential(lateness * (delayMean + 1000))
       this.#host.count('message reordered')
     } else {
-      at = Math.max(at, link.lastAt)
-      link.lastAt = at
+      at = Math.max(at, connection.lastAt)
+      connection.lastAt = at
     }
     this.#lastArrival = Math.max(this.#lastArrival, at)
-    const { resets } = link
+    const { resets } = connection
     this.#host.schedule(at - now, () => {
-      if (isBlocked(link) || link.resets !== resets) {
+      if (isBlocked(connection) || connection.resets !== resets) {
         this.#host.count('message cut off')
         this.#host.lost?.(message)
         return
@@ -249,23 +249,24 @@ export class Network<Carried extends Cargo> {
   }
 
   /** @returns when the last byte has left the sender. */
-  #transmit(link: Link, { from, bytes = 0 }: Carried): number {
+  #transmit(connection: Connection, { from, bytes = 0 }: Carried): number {
     const readyAt = this.#host.now + (this.#host.busyFor?.(from) ?? 0)
-    const bytesPerSecond = link.shape?.bytesPerSecond
+    const bytesPerSecond = connection.shape?.bytesPerSecond
     if (bytesPerSecond === undefined) return readyAt
 
-    link.sentAt = Math.max(readyAt, link.sentAt ?? 0) + Math.ceil(((headerBytes + bytes) * second) / bytesPerSecond)
-    return link.sentAt
+    connection.sentAt =
+      Math.max(readyAt, connection.sentAt ?? 0) + Math.ceil(((headerBytes + bytes) * second) / bytesPerSecond)
+    return connection.sentAt
   }
 
-  #optionsOf(link: Link): NetworkOptions {
-    return link.shape?.options ?? this.#options
+  #optionsOf(connection: Connection): NetworkOptions {
+    return connection.shape?.options ?? this.#options
   }
 
-  #lost(link: Link, message: Carried): void {
-    const { random } = link
+  #lost(connection: Connection, message: Carried): void {
+    const { random } = connection
     this.#host.lost?.(message)
-    if (random.chance(this.#optionsOf(link).lossReported)) {
+    if (random.chance(this.#optionsOf(connection).lossReported)) {
       this.#host.schedule(this.delay(random), () => this.#host.reportUnreachable(message.from, message.to, 'dropped'))
     }
   }
@@ -284,17 +285,17 @@ export class Network<Carried extends Cargo> {
     return new Map(nodes.map((node, at) => [node, sideOf[mode](at, node)]))
   }
 
-  #anyLink(random: Random): { from: NodeId; to: NodeId; link: Link; name: string } {
+  #anyConnection(random: Random): { from: NodeId; to: NodeId; connection: Connection; name: string } {
     const from = random.pick(this.#nodes)
     const to = random.pick(this.#nodes)
-    return { from, to, link: this.#link(from, to), name: `${from} → ${to}` }
+    return { from, to, connection: this.#connection(from, to), name: `${from} → ${to}` }
   }
 
-  #link(from: NodeId, to: NodeId): Link {
-    return this.#links.get(from)?.get(to) as Link
+  #connection(from: NodeId, to: NodeId): Connection {
+    return this.#connections.get(from)?.get(to) as Connection
   }
 }
 
-function isBlocked({ blocked, shape }: Link): boolean {
+function isBlocked({ blocked, shape }: Connection): boolean {
   return blocked || shape?.isCut === true
 }

@@ -38,7 +38,7 @@ export interface Run {
   readonly coverage: Coverage
   /** The faults and operations that have happened, in order. */
   readonly occurrences: readonly Occurrence[]
-  /** The kinds of disturbance in this seed (message loss, slow links, …). `without` can switch them off. */
+  /** The kinds of disturbance in this seed (message loss, slow connections, …). `without` can switch them off. */
   readonly noise: readonly string[]
   /** All kinds of events and disturbances in this world. `without` accepts these names. */
   readonly kinds: readonly string[]

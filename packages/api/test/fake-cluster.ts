@@ -18,7 +18,7 @@ import {
   type PeerId,
   type PeerIdentity,
   type PeerInfo,
-  type PeerLinks,
+  type PeerConnections,
   type PeerVerification,
   type PinCounts,
   type PinsetAgreement,
@@ -99,8 +99,8 @@ export class FakeCluster extends FakePinset implements Cluster {
     }
   }
 
-  async links(): Promise<readonly PeerLinks[]> {
-    await this.enter('links', {})
+  async connections(): Promise<readonly PeerConnections[]> {
+    await this.enter('connections', {})
     return this.peerIds.map((peerId, at) => {
       const others = this.peerIds.filter((other) => other !== peerId)
       return { peerId, name: `p${at}`, ipfsId: peerId, members: others, ipfsNodes: others }

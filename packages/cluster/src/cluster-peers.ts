@@ -32,11 +32,13 @@ export function clusterPeers(components: ClusterComponents, init: ClusterInit): 
       const responses = members().map((member) => ask(components, member, options))
       for (const response of responses) yield await response
     },
-    async links(options) {
-      const responses = await Promise.all(members().map((each) => reports.ask(each, { ...options, withLinks: true })))
+    async connections(options) {
+      const responses = await Promise.all(
+        members().map((each) => reports.ask(each, { ...options, withConnections: true })),
+      )
       return responses.map(({ peerId, peerName: name, response }) => {
-        const { ipfs, linkedMembers = [], ipfsNeighbours = [] } = response ?? {}
-        return { peerId, name, ipfsId: ipfs?.id ?? '', members: linkedMembers, ipfsNodes: ipfsNeighbours }
+        const { ipfs, connectedMembers = [], ipfsNeighbours = [] } = response ?? {}
+        return { peerId, name, ipfsId: ipfs?.id ?? '', members: connectedMembers, ipfsNodes: ipfsNeighbours }
       })
     },
     async identify(address, options) {

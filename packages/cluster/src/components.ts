@@ -49,7 +49,7 @@ export interface ClusterComponents {
   readonly freeLogBytes: () => Promise<number>
   readonly rpc: Rpc
   readonly logger: Logger
-  readonly dialer: Dialer & Pick<Transport, 'linkReports' | 'dialProblem' | 'traffic'>
+  readonly dialer: Dialer & Pick<Transport, 'connectionReports' | 'dialProblem' | 'traffic'>
 }
 
 export interface ClusterInit {

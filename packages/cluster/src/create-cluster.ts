@@ -21,7 +21,7 @@ import {
   findStuckMembers,
   type Problem,
 } from './monitor/alerts.ts'
-import { withLinks } from './monitor/links.ts'
+import { withConnections } from './monitor/connections.ts'
 import { clusterVisibility } from './privacy/content-visibility.ts'
 import { ListBuilder } from './public-list/list-builder.ts'
 import { clusterPublications } from './publications/cluster-publications.ts'
@@ -96,7 +96,7 @@ export function createCluster(
       const routing = findRoutingProblems([{ ...init, routingError: watch.routingError }, ...otherReports()])
       const ipfsProblems = [...findProblems(), ...routing].map(({ peerId, message }) => ({ peerId, message }))
       return {
-        ...withLinks(consensus.status(), dialer),
+        ...withConnections(consensus.status(), dialer),
         ...(consensus.follows().size > 0 && { follows: follows.list() }),
         ...(consensus.publications().size > 0 && { publications: publications.list() }),
         ...(backups.status && { backup: backups.status }),

@@ -39,9 +39,9 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
   const { allocator, consensus, ipfs, publicContent, reports, rpc, tracker } = components
   return [
     ...handleAdoption(components),
-    rpc.handle(INFO, async ({ withLinks, askBack }, { from, signal }) => {
+    rpc.handle(INFO, async ({ withConnections, askBack }, { from, signal }) => {
       if (askBack) await reports.ask({ peerId: from, name: '' }, { timeoutMs: ASK_BACK_MS, signal })
-      return await describePeer(components, init, { withLinks, signal })
+      return await describePeer(components, init, { withConnections, signal })
     }),
     rpc.handle(STATUS, (cids, { signal }) => statusesOf(components, cids, null, signal)),
     rpc.handle(CHECK, (items, { signal }) => {
@@ -71,14 +71,14 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
 export async function describePeer(
   components: ClusterComponents,
   { peerId, name, tags, version, gateway }: ClusterInit,
-  { withLinks = false, signal }: AbortOptions & { readonly withLinks?: boolean } = {},
+  { withConnections = false, signal }: AbortOptions & { readonly withConnections?: boolean } = {},
 ): Promise<PeerResponse> {
   const { consensus, dialer, ipfsConnections, tracker, watch } = components
   const { identity: ipfs, error: ipfsError } = await watch.health()
   const logFreeBytes = await components.freeLogBytes().catch(() => null)
-  const ipfsNeighbours = withLinks && ipfs !== null ? await components.ipfs.neighbours({ signal }) : []
+  const ipfsNeighbours = withConnections && ipfs !== null ? await components.ipfs.neighbours({ signal }) : []
   const { appliedIndex, members } = consensus.status()
-  const linked = withLinks ? members.filter((member) => member.reachable && member.peerId !== peerId) : []
+  const connected = withConnections ? members.filter((member) => member.reachable && member.peerId !== peerId) : []
   const revision = tracker.isBehind ? 0 : appliedIndex
   const { here: pins } = await countPins({ consensus, tracker }, peerId, { signal })
   const mayBeAway = members.some((member) => member.peerId === peerId && member.mayBeAway)
@@ -102,7 +102,7 @@ export async function describePeer(
     queuedBytes: tracker.queuedBytes,
     revision,
     logFreeBytes,
-    linkedMembers: linked.map((member) => member.peerId),
+    connectedMembers: connected.map((member) => member.peerId),
     ipfsNeighbours,
     hasOtherPins,
     lackingPins: hasOtherPins ? lacking : [],

@@ -69,7 +69,7 @@ describe('followSiblings', () => {
       consensus,
       rpc,
       ipfs,
-      links: {
+      connections: {
         route: (peer: PeerId) => (absent.has(peer) ? null : ({ kind: 'relayed', relay: a.peerId } as const)),
         onRouteChange: (listener: typeof onRouteChange) => void listeners.route.push(listener),
       },
@@ -118,7 +118,7 @@ describe('followSiblings', () => {
     )
   })
 
-  it('an absent member causes no further requests, and is asked at once when it has a link', async () => {
+  it('an absent member causes no further requests, and is asked at once when it has a connection', async () => {
     absent.add(c.peerId)
     rpc.respond(c.peerId, INFO, () => Promise.reject(new Error('peer-c is off')))
     start()

@@ -101,7 +101,7 @@ export const CONFIG = z.strictObject({
     }),
     mdns: setting(FLAG, {
       about:
-        'Search the local network with multicast DNS while a member has no direct link. So peers find each other after all their addresses have changed.',
+        'Search the local network with multicast DNS while a member has no direct connection. So peers find each other after all their addresses have changed.',
       default: true,
       example: 'false',
     }),

@@ -1,30 +1,30 @@
-import type { ClusterStatus, MemberLink, MemberStatus, PeerId, PeerInfo } from '@pinset/interface'
+import type { ClusterStatus, MemberConnection, MemberStatus, PeerId, PeerInfo } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { conditionsOf } from '../src/page/machines/conditions.ts'
-import { edgesOf, linkProblems } from '../src/page/machines/link-graph.ts'
+import { edgesOf, connectionProblems } from '../src/page/machines/connection-graph.ts'
 
 const OFF = { reachable: false }
 const AWAY = { reachable: false, mayBeAway: true, suffrage: 'learner', wanted: 'learner' } as const
 
 /**
- * The links of a machine that is off are down.
+ * The connections of a machine that is off are down.
  *
- * @param states - other links, such as `{ 'a b': 'relayed' }`.
+ * @param states - other connections, such as `{ 'a b': 'relayed' }`.
  */
 function statusOf(
   machines: Readonly<Record<string, Partial<MemberStatus>>>,
-  states: Readonly<Record<string, MemberLink['state']>> = {},
+  states: Readonly<Record<string, MemberConnection['state']>> = {},
 ): ClusterStatus {
   const plain = { reachable: true, suffrage: 'voter', wanted: 'voter', respondedAtMs: null, allocatedPins: 0 }
   const members = Object.entries(machines).map(([name, more]) => ({ ...plain, peerId: name, name, ...more }))
-  const links = members.flatMap((one, at) =>
+  const connections = members.flatMap((one, at) =>
     members.slice(at + 1).map((other) => ({
       peerIds: [one.name, other.name],
       state: states[`${one.name} ${other.name}`] ?? (one.reachable && other.reachable ? 'direct' : 'down'),
     })),
   )
-  return { members, links, commitIndex: 0, quorum: { size: 2, reachable: 2 } } as unknown as ClusterStatus
+  return { members, connections, commitIndex: 0, quorum: { size: 2, reachable: 2 } } as unknown as ClusterStatus
 }
 
 function problemEdges(status: ClusterStatus): string[] {
@@ -62,21 +62,24 @@ describe('conditionsOf', () => {
   })
 })
 
-describe('the links of the picture', () => {
+describe('the connections of the picture', () => {
   const many = Object.fromEntries(Array.from({ length: 18 }, (_, at) => [`m${at}`, {}]))
 
-  it('include the missing links of a failed machine only in a small cluster', () => {
+  it('include the missing connections of a failed machine only in a small cluster', () => {
     expect(problemEdges(statusOf({ a: {}, b: {}, c: OFF, laptop: AWAY }))).toEqual(['a c down', 'b c down'])
     expect(problemEdges(statusOf({ ...many, c: OFF }))).toEqual([])
   })
 
-  it('include the missing links of a machine that another machine still reaches', () => {
+  it('include the missing connections of a machine that another machine still reaches', () => {
     expect(problemEdges(statusOf({ ...many, c: OFF }, { 'm1 c': 'direct' }))).toContain('m0 c down')
   })
 
   it('count as problems if they are down between running machines', () => {
     const status = statusOf({ a: {}, b: {}, c: {}, d: OFF }, { 'a b': 'down', 'a c': 'relayed' })
     const ipfsDisconnections = [{ peerIds: ['b', 'c'] as PeerId[], message: '' }]
-    expect(linkProblems({ ...status, ipfsDisconnections })).toEqual(['1 link is missing', '1 IPFS link is down'])
+    expect(connectionProblems({ ...status, ipfsDisconnections })).toEqual([
+      '1 connection is missing',
+      '1 IPFS connection is down',
+    ])
   })
 })

@@ -95,8 +95,8 @@ describe('the sentence at the top', () => {
   })
 
   it('names a relay on which the other machines depend', () => {
-    const links = [{ peerIds: ['attic', 'office'], state: 'relayed', relay: 'nas' }]
-    const more = { links, quorum: { size: 2, reachable: 3, tolerates: 0 } } as unknown as ClusterStatus
+    const connections = [{ peerIds: ['attic', 'office'], state: 'relayed', relay: 'nas' }]
+    const more = { connections, quorum: { size: 2, reachable: 3, tolerates: 0 } } as unknown as ClusterStatus
     const [, , detail] = said({ nas: {}, attic: {}, office: {} }, {}, more)
     expect(detail).toContain('some machines reach each other only through nas, and adding can stop without it')
     const empty = { pins: {} }
@@ -200,7 +200,7 @@ describe('the sentence at the top', () => {
       'problem',
       'Nothing can be added or removed now',
       'Only 1 of 3 machines answers, and 2 are needed. Start attic or office again. You can still open what this machine has. ' +
-        'A machine that runs may be cut off, for example without its relay: `pinset cluster status` shows the links. ' +
+        'A machine that runs may be cut off, for example without its relay: `pinset cluster status` shows the connections. ' +
         'If the others are lost for good, see `pinset cluster recover --help`.',
     ])
   })

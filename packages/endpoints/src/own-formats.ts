@@ -97,7 +97,7 @@ const MEMBER = z.object({
 })
 const MEMBERS = z.array(format(MEMBER, 'Member').schema)
 
-const MEMBER_LINK = z.object({
+const MEMBER_CONNECTION = z.object({
   peerIds: z.tuple([peerId, peerId]),
   state: z.enum(['direct', 'relayed', 'down']),
   relay: optional(peerId),
@@ -148,7 +148,7 @@ export const CLUSTER_STATUS: Json<ClusterStatus> = message('ClusterStatus', {
   pending: z.boolean(),
   members: MEMBERS,
   quorum: z.object({ size: integer, reachable: integer, tolerates: integer }),
-  links: optional(z.array(MEMBER_LINK)),
+  connections: optional(z.array(MEMBER_CONNECTION)),
   replication: REPLICATION.schema,
   visibility: z.optional(z.enum(['private', 'public'])),
   secretIsChanging: z.boolean(),

@@ -84,7 +84,7 @@ const WAITS_TO_BE_ADDED =
   'If you have started this peer with --peers before, give this option at every start'
 
 /** The parts up to consensus. The transport is here once for each port that it implements. */
-interface Ground extends Record<'rpc' | 'dialer' | 'links', Transport> {
+interface Ground extends Record<'rpc' | 'dialer' | 'connections', Transport> {
   readonly consensus: PinsetConsensus
   readonly reports: MemberReports
   readonly allocator: Allocator
@@ -128,7 +128,7 @@ export async function createPeer(
     rpc: transport,
     dialer: transport,
     signer: transport.signer,
-    links: transport,
+    connections: transport,
   }
   const consensus = new PinsetConsensus(
     {

@@ -68,7 +68,10 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
   )
   const secret = { renew: () => Promise.reject(new Error('not asked')), save: async () => {} }
   const users = new ClusterUsers(consensus, createToken(), { lastIndex: 0, pins: () => [], mayChange: () => false })
-  const dialer = { listenAddresses: () => [], linkReports: () => new Map() } as unknown as ClusterComponents['dialer']
+  const dialer = {
+    listenAddresses: () => [],
+    connectionReports: () => new Map(),
+  } as unknown as ClusterComponents['dialer']
   const init = { peerId: SELF, name: 'first', tags: {}, version: '1', newcomerWaitMs }
   return {
     peer: createCluster(

@@ -126,8 +126,8 @@ describe('metricsText()', () => {
     const allocator = { unplacedCopies: 0 }
     const components = {
       consensus,
-      links: {
-        linkReports: () => new Map([[SELF, [{ peerId: memberOf('bob').peerId, relay: null }]]]),
+      connections: {
+        connectionReports: () => new Map([[SELF, [{ peerId: memberOf('bob').peerId, relay: null }]]]),
         dialProblem: () => null,
       },
       tracker,
@@ -151,8 +151,8 @@ describe('metricsText()', () => {
       pinset_voters: 2,
       [`pinset_member_reachable${labels('alice')}`]: 1,
       [`pinset_member_reachable${labels('bob')}`]: 0,
-      [`pinset_member_link${labels('bob').replace('}', ',state="down"}')}`]: 1,
-      [`pinset_member_link${labels('bob').replace('}', ',state="direct"}')}`]: 0,
+      [`pinset_member_connection${labels('bob').replace('}', ',state="down"}')}`]: 1,
+      [`pinset_member_connection${labels('bob').replace('}', ',state="direct"}')}`]: 0,
       pinset_failures_tolerated: 0,
       [`pinset_member_applied_index${labels('alice')}`]: 5,
       pinset_pins: 1,

@@ -6,7 +6,14 @@
  */
 import { appendOwn } from './appending.ts'
 import { advanceCommit } from './commit.ts'
-import { hasWorkingState, hasSlowLinks, hasWorkingQuorum, isHoldingUp, isStalled, isWaitingForDisk } from './health.ts'
+import {
+  hasWorkingState,
+  hasSlowConnections,
+  hasWorkingQuorum,
+  isHoldingUp,
+  isStalled,
+  isWaitingForDisk,
+} from './health.ts'
 import { invariant } from './invariant.ts'
 import { isVoter } from './membership-history.ts'
 import { syncProgress } from './membership.ts'
@@ -199,7 +206,7 @@ function yieldTurn(core: Core, to: NodeId): void {
 
 /** Step down if no majority of the voters works, or if a majority only waits for this leader. */
 export function checkQuorum(core: Core, leader: LeaderState): void {
-  if (isHoldingUp(core, leader) || hasSlowLinks(core, leader)) {
+  if (isHoldingUp(core, leader) || hasSlowConnections(core, leader)) {
     const request = askSuccessor(core, leader)
     if (request !== null) core.outbox.send(request)
     becomeFollower(core, core.term, null)

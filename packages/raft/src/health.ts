@@ -123,10 +123,10 @@ export function isHoldingUp(core: Core, leader: LeaderState): boolean {
 }
 
 /**
- * Whether a commit takes very long, although a majority without this leader keeps taking entries. Then the links of
- * this leader may be too slow for the load, and only another leader can show that.
+ * Whether a commit takes very long, although a majority without this leader keeps taking entries. Then the connections
+ * of this leader may be too slow for the load, and only another leader can show that.
  */
-export function hasSlowLinks(core: Core, leader: LeaderState): boolean {
+export function hasSlowConnections(core: Core, leader: LeaderState): boolean {
   if (core.now - leader.commitRound.tick < allowedTicks(core, STALLED_AFTER)) return false
 
   return hasQuorum(votersOf(core), (id) => {

@@ -86,7 +86,7 @@ describe('a leader', () => {
     expect(['c', 'd', 'e']).toContain(cluster.leader().id)
   })
 
-  it('hands over when its links carry less than the load', () => {
+  it('hands over when its connections carry less than the load', () => {
     const cluster = Cluster.of(ABC, { maxEntriesPerMessage: 1, maxInflightMessages: 1 })
     const leader = cluster.elect('a')
     for (let tick = 0; tick < 30 * ELECTION_TICKS && leader.status.role === 'leader'; tick += 1) {

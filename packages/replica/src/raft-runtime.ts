@@ -12,7 +12,7 @@ import {
   type Dialer,
   DivergedError,
   type KnownCluster,
-  type LinkReport,
+  type ConnectionReport,
   type Logger,
   type PeerId,
   RefusedError,
@@ -276,8 +276,8 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
     if (this.#difference !== undefined) throw new DivergedError(`this peer has a different state: ${this.#difference}`)
   }
 
-  linkReports(): ReadonlyMap<PeerId, LinkReport> {
-    return this.#dialer.linkReports?.() ?? new Map()
+  connectionReports(): ReadonlyMap<PeerId, ConnectionReport> {
+    return this.#dialer.connectionReports?.() ?? new Map()
   }
 
   clusterStatus(): ClusterStatus {

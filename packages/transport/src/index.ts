@@ -9,7 +9,7 @@ export { type RpcFrame, rpcFrame } from './codec/rpc-codec.ts'
 export { type SnapshotFrame, snapshotFrame } from './codec/snapshot-codec.ts'
 export { createTransport } from './create-transport.ts'
 export type { SharedNodeTransportInit, TransportComponents, TransportInit } from './create-transport.ts'
-export type { AddressBook } from './links/direct-dialer.ts'
+export type { AddressBook } from './connections/direct-dialer.ts'
 export {
   generatePrivateKey,
   generateSecret,

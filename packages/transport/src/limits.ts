@@ -40,13 +40,13 @@ export const DEFAULT_LIMITS = {
   /** The search in the local network begins after this time without a direct connection to a member. */
   discoverAfterMs: 3_000,
   /** The connection of a member is closed after this time without a message, but not before 10 election timeouts. */
-  silentLinkMs: 5_000,
+  silentConnectionMs: 5_000,
   /** How long a second connection to the same peer is kept. */
-  spareLinkMs: 1_000,
+  spareConnectionMs: 1_000,
   /** Connections from other machines that are not encrypted yet. */
-  pendingLinks: 1_000,
+  pendingConnections: 1_000,
   /** Connections from all peers together that are not members. */
-  nonMemberLinks: 128,
+  nonMesh: 128,
   /** Peers that are not members and whose addresses are kept, to respond to them or call them again. */
   rememberedPeers: 1_000,
   /** Tunnels from the IPFS node of one member to that of another member. One is enough. */

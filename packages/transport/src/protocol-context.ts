@@ -1,16 +1,16 @@
 /** What the Raft, snapshot and RPC protocols share. */
 
-import type { ConnectionManager } from './links/connection-manager.ts'
-import type { LinkContext } from './links/direct-dialer.ts'
-import type { MemberLinks } from './links/member-links.ts'
+import type { ConnectionManager } from './connections/connection-manager.ts'
+import type { TransportContext } from './connections/direct-dialer.ts'
+import type { Mesh } from './connections/mesh.ts'
 import { FrameStream, type FrameStreamInit } from './network/frame-stream.ts'
 import type { ByteStream, Protocol } from './network/network.ts'
 import type { TrafficMeters } from './network/traffic.ts'
 import type { Processes } from './processes.ts'
 
-export interface ProtocolContext extends LinkContext {
-  readonly links: ConnectionManager
-  readonly memberLinks: MemberLinks
+export interface ProtocolContext extends TransportContext {
+  readonly connections: ConnectionManager
+  readonly mesh: Mesh
   readonly traffic: TrafficMeters
   readonly release: string
   /** A new random text at each start. */

@@ -2,7 +2,7 @@
 import {
   type Admission,
   type Dialer,
-  type LinkReport,
+  type ConnectionReport,
   type Logger,
   type MultiaddrText,
   type PeerAddresses,
@@ -16,12 +16,12 @@ import { invariant, type RaftTransport, type RaftTransportHandler } from '@pinse
 import { randomUUID } from 'node:crypto'
 
 import type { StreamedMessage } from './codec/raft-codec.ts'
+import { ConnectionManager } from './connections/connection-manager.ts'
+import type { AddressBook, TransportContext } from './connections/direct-dialer.ts'
+import { GoneMembers } from './connections/gone-members.ts'
+import { Mesh } from './connections/mesh.ts'
 import { DEFAULT_LIMITS, type TransportLimits } from './limits.ts'
-import { ConnectionManager } from './links/connection-manager.ts'
-import type { AddressBook, LinkContext } from './links/direct-dialer.ts'
-import { GoneMembers } from './links/gone-members.ts'
-import { MemberLinks } from './links/member-links.ts'
-import type { ByteStream, Link, Network, Protocol, Route } from './network/network.ts'
+import type { ByteStream, Connection, Network, Protocol, Route } from './network/network.ts'
 import { TrafficMeters } from './network/traffic.ts'
 import { NoticeLog } from './notice-log.ts'
 import { Processes } from './processes.ts'
@@ -59,7 +59,7 @@ export class Transport implements RaftTransport, Rpc, Dialer {
   readonly peerId: PeerId
   readonly signer: Signer
   readonly tunnels: Tunnels
-  readonly #links: ConnectionManager
+  readonly #connections: ConnectionManager
   readonly #context: ProtocolContext
   readonly #server: RpcServer
   readonly #calls: RpcCalls
@@ -76,7 +76,7 @@ export class Transport implements RaftTransport, Rpc, Dialer {
   ) {
     this.peerId = network.localPeer
     this.signer = network.signer
-    const shared: LinkContext = {
+    const shared: TransportContext = {
       network,
       localPeer: network.localPeer,
       admission: NOBODY,
@@ -87,11 +87,11 @@ export class Transport implements RaftTransport, Rpc, Dialer {
       stopping: this.#stopping.signal,
       addressBook: init.addressBook,
     }
-    this.#links = new ConnectionManager(shared)
+    this.#connections = new ConnectionManager(shared)
     // It stays one object, so that all parts get the admission.
     this.#context = Object.assign(shared, {
-      links: this.#links,
-      memberLinks: new MemberLinks(shared, this.#links),
+      connections: this.#connections,
+      mesh: new Mesh(shared, this.#connections),
       traffic: new TrafficMeters(),
       release,
       processId: randomUUID(),
@@ -100,15 +100,15 @@ export class Transport implements RaftTransport, Rpc, Dialer {
     this.#server = new RpcServer(this.#context)
     this.#calls = new RpcCalls(this.#context, this.#server)
     this.#gone = new GoneMembers({
-      links: this.#links,
+      connections: this.#connections,
       // A halted peer closes its Raft stream, but still serves calls.
       isOverdue: (peer) => this.#raft?.isReceiving(peer) === true && (this.sinceHeardMs(peer) ?? 0) > electionTimeoutMs,
       onGone: (peer, error) => this.#calls.endQuickCalls(peer, error),
     })
     this.tunnels = new Tunnels(this.#context, this)
-    this.#links.onChange((peer, link) => {
-      this.#raft?.linkChanged(peer, link)
-      this.#calls.linkChanged(peer, link)
+    this.#connections.onChange((peer, connection) => {
+      this.#raft?.connectionChanged(peer, connection)
+      this.#calls.connectionChanged(peer, connection)
     })
   }
 
@@ -130,15 +130,15 @@ export class Transport implements RaftTransport, Rpc, Dialer {
     this.#isStarted = true
     this.#context.admission = admission
     await this.#context.network.start({
-      onLink: (link) => this.#links.opened(link),
-      onLinkClosed: (link) => this.#links.closed(link),
-      onStream: (protocol, stream, link) => this.#accept(protocol, stream, link),
-      members: { isMember: (peer) => admission.isMember(peer), link: (peer) => this.#links.link(peer) },
+      onConnection: (connection) => this.#connections.opened(connection),
+      onConnectionClosed: (connection) => this.#connections.closed(connection),
+      onStream: (protocol, stream, connection) => this.#accept(protocol, stream, connection),
+      members: { isMember: (peer) => admission.isMember(peer), connection: (peer) => this.#connections.inUse(peer) },
       onTunnel: (socket, ticket) => this.tunnels.accept(socket, ticket),
     })
     this.#raft?.start()
-    this.#links.dialer.start()
-    this.#context.memberLinks.start()
+    this.#connections.dialer.start()
+    this.#context.mesh.start()
     this.#gone.start(this.#stopping.signal)
   }
 
@@ -152,7 +152,7 @@ export class Transport implements RaftTransport, Rpc, Dialer {
     this.#stopping.abort(new StoppedError('the transport has stopped'))
     this.#raft?.stop()
     this.tunnels.closeNonMembers()
-    this.#links.stop()
+    this.#connections.stop()
     if (this.#isStarted) await this.#context.network.stop()
   }
 
@@ -168,8 +168,8 @@ export class Transport implements RaftTransport, Rpc, Dialer {
     this.#calls.call(peer, method, request, () => this.#connect(peer), options?.signal)
 
   /** Does not wait for a member that is gone. It still dials, because the member may have returned. */
-  async #connect(peer: PeerId): Promise<Link> {
-    const connecting = this.#links.acquire(peer, 'now')
+  async #connect(peer: PeerId): Promise<Connection> {
+    const connecting = this.#connections.acquire(peer, 'now')
     const error = this.#gone.errorFor(peer)
     if (error === null) return await connecting
     connecting.catch(() => undefined)
@@ -182,7 +182,7 @@ export class Transport implements RaftTransport, Rpc, Dialer {
       peerId,
       method,
       request,
-      () => this.#links.acquireAt(peerId, address),
+      () => this.#connections.acquireAt(peerId, address),
       options?.signal,
     )
   }
@@ -190,41 +190,41 @@ export class Transport implements RaftTransport, Rpc, Dialer {
   readonly handle: Rpc['handle'] = (method, handler) => this.#server.handle(method, handler)
 
   setPeers(peers: readonly PeerAddresses[]): void {
-    this.#links.setPeers(peers)
-    this.#context.memberLinks.peersChanged()
+    this.#connections.setPeers(peers)
+    this.#context.mesh.peersChanged()
     this.tunnels.closeNonMembers()
     this.#raft?.peersChanged(peers.map((peer) => peer.peerId).filter((peer) => peer !== this.peerId))
   }
 
   setSecrets(secrets: readonly Uint8Array[]): void {
-    if (this.#context.network.setSecrets(secrets)) this.#links.closeNonMembers()
+    if (this.#context.network.setSecrets(secrets)) this.#connections.closeNonMembers()
   }
 
   /** The route of the connection in use. Null if there is no connection. */
   route(peer: PeerId): Route | null {
-    const link = this.#links.link(peer)
-    if (link === null) return null
-    const { relay, openedBySelf, remoteAddress } = link
+    const connection = this.#connections.inUse(peer)
+    if (connection === null) return null
+    const { relay, openedBySelf, remoteAddress } = connection
     return relay === null ? { kind: 'direct', openedBySelf, remoteAddress } : { kind: 'relayed', relay }
   }
 
-  linkReports(): ReadonlyMap<PeerId, LinkReport> {
-    return this.#context.memberLinks.reports()
+  connectionReports(): ReadonlyMap<PeerId, ConnectionReport> {
+    return this.#context.mesh.reports()
   }
 
   /** Why the last direct dial has failed, for people. Null if the peer has had a direct connection since. */
   dialProblem(peer: PeerId): string | null {
-    return this.#links.dialer.problem(peer)
+    return this.#connections.dialer.problem(peer)
   }
 
   /** Calls the listener whenever the connection in use changes, even if the new one has the same route. */
   onRouteChange(listener: (peer: PeerId) => void): void {
-    this.#links.onChange((peer) => listener(peer))
+    this.#connections.onChange((peer) => listener(peer))
   }
 
   sinceHeardMs(peer: PeerId): number | null {
-    const sinceMs = peer === this.peerId ? 0 : this.#links.sinceHeardMs(peer)
-    return sinceMs === null ? null : Math.max(0, sinceMs - this.#context.memberLinks.graceMs(peer))
+    const sinceMs = peer === this.peerId ? 0 : this.#connections.sinceHeardMs(peer)
+    return sinceMs === null ? null : Math.max(0, sinceMs - this.#context.mesh.graceMs(peer))
   }
 
   listenAddresses(): readonly MultiaddrText[] {
@@ -236,11 +236,11 @@ export class Transport implements RaftTransport, Rpc, Dialer {
     return this.#context.traffic.read()
   }
 
-  #accept(protocol: Protocol, stream: ByteStream, link: Link): void {
+  #accept(protocol: Protocol, stream: ByteStream, connection: Connection): void {
     if (this.#stopping.signal.aborted) stream.abort(new Error('the transport has stopped'))
-    else if (protocol === 'rpc') this.#server.accept(stream, link)
+    else if (protocol === 'rpc') this.#server.accept(stream, connection)
     else if (this.#handler === null) stream.abort(new Error('this peer takes no part in Raft'))
-    else if (protocol === 'raft') this.#raft?.accept(stream, link)
-    else void receiveSnapshot(this.#context, this.#handler, stream, link)
+    else if (protocol === 'raft') this.#raft?.accept(stream, connection)
+    else void receiveSnapshot(this.#context, this.#handler, stream, connection)
   }
 }

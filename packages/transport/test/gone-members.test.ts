@@ -15,7 +15,7 @@ const work = method<null, string>('test.work', { timeoutMs: HOUR_MS })
 it('fails calls to members that are gone, but not to a halted member or to a member that has returned', async () => {
   const lab = new Lab(createLibp2pAdapter(generateSecret()))
   onTestFinished(() => lab.close())
-  const init = { limits: { silentLinkMs: HOUR_MS, dialTimeoutMs: HOUR_MS, relayAfterMs: HOUR_MS } }
+  const init = { limits: { silentConnectionMs: HOUR_MS, dialTimeoutMs: HOUR_MS, relayAfterMs: HOUR_MS } }
   const [self, silent, off, halted] = await Promise.all([
     lab.peer('self', init),
     lab.peer('silent', init),

@@ -10,16 +10,16 @@ const secrets = [generateSecret()]
 async function start(): Promise<Network> {
   const init = { privateKey: await generatePrivateKey(), secrets, listen: ['/ip4/127.0.0.1/tcp/0'], announce: [] }
   const network = await createLibp2pNetwork({ ...init, limits: DEFAULT_LIMITS, mdns: false }, silentLogger)
-  await network.start({ onLink: () => {}, onLinkClosed: () => {}, onStream: () => {}, onTunnel: () => {} })
+  await network.start({ onConnection: () => {}, onConnectionClosed: () => {}, onStream: () => {}, onTunnel: () => {} })
   onTestFinished(() => network.stop())
   return network
 }
 
-it('a link outlives the time limit of its dial', async () => {
+it('a connection outlives the time limit of its dial', async () => {
   const [one, other] = [await start(), await start()]
   const dialling = new AbortController()
-  const link = await one.dial(other.localPeer, other.listenAddresses(), dialling.signal)
+  const connection = await one.dial(other.localPeer, other.listenAddresses(), dialling.signal)
   dialling.abort()
 
-  await expect(link.openStream('rpc', AbortSignal.timeout(10_000))).resolves.toBeDefined()
+  await expect(connection.openStream('rpc', AbortSignal.timeout(10_000))).resolves.toBeDefined()
 })

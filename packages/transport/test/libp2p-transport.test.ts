@@ -9,7 +9,7 @@ import { helloFrame } from '../src/codec/hello-codec.ts'
 import { createTransport, DEFAULT_LIMITS, generatePrivateKey, generateSecret } from '../src/index.ts'
 import { listenFailure } from '../src/network/dial-failure.ts'
 import { createLibp2pNetwork } from '../src/network/libp2p-network.ts'
-import type { Link, Network, Protocol } from '../src/network/network.ts'
+import type { Connection, Network, Protocol } from '../src/network/network.ts'
 import { addressOf, introduce, Lab } from './conformance/lab.ts'
 import type { LabPeer } from './conformance/lab.ts'
 import { raftSuite } from './conformance/raft-suite.ts'
@@ -218,8 +218,8 @@ describe('the libp2p transport', () => {
 
   it('two peers that dial each other at once end up with one connection, and lose no message', async () => {
     const [a, b] = [
-      await lab.peer('a', { limits: { spareLinkMs: 100 } }),
-      await lab.peer('b', { limits: { spareLinkMs: 100 } }),
+      await lab.peer('a', { limits: { spareConnectionMs: 100 } }),
+      await lab.peer('b', { limits: { spareConnectionMs: 100 } }),
     ]
     introduce(a, b)
     for (const [from, to] of [
@@ -239,13 +239,13 @@ describe('the libp2p transport', () => {
   })
 
   it('a member gets in while more strangers than may keep connections on which nothing happens', async () => {
-    const hub = await lab.peer('hub', { limits: { nonMemberLinks: 4 } })
+    const hub = await lab.peer('hub', { limits: { nonMesh: 4 } })
     const member = await lab.peer('member')
     hub.admission.members = new Set([member.id])
     const nonMembers: Network[] = []
     const idle = {
-      onLink: () => undefined,
-      onLinkClosed: () => undefined,
+      onConnection: () => undefined,
+      onConnectionClosed: () => undefined,
       onStream: () => undefined,
       onTunnel: () => undefined,
     }
@@ -273,7 +273,7 @@ describe('the libp2p transport', () => {
   })
 
   it('a peer gets in while somebody without the secret keeps more silent connections than are allowed', async () => {
-    const hub = await lab.peer('hub', { limits: { pendingLinks: 4 } })
+    const hub = await lab.peer('hub', { limits: { pendingConnections: 4 } })
     hub.transport.handle(ping, async () => 'pong')
     const [, port = ''] = /\/tcp\/(\d+)/.exec(addressOf(hub)) ?? []
     const silent = Array.from({ length: 8 }, () => connect(Number(port), '127.0.0.1').on('error', () => undefined))
@@ -301,8 +301,8 @@ describe('the libp2p transport', () => {
         new FakeLogger(),
       )
       await network.start({
-        onLink: () => undefined,
-        onLinkClosed: () => undefined,
+        onConnection: () => undefined,
+        onConnectionClosed: () => undefined,
         onStream: () => undefined,
         onTunnel: () => undefined,
       })
@@ -316,7 +316,7 @@ describe('the libp2p transport', () => {
       async (protocol) => {
         const [a, b] = await lab.pair()
         b.transport.handle(ping, async () => 'pong')
-        const link = await network.dial(b.id, [addressOf(b)], AbortSignal.timeout(5_000))
+        const connection = await network.dial(b.id, [addressOf(b)], AbortSignal.timeout(5_000))
         const contents = [
           Uint8Array.of(0),
           Uint8Array.of(3, 255, 255, 255),
@@ -324,7 +324,7 @@ describe('the libp2p transport', () => {
           new Uint8Array(5_000).fill(1),
         ]
         for (const bytes of contents) {
-          const stream = await link.openStream(protocol, AbortSignal.timeout(5_000))
+          const stream = await connection.openStream(protocol, AbortSignal.timeout(5_000))
           const closed = Promise.withResolvers<void>()
           stream.attach({
             onData: () => undefined,
@@ -340,9 +340,14 @@ describe('the libp2p transport', () => {
       },
     )
 
-    const linkTo = (hub: LabPeer): Promise<Link> => network.dial(hub.id, [addressOf(hub)], AbortSignal.timeout(5_000))
-    const openedTo = async (link: Link, protocol: Protocol, bytes: Uint8Array): Promise<Promise<Error | null>> => {
-      const stream = await link.openStream(protocol, AbortSignal.timeout(5_000))
+    const connectionTo = (hub: LabPeer): Promise<Connection> =>
+      network.dial(hub.id, [addressOf(hub)], AbortSignal.timeout(5_000))
+    const openedTo = async (
+      connection: Connection,
+      protocol: Protocol,
+      bytes: Uint8Array,
+    ): Promise<Promise<Error | null>> => {
+      const stream = await connection.openStream(protocol, AbortSignal.timeout(5_000))
       const closed = Promise.withResolvers<Error | null>()
       const [onData, onDrain, onEnd] = [() => undefined, () => undefined, () => undefined]
       stream.attach({ onData, onDrain, onEnd, onClose: (reason) => closed.resolve(reason) })
@@ -354,7 +359,7 @@ describe('the libp2p transport', () => {
       'that announces a first frame of 64 KiB on a %s stream has it reset at once',
       async (protocol) => {
         const hub = await lab.peer('hub', { limits: { handshakeMs: 60_000 } })
-        const closed = openedTo(await linkTo(hub), protocol, Uint8Array.of(0x80, 0x80, 4, 1, 2, 3))
+        const closed = openedTo(await connectionTo(hub), protocol, Uint8Array.of(0x80, 0x80, 4, 1, 2, 3))
         expect(await closed).toBeInstanceOf(Error)
       },
     )
@@ -365,7 +370,7 @@ describe('the libp2p transport', () => {
         const hub = await lab.peer('hub', { limits: { handshakeMs: 200 } })
         const identity = { clusterId: 'cluster-1', epoch: 1, storageId: 'storage' }
         const hello = helloFrame.encode({ ...identity, protocolVersion: 99, release: '9.9.9', processId: 'p1' })
-        const closed = openedTo(await linkTo(hub), protocol, Uint8Array.of(hello.byteLength, ...hello))
+        const closed = openedTo(await connectionTo(hub), protocol, Uint8Array.of(hello.byteLength, ...hello))
         expect(await closed).toBeInstanceOf(Error)
         expect(hub.logger.matching(/is too old to talk to/)).toHaveLength(1)
       },
@@ -373,8 +378,8 @@ describe('the libp2p transport', () => {
 
     it('that breaks off snapshot streams again and again is spoken of once', async () => {
       const hub = await lab.peer('hub')
-      const link = await linkTo(hub)
-      for (let round = 0; round < 5; round++) await openedTo(link, 'snapshot', Uint8Array.of(3, 255, 255, 255))
+      const connection = await connectionTo(hub)
+      for (let round = 0; round < 5; round++) await openedTo(connection, 'snapshot', Uint8Array.of(3, 255, 255, 255))
       expect(hub.logger.matching(/snapshot/)).toHaveLength(1)
     })
   })

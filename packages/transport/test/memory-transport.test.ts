@@ -76,7 +76,7 @@ describe('TransportNetwork', () => {
   })
 
   it('strangers keep so many connections and no more: the oldest idle one is closed, never that of a member', async () => {
-    const hub = await lab.peer('hub', { limits: { nonMemberLinks: 2 } })
+    const hub = await lab.peer('hub', { limits: { nonMesh: 2 } })
     const wait = method<null, string>('test.wait', { policy: 'open', timeoutMs: 10_000 })
     const open = method<null, string>('test.open', { policy: 'open' })
     const gate = Promise.withResolvers<string>()
@@ -108,8 +108,8 @@ describe('TransportNetwork', () => {
     ['only the smaller id notices', ['a']],
     ['only the larger id notices', ['b']],
   ])('a connection that is silently dead is replaced: %s', async (_, noticing) => {
-    const limits = (name: string): { limits: { silentLinkMs: number; spareLinkMs: number } } => ({
-      limits: { silentLinkMs: noticing.includes(name) ? 600 : 60_000, spareLinkMs: 200 },
+    const limits = (name: string): { limits: { silentConnectionMs: number; spareConnectionMs: number } } => ({
+      limits: { silentConnectionMs: noticing.includes(name) ? 600 : 60_000, spareConnectionMs: 200 },
     })
     const [a, b] = [
       await lab.peer('a', { electionTimeoutMs: 50, ...limits('a') }),

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vit
 
 import { createTransport, DEFAULT_LIMITS, generatePrivateKey, generateSecret } from '../src/index.ts'
 import { createLibp2pNetwork } from '../src/network/libp2p-network.ts'
-import type { Link } from '../src/network/network.ts'
+import type { Connection } from '../src/network/network.ts'
 import { addressOf, Lab, type LabPeer } from './conformance/lab.ts'
 import { FakeAdmission, FakeLogger, FakeSink, heartbeat, installSnapshot, method, toFailure, until } from './fakes.ts'
 import { createFirewall, type Firewall } from './firewall.ts'
@@ -12,7 +12,7 @@ import { createLibp2pAdapter } from './libp2p-adapter.ts'
 
 const ping = method<null, string>('test.ping')
 const secret = generateSecret()
-const limits = { relayAfterMs: 40, dialBackoffMaxMs: 200, relayedBackoffMaxMs: 200, spareLinkMs: 100 }
+const limits = { relayAfterMs: 40, dialBackoffMaxMs: 200, relayedBackoffMaxMs: 200, spareConnectionMs: 100 }
 
 let lab: Lab
 /** By peer. All others dial it there. */
@@ -71,15 +71,15 @@ describe('two members that reach only a third one', () => {
     expect(hashOf(sink.chunks)).toBe(hashOf(chunks))
     expect(server.handler.messages).toEqual([])
 
-    await until('the server knows', () => server.transport.linkReports().get(nas.id)?.[0]?.relay === server.id)
-    expect(nas.transport.linkReports().get(server.id)).toEqual([])
+    await until('the server knows', () => server.transport.connectionReports().get(nas.id)?.[0]?.relay === server.id)
+    expect(nas.transport.connectionReports().get(server.id)).toEqual([])
     for (const { logger } of [server, nas, office]) expect(logger.matching(/before encryption/)).toEqual([])
   })
 
   it('are connected again after the relay has restarted', async () => {
     const { server, nas, office } = await twoHomes()
     await server.transport.stop()
-    await until('the link is down', () => nas.transport.route(office.id) === null)
+    await until('the connection is down', () => nas.transport.route(office.id) === null)
     const again = await start('server', 'open')
     introduce(again, nas, office)
     await routed(nas, office, again)
@@ -99,7 +99,7 @@ describe('two members that reach only a third one', () => {
     const [server, nas, office] = [
       await start('server', 'open'),
       await start('nas', 'closed'),
-      await start('office', 'closed', { silentLinkMs: 0 }),
+      await start('office', 'closed', { silentConnectionMs: 0 }),
     ]
     introduce(server, nas, office)
     await routed(nas, office, server)
@@ -123,7 +123,7 @@ describe('two members that reach only a third one', () => {
     server.admission.members = new Set([nas.id])
     introduce(server, nas)
     nas.transport.setPeers([server, office].map(({ id }) => ({ peerId: id, addresses: [] })))
-    await until('the link is down', () => nas.transport.route(office.id) === null)
+    await until('the connection is down', () => nas.transport.route(office.id) === null)
     expect(nas.transport.route(server.id)?.kind).toBe('direct')
   })
 })
@@ -141,9 +141,15 @@ describe('a relay', () => {
     }
     const other = await createLibp2pNetwork(init, new FakeLogger())
     onTestFinished(() => other.stop())
-    let toServer: Link | null = null
-    const members = { isMember: () => true, link: () => toServer }
-    await other.start({ onLink: () => {}, onLinkClosed: () => {}, onStream: () => {}, onTunnel: () => {}, members })
+    let toServer: Connection | null = null
+    const members = { isMember: () => true, connection: () => toServer }
+    await other.start({
+      onConnection: () => {},
+      onConnectionClosed: () => {},
+      onStream: () => {},
+      onTunnel: () => {},
+      members,
+    })
     const signal = AbortSignal.timeout(15_000)
     toServer = await other.dial(server.id, [addressOf(server)], signal)
     const dial = async (): Promise<unknown> => (await other.dialRelayed(nas.id, server.id, signal)).relay
@@ -162,7 +168,7 @@ describe('a relay', () => {
   it('is not asked for a member that it does not reach either', async () => {
     const { server, nas, office } = await twoHomes()
     await office.transport.stop()
-    await until('the server says so', () => nas.transport.linkReports().get(server.id)?.length === 1)
+    await until('the server says so', () => nas.transport.connectionReports().get(server.id)?.length === 1)
     const attempts = (): number => nas.logger.lines.filter(({ message }) => message.includes('could not relay')).length
     const afterDials = async (count: number): Promise<number> => {
       const goal = office.firewall.dials + count
@@ -184,7 +190,12 @@ describe('multicast DNS', () => {
     }
     const network = await createLibp2pNetwork({ ...init, privateKey: await generatePrivateKey() }, new FakeLogger())
     onTestFinished(() => network.stop())
-    await network.start({ onLink: () => {}, onLinkClosed: () => {}, onStream: () => {}, onTunnel: () => {} })
+    await network.start({
+      onConnection: () => {},
+      onConnectionClosed: () => {},
+      onStream: () => {},
+      onTunnel: () => {},
+    })
     expect(network.discover({ clusterId: 'cluster-1', intervalMs: 1_000, onFound: () => {} })).toBeNull()
   })
 })

@@ -8,7 +8,7 @@ import { once } from 'node:events'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
 import { createTransport, generateSecret, PROTOCOLS } from '../src/index.ts'
-import { LINK_PROTOCOL } from '../src/network/shared-network.ts'
+import { AUTH_PROTOCOL } from '../src/network/shared-network.ts'
 import { addressOf, introduce, Lab, type LabPeer, type PeerInit, type TransportAdapter } from './conformance/lab.ts'
 import { raftSuite } from './conformance/raft-suite.ts'
 import { rpcSuite } from './conformance/rpc-suite.ts'
@@ -115,7 +115,7 @@ describe('the transport on the node of a program', () => {
     const [node, stranger] = [await startNode(), await startNode()]
     const [a] = [await startPeer(await startNode()), await startPeer(node)]
     const request = Promise.withResolvers<Uint8Array>()
-    await stranger.handle(LINK_PROTOCOL, (stream) =>
+    await stranger.handle(AUTH_PROTOCOL, (stream) =>
       stream.addEventListener('message', ({ data }) => {
         request.resolve(data.slice())
         stream.send(data)
@@ -126,14 +126,14 @@ describe('the transport on the node of a program', () => {
 
     const connection = await stranger.dial(node.getMultiaddrs())
     const emptyFrame = Buffer.of(0)
-    expect(await exchange(await connection.newStream(LINK_PROTOCOL), await request.promise)).toEqual(emptyFrame)
+    expect(await exchange(await connection.newStream(AUTH_PROTOCOL), await request.promise)).toEqual(emptyFrame)
     await expectRefusal(connection, PROTOCOLS.rpc)
   })
 
   it('ends the stream of a stranger who sends no proof', async () => {
     const [node, stranger] = [await startNode(), await startNode()]
     await startPeer(node, SECRET, { limits: { handshakeMs: 50 } })
-    await expectRefusal(await stranger.dial(node.getMultiaddrs()), LINK_PROTOCOL)
+    await expectRefusal(await stranger.dial(node.getMultiaddrs()), AUTH_PROTOCOL)
   })
 
   it('refuses another secret, and accepts both secrets while the secret is changed', async () => {
@@ -146,7 +146,7 @@ describe('the transport on the node of a program', () => {
     expect(await a.transport.callAddress(addressOf(b), ping, null)).toBe('pong')
   })
 
-  it('tags a peer while it has a link, so that libp2p keeps its connection', async () => {
+  it('tags a peer while it has a connection, so that libp2p keeps its connection', async () => {
     const [one, other] = [await startNode(), await startNode()]
     const [a, b] = [await startPeer(one), await startPeer(other)]
     const isTagged = async (): Promise<boolean> => (await one.peerStore.get(other.peerId)).tags.has('pinset')
@@ -168,6 +168,6 @@ describe('the transport on the node of a program', () => {
       await expect(transport.start(new FakeAdmission())).rejects.toBeInstanceOf(InvalidRequestError)
       await transport.stop()
     }
-    expect(used.getProtocols()).toContain(LINK_PROTOCOL)
+    expect(used.getProtocols()).toContain(AUTH_PROTOCOL)
   })
 })

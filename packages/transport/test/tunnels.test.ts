@@ -66,7 +66,7 @@ describe('tunnels', () => {
   }
 
   /** Only `dialler` knows an address, like a peer behind a router. */
-  async function link(dialler: LabPeer, ...others: LabPeer[]): Promise<void> {
+  async function connection(dialler: LabPeer, ...others: LabPeer[]): Promise<void> {
     dialler.transport.setPeers(others.map((other) => ({ peerId: other.id, addresses: [addressOf(other)] })))
     for (const other of others) {
       await vi.waitUntil(() => dialler.transport.route(other.id) && other.transport.route(dialler.id), WAIT)
@@ -78,7 +78,7 @@ describe('tunnels', () => {
       await lab.peer('home', { electionTimeoutMs: 5_000, ...init }),
       await lab.peer('server', { electionTimeoutMs: 5_000, ...init }),
     ]
-    await link(...peers)
+    await connection(...peers)
     return peers
   }
 
@@ -120,7 +120,7 @@ describe('tunnels', () => {
     expect(server.logger.matching(/before encryption/)).toEqual([])
   })
 
-  it('carry all bytes unchanged and in order, whichever side has opened the link', async () => {
+  it('carry all bytes unchanged and in order, whichever side has opened the connection', async () => {
     const [home, server] = await pair()
     const bytes = randomBytes(12 << 20)
     const hashOf = (data: Buffer): string => createHash('sha256').update(data).digest('hex')
@@ -154,18 +154,18 @@ describe('tunnels', () => {
     },
   )
 
-  it('close with their link, although their own connection is still open', async () => {
+  it('close with their connection, although their own connection is still open', async () => {
     const home = await lab.peer('home', { electionTimeoutMs: 5_000 })
     const server = await lab.peer('server', { electionTimeoutMs: 5_000 })
     const firewall = await createFirewall(addressOf(server), 'open')
     home.transport.setPeers([{ peerId: server.id, addresses: [firewall.address] }])
     await vi.waitUntil(() => home.transport.route(server.id) && server.transport.route(home.id), WAIT)
-    const closeLink = firewall.selectPresent()
+    const closeConnection = firewall.selectPresent()
     await startNode(server)
     const socket = await enter(home, server)
     expect(await echoes(socket)).toBe(true)
 
-    closeLink()
+    closeConnection()
     await expectClosed(socket)
   })
 
@@ -182,7 +182,7 @@ describe('tunnels', () => {
   it('share the port with strangers whose IPv6 address has a zone', async () => {
     const [home, server] = await pair()
     await startNode(server)
-    // The loopback interface has no link-local address.
+    // The loopback interface has no connection-local address.
     const prototype = Socket.prototype as unknown as { _getpeername(): AddressInfo }
     const spy = vi
       .spyOn(prototype, '_getpeername')
@@ -194,7 +194,7 @@ describe('tunnels', () => {
   it('pass a relay, which closes them when a member is removed', async () => {
     const [home, server] = await pair()
     const office = await lab.peer('office', { electionTimeoutMs: 5_000 })
-    await link(office, server)
+    await connection(office, server)
     await startNode(office)
     const socket = present(server, await ticketFor(home, server, office))
     expect(await echoes(socket)).toBe(true)
@@ -208,7 +208,7 @@ describe('tunnels', () => {
   it('carry much data through a relay in both directions at once', async () => {
     const [home, server] = await pair()
     const office = await lab.peer('office', { electionTimeoutMs: 5_000 })
-    await link(office, server)
+    await connection(office, server)
     await startNode(office)
     const socket = present(server, await ticketFor(home, server, office))
     const leg = new Leg(socket, new Uplink(Infinity, new ProtocolTraffic()))
@@ -290,7 +290,7 @@ describe('tunnels', () => {
   })
 
   it.skipIf(isWindows)('are not kept out by silent connections', async () => {
-    const [home, server] = await pair({ limits: { pendingLinks: 4, handshakeMs: 600_000 } })
+    const [home, server] = await pair({ limits: { pendingConnections: 4, handshakeMs: 600_000 } })
     await startNode(server)
     const silent = Array.from({ length: 12 }, () => present(server, TUNNEL_PREFIX).resume())
     await vi.waitUntil(() => silent.filter((socket) => socket.closed).length === 8, WAIT)
@@ -318,7 +318,7 @@ describe('tunnels', () => {
       addresses: ({ signal }) =>
         new Promise((_, reject) => signal?.addEventListener('abort', () => reject(signal.reason))),
     })
-    await link(home, hung)
+    await connection(home, hung)
     await expect(ticketFor(home, hung)).rejects.toThrow('no connection within')
   })
 

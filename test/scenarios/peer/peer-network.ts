@@ -1,5 +1,5 @@
 /**
- * Connects one peer to the others: implements the interfaces of the transport with the links of the scenario.
+ * Connects one peer to the others: implements the interfaces of the transport with the connections of the scenario.
  *
  * - As in the real transport, the receiver decides by epoch, peer and storage id whether a stream may connect.
  * - Requests and answers are encoded and decoded. If a response is lost, the request may have been carried out.

@@ -1,7 +1,7 @@
 /**
- * Scenarios of whole peers. They run the production code of consensus and storage. Commands control the time, the links
- * and the disks. Each command prints the events that happen while it runs. A call that still runs prints its result
- * when it ends.
+ * Scenarios of whole peers. They run the production code of consensus and storage. Commands control the time, the
+ * connections and the disks. Each command prints the events that happen while it runs. A call that still runs prints
+ * its result when it ends.
  *
  * Peers and time
  *
@@ -26,11 +26,11 @@
  * - `read x at=b [linearizable]`, `pins at=b`, `add d at=a`, `remove c at=a [force]`, `transfer b at=a`, `vote c
  *   on|off|auto at=a`, `away c on|off at=a`.
  *
- * Links
+ * Connections
  *
- * - `cut a>b`: loses all messages from a to b. `hold a>b`: lets them wait. `up a>b`: restores the link. `a-b` means both
- *   directions, `a` all links of a. `heal`: restores all links.
- * - `deliver a>b [N]`, `lose a>b [N]`: delivers or loses waiting messages. `links`: prints the links.
+ * - `cut a>b`: loses all messages from a to b. `hold a>b`: lets them wait. `up a>b`: restores the connection. `a-b` means
+ *   both directions, `a` all connections of a. `heal`: restores all connections.
+ * - `deliver a>b [N]`, `lose a>b [N]`: delivers or loses waiting messages. `connections`: prints the connections.
  * - `break a>b [unnoticed]`: ends a running snapshot stream. With `unnoticed`, the receiver does not notice this.
  * - `watch a>b disk=a events=a admission=a`: prints messages, writes to the log, events, and refused peers from now on.
  *   `unwatch …` ends this. `journal a warn`: prints log messages of this level and above.
@@ -58,10 +58,10 @@ import { MemoryDisk } from '@pinset/storage/testing'
 import type { Interpreter } from '../golden.ts'
 import type { Command } from '../scenario-file.ts'
 import { CallCommands } from './call-commands.ts'
+import { ConnectionCommands } from './connection-commands.ts'
 import { describePeer, lastIdOf } from './describe-peers.ts'
 import { DiskCommands } from './disk-commands.ts'
 import { ForgedCommands } from './forged-commands.ts'
-import { LinkCommands } from './link-commands.ts'
 import { parseDuration } from './names.ts'
 import { ScenarioPeer } from './scenario-peer.ts'
 import { World } from './world.ts'
@@ -80,7 +80,7 @@ class PeersInterpreter implements Interpreter {
   readonly #calls = new CallCommands(this.#world, (command, name) => this.#peer(command, name))
   readonly #forged = new ForgedCommands((command, name) => this.#peer(command, name))
   readonly #disks = new DiskCommands((command, name) => this.#peer(command, name))
-  readonly #links = new LinkCommands(this.#world, () => this.#peers)
+  readonly #connections = new ConnectionCommands(this.#world, () => this.#peers)
   #limits: ConstructorParameters<typeof ScenarioPeer>[3] = {}
 
   async run(command: Command): Promise<string> {
@@ -127,7 +127,7 @@ class PeersInterpreter implements Interpreter {
     if (this.#calls.verbs.has(command.verb)) return await this.#calls.run(command)
     if (this.#forged.verbs.has(command.verb)) return this.#forged.run(command)
     if (this.#disks.verbs.has(command.verb)) return await this.#disks.run(command)
-    if (this.#links.verbs.has(command.verb)) return this.#links.run(command)
+    if (this.#connections.verbs.has(command.verb)) return this.#connections.run(command)
     throw command.mistake(`unknown command ${command.verb}`)
   }
 

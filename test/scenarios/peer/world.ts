@@ -1,6 +1,6 @@
 /**
- * The time and the links of a scenario with whole peers. Time passes only during commands, and commands control each
- * link.
+ * The time and the connections of a scenario with whole peers. Time passes only during commands, and commands control
+ * each connection.
  *
  * - One event runs at a time, in the order of their times. All promises settle before the next event.
  * - Events of a paused peer wait until the peer continues, and keep their order.
@@ -25,7 +25,7 @@ export interface Parcel {
 }
 
 /** One direction between two peers. */
-interface Link {
+interface Connection {
   state: 'up' | 'cut' | 'held'
   readonly held: Parcel[]
 }
@@ -36,7 +36,7 @@ const DELAY_MS = 1
 export class World {
   nowMs = 0
   readonly #notes: string[] = []
-  readonly #links = new Map<string, Link>()
+  readonly #connections = new Map<string, Connection>()
   readonly #watched = new Set<string>()
   readonly #queue = new Set<Event>()
   #order = 0
@@ -92,15 +92,15 @@ export class World {
 
   send(from: string, to: string, owner: Owner, parcel: Parcel): void {
     if (this.#watched.has(`${from}>${to}`)) this.note(`${from}>${to} ${parcel.text}`)
-    const link = this.#link(from, to)
-    if (link.state === 'held') link.held.push(parcel)
-    else if (link.state === 'cut') this.at(DELAY_MS, null, parcel.lost)
+    const connection = this.#connection(from, to)
+    if (connection.state === 'held') connection.held.push(parcel)
+    else if (connection.state === 'cut') this.at(DELAY_MS, null, parcel.lost)
     else this.#carry(from, to, owner, parcel)
   }
 
-  setLink(from: string, to: string, state: Link['state']): void {
-    const link = this.#link(from, to)
-    link.state = state
+  setConnection(from: string, to: string, state: Connection['state']): void {
+    const connection = this.#connection(from, to)
+    connection.state = state
     if (state !== 'held') this.let(from, to, Infinity, state === 'up')
   }
 
@@ -110,7 +110,7 @@ export class World {
    * @returns their number.
    */
   let(from: string, to: string, count: number, arrive: boolean): number {
-    const parcels = this.#link(from, to).held.splice(0, Math.min(count, this.#link(from, to).held.length))
+    const parcels = this.#connection(from, to).held.splice(0, Math.min(count, this.#connection(from, to).held.length))
     for (const parcel of parcels) this.at(0, null, arrive ? parcel.arrive : parcel.lost)
     return parcels.length
   }
@@ -120,29 +120,29 @@ export class World {
     else this.#watched.delete(`${from}>${to}`)
   }
 
-  describeLinks(): string {
+  describeConnections(): string {
     const lines: string[] = []
-    for (const [name, { state, held }] of [...this.#links].sort(([a], [b]) => (a < b ? -1 : 1))) {
+    for (const [name, { state, held }] of [...this.#connections].sort(([a], [b]) => (a < b ? -1 : 1))) {
       if (state !== 'up') lines.push(`${name} ${state}`, ...held.map(({ text }) => `  ${text}`))
     }
-    return lines.length === 0 ? 'all links are up' : lines.join('\n')
+    return lines.length === 0 ? 'all connections are up' : lines.join('\n')
   }
 
   #carry(from: string, to: string, owner: Owner, parcel: Parcel): void {
     this.at(DELAY_MS, owner, () => {
-      if (this.#link(from, to).state === 'cut') parcel.lost()
+      if (this.#connection(from, to).state === 'cut') parcel.lost()
       else parcel.arrive()
     })
   }
 
-  #link(from: string, to: string): Link {
+  #connection(from: string, to: string): Connection {
     const name = `${from}>${to}`
-    let link = this.#links.get(name)
-    if (link === undefined) {
-      link = { state: 'up', held: [] }
-      this.#links.set(name, link)
+    let connection = this.#connections.get(name)
+    if (connection === undefined) {
+      connection = { state: 'up', held: [] }
+      this.#connections.set(name, connection)
     }
-    return link
+    return connection
   }
 
   #next(): Event | null {

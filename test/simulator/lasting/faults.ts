@@ -1,7 +1,7 @@
 /** The faults that last for a whole round, and the burdens of healthy peers. */
 import type { DiskEvent } from '@pinset/storage/testing'
 
-import type { LinkShape } from '../network.ts'
+import type { ConnectionShape } from '../network.ts'
 import type { SimulatedPeer } from '../peers/peer.ts'
 import { second } from '../peers/swarm.ts'
 import type { World } from '../peers/world.ts'
@@ -24,7 +24,7 @@ export interface LastingFault {
   readonly begin: (target: Target) => void
 }
 
-const cut: LinkShape = { isCut: true }
+const cut: ConnectionShape = { isCut: true }
 
 export const down: LastingFault = { name: 'down', blocksLog: true, begin: keepDown }
 
@@ -56,18 +56,18 @@ export const commonFaults: readonly LastingFault[] = [
   },
   { name: 'slow-disk', blocksLog: false, begin: (target) => slowDownSyncs(target, target.random.pick([0.4, 1.5, 6])) },
   { name: 'full-disk', blocksLog: true, begin: keepFull },
-  { name: 'sends-only', blocksLog: true, begin: (target) => shapeLinks(target, () => ({ incoming: cut })) },
-  { name: 'receives-only', blocksLog: true, begin: (target) => shapeLinks(target, () => ({ outgoing: cut })) },
-  { name: 'some-links-cut', blocksLog: false, begin: cutSomeLinks },
+  { name: 'sends-only', blocksLog: true, begin: (target) => shapeConnections(target, () => ({ incoming: cut })) },
+  { name: 'receives-only', blocksLog: true, begin: (target) => shapeConnections(target, () => ({ outgoing: cut })) },
+  { name: 'some-connections-cut', blocksLog: false, begin: cutSomeConnections },
   {
-    name: 'slow-links',
+    name: 'slow-connections',
     blocksLog: false,
-    begin: (target) => slowDownLinks(target, 0.2, target.random.pick([20_000, 50_000])),
+    begin: (target) => slowDownConnections(target, 0.2, target.random.pick([20_000, 50_000])),
   },
   {
-    name: 'very-slow-links',
+    name: 'very-slow-connections',
     blocksLog: false,
-    begin: (target) => slowDownLinks(target, target.random.pick([0.6, 1.2]), target.random.pick([5000, 50_000])),
+    begin: (target) => slowDownConnections(target, target.random.pick([0.6, 1.2]), target.random.pick([5000, 50_000])),
   },
 ]
 
@@ -84,10 +84,10 @@ export function slowDownApply({ peer, lifetime, timeout }: Target, timeouts: num
 }
 
 /** Each direction takes so many election timeouts. */
-export function slowDownLinks(target: Target, timeouts: number, bytesPerTimeout: number): void {
+export function slowDownConnections(target: Target, timeouts: number, bytesPerTimeout: number): void {
   const { timeout } = target
   const shape = { latency: Math.ceil(timeouts * timeout), bytesPerSecond: (bytesPerTimeout * second) / timeout }
-  shapeLinks(target, () => ({ incoming: shape, outgoing: shape }))
+  shapeConnections(target, () => ({ incoming: shape, outgoing: shape }))
 }
 
 function keepDown(target: Target): void {
@@ -117,7 +117,7 @@ function flap(target: Target): void {
   const { world, peer, random, lifetime, timeout } = target
   const noisy = { options: world.swarm.network }
   world.calmPeers.delete(peer.id)
-  shapeLinks(target, () => ({ incoming: noisy, outgoing: noisy }))
+  shapeConnections(target, () => ({ incoming: noisy, outgoing: noisy }))
 
   const strikes = [() => crash(target), () => peer.process?.pause(), () => world.network.closeAll(peer.id)]
   lifetime.repeat(
@@ -141,15 +141,15 @@ function hang({ peer, lifetime }: Target, hangs: (event: DiskEvent) => boolean):
   )
 }
 
-function cutSomeLinks(target: Target): void {
-  shapeLinks(target, () =>
+function cutSomeConnections(target: Target): void {
+  shapeConnections(target, () =>
     target.random.pick([{}, {}, { incoming: cut }, { outgoing: cut }, { incoming: cut, outgoing: cut }]),
   )
 }
 
-function shapeLinks(
+function shapeConnections(
   { world, peer, lifetime }: Target,
-  choose: () => { readonly incoming?: LinkShape; readonly outgoing?: LinkShape },
+  choose: () => { readonly incoming?: ConnectionShape; readonly outgoing?: ConnectionShape },
 ): void {
   for (const other of world.peers.filter((each) => each !== peer)) {
     const { incoming, outgoing } = choose()

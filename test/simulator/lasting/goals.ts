@@ -9,7 +9,8 @@ import { isVoter, type Majority } from './majority.ts'
 /**
  * The healthy members that must make progress. Two kinds of member cannot:
  *
- * - A member without a link to the leader. Real peers would use a relay, which the simulated transport does not have.
+ * - A member without a connection to the leader. Real peers would use a relay, which the simulated transport does not
+ *   have.
  * - A peer that is still joining, if its invitation does not name the leader. It believes nobody else.
  */
 export function obligedPeers(world: World, majority: Majority): SimulatedPeer[] {
@@ -58,11 +59,11 @@ export function wrongTolerance(world: World, majority: Majority): string | null 
 
 /**
  * A round trip to this leader takes more than an election timeout. To the leader, all members are far behind: it cannot
- * tell whose links are slow. So it rightly gives no vote.
+ * tell whose connections are slow. So it rightly gives no vote.
  */
 function hasDistantLeader(majority: Majority): boolean {
   const { leader } = majority
-  return leader !== undefined && majority.faultOf(leader)?.name === 'very-slow-links'
+  return leader !== undefined && majority.faultOf(leader)?.name === 'very-slow-connections'
 }
 
 function isBlocked(world: World, majority: Majority, { peerId }: Member): boolean {

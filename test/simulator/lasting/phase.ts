@@ -11,7 +11,15 @@ import type { AnyReplica } from '../peers/stack.ts'
 import { millisecond, second } from '../peers/swarm.ts'
 import type { Calls } from '../peers/workload.ts'
 import type { World } from '../peers/world.ts'
-import { commonFaults, down, slowApply, slowDownApply, slowDownLinks, slowDownSyncs, type Target } from './faults.ts'
+import {
+  commonFaults,
+  down,
+  slowApply,
+  slowDownApply,
+  slowDownConnections,
+  slowDownSyncs,
+  type Target,
+} from './faults.ts'
 import { missingVote, obligedPeers, wrongTolerance } from './goals.ts'
 import { Lifetime } from './lifetime.ts'
 import { Load, type Service } from './load.ts'
@@ -109,7 +117,7 @@ class Round {
     }
     if (hasDistantPeer(burden)) {
       const distant = this.#target(newcomer ?? random.pick(world.peers))
-      slowDownLinks(distant, random.pick([0.05, 0.1, 0.15]), 200_000)
+      slowDownConnections(distant, random.pick([0.05, 0.1, 0.15]), 200_000)
       if (burden === 'distant-peer') slowDownSyncs(distant, 0.15)
     }
   }
@@ -205,9 +213,9 @@ class Round {
     ask: (replica: AnyReplica) => Promise<unknown>,
     missing: () => string | null,
   ): Promise<void> {
-    // An operator's call to a leader that lacks links would need a relay.
+    // An operator's call to a leader that lacks connections would need a relay.
     const { leader } = this.#majority
-    if (leader !== undefined && this.#majority.faultOf(leader)?.name === 'some-links-cut') return
+    if (leader !== undefined && this.#majority.faultOf(leader)?.name === 'some-connections-cut') return
 
     const lifetime = new Lifetime(this.#world)
     let error = 'no error'

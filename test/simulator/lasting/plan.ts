@@ -8,7 +8,7 @@ export type Burden =
   | 'none'
   /** Each sync takes 1.5 to 3 election timeouts, on all peers or on all but one. */
   | 'slow-disks'
-  /** One peer has slow links and needs a moment to install a snapshot, and the log is short. */
+  /** One peer has slow connections and needs a moment to install a snapshot, and the log is short. */
   | 'distant-peer'
   /** One peer is distant, and the writes come in bursts. */
   | 'bursts'

@@ -74,7 +74,7 @@ function infoOf(world: World, peer: SimulatedPeer): PeerResponse {
     addedPins: 0,
     queuedBytes: 0,
     logFreeBytes: null,
-    linkedMembers: [],
+    connectedMembers: [],
     ipfsNeighbours: [],
     hasOtherPins: false,
     lackingPins: [],

@@ -74,7 +74,7 @@ function peerMethods(owned: Owned): ClusterPeers {
       counts.catch(() => {}) // thrown below
       for await (const info of cluster.peers(options)) yield withOwnCounts(info, await counts)
     },
-    links: (options) => cluster.links(options),
+    connections: (options) => cluster.connections(options),
     identify: needsAdmin,
     addPeer: needsAdmin,
     rmPeer: needsAdmin,

@@ -22,13 +22,13 @@ const VALID_MS = 30_000
 
 export const HEALTH_HANDLERS: Handlers<typeof HEALTH> = {
   async graph({ cluster, signal }) {
-    const links = await cluster.links({ signal })
-    const withIpfs = links.filter(({ ipfsId }) => ipfsId !== '')
+    const connections = await cluster.connections({ signal })
+    const withIpfs = connections.filter(({ ipfsId }) => ipfsId !== '')
     return json({
       self: cluster.clusterStatus().peerId,
-      names: Object.fromEntries(links.map(({ peerId, name }) => [peerId, name])),
-      clusterLinks: Object.fromEntries(links.map(({ peerId, members }) => [peerId, members])),
-      trust: Object.fromEntries(links.map(({ peerId }) => [peerId, true])),
+      names: Object.fromEntries(connections.map(({ peerId, name }) => [peerId, name])),
+      clusterLinks: Object.fromEntries(connections.map(({ peerId, members }) => [peerId, members])),
+      trust: Object.fromEntries(connections.map(({ peerId }) => [peerId, true])),
       ipfsIds: Object.fromEntries(withIpfs.map(({ peerId, ipfsId }) => [peerId, ipfsId])),
       ipfsLinks: Object.fromEntries(withIpfs.map(({ ipfsId, ipfsNodes }) => [ipfsId, ipfsNodes])),
     })

@@ -1,7 +1,14 @@
 /** `pinset cluster`. */
 import { CLUSTER_STATUS } from '@pinset/endpoints'
 import type { ClusterStatus, MemberStatus, ReplicationFactors, Visibility } from '@pinset/interface'
-import { absenceText, followText, linkSentences, obstacleTexts, publicationText, silentNames } from '@pinset/model'
+import {
+  absenceText,
+  followText,
+  connectionSentences,
+  obstacleTexts,
+  publicationText,
+  silentNames,
+} from '@pinset/model'
 import { setTimeout } from 'node:timers/promises'
 
 import type { Command } from '../command.ts'
@@ -31,7 +38,7 @@ export const CLUSTER: Command = {
   commands: {
     status: {
       summary: 'Show the peers, and how many may fail',
-      description: 'Show the peers, their links, which one leads, and how many may fail. --json adds details.',
+      description: 'Show the peers, their connections, which one leads, and how many may fail. --json adds details.',
       examples: ['pinset cluster status', 'pinset cluster status --json'],
       run: showStatus,
     },
@@ -143,14 +150,14 @@ function sentencesOf(status: ClusterStatus): string[] {
   if (relation === 'joining') return [NOT_JOINED]
   const hasQuorum = quorum.reachable >= quorum.size
   const isCutOff = !hasQuorum && absence === null && silentNames(status.members).length > 0
-  const hasLinkDown = status.links?.some(({ state }) => state === 'down') === true
+  const hasConnectionDown = status.connections?.some(({ state }) => state === 'down') === true
   return [
     absence,
     quorumText(status),
     ...obstacleTexts(status.members),
-    ...linkSentences(status),
+    ...connectionSentences(status),
     !hasQuorum &&
-      hasLinkDown &&
+      hasConnectionDown &&
       'if a peer has a new address, run `pinset id` there, and `pinset peers add ADDRESS` here',
     isCutOff &&
       'a peer that does not answer may still run and be cut off, for example without its relay; look at its machine',

@@ -14,7 +14,7 @@ import {
   countText,
   followText,
   isWorking,
-  linkSentences,
+  connectionSentences,
   nameOf,
   numberText,
   obstacleTexts,
@@ -181,7 +181,7 @@ export function clusterText(status: ClusterStatus): string {
     `log     committed ${status.commitIndex} | applied ${status.appliedIndex} | head ${short(status.head)} | state ${short(status.stateDigest)}`,
     `quorum  ${quorum.reachable} of ${voters} voters reachable, ${quorum.size} needed, ${countText(quorum.tolerates, 'failure')} tolerated${pending}`,
     ...obstacleTexts(status.members).map((text) => `member  ${text}`),
-    ...linkSentences(status).map((sentence) => `links   ${sentence}`),
+    ...connectionSentences(status).map((sentence) => `network ${sentence}`),
     ...(status.replication.max === -1 ? [] : [`pins    new pins are kept on ${replicationText(status.replication)}`]),
     ...(status.visibility === 'public' ? [`pins    ${PUBLIC_BY_DEFAULT}`] : []),
     ...[...(status.ipfsDisconnections ?? []), ...(status.ipfsProblems ?? [])].map(

@@ -18,7 +18,7 @@ const LAST_REPORT_MS = 1_000
 export interface FollowMembersComponents {
   readonly consensus: Pick<Consensus, 'events' | 'peers' | 'status'>
   readonly reports: MemberReports
-  readonly links: Pick<Transport, 'route' | 'onRouteChange'>
+  readonly connections: Pick<Transport, 'route' | 'onRouteChange'>
   readonly tunnels: Pick<Tunnels, 'onClose'>
   readonly watch: { health(): Promise<{ readonly identity: { readonly id: string } | null }> }
   readonly logger: Logger
@@ -28,9 +28,9 @@ export interface FollowMembersComponents {
  * Each member has its own request, so a slow or absent member neither delays nor repeats the requests to the others.
  */
 export function followMembers(components: FollowMembersComponents, self: PeerId): Startable {
-  const { consensus, reports, links, tunnels, watch, logger } = components
+  const { consensus, reports, connections, tunnels, watch, logger } = components
   const others = (): readonly Member[] => consensus.peers().membership.members.filter(({ peerId }) => peerId !== self)
-  /** Members whose link or tunnel has changed since the last request. */
+  /** Members whose connection or tunnel has changed since the last request. */
   const outdated = new Set<PeerId>()
   /** The id of this peer's IPFS node that each member has got, or is getting. */
   const told = new Map<PeerId, string | undefined>()
@@ -38,8 +38,8 @@ export function followMembers(components: FollowMembersComponents, self: PeerId)
   const maxAgeMs = ({ peerId, mayBeAway }: Member, hasNews: boolean): number => {
     const { response, failures } = reports.get(peerId)
     if (outdated.has(peerId) || (hasNews && failures === 0)) return 0
-    // A new link makes the report of an absent member outdated.
-    if (peerId !== self && links.route(peerId) === null) return MAX_AGE_MS.settled
+    // A new connection makes the report of an absent member outdated.
+    if (peerId !== self && connections.route(peerId) === null) return MAX_AGE_MS.settled
     if (failures > 0 || !response?.ipfs) return MAX_AGE_MS.searching
     // Such a member may go at any time, and its last report tells which copies it has.
     const gainsCopies = (): boolean =>
@@ -51,7 +51,7 @@ export function followMembers(components: FollowMembersComponents, self: PeerId)
     worker.wake()
   }
   const subscribe = (): (() => void)[] => {
-    links.onRouteChange(outdate)
+    connections.onRouteChange(outdate)
     tunnels.onClose(outdate)
     return [
       reports.onReport(({ peerId }, { failures }) => failures > 0 && told.delete(peerId)),
@@ -79,8 +79,8 @@ export function followMembers(components: FollowMembersComponents, self: PeerId)
     async stop() {
       await worker.stop()
       if (!consensus.peers().membership.members.some(({ peerId, mayBeAway }) => peerId === self && mayBeAway)) return
-      const linked = others().filter(({ peerId }) => links.route(peerId) !== null)
-      await Promise.all(linked.map((member) => reports.ask(member, { askBack: true, timeoutMs: LAST_REPORT_MS })))
+      const connected = others().filter(({ peerId }) => connections.route(peerId) !== null)
+      await Promise.all(connected.map((member) => reports.ask(member, { askBack: true, timeoutMs: LAST_REPORT_MS })))
     },
   }
 }

@@ -80,12 +80,12 @@ export class MemberReports {
    */
   async ask(
     member: Pick<Member, 'peerId' | 'name'>,
-    { timeoutMs = Infinity, withLinks = false, askBack = false, signal }: AskOptions = {},
+    { timeoutMs = Infinity, withConnections = false, askBack = false, signal }: AskOptions = {},
   ): Promise<MemberResponse<PeerResponse>> {
     const { clock, rpc } = this.#components
     const askedMs = clock.nowMs()
     const method = { ...INFO, timeoutMs: Math.min(INFO.timeoutMs, timeoutMs) }
-    const result = await askMember(rpc, member, method, { withLinks, askBack }, { signal })
+    const result = await askMember(rpc, member, method, { withConnections, askBack }, { signal })
     const { response } = result
     // Responses can overtake each other.
     if (response !== null && askedMs >= this.get(member.peerId).askedMs) {

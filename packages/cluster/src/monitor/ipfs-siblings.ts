@@ -18,7 +18,7 @@ const SEARCHING_INTERVAL_MS = 1_000
 export interface IpfsSiblingsComponents {
   readonly consensus: Pick<Consensus, 'events' | 'peers'>
   readonly reports: Pick<MemberReports, 'current' | 'get' | 'onReport'>
-  readonly links: Pick<Transport, 'onRouteChange'>
+  readonly connections: Pick<Transport, 'onRouteChange'>
   readonly tunnels: Pick<Tunnels, 'entrance' | 'onClose'>
   readonly ipfs: Pick<IpfsConnector, 'id' | 'setSiblings'>
   readonly watch: Pick<IpfsWatch, 'onCheck' | 'store'>
@@ -28,7 +28,7 @@ export interface IpfsSiblingsComponents {
 
 /** Passes the nodes in the reports of the other members, and the tunnels to them, to the IPFS node of this peer. */
 export function followSiblings(components: IpfsSiblingsComponents, self: PeerId): Startable {
-  const { consensus, reports, links, tunnels, watch, ipfsConnections, logger } = components
+  const { consensus, reports, connections, tunnels, watch, ipfsConnections, logger } = components
   let instance = watch.store?.instance
   let hasChanged = false
   const onChange = (): void => {
@@ -36,7 +36,7 @@ export function followSiblings(components: IpfsSiblingsComponents, self: PeerId)
     worker.wake()
   }
   const subscribe = (): (() => void)[] => {
-    links.onRouteChange(onChange)
+    connections.onRouteChange(onChange)
     tunnels.onClose(onChange)
     return [
       consensus.events.on('membership:change', onChange),

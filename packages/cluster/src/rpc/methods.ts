@@ -74,8 +74,8 @@ const status = word(PIN_STATUSES, 'undefined')
 const byStatus = z.object(Object.fromEntries(PIN_STATUSES.map((each) => [each, optional(count)])))
 
 const infoRequest = z.object({
-  /** The links cost a call to the IPFS node, and may be a long list. */
-  withLinks: z.boolean(),
+  /** The connections cost a call to the IPFS node, and may be a long list. */
+  withConnections: z.boolean(),
   /** The member first asks the caller for its report. A peer uses this when its own report has news. */
   askBack: z.boolean(),
 })
@@ -120,9 +120,9 @@ const peerResponse = z.object({
   logFreeBytes: count.nullable(),
   /**
    * The members that this peer hears, and the nodes to which its IPFS node is connected. Empty unless the request has
-   * `withLinks`.
+   * `withConnections`.
    */
-  linkedMembers: list(peerId, MAX_ADDRESSES),
+  connectedMembers: list(peerId, MAX_ADDRESSES),
   ipfsNeighbours: list(text, MAX_NEIGHBOURS_LISTED),
   /**
    * Only of a member that may be away: it has a complete copy of each of its pins at `revision`, except for

@@ -66,7 +66,7 @@ export function toResponse(changes: Partial<PeerResponse> = {}): PeerResponse {
     queuedBytes: 0,
     revision: 1,
     logFreeBytes: null,
-    linkedMembers: [],
+    connectedMembers: [],
     ipfsNeighbours: [],
     hasOtherPins: false,
     lackingPins: [],

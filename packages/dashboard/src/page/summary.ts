@@ -97,7 +97,7 @@ export function blocked(status: ClusterStatus): Summary | null {
     'Nothing can be added or removed now',
     `Only ${quorum.reachable} of ${voters.length} ${voters.length < members.length ? 'voting ' : ''}machines ${quorum.reachable === 1 ? 'answers' : 'answer'}, and ${quorum.size} are needed. ` +
       `Start ${needed === 1 ? oneOf(missing) : `${needed} of ${allOf(missing)}`} again. You can still open what this machine has. ` +
-      'A machine that runs may be cut off, for example without its relay: `pinset cluster status` shows the links. ' +
+      'A machine that runs may be cut off, for example without its relay: `pinset cluster status` shows the connections. ' +
       'If the others are lost for good, see `pinset cluster recover --help`.',
   )
 }
@@ -354,8 +354,8 @@ function complete(status: ClusterStatus, { count, isSpread }: HeldPins): Summary
 }
 
 /** Begins with a space. Empty unless adding depends on a relay. */
-function relayWarning({ members, quorum, links = [] }: ClusterStatus): string {
-  const relays = members.filter(({ peerId }) => links.some(({ relay }) => relay === peerId)).map(nameOf)
+function relayWarning({ members, quorum, connections = [] }: ClusterStatus): string {
+  const relays = members.filter(({ peerId }) => connections.some(({ relay }) => relay === peerId)).map(nameOf)
   if (relays.length === 0 || quorum.tolerates > 0 || quorum.reachable <= quorum.size) return ''
   return (
     ` But some machines reach each other only through ${oneOf(relays)}, and adding can stop without it. ` +

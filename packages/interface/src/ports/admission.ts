@@ -48,7 +48,7 @@ export interface PeerAddresses {
 }
 
 /** The members to which one peer has no direct connection. `relay` is null if there is no connection at all. */
-export type LinkReport = readonly { readonly peerId: PeerId; readonly relay: PeerId | null }[]
+export type ConnectionReport = readonly { readonly peerId: PeerId; readonly relay: PeerId | null }[]
 
 /** Keeps connections to peers. Never stops dialling, with growing pauses. */
 export interface Dialer {
@@ -63,7 +63,7 @@ export interface Dialer {
    */
   sinceHeardMs(peer: PeerId): number | null
   /** By peer, the newest reports of this peer and of the connected members. Missing in a network without relays. */
-  linkReports?(): ReadonlyMap<PeerId, LinkReport>
+  connectionReports?(): ReadonlyMap<PeerId, ConnectionReport>
   /**
    * Addresses where other peers reach this peer, each with `/p2p/<peerId>`. Loopback addresses only if there are no
    * others.

@@ -63,7 +63,7 @@ export interface PeerIdentity {
 }
 
 /** The connections of one member. */
-export interface PeerLinks {
+export interface PeerConnections {
   readonly peerId: PeerId
   readonly name: string
   /** The id of its IPFS node. Empty: not known. */
@@ -268,7 +268,7 @@ export interface ClusterPeers extends Pick<Consensus, 'changeMember'> {
   /** Asks all members in parallel. A member that does not respond is in the list, with its error. */
   peers(options?: AbortOptions): AsyncIterable<PeerInfo>
   /** The connections of all members. */
-  links(options?: AbortOptions): Promise<readonly PeerLinks[]>
+  connections(options?: AbortOptions): Promise<readonly PeerConnections[]>
   /**
    * Asks the peer at this address who it is. It need not be a member.
    *

@@ -64,7 +64,7 @@ export interface ClusterStatus {
    * One for each pair of members, unless this peer hears neither of the two. Missing if this peer is alone, or not a
    * member.
    */
-  readonly links?: readonly MemberLink[]
+  readonly connections?: readonly MemberConnection[]
   /** For pins without factors of their own. */
   readonly replication: ReplicationFactors
   /** For added content. Missing: private. */
@@ -86,12 +86,12 @@ export interface ClusterStatus {
 }
 
 /** How two members are connected. */
-export interface MemberLink {
+export interface MemberConnection {
   readonly peerIds: readonly [PeerId, PeerId]
   readonly state: 'direct' | 'relayed' | 'down'
   /** The member that relays. Only in the state `relayed`. */
   readonly relay?: PeerId
-  /** Why the last direct dial has failed, for people. Only for links of this peer that are not direct. */
+  /** Why the last direct dial has failed, for people. Only for connections of this peer that are not direct. */
   readonly problem?: string
 }
 

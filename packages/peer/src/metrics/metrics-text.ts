@@ -8,9 +8,9 @@ import {
   countPins,
   type IpfsConnections,
   type IpfsWatch,
-  type LinkSource,
+  type ConnectionSource,
   type PinTracker,
-  withLinks,
+  withConnections,
 } from '@pinset/cluster'
 import type { Cluster, ClusterStatus, Consensus, FollowStatus, PeerId, PinCounts, PinStatus } from '@pinset/interface'
 import { countByState, isSpare, nameToOwner, take, UNFINISHED_STATUSES, versionsIn } from '@pinset/model'
@@ -24,7 +24,7 @@ import type { Counters } from './counters.ts'
 
 export interface MetricsComponents {
   readonly consensus: Pick<Consensus, 'state' | 'status'>
-  readonly links: LinkSource
+  readonly connections: ConnectionSource
   readonly tracker: Pick<PinTracker, 'counts' | 'oldestCheckMs'>
   readonly allocator: Pick<Allocator, 'unplacedCopies'>
   readonly watch: Pick<IpfsWatch, 'health' | 'storage' | 'damagedBlocks'>
@@ -92,9 +92,9 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
     'Number of members that may fail before nothing can be pinned. Members that relay for others count too.',
     ({ status }) => status.quorum.tolerates,
   ],
-  pinset_member_link: [
-    '1 for the state of the link between this peer and the member: direct, relayed or down.',
-    ownLinksOf,
+  pinset_member_connection: [
+    '1 for the state of the connection between this peer and the member: direct, relayed or down.',
+    ownConnectionsOf,
   ],
   pinset_member_reachable: [
     '1 if this peer hears the member. A peer that may be away, and has no vote and no allocated pins, is missing here while it is off.',
@@ -184,7 +184,7 @@ export async function metricsText(
     statfs(init.directory).catch(() => null),
     readRevisions(components, options).catch(() => null),
   ])
-  const status = withLinks(components.consensus.status(), components.links)
+  const status = withConnections(components.consensus.status(), components.connections)
   const gauges = gaugesText({ ...components, init, status, pins, health, disk, names })
   return (await Promise.all([gauges, components.counters.text(), processRegistry().metrics()])).join('\n')
 }
@@ -224,12 +224,12 @@ function gaugesText(reading: Reading): Promise<string> {
   return registry.metrics()
 }
 
-function ownLinksOf({ init, status: { links = [], members } }: Reading): Value {
-  const own = links.filter(({ peerIds }) => peerIds.includes(init.peerId))
+function ownConnectionsOf({ init, status: { connections = [], members } }: Reading): Value {
+  const own = connections.filter(({ peerIds }) => peerIds.includes(init.peerId))
   return members.flatMap((member) => {
-    const link = own.find(({ peerIds }) => member.peerId !== init.peerId && peerIds.includes(member.peerId))
-    const states = link === undefined ? [] : ['direct', 'relayed', 'down']
-    return states.map((state) => [{ ...labelsOf(member), state }, state === link?.state] as const)
+    const connection = own.find(({ peerIds }) => member.peerId !== init.peerId && peerIds.includes(member.peerId))
+    const states = connection === undefined ? [] : ['direct', 'relayed', 'down']
+    return states.map((state) => [{ ...labelsOf(member), state }, state === connection?.state] as const)
   })
 }
 

@@ -20,7 +20,7 @@ export interface VoterView {
   readonly members: readonly Member[]
   readonly leader: PeerId
   readonly healthOf: (member: Member) => Health
-  /** Whether two members have a link without a relay. */
+  /** Whether two members have a connection without a relay. */
   readonly isDirect: (a: Member, b: Member) => boolean
   /** A learner gets a vote only if it has been caught up for this time. */
   readonly promoteAfterMs: number

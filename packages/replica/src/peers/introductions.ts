@@ -62,8 +62,8 @@ export async function acceptIntroduction(
  * peer is not silent, so a peer without a leader also tries all voters.
  */
 function listUnsureMembers(runtime: RaftRuntime): readonly Member[] {
-  const links = runtime.linkReports().get(runtime.peerId) ?? []
-  const unconnected = new Set(links.filter(({ relay }) => relay === null).map(({ peerId }) => peerId))
+  const connections = runtime.connectionReports().get(runtime.peerId) ?? []
+  const unconnected = new Set(connections.filter(({ relay }) => relay === null).map(({ peerId }) => peerId))
   const raft = runtime.status()
   const isSilent = (peer: PeerId): boolean => !runtime.progress.of(peer, raft).reachable
 

@@ -4,7 +4,7 @@
  */
 import {
   type LeaderTask,
-  type LinkReport,
+  type ConnectionReport,
   type Member,
   type MembershipAt,
   type PeerId,
@@ -48,7 +48,7 @@ export function promotions(
         membershipCommitted: status.membership?.committed === true,
         matchIndex: (peer) => progress.of(peer, status).matchIndex,
         healthOf: (peer) => progress.healthOf(peer, status),
-        linkReports: () => runtime.linkReports(),
+        connectionReports: () => runtime.connectionReports(),
       })
       return changes.isIdle ? change : null
     }
@@ -80,8 +80,8 @@ export interface LeaderView {
   /** Null when not known. */
   readonly matchIndex: (peer: PeerId) => number | null
   readonly healthOf: (peer: PeerId) => Health['kind']
-  /** See `Dialer.linkReports`. */
-  readonly linkReports: () => ReadonlyMap<PeerId, LinkReport>
+  /** See `Dialer.connectionReports`. */
+  readonly connectionReports: () => ReadonlyMap<PeerId, ConnectionReport>
 }
 
 /**
@@ -122,7 +122,7 @@ export class PromotionWatch {
     this.#postponed.add(learner)
   }
 
-  #due({ nowMs, newest, matchIndex, linkReports }: LeaderView): MembershipChange | null {
+  #due({ nowMs, newest, matchIndex, connectionReports }: LeaderView): MembershipChange | null {
     const { members, secrets } = newest.membership
     // This also waits for peers that are off for weeks. Otherwise they could never come back. The operator can remove
     // them.
@@ -132,11 +132,11 @@ export class PromotionWatch {
       const { kind = 'failed', sinceMs = nowMs } = this.#observed.get(peerId) ?? {}
       return { kind, forMs: nowMs - sinceMs }
     }
-    // Most calls need no links, and a large cluster has thousands.
+    // Most calls need no connections, and a large cluster has thousands.
     let indirect: ReadonlyMap<PeerId, ReadonlySet<PeerId>> | undefined
     const isDirect = ({ peerId: a }: Member, { peerId: b }: Member): boolean => {
       indirect ??= new Map(
-        [...linkReports()].map(([from, report]) => [from, new Set(report.map(({ peerId }) => peerId))]),
+        [...connectionReports()].map(([from, report]) => [from, new Set(report.map(({ peerId }) => peerId))]),
       )
       return indirect.get(a)?.has(b) !== true && indirect.get(b)?.has(a) !== true
     }

@@ -22,7 +22,9 @@ interface SnapshotReceptionComponents {
   readonly offer: (message: InstallSnapshot, response: (isAccepted: boolean) => void) => void
   /** This peer cannot store or use a snapshot. A broken stream does not count. */
   readonly onFailure: (cause: Error) => void
-  /** A write has not ended within `stallMs`, or has ended after all. The sender cannot tell this from a slow link. */
+  /**
+   * A write has not ended within `stallMs`, or has ended after all. The sender cannot tell this from a slow connection.
+   */
   readonly onStall: (isStalled: boolean) => void
   readonly stallMs: number
   /** How long a broken transfer can be resumed. */

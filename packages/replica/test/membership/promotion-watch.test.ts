@@ -18,7 +18,7 @@ function view(
     membershipCommitted: true,
     matchIndex: () => match,
     healthOf: () => 'caught-up',
-    linkReports: () => new Map(),
+    connectionReports: () => new Map(),
     ...rest,
   }
 }
@@ -59,11 +59,12 @@ describe('PromotionWatch', () => {
     for (const nowMs of [3_000, 4_000, 9_000]) expect(watch.observe(view(nowMs, changes))).toEqual(promote)
   })
 
-  it('prefers a learner with direct links to one that a voter reaches only through the leader', () => {
+  it('prefers a learner with direct connections to one that a voter reaches only through the leader', () => {
     const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
     const changes = {
       members: [...members, member('c', learner), member('d')],
-      linkReports: () => new Map([[peer('b'), ['c', 'd'].map((name) => ({ peerId: peer(name), relay: peer('a') }))]]),
+      connectionReports: () =>
+        new Map([[peer('b'), ['c', 'd'].map((name) => ({ peerId: peer(name), relay: peer('a') }))]]),
     }
     watch.observe(view(0, changes))
     expect(watch.observe(view(2_000, changes))).toEqual({ ...promote, peerId: peer('c') })

@@ -2,7 +2,7 @@
  * The frames of a Raft stream after the handshake. They do not name the sender and the receiver, because the connection
  * is authenticated.
  */
-import { CorruptError, type LinkReport, type PeerId } from '@pinset/interface'
+import { CorruptError, type ConnectionReport, type PeerId } from '@pinset/interface'
 import { createCodec, field, pb, skipUnknownFields, type ValueOf } from '@pinset/protocol'
 import type { Entry, InstallSnapshot, Message, NodeId } from '@pinset/raft'
 import * as z from 'zod'
@@ -11,7 +11,7 @@ import * as z from 'zod'
 export type StreamedMessage = Exclude<Message, InstallSnapshot>
 
 const MAX_ENTRIES_PER_MESSAGE = 65_536
-const MAX_REPORTED_LINKS = 1_024
+const MAX_REPORTED_CONNECTIONS = 1_024
 
 const term = field.int()
 const index = field.int()
@@ -23,14 +23,14 @@ const entry = z.object({ term, index, kind: field.word(pb.Entry.Kind), data: fie
 const entries = field.list(entry, MAX_ENTRIES_PER_MESSAGE)
 const rejected = z.object({ rejectedIndex: index, hint: entryId })
 
-const indirectLink = z.object({ peerId: field.peerId, relay: field.id<PeerId | ''>(/^[\w-]{0,128}$/) })
+const indirectConnection = z.object({ peerId: field.peerId, relay: field.id<PeerId | ''>(/^[\w-]{0,128}$/) })
 
 const raftFrame = createCodec(
   'a Raft frame',
   skipUnknownFields(pb.RaftFrame),
   field.oneof({
     keepAlive: field.empty,
-    linkReport: z.object({ links: field.list(indirectLink, MAX_REPORTED_LINKS) }),
+    connectionReport: z.object({ connections: field.list(indirectConnection, MAX_REPORTED_CONNECTIONS) }),
     appendEntries: z.object({ term, prev: entryId, entries, commitIndex: index, readRound }).check(checkOrder),
     appendEntriesResponse: z.object({ term, readRound, matchIndex: index.nullable(), rejected: rejected.nullable() }),
     heartbeat: z.object({ term, commitIndex: index, readRound }),
@@ -48,29 +48,29 @@ export function encodeRaftMessage(message: StreamedMessage): Uint8Array {
   return raftFrame.encode(messageToFrame(message))
 }
 
-export function encodeLinkReport(report: LinkReport): Uint8Array {
-  const links = report
-    .slice(0, MAX_REPORTED_LINKS)
+export function encodeConnectionReport(report: ConnectionReport): Uint8Array {
+  const connections = report
+    .slice(0, MAX_REPORTED_CONNECTIONS)
     .map(({ peerId, relay }) => ({ peerId, relay: relay ?? ('' as const) }))
-  return raftFrame.encode({ kind: 'linkReport', links })
+  return raftFrame.encode({ kind: 'connectionReport', connections })
 }
 
 /**
- * @returns null for a keep-alive frame, and for a link report, which goes to `onReport`.
+ * @returns null for a keep-alive frame, and for a connection report, which goes to `onReport`.
  * @throws {CorruptError}
  */
 export function decodeRaftFrame(
   bytes: Uint8Array,
   from: NodeId,
   to: NodeId,
-  onReport?: (report: LinkReport) => void,
+  onReport?: (report: ConnectionReport) => void,
 ): StreamedMessage | null {
   const frame = raftFrame.decode(bytes)
   switch (frame.kind) {
     case 'keepAlive':
       return null
-    case 'linkReport':
-      onReport?.(frame.links.map(({ peerId, relay }) => ({ peerId, relay: relay === '' ? null : relay })))
+    case 'connectionReport':
+      onReport?.(frame.connections.map(({ peerId, relay }) => ({ peerId, relay: relay === '' ? null : relay })))
       return null
     case 'appendEntriesResponse': {
       const { matchIndex, rejected, ...rest } = frame

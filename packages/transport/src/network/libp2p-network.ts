@@ -3,7 +3,7 @@
  *
  * libp2p does not dial, close, limit or check connections by itself here. `ConnectionManager` and Raft do that.
  */
-import type { Connection, PrivateKey } from '@libp2p/interface'
+import type { Connection as RawConnection, PrivateKey } from '@libp2p/interface'
 import { isLoopback } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Logger, MultiaddrText, PeerId, Signer } from '@pinset/interface'
@@ -19,7 +19,15 @@ import { listenFailure, ownAddressError } from './dial-failure.ts'
 import { Libp2pByteStream, openStream, STREAM_LIMITS } from './libp2p-stream.ts'
 import { startDiscovery } from './local-discovery.ts'
 import { PROTOCOLS } from './network.ts'
-import type { ByteStream, DiscoveryInit, Link, Network, NetworkHandler, PeerAddress, Protocol } from './network.ts'
+import type {
+  ByteStream,
+  DiscoveryInit,
+  Connection,
+  Network,
+  NetworkHandler,
+  PeerAddress,
+  Protocol,
+} from './network.ts'
 import { dialInParallel, limitDial } from './parallel-dial.ts'
 import { TICKET_BYTES, TUNNEL_PREFIX } from './tickets.ts'
 
@@ -50,7 +58,7 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logge
     listen: init.listen,
     secrets: init.secrets,
     streamWindowBytes: STREAM_WINDOW_BYTES,
-    maxPendingConnections: init.limits.pendingLinks,
+    maxPendingConnections: init.limits.pendingConnections,
     sharedProtocol: {
       prefix: TUNNEL_PREFIX,
       headerBytes: TICKET_BYTES,
@@ -86,7 +94,7 @@ class Libp2pNetwork implements Network {
   readonly #node: Node
   readonly #components: RelayComponents
   readonly #init: Libp2pNetworkInit
-  readonly #links = new WeakMap<Connection, Libp2pLink>()
+  readonly #connections = new WeakMap<RawConnection, Libp2pConnection>()
   readonly #relay: CircuitRelay
   #endDiscovery: (() => Promise<void>) | null = null
   #ownAddresses: readonly MultiaddrText[] = []
@@ -100,20 +108,20 @@ class Libp2pNetwork implements Network {
     this.#relay = new CircuitRelay(components, {
       isMember: (peer) => this.handler?.members?.isMember(peer) ?? false,
       directConnection: (peer) => {
-        const link = this.handler?.members?.link(peer)
-        return link instanceof Libp2pLink && link.relay === null ? link.connection : undefined
+        const connection = this.handler?.members?.connection(peer)
+        return connection instanceof Libp2pConnection && connection.relay === null ? connection.raw : undefined
       },
     })
   }
 
   async start(handler: NetworkHandler): Promise<void> {
     this.handler = handler
-    this.#node.addEventListener('connection:open', (event) => void this.#linkOf(event.detail))
+    this.#node.addEventListener('connection:open', (event) => void this.#connectionOf(event.detail))
     this.#node.addEventListener('connection:close', (event) => this.#closed(event.detail))
     for (const protocol of Object.keys(PROTOCOLS) as Protocol[]) {
       await this.#node.handle(
         PROTOCOLS[protocol],
-        (stream, connection) => handler.onStream(protocol, new Libp2pByteStream(stream), this.#linkOf(connection)),
+        (stream, raw) => handler.onStream(protocol, new Libp2pByteStream(stream), this.#connectionOf(raw)),
         STREAM_LIMITS,
       )
     }
@@ -132,8 +140,12 @@ class Libp2pNetwork implements Network {
     await this.#node.stop()
   }
 
-  async dial(peer: PeerId, addresses: readonly MultiaddrText[], signal: AbortSignal): Promise<Link> {
-    const dialOne = async (address: MultiaddrText, stop: AbortSignal, onResponse: () => void): Promise<Connection> => {
+  async dial(peer: PeerId, addresses: readonly MultiaddrText[], signal: AbortSignal): Promise<Connection> {
+    const dialOne = async (
+      address: MultiaddrText,
+      stop: AbortSignal,
+      onResponse: () => void,
+    ): Promise<RawConnection> => {
       if (this.#node.services.network.addresses().some((own) => String(own) === address)) throw ownAddressError()
       const target = textToMultiaddr(`${address}/p2p/${peer}`)
       this.onDialed.set(String(target), onResponse)
@@ -148,11 +160,11 @@ class Libp2pNetwork implements Network {
         this.onDialed.delete(String(target))
       }
     }
-    return this.#linkOf(await dialInParallel({ peer, addresses: addresses.map(withoutPeerId) }, dialOne, signal))
+    return this.#connectionOf(await dialInParallel({ peer, addresses: addresses.map(withoutPeerId) }, dialOne, signal))
   }
 
-  async dialRelayed(peer: PeerId, relay: PeerId, signal: AbortSignal): Promise<Link> {
-    return this.#linkOf(await this.#relay.dial(peer, relay, signal))
+  async dialRelayed(peer: PeerId, relay: PeerId, signal: AbortSignal): Promise<Connection> {
+    return this.#connectionOf(await this.#relay.dial(peer, relay, signal))
   }
 
   discover(init: DiscoveryInit): (() => void) | null {
@@ -187,55 +199,55 @@ class Libp2pNetwork implements Network {
     return addresses.map((address) => `${address}/p2p/${this.localPeer}`)
   }
 
-  #linkOf(connection: Connection): Libp2pLink {
-    let link = this.#links.get(connection)
-    if (link === undefined) {
-      link = new Libp2pLink(connection)
-      this.#links.set(connection, link)
-      this.handler?.onLink(link)
+  #connectionOf(raw: RawConnection): Libp2pConnection {
+    let connection = this.#connections.get(raw)
+    if (connection === undefined) {
+      connection = new Libp2pConnection(raw)
+      this.#connections.set(raw, connection)
+      this.handler?.onConnection(connection)
       // libp2p does not report the close of a connection that is closed already.
-      if (connection.status !== 'open') queueMicrotask(() => this.#closed(connection))
+      if (raw.status !== 'open') queueMicrotask(() => this.#closed(raw))
     }
-    return link
+    return connection
   }
 
-  #closed(connection: Connection): void {
-    const link = this.#links.get(connection)
-    if (link === undefined || link.closed) return
-    link.closed = true
+  #closed(raw: RawConnection): void {
+    const connection = this.#connections.get(raw)
+    if (connection === undefined || connection.closed) return
+    connection.closed = true
     // libp2p would remember every non-member for ever. `ConnectionManager` has the addresses of members.
-    this.#node.peerStore.delete(connection.remotePeer).catch(() => {})
-    this.handler?.onLinkClosed(link)
+    this.#node.peerStore.delete(raw.remotePeer).catch(() => {})
+    this.handler?.onConnectionClosed(connection)
   }
 }
 
-class Libp2pLink implements Link {
+class Libp2pConnection implements Connection {
   readonly remotePeer: PeerId
   readonly openedBySelf: boolean
   readonly remoteAddress: MultiaddrText
   readonly relay: PeerId | null
-  readonly connection: Connection
+  readonly raw: RawConnection
   closed = false
 
-  constructor(connection: Connection) {
-    this.connection = connection
-    this.remotePeer = connection.remotePeer.toString() as PeerId
-    this.openedBySelf = connection.direction === 'outbound'
-    this.remoteAddress = connection.remoteAddr.toString()
-    this.relay = relayOf(connection)
+  constructor(raw: RawConnection) {
+    this.raw = raw
+    this.remotePeer = raw.remotePeer.toString() as PeerId
+    this.openedBySelf = raw.direction === 'outbound'
+    this.remoteAddress = raw.remoteAddr.toString()
+    this.relay = relayOf(raw)
   }
 
   async openStream(protocol: Protocol, signal: AbortSignal): Promise<ByteStream> {
-    return await openStream(this.connection, protocol, signal)
+    return await openStream(this.raw, protocol, signal)
   }
 
   endCircuits(): void {
-    endCircuits(this.connection)
+    endCircuits(this.raw)
   }
 
   close(): void {
-    this.connection.close({ signal: AbortSignal.timeout(CLOSE_TIMEOUT_MS) }).catch((err: unknown) => {
-      this.connection.abort(err as Error)
+    this.raw.close({ signal: AbortSignal.timeout(CLOSE_TIMEOUT_MS) }).catch((err: unknown) => {
+      this.raw.abort(err as Error)
     })
   }
 }

@@ -43,7 +43,7 @@ export interface ByteStream {
 }
 
 /** A connection to an authenticated peer. */
-export interface Link {
+export interface Connection {
   readonly remotePeer: PeerId
   readonly openedBySelf: boolean
   readonly remoteAddress: MultiaddrText
@@ -64,16 +64,16 @@ export type Route =
   | { readonly kind: 'relayed'; readonly relay: PeerId }
 
 export interface NetworkHandler {
-  onLink(link: Link): void
-  onLinkClosed(link: Link): void
-  onStream(protocol: Protocol, stream: ByteStream, link: Link): void
+  onConnection(connection: Connection): void
+  onConnectionClosed(connection: Connection): void
+  onStream(protocol: Protocol, stream: ByteStream, connection: Connection): void
   /** A TCP connection to the listening port has begun like a tunnel. The handler owns the socket. */
   onTunnel(socket: Socket, ticket: Uint8Array): void
   /** Without it, this peer neither relays nor accepts relayed connections. */
   readonly members?: {
     isMember(peer: PeerId): boolean
     /** The connection in use. */
-    link(peer: PeerId): Link | null
+    connection(peer: PeerId): Connection | null
   }
 }
 
@@ -99,9 +99,9 @@ export interface Network {
    * Connect to a peer and verify its identity. The error says what happened at each address. Each address gets
    * `dialTimeoutMs`.
    */
-  dial(peer: PeerId, addresses: readonly MultiaddrText[], signal: AbortSignal): Promise<Link>
+  dial(peer: PeerId, addresses: readonly MultiaddrText[], signal: AbortSignal): Promise<Connection>
   /** Connect through a member that has direct connections to both peers. */
-  dialRelayed(peer: PeerId, relay: PeerId, signal: AbortSignal): Promise<Link>
+  dialRelayed(peer: PeerId, relay: PeerId, signal: AbortSignal): Promise<Connection>
   /**
    * Search the local network until the returned function is called, or the network stops. Null: this peer does not
    * search now.

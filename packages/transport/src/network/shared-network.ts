@@ -1,13 +1,13 @@
 /**
  * The network over a libp2p node that belongs to a program. Everybody may be able to connect to such a node.
  *
- * So a connection is not a link yet. One side opens a stream on which both sides prove that they know the secret of the
- * cluster. The link lasts as long as this stream. Without a link, all other streams of the transport are aborted
- * unread.
+ * So a connection is not a connection yet. One side opens a stream on which both sides prove that they know the secret
+ * of the cluster. The connection lasts as long as this stream. Without a connection, all other streams of the transport
+ * are aborted unread.
  *
- * The connections belong to the program. Closing a link ends only the streams of the transport.
+ * The connections belong to the program. Closing a connection ends only the streams of the transport.
  */
-import type { Connection, Libp2p, Stream } from '@libp2p/interface'
+import type { Connection as RawConnection, Libp2p, Stream } from '@libp2p/interface'
 import { isLoopback } from '@libp2p/utils'
 import {
   InvalidRequestError,
@@ -26,17 +26,24 @@ import { parseAnyMultiaddr, withoutPeerId } from '../multiaddrs.ts'
 import { createSigner } from '../signer.ts'
 import { FrameStream } from './frame-stream.ts'
 import { Libp2pByteStream, openStream, STREAM_LIMITS } from './libp2p-stream.ts'
-import { type Link, type Network, type NetworkHandler, type PeerAddress, type Protocol, PROTOCOLS } from './network.ts'
+import {
+  type Connection,
+  type Network,
+  type NetworkHandler,
+  type PeerAddress,
+  type Protocol,
+  PROTOCOLS,
+} from './network.ts'
 import { limitDial } from './parallel-dial.ts'
 import { ProtocolTraffic } from './traffic.ts'
 
-export const LINK_PROTOCOL = '/pinset/link/1'
-const OWN_PROTOCOLS: readonly string[] = [LINK_PROTOCOL, ...Object.values(PROTOCOLS)]
+export const AUTH_PROTOCOL = '/pinset/auth/1'
+const OWN_PROTOCOLS: readonly string[] = [AUTH_PROTOCOL, ...Object.values(PROTOCOLS)]
 const PROOF_BYTES = 32
 /** A cluster has two secrets while its secret is changed. */
 const MAX_FRAME_BYTES = 16 * PROOF_BYTES
 /** On one connection. A member needs one, but an ended stream may still count for a moment. */
-const LINK_STREAM_LIMITS = { maxInboundStreams: 4 }
+const AUTH_STREAM_LIMITS = { maxInboundStreams: 4 }
 /** At its limit of connections, libp2p closes those to peers with the lowest tags. */
 const TAG = 'pinset'
 
@@ -52,7 +59,7 @@ export class SharedNetwork implements Network {
   readonly #node: Libp2p
   readonly #limits: TransportLimits
   readonly #logger: Logger
-  readonly #links = new Map<Connection, Link>()
+  readonly #connections = new Map<RawConnection, Connection>()
   readonly #stopping = new AbortController()
   #secrets: readonly Uint8Array[]
   #handler: NetworkHandler | null = null
@@ -69,16 +76,16 @@ export class SharedNetwork implements Network {
 
   async start(handler: NetworkHandler): Promise<void> {
     if (this.#node.status !== 'started') throw new InvalidRequestError('start the libp2p node before its transport')
-    if (this.#node.getProtocols().includes(LINK_PROTOCOL)) {
+    if (this.#node.getProtocols().includes(AUTH_PROTOCOL)) {
       throw new InvalidRequestError('this libp2p node has a transport already; stop it, or use another node')
     }
     this.#handler = handler
-    await this.#node.handle(LINK_PROTOCOL, (stream, connection) => this.#accept(stream, connection), LINK_STREAM_LIMITS)
+    await this.#node.handle(AUTH_PROTOCOL, (stream, raw) => this.#accept(stream, raw), AUTH_STREAM_LIMITS)
     for (const protocol of Object.keys(PROTOCOLS) as Protocol[]) {
-      const onStream = (stream: Stream, connection: Connection): void => {
-        const link = this.#links.get(connection)
-        if (link === undefined) stream.abort(new Error('the other peer has not proven the secret'))
-        else handler.onStream(protocol, new Libp2pByteStream(stream), link)
+      const onStream = (stream: Stream, raw: RawConnection): void => {
+        const connection = this.#connections.get(raw)
+        if (connection === undefined) stream.abort(new Error('the other peer has not proven the secret'))
+        else handler.onStream(protocol, new Libp2pByteStream(stream), connection)
       }
       await this.#node.handle(PROTOCOLS[protocol], onStream, STREAM_LIMITS)
     }
@@ -89,19 +96,19 @@ export class SharedNetwork implements Network {
     if (this.#handler !== null) await this.#node.unhandle([...OWN_PROTOCOLS])
   }
 
-  async dial(peer: PeerId, addresses: readonly MultiaddrText[], stop: AbortSignal): Promise<Link> {
+  async dial(peer: PeerId, addresses: readonly MultiaddrText[], stop: AbortSignal): Promise<Connection> {
     try {
       const targets = addresses.map((address) => textToMultiaddr(`${withoutPeerId(address)}/p2p/${peer}`))
       return await limitDial(stop, this.#limits.dialTimeoutMs, async (signal) => {
-        const connection = await this.#node.dial(targets, { signal })
-        return this.#links.get(connection) ?? (await this.#open(connection, signal))
+        const raw = await this.#node.dial(targets, { signal })
+        return this.#connections.get(raw) ?? (await this.#open(raw, signal))
       })
     } catch (err) {
-      throw new Error(`no link to ${addresses.join(', ')}: ${messageOf(err)}`, { cause: err })
+      throw new Error(`no connection to ${addresses.join(', ')}: ${messageOf(err)}`, { cause: err })
     }
   }
 
-  dialRelayed(): Promise<Link> {
+  dialRelayed(): Promise<Connection> {
     return Promise.reject(new Error('members do not relay on the libp2p node of a program'))
   }
 
@@ -129,9 +136,9 @@ export class SharedNetwork implements Network {
   }
 
   /** Sends a proof for each secret. The response has the proof of the other side for one of them, or is empty. */
-  async #open(connection: Connection, signal: AbortSignal): Promise<Link> {
-    const stream = await connection.newStream(LINK_PROTOCOL, { signal })
-    return await this.#link(stream, connection, async (frames, peer) => {
+  async #open(raw: RawConnection, signal: AbortSignal): Promise<Connection> {
+    const stream = await raw.newStream(AUTH_PROTOCOL, { signal })
+    return await this.#connection(stream, raw, async (frames, peer) => {
       frames.send(Buffer.concat(this.#secrets.map((secret) => prove(secret, 'request', this.localPeer, peer))))
       const response = await frames.next(signal)
       if (!this.#secrets.some((secret) => includes(response, prove(secret, 'response', peer, this.localPeer)))) {
@@ -140,9 +147,9 @@ export class SharedNetwork implements Network {
     })
   }
 
-  async #accept(stream: Stream, connection: Connection): Promise<void> {
+  async #accept(stream: Stream, raw: RawConnection): Promise<void> {
     const signal = AbortSignal.timeout(this.#limits.handshakeMs)
-    await this.#link(stream, connection, async (frames, peer) => {
+    await this.#connection(stream, raw, async (frames, peer) => {
       const request = await frames.next(signal)
       const secret = this.#secrets.find((each) => includes(request, prove(each, 'request', peer, this.localPeer)))
       frames.send(secret === undefined ? new Uint8Array(0) : prove(secret, 'response', this.localPeer, peer))
@@ -154,15 +161,15 @@ export class SharedNetwork implements Network {
   }
 
   /**
-   * The connection becomes a link if `exchangeProofs` resolves. If both sides have opened a stream at once, the link
-   * ends with the first of them.
+   * The connection becomes a connection if `exchangeProofs` resolves. If both sides have opened a stream at once, the
+   * connection ends with the first of them.
    */
-  async #link(
+  async #connection(
     stream: Stream,
-    connection: Connection,
+    raw: RawConnection,
     exchangeProofs: (frames: FrameStream, peer: PeerId) => Promise<void>,
-  ): Promise<Link> {
-    let link: Link | null = null
+  ): Promise<Connection> {
+    let connection: Connection | null = null
     const frames = new FrameStream(new Libp2pByteStream(stream), {
       maxFrameBytes: MAX_FRAME_BYTES,
       maxSendBytes: MAX_FRAME_BYTES,
@@ -170,60 +177,60 @@ export class SharedNetwork implements Network {
       maxQueuedFrames: 1,
       traffic: new ProtocolTraffic(),
       stopping: this.#stopping.signal,
-      onClose: () => link?.close(),
+      onClose: () => connection?.close(),
     })
     try {
-      if (connection.encryption?.startsWith('/plaintext') === true) {
+      if (raw.encryption?.startsWith('/plaintext') === true) {
         throw new Error('the connection is not encrypted; give the libp2p node noise or TLS')
       }
-      await exchangeProofs(frames, connection.remotePeer.toString() as PeerId)
-      if (!frames.isOpen) throw new Error('the other peer has closed the link')
+      await exchangeProofs(frames, raw.remotePeer.toString() as PeerId)
+      if (!frames.isOpen) throw new Error('the other peer has closed the connection')
     } catch (err) {
       frames.abort(err as Error)
       throw err
     }
-    link = this.#links.get(connection) ?? this.#add(connection)
-    const end = (): void => frames.abort(new Error('the link has ended'))
+    connection = this.#connections.get(raw) ?? this.#add(raw)
+    const end = (): void => frames.abort(new Error('the connection has ended'))
     frames.receive(end, end)
-    return link
+    return connection
   }
 
-  #add(connection: Connection): Link {
-    const link: Link = {
-      remotePeer: connection.remotePeer.toString() as PeerId,
-      openedBySelf: connection.direction === 'outbound',
-      remoteAddress: connection.remoteAddr.toString(),
+  #add(raw: RawConnection): Connection {
+    const connection: Connection = {
+      remotePeer: raw.remotePeer.toString() as PeerId,
+      openedBySelf: raw.direction === 'outbound',
+      remoteAddress: raw.remoteAddr.toString(),
       relay: null,
       openStream: async (protocol, signal) => {
-        const stream = await openStream(connection, protocol, signal)
-        if (this.#links.get(connection) !== link) stream.abort(new Error('the link has ended'))
+        const stream = await openStream(raw, protocol, signal)
+        if (this.#connections.get(raw) !== connection) stream.abort(new Error('the connection has ended'))
         return stream
       },
       endCircuits: () => {},
-      close: () => this.#remove(connection, link),
+      close: () => this.#remove(raw, connection),
     }
-    this.#links.set(connection, link)
-    this.#tag(connection)
-    this.#handler?.onLink(link)
-    return link
+    this.#connections.set(raw, connection)
+    this.#tag(raw)
+    this.#handler?.onConnection(connection)
+    return connection
   }
 
-  #remove(connection: Connection, link: Link): void {
-    if (this.#links.get(connection) !== link) return
-    this.#links.delete(connection)
-    for (const stream of connection.streams.filter(({ protocol }) => OWN_PROTOCOLS.includes(protocol))) {
-      stream.abort(new Error('the link has ended'))
+  #remove(raw: RawConnection, connection: Connection): void {
+    if (this.#connections.get(raw) !== connection) return
+    this.#connections.delete(raw)
+    for (const stream of raw.streams.filter(({ protocol }) => OWN_PROTOCOLS.includes(protocol))) {
+      stream.abort(new Error('the connection has ended'))
     }
-    this.#tag(connection)
-    // The caller of `close` may be in the middle of a loop over its links.
-    queueMicrotask(() => this.#handler?.onLinkClosed(link))
+    this.#tag(raw)
+    // The caller of `close` may be in the middle of a loop over its connections.
+    queueMicrotask(() => this.#handler?.onConnectionClosed(connection))
   }
 
-  /** Tags the peer while it has a link, so that outsiders cannot displace its connection. */
-  #tag({ remotePeer }: Connection): void {
-    const isLinked = this.#node.getConnections(remotePeer).some((connection) => this.#links.has(connection))
+  /** Tags the peer while it has a connection, so that outsiders cannot displace its connection. */
+  #tag({ remotePeer }: RawConnection): void {
+    const isConnected = this.#node.getConnections(remotePeer).some((raw) => this.#connections.has(raw))
     this.#node.peerStore
-      .merge(remotePeer, { tags: { [TAG]: isLinked ? { value: 100 } : undefined } })
+      .merge(remotePeer, { tags: { [TAG]: isConnected ? { value: 100 } : undefined } })
       .catch((err: unknown) => this.#logger.debug('A peer could not be tagged', { err }))
   }
 }
@@ -232,7 +239,7 @@ export class SharedNetwork implements Network {
  * The connection has authenticated both peers. So a proof is of no use between other peers, or in the other direction.
  */
 function prove(secret: Uint8Array, step: 'request' | 'response', from: PeerId, to: PeerId): Buffer {
-  return createHmac('sha256', secret).update(`${LINK_PROTOCOL} ${step} ${from} ${to}`).digest()
+  return createHmac('sha256', secret).update(`${AUTH_PROTOCOL} ${step} ${from} ${to}`).digest()
 }
 
 function includes(proofs: Uint8Array, proof: Uint8Array): boolean {

@@ -1,4 +1,4 @@
-/** A ticket admits one TCP connection to the cluster port. Two members agree on it over their encrypted link. */
+/** A ticket admits one TCP connection to the cluster port. Two members agree on it over their encrypted connection. */
 import { createHash, randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
 

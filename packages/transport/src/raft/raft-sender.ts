@@ -7,10 +7,10 @@
 import { NotAdmittedError, type PeerId } from '@pinset/interface'
 
 import { KEEP_ALIVE_FRAME } from '../codec/raft-codec.ts'
+import type { OwnReport } from '../connections/mesh.ts'
 import { greet } from '../handshake.ts'
-import type { OwnReport } from '../links/member-links.ts'
 import type { FrameStream } from '../network/frame-stream.ts'
-import type { Link } from '../network/network.ts'
+import type { Connection } from '../network/network.ts'
 import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 
 const RETRY_MIN_MS = 50
@@ -20,13 +20,13 @@ const RETRY_MAX_MS = 1_000
 interface Attempt {
   readonly abort: AbortController
   /** Null until the peer is connected. */
-  link: Link | null
+  connection: Connection | null
 }
 
 type State =
   | { readonly kind: 'idle' }
   | { readonly kind: 'opening'; readonly attempt: Attempt }
-  | { readonly kind: 'open'; readonly frames: FrameStream; readonly link: Link }
+  | { readonly kind: 'open'; readonly frames: FrameStream; readonly connection: Connection }
   /** The next stream is opened after the other side has read the rest of this one. */
   | { readonly kind: 'ending'; readonly frames: FrameStream; readonly deadline: NodeJS.Timeout }
 
@@ -40,7 +40,7 @@ export class RaftSender {
   #backlogBytes = 0
   /** The database of the other peer when the newest stream was opened. */
   #storageId: string | null = null
-  /** The last link report on the present stream. */
+  /** The last connection report on the present stream. */
   #report: (OwnReport & { readonly sentMs: number }) | null = null
   #failures = 0
   #notBeforeMs = 0
@@ -78,15 +78,19 @@ export class RaftSender {
   }
 
   /** The peer has another connection, or none. */
-  linkChanged(link: Link | null): void {
-    if (link === null) {
+  connectionChanged(connection: Connection | null): void {
+    if (connection === null) {
       this.#reset()
       return
     }
-    if (this.#state.kind === 'open' && this.#state.link !== link) this.#end(this.#state.frames)
+    if (this.#state.kind === 'open' && this.#state.connection !== connection) this.#end(this.#state.frames)
     this.#notBeforeMs = 0
     this.#failures = 0
-    if (this.#state.kind === 'opening' && this.#state.attempt.link !== null && this.#state.attempt.link !== link) {
+    if (
+      this.#state.kind === 'opening' &&
+      this.#state.attempt.connection !== null &&
+      this.#state.attempt.connection !== connection
+    ) {
       this.#state.attempt.abort.abort(new Error('another connection is in use'))
       this.#open()
       return
@@ -96,9 +100,9 @@ export class RaftSender {
 
   /** Open the stream if the peer is a member and connected. */
   wake(): void {
-    const { links, stopping } = this.#context
+    const { connections, stopping } = this.#context
     if (this.#state.kind !== 'idle' || stopping.aborted || performance.now() < this.#notBeforeMs) return
-    if (links.isWanted(this.#peer) && links.link(this.#peer) !== null) this.#open()
+    if (connections.isWanted(this.#peer) && connections.inUse(this.#peer) !== null) this.#open()
   }
 
   /** Send a keep-alive frame if nothing else was sent. Called several times per election timeout. */
@@ -107,11 +111,11 @@ export class RaftSender {
       this.wake()
       return
     }
-    const { frames, link } = this.#state
+    const { frames, connection } = this.#state
     const { electionTimeoutMs } = this.#context
-    if (this.#context.links.isWanted(this.#peer)) {
-      const pauseMs = (link.relay === null ? null : this.#report?.relayedPauseMs) ?? electionTimeoutMs / 4
-      if (link.relay === null || nowMs - (this.#report?.sentMs ?? 0) >= pauseMs) this.#sendReport(frames)
+    if (this.#context.connections.isWanted(this.#peer)) {
+      const pauseMs = (connection.relay === null ? null : this.#report?.relayedPauseMs) ?? electionTimeoutMs / 4
+      if (connection.relay === null || nowMs - (this.#report?.sentMs ?? 0) >= pauseMs) this.#sendReport(frames)
       if (nowMs - frames.lastSentMs >= pauseMs && frames.queuedBytes === 0) frames.send(KEEP_ALIVE_FRAME)
     } else if (nowMs - this.#lastMessageMs > 4 * electionTimeoutMs) {
       this.#state = { kind: 'idle' }
@@ -120,7 +124,7 @@ export class RaftSender {
   }
 
   #sendReport(frames: FrameStream): void {
-    const { own } = this.#context.memberLinks
+    const { own } = this.#context.mesh
     const isSent = this.#report !== null && Buffer.compare(this.#report.frame, own.frame) === 0
     if (!isSent && frames.send(own.frame)) this.#report = { ...own, sentMs: performance.now() }
   }
@@ -145,7 +149,7 @@ export class RaftSender {
   #end(frames: FrameStream): void {
     const deadline = setTimeout(
       () => frames.abort(new Error('the stream did not end in time')),
-      this.#context.limits.spareLinkMs,
+      this.#context.limits.spareConnectionMs,
     )
     this.#state = { kind: 'ending', frames, deadline }
     frames.finish()
@@ -161,21 +165,21 @@ export class RaftSender {
   }
 
   #open(): void {
-    const attempt: Attempt = { abort: new AbortController(), link: null }
+    const attempt: Attempt = { abort: new AbortController(), connection: null }
     this.#state = { kind: 'opening', attempt }
     this.#connect(attempt).catch((err: unknown) => this.#failed(attempt, err as Error))
   }
 
   async #connect(attempt: Attempt): Promise<void> {
-    const { limits, links, notices, stopping } = this.#context
+    const { limits, connections, notices, stopping } = this.#context
     const signal = AbortSignal.any([
       attempt.abort.signal,
       stopping,
       AbortSignal.timeout(limits.dialTimeoutMs + limits.handshakeMs),
     ])
-    const link = await links.acquire(this.#peer, 'backoff')
-    attempt.link = link
-    const frames = createFrameStream(this.#context, 'raft', await link.openStream('raft', signal), {
+    const connection = await connections.acquire(this.#peer, 'backoff')
+    attempt.connection = connection
+    const frames = createFrameStream(this.#context, 'raft', await connection.openStream('raft', signal), {
       maxQueuedBytes: limits.outboxBytes,
       onClose: (reason) => this.#closed(frames, reason),
     })
@@ -190,7 +194,7 @@ export class RaftSender {
       () => frames.finish(),
     )
     if (!frames.isOpen) throw new Error('the stream was closed')
-    this.#state = { kind: 'open', frames, link }
+    this.#state = { kind: 'open', frames, connection }
     notices.forget(this.#peer)
     this.#failures = 0
     const { storageId } = other.hello
@@ -203,7 +207,7 @@ export class RaftSender {
     for (const frame of backlog) frames.send(frame)
     this.#report = null
     this.#sendReport(frames)
-    if (links.link(this.#peer) !== link) this.#end(frames)
+    if (connections.inUse(this.#peer) !== connection) this.#end(frames)
   }
 
   #failed(attempt: Attempt, err: Error): void {
@@ -212,7 +216,7 @@ export class RaftSender {
     this.#notBeforeMs = performance.now() + Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** Math.min(this.#failures, 10))
     this.#failures++
     // Without a stream, nothing else would notice that the connection is dead.
-    if (err.name === 'TimeoutError') attempt.link?.close()
+    if (err.name === 'TimeoutError') attempt.connection?.close()
     // A new member may not know yet that it was added, so warn only if the refusals continue.
     if (err instanceof NotAdmittedError && this.#failures >= FAILURES_WORTH_A_WARNING) {
       this.#context.notices.warn(

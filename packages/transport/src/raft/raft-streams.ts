@@ -12,7 +12,7 @@ import { decodeRaftFrame, encodeRaftMessage } from '../codec/raft-codec.ts'
 import type { StreamedMessage } from '../codec/raft-codec.ts'
 import { admit } from '../handshake.ts'
 import type { FrameStream } from '../network/frame-stream.ts'
-import type { ByteStream, Link } from '../network/network.ts'
+import type { ByteStream, Connection } from '../network/network.ts'
 import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 import { RaftSender } from './raft-sender.ts'
 
@@ -20,7 +20,7 @@ const SILENT_ELECTION_TIMEOUTS = 10
 
 interface Inbound {
   readonly frames: FrameStream
-  readonly link: Link
+  readonly connection: Connection
   readonly hello: Hello
 }
 
@@ -61,9 +61,9 @@ export class RaftStreams {
     this.#sender(message.to as PeerId).send(frame)
   }
 
-  accept(stream: ByteStream, link: Link): void {
+  accept(stream: ByteStream, connection: Connection): void {
     const { limits, logger } = this.#context
-    const peer = link.remotePeer
+    const peer = connection.remotePeer
     const frames = createFrameStream(this.#context, 'raft', stream, {
       maxQueuedBytes: limits.maxHelloBytes,
       onClose: (reason) => {
@@ -71,7 +71,7 @@ export class RaftStreams {
         if (reason !== null) logger.debug('A Raft stream ended', { peer, reason: reason.message })
       },
     })
-    this.#admit(frames, link).catch((err: unknown) => frames.abort(err as Error))
+    this.#admit(frames, connection).catch((err: unknown) => frames.abort(err as Error))
   }
 
   /** Whether the peer has an open stream to this peer. Then it sends several frames per election timeout. */
@@ -79,10 +79,10 @@ export class RaftStreams {
     return this.#inbound.has(peer)
   }
 
-  linkChanged(peer: PeerId, link: Link | null): void {
-    if (link === null) this.#lost(peer)
-    if (this.#senders.has(peer) || (link !== null && this.#context.links.isWanted(peer))) {
-      this.#sender(peer).linkChanged(link)
+  connectionChanged(peer: PeerId, connection: Connection | null): void {
+    if (connection === null) this.#lost(peer)
+    if (this.#senders.has(peer) || (connection !== null && this.#context.connections.isWanted(peer))) {
+      this.#sender(peer).connectionChanged(connection)
     }
   }
 
@@ -92,24 +92,24 @@ export class RaftStreams {
   }
 
   /** Close connections on which nothing has arrived for a long time. The other side sends keep-alive frames. */
-  #closeSilentLinks(silentMs: number): void {
+  #closeSilentConnections(silentMs: number): void {
     for (const [peer, inbound] of this.#inbound) {
-      if ((this.#context.links.sinceHeardMs(peer) ?? 0) < silentMs) continue
+      if ((this.#context.connections.sinceHeardMs(peer) ?? 0) < silentMs) continue
       this.#context.logger.info('A peer was silent for too long; its connection is closed', { peer })
-      inbound.link.close()
+      inbound.connection.close()
       inbound.frames.abort(new Error('nothing was heard for too long'))
     }
   }
 
-  async #admit(frames: FrameStream, link: Link): Promise<void> {
-    const other = await admit(this.#context, { protocol: 'raft', frames, peer: link.remotePeer })
+  async #admit(frames: FrameStream, connection: Connection): Promise<void> {
+    const other = await admit(this.#context, { protocol: 'raft', frames, peer: connection.remotePeer })
     if (other === null) return
     frames.allowFrames(this.#context.limits.maxFrameBytes)
     this.#inbound.get(other.peer)?.frames.abort(new Error('a newer stream has taken its place'))
-    const inbound: Inbound = { frames, link, hello: other.hello }
+    const inbound: Inbound = { frames, connection, hello: other.hello }
     this.#inbound.set(other.peer, inbound)
-    this.#context.links.raftStreamOn(link)
-    this.#context.links.heard(other.peer)
+    this.#context.connections.raftStreamOn(connection)
+    this.#context.connections.heard(other.peer)
     frames.receive(
       (frame) => this.#received(frame, inbound),
       () => frames.finish(),
@@ -118,8 +118,8 @@ export class RaftStreams {
 
   /** An error that is thrown here aborts the stream. */
   #received(frame: Uint8Array, inbound: Inbound): void {
-    const { admission, links, localPeer, logger, memberLinks, processes } = this.#context
-    const peer = inbound.link.remotePeer
+    const { admission, connections, localPeer, logger, mesh, processes } = this.#context
+    const peer = inbound.connection.remotePeer
     const refusal =
       processes.refusal(peer, inbound.hello) ??
       // Messages of a removed peer may still arrive, but not after it was added again with another database.
@@ -127,12 +127,12 @@ export class RaftStreams {
     if (refusal !== null) throw new Error(refusal)
     let message
     try {
-      message = decodeRaftFrame(frame, peer, localPeer, (report) => memberLinks.received(peer, report))
+      message = decodeRaftFrame(frame, peer, localPeer, (report) => mesh.received(peer, report))
     } catch (err) {
       logger.warn('A peer sent an invalid Raft message; its stream is closed', { peer, err })
       throw err
     }
-    links.heard(peer)
+    connections.heard(peer)
     if (message !== null) this.#handler.onMessage(message)
   }
 
@@ -154,21 +154,23 @@ export class RaftStreams {
       const peers = [...this.#unreachable]
       this.#unreachable.clear()
       for (const lost of peers) {
-        this.#handler.onUnreachable(lost, this.#context.links.link(lost) === null ? 'closed' : 'dropped')
+        this.#handler.onUnreachable(lost, this.#context.connections.inUse(lost) === null ? 'closed' : 'dropped')
       }
     })
   }
 
   #tick(): void {
     const nowMs = performance.now()
-    const { electionTimeoutMs, links, limits } = this.#context
+    const { electionTimeoutMs, connections, limits } = this.#context
     for (const [peer, sender] of this.#senders) {
       sender.tick(nowMs)
-      if (sender.isIdle && !links.isWanted(peer) && links.link(peer) === null) this.#senders.delete(peer)
+      if (sender.isIdle && !connections.isWanted(peer) && connections.inUse(peer) === null) this.#senders.delete(peer)
     }
     // If this process was paused, the other peers were not silent: their messages are still to be read.
     const paused = nowMs - this.#lastTickMs > 2 * electionTimeoutMs
     this.#lastTickMs = nowMs
-    if (!paused) this.#closeSilentLinks(Math.max(limits.silentLinkMs, SILENT_ELECTION_TIMEOUTS * electionTimeoutMs))
+    if (!paused) {
+      this.#closeSilentConnections(Math.max(limits.silentConnectionMs, SILENT_ELECTION_TIMEOUTS * electionTimeoutMs))
+    }
   }
 }

@@ -13,7 +13,7 @@ import {
   type RpcMethod,
 } from '@pinset/interface'
 
-import type { Link } from '../network/network.ts'
+import type { Connection } from '../network/network.ts'
 import type { ProtocolContext } from '../protocol-context.ts'
 import { type Call, RpcChannel } from './rpc-channel.ts'
 import { errorToFailure, failureToError, RemoteError } from './rpc-errors.ts'
@@ -23,7 +23,7 @@ export class RpcCalls {
   readonly #context: ProtocolContext
   readonly #server: RpcServer
   readonly #channels = new Map<PeerId, RpcChannel>()
-  readonly #opening = new Map<Link, Promise<RpcChannel>>()
+  readonly #opening = new Map<Connection, Promise<RpcChannel>>()
   readonly #calls = new Set<Call>()
 
   constructor(context: ProtocolContext, server: RpcServer) {
@@ -39,7 +39,7 @@ export class RpcCalls {
     peer: PeerId,
     method: RpcMethod<Req, Res>,
     request: Req,
-    connect: () => Promise<Link>,
+    connect: () => Promise<Connection>,
     signal?: AbortSignal,
   ): Promise<Res> {
     signal?.throwIfAborted()
@@ -76,11 +76,11 @@ export class RpcCalls {
   }
 
   /** The peer has another connection. New calls use it; old ones end on the old connection. */
-  linkChanged(peer: PeerId, link: Link | null): void {
+  connectionChanged(peer: PeerId, connection: Connection | null): void {
     const channel = this.#channels.get(peer)
-    if (channel === undefined || channel.link === link) return
+    if (channel === undefined || channel.connection === connection) return
     this.#channels.delete(peer)
-    if (link !== null) channel.retire()
+    if (connection !== null) channel.retire()
   }
 
   #giveUp(call: Call, reason: Error): void {
@@ -102,7 +102,7 @@ export class RpcCalls {
     }
   }
 
-  async #callPeer(call: Call, connect: () => Promise<Link>): Promise<void> {
+  async #callPeer(call: Call, connect: () => Promise<Connection>): Promise<void> {
     let channel = await this.#open(await connect())
     if (call.method.policy === 'member' && channel.mismatch !== null) {
       // One of the two may have joined the cluster since the stream was opened.
@@ -115,22 +115,22 @@ export class RpcCalls {
     if (this.#calls.has(call)) channel.send(call)
   }
 
-  async #open(link: Link): Promise<RpcChannel> {
-    const peer = link.remotePeer
+  async #open(connection: Connection): Promise<RpcChannel> {
+    const peer = connection.remotePeer
     const open = this.#channels.get(peer)
-    if (open?.isOpen === true && open.link === link) return open
-    let opening = this.#opening.get(link)
+    if (open?.isOpen === true && open.connection === connection) return open
+    let opening = this.#opening.get(connection)
     if (opening === undefined) {
-      const { limits, links, stopping } = this.#context
+      const { limits, connections, stopping } = this.#context
       // Several callers may wait for this stream, so the signal of one caller must not end it.
       const signal = AbortSignal.any([stopping, AbortSignal.timeout(limits.handshakeMs)])
-      opening = RpcChannel.open(this.#context, link, signal)
+      opening = RpcChannel.open(this.#context, connection, signal)
         .then((channel) => {
-          if (links.link(peer) === link) this.#channels.set(peer, channel)
+          if (connections.inUse(peer) === connection) this.#channels.set(peer, channel)
           return channel
         })
-        .finally(() => this.#opening.delete(link))
-      this.#opening.set(link, opening)
+        .finally(() => this.#opening.delete(connection))
+      this.#opening.set(connection, opening)
     }
     try {
       return await opening

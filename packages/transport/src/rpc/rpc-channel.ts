@@ -5,7 +5,7 @@ import { rpcFrame } from '../codec/rpc-codec.ts'
 import { clusterMismatch, greet } from '../handshake.ts'
 import { ENVELOPE_BYTES } from '../limits.ts'
 import type { FrameStream } from '../network/frame-stream.ts'
-import type { ByteStream, Link } from '../network/network.ts'
+import type { ByteStream, Connection } from '../network/network.ts'
 import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 import { failureToError } from './rpc-errors.ts'
 
@@ -23,7 +23,7 @@ export interface Call {
 }
 
 export class RpcChannel {
-  readonly link: Link
+  readonly connection: Connection
   readonly #context: ProtocolContext
   readonly #frames: FrameStream
   readonly #pending = new Map<number, Call>()
@@ -32,10 +32,10 @@ export class RpcChannel {
   #release: (() => void) | null = null
   #retired = false
 
-  static async open(context: ProtocolContext, link: Link, signal: AbortSignal): Promise<RpcChannel> {
-    const channel = new RpcChannel(context, link, await link.openStream('rpc', signal))
+  static async open(context: ProtocolContext, connection: Connection, signal: AbortSignal): Promise<RpcChannel> {
+    const channel = new RpcChannel(context, connection, await connection.openStream('rpc', signal))
     const frames = channel.#frames
-    const { own, other } = await greet(context, { protocol: 'rpc', frames, peer: link.remotePeer }, signal)
+    const { own, other } = await greet(context, { protocol: 'rpc', frames, peer: connection.remotePeer }, signal)
     channel.#mismatch = clusterMismatch(own, other)
     frames.allowFrames(context.limits.maxBodyBytes + ENVELOPE_BYTES)
     frames.receive(
@@ -45,13 +45,13 @@ export class RpcChannel {
     return channel
   }
 
-  private constructor(context: ProtocolContext, link: Link, stream: ByteStream) {
+  private constructor(context: ProtocolContext, connection: Connection, stream: ByteStream) {
     this.#context = context
-    this.link = link
+    this.connection = connection
     this.#frames = createFrameStream(context, 'rpc', stream, {
       maxQueuedBytes: context.limits.rpcOutboxBytes,
       onClose: (reason) => {
-        for (const id of this.#pending.keys()) this.#take(id)?.reject(unreachable(link.remotePeer, reason))
+        for (const id of this.#pending.keys()) this.#take(id)?.reject(unreachable(connection.remotePeer, reason))
       },
     })
   }
@@ -81,7 +81,7 @@ export class RpcChannel {
       if (this.isOpen) throw new OverloadedError(`${peer} does not read its requests fast enough`)
       throw unreachable(peer, null)
     }
-    this.#release ??= this.#context.links.hold(this.link)
+    this.#release ??= this.#context.connections.hold(this.connection)
     this.#pending.set(id, call)
     call.cancel = () => {
       this.#frames.send(rpcFrame.encode({ kind: 'cancel', id }))

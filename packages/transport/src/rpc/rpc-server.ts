@@ -20,7 +20,7 @@ import { type RpcFrame, rpcFrame } from '../codec/rpc-codec.ts'
 import { admit, clusterMismatch, ownSide, type Side } from '../handshake.ts'
 import { ENVELOPE_BYTES } from '../limits.ts'
 import type { FrameStream } from '../network/frame-stream.ts'
-import type { ByteStream, Link } from '../network/network.ts'
+import type { ByteStream, Connection } from '../network/network.ts'
 import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 import { errorToFailure, RemoteError, UNKNOWN_METHOD } from './rpc-errors.ts'
 
@@ -34,7 +34,7 @@ interface Session {
   readonly frames: FrameStream
   readonly other: Side
   readonly calls: Map<number, AbortController>
-  readonly link: Link
+  readonly connection: Connection
 }
 
 type Request = Extract<RpcFrame, { kind: 'request' }>
@@ -75,32 +75,32 @@ export class RpcServer {
     return await this.#method(name).run(body, this.#context.localPeer, signal)
   }
 
-  accept(stream: ByteStream, link: Link): void {
-    const { limits, links, logger } = this.#context
+  accept(stream: ByteStream, connection: Connection): void {
+    const { limits, connections, logger } = this.#context
     const calls = new Map<number, AbortController>()
-    const isMember = this.#context.admission.isMember(link.remotePeer)
+    const isMember = this.#context.admission.isMember(connection.remotePeer)
     const frames = createFrameStream(this.#context, 'rpc', stream, {
       maxQueuedBytes: isMember ? limits.rpcOutboxBytes : limits.maxSendBytes,
       // A spare connection must stay open while a long request or response is on its way.
-      onProgress: () => links.hold(link)(),
+      onProgress: () => connections.hold(connection)(),
       onClose: (reason) => {
         for (const call of calls.values()) call.abort(reason ?? new Error('the caller has gone'))
       },
     })
-    this.#admit(frames, link, calls).catch((err: unknown) => {
-      logger.debug('An RPC stream could not be opened', { peer: link.remotePeer, err })
+    this.#admit(frames, connection, calls).catch((err: unknown) => {
+      logger.debug('An RPC stream could not be opened', { peer: connection.remotePeer, err })
       frames.abort(err as Error)
     })
   }
 
-  async #admit(frames: FrameStream, link: Link, calls: Map<number, AbortController>): Promise<void> {
-    const other = await admit(this.#context, { protocol: 'rpc', frames, peer: link.remotePeer })
+  async #admit(frames: FrameStream, connection: Connection, calls: Map<number, AbortController>): Promise<void> {
+    const other = await admit(this.#context, { protocol: 'rpc', frames, peer: connection.remotePeer })
     if (other === null) return
     // Non-members can open many streams, so each must need little memory. The methods for non-members have short
     // requests.
     const isMember = this.#context.admission.isMember(other.peer)
     frames.allowFrames(isMember ? this.#context.limits.maxBodyBytes + ENVELOPE_BYTES : ENVELOPE_BYTES)
-    const session: Session = { frames, other, calls, link }
+    const session: Session = { frames, other, calls, connection }
     frames.receive(
       (frame) => this.#received(session, rpcFrame.decode(frame)),
       () => {
@@ -130,7 +130,7 @@ export class RpcServer {
       Math.min(request.timeoutMs, MAX_TIMEOUT_MS),
     )
     session.calls.set(request.id, call)
-    const release = this.#context.links.hold(session.link)
+    const release = this.#context.connections.hold(session.connection)
     const inFlight = this.#callsByPeer.get(peer) ?? 0
     this.#callsByPeer.set(peer, inFlight + 1)
     let reply: RpcFrame

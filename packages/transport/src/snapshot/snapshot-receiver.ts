@@ -8,7 +8,7 @@ import { messageOf } from '@pinset/interface'
 import type { InstallSnapshot, RaftTransportHandler, SnapshotSink } from '@pinset/raft'
 
 import { admit } from '../handshake.ts'
-import type { ByteStream, Link } from '../network/network.ts'
+import type { ByteStream, Connection } from '../network/network.ts'
 import type { ProtocolContext } from '../protocol-context.ts'
 import { SnapshotChannel } from './snapshot-channel.ts'
 
@@ -16,16 +16,16 @@ export async function receiveSnapshot(
   context: ProtocolContext,
   handler: RaftTransportHandler,
   stream: ByteStream,
-  link: Link,
+  connection: Connection,
 ): Promise<void> {
-  const { links, localPeer, logger, notices } = context
-  const peer = link.remotePeer
+  const { connections, localPeer, logger, notices } = context
+  const peer = connection.remotePeer
   const channel = new SnapshotChannel(stream, context)
-  const release = links.hold(link)
+  const release = connections.hold(connection)
   try {
     if ((await admit(context, { protocol: 'snapshot', frames: channel.frames, peer })) === null) return
     channel.open()
-    links.heard(peer)
+    connections.heard(peer)
     await respond(channel, handler, { from: peer, to: localPeer }).catch((err: unknown) => {
       logger.warn('A snapshot could not be received', { peer, err })
       channel.fail(err as Error)

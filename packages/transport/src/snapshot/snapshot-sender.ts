@@ -24,13 +24,13 @@ export async function sendSnapshot(
   const peer = message.to as PeerId
   const stop = signal === undefined ? context.stopping : AbortSignal.any([context.stopping, signal])
   stop.throwIfAborted()
-  const link = await context.links.acquire(peer, 'now')
-  const release = context.links.hold(link)
+  const connection = await context.connections.acquire(peer, 'now')
+  const release = context.connections.hold(connection)
   let channel: SnapshotChannel | null = null
   using _ = addAbortListener(stop, () => channel?.abort(stop.reason as Error))
   try {
     const handshake = AbortSignal.any([stop, AbortSignal.timeout(context.limits.handshakeMs)])
-    channel = new SnapshotChannel(await link.openStream('snapshot', handshake), context)
+    channel = new SnapshotChannel(await connection.openStream('snapshot', handshake), context)
     await greet(context, { protocol: 'snapshot', frames: channel.frames, peer }, handshake)
     return await transfer(channel, message, open, context.limits)
   } catch (err) {

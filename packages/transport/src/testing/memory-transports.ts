@@ -3,9 +3,9 @@ import { InvalidRequestError, type Logger, type PeerId, silentLogger } from '@pi
 import { setImmediate as nextTurn, setTimeout as wait } from 'node:timers/promises'
 
 import { DEFAULT_LIMITS } from '../limits.ts'
-import type { Link, Network, NetworkHandler, PeerAddress } from '../network/network.ts'
+import type { Connection, Network, NetworkHandler, PeerAddress } from '../network/network.ts'
 import { type NetworkTransportInit, Transport } from '../transport.ts'
-import { memoryAddress, MemoryLink } from './memory-link.ts'
+import { memoryAddress, MemoryConnection } from './memory-connection.ts'
 import { createPlainSigner } from './plain-signer.ts'
 
 const STALL_POLL_MS = 20
@@ -17,7 +17,7 @@ const STALL_POLL_MS = 20
 export class MemoryTransports {
   readonly #online = new Map<PeerId, NetworkHandler>()
   /** Both ends of each connection that `heal` can bring back. */
-  readonly #links = new Set<MemoryLink>()
+  readonly #connections = new Set<MemoryConnection>()
   readonly #cuts = new Set<string>()
   readonly #stalls = new Set<string>()
 
@@ -36,7 +36,7 @@ export class MemoryTransports {
   /** Hold all data between two peers back until `heal`. The peers see no error. */
   stall(a: PeerId, b: PeerId): void {
     this.#stalls.add(pairKey(a, b))
-    for (const link of this.#between(a, b)) link.isStalled = true
+    for (const connection of this.#between(a, b)) connection.isStalled = true
   }
 
   /**
@@ -44,16 +44,16 @@ export class MemoryTransports {
    * affected.
    */
   abandon(a: PeerId, b: PeerId): void {
-    for (const link of this.#between(a, b)) {
-      link.isStalled = true
-      this.#links.delete(link)
+    for (const connection of this.#between(a, b)) {
+      connection.isStalled = true
+      this.#connections.delete(connection)
     }
   }
 
   /** Close all connections between two peers, and prevent new ones until `heal`. */
   cut(a: PeerId, b: PeerId): void {
     this.#cuts.add(pairKey(a, b))
-    for (const link of this.#between(a, b)) link.close()
+    for (const connection of this.#between(a, b)) connection.close()
   }
 
   /** Cut the connections to all present peers. */
@@ -70,18 +70,18 @@ export class MemoryTransports {
         if (peers.every((peer) => key.split(' ').includes(peer))) faults.delete(key)
       }
     }
-    for (const link of this.#between(...peers)) {
-      link.isStalled = false
-      link.deliver()
+    for (const connection of this.#between(...peers)) {
+      connection.isStalled = false
+      connection.deliver()
     }
   }
 
-  #between(...peers: readonly PeerId[]): readonly MemoryLink[] {
-    for (const link of this.#links) {
-      if (link.isClosed) this.#links.delete(link)
+  #between(...peers: readonly PeerId[]): readonly MemoryConnection[] {
+    for (const connection of this.#connections) {
+      if (connection.isClosed) this.#connections.delete(connection)
     }
-    return [...this.#links].filter((link) =>
-      peers.every((peer) => [link.remotePeer, link.other.remotePeer].includes(peer)),
+    return [...this.#connections].filter((connection) =>
+      peers.every((peer) => [connection.remotePeer, connection.other.remotePeer].includes(peer)),
     )
   }
 
@@ -95,7 +95,7 @@ export class MemoryTransports {
         own = handler
         this.#online.set(localPeer, own)
       },
-      // The transport has closed its links.
+      // The transport has closed its connections.
       stop: async () => void (this.#online.get(localPeer) === own && this.#online.delete(localPeer)),
       dial: (peer, _addresses, stopping) =>
         this.#dial(localPeer, peer, AbortSignal.any([stopping, AbortSignal.timeout(timeoutMs)])),
@@ -107,18 +107,18 @@ export class MemoryTransports {
     }
   }
 
-  async #dial(from: PeerId, to: PeerId, signal: AbortSignal): Promise<Link> {
+  async #dial(from: PeerId, to: PeerId, signal: AbortSignal): Promise<Connection> {
     await nextTurn()
     signal.throwIfAborted()
     while (this.#stalls.has(pairKey(from, to))) await wait(STALL_POLL_MS, undefined, { signal })
     const [dialer, listener] = [this.#online.get(from), this.#online.get(to)]
     if (!dialer || !listener || this.#cuts.has(pairKey(from, to))) throw new Error(`nobody listens at /memory/${to}`)
-    const [here, there] = [new MemoryLink(dialer, to, true), new MemoryLink(listener, from, false)]
+    const [here, there] = [new MemoryConnection(dialer, to, true), new MemoryConnection(listener, from, false)]
     here.other = there
     there.other = here
-    this.#links.add(here).add(there)
-    listener.onLink(there)
-    dialer.onLink(here)
+    this.#connections.add(here).add(there)
+    listener.onConnection(there)
+    dialer.onConnection(here)
     return here
   }
 }

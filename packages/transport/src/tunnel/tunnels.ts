@@ -35,7 +35,7 @@ export interface TunnelExit {
   addresses(options: AbortOptions): Promise<readonly MultiaddrText[]>
 }
 
-interface TunnelLinks extends Pick<Rpc, 'call' | 'handle'> {
+interface TunnelConnections extends Pick<Rpc, 'call' | 'handle'> {
   route(peer: PeerId): Route | null
   onRouteChange(listener: (peer: PeerId) => void): void
 }
@@ -63,7 +63,7 @@ const GOOD_TUNNEL_MS = 1_000
 /** Connects the IPFS node of this peer with those of the other members, through the cluster port. */
 export class Tunnels {
   readonly #context: ProtocolContext
-  readonly #transport: TunnelLinks
+  readonly #transport: TunnelConnections
   readonly #self: PeerId
   readonly #uplink: Uplink
   readonly #tickets = new Tickets()
@@ -72,14 +72,16 @@ export class Tunnels {
   readonly #listeners: ((member: PeerId) => void)[] = []
   #exit: TunnelExit | null = null
 
-  constructor(context: ProtocolContext, transport: TunnelLinks) {
+  constructor(context: ProtocolContext, transport: TunnelConnections) {
     this.#context = context
     this.#transport = transport
     this.#self = context.localPeer
     this.#uplink = new Uplink(context.limits.tunnelBytesPerSecond, context.traffic.tunnel)
     transport.handle(OPEN_TUNNEL, (request, { from }) => this.#serve(request, from))
-    // The old link may be dead without a sign, and then so are its tunnels.
-    transport.onRouteChange((peer) => this.#abort((member) => member === peer, 'the link to a member has changed'))
+    // The old connection may be dead without a sign, and then so are its tunnels.
+    transport.onRouteChange((peer) =>
+      this.#abort((member) => member === peer, 'the connection to a member has changed'),
+    )
   }
 
   /** Without an exit, this peer only starts and relays tunnels. */
@@ -168,12 +170,12 @@ export class Tunnels {
   }
 
   /**
-   * The side that has opened the link also opens the leg, to the same address. So a leg passes every router and
-   * firewall that the link passes.
+   * The side that has opened the connection also opens the leg, to the same address. So a leg passes every router and
+   * firewall that the connection passes.
    */
   async #requestLeg(tunnel: Tunnel, next: PeerId, ends: Pick<OpenRequest, 'from' | 'to'>): Promise<void> {
     const route = this.#transport.route(next)
-    if (route?.kind !== 'direct') throw new PeerUnreachableError(`there is no direct link to ${next}`)
+    if (route?.kind !== 'direct') throw new PeerUnreachableError(`there is no direct connection to ${next}`)
     const ticket = createTicket()
     const callerConnects = route.openedBySelf
     if (!callerConnects) this.#expectLeg(tunnel, ticket)
@@ -188,7 +190,7 @@ export class Tunnels {
   async #connectLeg(tunnel: Tunnel, member: PeerId, ticket: Uint8Array): Promise<void> {
     const route = this.#transport.route(member)
     const endpoint = route?.kind === 'direct' && route.openedBySelf ? endpointOf(route.remoteAddress) : null
-    if (endpoint === null) throw new PeerUnreachableError(`${this.#self} has not opened the link to ${member}`)
+    if (endpoint === null) throw new PeerUnreachableError(`${this.#self} has not opened the connection to ${member}`)
     const socket = await connectTo(endpoint, tunnel.signal)
     socket.write(Buffer.concat([TUNNEL_PREFIX, ticket]))
     tunnel.add(socket, 'network')

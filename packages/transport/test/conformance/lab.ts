@@ -1,4 +1,4 @@
-/** What the conformance suite needs from an adapter: peers that can be made, linked, stopped and made again. */
+/** What the conformance suite needs from an adapter: peers that can be made, connected, stopped and made again. */
 import type { Logger, PeerId } from '@pinset/interface'
 
 import type { Transport, TransportLimits } from '../../src/index.ts'

@@ -6,7 +6,7 @@ import type { JSX, RenderableProps } from 'preact'
 import { cluster } from '../app.ts'
 import { Icon, StateMark } from '../parts/icons.tsx'
 import { type Condition, conditionsOf, needsAttention } from './conditions.ts'
-import { linkProblems } from './link-graph.ts'
+import { connectionProblems } from './connection-graph.ts'
 
 const MAX_PROBLEMS = 3
 const MAX_NAMES = 7
@@ -28,7 +28,7 @@ export function MachineBar({ status }: { readonly status: ClusterStatus }): JSX.
       {firstHidden !== undefined && (
         <Pill {...firstHidden}>{problems.length - shown.length} more machines have problems</Pill>
       )}
-      {linkProblems(status).map((text) => (
+      {connectionProblems(status).map((text) => (
         <Pill key={text} level="warning" mark="failed">
           {text}
         </Pill>

@@ -1,4 +1,4 @@
-/** The view "Machines": the state and the disk of each machine, the links between them, and invitations. */
+/** The view "Machines": the state and the disk of each machine, the connections between them, and invitations. */
 import type { ClusterStatus, IpfsStorage } from '@pinset/interface'
 import { bytesText, countText, nameOf } from '@pinset/model'
 import type { JSX } from 'preact'
@@ -10,12 +10,12 @@ import { useReading } from '../parts/hooks.ts'
 import { Icon, StateMark } from '../parts/icons.tsx'
 import { isAlmostFull } from '../summary.ts'
 import { type Condition, conditionsOf } from './conditions.ts'
+import { ConnectionPicture } from './connection-picture.tsx'
 import { Follows } from './follows.tsx'
 import { Invite, OpenInvitations } from './invitations.tsx'
-import { LinkPicture } from './link-picture.tsx'
 import { Publications } from './publications.tsx'
 
-/** Changes of the links have no events. */
+/** Changes of the connections have no events. */
 const REFRESH_MS = 3000
 
 export function Machines({ status }: { readonly status: ClusterStatus }): JSX.Element {
@@ -40,7 +40,7 @@ export function Machines({ status }: { readonly status: ClusterStatus }): JSX.El
         <Publications all={status.publications ?? []} />
         <Follows follows={status.follows ?? []} title="Follows" />
       </section>
-      {conditions.length > 1 && <LinkPicture status={status} conditions={conditions} />}
+      {conditions.length > 1 && <ConnectionPicture status={status} conditions={conditions} />}
     </div>
   )
 }

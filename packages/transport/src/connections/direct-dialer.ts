@@ -11,7 +11,7 @@ import {
 
 import type { TransportLimits } from '../limits.ts'
 import { withoutPeerId } from '../multiaddrs.ts'
-import type { Link, Network } from '../network/network.ts'
+import type { Connection, Network } from '../network/network.ts'
 import type { NoticeLog } from '../notice-log.ts'
 
 /** The peer with the larger id dials this much later, so that two peers rarely dial each other at once. */
@@ -27,7 +27,7 @@ export interface AddressBook {
 }
 
 /** What all parts of a transport share. */
-export interface LinkContext {
+export interface TransportContext {
   readonly network: Network
   readonly localPeer: PeerId
   /** `Transport.start` sets it. */
@@ -51,22 +51,22 @@ interface Target {
   failures: number
   notBeforeMs: number
   timer: NodeJS.Timeout | null
-  dialling: Promise<Link> | null
+  dialling: Promise<Connection> | null
   isTryingHint: boolean
   /** Why the last dial has failed. */
   problem: string | null
 }
 
 export class DirectDialer {
-  readonly #context: LinkContext
-  readonly #link: (peer: PeerId) => Link | null
+  readonly #context: TransportContext
+  readonly #connection: (peer: PeerId) => Connection | null
   readonly #targets = new Map<PeerId, Target>()
   #started = false
 
-  /** @param link - gets the connection in use. */
-  constructor(context: LinkContext, link: (peer: PeerId) => Link | null) {
+  /** @param connection - gets the connection in use. */
+  constructor(context: TransportContext, connection: (peer: PeerId) => Connection | null) {
     this.#context = context
-    this.#link = link
+    this.#connection = connection
   }
 
   start(): void {
@@ -113,7 +113,7 @@ export class DirectDialer {
   }
 
   /** @param patience - `now` dials at once; `backoff` fails if the last dial failed a short time ago. */
-  async dial(peer: PeerId, patience: 'now' | 'backoff'): Promise<Link> {
+  async dial(peer: PeerId, patience: 'now' | 'backoff'): Promise<Connection> {
     const target = this.#targets.get(peer)
     if (target === undefined || addressesOf(target).length === 0) {
       throw new PeerUnreachableError(`${peer} is not connected and its addresses are not known`)
@@ -125,14 +125,14 @@ export class DirectDialer {
   }
 
   /** Dial the peer at this address, and remember the address. */
-  async dialAt(peer: PeerId, address: MultiaddrText): Promise<Link> {
+  async dialAt(peer: PeerId, address: MultiaddrText): Promise<Connection> {
     const known = this.#targets.get(peer)
-    if (this.#link(peer) === null && known?.addresses.includes(withoutPeerId(address)) === true) {
+    if (this.#connection(peer) === null && known?.addresses.includes(withoutPeerId(address)) === true) {
       return await this.#dial(known)
     }
-    const link = await this.#connect(peer, [withoutPeerId(address)])
+    const connection = await this.#connect(peer, [withoutPeerId(address)])
     this.#forgetOld()
-    return link
+    return connection
   }
 
   /** Dial a member once at addresses that may be new, unless it has a direct connection. */
@@ -150,7 +150,7 @@ export class DirectDialer {
   }
 
   /** A direct connection was opened, by either side. */
-  connected({ remotePeer, remoteAddress, openedBySelf }: Link): void {
+  connected({ remotePeer, remoteAddress, openedBySelf }: Connection): void {
     const target = openedBySelf ? this.#target(remotePeer) : this.#targets.get(remotePeer)
     if (target === undefined) return
     cancel(target)
@@ -186,7 +186,7 @@ export class DirectDialer {
   }
 
   #isDirect(peer: PeerId): boolean {
-    return this.#link(peer)?.relay === null
+    return this.#connection(peer)?.relay === null
   }
 
   #save(): void {
@@ -221,12 +221,12 @@ export class DirectDialer {
 
   /** Only for members that this peer keeps dialling. In other cases, the caller gets the error. */
   #notReached({ peer, addresses, wanted }: Target, why: string): void {
-    if (wanted && this.#link(peer) === null) {
+    if (wanted && this.#connection(peer) === null) {
       this.#context.notices.warn(peer, `${NOT_REACHED} ${why}`, `A peer cannot be reached: ${why}`, { addresses })
     }
   }
 
-  #dial(target: Target): Promise<Link> {
+  #dial(target: Target): Promise<Connection> {
     target.dialling ??= this.#connect(target.peer, addressesOf(target))
       .catch((err: Error) => {
         target.problem = this.#isDirect(target.peer) ? null : messageOf(err.cause)
@@ -240,7 +240,7 @@ export class DirectDialer {
     return target.dialling
   }
 
-  async #connect(peer: PeerId, addresses: readonly MultiaddrText[]): Promise<Link> {
+  async #connect(peer: PeerId, addresses: readonly MultiaddrText[]): Promise<Connection> {
     const { network, stopping } = this.#context
     try {
       return await network.dial(peer, addresses, stopping)
@@ -251,7 +251,7 @@ export class DirectDialer {
 
   #backOff(target: Target): void {
     const { dialBackoffMinMs, dialBackoffMaxMs, relayedBackoffMaxMs } = this.#context.limits
-    const maxMs = this.#link(target.peer) === null ? dialBackoffMaxMs : relayedBackoffMaxMs
+    const maxMs = this.#connection(target.peer) === null ? dialBackoffMaxMs : relayedBackoffMaxMs
     const delayMs = Math.min(maxMs, dialBackoffMinMs * 2 ** Math.min(target.failures, 16))
     target.failures++
     target.notBeforeMs = performance.now() + delayMs * (0.5 + Math.random() / 2)
@@ -262,7 +262,7 @@ export class DirectDialer {
     let excess = this.#targets.size - this.#context.limits.rememberedPeers
     for (const { peer, wanted, dialling } of this.#targets.values()) {
       if (excess <= 0) return
-      if (wanted || dialling !== null || this.#link(peer) !== null) continue
+      if (wanted || dialling !== null || this.#connection(peer) !== null) continue
       this.#targets.delete(peer)
       excess--
     }

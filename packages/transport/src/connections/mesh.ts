@@ -2,17 +2,17 @@
  * Dials members through relays, and searches for them in the local network, while they have no direct connection to
  * this peer.
  *
- * Each member reports on its Raft streams which of its links are not direct. So every peer knows who can relay, and a
- * complete mesh costs nothing. Keep-alive frames and reports on circuits all pass the relay, so a peer with many
+ * Each member reports on its Raft streams which of its connections are not direct. So every peer knows who can relay,
+ * and a complete mesh costs nothing. Keep-alive frames and reports on circuits all pass the relay, so a peer with many
  * circuits sends them less often.
  *
  * A circuit has one relay. Two members without a common neighbour stay disconnected.
  */
-import type { LinkReport, PeerId } from '@pinset/interface'
+import type { ConnectionReport, PeerId } from '@pinset/interface'
 
-import { encodeLinkReport } from '../codec/raft-codec.ts'
+import { encodeConnectionReport } from '../codec/raft-codec.ts'
 import type { ConnectionManager } from './connection-manager.ts'
-import type { LinkContext } from './direct-dialer.ts'
+import type { TransportContext } from './direct-dialer.ts'
 
 /**
  * Each member sends a query after this time for each member, so that the number of queries does not grow with the
@@ -37,11 +37,11 @@ interface Outage {
   isDialling: boolean
 }
 
-export class MemberLinks {
-  readonly #context: LinkContext
-  readonly #links: ConnectionManager
+export class Mesh {
+  readonly #context: TransportContext
+  readonly #connections: ConnectionManager
   /** With short ids, because a report may name a member that this peer does not know yet. */
-  readonly #reports = new Map<PeerId, { readonly report: LinkReport; readonly relayedPauseMs: number }>()
+  readonly #reports = new Map<PeerId, { readonly report: ConnectionReport; readonly relayedPauseMs: number }>()
   /** The members without any connection. */
   readonly #outages = new Map<PeerId, Outage>()
   #own: OwnReport | null = null
@@ -49,12 +49,12 @@ export class MemberLinks {
   #lastCompleteMs = performance.now()
   #endDiscovery: (() => void) | null = null
 
-  constructor(context: LinkContext, links: ConnectionManager) {
+  constructor(context: TransportContext, connections: ConnectionManager) {
     this.#context = context
-    this.#links = links
-    links.onChange((peer, link) => {
+    this.#connections = connections
+    connections.onChange((peer, connection) => {
       this.#own = null
-      if (link === null) this.#reports.delete(peer)
+      if (connection === null) this.#reports.delete(peer)
     })
   }
 
@@ -73,13 +73,13 @@ export class MemberLinks {
   get own(): OwnReport {
     if (this.#own === null) {
       const report = mapIds(this.#ownReport(), shortId)
-      this.#own = { frame: encodeLinkReport(report), relayedPauseMs: this.#relayedPauseMs(report) }
+      this.#own = { frame: encodeConnectionReport(report), relayedPauseMs: this.#relayedPauseMs(report) }
     }
     return this.#own
   }
 
-  received(peer: PeerId, report: LinkReport): void {
-    if (this.#links.link(peer) !== null) {
+  received(peer: PeerId, report: ConnectionReport): void {
+    if (this.#connections.inUse(peer) !== null) {
       this.#reports.set(peer, { report, relayedPauseMs: this.#relayedPauseMs(report) })
     }
   }
@@ -88,28 +88,28 @@ export class MemberLinks {
   graceMs(peer: PeerId): number {
     const { electionTimeoutMs } = this.#context
     const pauseMs = this.#reports.get(peer)?.relayedPauseMs
-    return pauseMs === undefined || this.#links.link(peer)?.relay === null ? 0 : pauseMs - electionTimeoutMs / 4
+    return pauseMs === undefined || this.#connections.inUse(peer)?.relay === null ? 0 : pauseMs - electionTimeoutMs / 4
   }
 
   /** The reports of this peer and of the connected members. */
-  reports(): ReadonlyMap<PeerId, LinkReport> {
+  reports(): ReadonlyMap<PeerId, ConnectionReport> {
     const { localPeer } = this.#context
-    const ids = new Map([localPeer, ...this.#links.dialer.wanted()].map((peer) => [shortId(peer), peer]))
+    const ids = new Map([localPeer, ...this.#connections.dialer.wanted()].map((peer) => [shortId(peer), peer]))
     const fullId = (short: PeerId): PeerId => ids.get(short) ?? short
     const reports = new Map([...this.#reports].map(([peer, { report }]) => [peer, mapIds(report, fullId)]))
     return reports.set(localPeer, this.#ownReport())
   }
 
   /** At most four election timeouts, because a connection is closed after ten. */
-  #relayedPauseMs(report: LinkReport): number {
+  #relayedPauseMs(report: ConnectionReport): number {
     const circuits = report.filter(({ relay }) => relay !== null).length
     return this.#context.electionTimeoutMs * Math.min(4, Math.max(1 / 4, circuits / RELAYED_KEEP_ALIVES))
   }
 
-  #ownReport(): LinkReport {
-    return this.#links.dialer.wanted().flatMap((peerId) => {
-      const link = this.#links.link(peerId)
-      return link?.relay === null ? [] : [{ peerId, relay: link?.relay ?? null }]
+  #ownReport(): ConnectionReport {
+    return this.#connections.dialer.wanted().flatMap((peerId) => {
+      const connection = this.#connections.inUse(peerId)
+      return connection?.relay === null ? [] : [{ peerId, relay: connection?.relay ?? null }]
     })
   }
 
@@ -128,7 +128,7 @@ export class MemberLinks {
       if (!outage.isDialling && nowMs >= outage.notBeforeMs && this.#dials < limits.relayDials) this.#dial(peer, outage)
     }
     if (report.length === 0) this.#lastCompleteMs = nowMs
-    this.#discover(nowMs - this.#lastCompleteMs >= limits.discoverAfterMs, this.#links.dialer.wanted().length + 1)
+    this.#discover(nowMs - this.#lastCompleteMs >= limits.discoverAfterMs, this.#connections.dialer.wanted().length + 1)
   }
 
   #dial(peer: PeerId, outage: Outage): void {
@@ -158,9 +158,9 @@ export class MemberLinks {
     const relays = [...this.#reports]
       .filter(
         ([relay, { report }]) =>
-          this.#links.link(relay)?.relay === null && !report.some(({ peerId }) => peerId === short),
+          this.#connections.inUse(relay)?.relay === null && !report.some(({ peerId }) => peerId === short),
       )
-      .map(([relay]) => ({ relay, isDialled: this.#links.link(relay)?.openedBySelf === true }))
+      .map(([relay]) => ({ relay, isDialled: this.#connections.inUse(relay)?.openedBySelf === true }))
     return relays.sort((a, b) => Number(b.isDialled) - Number(a.isDialled)).map(({ relay }) => relay)
   }
 
@@ -171,7 +171,7 @@ export class MemberLinks {
       this.#endDiscovery ??= network.discover({
         clusterId,
         intervalMs: members * QUERY_INTERVAL_MS,
-        onFound: (peer, addresses) => this.#links.dialer.tryHint(peer, addresses),
+        onFound: (peer, addresses) => this.#connections.dialer.tryHint(peer, addresses),
       })
     } else {
       this.#endDiscovery?.()
@@ -184,6 +184,6 @@ function shortId(peer: PeerId): PeerId {
   return peer.slice(-SHORT_ID_LENGTH) as PeerId
 }
 
-function mapIds(report: LinkReport, map: (peer: PeerId) => PeerId): LinkReport {
+function mapIds(report: ConnectionReport, map: (peer: PeerId) => PeerId): ConnectionReport {
   return report.map(({ peerId, relay }) => ({ peerId: map(peerId), relay: relay === null ? null : map(relay) }))
 }

@@ -26,7 +26,7 @@ function watchMulticast(namespace: string): () => boolean {
   return () => !nft(namespace, 'list chain inet faults mdns').includes('packets 0')
 }
 
-describe.skipIf(!canMakeMachines())('links between machines', () => {
+describe.skipIf(!canMakeMachines())('connections between machines', () => {
   it('let a home join through a server while another home leads, and survive a restart of the server', async () => {
     await using cluster = new MachineCluster()
     const server = cluster.addMachine('server')
@@ -51,7 +51,7 @@ describe.skipIf(!canMakeMachines())('links between machines', () => {
       await statusWith(peer, 'nas and office is relayed by server', advice, '0 failures tolerated')
     }
     await until('the metrics of nas show the relay', async () =>
-      /^pinset_member_link\{member="office".*"relayed"\} 1$/mu.test(await (await nas.fetch('/metrics')).text()),
+      /^pinset_member_connection\{member="office".*"relayed"\} 1$/mu.test(await (await nas.fetch('/metrics')).text()),
     )
 
     await server.stop()
@@ -66,7 +66,7 @@ describe.skipIf(!canMakeMachines())('links between machines', () => {
     await nas.must('config', 'cluster.announce', cluster.forwardPort(nas))
     await nas.stop()
     await nas.start()
-    await statusWith(server, 'all links are direct')
+    await statusWith(server, 'all connections are direct')
     await statusWith(office, '1 failure tolerated')
   })
 

@@ -1,12 +1,12 @@
 /** The connections and streams of the network in memory. Streams have a window, like those of yamux. */
 import type { MultiaddrText, PeerId } from '@pinset/interface'
 
-import type { ByteStream, ByteStreamHandler, Link, NetworkHandler, Protocol } from '../network/network.ts'
+import type { ByteStream, ByteStreamHandler, Connection, NetworkHandler, Protocol } from '../network/network.ts'
 
 const WINDOW_BYTES = 256 * 1024
 
 /** One end of a connection. What it transmits arrives in order, in a later turn of the event loop. */
-export class MemoryLink implements Link {
+export class MemoryConnection implements Connection {
   readonly remotePeer: PeerId
   readonly remoteAddress: MultiaddrText
   readonly openedBySelf: boolean
@@ -15,7 +15,7 @@ export class MemoryLink implements Link {
   /** While this is true, nothing arrives, and neither side notices it. */
   isStalled = false
   isClosed = false
-  other: MemoryLink = this
+  other: MemoryConnection = this
   readonly #handler: NetworkHandler
   readonly #arriving: (() => void)[] = []
 
@@ -44,7 +44,7 @@ export class MemoryLink implements Link {
     this.isClosed = true
     this.transmit(() => this.other.close())
     for (const stream of this.streams) stream.abort(new Error('the connection was closed'))
-    setImmediate(() => this.#handler.onLinkClosed(this))
+    setImmediate(() => this.#handler.onConnectionClosed(this))
   }
 
   /** @param arrive - runs on the other end. */
@@ -59,7 +59,7 @@ export class MemoryLink implements Link {
 
 class MemoryStream implements ByteStream {
   other: MemoryStream = this
-  readonly #link: MemoryLink
+  readonly #connection: MemoryConnection
   #handler: ByteStreamHandler | null = null
   /** Null is the end of the stream. */
   readonly #incoming: (Uint8Array | null)[] = []
@@ -70,9 +70,9 @@ class MemoryStream implements ByteStream {
   #hasReadAll = false
   #closed: { readonly reason: Error | null } | null = null
 
-  constructor(link: MemoryLink) {
-    this.#link = link
-    link.streams.add(this)
+  constructor(connection: MemoryConnection) {
+    this.#connection = connection
+    connection.streams.add(this)
   }
 
   attach(handler: ByteStreamHandler): void {
@@ -104,11 +104,11 @@ class MemoryStream implements ByteStream {
 
   abort(reason: Error): void {
     this.#close(reason)
-    this.#link.transmit(() => this.other.#close(new Error('the other side broke off the stream')))
+    this.#connection.transmit(() => this.other.#close(new Error('the other side broke off the stream')))
   }
 
   #transmit(bytes: Uint8Array | null): void {
-    this.#link.transmit(() => {
+    this.#connection.transmit(() => {
       this.other.#incoming.push(bytes)
       this.other.#deliver()
     })
@@ -140,7 +140,7 @@ class MemoryStream implements ByteStream {
   #close(reason: Error | null): void {
     if (this.#closed !== null) return
     this.#closed = { reason }
-    this.#link.streams.delete(this)
+    this.#connection.streams.delete(this)
     this.#handler?.onClose(reason)
   }
 }

@@ -1,5 +1,5 @@
-/** Texts about the links between members. */
-import type { ClusterStatus, MemberLink, MultiaddrText, PeerId } from '@pinset/interface'
+/** Texts about the connections between members. */
+import type { ClusterStatus, MemberConnection, MultiaddrText, PeerId } from '@pinset/interface'
 
 import { isSpare } from './absence.ts'
 import { nameOf } from './members.ts'
@@ -8,13 +8,13 @@ const MAX_SENTENCES = 10
 const DEFAULT_PORT = '9096'
 
 /**
- * One sentence for each link that is relayed or down, with the port to open, and one for all direct links. The links of
- * this peer come first.
+ * One sentence for each connection that is relayed or down, with the port to open, and one for all direct connections.
+ * The connections of this peer come first.
  */
-export function linkSentences({ links: all = [], members, peerId: self }: ClusterStatus): string[] {
+export function connectionSentences({ connections: all = [], members, peerId: self }: ClusterStatus): string[] {
   // Nobody is warned about a member that may be away.
   const absent = new Set(members.filter((member) => !member.reachable && isSpare(member)).map(({ peerId }) => peerId))
-  const links = all.filter(({ peerIds }) => !peerIds.some((peerId) => absent.has(peerId)))
+  const connections = all.filter(({ peerIds }) => !peerIds.some((peerId) => absent.has(peerId)))
   const byId = new Map(members.map((member) => [member.peerId, member]))
   const name = (peerId: PeerId): string => nameOf(byId.get(peerId) ?? { peerId, name: '' })
   const portOn = (peerId: PeerId): string => {
@@ -22,28 +22,34 @@ export function linkSentences({ links: all = [], members, peerId: self }: Cluste
     return `${port} on ${name(peerId)}`
   }
   const isHeard = (peerId: PeerId): boolean => byId.get(peerId)?.reachable === true
-  const sentenceOf = ({ peerIds, state, relay, problem }: MemberLink): string => {
+  const sentenceOf = ({ peerIds, state, relay, problem }: MemberConnection): string => {
     const ends = peerIds.toSorted((a, b) => name(a).localeCompare(name(b)))
-    const link = `the link between ${ends.map(name).join(' and ')}`
+    const connection = `the connection between ${ends.map(name).join(' and ')}`
     const open = `open TCP port ${ends.map(portOn).join(' or ')}`
     if (state === 'relayed' && relay !== undefined) {
-      return `${link} is relayed by ${name(relay)}; for a direct link, ${open} (behind a router: forward the port, and set \`cluster.announce\`)`
+      return `${connection} is relayed by ${name(relay)}; for a direct connection, ${open} (behind a router: forward the port, and set \`cluster.announce\`)`
     }
     const away = ends.find((peerId) => !isHeard(peerId))
-    return `${link} is down: ${problem ?? (away === undefined ? open : `start ${name(away)}, or ${open}`)}`
+    return `${connection} is down: ${problem ?? (away === undefined ? open : `start ${name(away)}, or ${open}`)}`
   }
-  const isOwn = ({ peerIds }: MemberLink): boolean => peerIds.includes(self)
+  const isOwn = ({ peerIds }: MemberConnection): boolean => peerIds.includes(self)
   // For a member that this peer does not hear either, one sentence is enough.
-  const indirect = links.filter((link) => link.state !== 'direct' && (isOwn(link) || link.peerIds.every(isHeard)))
-  const sentences = [...indirect.filter(isOwn), ...indirect.filter((link) => !isOwn(link))].map(sentenceOf)
-  const direct = links.filter(({ state }) => state === 'direct').length
+  const indirect = connections.filter(
+    (connection) => connection.state !== 'direct' && (isOwn(connection) || connection.peerIds.every(isHeard)),
+  )
+  const sentences = [...indirect.filter(isOwn), ...indirect.filter((connection) => !isOwn(connection))].map(sentenceOf)
+  const direct = connections.filter(({ state }) => state === 'direct').length
   const more = sentences.length - MAX_SENTENCES
   return [
-    ...(links.length === 0
+    ...(connections.length === 0
       ? []
-      : [direct === links.length ? 'all links are direct' : `direct links: ${direct} of ${links.length}`]),
+      : [
+          direct === connections.length
+            ? 'all connections are direct'
+            : `direct connections: ${direct} of ${connections.length}`,
+        ]),
     ...sentences.slice(0, MAX_SENTENCES),
-    ...(more > 0 ? [`${more} more links are relayed or down; see \`pinset cluster status --json\``] : []),
+    ...(more > 0 ? [`${more} more connections are relayed or down; see \`pinset cluster status --json\``] : []),
   ]
 }
 

@@ -1,9 +1,9 @@
-import type { ClusterStatus, LinkReport, PeerId } from '@pinset/interface'
-import { linkSentences } from '@pinset/model'
+import type { ClusterStatus, ConnectionReport, PeerId } from '@pinset/interface'
+import { connectionSentences } from '@pinset/model'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
-import { withLinks } from '../src/monitor/links.ts'
+import { withConnections } from '../src/monitor/connections.ts'
 
 interface Layout {
   readonly names: readonly string[]
@@ -17,7 +17,7 @@ interface Layout {
 function statusOf({ names, voters, off = [], isDirect }: Layout): ClusterStatus {
   const on = names.filter((name) => !off.includes(name))
   const direct = (a: string, b: string): boolean => on.includes(a) && on.includes(b) && (a === b || isDirect(a, b))
-  const reportOf = (a: string): LinkReport =>
+  const reportOf = (a: string): ConnectionReport =>
     names
       .filter((b) => !direct(a, b))
       .map((b) => ({
@@ -35,7 +35,10 @@ function statusOf({ names, voters, off = [], isDirect }: Layout): ClusterStatus 
   }))
   const status = { peerId: self, relation: 'member', members, quorum: { size: Math.floor(voters / 2) + 1 } }
   const reports = new Map(heard.map((name) => [name as PeerId, reportOf(name)]))
-  return withLinks(status as unknown as ClusterStatus, { linkReports: () => reports, dialProblem: () => null })
+  return withConnections(status as unknown as ClusterStatus, {
+    connectionReports: () => reports,
+    dialProblem: () => null,
+  })
 }
 
 /** Tries every set of failed members. */
@@ -54,19 +57,19 @@ function bruteForce({ names, voters, isDirect }: Layout, on: readonly string[]):
 
 const throughServers = (a: string, b: string): boolean => a.startsWith('server') || b.startsWith('server')
 
-describe('withLinks()', () => {
+describe('withConnections()', () => {
   it('tolerates no failure if two homes reach each other only through a server, and names the ports', () => {
     const status = statusOf({ names: ['server', 'nas', 'office'], voters: 3, isDirect: throughServers })
     expect(status.quorum.tolerates).toBe(0)
-    expect(status.links).toEqual([
+    expect(status.connections).toEqual([
       { peerIds: ['server', 'nas'], state: 'direct' },
       { peerIds: ['server', 'office'], state: 'direct' },
       { peerIds: ['nas', 'office'], state: 'relayed', relay: 'server' },
     ])
-    expect(linkSentences(status)).toEqual([
-      'direct links: 2 of 3',
+    expect(connectionSentences(status)).toEqual([
+      'direct connections: 2 of 3',
       expect.stringContaining(
-        'nas and office is relayed by server; for a direct link, open TCP port 9097 on nas or 9098 on office',
+        'nas and office is relayed by server; for a direct connection, open TCP port 9097 on nas or 9098 on office',
       ),
     ])
   })
@@ -76,12 +79,12 @@ describe('withLinks()', () => {
     expect(statusOf({ names, voters: 3, isDirect: throughServers }).quorum.tolerates).toBe(1)
   })
 
-  it('has one sentence for a member that is off, and leaves out links that nobody reports', () => {
+  it('has one sentence for a member that is off, and leaves out connections that nobody reports', () => {
     const status = statusOf({ names: ['a', 'b', 'c', 'd'], voters: 3, off: ['c', 'd'], isDirect: () => true })
-    expect(status.links?.map(({ peerIds, state }) => `${peerIds.join('')} ${state}`).join()).toBe(
+    expect(status.connections?.map(({ peerIds, state }) => `${peerIds.join('')} ${state}`).join()).toBe(
       'ab direct,ac down,ad down,bc down,bd down',
     )
-    expect(linkSentences(status)).toHaveLength(3)
+    expect(connectionSentences(status)).toHaveLength(3)
   })
 
   it('has no sentence for a member that may be away and is off', () => {
@@ -89,7 +92,7 @@ describe('withLinks()', () => {
     const members = status.members.map((member) =>
       Object.assign({ ...member }, { mayBeAway: member.name === 'laptop', allocatedPins: 0 }),
     )
-    expect(linkSentences({ ...status, members })).toEqual(['all links are direct'])
+    expect(connectionSentences({ ...status, members })).toEqual(['all connections are direct'])
   })
 
   it('tolerates as many failures as a model that tries all of them', () => {
@@ -121,7 +124,7 @@ describe('withLinks()', () => {
     const names = Array.from({ length: 64 }, (_, position) => `${position < 61 ? 'home' : 'server'}${position}`)
     const status = statusOf({ names, voters, isDirect: throughServers })
     expect(status.quorum.tolerates).toBe(2)
-    expect(status.links).toHaveLength((64 * 63) / 2)
-    expect(linkSentences(status)).toHaveLength(12)
+    expect(status.connections).toHaveLength((64 * 63) / 2)
+    expect(connectionSentences(status)).toHaveLength(12)
   })
 })

@@ -13,7 +13,7 @@ const CHECK_PAUSE_MS = 250
 const SILENT_CHECKS = 6
 
 interface GoneMembersInit {
-  readonly links: ConnectionManager
+  readonly connections: ConnectionManager
   /** Whether a connected member has stopped sending its keep-alive frames. */
   readonly isOverdue: (peer: PeerId) => boolean
   readonly onGone: (peer: PeerId, error: PeerUnreachableError) => void
@@ -36,18 +36,18 @@ export class GoneMembers {
   /** The error for a call to this peer. Null unless the peer is a member that is gone. */
   errorFor(peer: PeerId): PeerUnreachableError | null {
     if ((this.#checks.get(peer) ?? 0) < SILENT_CHECKS || !this.#isSilent(peer)) return null
-    const reason = this.#init.links.dialer.problem(peer) ?? 'it has stopped answering; is that machine on?'
+    const reason = this.#init.connections.dialer.problem(peer) ?? 'it has stopped answering; is that machine on?'
     return new PeerUnreachableError(`${peer} cannot be reached: ${reason}`)
   }
 
   #isSilent(peer: PeerId): boolean {
-    const { links, isOverdue } = this.#init
-    return links.link(peer) === null || isOverdue(peer)
+    const { connections, isOverdue } = this.#init
+    return connections.inUse(peer) === null || isOverdue(peer)
   }
 
   #check(): void {
-    const { links, onGone } = this.#init
-    const silent = links.dialer.wanted().filter((peer) => this.#isSilent(peer))
+    const { connections, onGone } = this.#init
+    const silent = connections.dialer.wanted().filter((peer) => this.#isSilent(peer))
     this.#checks = new Map(silent.map((peer) => [peer, (this.#checks.get(peer) ?? 0) + 1]))
     for (const [peer, checks] of this.#checks) {
       const error = checks === SILENT_CHECKS ? this.errorFor(peer) : null

@@ -1,23 +1,23 @@
-/** The links between members, and how many members may fail with these links. */
-import type { ClusterStatus, LinkReport, MemberLink, PeerId } from '@pinset/interface'
+/** The connections between members, and how many members may fail with these connections. */
+import type { ClusterStatus, ConnectionReport, MemberConnection, PeerId } from '@pinset/interface'
 import { isWorking } from '@pinset/model'
 import type { Transport } from '@pinset/transport'
 
 /** Only very large numbers of voters need more. The result is then too low, never too high. */
 const MAX_SEARCH_STEPS = 5_000
 
-export type LinkSource = Pick<Transport, 'linkReports' | 'dialProblem'>
+export type ConnectionSource = Pick<Transport, 'connectionReports' | 'dialProblem'>
 
-/** By member, the members to which it has a direct link. */
+/** By member, the members to which it has a direct connection. */
 type Neighbours = ReadonlyMap<PeerId, ReadonlySet<PeerId>>
 
-/** Adds the links to the status of consensus, and lowers `quorum.tolerates` if members depend on relays. */
-export function withLinks(status: ClusterStatus, source: LinkSource): ClusterStatus {
+/** Adds the connections to the status of consensus, and lowers `quorum.tolerates` if members depend on relays. */
+export function withConnections(status: ClusterStatus, source: ConnectionSource): ClusterStatus {
   if (status.relation !== 'member' || status.members.length < 2) return status
-  const links = linksOf(status, source)
+  const connections = connectionsOf(status, source)
   const live = status.members.filter(({ reachable }) => reachable)
   const neighbours = new Map(live.map(({ peerId }) => [peerId, new Set<PeerId>()]))
-  for (const { peerIds, state } of links) {
+  for (const { peerIds, state } of connections) {
     const [a, b] = peerIds
     if (state !== 'direct' || !neighbours.has(a) || !neighbours.has(b)) continue
     neighbours.get(a)?.add(b)
@@ -25,38 +25,41 @@ export function withLinks(status: ClusterStatus, source: LinkSource): ClusterSta
   }
   const voters = live.filter((member) => member.suffrage === 'voter' && isWorking(member)).map(({ peerId }) => peerId)
   const tolerates = toleratedFailures(neighbours, voters, status.quorum.size)
-  return { ...status, links, quorum: { ...status.quorum, tolerates } }
+  return { ...status, connections, quorum: { ...status.quorum, tolerates } }
 }
 
-function linksOf({ members, peerId: self }: ClusterStatus, source: LinkSource): readonly MemberLink[] {
-  const reports = source.linkReports()
-  const links: MemberLink[] = []
+function connectionsOf(
+  { members, peerId: self }: ClusterStatus,
+  source: ConnectionSource,
+): readonly MemberConnection[] {
+  const reports = source.connectionReports()
+  const connections: MemberConnection[] = []
   for (const [position, { peerId: a, reachable }] of members.entries()) {
     for (const { peerId: b, reachable: isOtherReachable } of members.slice(position + 1)) {
       const peerIds = [a, b] as const
       if (a === self || b === self) {
-        // This peer knows its own links best.
+        // This peer knows its own connections best.
         const other = a === self ? b : a
-        const link = linkOf(peerIds, entriesAbout(other, reports.get(self)))
-        const problem = link.state === 'direct' ? null : source.dialProblem(other)
-        links.push(problem === null ? link : { ...link, problem })
+        const connection = connectionOf(peerIds, entriesAbout(other, reports.get(self)))
+        const problem = connection.state === 'direct' ? null : source.dialProblem(other)
+        connections.push(problem === null ? connection : { ...connection, problem })
         continue
       }
       const [ofA, ofB] = [reachable ? reports.get(a) : undefined, isOtherReachable ? reports.get(b) : undefined]
       if (ofA !== undefined || ofB !== undefined) {
-        links.push(linkOf(peerIds, [...entriesAbout(b, ofA), ...entriesAbout(a, ofB)]))
+        connections.push(connectionOf(peerIds, [...entriesAbout(b, ofA), ...entriesAbout(a, ofB)]))
       }
     }
   }
-  return links
+  return connections
 }
 
-function entriesAbout(peer: PeerId, report: LinkReport = []): LinkReport {
+function entriesAbout(peer: PeerId, report: ConnectionReport = []): ConnectionReport {
   return report.filter(({ peerId }) => peerId === peer)
 }
 
 /** If the two ends differ, the worse state counts. */
-function linkOf(peerIds: MemberLink['peerIds'], entries: LinkReport): MemberLink {
+function connectionOf(peerIds: MemberConnection['peerIds'], entries: ConnectionReport): MemberConnection {
   const relay = entries[0]?.relay
   if (relay === undefined) return { peerIds, state: 'direct' }
   if (relay === null || entries[1]?.relay === null) return { peerIds, state: 'down' }

@@ -1,10 +1,10 @@
-/** Commands for the links between peers, and for printing messages and events. */
+/** Commands for the connections between peers, and for printing messages and events. */
 import type { Command } from '../scenario-file.ts'
 import { nameOfCid } from './names.ts'
 import type { ScenarioPeer } from './scenario-peer.ts'
 import type { World } from './world.ts'
 
-export class LinkCommands {
+export class ConnectionCommands {
   readonly verbs: ReadonlySet<string> = new Set([
     'cut',
     'hold',
@@ -13,7 +13,7 @@ export class LinkCommands {
     'deliver',
     'lose',
     'break',
-    'links',
+    'connections',
     'watch',
     'unwatch',
     'journal',
@@ -33,11 +33,11 @@ export class LinkCommands {
       case 'hold':
       case 'up': {
         const state = command.verb === 'hold' ? 'held' : command.verb
-        for (const [from, to] of this.#directions(command)) this.#world.setLink(from, to, state)
+        for (const [from, to] of this.#directions(command)) this.#world.setConnection(from, to, state)
         return ''
       }
       case 'heal':
-        for (const [from, to] of this.#all()) this.#world.setLink(from, to, 'up')
+        for (const [from, to] of this.#all()) this.#world.setConnection(from, to, 'up')
         return ''
       case 'deliver':
       case 'lose': {
@@ -56,8 +56,8 @@ export class LinkCommands {
         }
         return ''
       }
-      case 'links':
-        return this.#world.describeLinks()
+      case 'connections':
+        return this.#world.describeConnections()
       case 'journal': {
         const peer = this.#must(command, command.argument('peer'))
         const level = command.argument('level')
@@ -100,7 +100,7 @@ export class LinkCommands {
     }
   }
 
-  /** `a>b`: one direction. `a-b`: both directions. `a`: all links of a peer. */
+  /** `a>b`: one direction. `a-b`: both directions. `a`: all connections of a peer. */
   #directions(command: Command, most = Infinity): readonly (readonly [string, string])[] {
     const found: (readonly [string, string])[] = []
     while (found.length < most) {

@@ -1,18 +1,18 @@
 /**
- * The links between the machines as a picture, with a legend and the same facts as sentences.
+ * The connections between the machines as a picture, with a legend and the same facts as sentences.
  *
- * The machines are on a circle in the order of their names, so nothing moves when a link changes. Each kind of line and
- * of machine has its own shape.
+ * The machines are on a circle in the order of their names, so nothing moves when a connection changes. Each kind of
+ * line and of machine has its own shape.
  */
 import type { ClusterStatus, PeerId } from '@pinset/interface'
-import { linkSentences, nameOf } from '@pinset/model'
+import { connectionSentences, nameOf } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 
 import { withCode } from '../parts/elements.tsx'
 import { byName, fullSentence } from '../text.ts'
 import type { Condition } from './conditions.ts'
-import { type Edge, edgesOf } from './link-graph.ts'
+import { type Edge, edgesOf } from './connection-graph.ts'
 
 interface Point {
   readonly x: number
@@ -21,7 +21,7 @@ interface Point {
 
 type NodeKind = keyof typeof NODE_NAMES
 
-const EDGE_NAMES = { direct: 'Direct', relayed: 'Relayed', down: 'Missing', ipfs: 'IPFS link is down' }
+const EDGE_NAMES = { direct: 'Direct', relayed: 'Relayed', down: 'Missing', ipfs: 'IPFS connection is down' }
 const NODE_NAMES = { leader: 'Leader', voter: 'Votes', learner: 'No vote', failed: 'Failed', away: 'Away' }
 
 /** All lengths are in units of the `viewBox`, about a pixel. The centre is at 0, 0. */
@@ -38,16 +38,16 @@ interface Props {
   readonly conditions: readonly Condition[]
 }
 
-export function LinkPicture({ status, conditions }: Props): JSX.Element {
-  const sentences = [...linkSentences(status), ...(status.ipfsDisconnections ?? []).map(({ message }) => message)]
+export function ConnectionPicture({ status, conditions }: Props): JSX.Element {
+  const sentences = [...connectionSentences(status), ...(status.ipfsDisconnections ?? []).map(({ message }) => message)]
   return (
-    <section class="links" aria-labelledby="links-title">
-      <h2 id="links-title" class="view-top row">
-        Links
+    <section class="connections" aria-labelledby="connections-title">
+      <h2 id="connections-title" class="view-top row">
+        Connections
       </h2>
       <Graph status={status} conditions={conditions} />
       <Legend status={status} conditions={conditions} />
-      <ul id="link-sentences" class="stack small">
+      <ul id="connection-sentences" class="stack small">
         {sentences.map((text) => (
           <li key={text}>{withCode(fullSentence(text))}</li>
         ))}
@@ -83,8 +83,8 @@ function Graph({ status, conditions }: Props): JSX.Element {
     <svg
       class="graph card"
       role="img"
-      aria-label="The links between the machines"
-      aria-describedby="link-sentences"
+      aria-label="The connections between the machines"
+      aria-describedby="connection-sentences"
       viewBox={`${-halfWidth} ${top} ${2 * halfWidth} ${Math.max(...heights) + margin - top}`}
       style={{ '--direct-opacity': Math.min(1, 4 / count), '--direct-width': isCrowded ? 0.7 : 2 }}
       font-size={fontSize}
@@ -125,8 +125,8 @@ interface LineProps {
 }
 
 /**
- * A relayed link bends towards its relay. An IPFS link bends a little, so that it does not hide the link of the same
- * pair.
+ * A relayed connection bends towards its relay. An IPFS connection bends a little, so that it does not hide the
+ * connection of the same pair.
  */
 function controlOf(kind: Edge['kind'], from: Point, to: Point, relay: Point | undefined): Point {
   const middle = between(from, to, 0.5)
