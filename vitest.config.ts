@@ -34,7 +34,7 @@ const LONG = [
   'packages/cli/test/{add-again,completion}.test.ts',
   'packages/ipfs-node/test/{dag-transfer,gateways,process,providers,requests}.test.ts',
   'packages/ipfs-connector/test/conformance/kubo.test.ts',
-  'packages/peer/test/{block-cache,client-names,links,owners,start-peer}.test.ts',
+  'packages/peer/test/{block-cache,client-names,owners,signed-urls,start-peer}.test.ts',
   'packages/transport/test/{libp2p-transport,relay}.test.ts',
   'packages/unixfs/test/streams.test.ts',
 ]

@@ -7,7 +7,7 @@ import { startPeer } from '@pinset/peer'
 import { readFileSync } from 'node:fs'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 
-import { tunePeerHeap } from '../../packages/dag/src/memory/heap.ts'
+import { tunePeerHeap } from '../../packages/resources/src/heap.ts'
 import { at } from './callers.ts'
 
 export interface Figures {

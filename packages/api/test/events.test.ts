@@ -12,11 +12,7 @@ interface Reader {
   readonly ended: Promise<void>
 }
 
-async function follow(
-  url: string,
-  headers: Record<string, string> = {},
-  agent: Agent | false = false,
-): Promise<Reader> {
+async function watch(url: string, headers: Record<string, string> = {}, agent: Agent | false = false): Promise<Reader> {
   let text = ''
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     httpRequest(`${url}/events`, { headers, agent }, resolve).on('error', reject).end()
@@ -38,7 +34,7 @@ async function pinOne({ cluster }: ApiFixture, name: string): Promise<string> {
 describe('GET /events', () => {
   it('sends events with the revision as their id, and continues after the last id of the client', async () => {
     await using fixture = await startApi()
-    const first = await follow(fixture.url)
+    const first = await watch(fixture.url)
     expect(first.response.headers).toMatchObject({ 'content-type': 'text/event-stream', 'cache-control': 'no-store' })
     const cid = await pinOne(fixture, 'one')
     await until(() => first.text().includes('"name":"one"'))
@@ -48,7 +44,7 @@ describe('GET /events', () => {
     first.response.destroy()
 
     await pinOne(fixture, 'two')
-    const second = await follow(fixture.url, { 'last-event-id': '1' })
+    const second = await watch(fixture.url, { 'last-event-id': '1' })
     await until(() => second.text().includes('"name":"two"'))
     expect(second.text()).not.toContain('"name":"one"')
     second.response.destroy()
@@ -56,7 +52,7 @@ describe('GET /events', () => {
 
   it('gives no id to an event if the next one has the same revision', async () => {
     await using fixture = await startApi()
-    const reader = await follow(fixture.url)
+    const reader = await watch(fixture.url)
     const cid = await cidOf('one')
     fixture.cluster.happen({ kind: 'unpin', revision: 5, more: true, cid, name: '' })
     fixture.cluster.happen({ kind: 'unpin', revision: 5, cid, name: '' })
@@ -69,7 +65,7 @@ describe('GET /events', () => {
 
   it('sends a comment while nothing happens', async () => {
     await using fixture = await startApi({ heartbeatMs: 5 })
-    const reader = await follow(fixture.url)
+    const reader = await watch(fixture.url)
     await until(() => reader.text().includes('}\n\n:\n\n:\n\n'))
     // On a busy machine, a comment can come before the first event.
     expect(reader.text()).toMatch(/^(:\n\n)*id: 0\ndata: /)
@@ -109,7 +105,7 @@ describe('GET /events', () => {
     const fixture = await startApi({ stopGraceMs: 3_600_000 })
     const agent = new Agent({ keepAlive: true })
     onTestFinished(() => agent.destroy())
-    const reader = await follow(fixture.url, {}, agent)
+    const reader = await watch(fixture.url, {}, agent)
     await fixture.api.stop()
     await reader.ended
     expect(reader.text()).toMatch(/event: stream_error\ndata: \{"stream_error":\{"code":503,.*"ERR_STOPPED"\}\}\n\n$/)
@@ -119,7 +115,7 @@ describe('GET /events', () => {
     await using fixture = await startApi({ requireLogin: true, heartbeatMs: 5 })
     const { cluster, url } = fixture
     await cluster.users.add({ name: 'anna', scope: 'read', expireAtMs: null })
-    const reader = await follow(url, { authorization: 'Bearer token-of-anna' })
+    const reader = await watch(url, { authorization: 'Bearer token-of-anna' })
     await until(() => reader.text().endsWith('\n\n:\n\n'))
     await cluster.users.remove('anna')
     await reader.ended
@@ -128,7 +124,7 @@ describe('GET /events', () => {
 
   it('does not take the places of other requests, and has a limit of its own', async () => {
     await using fixture = await startApi({ maxConcurrentRequests: 1, maxConcurrentFollowers: 2 })
-    const readers = [await follow(fixture.url), await follow(fixture.url)]
+    const readers = [await watch(fixture.url), await follow(fixture.url)]
     expect((await send(`${fixture.url}/id`)).status).toBe(200)
     expect((await send(`${fixture.url}/events`)).status).toBe(503)
     for (const { response } of readers) response.destroy()
@@ -137,7 +133,7 @@ describe('GET /events', () => {
   it('waits for a client that does not read, so that its events do not pile up', async () => {
     await using fixture = await startApi()
     const { cluster } = fixture
-    const reader = await follow(fixture.url)
+    const reader = await watch(fixture.url)
     reader.response.pause()
     const error = 'x'.repeat(100_000)
     const cid = await cidOf('one')

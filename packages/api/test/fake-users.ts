@@ -1,5 +1,5 @@
 /** The users of `FakeCluster`. */
-import { decryptLink } from '@pinset/endpoints'
+import { decryptSignedUrl } from '@pinset/endpoints'
 import {
   type AddedUser,
   LOCAL_USER,
@@ -70,15 +70,15 @@ export class FakeUsers implements Users {
     return token === LOCAL_TOKEN ? LOCAL : (this.byToken.get(token) ?? null)
   }
 
-  openLink(signature: Uint8Array, name: string): ReturnType<Users['openLink']> {
+  openSignedUrl(signature: Uint8Array, name: string): ReturnType<Users['openSignedUrl']> {
     for (const [token, signer] of this.byToken) {
-      const link = decryptLink(hash('sha256', token, 'buffer'), signature, name)
+      const link = decryptSignedUrl(hash('sha256', token, 'buffer'), signature, name)
       if (link !== undefined) return { ...link, signer }
     }
     return null
   }
 
-  async localLinkKey(): Promise<Uint8Array> {
+  async localSigningKey(): Promise<Uint8Array> {
     const { token } = await this.add({ name: 'local-links', scope: 'read', expireAtMs: null })
     return hash('sha256', token, 'buffer')
   }

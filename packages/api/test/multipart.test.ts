@@ -1,5 +1,5 @@
 import { Dicer } from '@fastify/busboy'
-import { freeAfterUse } from '@pinset/dag'
+import { freeAfterUse } from '@pinset/resources'
 import * as fc from 'fast-check'
 import { Readable } from 'node:stream'
 import { describe, expect, it, onTestFinished } from 'vitest'

@@ -1,5 +1,5 @@
 /** The process of the command line: streams, signals and exit code. */
-import { tunePeerHeap } from '@pinset/dag'
+import { tunePeerHeap } from '@pinset/resources'
 import { createWriteStream, fstatSync } from 'node:fs'
 import process from 'node:process'
 import type { Writable } from 'node:stream'

@@ -165,7 +165,7 @@ export interface ClusterCalls {
   /** A backup file with all agreed state that this peer knows, at one revision. It contains keys. Needs no quorum. */
   backup(options?: AbortOptions): AsyncIterable<Uint8Array>
   /**
-   * Follows everything that happens in the cluster, on one connection. `follow()` also reconnects.
+   * Watches everything that happens in the cluster, on one connection. `watchCluster()` also reconnects.
    *
    * To know all pins at any time, list the pins first. Then call this method, on any peer, with the revision of the
    * list (`onRevision`) as `after`.

@@ -4,7 +4,7 @@
  * @module `@pinset/client`
  */
 export { createClient } from './create-client.ts'
-export { follow, type FollowedEvent } from './follow.ts'
+export { watchCluster, type WatchedEvent } from './watch-cluster.ts'
 export * from './names.ts'
 export type { Operation } from './operation.ts'
 export type { AddedRoot } from '@pinset/endpoints'

@@ -1,6 +1,6 @@
 /** Behind a load balancer, a client reads from one peer what it has just written to another. */
-import { waitBriefly } from '@pinset/dag'
 import type { AbortOptions, Consensus } from '@pinset/interface'
+import { waitBriefly } from '@pinset/resources'
 
 const CATCH_UP_MS = 2_000
 

@@ -63,7 +63,7 @@ export function createCluster(
   const ends: (() => void)[] = []
   return {
     async start() {
-      ends.push(...handleMemberRequests(components, init), ...served.followPinset())
+      ends.push(...handleMemberRequests(components, init), ...served.watchPinset())
       await Promise.all([feed.start(), follows.start(), list.start(), publisher.start()])
       alerts.observe(consensus.status(), Date.now())
       ends.push(consensus.events.on('status:change', (status) => alerts.observe(status, Date.now())))

@@ -21,7 +21,7 @@ describe('Candidates', () => {
 
   function lead(): void {
     leadership = new AbortController()
-    following = candidates.follow(leadership.signal)
+    following = candidates.watch(leadership.signal)
   }
 
   async function stopLeading(): Promise<void> {

@@ -76,7 +76,7 @@ class Site {
       this.#complete(peerId.slice(-1), cids)
     const tracker = { complete: (cids: readonly CID[]) => this.#complete('a', cids) }
     this.#served = new ServedVersions(withReports({ consensus, tracker, rpc: { call: call as Rpc['call'] } }))
-    this.#served.followPinset()
+    this.#served.watchPinset()
   }
 
   /**

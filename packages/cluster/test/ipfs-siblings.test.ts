@@ -1,8 +1,8 @@
 import { type IpfsSibling, NO_MEMBERS, type PeerId, silentLogger, type Startable } from '@pinset/interface'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
-import { followMembers } from '../src/members/follow-members.ts'
-import { followSiblings } from '../src/monitor/ipfs-siblings.ts'
+import { watchMembers } from '../src/members/watch-members.ts'
+import { watchSiblings } from '../src/monitor/ipfs-siblings.ts'
 import type { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
 import { INFO, type PeerResponse } from '../src/rpc/methods.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
@@ -25,7 +25,7 @@ function tunnelsTo(...ids: string[]): IpfsSibling[] {
   return ids.map((id) => ({ id, addresses: [`/own/p2p/${id}`], tunnel: `/tunnel/${memberOf(id.slice(0, 1)).peerId}` }))
 }
 
-describe('followSiblings', () => {
+describe('watchSiblings', () => {
   let consensus: FakeConsensus
   let rpc: FakeRpc
   let ipfs: FakeIpfs
@@ -81,7 +81,7 @@ describe('followSiblings', () => {
       ipfsConnections: { check: async () => {} },
       logger: silentLogger,
     })
-    parts = [followSiblings(components, a.peerId), followMembers(components, a.peerId)]
+    parts = [watchSiblings(components, a.peerId), watchMembers(components, a.peerId)]
     for (const part of parts) void part.start()
   }
 

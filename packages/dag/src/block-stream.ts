@@ -4,16 +4,15 @@
  * A **block stream** is the response to a list of CIDs. It has one frame for each CID, in order: a length of four bytes
  * (big-endian), and the block. The frame of a block that cannot be read is empty.
  */
+import { FrameReader, joinSmall, LARGE_BYTES, share } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 
 import { MAX_BLOCK_BYTES } from './car.ts'
 import { multihashKey } from './cid-set.ts'
-import { FrameReader } from './frame-reader.ts'
 import { IDENTITY, isBlockOf } from './hashes.ts'
 import { findEmptyBlock } from './known-blocks/empty-blocks.ts'
 import { isLeaf } from './links.ts'
-import { joinSmall, LARGE_BYTES, share } from './memory/buffers.ts'
 
 /**
  * Resolves only with bytes that have the hash of the CID. The caller may `release` them. This does nothing if the block

@@ -4,11 +4,11 @@
  * It follows the links in the blocks, not those in an index. The store remembers the time of the check for each
  * complete sub-DAG. So an interrupted check resumes, and blocks that several pins share are read once.
  */
+import { release } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import { CidSet, dagKey } from './cid-set.ts'
-import { release } from './memory/buffers.ts'
 
 /** A complete DAG. */
 export interface CheckedDag {
@@ -124,12 +124,12 @@ export class DagCheck {
     for (const block of parents) {
       // The walk below an earlier sibling may have followed the links of this block already.
       const isFollowed = !this.#readAhead.delete(dagKey(block.cid))
-      sum = add(sum, isFollowed ? await this.run([block.cid], parent) : await this.#follow(block))
+      sum = add(sum, isFollowed ? await this.run([block.cid], parent) : await this.#checkChildren(block))
     }
     return sum
   }
 
-  async #follow(block: ReadBlock): Promise<CheckedDag | undefined> {
+  async #checkChildren(block: ReadBlock): Promise<CheckedDag | undefined> {
     const dag = add(block, await this.run(block.links, block.cid))
     if (dag !== undefined) return this.#record([{ ...block, ...dag }])
     this.#incomplete.add(block.cid.toV1())

@@ -1,8 +1,8 @@
 /** Walks a DAG depth first, with a limited read-ahead. Every stream of files, listings or archives is such a walk. */
+import { pause } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import type { GetBlock } from './block-stream.ts'
-import { pause } from './pacer.ts'
 
 /** Blocks that are read together need only one request. */
 const BURST_BLOCKS = 16

@@ -1,8 +1,7 @@
 /**
- * IPLD blocks: their hashes and links, and CAR files. Also the pacer and the worker, which all work on content shares.
+ * IPLD blocks: their hashes and links, and CAR files.
  */
 export { type BlockReaderInit, createBlockReader, type GetBlock, writeBlockStream } from './block-stream.ts'
-export { allocate, freeAfterUse, joinSmall, LARGE_BYTES, release } from './memory/buffers.ts'
 export { type Block, carHeader, carSection, MAX_BLOCK_BYTES } from './car.ts'
 export { readCar, splitCar, type SplitCar } from './car-reader/car-reader.ts'
 export { type CheckedStore, DagCheck, type DagCheckInit } from './dag-check.ts'
@@ -12,7 +11,6 @@ export { DagLimitError, DagWalk } from './dag-walk.ts'
 export { DenyRows, listHashKinds } from './denylist/deny-rows.ts'
 export { batchDenyRules, type DenyRule, parseDenyRule, splitDenyLine } from './denylist/rules.ts'
 export { exportDag } from './export-dag.ts'
-export { FrameReader } from './frame-reader.ts'
 export { findEmptyBlock, isEmptyContent } from './known-blocks/empty-blocks.ts'
 export {
   checkHash,
@@ -26,10 +24,6 @@ export {
   multihashOf,
   RAW,
 } from './hashes.ts'
-export { tuneIpfsNodeHeap, tunePeerHeap } from './memory/heap.ts'
 export { LinkCache, readableLinks } from './link-cache.ts'
 export { blockLinks, type Codec, CODECS, isLeaf, MAX_INLINE_BYTES, storedLinks } from './links.ts'
-export { isSliceOver, pause, takeTurn } from './pacer.ts'
 export { UnlinkedBlocks } from './unlinked-blocks.ts'
-export { waitBriefly } from './background/wait-briefly.ts'
-export { Worker } from './background/worker.ts'

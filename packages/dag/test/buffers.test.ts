@@ -1,19 +1,10 @@
 import * as dagPb from '@ipld/dag-pb'
+import { allocate, LARGE_BYTES, release } from '@pinset/resources'
 import { randomBytes } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 
 import { carOf } from '../../ipfs-connector/test/samples.ts'
-import {
-  allocate,
-  type Block,
-  cidOf,
-  createBlockReader,
-  type GetBlock,
-  LARGE_BYTES,
-  readCar,
-  release,
-  writeBlockStream,
-} from '../src/index.ts'
+import { type Block, cidOf, createBlockReader, type GetBlock, readCar, writeBlockStream } from '../src/index.ts'
 
 function rawBlock(size: number): Block {
   const bytes = randomBytes(size)

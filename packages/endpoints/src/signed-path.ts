@@ -9,7 +9,7 @@
 import { aessiv } from '@noble/ciphers/aes.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { concatBytes, utf8ToBytes } from '@noble/hashes/utils.js'
-import { type SignedLink, TOKEN_ID_BYTES } from '@pinset/interface'
+import { type SignedUrl, TOKEN_ID_BYTES } from '@pinset/interface'
 import { attempt } from '@pinset/model'
 import { base64url } from 'multiformats/bases/base64'
 
@@ -17,11 +17,7 @@ import { base64url } from 'multiformats/bases/base64'
  * @param key - a token, or its SHA-256 hash.
  * @param name - what the recipient sees. Only its part after the last slash is used.
  */
-export function signedPath(
-  key: string | Uint8Array,
-  { requestId, path, expireAtMs }: SignedLink,
-  name: string,
-): string {
+export function signedPath(key: string | Uint8Array, { requestId, path, expireAtMs }: SignedUrl, name: string): string {
   const tokenHash = typeof key === 'string' ? sha256(utf8ToBytes(key)) : key
   const title = name.split('/').findLast((part) => !/^\.{0,2}$/u.test(part)) ?? 'shared'
   const text = `${Math.ceil(expireAtMs).toString(36)}/${requestId}/${path}`
@@ -32,7 +28,7 @@ export function signedPath(
 }
 
 /** Undefined: the signature was not made with this token for this name. */
-export function decryptLink(tokenHash: Uint8Array, signature: Uint8Array, name: string): SignedLink | undefined {
+export function decryptSignedUrl(tokenHash: Uint8Array, signature: Uint8Array, name: string): SignedUrl | undefined {
   const bytes = attempt(() => createCipher(tokenHash, name).decrypt(signature.subarray(TOKEN_ID_BYTES)))
   if (bytes === undefined) return undefined
   const [expiry = '', requestId = '', ...names] = new TextDecoder().decode(bytes).split('/')

@@ -112,7 +112,7 @@ export type UserChange =
 export type UserOutcome = { readonly kind: 'done' } | { readonly kind: 'refused'; readonly reason: string }
 
 /** A link that works without a token. It is signed with the token of a user. */
-export interface SignedLink {
+export interface SignedUrl {
   /** The link ends when this pin request is removed. */
   readonly requestId: string
   /** The link opens only this file or folder in the pin, such as `album/one.jpg`. Empty: the whole pin. */
@@ -172,9 +172,9 @@ export interface Users {
    * Null if the signature is wrong, or the token of the user is not valid any more. Checks neither `expireAtMs` nor the
    * pin.
    */
-  openLink(signature: Uint8Array, name: string): (SignedLink & { readonly signer: User }) | null
+  openSignedUrl(signature: Uint8Array, name: string): (SignedUrl & { readonly signer: User }) | null
   /** The key for the links of `LOCAL_USER`, whose token only one peer knows. The first call in a cluster is a write. */
-  localLinkKey(options?: AbortOptions): Promise<Uint8Array>
+  localSigningKey(options?: AbortOptions): Promise<Uint8Array>
 }
 
 /** Each peer keeps all users in memory. `maxExpiredPerChange`: a new user removes at most so many expired users. */

@@ -4,9 +4,10 @@
  * Members get everything. Outsiders get only the blocks of public pins. The peer names the members and the public
  * pins after each start of the node. Until then, there are none. Nothing is public through a denied block.
  */
-import { DenyRows, findEmptyBlock, waitBriefly } from '@pinset/dag'
+import { DenyRows, findEmptyBlock } from '@pinset/dag'
 import type { IpfsRoot, Provenance } from '@pinset/interface'
 import { cidFromBytes } from '@pinset/model'
+import { waitBriefly } from '@pinset/resources'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 import * as Digest from 'multiformats/hashes/digest'

@@ -1,6 +1,6 @@
 /** Runs the IPFS node as a separate process, and restarts the process if it ends. */
-import { waitBriefly } from '@pinset/dag'
 import type { Logger, Startable } from '@pinset/interface'
+import { waitBriefly } from '@pinset/resources'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'

@@ -4,8 +4,8 @@
  * When it is ready or cannot start, it prints one line of JSON. It writes its log to stderr, one JSON object per line.
  * It ends on SIGTERM and SIGINT, and when its standard input closes, which happens when its parent ends.
  */
-import { tuneIpfsNodeHeap } from '@pinset/dag'
 import { type LogFields, type Logger, toError } from '@pinset/interface'
+import { tuneIpfsNodeHeap } from '@pinset/resources'
 import { stderr, stdin, stdout } from 'node:process'
 
 import { serve } from './serve.ts'

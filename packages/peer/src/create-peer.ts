@@ -4,9 +4,9 @@ import {
   AwayCopies,
   createCluster,
   decideUndecidedPins,
-  followLastSeen,
-  followMembers,
-  followSiblings,
+  watchLastSeen,
+  watchMembers,
+  watchSiblings,
   IpfsConnections,
   IpfsWatch,
   MemberReports,
@@ -157,7 +157,7 @@ export async function createPeer(
   const allocator = new Allocator({ ...network, consensus, reports, clock, logger }, { repinAfterMs })
   consensus.events.on('database:abandon', () => ended.resolve('damaged'))
   consensus.events.on('state:damage', () => ended.resolve('state-damaged'))
-  counters.follow(consensus)
+  counters.watch(consensus)
   const endJournal = journalChanges(consensus, peerId, logger)
   await start(consensus)
   owned.push(() => consensus.stop())
@@ -265,17 +265,17 @@ async function startAboveConsensus(
   const cluster = createCluster({ ...all, metrics, freeLogBytes: () => freeBytesOf(directory.consensus) }, self)
   // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
   const parts = [
-    await followLastSeen(all),
+    await watchLastSeen(all),
     awayCopies,
     removal,
     secret,
     watch,
-    followSiblings(all, peerId),
+    watchSiblings(all, peerId),
     tracker,
     privateContent,
     publicContent,
     cluster,
-    followMembers(all, peerId),
+    watchMembers(all, peerId),
     ...(roots === undefined ? [] : [roots]),
   ]
   for (const part of parts) {

@@ -75,7 +75,7 @@ describe('Counters', () => {
   it('counts a new leader, but not a new term of the same leader, and not its absence', async () => {
     const counters = new Counters()
     const consensus = new FakeConsensus()
-    counters.follow(consensus)
+    counters.watch(consensus)
     for (const leader of ['a', null, 'a', 'a', 'b', null] as (PeerId | null)[]) {
       consensus.emit('leader:change', { leader, term: 1 })
     }

@@ -59,7 +59,7 @@ describe('ClusterUsers', () => {
     await peer.start()
     const restarted = new ClusterUsers(peer.consensus, local, await peer.consensus.unapplied())
     expect(tokens.filter((token, at) => restarted.authenticate(token)?.name !== `user-${at}`)).toEqual([])
-    expect(restarted.openLink(...linkWith(tokens[9999] ?? ''))?.signer.name).toBe('user-9999')
+    expect(restarted.openSignedUrl(...linkWith(tokens[9999] ?? ''))?.signer.name).toBe('user-9999')
   })
 
   it('gives each user an owner', async () => {
@@ -81,7 +81,7 @@ describe('ClusterUsers', () => {
     expect(await users.tokenOfPassword('alice', 'sesame')).toBe(token)
     vi.setSystemTime(expireAtMs)
     expect(users.authenticate(token)).toBeNull()
-    expect(users.openLink(...linkWith(token))).toBeNull()
+    expect(users.openSignedUrl(...linkWith(token))).toBeNull()
     expect(await users.tokenOfPassword('alice', 'sesame')).toBeNull()
     await users.add({ name: 'bob', ...forever })
     expect(users.list()).toMatchObject([{ name: 'bob' }])
@@ -90,16 +90,16 @@ describe('ClusterUsers', () => {
   it('knows who has signed a link, as long as the token is valid', async () => {
     const { token } = await users.add({ name: 'alice', ...forever })
     const link = linkWith(token)
-    expect(users.openLink(...link)?.signer.name).toBe('alice')
-    expect(users.openLink(...linkWith(local))?.signer.name).toBe('local')
+    expect(users.openSignedUrl(...link)?.signer.name).toBe('alice')
+    expect(users.openSignedUrl(...linkWith(local))?.signer.name).toBe('local')
     await users.remove('alice')
     await users.add({ name: 'alice', ...forever })
-    expect(users.openLink(...link)).toBeNull()
+    expect(users.openSignedUrl(...link)).toBeNull()
   })
 
   it('has one key for the links of all machines, also if two ask at once', async () => {
-    const keys = await Promise.all([users.localLinkKey(), users.localLinkKey()])
-    for (const key of keys) expect(users.openLink(...linkWith(key))?.signer.name).toBe('local-links')
+    const keys = await Promise.all([users.localSigningKey(), users.localSigningKey()])
+    for (const key of keys) expect(users.openSignedUrl(...linkWith(key))?.signer.name).toBe('local-links')
     expect(users.count).toBe(0)
   })
 

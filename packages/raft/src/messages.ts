@@ -97,13 +97,13 @@ function respondToEarlierTerm(core: Core, message: Message): void {
 function dispatch(core: Core, message: Message): void {
   switch (message.kind) {
     case 'appendEntries':
-      if (follow(core, message.from)) handleAppendEntries(core, message)
+      if (acceptLeader(core, message.from)) handleAppendEntries(core, message)
       return
     case 'heartbeat':
-      if (follow(core, message.from)) handleHeartbeat(core, message)
+      if (acceptLeader(core, message.from)) handleHeartbeat(core, message)
       return
     case 'installSnapshot':
-      if (follow(core, message.from)) handleInstallSnapshot(core, message)
+      if (acceptLeader(core, message.from)) handleInstallSnapshot(core, message)
       return
     case 'appendEntriesResponse':
       handleAppendResponse(core, message)
@@ -128,7 +128,7 @@ function dispatch(core: Core, message: Message): void {
  * Follow the leader of the current term. False if this term already has another leader: only a faulty node sends such a
  * message.
  */
-function follow(core: Core, leader: NodeId): boolean {
+function acceptLeader(core: Core, leader: NodeId): boolean {
   const { role } = core
   if (role.role === 'leader' || (role.role === 'follower' && role.leader !== null && role.leader !== leader)) {
     return false

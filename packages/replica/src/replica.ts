@@ -168,7 +168,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
       members: this.#members,
     })
     this.#online.resolve()
-    this.#members.follow()
+    this.#members.updateConnections()
     const atStart = runtime.status()
     await runtime.start()
     if (this.#stopping.signal.aborted) return
@@ -372,13 +372,13 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   }
 
   #membershipChanged(): void {
-    this.#members.follow()
+    this.#members.updateConnections()
     this.emitter.emit('membership:change', this.peers())
     this.#statusWatch.check()
   }
 
   #membershipCommitted(): void {
-    this.#members.follow()
+    this.#members.updateConnections()
     this.emitter.emit('settings:change', this.settings())
   }
 
@@ -419,12 +419,12 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
 
   #bound(record: AdmissionRecord): void {
     this.#runtime.peerset.admitted(record)
-    this.#members.follow()
+    this.#members.updateConnections()
   }
 
   #membersTold(index: number): void {
     if (this.#runtime.peerset.relation === 'removed') this.#requests.removed(index)
-    this.#members.follow()
+    this.#members.updateConnections()
     this.#statusWatch.check()
   }
 

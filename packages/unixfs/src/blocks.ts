@@ -1,6 +1,7 @@
 /** Hashes finished blocks, and hands them to the caller of the builder. */
-import { allocate, type Block, DAG_PB, hasherOf, MAX_BLOCK_BYTES, pause, RAW } from '@pinset/dag'
+import { type Block, DAG_PB, hasherOf, MAX_BLOCK_BYTES, RAW } from '@pinset/dag'
 import { InvalidRequestError } from '@pinset/interface'
+import { allocate, pause } from '@pinset/resources'
 import { CID } from 'multiformats/cid'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
 

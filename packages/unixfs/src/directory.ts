@@ -4,8 +4,8 @@
  * @see https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory
  */
 import { murmur364 } from '@multiformats/murmur3'
-import { pause } from '@pinset/dag'
 import { InvalidRequestError } from '@pinset/interface'
+import { pause } from '@pinset/resources'
 
 import type { BlockWriter, Built } from './blocks.ts'
 import { encodeNode, type Link, type UnixfsNode } from './encode.ts'

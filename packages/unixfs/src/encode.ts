@@ -6,8 +6,8 @@
  *
  * @see https://specs.ipfs.tech/unixfs/#dag-pb-node
  */
-import { allocate } from '@pinset/dag'
 import type { FileAttributes } from '@pinset/interface'
+import { allocate } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 const TYPES = { raw: 0, directory: 1, file: 2, symlink: 4, shard: 5 } as const

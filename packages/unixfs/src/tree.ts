@@ -1,5 +1,4 @@
 /** Builds the entries of an upload, which come with paths and in any order. */
-import { pause } from '@pinset/dag'
 import {
   type AddedEntry,
   type AddEntry,
@@ -9,6 +8,7 @@ import {
   pathToBytes,
 } from '@pinset/interface'
 import { cidFromBytes } from '@pinset/model'
+import { pause } from '@pinset/resources'
 
 import type { Built, PutBlock } from './blocks.ts'
 import { type Builder, createBuilder } from './builder.ts'

@@ -5,8 +5,9 @@
  * Decoded links need more than ten times the memory of their block, so even a large honest folder is expensive if a
  * thousand visitors list it.
  */
-import { type GetBlock, isLeaf, pause } from '@pinset/dag'
+import { type GetBlock, isLeaf } from '@pinset/dag'
 import { OverloadedError } from '@pinset/interface'
+import { pause } from '@pinset/resources'
 import { getHeapStatistics } from 'node:v8'
 
 const MAX_HEAP_BYTES = Math.min(getHeapStatistics().heap_size_limit / 2, 1 << 30)

@@ -45,7 +45,7 @@ export async function* directoryPage(
   const [first, end] = [(page - 1) * MAX_ROWS, page * MAX_ROWS]
   const named = name === '' ? {} : { filename: name }
   const archive = name === '' ? {} : { filename: `${name}.tar` }
-  const download = target.origin === 'site' ? '' : queryLink('Download everything', { format: 'tar', ...archive })
+  const download = target.origin === 'site' ? '' : queryAnchor('Download everything', { format: 'tar', ...archive })
   // The beginning is sent with the first rows, so that an early error has its status.
   let html =
     `${heading(target.title === undefined ? `Index of ${name || '/'}` : name, target)}<p>${download}</p><table class="files"><tr><th>Name<th>Size\n` +
@@ -73,8 +73,8 @@ export async function* directoryPage(
     if (seen > end) break
   }
   const count = page === 1 && seen <= end ? countText(seen, 'entry', 'entries') : `Page ${numberText(page)}`
-  const previous = page > 1 ? queryLink('Previous page', { ...named, page: String(page - 1) }) : ''
-  const next = seen > end ? queryLink('Next page', { ...named, page: String(page + 1) }) : ''
+  const previous = page > 1 ? queryAnchor('Previous page', { ...named, page: String(page - 1) }) : ''
+  const next = seen > end ? queryAnchor('Next page', { ...named, page: String(page + 1) }) : ''
   yield Buffer.from(`${html}</table><p>${count}</p><p>${previous}${next}</p></html>\n`)
 }
 
@@ -92,7 +92,7 @@ export function blockPage(cid: CID, block: Uint8Array, target: Target): Uint8Arr
   const rest = rows.length > MAX_ROWS ? '<p>Download the block to see its other fields.</p>' : ''
   return Buffer.from(
     heading(`${codec?.name.toUpperCase()} block, ${bytesText(block.length)}`, target) +
-      `<p>${queryLink('Download this block', { download: 'true' })}${queryLink('Download with all linked blocks', { format: 'car' })}</p>` +
+      `<p>${queryAnchor('Download this block', { download: 'true' })}${queryAnchor('Download with all linked blocks', { format: 'car' })}</p>` +
       `<table><tr><th>Field<th>Value\n${rows.slice(0, MAX_ROWS).join('')}</table>${rest}</html>\n`,
   )
 }
@@ -158,7 +158,7 @@ function* fieldRows(value: unknown, names: readonly string[]): Generator<string>
   }
 }
 
-function queryLink(text: string, options: Readonly<Record<string, string>>): string {
+function queryAnchor(text: string, options: Readonly<Record<string, string>>): string {
   return `<a href="?${escaped(new URLSearchParams(options).toString())}">${text}</a>`
 }
 

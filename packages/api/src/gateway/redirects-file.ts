@@ -4,9 +4,10 @@
  *
  * @see https://specs.ipfs.tech/http-gateways/web-redirects-file/
  */
-import { type GetBlock, pause } from '@pinset/dag'
+import { type GetBlock } from '@pinset/dag'
 import { InvalidRequestError } from '@pinset/interface'
 import { attempt } from '@pinset/model'
+import { pause } from '@pinset/resources'
 import { readFile, readNode, walkPath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { buffer } from 'node:stream/consumers'

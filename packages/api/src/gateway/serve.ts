@@ -80,7 +80,7 @@ interface Exchange extends Policy {
   readonly format: Format | undefined
 }
 
-type FileOrLink = Exclude<UnixfsNode, DirectoryNode>
+type FileOrSymlink = Exclude<UnixfsNode, DirectoryNode>
 
 /** The end of a path. `status` is not 200 for an error page of a site. */
 interface Found extends Pick<WalkedPath, 'cid' | 'cids'> {
@@ -230,7 +230,7 @@ async function indexOf(exchange: Exchange, directoryCid: CID, names: readonly st
 }
 
 /** The content of a symbolic link is its target. The gateway does not follow it. */
-async function file(exchange: Exchange, found: Found, node: FileOrLink): Promise<ApiResponse<never>> {
+async function file(exchange: Exchange, found: Found, node: FileOrSymlink): Promise<ApiResponse<never>> {
   const { raw, target, getBlock, query } = exchange
   const name = query.get('filename') || found.name
   const headers = headersOf(exchange, found, `"${found.cid.toString()}"`)

@@ -24,7 +24,7 @@ export function strangerCaller(request: RequestHead): Caller {
 }
 
 /** The visitors of a user's links together have one share. They do not use up the share of this user. */
-export function linkCaller(request: RequestHead, signer: User): Caller {
+export function signedUrlCaller(request: RequestHead, signer: User): Caller {
   return [`links: ${signer.name}`, `address: ${clientAddress(request)}, links: ${signer.name}`]
 }
 

@@ -29,8 +29,8 @@ import type { IncomingHttpHeaders } from 'node:http'
 
 import type { ApiSettings } from '../api-init.ts'
 import { effectOf, ForbiddenError } from '../failure.ts'
-import { checkSignature, takeSignature } from '../gateway/links.ts'
-import { clientAddress, linkCaller, strangerCaller, userCaller } from '../limits/callers.ts'
+import { checkSignature, takeSignature } from '../gateway/signed-urls.ts'
+import { clientAddress, signedUrlCaller, strangerCaller, userCaller } from '../limits/callers.ts'
 import { isFromThisMachine } from './fetch-metadata.ts'
 
 declare module 'fastify' {
@@ -84,7 +84,7 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
       request.caller = request.isAnonymous ? strangerCaller(request.raw) : userCaller(user)
       done()
     } else if (scope === 'link') {
-      admitLink(request, options).then(admitted, done)
+      admitSignedUrl(request, options).then(admitted, done)
     } else {
       const given = credentialsOf(request.headers)
       if (given === null) admitted(admitWithoutToken(request, scope, options))
@@ -163,12 +163,12 @@ async function withToken(
   return token === null ? given : { ...given, token }
 }
 
-/** Only applies the limits. `serveLink` decides what the link opens, and for how long. */
-async function admitLink(request: FastifyRequest, { cluster }: Options): Promise<undefined> {
+/** Only applies the limits. `serveSignedUrl` decides what the link opens, and for how long. */
+async function admitSignedUrl(request: FastifyRequest, { cluster }: Options): Promise<undefined> {
   const signature = takeSignature(request.raw)
   // The link counts as wrong until the check is done.
   await request.server.limitWrongTokens(request)
-  request.caller = linkCaller(request.raw, checkSignature(cluster, signature, request.raw).signer)
+  request.caller = signedUrlCaller(request.raw, checkSignature(cluster, signature, request.raw).signer)
   await request.server.limitWrongTokens(request, { refund: true })
   await request.server.limitCaller(request)
 }

@@ -5,7 +5,7 @@
  * Requests begin at once until the time slice of the pacer is over. The others wait in one queue for each address, and
  * the queues take turns. The limits for connections and pipelining also limit these queues.
  */
-import { isSliceOver, pause } from '@pinset/dag'
+import { isSliceOver, pause } from '@pinset/resources'
 import type { RequestListener } from 'node:http'
 
 import { clientAddress } from '../limits/callers.ts'

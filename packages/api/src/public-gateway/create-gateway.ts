@@ -26,10 +26,10 @@ import { API_DEFAULTS, type ApiInit } from '../api-init.ts'
 import type { ApiResponse } from '../endpoint.ts'
 import { hideDetails, toFailure } from '../failure.ts'
 import { locate, siteTarget } from '../gateway/addresses.ts'
-import { type LinkCluster, serveLink, takeSignature } from '../gateway/links.ts'
 import { errorPage } from '../gateway/pages.ts'
 import { CORS_HEADERS, redirect } from '../gateway/responses.ts'
 import { type Policy, SANDBOX, serve } from '../gateway/serve.ts'
+import { type SignedUrlCluster, serveSignedUrl, takeSignature } from '../gateway/signed-urls.ts'
 import { visitorCaller } from '../limits/callers.ts'
 import { concurrencyLimits } from '../plugins/concurrency-limits.ts'
 import { connections, discardRest, MAX_HEADER_BYTES } from '../plugins/connections.ts'
@@ -59,7 +59,7 @@ export interface GatewayComponents extends Omit<ApiComponents, 'cluster'>, Pick<
   /** Without it, the gateway has neither `/ipns/` nor `/routing/v1`. */
   readonly routing?: PublicRouting
   /** Read its content only for signed links, because it has private content too. */
-  readonly links: LinkCluster
+  readonly links: SignedUrlCluster
 }
 
 export interface GatewayInit extends Omit<ApiInit, 'tls'>, Pick<Policy, 'maxHeapBytes'> {
@@ -153,7 +153,7 @@ async function respond(
   const address = locateName(raw, subdomainHosts)
   if (routing === undefined || address === undefined) {
     const target = locate(raw, subdomainHosts)
-    if (target === 'link') return await serveLink(request, takeSignature(raw), links, policy)
+    if (target === 'link') return await serveSignedUrl(request, takeSignature(raw), links, policy)
     return 'origin' in target ? await serve(request, target, content, policy) : target
   }
   if (address.kind === 'routing') return await routingResponse(request, content, routing)

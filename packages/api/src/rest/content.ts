@@ -1,8 +1,8 @@
 /** Handlers that add and read files. The response to an upload names a root only after its pin is committed. */
-import { freeAfterUse } from '@pinset/dag'
 import { type AddedRoot, chosenUnixfsOptions, type CONTENT, type QueryOf } from '@pinset/endpoints'
 import type { AddedEntry, AddEntry, AddOptions, ImportOptions } from '@pinset/interface'
 import { CAR_TYPE, DEFAULT_PIN_OPTIONS, InvalidRequestError } from '@pinset/interface'
+import { freeAfterUse } from '@pinset/resources'
 import { buildTree, resolveOptions } from '@pinset/unixfs'
 
 import { type Call, type Handlers, lines, slowLine } from '../endpoint.ts'
@@ -10,9 +10,9 @@ import { isSite, searchOf, siteAddressOf } from '../gateway/addresses.ts'
 import { contentPathFrom } from '../gateway/content-path.ts'
 import { entriesAt } from '../gateway/entries.ts'
 import { formatOf } from '../gateway/formats.ts'
-import { createLink, serveLink } from '../gateway/links.ts'
 import { redirect } from '../gateway/responses.ts'
 import { serve } from '../gateway/serve.ts'
+import { createSignedUrl, serveSignedUrl } from '../gateway/signed-urls.ts'
 import { type BodyCall, bodyChunks, bodyParts } from '../upload/body-chunks.ts'
 import { entriesFromParts } from '../upload/entries.ts'
 import { boundaryOf, type Part } from '../upload/multipart.ts'
@@ -76,8 +76,8 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
     return await serve(call, target, cluster.content, { isPublic: false, denylist: () => cluster.denylist() })
   },
 
-  signedFile: (call) => serveLink(call, call.params.signature, call.cluster),
-  link: createLink,
+  signedFile: (call) => serveSignedUrl(call, call.params.signature, call.cluster),
+  link: createSignedUrl,
 
   list: ({ cluster, raw, signal }) => lines(entriesAt(cluster.content, contentPathFrom(raw.url ?? ''), signal)),
 

@@ -13,8 +13,8 @@
  * - Behind a proxy, the response to an upload begins after the upload, because nginx stops sending an upload when its
  *   response begins.
  */
-import { LARGE_BYTES, release, takeTurn, waitBriefly } from '@pinset/dag'
 import { CommitOutcomeUnknownError, InvalidRequestError, type Logger, messageOf, StoppedError } from '@pinset/interface'
+import { LARGE_BYTES, release, takeTurn, waitBriefly } from '@pinset/resources'
 import type { FastifyReply } from 'fastify'
 import { addAbortListener } from 'node:events'
 import { PassThrough } from 'node:stream'

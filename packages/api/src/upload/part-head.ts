@@ -5,7 +5,7 @@ import { SPECIAL_MODE_BITS } from '@pinset/model'
 import { readWhole } from './body-chunks.ts'
 
 /** No operating system has longer paths. */
-const MAX_LINK_BYTES = 32_768
+const MAX_SYMLINK_BYTES = 32_768
 
 /** What the headers of a part tell. */
 export interface PartHead {
@@ -28,8 +28,8 @@ export async function entryOfPart(
 ): Promise<AddEntry> {
   if (type === 'application/x-directory') return { path, attributes }
   if (type !== 'application/symlink') return { path, content, attributes }
-  const tooLong = `the target of the symbolic link ${path} has more than ${MAX_LINK_BYTES} bytes`
-  return { path, linkTarget: pathFromBytes(await readWhole(content, MAX_LINK_BYTES, tooLong)), attributes }
+  const tooLong = `the target of the symbolic link ${path} has more than ${MAX_SYMLINK_BYTES} bytes`
+  return { path, linkTarget: pathFromBytes(await readWhole(content, MAX_SYMLINK_BYTES, tooLong)), attributes }
 }
 
 export function parsePartHead(headers: ReadonlyMap<string, string>): PartHead {

@@ -6,7 +6,6 @@
  * because the pin of that line must not be removed. Its last line must have a line break, because otherwise the list
  * may be cut off.
  */
-import { isSliceOver, pause } from '@pinset/dag'
 import { type ListedPath, listedPinReader, type PINS } from '@pinset/endpoints'
 import {
   DEFAULT_PIN_OPTIONS,
@@ -18,6 +17,7 @@ import {
   type PinOptions,
 } from '@pinset/interface'
 import type { Line } from '@pinset/model'
+import { isSliceOver, pause } from '@pinset/resources'
 import { readList } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
 

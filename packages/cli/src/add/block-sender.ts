@@ -5,9 +5,10 @@
  * while this request runs.
  */
 import type { AddedRoot, ClientAddOptions, PinsetClient } from '@pinset/client'
-import { type Block, carHeader, carSection, joinSmall, multihashKey, release } from '@pinset/dag'
+import { type Block, carHeader, carSection, multihashKey } from '@pinset/dag'
 import { MAX_CIDS_ASKED } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
+import { joinSmall, release } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 import { PassThrough } from 'node:stream'

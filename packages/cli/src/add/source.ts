@@ -217,7 +217,7 @@ function presentStats({ source, parent }: Found): Stats {
 }
 
 /** @throws {UnreadableError} */
-export function targetOfLink({ source }: Found): Uint8Array {
+export function targetOfSymlink({ source }: Found): Uint8Array {
   return reading(source, (path) => fs.readlinkSync(path, 'buffer'))
 }
 

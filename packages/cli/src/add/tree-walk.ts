@@ -18,7 +18,7 @@ import {
   refreshed,
   reportFailure,
   type Source,
-  targetOfLink,
+  targetOfSymlink,
   toText,
   UnreadableError,
 } from './source.ts'
@@ -140,7 +140,7 @@ export class TreeWalk {
     }
     if (first.stats.isSymbolicLink()) {
       const stamp = racyMs(first.stats) === 0 ? stampOf(first.stats) : ''
-      return entryOf(await builder.symlink(targetOfLink(first), attributesOf(first.stats)), stamp)
+      return entryOf(await builder.symlink(targetOfSymlink(first), attributesOf(first.stats)), stamp)
     }
     for (let found = first, reads = 1; ; reads += 1) {
       // After this wait, every write changes the timestamps. So they show a change during the read, and any later

@@ -1,5 +1,5 @@
 /** `pinset watch`. */
-import { follow } from '@pinset/client'
+import { watchCluster } from '@pinset/client'
 import { EVENT } from '@pinset/endpoints'
 
 import type { Command } from '../command.ts'
@@ -19,7 +19,7 @@ async function watch(context: Context): Promise<void> {
   const { EventTexts } = await import('../output/event-text.ts')
   const texts = new EventTexts()
   let state: 'new' | 'connected' | 'lost' = 'new'
-  for await (const event of follow(() => context.connect(), { signal })) {
+  for await (const event of watchCluster(() => context.connect(), { signal })) {
     if (event.kind === 'lost') {
       if (state === 'new') throw event.error
       if (state === 'connected') context.note('the peer does not answer; trying again')

@@ -1,6 +1,6 @@
 /** Sends the requests of a command. `docs/decisions/libraries.md` says why the commands do not use `fetch`. */
 import type { Fetch } from '@pinset/client'
-import { release } from '@pinset/dag'
+import { release } from '@pinset/resources'
 import { on, once } from 'node:events'
 import { type ClientRequest, type IncomingMessage, request as httpRequest } from 'node:http'
 import type { Socket } from 'node:net'

@@ -1,8 +1,9 @@
 /** Where `get`, `cat` and `ls` read: from a running peer, or from the directory of a stopped peer. */
 import type { PinsetClient } from '@pinset/client'
-import { type Block, createBlockReader, freeAfterUse, type GetBlock, IDENTITY } from '@pinset/dag'
+import { type Block, createBlockReader, type GetBlock, IDENTITY } from '@pinset/dag'
 import type { ExportedRequest, ListedRequest } from '@pinset/interface'
 import { toListedRequest, versionNumbers } from '@pinset/model'
+import { freeAfterUse } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { CommandError } from '../command-error.ts'

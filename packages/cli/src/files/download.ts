@@ -1,9 +1,10 @@
 /** The work of `pinset get`, `cat` and `ls`. It is loaded only for them, so that other commands start faster. */
 import type { FoundPin } from '@pinset/client'
-import { type Block, exportDag, type GetBlock, release } from '@pinset/dag'
+import { type Block, exportDag, type GetBlock } from '@pinset/dag'
 import { LISTED_REQUEST } from '@pinset/endpoints'
 import { type IpfsLink, NotFoundError } from '@pinset/interface'
 import { bytesText, countText } from '@pinset/model'
+import { release } from '@pinset/resources'
 import { decodeNode, createDescriber, readEntries, readFile, readNode, resolvePath, UnixfsError } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { mkdir } from 'node:fs/promises'

@@ -8,7 +8,8 @@
  *   replaced, and no file is opened through a link.
  * - Permissions follow the umask. The owner can always read files and change folders.
  */
-import { type GetBlock, release } from '@pinset/dag'
+import { type GetBlock } from '@pinset/dag'
+import { release } from '@pinset/resources'
 import {
   dangerOf,
   decodeNode,
@@ -219,7 +220,7 @@ class Unpacker {
       if (found !== undefined) claimName(place)
       if (node.kind === 'directory') this.#makeDirectory(place.path, cid, node, found)
       else if (found?.isDirectory() === true) throw new EntryError('a folder is in its place; move the folder away')
-      else if (node.kind === 'symlink') this.#makeLink(place.path, node, found)
+      else if (node.kind === 'symlink') this.#makeSymlink(place.path, node, found)
       else if (found === undefined) this.#writeFile(place.path, node)
       else if (found.isFile() && found.size === node.bytes) this.#begin(new TargetFile(place.path, node, 'compare'))
       else this.#replaceFile(place.path, node)
@@ -254,7 +255,7 @@ class Unpacker {
     }
   }
 
-  #makeLink(path: Buffer, node: UnixfsNode & { readonly kind: 'symlink' }, found: Stats | undefined): void {
+  #makeSymlink(path: Buffer, node: UnixfsNode & { readonly kind: 'symlink' }, found: Stats | undefined): void {
     const { target } = node
     if (target.length === 0 || target.includes(0)) throw new EntryError('it is a link without a valid target')
     // Node.js looks at the target, and Windows would log in to that machine as this user.

@@ -1,5 +1,5 @@
 /** Writes one file so that it appears only when it is complete, and explains the errors of writes. */
-import { release } from '@pinset/dag'
+import { release } from '@pinset/resources'
 import { lstatSync } from 'node:fs'
 import { mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'

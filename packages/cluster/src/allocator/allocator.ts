@@ -5,7 +5,6 @@
  * never costs a copy.
  */
 import { type AllocationRequest, pinsetPages } from '@pinset/consensus'
-import { Worker } from '@pinset/dag'
 import {
   CommitOutcomeUnknownError,
   type Consensus,
@@ -23,6 +22,7 @@ import {
 } from '@pinset/interface'
 import { cidKey, countText } from '@pinset/model'
 import { delay } from '@pinset/replica/internal'
+import { Worker } from '@pinset/resources'
 
 import type { PinsLeft } from '../rpc/methods.ts'
 import { allocate, type Candidate, hasRoom } from './allocate.ts'
@@ -133,7 +133,7 @@ export class Allocator {
       if (this.#members.isReady) await this.#replacePeers(signal)
       return CHECK_MS
     })
-    await Promise.all([this.#members.follow(signal), worker.runUntil(signal)])
+    await Promise.all([this.#members.watch(signal), worker.runUntil(signal)])
     if (this.#leadership === signal) this.#leadership = null
   }
 

@@ -1,8 +1,8 @@
 /** Runs on the leader: knows at any time which members can hold pins, from their reports. */
-import { Worker } from '@pinset/dag'
 import type { Consensus, IpfsStorage, Logger, PeerId, PinStatus } from '@pinset/interface'
 import { countNodes } from '@pinset/model'
 import type { Clock } from '@pinset/replica/internal'
+import { Worker } from '@pinset/resources'
 
 import type { MemberReports, Report } from '../members/member-reports.ts'
 import type { Candidate } from './allocate.ts'
@@ -45,7 +45,7 @@ export class Candidates {
   }
 
   /** Keeps the reports fresh until this peer stops to lead. */
-  async follow(signal: AbortSignal): Promise<void> {
+  async watch(signal: AbortSignal): Promise<void> {
     const { consensus, clock, reports, logger } = this.#components
     const followed = new Map<PeerId, Followed>()
     this.#followed = followed

@@ -73,7 +73,7 @@ export class ServedVersions {
    *
    * @returns the functions that stop following.
    */
-  followPinset(): readonly (() => void)[] {
+  watchPinset(): readonly (() => void)[] {
     const { consensus } = this.#components
     const { events } = consensus
     this.#started = consensus.ready({ signal: AbortSignal.timeout(CATCH_UP_WAIT_MS) }).catch(() => {})

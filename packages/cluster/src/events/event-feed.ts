@@ -16,12 +16,12 @@ import {
 import { CHANGES, type ChangesResponse } from '../rpc/methods.ts'
 import type { PinTracker } from '../tracker/pin-tracker.ts'
 import { EventBuffer } from './event-buffer.ts'
-import { type FollowComponents, followStatuses } from './follow-statuses.ts'
+import { type WatchComponents, watchStatuses } from './watch-statuses.ts'
 
 /** Characters. So the longest answer fits into one message. */
 const MAX_REASON = 500
 
-export interface EventFeedComponents extends FollowComponents {
+export interface EventFeedComponents extends WatchComponents {
   readonly tracker: Pick<PinTracker, 'changesSince' | 'statuses'>
   readonly rpc: Pick<Rpc, 'call' | 'handle'>
 }
@@ -89,7 +89,7 @@ export class EventFeed implements Startable {
     if (this.#readers === 1) {
       this.#following = new AbortController()
       const report = (statuses: readonly ClusterEvent[]): void => this.#buffer.add(statuses)
-      followStatuses(this.#components, { pauseMs: this.#pauseMs, signal: this.#following.signal, report })
+      watchStatuses(this.#components, { pauseMs: this.#pauseMs, signal: this.#following.signal, report })
     }
     try {
       yield* events

@@ -3,7 +3,6 @@
  *
  * A source chooses no option that could cost content: no expiry, retention, successor or number of copies.
  */
-import { isSliceOver, pause } from '@pinset/dag'
 import { type ListedPath, listedPinReader } from '@pinset/endpoints'
 import {
   type AbortOptions,
@@ -31,6 +30,7 @@ import {
   isFollowOwner,
   listRequests,
 } from '@pinset/model'
+import { isSliceOver, pause } from '@pinset/resources'
 import {
   copyContent,
   type Destination,

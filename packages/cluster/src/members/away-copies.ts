@@ -5,9 +5,9 @@
  * One entry for each member covers the whole pinset: the member had all of its pins at a revision, except for a few. A
  * pin that has changed since then does not count, because it may have had other peers or another mode.
  */
-import { Worker } from '@pinset/dag'
 import type { AwayPeer, Consensus, Member, PinRecord, Startable } from '@pinset/interface'
 import { cidText, isAllocatedTo } from '@pinset/model'
+import { Worker } from '@pinset/resources'
 import { StateFile, type StateFileComponents } from '@pinset/storage'
 import * as z from 'zod'
 

@@ -3,9 +3,9 @@
  *
  * The results are not in the log. The other members copy them from the leader, so they outlast a change of the leader.
  */
-import { Worker } from '@pinset/dag'
 import type { Consensus, Logger, PeerId, Rpc, Startable } from '@pinset/interface'
 import { declareCall, field } from '@pinset/protocol'
+import { Worker } from '@pinset/resources'
 import * as z from 'zod'
 
 export const MAX_PROBLEM_CHARACTERS = 500

@@ -2,8 +2,8 @@
  * Tells the IPFS node of this peer which nodes belong to members, and where it reaches them. So it can fetch content
  * from them, and send private content to them. Each member has one node, which counts only as long as the member does.
  */
-import { Worker } from '@pinset/dag'
 import type { Consensus, IpfsConnector, IpfsSibling, Logger, PeerId, Startable } from '@pinset/interface'
+import { Worker } from '@pinset/resources'
 import type { Transport, Tunnels } from '@pinset/transport'
 
 import type { MemberReports, Report } from '../members/member-reports.ts'
@@ -27,7 +27,7 @@ export interface IpfsSiblingsComponents {
 }
 
 /** Passes the nodes in the reports of the other members, and the tunnels to them, to the IPFS node of this peer. */
-export function followSiblings(components: IpfsSiblingsComponents, self: PeerId): Startable {
+export function watchSiblings(components: IpfsSiblingsComponents, self: PeerId): Startable {
   const { consensus, reports, connections, tunnels, watch, ipfsConnections, logger } = components
   let instance = watch.store?.instance
   let hasChanged = false

@@ -2,7 +2,6 @@
  * Checks regularly whether the IPFS node of this peer answers, whether it has lost blocks, and how much it stores, so
  * that no caller has to wait to find out.
  */
-import { Worker } from '@pinset/dag'
 import {
   type AbortOptions,
   type IpfsConnector,
@@ -13,6 +12,7 @@ import {
   messageOf,
   type Startable,
 } from '@pinset/interface'
+import { Worker } from '@pinset/resources'
 
 export interface IpfsWatchInit {
   /**

@@ -5,8 +5,8 @@
  * A file keeps this for silent members across restarts. Without the file, a member counts as seen at the start of this
  * peer.
  */
-import { Worker } from '@pinset/dag'
 import type { AbortOptions, Consensus, Dialer, PeerId, Rpc, Startable } from '@pinset/interface'
+import { Worker } from '@pinset/resources'
 import { StateFile, type StateFileComponents } from '@pinset/storage'
 import { isDeepStrictEqual } from 'node:util'
 import * as z from 'zod'
@@ -24,7 +24,7 @@ export interface LastSeenComponents extends StateFileComponents {
   readonly rpc: Pick<Rpc, 'handle'>
 }
 
-export async function followLastSeen(components: LastSeenComponents): Promise<Startable> {
+export async function watchLastSeen(components: LastSeenComponents): Promise<Startable> {
   const { consensus, dialer, rpc, logger } = components
   const file = new StateFile(components, 'last-seen.json')
   let saved = (await file.read((json) => z.record(z.string(), z.int().min(0)).parse(json))) ?? {}

@@ -1,7 +1,7 @@
 /** Records a list of requests. Neighbours become one operation. A few operations run at the same time. */
-import { pause } from '@pinset/dag'
 import { InvalidRequestError, type ListedPin, type PinListOptions, type PinManyProgress } from '@pinset/interface'
 import { countText } from '@pinset/model'
+import { pause } from '@pinset/resources'
 
 import { NO_ADOPTION, sumOfReports } from './adoption.ts'
 import { type GroupResult, type ListConsensus, ListWriter, type ListWriterComponents } from './list-writer.ts'

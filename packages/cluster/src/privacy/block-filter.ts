@@ -4,8 +4,8 @@
  * The filter only counts while the lists of these nodes are valid, and the nodes accept no upload meanwhile. So this
  * peer asks for lists only during a stream of pins.
  */
-import { Worker } from '@pinset/dag'
 import { BLOCK_LIST_LIMITS, type Logger, type PeerId, type Rpc } from '@pinset/interface'
+import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { crc32 } from 'node:zlib'
 

@@ -4,8 +4,8 @@
  *
  * Strangers choose the CIDs. So each member gets one call at a time, and fewer than 1,000 CIDs in a second.
  */
-import { waitBriefly } from '@pinset/dag'
 import type { Consensus, PeerId, Rpc } from '@pinset/interface'
+import { waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 

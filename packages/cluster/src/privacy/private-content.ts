@@ -83,7 +83,7 @@ export class PrivateContent implements Startable {
         LIST_BLOCKS,
         async (after, { signal }) => (await this.#node?.listBlocks(after, { signal })) ?? NO_BLOCKS,
       ),
-      consensus.events.on('pin:apply', ({ changes }) => changes.forEach((change) => this.#follow(change))),
+      consensus.events.on('pin:apply', ({ changes }) => changes.forEach((change) => this.#pinChanged(change))),
       // This includes a new leader, and a member that has become reachable.
       consensus.events.on('status:change', () => this.#filter.invalidate()),
       consensus.events.on('leader:change', () => {
@@ -139,7 +139,7 @@ export class PrivateContent implements Startable {
     return await this.#askMembers(this.#listReachable(), questions)
   }
 
-  #follow(change: PinsetChange): void {
+  #pinChanged(change: PinsetChange): void {
     if (endsPrivatePin(change)) this.#lastRemoval = change.revision
 
     for (const pin of [change.before?.pin, change.kind === 'pin' ? change.pin : undefined]) {

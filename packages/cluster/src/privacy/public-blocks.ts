@@ -6,9 +6,10 @@
  * a limited walk of the public pins adds the links for clients that begin inside of a pin. A result only says that the
  * pin contains the block. The caller checks that the pin is still public.
  */
-import { dagKey, LinkCache, pause, RAW, readableLinks, waitBriefly } from '@pinset/dag'
+import { dagKey, LinkCache, RAW, readableLinks } from '@pinset/dag'
 import { type Consensus, type IpfsContent, LIST_NAME, type Pin } from '@pinset/interface'
 import { take, versionsIn, visibilityOf } from '@pinset/model'
+import { pause, waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 export interface PublicBlocksComponents {

@@ -4,7 +4,7 @@
  * The pinset of this peer decides. The IPFS node and other members only name the pins that contain a block. A refusal
  * does not read the block, and asks nobody outside of the cluster.
  */
-import { IDENTITY, MAX_INLINE_BYTES, RAW, waitBriefly } from '@pinset/dag'
+import { IDENTITY, MAX_INLINE_BYTES, RAW } from '@pinset/dag'
 import {
   type AbortOptions,
   type ClusterStatus,
@@ -21,6 +21,7 @@ import {
   type Startable,
 } from '@pinset/interface'
 import { bothVersionsOf, cidKey, parseCid, visibilityOf } from '@pinset/model'
+import { waitBriefly } from '@pinset/resources'
 import { LRUCache } from 'lru-cache'
 import { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'

@@ -8,9 +8,9 @@
  * not slow down writes.
  */
 import { type PinsetPage, pinsetPages } from '@pinset/consensus'
-import { waitBriefly, Worker } from '@pinset/dag'
 import type { Consensus, IpfsAccess, IpfsRoot, Logger, Pin, PinMode, PinsetChange, Startable } from '@pinset/interface'
 import { cidFromBytes, cidKey, visibilityOf } from '@pinset/model'
+import { waitBriefly, Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 

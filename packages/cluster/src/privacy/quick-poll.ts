@@ -1,5 +1,5 @@
-import { waitBriefly } from '@pinset/dag'
 import type { PeerId } from '@pinset/interface'
+import { waitBriefly } from '@pinset/resources'
 
 const RESPONSE_MS = 1_000
 

@@ -1,6 +1,5 @@
 /** The leader asks the members again about undecided pins, and records each visibility once it is certain. */
 import { pinsetPages } from '@pinset/consensus'
-import { Worker } from '@pinset/dag'
 import {
   type ClusterVisibility,
   type Consensus,
@@ -11,6 +10,7 @@ import {
   type PinRecord,
   type PinUpdate,
 } from '@pinset/interface'
+import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { findVisibilities, type PrivateContent } from './private-content.ts'

@@ -4,7 +4,6 @@
  *
  * A pin has a size only after a peer has hashed all its blocks. So the size shows that a pin is verified.
  */
-import { pause, Worker } from '@pinset/dag'
 import {
   type Consensus,
   LIST_NAME,
@@ -18,6 +17,7 @@ import {
   type Startable,
 } from '@pinset/interface'
 import { cidText, inBatches, isFollowOwner, parseCid, visibilityOf } from '@pinset/model'
+import { pause, Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import type { WritePace } from '../monitor/write-pace.ts'

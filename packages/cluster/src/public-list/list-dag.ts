@@ -6,9 +6,10 @@
  * raw blocks. The index of a leaf shard is the raw CID of its block. The index of any other block is a folder with its
  * raw CID and the indexes of its children.
  */
-import { CidSet, DAG_PB, type GetBlock, hasherOf, isSliceOver, pause, RAW } from '@pinset/dag'
+import { CidSet, DAG_PB, type GetBlock, hasherOf, RAW } from '@pinset/dag'
 import { LIST_FOLDER, PIN_LIMITS, SourceError } from '@pinset/interface'
 import { bytesText, cidText, countText, parseCid } from '@pinset/model'
+import { isSliceOver, pause } from '@pinset/resources'
 import { type Built, createShard, decodeNode, type DirectoryNode, encodeNode, hashName } from '@pinset/unixfs'
 import type { NewNode, PutBlock } from '@pinset/unixfs'
 import { CID } from 'multiformats/cid'

@@ -5,7 +5,7 @@
  * Old versions expire. Retention would hash the whole list at each change, and take it away from those who still read
  * it.
  */
-import { carHeader, carSection, joinSmall } from '@pinset/dag'
+import { carHeader, carSection } from '@pinset/dag'
 import {
   type Cluster,
   type Consensus,
@@ -16,6 +16,7 @@ import {
   type StoredRequest,
 } from '@pinset/interface'
 import { parseCid, requestIdOf, versionsIn } from '@pinset/model'
+import { joinSmall } from '@pinset/resources'
 import type { PutBlock } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 

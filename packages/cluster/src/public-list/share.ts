@@ -5,7 +5,7 @@
  * order, the follower takes each pin that still fits. So followers cover the list evenly, and a change of the list
  * moves few pins.
  */
-import { isSliceOver, pause } from '@pinset/dag'
+import { isSliceOver, pause } from '@pinset/resources'
 import { hash } from 'node:crypto'
 
 import type { ListChanges } from './list-dag.ts'

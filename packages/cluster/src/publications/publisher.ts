@@ -4,7 +4,6 @@
  *
  * One worker signs, and a job for each name sends. So a slow DHT does not delay the records at the public gateway.
  */
-import { Worker } from '@pinset/dag'
 import {
   type AbortOptions,
   type IpfsConnector,
@@ -16,6 +15,7 @@ import {
   type StoredPublication,
 } from '@pinset/interface'
 import { versionToPath } from '@pinset/model'
+import { Worker } from '@pinset/resources'
 import { signRecord } from '@pinset/sources'
 
 import type { ServedVersions } from '../domains/served-versions.ts'

@@ -4,9 +4,9 @@
  *
  * A removal takes effect only if the successor still exists. So two requests never replace each other.
  */
-import { Worker } from '@pinset/dag'
 import type { Consensus, IndexedRequest, LeaderTask, Logger, Pin, PinRequestId } from '@pinset/interface'
 import { findRequests, type FoundRequest, requestIdOf, take } from '@pinset/model'
+import { Worker } from '@pinset/resources'
 
 import { splitList } from '../rpc/methods.ts'
 import { findRequest, setSuccessor } from '../versions/request-store.ts'

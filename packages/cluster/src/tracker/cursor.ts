@@ -4,8 +4,8 @@
  * Changes come as events. After a crash, a snapshot or too many events, the cursor searches the pinset for them.
  */
 import { pinsetPages } from '@pinset/consensus'
-import { Worker } from '@pinset/dag'
 import type { ConsensusEvents, PinRecord, PinsetChange } from '@pinset/interface'
+import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { type NewWork, rowKey } from './copy-table.ts'

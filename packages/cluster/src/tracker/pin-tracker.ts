@@ -1,5 +1,4 @@
 /** Makes the IPFS node follow the pinset, and knows the status of each pin on this peer. */
-import { Worker } from '@pinset/dag'
 import type {
   CollectGarbageOptions,
   IpfsCopy,
@@ -10,6 +9,7 @@ import type {
   Startable,
   WantedRoots,
 } from '@pinset/interface'
+import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { WritePace } from '../monitor/write-pace.ts'

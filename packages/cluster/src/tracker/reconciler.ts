@@ -7,9 +7,9 @@
  * Other comparisons work at most a tenth of the time.
  */
 import { pinsetPages } from '@pinset/consensus'
-import { Worker } from '@pinset/dag'
 import { IpfsError, MAX_DAMAGED_LISTED, type PinRecord } from '@pinset/interface'
 import { countText } from '@pinset/model'
+import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 

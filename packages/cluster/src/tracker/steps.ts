@@ -1,6 +1,6 @@
 /** The workers of the tracker, and when each of them may run. The queues are explained in `copy-row.ts`. */
-import { Worker } from '@pinset/dag'
 import type { Startable } from '@pinset/interface'
+import { Worker } from '@pinset/resources'
 
 import type { Attempts } from './attempts.ts'
 import { fetchSmall, pinAndUnpin } from './batches.ts'

@@ -4,9 +4,9 @@
  * A lease lasts as long as its request. Then it lasts until the table has a copy of each root that the pinset wants. A
  * pin that the IPFS node has already is not enough, because its removal may be under way.
  */
-import { Worker } from '@pinset/dag'
 import { CommitOutcomeUnknownError, type Lease, type PinRecord } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
+import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { raceSignal } from 'race-signal'
 

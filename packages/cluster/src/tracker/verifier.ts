@@ -2,7 +2,6 @@
  * Lets the IPFS node read and repair copies, and records the results. Hand-overs, `pinset retry`, `pinset verify
  * --content` and the scrub all use it.
  */
-import { waitBriefly } from '@pinset/dag'
 import {
   type IpfsConnector,
   type IpfsCopy,
@@ -12,6 +11,7 @@ import {
   type VerifyOptions,
 } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
+import { waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 

@@ -1,11 +1,11 @@
 /** Reads CAR files of version 1 and 2 with `@ipld/car`. Each length is checked before its bytes are read. */
 import { type BytesReader, readBlockHead, readHeader } from '@ipld/car/decoder'
 import { checkDecodedCid } from '@pinset/model'
+import { allocate, LARGE_BYTES, release } from '@pinset/resources'
 import { CID } from 'multiformats/cid'
 
 import { type Block, carSection, MAX_BLOCK_BYTES } from '../car.ts'
 import { dagCbor } from '../codecs/ipld-codecs.ts'
-import { allocate, LARGE_BYTES, release } from '../memory/buffers.ts'
 import { CarSource } from './car-source.ts'
 
 /** A block and its CID. */

@@ -1,7 +1,7 @@
 import type { BytesReader } from '@ipld/car/decoder'
+import { FrameReader } from '@pinset/resources'
 
 import { MAX_BLOCK_BYTES } from '../car.ts'
-import { FrameReader } from '../frame-reader.ts'
 
 /** The decoder makes about ten reads for each block. Most of them find their bytes in this many. */
 const READ_AHEAD_BYTES = 4000

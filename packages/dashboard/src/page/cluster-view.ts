@@ -1,5 +1,5 @@
 /** What this page knows about the cluster and its machines. */
-import { follow } from '@pinset/client'
+import { watchCluster } from '@pinset/client'
 import type { ClusterEvent, ClusterStatus, CopyCounts, PeerId, PeerInfo } from '@pinset/interface'
 import { computed, signal } from '@preact/signals'
 
@@ -25,12 +25,12 @@ export class ClusterView {
   readonly isBlocked = computed(() => this.status.value === null || blocked(this.status.value) !== null)
 
   /** Follows the cluster until the signal is aborted. Connects again when the connection is lost. */
-  async follow(onEvent: (event: ClusterEvent) => void, signal: AbortSignal): Promise<void> {
+  async watch(onEvent: (event: ClusterEvent) => void, signal: AbortSignal): Promise<void> {
     const readStatus = together(50, (limit) => this.readStatus(AbortSignal.any([signal, limit])))
     // This asks every machine, and events come several times a second while content arrives.
     const readPeers = together(700, (limit) => this.#readPeers(AbortSignal.any([signal, limit])))
     repeat(REFRESH_MS, readPeers, signal)
-    for await (const event of follow(() => client, { signal })) {
+    for await (const event of watchCluster(() => client, { signal })) {
       this.contact.value = event.kind === 'lost' ? 'lost' : 'live'
       if (event.kind === 'lost') continue
       onEvent(event)

@@ -40,9 +40,9 @@ for (const event of ['beforeunload', 'pagehide']) addEventListener(event, () => 
 effect(() => {
   void session.signOuts.value
   if (session.isLocked.value || !isVisible.value) return
-  const following = new AbortController()
-  void cluster.follow(handle, following.signal)
-  return () => following.abort()
+  const watching = new AbortController()
+  void cluster.watch(handle, watching.signal)
+  return () => watching.abort()
 })
 
 function handle(event: ClusterEvent): void {

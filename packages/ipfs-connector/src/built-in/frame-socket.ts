@@ -6,8 +6,8 @@
  * the others are the length. All other frames are messages. Data is never parsed here, so the bytes of an upload cannot
  * become a call.
  */
-import { release } from '@pinset/dag'
 import { IpfsError, messageOf } from '@pinset/interface'
+import { release } from '@pinset/resources'
 import type { OnReadOpts, Socket } from 'node:net'
 
 import type { CallMessage } from './calls.ts'

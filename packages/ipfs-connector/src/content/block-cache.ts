@@ -3,7 +3,8 @@
  *
  * The cache stores no access decisions: each request is authorised before it reads a block.
  */
-import { type GetBlock, IDENTITY, multihashKey, release } from '@pinset/dag'
+import { type GetBlock, IDENTITY, multihashKey } from '@pinset/dag'
+import { release } from '@pinset/resources'
 import { LRUCache } from 'lru-cache'
 
 const MAX_BYTES = 16 << 20

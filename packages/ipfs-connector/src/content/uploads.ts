@@ -5,7 +5,7 @@
  * - Each upload has its own lease. So the end of one upload never exposes another upload with the same content to garbage
  *   collection.
  */
-import { type Block, carSection, joinSmall, LARGE_BYTES, splitCar, UnlinkedBlocks } from '@pinset/dag'
+import { type Block, carSection, splitCar, UnlinkedBlocks } from '@pinset/dag'
 import {
   type AddedEntry,
   type AddEntry,
@@ -16,6 +16,7 @@ import {
   type IpfsAddOptions,
   type Lease,
 } from '@pinset/interface'
+import { joinSmall, LARGE_BYTES } from '@pinset/resources'
 import { buildTree } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { addAbortListener, once } from 'node:events'

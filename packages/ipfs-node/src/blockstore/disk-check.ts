@@ -4,7 +4,7 @@
  * Each check opens a file. This fails on a file system that has given up, and it does not wake a sleeping disk. After
  * an I/O error, and once a day, the check also writes and syncs the file, and reads it past the cache of the system.
  */
-import { waitBriefly } from '@pinset/dag'
+import { waitBriefly } from '@pinset/resources'
 import { constants } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,17 +1,8 @@
 /** The calls that read and store blocks. */
-import {
-  allocate,
-  checkHash,
-  findEmptyBlock,
-  isBlockOf,
-  LARGE_BYTES,
-  readCar,
-  release,
-  storedLinks,
-  writeBlockStream,
-} from '@pinset/dag'
+import { checkHash, findEmptyBlock, isBlockOf, readCar, storedLinks, writeBlockStream } from '@pinset/dag'
 import { type ImportStats, InvalidRequestError } from '@pinset/interface'
 import { type CallRequest, incompleteDag } from '@pinset/ipfs-connector'
+import { allocate, LARGE_BYTES, release } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { Session } from '../bitswap/wants.ts'

@@ -11,9 +11,10 @@
  */
 import type { Stream } from '@libp2p/interface'
 import { byteStream } from '@libp2p/utils'
-import { allocate, MAX_BLOCK_BYTES, release } from '@pinset/dag'
+import { MAX_BLOCK_BYTES } from '@pinset/dag'
 import { CorruptError, NotAdmittedError, toError } from '@pinset/interface'
 import type { Endpoint, SharedProtocol } from '@pinset/libp2p'
+import { allocate, release } from '@pinset/resources'
 import { randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
 import * as tls from 'node:tls'

@@ -8,8 +8,9 @@
  * If a receiver fails or is slow, the source sends these blocks again.
  */
 import type { Connection, Libp2p } from '@libp2p/interface'
-import { isBlockOf, multihashKey, release as releaseBuffer } from '@pinset/dag'
+import { isBlockOf, multihashKey } from '@pinset/dag'
 import { type Endpoint, textToPeerId } from '@pinset/libp2p'
+import { release as releaseBuffer } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -206,7 +207,7 @@ export class DagTransfer {
       .then(() => keys.forEach((key) => this.#pending.delete(key)))
     for (const key of keys) this.#pending.set(key, stored)
     const { referred } = await response
-    await Promise.all([...referred].map(([member, blocks]) => this.#follow(member, blocks, source, options)))
+    await Promise.all([...referred].map(([member, blocks]) => this.#pullReferred(member, blocks, source, options)))
     // Another pin, or an earlier attempt, has requested these blocks.
     await Promise.all(others)
     const rest = this.#notStored(shared)
@@ -216,7 +217,12 @@ export class DagTransfer {
   }
 
   /** Fetches referred blocks. The source sends those that the member does not send in time. */
-  async #follow(member: string, blocks: readonly Listed[], source: DagClient, options: PullOptions): Promise<void> {
+  async #pullReferred(
+    member: string,
+    blocks: readonly Listed[],
+    source: DagClient,
+    options: PullOptions,
+  ): Promise<void> {
     const { signal } = options
     const request = { ...options, acceptsReferrals: false }
     const holder = this.#client(member, FAILED_MS)

@@ -12,8 +12,8 @@
  * - A rebuilt index lacks the links of a lost block, so the rest of its pin looks like garbage. So while a pin is
  *   damaged, leases end only for a write that does not fit, and on request.
  */
-import { Worker } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
+import { Worker } from '@pinset/resources'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
 import { raceSignal } from 'race-signal'
 

@@ -1,6 +1,7 @@
 /** Checks the blocks of a pin with `DagCheck`. The index remembers the times of the checks. */
-import { allocate, type CheckedStore, DagCheck, type DagCheckInit, storedLinks } from '@pinset/dag'
+import { type CheckedStore, DagCheck, type DagCheckInit, storedLinks } from '@pinset/dag'
 import type { IpfsVerification } from '@pinset/interface'
+import { allocate } from '@pinset/resources'
 
 import type { Bitswap } from '../bitswap/bitswap.ts'
 import { Session } from '../bitswap/wants.ts'

@@ -3,8 +3,8 @@
  * after two days, so they are repeated.
  */
 import type { ContentRouting } from '@libp2p/interface'
-import { Worker } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
+import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 

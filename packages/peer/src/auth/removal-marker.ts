@@ -36,8 +36,8 @@ export class RemovalMarker implements Startable {
   async start(): Promise<void> {
     const { consensus, directory } = this.#components
     this.#isRemoved = typeof (await tryReadFile(directory.removed)) === 'string'
-    this.#unsubscribe = consensus.events.on('status:change', (status) => this.#follow(status))
-    this.#follow(consensus.status())
+    this.#unsubscribe = consensus.events.on('status:change', (status) => this.#statusChanged(status))
+    this.#statusChanged(consensus.status())
   }
 
   async stop(): Promise<void> {
@@ -46,7 +46,7 @@ export class RemovalMarker implements Startable {
     await this.#saved
   }
 
-  #follow({ relation, isLeftBehind }: ClusterStatus): void {
+  #statusChanged({ relation, isLeftBehind }: ClusterStatus): void {
     if (relation === 'removed' || isLeftBehind) {
       this.#returning?.abort()
       this.#returning = null

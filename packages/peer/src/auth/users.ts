@@ -3,7 +3,7 @@
  * read.
  */
 import { checkExpiry, checkText } from '@pinset/cluster'
-import { decryptLink } from '@pinset/endpoints'
+import { decryptSignedUrl } from '@pinset/endpoints'
 import {
   type AbortOptions,
   type AddedUser,
@@ -35,7 +35,7 @@ import { createPageToken, createToken, hashOf, TOKEN } from './tokens.ts'
  * Nobody has the token of this user. The secret of the cluster cannot be the key for links, because invitations contain
  * it.
  */
-const LINK_USER = { name: 'local-links', scope: 'read', expireAtMs: null } as const
+const URL_SIGNER = { name: 'local-links', scope: 'read', expireAtMs: null } as const
 
 export class ClusterUsers implements Users {
   /**
@@ -69,7 +69,7 @@ export class ClusterUsers implements Users {
 
   get count(): number {
     const { byName } = this.#consensus.users()
-    return byName.size - Number(byName.has(LINK_USER.name))
+    return byName.size - Number(byName.has(URL_SIGNER.name))
   }
 
   get isLocalOnly(): boolean {
@@ -138,9 +138,9 @@ export class ClusterUsers implements Users {
     return this.#find(given, ({ tokenHash }) => timingSafeEqual(tokenHash, given))
   }
 
-  openLink(signature: Uint8Array, name: string): ReturnType<Users['openLink']> {
+  openSignedUrl(signature: Uint8Array, name: string): ReturnType<Users['openSignedUrl']> {
     const { tokenHash } = this.#withTokenId(signature)
-    const link = decryptLink(tokenHash, signature, name)
+    const link = decryptSignedUrl(tokenHash, signature, name)
     const signer = this.#find(signature, () => link !== undefined)
     const cid = cidOfRequestId(link?.requestId ?? '')
     if (link === undefined || signer === null || cid === null) return null
@@ -150,10 +150,10 @@ export class ClusterUsers implements Users {
     return { ...link, signer }
   }
 
-  async localLinkKey(options?: AbortOptions): Promise<Uint8Array> {
-    const findKey = (): Uint8Array | undefined => this.#consensus.users().byName.get(LINK_USER.name)?.tokenHash
+  async localSigningKey(options?: AbortOptions): Promise<Uint8Array> {
+    const findKey = (): Uint8Array | undefined => this.#consensus.users().byName.get(URL_SIGNER.name)?.tokenHash
     try {
-      return findKey() ?? hashOf((await this.add(LINK_USER, options)).token)
+      return findKey() ?? hashOf((await this.add(URL_SIGNER, options)).token)
     } catch (error) {
       // Another request may have added the user at the same time.
       const key = findKey()

@@ -2,10 +2,10 @@
  * A backup file has a signature, and then a gzip stream of the chunks of a snapshot. Each chunk comes after its length.
  */
 import { rowsToPins } from '@pinset/consensus'
-import { FrameReader, pause } from '@pinset/dag'
 import { exportedRequests } from '@pinset/endpoints'
 import { BACKUP_SIGNATURE, CorruptError, type ExportedRequest, isErrno, type StateSnapshot } from '@pinset/interface'
 import { encodeBackup, SnapshotVerifier } from '@pinset/replica/internal'
+import { FrameReader, pause } from '@pinset/resources'
 import { pipeline } from 'node:stream'
 import { createGunzip, createGzip } from 'node:zlib'
 

@@ -4,7 +4,6 @@
  * An empty pinset is not written: after somebody has removed all pins, the old files are worth more.
  */
 import type { PinsetConsensus } from '@pinset/consensus'
-import { Worker } from '@pinset/dag'
 import { renamePath, syncDirectory } from '@pinset/disk'
 import {
   type AbortOptions,
@@ -17,6 +16,7 @@ import {
   NoSpaceError,
   type StateSnapshot,
 } from '@pinset/interface'
+import { Worker } from '@pinset/resources'
 import { existsSync } from 'node:fs'
 import { mkdir, readdir, rm, statfs, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

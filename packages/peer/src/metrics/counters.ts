@@ -102,7 +102,7 @@ export class Counters {
   }
 
   /** Counts the events of consensus from now on. */
-  follow({ events }: Pick<Consensus, 'events'>): void {
+  watch({ events }: Pick<Consensus, 'events'>): void {
     let last: PeerId | null = null
     events.on('leader:change', ({ leader }) => {
       if (leader === null || leader === last) return

@@ -1,6 +1,6 @@
 /** Watches the disk of the database while the peer runs. */
-import { Worker } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
+import { Worker } from '@pinset/resources'
 import { randomBytes } from 'node:crypto'
 import { rm, statfs, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

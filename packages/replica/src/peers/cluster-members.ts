@@ -90,7 +90,7 @@ export class ClusterMembers implements Admission {
     // This peer may have learned of a removal during the check.
     if (!this.isMember(by)) return
 
-    this.follow()
+    this.updateConnections()
     await this.#askOne(by, signal)
   }
 
@@ -98,7 +98,7 @@ export class ClusterMembers implements Admission {
    * Keep connections to all possible members, unless this peer was removed. Use a new secret before it is committed,
    * because others may use it.
    */
-  follow(): void {
+  updateConnections(): void {
     const { driver, peerId, peerset } = this.#runtime
     if (driver.haltCause !== null) return
     const { secrets } = peerset
@@ -122,7 +122,7 @@ export class ClusterMembers implements Admission {
     return repeat(clock, timing.electionTimeoutMs, async (signal) => {
       left -= 1
       const hasLeader = this.#hasLeader()
-      if (hasLeader && peerset.forgetIntroduced(this.#runtime.leader)) this.follow()
+      if (hasLeader && peerset.forgetIntroduced(this.#runtime.leader)) this.updateConnections()
       if (hasLeader) this.#setLeftBehind(false)
       if (hasLeader || this.identity().clusterId === null) {
         left = PATIENCE

@@ -8,7 +8,7 @@ import { type ContentAddress, TEXT_LIMITS } from '@pinset/model'
 import { Resolver } from 'node:dns/promises'
 import { addAbortListener } from 'node:events'
 
-import { parseLink } from './link.ts'
+import { parseRecordValue } from './record-value.ts'
 
 const DOMAIN = /^[\p{L}\p{M}\d_-]+(?:\.[\p{L}\p{M}\d_-]+)+\.?$/u
 
@@ -33,7 +33,9 @@ export async function findDnsLink(
     if (code === 'ENOTFOUND' || code === 'ENODATA') return []
     throw new SourceError(`the DNS server has failed for ${host} (${code}); try again, or check the setting ipfs.dns`)
   })
-  const [link, second] = records.flatMap((strings) => parseLink(strings.join('').replace(/^dnslink=/u, '')) ?? [])
+  const [link, second] = records.flatMap(
+    (strings) => parseRecordValue(strings.join('').replace(/^dnslink=/u, '')) ?? [],
+  )
   if (link === undefined) {
     throw new NotFoundError(`${domain} has no DNSLink; ${host} needs a TXT record dnslink=/ipfs/CID`)
   }

@@ -11,8 +11,8 @@ import {
 import { type ContentAddress, parseCid, parseContentAddress, parseKey } from '@pinset/model'
 
 import { findDnsLink } from './dnslink.ts'
-import { parseLink } from './link.ts'
 import { createRoutingSource, createSource } from './record-servers.ts'
+import { parseRecordValue } from './record-value.ts'
 import { findRecord, type RecordStore } from './records.ts'
 
 export interface NameResolverInit {
@@ -82,7 +82,7 @@ export class NameResolver {
       if (name === undefined) return await findDnsLink(root, this.#dns, signal)
       const { value, sequence, expiresMs, bytes } = await findRecord(name, sources, signal)
       records.push({ name, sequence, expiresMs, bytes })
-      return parseLink(value)
+      return parseRecordValue(value)
     }
     const seen = new Set<string>()
     let address = start

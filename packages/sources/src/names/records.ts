@@ -3,9 +3,9 @@
  *
  * @see https://specs.ipfs.tech/ipns/ipns-record/
  */
-import { pause } from '@pinset/dag'
 import { messageOf, type NameRecord, NotFoundError, PUBLICATION_LIMITS, SourceError } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
+import { pause } from '@pinset/resources'
 
 /** A routing server, a gateway or an IPFS node. */
 export interface RecordSource {

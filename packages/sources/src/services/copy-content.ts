@@ -5,9 +5,10 @@
  * The copy skips each part of a DAG that the peer stores. So it resumes after any interruption, and a new version costs
  * only its changes.
  */
-import { carHeader, carSection, CidSet, findEmptyBlock, IDENTITY, isBlockOf, joinSmall, storedLinks } from '@pinset/dag'
+import { carHeader, carSection, CidSet, findEmptyBlock, IDENTITY, isBlockOf, storedLinks } from '@pinset/dag'
 import { MAX_CIDS_ASKED, messageOf, type Pin, SourceError } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
+import { joinSmall } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import type { Source } from './open-source.ts'

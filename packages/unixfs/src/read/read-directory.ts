@@ -1,6 +1,7 @@
 /** Reads directories. */
-import { DagWalk, type GetBlock, IDENTITY, multihashKey, pause, RAW } from '@pinset/dag'
+import { DagWalk, type GetBlock, IDENTITY, multihashKey, RAW } from '@pinset/dag'
 import type { IpfsLink } from '@pinset/interface'
+import { pause } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { decodeNode, type DirectoryNode, type Link, UnixfsError, type UnixfsNode } from './decode-node.ts'

@@ -1,7 +1,8 @@
 /** Follows paths through directories, and through the fields of blocks such as dag-cbor. */
 import { murmur364 } from '@multiformats/murmur3'
-import { CODECS, DAG_PB, type GetBlock, pause, RAW } from '@pinset/dag'
+import { CODECS, DAG_PB, type GetBlock, RAW } from '@pinset/dag'
 import { splitCid } from '@pinset/model'
+import { pause } from '@pinset/resources'
 import { CID } from 'multiformats/cid'
 
 import { decodeNode, UnixfsError, withLinksNamed } from './decode-node.ts'

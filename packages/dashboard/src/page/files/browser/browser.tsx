@@ -11,7 +11,7 @@ import { useTask } from '../../parts/hooks.ts'
 import { Icon } from '../../parts/icons.tsx'
 import { isAddressable, type Place, placeToHash } from '../../state/place.ts'
 import { readable, titleOf } from '../../text.ts'
-import { type Archive, type Content, downloadLinkTo, inFolder, pageLinkTo, siteLinkTo } from '../links.ts'
+import { type Archive, type Content, downloadUrlOf, inFolder, pageUrlOf, siteUrlOf } from '../content-urls.ts'
 import { FolderTable } from './folder-table.tsx'
 import { type Listing, useListing } from './listing.ts'
 import { Preview } from './preview.tsx'
@@ -71,7 +71,7 @@ function Tree({ place, pin, copies }: Props): JSX.Element {
   const isWrongPath = error instanceof NotFoundError && (place.path !== '' || place.file !== '')
   const isUnreadable = (state === 'failed' && !isWrongPath) || (state === 'reading' && !isFolder)
   const isSite = isFolder && entries.some(({ name }) => name === 'index.html')
-  const siteLink = siteLinkTo(folder)
+  const siteUrl = siteUrlOf(folder)
   return (
     <>
       <div class="browser-bar row wraps">
@@ -79,7 +79,7 @@ function Tree({ place, pin, copies }: Props): JSX.Element {
         {file !== undefined && <span class="soft">{bytesText(file.contentBytes)}</span>}
         <div class="actions row wraps">
           {isSite && (
-            <a class="button small" href={siteLink ?? pageLinkTo(folder)} target="_blank" rel="noopener noreferrer">
+            <a class="button small" href={siteUrl ?? pageUrlOf(folder)} target="_blank" rel="noopener noreferrer">
               <Icon name="open" /> Open the site
             </a>
           )}
@@ -87,7 +87,7 @@ function Tree({ place, pin, copies }: Props): JSX.Element {
           {!isFolder && file !== undefined && <DownloadButton content={content} />}
         </div>
       </div>
-      {isSite && siteLink === undefined && (
+      {isSite && siteUrl === undefined && (
         <p class="soft">A site with absolute paths, such as a Vite build, works only at a published domain.</p>
       )}
       {file !== undefined && !isFilePin && <Neighbours place={place} entries={entries} />}
@@ -155,7 +155,7 @@ function Breadcrumbs({ place, title }: { readonly place: Place; readonly title: 
 
 function DownloadButton({ content, format }: { readonly content: Content; readonly format?: Archive }): JSX.Element {
   return (
-    <a class="button small primary" href={downloadLinkTo(content, format)} download="">
+    <a class="button small primary" href={downloadUrlOf(content, format)} download="">
       <Icon name="download" /> Download{format !== undefined && ` as .${format}`}
     </a>
   )

@@ -7,8 +7,8 @@ import { useMemo, useState } from 'preact/hooks'
 import { Icon } from '../../parts/icons.tsx'
 import { isAddressable, type Place, placeToHash } from '../../state/place.ts'
 import { readable } from '../../text.ts'
+import { type Content, downloadUrlOf, inFolder } from '../content-urls.ts'
 import { type Column, Pager, SearchField, Table } from '../controls.tsx'
-import { type Content, downloadLinkTo, inFolder } from '../links.ts'
 import { type Listing, MAX_ENTRIES } from './listing.ts'
 import { Message } from './unreadable.tsx'
 
@@ -112,7 +112,7 @@ function nameCell({ name, kind, hash }: Row): JSX.Element {
 
 function downloadCell({ name, kind, content, hash }: Row): JSX.Element | null {
   if (hash === undefined) return null
-  const href = downloadLinkTo(content, kind === 'directory' ? 'tar' : undefined)
+  const href = downloadUrlOf(content, kind === 'directory' ? 'tar' : undefined)
   return (
     <a href={href} download="" aria-label={`Download ${readable(name)}`} title="Download">
       <Icon name="download" />

@@ -12,7 +12,7 @@ import { useTask } from '../../parts/hooks.ts'
 import { Icon } from '../../parts/icons.tsx'
 import { readMessage } from '../../session.ts'
 import { readable } from '../../text.ts'
-import { type Content, linkTo, pageLinkTo } from '../links.ts'
+import { type Content, urlOf, pageUrlOf } from '../content-urls.ts'
 import { Message } from './unreadable.tsx'
 
 const MAX_TEXT_BYTES = 100_000
@@ -36,7 +36,7 @@ interface Props {
 }
 
 export function Preview({ content, bytes, attempt, unreadable }: Props): JSX.Element {
-  const url = linkTo(content)
+  const url = urlOf(content)
   const [{ sample, error }, setFound] = useState<{ readonly sample?: Sample; readonly error?: unknown }>({})
   const start = (signal: AbortSignal): void => {
     if (bytes === 0 || sample !== undefined) return
@@ -49,7 +49,7 @@ export function Preview({ content, bytes, attempt, unreadable }: Props): JSX.Ele
   useTask(start, [attempt])
   if (bytes === 0) return <Message title="This file is empty" />
   if (sample === undefined) return unreadable(error)
-  const href = sample.type.startsWith('text/html') ? pageLinkTo(content) : url
+  const href = sample.type.startsWith('text/html') ? pageUrlOf(content) : url
   return (
     <div class="preview stack centered">
       <Shown content={content} bytes={bytes} {...sample} />
@@ -63,7 +63,7 @@ export function Preview({ content, bytes, attempt, unreadable }: Props): JSX.Ele
 function Shown({ content, bytes, type, text }: Pick<Props, 'content' | 'bytes'> & Sample): JSX.Element {
   const name = readable(content.name)
   const [hasFailed, setHasFailed] = useState(false)
-  const media = { src: linkTo(content), onError: () => setHasFailed(true) }
+  const media = { src: urlOf(content), onError: () => setHasFailed(true) }
   const [kind] = type.split('/')
   if (kind === 'image' && bytes <= MAX_PICTURE_BYTES && !hasFailed) return <img {...media} alt={name} />
   // Check the bytes before the media type, because `.ts` is the extension of TypeScript and of a video format.

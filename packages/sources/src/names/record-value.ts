@@ -2,9 +2,9 @@ import { attempt, type ContentAddress, parseCid, parseContentAddress, TEXT_LIMIT
 import { posix } from 'node:path'
 
 /** Reads the value of a DNS or IPNS record: a path or a bare CID. Undefined for any other text. */
-export function parseLink(text: string): ContentAddress | undefined {
+export function parseRecordValue(text: string): ContentAddress | undefined {
   if (text.length > TEXT_LIMITS.maxPathCharacters) return undefined
 
-  const link = parseContentAddress(text.startsWith('/') ? posix.normalize(text) : `/ipfs/${text}`)
-  return link?.namespace === 'ipfs' && attempt(() => parseCid(link.root)) === undefined ? undefined : link
+  const target = parseContentAddress(text.startsWith('/') ? posix.normalize(text) : `/ipfs/${text}`)
+  return target?.namespace === 'ipfs' && attempt(() => parseCid(target.root)) === undefined ? undefined : target
 }

@@ -2,9 +2,9 @@
  * Keeps the reports of all members fresh on every peer, and lets the members know when this peer has another IPFS node,
  * or goes away.
  */
-import { Worker } from '@pinset/dag'
 import type { Consensus, Logger, Member, PeerId, Startable } from '@pinset/interface'
 import { countStatuses } from '@pinset/model'
+import { Worker } from '@pinset/resources'
 import type { Transport, Tunnels } from '@pinset/transport'
 
 import type { MemberReports } from './member-reports.ts'
@@ -15,7 +15,7 @@ const ROUND_MS = 1_000
 /** A peer that stops waits this long for each member. */
 const LAST_REPORT_MS = 1_000
 
-export interface FollowMembersComponents {
+export interface WatchMembersComponents {
   readonly consensus: Pick<Consensus, 'events' | 'peers' | 'status'>
   readonly reports: MemberReports
   readonly connections: Pick<Transport, 'route' | 'onRouteChange'>
@@ -27,7 +27,7 @@ export interface FollowMembersComponents {
 /**
  * Each member has its own request, so a slow or absent member neither delays nor repeats the requests to the others.
  */
-export function followMembers(components: FollowMembersComponents, self: PeerId): Startable {
+export function watchMembers(components: WatchMembersComponents, self: PeerId): Startable {
   const { consensus, reports, connections, tunnels, watch, logger } = components
   const others = (): readonly Member[] => consensus.peers().membership.members.filter(({ peerId }) => peerId !== self)
   /** Members whose connection or tunnel has changed since the last request. */

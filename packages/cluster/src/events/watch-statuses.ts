@@ -2,19 +2,19 @@
  * Asks all members for which pins their status has changed. Members do not send this by themselves, so it costs nothing
  * while nobody reads.
  */
-import { Worker } from '@pinset/dag'
 import type { ClusterEvent, Consensus, Logger, PeerId, PinRecord, Rpc } from '@pinset/interface'
+import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { CHANGES, type PinInfoResponse } from '../rpc/methods.ts'
 
-export interface FollowComponents {
+export interface WatchComponents {
   readonly consensus: Consensus
   readonly rpc: Pick<Rpc, 'call'>
   readonly logger: Logger
 }
 
-export interface FollowOptions {
+export interface WatchOptions {
   /** The pause between two requests to a member. */
   readonly pauseMs: number
   /** Called with events of the kinds `status` and `missed`. */
@@ -22,10 +22,10 @@ export interface FollowOptions {
   readonly signal: AbortSignal
 }
 
-/** Follows all members, also members that are added later, until the signal is aborted. */
-export function followStatuses({ consensus, rpc, logger }: FollowComponents, options: FollowOptions): void {
+/** Watches all members, also members that are added later, until the signal is aborted. */
+export function watchStatuses({ consensus, rpc, logger }: WatchComponents, options: WatchOptions): void {
   const { pauseMs, report, signal } = options
-  const followed = new Map<PeerId, Worker>()
+  const watched = new Map<PeerId, Worker>()
 
   const ask = async (peerId: PeerId, after: number): Promise<number> => {
     const { last, isComplete, revision, cids, infos } = await rpc.call(peerId, CHANGES, { after }, { signal })
@@ -38,27 +38,27 @@ export function followStatuses({ consensus, rpc, logger }: FollowComponents, opt
     )
     return last
   }
-  const follow = (peerId: PeerId): void => {
+  const watch = (peerId: PeerId): void => {
     let after = 0
     // If the member does not answer, the next round sends the same request again.
     const worker = new Worker({ task: 'ask a member for its changes', logger, retryMs: pauseMs }, async () => {
       after = await ask(peerId, after)
       return pauseMs
     })
-    followed.set(peerId, worker)
+    watched.set(peerId, worker)
     void worker.runUntil(signal)
   }
-  const followAll = (): void => {
+  const watchAll = (): void => {
     const members = consensus.peers().membership.members.map(({ peerId }) => peerId)
-    for (const [peerId, worker] of followed) {
-      if (!members.includes(peerId) && followed.delete(peerId)) void worker.stop()
+    for (const [peerId, worker] of watched) {
+      if (!members.includes(peerId) && watched.delete(peerId)) void worker.stop()
     }
     for (const peerId of members) {
-      if (!followed.has(peerId)) follow(peerId)
+      if (!watched.has(peerId)) watch(peerId)
     }
   }
-  signal.addEventListener('abort', consensus.events.on('membership:change', followAll))
-  followAll()
+  signal.addEventListener('abort', consensus.events.on('membership:change', watchAll))
+  watchAll()
 }
 
 function statusEvent(

@@ -11,7 +11,7 @@ import {
   type IpfsContent,
   NoLeaderError,
   NotFoundError,
-  type SignedLink,
+  type SignedUrl,
   type User,
 } from '@pinset/interface'
 import { cidOfRequestId, type FoundRequest, ownedBy, requestWithId, seesAllOwners } from '@pinset/model'
@@ -26,7 +26,7 @@ import { type Rules, withoutDenied } from './denial.ts'
 import { noSuchName } from './entries.ts'
 import { type Policy, serve } from './serve.ts'
 
-export type LinkCluster = Pick<Cluster, 'catchUp' | 'content' | 'denylist' | 'find' | 'users'>
+export type SignedUrlCluster = Pick<Cluster, 'catchUp' | 'content' | 'denylist' | 'find' | 'users'>
 
 const DEFAULT_LIFETIME_MS = 7 * 24 * 3_600_000
 /** A running download checks its link again after this time. */
@@ -39,7 +39,7 @@ const HEADERS = {
   'x-robots-tag': 'noindex',
 }
 
-export const createLink: Handlers<typeof CONTENT>['link'] = async (call) => {
+export const createSignedUrl: Handlers<typeof CONTENT>['link'] = async (call) => {
   const { cluster, params, query, signal } = call
   const { path = '' } = query
   const expireAtMs = query.expireAtMs ?? Date.now() + DEFAULT_LIFETIME_MS
@@ -49,7 +49,7 @@ export const createLink: Handlers<typeof CONTENT>['link'] = async (call) => {
   const names = splitNames(path)
   using reader = await cluster.content.open(root, { signal })
   const { kind } = await readNode(reader.getBlock, await resolvePath(reader.getBlock, root, names, noSuchName))
-  const key = call.actor === '' ? await cluster.users.localLinkKey({ signal }) : call.token
+  const key = call.actor === '' ? await cluster.users.localSigningKey({ signal }) : call.token
   const signed = signedPath(key, { requestId: params.id, path, expireAtMs }, names.at(-1) ?? name)
   return json({ gateway: call.settings.linkUrl(), path: kind === 'directory' ? `${signed}/` : signed })
 }
@@ -67,14 +67,14 @@ export function takeSignature(raw: IncomingMessage): string {
  * @throws {ForbiddenError}
  */
 export function checkSignature(
-  { users }: LinkCluster,
+  { users }: SignedUrlCluster,
   signature: string,
   raw: IncomingMessage,
-): SignedLink & { readonly signer: User } {
+): SignedUrl & { readonly signer: User } {
   if (users.isLocalOnly) {
     throw new ForbiddenError('this peer was removed from its cluster; ask for a link to another peer')
   }
-  const link = users.openLink(Buffer.from(signature, 'base64url'), readAddress(raw).title)
+  const link = users.openSignedUrl(Buffer.from(signature, 'base64url'), readAddress(raw).title)
   if (link === null || link.signer.scope === 'add') {
     throw ended('is not complete, or its user may not share it any more')
   }
@@ -87,10 +87,10 @@ export function checkSignature(
  *
  * @throws {ForbiddenError} when the link is wrong or has ended.
  */
-export async function serveLink(
+export async function serveSignedUrl(
   { raw, signal }: Pick<Call, 'raw' | 'signal'>,
   signature: string,
-  cluster: LinkCluster,
+  cluster: SignedUrlCluster,
   { maxHeapBytes }: Pick<Policy, 'maxHeapBytes'> = {},
 ): Promise<ApiResponse<never>> {
   const check = async (): Promise<{ root: CID; above: string[] }> => {
@@ -122,7 +122,7 @@ export async function serveLink(
 
 /** Undefined: there is no such request, or its pin has only the first block. */
 async function findShared(
-  cluster: LinkCluster,
+  cluster: SignedUrlCluster,
   requestId: string,
   onlyOwner: string | undefined,
   signal: AbortSignal,

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
-import { type Round, Worker, type WorkerInit } from '../src/background/worker.ts'
+import { type Round, Worker, type WorkerInit } from '../src/worker.ts'
 
 const logger = { debug() {}, warn() {} }
 

@@ -1,4 +1,4 @@
-/** Follows the cluster for as long as a program runs. */
+/** Watches the cluster for as long as a program runs. */
 import { type ClusterEvent, RevisionGoneError, type WatchOptions } from '@pinset/interface'
 
 import type { PinsetClient } from './client.ts'
@@ -8,8 +8,8 @@ const RETRY_MS = 1000
 /** These responses stay the same until a person changes something. */
 const FINAL_STATUSES = new Set([400, 401, 403])
 
-/** An event of `follow`: an event of the cluster, or a change of the connection. */
-export type FollowedEvent =
+/** An event of `watch`: an event of the cluster, or a change of the connection. */
+export type WatchedEvent =
   | Exclude<ClusterEvent, { readonly kind: 'begin' }>
   /**
    * A connection begins. If it does not resume the one before, changes until this revision may be missing: read the
@@ -27,10 +27,10 @@ export type FollowedEvent =
  * @throws {UnauthorizedError} when the peer refuses the credentials.
  * @throws {InvalidRequestError} when the peer refuses the options.
  */
-export async function* follow(
+export async function* watchCluster(
   connect: () => PinsetClient | Promise<PinsetClient>,
   { after, signal }: WatchOptions = {},
-): AsyncGenerator<FollowedEvent, void> {
+): AsyncGenerator<WatchedEvent, void> {
   const isAborted = (): boolean => signal?.aborted === true
   while (!isAborted()) {
     try {

@@ -1,7 +1,7 @@
 import { UnauthorizedError } from '@pinset/interface'
 import { describe, expect, it, vi } from 'vitest'
 
-import { createClient, follow } from '../src/index.ts'
+import { createClient, watchCluster } from '../src/index.ts'
 import { toFailure, withServer } from './client-fixture.ts'
 
 const CID = 'bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4'
@@ -10,7 +10,7 @@ function unpinned(revision: number): string {
   return `data: {"kind":"unpin","revision":${revision},"cid":"${CID}","name":""}\n\n`
 }
 
-describe('follow()', () => {
+describe('watchCluster()', () => {
   it('continues after the last change, begins anew if the peer has forgotten it, and throws when the peer refuses', async () => {
     const responses: readonly (readonly [number, string])[] = [
       [200, `data: {"kind":"begin","revision":5}\n\n${unpinned(6)}`],
@@ -28,7 +28,7 @@ describe('follow()', () => {
           response.writeHead(status, status === 200 ? {} : { 'x-pinset-error': text }).end(text)
         },
         async (url) => {
-          const events = follow(() => createClient({ url }))
+          const events = watchCluster(() => createClient({ url }))
           const seen: unknown[] = []
           const reading = async (): Promise<void> => {
             for (;;) {
@@ -58,7 +58,7 @@ describe('follow()', () => {
 
   it('ends when the signal is aborted, also between two attempts', async () => {
     const stop = new AbortController()
-    const events = follow(() => createClient({ url: 'http://127.0.0.1:1' }), stop)
+    const events = watchCluster(() => createClient({ url: 'http://127.0.0.1:1' }), stop)
     expect((await events.next()).value).toMatchObject({ kind: 'lost' })
     const next = events.next()
     stop.abort()

@@ -21,15 +21,15 @@ export function inFolder({ pin, path }: Content, { name }: { readonly name: stri
 }
 
 /** A URL that opens only this file or folder. */
-export function linkTo(content: Content): string {
+export function urlOf(content: Content): string {
   const url = signed(content)
   return content.path === '' ? `${url}?filename=${encodeURIComponent(content.name)}` : url
 }
 
 /** A URL for a web page. Its relative links may lead anywhere in the pin, so the signature is for the whole pin. */
-export function pageLinkTo(content: Content): string {
+export function pageUrlOf(content: Content): string {
   const { pin, path } = content
-  if (path === '') return linkTo(content)
+  if (path === '') return urlOf(content)
   return `${signed({ pin, path: '', name: pin.name })}${encodePath(path)}`
 }
 
@@ -37,7 +37,7 @@ export function pageLinkTo(content: Content): string {
  * A URL at which a folder is the root of its own origin, so that absolute paths such as `/assets/app.js` work. Only
  * `localhost` has such origins. Undefined: the page has another address, or needs a token.
  */
-export function siteLinkTo(content: Content): string | undefined {
+export function siteUrlOf(content: Content): string | undefined {
   if (session.token.value !== null && !session.isTokenOptional.value) return undefined
 
   const url = new URL(`${client.url}/ipfs/${content.pin.cid.toString()}`)
@@ -49,7 +49,7 @@ export function siteLinkTo(content: Content): string | undefined {
 export type Archive = 'tar' | 'car'
 
 /** A URL that the browser saves. */
-export function downloadLinkTo({ pin, path, name }: Content, format?: Archive): string {
+export function downloadUrlOf({ pin, path, name }: Content, format?: Archive): string {
   const query = format === undefined ? 'download=true' : `format=${format}`
   const filename = encodeURIComponent(format === undefined ? name : `${name}.${format}`)
   return `${signed({ pin, path, name })}?${query}&filename=${filename}`

@@ -1,4 +1,4 @@
-import { allocate } from './memory/buffers.ts'
+import { allocate } from './buffers.ts'
 
 /**
  * Reads given numbers of bytes from a stream. Each byte is copied once.

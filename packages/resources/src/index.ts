@@ -1,0 +1,11 @@
+/**
+ * Shares the thread and the memory of a process.
+ *
+ * @module `@pinset/resources`
+ */
+export { allocate, freeAfterUse, joinSmall, LARGE_BYTES, release, share } from './buffers.ts'
+export { FrameReader } from './frame-reader.ts'
+export { tuneIpfsNodeHeap, tunePeerHeap } from './heap.ts'
+export { isSliceOver, pause, takeTurn } from './pacer.ts'
+export { waitBriefly } from './wait-briefly.ts'
+export { Worker } from './worker.ts'
