@@ -1,59 +1,35 @@
-/** Creates the parts of a peer, connects them, and starts them in order. Only this module knows all implementations. */
+/** Starts a peer in three steps: its core, the parts that keep content, and the `Cluster` that the API calls. */
 import {
   Allocator,
   AwayCopies,
   createCluster,
   decideUndecidedPins,
+  MemberReports,
+  type PublicContent,
+  releaseOldVersions,
   watchLastSeen,
   watchMembers,
-  watchSiblings,
-  IpfsConnections,
-  IpfsWatch,
-  MemberReports,
-  PinTracker,
-  PrivateContent,
-  PublicContent,
-  PublicRoots,
-  releaseOldVersions,
 } from '@pinset/cluster'
-import { type Config, OFF } from '@pinset/config'
-import { type Admit, createPinsetMachine, PinsetConsensus } from '@pinset/consensus'
-import type { Cluster, IpfsRpc, LeaderTask, Logger, PeerId, PublicRouting } from '@pinset/interface'
-import { BuiltInConnector, KuboConnector } from '@pinset/ipfs-connector'
-import { isAllocatedTo, parseDuration } from '@pinset/model'
-import { isEmpty, type JoinInit, openDirectory, type OpenedDirectory, type Owned } from '@pinset/replica/internal'
+import type { Cluster, IpfsRpc, LeaderTask, PeerId, PublicRouting, Startable } from '@pinset/interface'
+import { KuboConnector } from '@pinset/ipfs-connector'
+import { parseDuration } from '@pinset/model'
+import type { Owned } from '@pinset/replica/internal'
 import { LevelEnvironment } from '@pinset/storage'
-import { createTransport, type Transport } from '@pinset/transport'
-import { join } from 'node:path'
 
-import { deleteWhenJoined, readInvitation } from './auth/invitation-text.ts'
 import { createInvitations } from './auth/invitations.ts'
 import { RemovalMarker } from './auth/removal-marker.ts'
 import { ClusterUsers, localToken } from './auth/users.ts'
-import { saveOutvoted, startBackups } from './backups/backups.ts'
-import { forgetBlocksAtRemovals } from './block-cache.ts'
-import { type Bootstrap, joinByList } from './bootstrap/bootstrap.ts'
-import { ownListedAddress } from './bootstrap/peer-list.ts'
+import { startBackups } from './backups/backups.ts'
+import { type Content, createContent } from './create-content.ts'
+import { type Core, type CoreStartOptions, createCore } from './create-core.ts'
 import { journalChanges } from './journal.ts'
 import { Counters } from './metrics/counters.ts'
 import { metricsText } from './metrics/metrics-text.ts'
+import type { PeerOptions } from './peer-options.ts'
 import { ClusterSecret } from './repo/cluster-secret.ts'
-import type { DataDirectory } from './repo/data-directory.ts'
 import { freeBytesOf, waitForWritableDisk } from './repo/disk-check.ts'
-import { readIpfsSecret } from './repo/ipfs-secret.ts'
-import { type Identity, readClusterKey, writeClusterKey } from './repo/keys.ts'
-import { recallPorts, rememberPorts } from './repo/ports-file.ts'
 import { startIpfsNode } from './start-ipfs.ts'
 import { VERSION } from './version.ts'
-
-export interface CreatePeerOptions {
-  readonly directory: DataDirectory
-  readonly config: Config
-  readonly identity: Identity
-  readonly logger: Logger
-  readonly bootstrap?: Bootstrap | undefined
-  readonly admit?: Admit | undefined
-}
 
 /** A peer whose parts run. The HTTP API is separate. */
 export interface Peer {
@@ -78,220 +54,163 @@ export interface Peer {
   readonly whileLeading: (leaderTask: LeaderTask) => void
 }
 
-const ASKS_TO_JOIN = 'This peer is not in a cluster yet. It asks the peers in its invitation'
-const WAITS_TO_BE_ADDED =
-  'This peer is not in a cluster yet. Run `pinset peers add ADDRESS` on a member; `pinset id` shows the address here. ' +
-  'If you have started this peer with --peers before, give this option at every start'
-
-/** The parts up to consensus. The transport is here once for each port that it implements. */
-interface Ground extends Record<'rpc' | 'dialer' | 'connections', Transport> {
-  readonly consensus: PinsetConsensus
-  readonly reports: MemberReports
-  readonly allocator: Allocator
-  readonly counters: Counters
-  readonly environment: LevelEnvironment
-  readonly logger: Logger
-}
-
-interface StartHooks {
-  readonly signal: AbortSignal | undefined
-  /** Called before the peer waits for a snapshot, with the addresses on which it listens. */
-  readonly onWaiting: (addresses: readonly string[]) => Promise<void>
-}
-
 /**
- * Opens the storage, listens, takes part in consensus, and follows the pinset. Waits for a leader only if the state is
- * lost.
+ * Opens the storage, listens, takes part in consensus, and keeps the pinned content. Waits for a leader only if the
+ * state is lost.
  *
  * @param owned - gets each started part. The caller stops them, also if a later part fails to start.
  */
-export async function createPeer(
-  options: CreatePeerOptions,
-  owned: Owned,
-  { signal, onWaiting }: StartHooks,
-): Promise<Peer> {
-  const { directory, config, identity, logger, admit } = options
-  const { peerId } = identity
+export async function createPeer(options: PeerOptions, owned: Owned, start: CoreStartOptions): Promise<Peer> {
+  const { directory, config, logger } = options
+  const { peerId } = options.identity
   const counters = new Counters()
   const ended = Promise.withResolvers<Awaited<Peer['ended']>>()
-  // The IPFS node starts at the same time as the other parts.
-  const ipfsNode = startIpfsNode(options, owned)
   const environment = new LevelEnvironment(directory.path, {
     onSync: (durationMs) => counters.diskSynced(durationMs),
     logger,
   })
-  const opened = await openDirectory({ environment, logger, machine: createPinsetMachine() }, owned)
-  const { storage, clock, steadyMs, random } = opened
-  const { transport, joining, start } = await openNetwork(options, opened, () => ended.resolve('founds'), owned)
-  const network = {
-    raftTransport: transport,
-    rpc: transport,
-    dialer: transport,
-    signer: transport.signer,
-    connections: transport,
-  }
-  const consensus = new PinsetConsensus(
-    {
-      ...network,
-      storage,
-      clock,
-      steadyMs,
-      logger,
-      admit,
-      allocate: (pin) => allocator.allocate(pin),
-      saveOutvoted: (...call): Promise<void> => saveOutvoted({ consensus, logger }, directory.backups, ...call),
-    },
-    {
-      peerId,
-      name: config.name,
-      site: config.tags['site'] ?? '',
-      electionTimeoutMs: parseDuration(config.cluster.electionTimeout),
-      heartbeatMs: parseDuration(config.cluster.heartbeat),
-      random,
-      join: joining,
-      limits: config.log,
-    },
+
+  // The IPFS node is another process, so it can start at the same time as the core.
+  const startingIpfs = startIpfsNode(options, owned)
+  const core: Core = await createCore(
+    { environment, allocate: (pin) => allocator.allocate(pin), onFound: () => ended.resolve('founds') },
+    options,
+    owned,
   )
-  const reports = new MemberReports({ ...network, consensus, clock })
+  const { transport, consensus, rpc, storage, clock } = core
+
+  // A leader allocates pins from its first moment, and the start already causes events.
+  const reports = new MemberReports({ consensus, rpc, clock })
   const repinAfterMs = parseDuration(config.cluster.repinAfter)
-  const allocator = new Allocator({ ...network, consensus, reports, clock, logger }, { repinAfterMs })
+  const allocator = new Allocator({ consensus, rpc, reports, clock, logger }, { repinAfterMs })
   consensus.events.on('database:abandon', () => ended.resolve('damaged'))
   consensus.events.on('state:damage', () => ended.resolve('state-damaged'))
   counters.watch(consensus)
   const endJournal = journalChanges(consensus, peerId, logger)
-  await start(consensus)
-  owned.push(() => consensus.stop())
-  if (!consensus.hasState()) await onWaiting(transport.listenAddresses())
-  await consensus.start({ signal })
-  await consensus.leadAlone()
+  await core.start(start)
 
-  const ground = { ...network, environment, logger, consensus, reports, allocator, counters }
-  const { tracker, ...parts } = await startAboveConsensus(options, ground, await ipfsNode, owned)
-  owned.push(async () => endJournal())
-  const report = (): void => ended.resolve('is-writable')
-  const waiting = waitForWritableDisk([storage, tracker], [directory.consensus, directory.path], { report, logger })
-  owned.push(() => waiting.stop())
-  const whileLeading: Peer['whileLeading'] = (leaderTask) => consensus.whileLeading(leaderTask)
-  return { ...parts, peerId, counters, addresses: transport.listenAddresses(), ended: ended.promise, whileLeading }
-}
-
-/**
- * Creates the transport, and finds out how this peer joins its cluster.
- *
- * @param onFound - called when this peer may create the cluster.
- */
-async function openNetwork(
-  { directory, config, identity: { privateKey }, logger, bootstrap }: CreatePeerOptions,
-  { storage, addressBook }: OpenedDirectory,
-  onFound: () => void,
-  owned: Owned,
-): Promise<{ transport: Transport; joining: JoinInit | null; start: (consensus: PinsetConsensus) => Promise<void> }> {
-  const { listen: wanted, announce: given, mdns, uploadBytesPerSecond, electionTimeout } = config.cluster
-  const invitation = await readInvitation(directory)
-  const listen = await recallPorts(directory, wanted)
-  const listed = bootstrap !== undefined && invitation === null && isEmpty(storage) ? bootstrap : null
-  // The operator may have corrected the prepared secret since the last start.
-  if (listed !== null) await writeClusterKey(directory, listed.secret)
-  else if (isEmpty(storage)) logger.info(invitation === null ? WAITS_TO_BE_ADDED : ASKS_TO_JOIN)
-  const announce = given.length > 0 ? given : ownListedAddress(bootstrap?.peers ?? [], config.name)
-  const secrets = [await readClusterKey(directory)]
-  const limits = { tunnelBytesPerSecond: uploadBytesPerSecond ?? Infinity }
-  const electionTimeoutMs = parseDuration(electionTimeout)
-  const init = { privateKey, secrets, listen, announce, mdns, addressBook, limits, electionTimeoutMs, release: VERSION }
-  const transport = await createTransport({ logger }, init)
-  owned.push(() => transport.stop())
-  const joining = listed === null ? invitation : joinByList({ transport, storage, logger }, listed, onFound)
-  const start = async (consensus: PinsetConsensus): Promise<void> => {
-    if (invitation !== null) deleteWhenJoined(consensus, directory, logger)
-    await transport.start(consensus.admission)
-    // An announced address may have the port of a router.
-    if (announce.length === 0) await rememberPorts(directory, wanted, transport.listenAddresses())
-  }
-  return { transport, joining, start }
-}
-
-async function startAboveConsensus(
-  { directory, config, identity: { peerId }, bootstrap }: CreatePeerOptions,
-  ground: Ground,
-  { api, maxBytes, node }: Awaited<ReturnType<typeof startIpfsNode>>,
-  owned: Owned,
-): Promise<
-  Pick<Peer, 'cluster' | 'ipfs' | 'publicContent' | 'gateway' | 'pageToken'> & { readonly tracker: PinTracker }
-> {
-  const { consensus, dialer, environment, logger } = ground
-  const self = { peerId, name: config.name, tags: config.tags, version: VERSION, gateway: {} }
-  const { routing, dht, dns } = config.ipfs
-  let clusterId: string | null = null
-  // Each call about pins needs the id, and a status takes longer than the rest of the call.
-  const getClusterId = (): string | null => {
-    clusterId ??= consensus.status().clusterId
-    return clusterId
-  }
-  const init = { api, clusterId: getClusterId, maxBytes, dns }
-  const kubo = { directory: environment, logger, onDamage: (): void => void watch.check() }
-  const ipfs: BuiltInConnector | KuboConnector =
-    node === undefined
-      ? new KuboConnector({ ...init, ...kubo, authSecret: await readIpfsSecret(directory, config) })
-      : new BuiltInConnector({ ...init, routing, hasDht: dht.length > 0, node })
-  const access = ipfs instanceof BuiltInConnector ? ipfs.access : undefined
-  owned.push(() => ipfs.stop())
-  forgetBlocksAtRemovals(consensus, ipfs)
-  dialer.tunnels.setExit({ host: hostOf(api), addresses: async (abort) => (await ipfs.id(abort)).addresses })
-  const watch = new IpfsWatch({ ipfs, node, logger })
-  const ipfsConnections = new IpfsConnections({ ipfs, dialer, logger }, self)
-  const shared = { ...ground, tunnels: dialer.tunnels, ipfs, access, watch, ipfsConnections }
-  const { every, bytesPerSecond } = config.scrub
-  const tracker = new PinTracker(shared, {
-    directory: join(directory.path, 'tracker'),
-    concurrency: config.ipfs.concurrentPins,
-    isAllocatedHere: (pin) => isAllocatedTo(pin, peerId),
-    scrub: every === OFF ? null : { intervalMs: parseDuration(every), bytesPerSecond },
-  })
+  const ipfsNode = await startingIpfs
   const removal = new RemovalMarker({ consensus, directory, logger })
-  const users = new ClusterUsers(consensus, await localToken(directory), await consensus.unapplied(), removal)
-  const invitations = createInvitations(consensus, () => dialer.listenAddresses())
-  const secret = new ClusterSecret({ consensus, directory, logger }, bootstrap)
-  const everyMs = parseDuration(config.backups.every)
-  const backups = startBackups(ground, { directory: directory.backups, everyMs, keep: config.backups.keep })
-  owned.push(() => backups.stop())
-  const hasListedRoots = (): boolean => roots?.hasListed === true
-  const privateContent = new PrivateContent({ ...shared, tracker, hasListedRoots }, peerId)
-  const roots = access && new PublicRoots({ ...shared, access, privateContent, pace: tracker.pace })
-  const publicContent = new PublicContent({ ...shared, content: ipfs, roots, removal })
-  const awayCopies = new AwayCopies(shared)
-  const all = { ...shared, tracker, users, invitations, secret, backups, privateContent, publicContent, awayCopies }
-  const metrics: Cluster['metrics'] = (options) =>
-    metricsText({ ...all, follows: cluster.clusterStatus().follows }, { ...self, directory: directory.path }, options)
-  const cluster = createCluster({ ...all, metrics, freeLogBytes: () => freeBytesOf(directory.consensus) }, self)
-  // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
-  const parts = [
-    await watchLastSeen(all),
-    awayCopies,
-    removal,
-    secret,
-    watch,
-    watchSiblings(all, peerId),
-    tracker,
-    privateContent,
-    publicContent,
+  const content = await createContent(
+    { transport, consensus, rpc, environment, ipfsNode, reports, removal },
+    options,
+    owned,
+  )
+  const { cluster, gateway, pageToken } = await startCluster(
+    { core, content, environment, reports, allocator, removal, counters },
+    options,
+    owned,
+  )
+  owned.push(async () => endJournal())
+
+  const diskCheck = waitForWritableDisk([storage, content.tracker], [directory.consensus, directory.path], {
+    report: () => ended.resolve('is-writable'),
+    logger,
+  })
+  owned.push(() => diskCheck.stop())
+
+  return {
+    peerId,
     cluster,
-    watchMembers(all, peerId),
-    ...(roots === undefined ? [] : [roots]),
-  ]
+    counters,
+    gateway,
+    pageToken,
+    ipfs: content.ipfs instanceof KuboConnector ? content.ipfs : undefined,
+    publicContent: content.publicContent,
+    addresses: transport.listenAddresses(),
+    ended: ended.promise,
+    whileLeading: (leaderTask) => consensus.whileLeading(leaderTask),
+  }
+}
+
+interface ClusterParts {
+  readonly core: Core
+  readonly content: Content
+  readonly environment: LevelEnvironment
+  readonly reports: MemberReports
+  readonly allocator: Allocator
+  readonly removal: RemovalMarker
+  readonly counters: Counters
+}
+
+/** Creates the `Cluster`, and starts all parts above the core. */
+async function startCluster(
+  { core, content, environment, reports, allocator, removal, counters }: ClusterParts,
+  { directory, config, identity: { peerId }, logger, bootstrap }: PeerOptions,
+  owned: Owned,
+): Promise<Pick<Peer, 'cluster' | 'gateway' | 'pageToken'>> {
+  const { transport, consensus, rpc } = core
+  const { ipfs, watch, ipfsConnections, siblings, tracker, privateContent, publicContent, roots } = content
+  const self = { peerId, name: config.name, tags: config.tags, version: VERSION, gateway: {} }
+
+  const users = new ClusterUsers(consensus, await localToken(directory), await consensus.unapplied(), removal)
+  const invitations = createInvitations(consensus, () => transport.listenAddresses())
+  const secret = new ClusterSecret({ consensus, directory, logger }, bootstrap)
+
+  const everyMs = parseDuration(config.backups.every)
+  const backups = startBackups(
+    { consensus, logger },
+    { directory: directory.backups, everyMs, keep: config.backups.keep },
+  )
+  owned.push(() => backups.stop())
+
+  const awayCopies = new AwayCopies({ consensus, reports, environment, logger })
+  const lastSeen = await watchLastSeen({ consensus, rpc, dialer: transport, environment, logger })
+  const members = watchMembers(
+    { consensus, reports, connections: transport, tunnels: transport.tunnels, watch, logger },
+    peerId,
+  )
+
+  const metrics: Cluster['metrics'] = (options) => {
+    const { follows } = cluster.clusterStatus()
+    return metricsText(
+      { consensus, connections: transport, tracker, allocator, watch, ipfsConnections, counters, backups, follows },
+      { ...self, directory: directory.path },
+      options,
+    )
+  }
+  const cluster = createCluster(
+    {
+      consensus,
+      rpc,
+      dialer: transport,
+      ipfs,
+      watch,
+      ipfsConnections,
+      tracker,
+      privateContent,
+      publicContent,
+      reports,
+      allocator,
+      awayCopies,
+      users,
+      invitations,
+      secret,
+      backups,
+      counters,
+      metrics,
+      freeLogBytes: () => freeBytesOf(directory.consensus),
+      logger,
+    },
+    self,
+  )
+
+  // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
+  await startInOrder([lastSeen, awayCopies, removal, secret], owned)
+  await startInOrder([watch, siblings, tracker, privateContent, publicContent, cluster, members], owned)
+  if (roots !== undefined) await startInOrder([roots], owned)
+
+  // The leader asks all peers, also itself. So this peer must respond first.
+  consensus.whileLeading(allocator.leaderTask)
+  consensus.whileLeading(releaseOldVersions({ consensus, rpc, logger }))
+  consensus.whileLeading(decideUndecidedPins({ consensus, cluster, privateContent, logger }))
+
+  return { cluster, gateway: self.gateway, pageToken: users.pageToken }
+}
+
+async function startInOrder(parts: readonly Startable[], owned: Owned): Promise<void> {
   for (const part of parts) {
     owned.push(() => part.stop())
     await part.start()
   }
-  // The leader asks all peers, also itself. So this peer must respond first.
-  consensus.whileLeading(ground.allocator.leaderTask)
-  consensus.whileLeading(releaseOldVersions(all))
-  consensus.whileLeading(decideUndecidedPins({ ...all, cluster }))
-  const { gateway } = self
-  const { pageToken } = users
-  return { cluster, ipfs: ipfs instanceof KuboConnector ? ipfs : undefined, publicContent, gateway, pageToken, tracker }
-}
-
-/** @param api - a URL, or a local socket. */
-function hostOf(api: string): string {
-  return URL.parse(api)?.hostname.replaceAll(/[[\]]/gu, '') || '127.0.0.1'
 }

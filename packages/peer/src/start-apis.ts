@@ -17,7 +17,8 @@ import type { Owned } from '@pinset/replica/internal'
 import { hostname, networkInterfaces } from 'node:os'
 import { resolve } from 'node:path'
 
-import type { CreatePeerOptions, Peer } from './create-peer.ts'
+import type { Peer } from './create-peer.ts'
+import type { PeerOptions } from './peer-options.ts'
 import { type ApiName, recallPort, rememberPort } from './repo/ports-file.ts'
 
 /** A missing URL means that the peer does not have this API. */
@@ -28,7 +29,7 @@ export interface ApiUrls {
   readonly gateway?: string
 }
 
-type ListenOptions = Pick<CreatePeerOptions, 'directory' | 'config' | 'logger'> & { readonly owned: Owned }
+type ListenOptions = Pick<PeerOptions, 'directory' | 'config' | 'logger'> & { readonly owned: Owned }
 type StartOptions = ListenOptions & { readonly peer: Peer }
 
 const CREATE = { api: createApi, ipfsProxy: createIpfsProxy, pinningService: createPinningService }

@@ -15,15 +15,25 @@ import type { DataDirectory } from './repo/data-directory.ts'
 /** macOS allows 103 bytes, Linux 107. */
 const MAX_SOCKET_PATH_BYTES = 103
 
-/** @returns the address of the node, even if the node cannot start. */
+export interface StartedIpfs {
+  /** A URL, or a local socket. */
+  readonly api: string
+  /** Undefined: only the disk limits the content. */
+  readonly maxBytes: number | undefined
+  /** Missing if the operator uses a Kubo. */
+  readonly node?: IpfsNodeProcess
+}
+
+/** Resolves even if the node cannot start, because a peer takes part in consensus without it. */
 export async function startIpfsNode(
   options: { readonly directory: DataDirectory; readonly config: Config; readonly logger: Logger },
   owned: Owned,
-): Promise<{ readonly api: string; readonly maxBytes: number | undefined; readonly node?: IpfsNodeProcess }> {
+): Promise<StartedIpfs> {
   const { directory, config, logger } = options
   const { api: ownNode, listen, routing, dht, announcePins, deleteRemovedAfter, storageMax } = config.ipfs
   const maxBytes = storageMax === undefined ? undefined : parseBytes(storageMax)
   if (ownNode !== undefined) return { api: ownNode, maxBytes }
+
   const api = chooseSocket(directory.ipfs, owned)
   const node = new IpfsNodeProcess(
     { logger },
@@ -43,6 +53,7 @@ export async function startIpfsNode(
       isPrivate: true,
     },
   )
+
   owned.push(() => node.stop())
   await node.start()
   return { api, maxBytes, node }

@@ -10,8 +10,9 @@ import { setTimeout as delay } from 'node:timers/promises'
 
 import { writeSignInFile } from './auth/sign-in-file.ts'
 import { type BootstrapOptions, parseBootstrap } from './bootstrap/bootstrap.ts'
-import { createPeer, type CreatePeerOptions, type Peer } from './create-peer.ts'
+import { createPeer, type Peer } from './create-peer.ts'
 import { describeFounder, initPeer } from './offline/init-peer.ts'
+import type { PeerOptions } from './peer-options.ts'
 import { checkIdentity, readConfig } from './repo/config.ts'
 import { dataDirectory, explainUnwritable, writeFileAtomic } from './repo/data-directory.ts'
 import { REOPEN_PAUSE_MS } from './repo/disk-check.ts'
@@ -207,7 +208,7 @@ async function restartParts(init: Parameters<typeof startParts>[0], signal: Abor
 
 /** The parts that run while the directory is locked. */
 async function startParts(
-  init: CreatePeerOptions & Pick<RunFile, 'environment'> & Pick<StartPeerOptions, 'onWaiting'>,
+  init: PeerOptions & Pick<RunFile, 'environment'> & Pick<StartPeerOptions, 'onWaiting'>,
   signal: AbortSignal | undefined,
 ): Promise<Parts> {
   const { directory, identity, logger, environment } = init

@@ -1,0 +1,122 @@
+/** Wires the parts that make the IPFS node keep the pinset, and that decide who may read its content. */
+import {
+  IpfsConnections,
+  IpfsWatch,
+  type MemberReports,
+  PinTracker,
+  PrivateContent,
+  PublicContent,
+  PublicRoots,
+  watchSiblings,
+} from '@pinset/cluster'
+import { OFF } from '@pinset/config'
+import type { PinsetConsensus } from '@pinset/consensus'
+import type { Rpc, Startable } from '@pinset/interface'
+import { BuiltInConnector, KuboConnector } from '@pinset/ipfs-connector'
+import { isAllocatedTo, parseDuration } from '@pinset/model'
+import type { Owned } from '@pinset/replica/internal'
+import type { LevelEnvironment } from '@pinset/storage'
+import type { Transport } from '@pinset/transport'
+import { join } from 'node:path'
+
+import type { RemovalMarker } from './auth/removal-marker.ts'
+import { forgetBlocksAtRemovals } from './block-cache.ts'
+import type { PeerOptions } from './peer-options.ts'
+import { readIpfsSecret } from './repo/ipfs-secret.ts'
+import type { StartedIpfs } from './start-ipfs.ts'
+
+interface ContentComponents {
+  readonly transport: Transport
+  readonly consensus: PinsetConsensus
+  readonly rpc: Rpc
+  readonly environment: LevelEnvironment
+  readonly ipfsNode: StartedIpfs
+  readonly reports: MemberReports
+  readonly removal: RemovalMarker
+}
+
+export interface Content {
+  readonly ipfs: BuiltInConnector | KuboConnector
+  readonly watch: IpfsWatch
+  readonly ipfsConnections: IpfsConnections
+  /** Tells the IPFS node how to reach the IPFS nodes of the other members. */
+  readonly siblings: Startable
+  readonly tracker: PinTracker
+  readonly privateContent: PrivateContent
+  readonly publicContent: PublicContent
+  /** Undefined with Kubo, which gives every block to everybody. */
+  readonly roots: PublicRoots | undefined
+}
+
+/** The caller starts and stops the parts. Only the connector to the IPFS node is added to `owned`. */
+export async function createContent(
+  components: ContentComponents,
+  options: PeerOptions,
+  owned: Owned,
+): Promise<Content> {
+  const { transport, consensus, rpc, ipfsNode, reports, removal } = components
+  const { directory, config, logger } = options
+  const { peerId } = options.identity
+  const { tunnels } = transport
+
+  const ipfs = await connectToIpfs(components, options, () => void watch.check())
+  owned.push(() => ipfs.stop())
+  const watch: IpfsWatch = new IpfsWatch({ ipfs, node: ipfsNode.node, logger })
+  forgetBlocksAtRemovals(consensus, ipfs)
+
+  // The IPFS nodes of the members reach each other through tunnels of the transport.
+  tunnels.setExit({ host: hostOf(ipfsNode.api), addresses: async (abort) => (await ipfs.id(abort)).addresses })
+  const ipfsConnections = new IpfsConnections({ ipfs, dialer: transport, logger }, { peerId, name: config.name })
+  const siblings = watchSiblings(
+    { consensus, reports, connections: transport, tunnels, ipfs, watch, ipfsConnections, logger },
+    peerId,
+  )
+
+  const { every, bytesPerSecond } = config.scrub
+  const tracker = new PinTracker(
+    { consensus, rpc, ipfs, watch, ipfsConnections, logger },
+    {
+      directory: join(directory.path, 'tracker'),
+      concurrency: config.ipfs.concurrentPins,
+      isAllocatedHere: (pin) => isAllocatedTo(pin, peerId),
+      scrub: every === OFF ? null : { intervalMs: parseDuration(every), bytesPerSecond },
+    },
+  )
+
+  // Only the built-in node can keep blocks from outsiders.
+  const access = ipfs instanceof BuiltInConnector ? ipfs.access : undefined
+  const hasListedRoots = (): boolean => roots?.hasListed === true
+  const privateContent = new PrivateContent({ consensus, rpc, access, watch, tracker, hasListedRoots, logger }, peerId)
+  const roots = access && new PublicRoots({ consensus, access, watch, privateContent, pace: tracker.pace, logger })
+  const publicContent = new PublicContent({ consensus, rpc, access, watch, content: ipfs, roots, removal })
+
+  return { ipfs, watch, ipfsConnections, siblings, tracker, privateContent, publicContent, roots }
+}
+
+/** @param onDamage - called when Kubo has returned a damaged block. */
+async function connectToIpfs(
+  { consensus, environment, ipfsNode }: ContentComponents,
+  { directory, config, logger }: PeerOptions,
+  onDamage: () => void,
+): Promise<BuiltInConnector | KuboConnector> {
+  const { api, maxBytes, node } = ipfsNode
+  const { routing, dht, dns } = config.ipfs
+
+  // Each call about pins needs the id, and a status takes longer than the rest of the call.
+  let knownId: string | null = null
+  const clusterId = (): string | null => {
+    knownId ??= consensus.status().clusterId
+    return knownId
+  }
+
+  if (node !== undefined)
+    return new BuiltInConnector({ api, clusterId, maxBytes, dns, routing, hasDht: dht.length > 0, node })
+
+  const authSecret = await readIpfsSecret(directory, config)
+  return new KuboConnector({ api, clusterId, maxBytes, dns, authSecret, directory: environment, logger, onDamage })
+}
+
+/** @param api - a URL, or a local socket. */
+function hostOf(api: string): string {
+  return URL.parse(api)?.hostname.replaceAll(/[[\]]/gu, '') || '127.0.0.1'
+}

@@ -1,0 +1,120 @@
+/** Wires the core of a peer: the transport, consensus on top of it, and the RPC client. */
+import { type Allocate, createPinsetMachine, PinsetConsensus } from '@pinset/consensus'
+import type { Rpc } from '@pinset/interface'
+import { parseDuration } from '@pinset/model'
+import { type Clock, openDirectory, type OpenedDirectory, type Owned } from '@pinset/replica/internal'
+import type { LevelEnvironment } from '@pinset/storage'
+import { createTransport, type Transport } from '@pinset/transport'
+
+import { saveOutvoted } from './backups/backups.ts'
+import { planJoining } from './joining.ts'
+import type { PeerOptions } from './peer-options.ts'
+import { recallPorts, rememberPorts } from './repo/ports-file.ts'
+import { VERSION } from './version.ts'
+
+interface CoreComponents {
+  /** Has the databases. */
+  readonly environment: LevelEnvironment
+  /** Chooses the peers for a pin, on the leader. */
+  readonly allocate: Allocate
+  /** Called when this peer may create the cluster. */
+  readonly onFound: () => void
+}
+
+export interface Core {
+  /** Carries the messages of Raft, snapshots and RPCs between the members. */
+  readonly transport: Transport
+  /** Applies LogPin, LogUnpin, AddPeer and RmPeer. */
+  readonly consensus: PinsetConsensus
+  /** Calls other members, and handles their calls. A follower also forwards its writes with it. */
+  readonly rpc: Rpc
+  readonly storage: OpenedDirectory['storage']
+  readonly clock: Clock
+  /** Listens, and takes part in the cluster. Waits for a leader only if the state is lost. */
+  start(options: CoreStartOptions): Promise<void>
+}
+
+export interface CoreStartOptions {
+  readonly signal: AbortSignal | undefined
+  /** Called before the peer waits for a snapshot, with the addresses on which it listens. */
+  readonly onWaiting: (addresses: readonly string[]) => Promise<void>
+}
+
+/**
+ * Opens the databases and connects the parts. Nothing runs before `start`, so the caller can first listen to events.
+ *
+ * @param owned - gets each part that has to be stopped.
+ */
+export async function createCore(
+  { environment, allocate, onFound }: CoreComponents,
+  options: PeerOptions,
+  owned: Owned,
+): Promise<Core> {
+  const { directory, config, identity, logger, admit } = options
+  const electionTimeoutMs = parseDuration(config.cluster.electionTimeout)
+
+  const opened = await openDirectory({ environment, logger, machine: createPinsetMachine() }, owned)
+  const { storage, addressBook, clock, steadyMs, random } = opened
+  const joining = await planJoining(storage, options)
+
+  const transport = await createTransport(
+    { logger },
+    {
+      privateKey: identity.privateKey,
+      secrets: [joining.secret],
+      listen: await recallPorts(directory, config.cluster.listen),
+      announce: joining.announce,
+      mdns: config.cluster.mdns,
+      addressBook,
+      limits: { tunnelBytesPerSecond: config.cluster.uploadBytesPerSecond ?? Infinity },
+      electionTimeoutMs,
+      release: VERSION,
+    },
+  )
+  owned.push(() => transport.stop())
+
+  // RPCs share the connections of Raft, so the transport is also the RPC client.
+  const rpc: Rpc = transport
+
+  const consensus: PinsetConsensus = new PinsetConsensus(
+    {
+      raftTransport: transport,
+      dialer: transport,
+      signer: transport.signer,
+      rpc,
+      storage,
+      clock,
+      steadyMs,
+      logger,
+      admit,
+      allocate,
+      saveOutvoted: (snapshot, abort) => saveOutvoted({ consensus, logger }, directory.backups, snapshot, abort),
+    },
+    {
+      peerId: identity.peerId,
+      name: config.name,
+      site: config.tags['site'] ?? '',
+      electionTimeoutMs,
+      heartbeatMs: parseDuration(config.cluster.heartbeat),
+      random,
+      join: joining.findMembers(transport, onFound),
+      limits: config.log,
+    },
+  )
+  joining.cleanUpWhenJoined(consensus)
+
+  async function start({ signal, onWaiting }: CoreStartOptions): Promise<void> {
+    // Consensus knows the members, so it decides who may connect.
+    await transport.start(consensus.admission)
+    // An announced address may have the port of a router.
+    if (joining.announce.length === 0)
+      await rememberPorts(directory, config.cluster.listen, transport.listenAddresses())
+
+    owned.push(() => consensus.stop())
+    if (!consensus.hasState()) await onWaiting(transport.listenAddresses())
+    await consensus.start({ signal })
+    await consensus.leadAlone()
+  }
+
+  return { transport, consensus, rpc, storage, clock, start }
+}

@@ -1,0 +1,17 @@
+import type { Config } from '@pinset/config'
+import type { Admit } from '@pinset/consensus'
+import type { Logger } from '@pinset/interface'
+
+import type { Bootstrap } from './bootstrap/bootstrap.ts'
+import type { DataDirectory } from './repo/data-directory.ts'
+import type { Identity } from './repo/keys.ts'
+
+/** What is known about a peer before it starts. */
+export interface PeerOptions {
+  readonly directory: DataDirectory
+  readonly config: Config
+  readonly identity: Identity
+  readonly logger: Logger
+  readonly bootstrap?: Bootstrap | undefined
+  readonly admit?: Admit | undefined
+}
