@@ -7,11 +7,13 @@ import type { Entry, EntryKind, RaftMembership } from './types.ts'
 export function handlePropose(core: Core, data: Uint8Array, context: number): void {
   const leader = leaderOrDrop(core, context, 'change')
   if (leader === null) return
+
   const current = core.log.memberships.current
   if (current === null || !isVoter(current.membership, core.id)) {
     drop(core, context, 'busy', 'this node leads until its removal is committed')
     return
   }
+
   appendOwn(core, leader, 'operations', data, context, null)
 }
 
@@ -26,6 +28,9 @@ export function appendOwn(
 ): boolean {
   const entry: Entry = { term: core.term, index: core.log.lastIndex + 1, kind, data }
   const bytes = entryBytes(entry)
+
+  // The first entry of a term has no request, and is never dropped. An entry above the limit is accepted when nothing
+  // else waits, because it could never pass otherwise.
   if (context !== null) {
     if (leader.uncommittedBytes > 0 && leader.uncommittedBytes + bytes > core.settings.maxUncommittedBytes) {
       drop(core, context, 'busy', `${leader.uncommittedBytes} bytes wait for their commit`)
@@ -33,6 +38,7 @@ export function appendOwn(
     }
     core.outbox.accepted({ context, id: { term: entry.term, index: entry.index } })
   }
+
   core.log.append(entry, membership)
   core.persistence.append(entry)
   leader.uncommitted.push(bytes)

@@ -36,6 +36,7 @@ export function canApply(core: Core): boolean {
 export function loadForApply(core: Core): void {
   const { apply, log, settings } = core
   if (apply.loadRequest !== 0 || !mayHandOut(core) || canApply(core)) return
+
   const from = apply.handedOutIndex + 1
   const to = Math.min(applicableTo(core), log.cachedFrom - 1)
   apply.loadRequest = requestLoad(core, { from, to, node: null }, settings.maxApplyingBytes - apply.outstandingBytes)
@@ -44,6 +45,7 @@ export function loadForApply(core: Core): void {
 /** The next entries for the state machine. */
 export function handOut(core: Core): readonly Entry[] {
   if (!canApply(core)) return []
+
   const { apply, log, settings } = core
   const from = apply.handedOutIndex + 1
   const count = applicableTo(core) - apply.handedOutIndex
@@ -52,6 +54,7 @@ export function handOut(core: Core): readonly Entry[] {
     apply.staged.length > 0 ? firstEntries(apply.staged, 0, count, freeBytes) : log.slice(from, count, freeBytes)
   invariant(entries[0]?.index === from, () => `entry ${from} must be applied next, not ${entries[0]?.index}`)
   apply.staged = apply.staged.slice(entries.length)
+
   let bytes = 0
   for (const entry of entries) bytes += entryBytes(entry)
   const lastIndex = from + entries.length - 1
@@ -64,6 +67,8 @@ export function handOut(core: Core): readonly Entry[] {
 /** The state machine has applied up to `index`. */
 export function handleApplied(core: Core, index: Index): void {
   const { apply, receipt } = core
+
+  // The state machine has switched to a snapshot. The entries that it got before do not matter any more.
   if (receipt?.kind === 'restoring' && index === receipt.snapshot.index) {
     core.receipt = null
     core.isStateLost = false
@@ -74,11 +79,13 @@ export function handleApplied(core: Core, index: Index): void {
     apply.staged = []
     return
   }
+
   invariant(
     index <= apply.handedOutIndex,
     () => `the state machine can apply only what it got: up to ${apply.handedOutIndex}, not ${index}`,
   )
   if (index <= apply.appliedIndex) return
+
   apply.appliedIndex = index
   while ((apply.outstanding[0]?.lastIndex ?? Infinity) <= index) {
     apply.outstandingBytes -= (apply.outstanding.shift() as { readonly bytes: number }).bytes

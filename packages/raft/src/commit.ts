@@ -20,11 +20,14 @@ export function advanceCommit(core: Core, leader: LeaderState): void {
   )
   if (index <= core.commitIndex || index < leader.firstOwnIndex) return
   invariant(core.log.termAt(index) === core.term, 'only entries of the current term may be committed by counting')
+
   const isFirst = core.commitIndex < leader.firstOwnIndex
   commitTo(core, index)
   releaseUncommitted(core, leader)
   leader.dirty = true
   if (isFirst) unparkReads(core, leader)
+
+  // A leader that removes itself must lead until here, because nobody else replicates that entry.
   const current = core.log.memberships.current
   if (current !== null && current.index <= index && !isVoter(current.membership, core.id)) stepDown(core, leader)
 }
@@ -32,6 +35,7 @@ export function advanceCommit(core: Core, leader: LeaderState): void {
 /** Commit everything up to `index`. The commit index never goes back. */
 export function commitTo(core: Core, index: Index): void {
   if (index <= core.commitIndex) return
+
   invariant(
     index <= core.log.lastIndex,
     () => `the commit index ${index} must be in the log, which ends at ${core.log.lastIndex}`,
@@ -58,10 +62,12 @@ function releaseUncommitted({ log, commitIndex }: Core, leader: LeaderState): vo
 function stepDown(core: Core, leader: LeaderState): void {
   confirmReads(core, leader)
   replicate(core, leader)
+
   const { lastId } = core.log
   const successor = votersOf(core).find((id) => leader.progress.get(id)?.matchIndex === lastId.index)
   if (successor !== undefined) {
     core.outbox.send({ kind: 'timeoutNow', from: core.id, to: successor, term: core.term, last: lastId })
   }
+
   becomeFollower(core, core.term, null)
 }

@@ -44,7 +44,7 @@ export interface Raft {
   /**
    * Take an input. Do not change the input afterwards.
    *
-   * @throws {InvariantViolation} the node must stop.
+   * @throws {InvariantViolation} when the state contradicts itself. The node must stop.
    */
   step(input: Input): void
   /** Whether `takeReady` would return anything. */
@@ -57,14 +57,16 @@ export interface Raft {
   /**
    * Check all invariants. This is slow; each step makes only the cheap checks.
    *
-   * @throws {InvariantViolation}
+   * @throws {InvariantViolation} when one of them does not hold.
    */
   checkInvariants(): void
 }
 
 /**
- * @throws {RangeError} settings contradict each other.
- * @throws {InvariantViolation} the data from disk contradicts itself.
+ * Creates a node from what its disk has. It starts as a follower without a leader.
+ *
+ * @throws {RangeError} when the settings contradict each other.
+ * @throws {InvariantViolation} when the data from disk contradicts itself.
  */
 export function createRaft(init: RaftInit, boot: RaftBoot): Raft {
   return new RaftNode(createCore(init, boot))
@@ -80,6 +82,7 @@ function createCore(init: RaftInit, boot: RaftBoot): Core {
     memberships: boot.memberships,
     decodeMembership: settings.decodeMembership,
   })
+
   invariant(lastIndex >= base.index, () => `the base ${base.index} must not be above the end of the log, ${lastIndex}`)
   const isStateLost = appliedIndex === 0 && base.index > 0
   invariant(
@@ -90,6 +93,7 @@ function createCore(init: RaftInit, boot: RaftBoot): Core {
     hardState.term >= log.lastId.term,
     () => `the term ${hardState.term} must not be below the term of the last entry, ${log.lastId.term}`,
   )
+
   return {
     id: settings.id,
     settings,
@@ -100,6 +104,7 @@ function createCore(init: RaftInit, boot: RaftBoot): Core {
     term: hardState.term,
     vote: hardState.vote,
     role: { role: 'follower', leader: null, elapsedTicks: 0, timeoutTicks: drawTimeout({ settings }) },
+    // The commit index on disk is only a hint. But what was applied or compacted was certainly committed.
     commitIndex: Math.max(appliedIndex, base.index, Math.min(boot.commitIndex, lastIndex)),
     apply: {
       appliedIndex,
@@ -155,12 +160,11 @@ class RaftNode implements Raft {
     this.#enter()
     const core = this.#core
     settle(core)
+
     const apply = handOut(core)
-    const soft = softChanged(core) ? { role: core.role.role, term: core.term, leader: leaderOf(core) } : null
-    if (soft !== null) core.emittedSoft = soft
-    const { current, items } = core.log.memberships
-    const membership = current !== null && membershipChanged(core) ? { ...current, before: items.slice(0, -1) } : null
-    core.emittedMembership = current
+    const soft = takeSoftState(core)
+    const membership = takeMembership(core)
+
     const ready: Ready = {
       ...core.outbox.take(),
       persist: core.persistence.take(core.commitIndex),
@@ -169,6 +173,8 @@ class RaftNode implements Raft {
       membership,
     }
     invariant(ready.restore === null || apply.length === 0, 'nothing may be applied together with a restore')
+
+    // Evict last, because the messages and the entries above come from the cache.
     core.log.evict(core.persistence.durableIndex, core.settings.maxCachedBytes)
     this.#busy = false
     return ready
@@ -206,6 +212,22 @@ function settle(core: Core): void {
   loadForApply(core)
 }
 
+/** The role, the term and the leader. Null: the host knows them. */
+function takeSoftState(core: Core): Ready['soft'] {
+  if (!softChanged(core)) return null
+
+  core.emittedSoft = { role: core.role.role, term: core.term, leader: leaderOf(core) }
+  return core.emittedSoft
+}
+
+/** The membership in use, with those before it. Null: the host knows it. */
+function takeMembership(core: Core): Ready['membership'] {
+  const { current, items } = core.log.memberships
+  const membership = current !== null && membershipChanged(core) ? { ...current, before: items.slice(0, -1) } : null
+  core.emittedMembership = current
+  return membership
+}
+
 function softChanged(core: Core): boolean {
   const { emittedSoft, role, term } = core
   return emittedSoft.role !== role.role || emittedSoft.term !== term || emittedSoft.leader !== leaderOf(core)
@@ -215,6 +237,7 @@ function membershipChanged(core: Core): boolean {
   const { emittedMembership: told, log } = core
   const { current } = log.memberships
   if (told === null || current === null) return told !== current
+
   // A different membership may have the same index. And a snapshot may bring the same membership again.
   return told.index !== current.index || (told !== current && !isSame(told.data, current.data))
 }
@@ -226,6 +249,7 @@ function isSame(one: Uint8Array, other: Uint8Array): boolean {
 function dispatch(core: Core, input: Input): void {
   // A halted node only serves queries.
   if (core.role.role === 'halted' && !('context' in input)) return
+
   switch (input.kind) {
     case 'tick':
       tick(core, input.passive === true)
@@ -266,6 +290,7 @@ function dispatch(core: Core, input: Input): void {
       return
     case 'entriesLoaded':
       handleEntriesLoaded(core, input.request, input.entries)
+      // A received snapshot may have waited for the end of this read.
       install(core)
       return
     case 'snapshotOpened':
@@ -289,6 +314,8 @@ function dispatch(core: Core, input: Input): void {
 function handlePersisted(core: Core, seq: number): void {
   core.persistence.acknowledge(seq)
   core.writeWait.advanced()
+
+  // Three things wait for the disk: a candidate's own vote, a leader's own part of a quorum, and a new snapshot.
   countSelfVote(core)
   if (core.role.role === 'leader') advanceCommit(core, core.role)
   restore(core)
@@ -297,10 +324,12 @@ function handlePersisted(core: Core, seq: number): void {
 function tick(core: Core, isPassive: boolean): void {
   core.now += 1
   tickHealth(core)
+
   if (core.handover !== null) {
     core.handover.ticksLeft -= 1
     if (core.handover.ticksLeft <= 0) endHandover(core, leaderOf(core))
   }
+
   if (core.role.role === 'leader') tickLeader(core, core.role)
   else tickElection(core, isPassive)
 }
@@ -309,9 +338,13 @@ function tickLeader(core: Core, leader: LeaderState): void {
   checkQuorum(core, leader)
   if (core.role !== leader) return
   tickTransfer(core, leader)
+
   leader.heartbeatElapsedTicks += 1
   if (leader.heartbeatElapsedTicks < core.settings.heartbeatTicks) return
+
   leader.heartbeatElapsedTicks = 0
+
+  // Messages get lost, so each heartbeat also repeats the request to take over.
   if (leader.transfer !== null) leader.transfer.told = false
   broadcastHeartbeat(core, leader)
   if (core.isStateLost) passLeadershipOn(core, leader)

@@ -49,6 +49,7 @@ function mayCampaign(core: Core): boolean {
   const { current, previous } = core.log.memberships
   if (current === null || isInstalling(core) || core.term >= MAX_TERM) return false
   if (!hasWorkingState(core) && !isStalled(core, core.electionWait)) return false
+
   if (isVoter(current.membership, core.id)) return true
   return current.index > core.commitIndex && previous !== null && isVoter(previous.membership, core.id)
 }
@@ -57,22 +58,32 @@ function mayCampaign(core: Core): boolean {
 export function preCampaign(core: Core): void {
   const { role } = core
   if (role.role === 'leader' || !mayCampaign(core)) return
+
   const votes = new Map<NodeId, boolean>([[core.id, true]])
   core.role = { role: 'pre-candidate', elapsedTicks: 0, timeoutTicks: drawTimeout(core), votes }
+
   const last = core.log.lastId
   for (const to of votersOf(core)) {
     if (to !== core.id) {
       core.outbox.send({ kind: 'preVote', from: core.id, to, term: core.term + 1, last, transfer: false })
     }
   }
+
+  // A sole voter has won already.
   countVotes(core)
 }
 
-/** Start the next term and ask for votes. */
+/**
+ * Start the next term and ask for votes. The requests wait until the own vote is on disk. Otherwise, after a crash,
+ * this node could vote for another candidate in the same term.
+ *
+ * @param transfer - the leader has asked for this election, so voters respond although they still hear the leader.
+ */
 function campaign(core: Core, transfer: boolean): void {
   setHardState(core, core.term + 1, core.id)
   const selfVoteSeq = core.persistence.lastSeq
   core.role = { role: 'candidate', elapsedTicks: 0, timeoutTicks: drawTimeout(core), votes: new Map(), selfVoteSeq }
+
   const last = core.log.lastId
   for (const to of votersOf(core)) {
     if (to === core.id) continue
@@ -84,10 +95,12 @@ function campaign(core: Core, transfer: boolean): void {
 export function countSelfVote(core: Core): void {
   const { role } = core
   if (role.role !== 'candidate' || role.votes.has(core.id) || core.persistence.durableSeq < role.selfVoteSeq) return
+
   role.votes.set(core.id, true)
   countVotes(core)
 }
 
+/** Decides on a vote or a pre-vote. A vote has the current term here, because `messages.ts` has entered it. */
 export function handleVoteRequest(core: Core, message: RequestVote): void {
   const granted = isGrantable(core, message)
   if (message.kind === 'preVote') {
@@ -101,6 +114,7 @@ export function handleVoteRequest(core: Core, message: RequestVote): void {
     if (granted) yieldTurn(core, message.from)
     return
   }
+
   // A repeated request changes nothing, because a leader may already be elected.
   if (granted && core.vote !== message.from) grantVote(core, message.from)
   respondToVote(core, message.from, granted)
@@ -112,6 +126,7 @@ export function refuseOldVoteRequest(core: Core, message: RequestVote): void {
   else core.outbox.send({ kind: 'preVoteResponse', from: core.id, to: message.from, term: core.term, granted: false })
 }
 
+/** Counts the first response of each voter. A late response to an earlier campaign counts for nothing. */
 export function handleVoteResponse(core: Core, message: RequestVoteResponse): void {
   const { role } = core
   const respondsToMe =
@@ -119,6 +134,7 @@ export function handleVoteResponse(core: Core, message: RequestVoteResponse): vo
       ? role.role === 'candidate' && message.term === core.term
       : role.role === 'pre-candidate' && message.term === (message.granted ? core.term + 1 : core.term)
   if (!respondsToMe || (role.role !== 'candidate' && role.role !== 'pre-candidate')) return
+
   if (!role.votes.has(message.from)) role.votes.set(message.from, message.granted)
   countVotes(core)
 }
@@ -174,6 +190,7 @@ function isBackingOff({ electionWait, termsWithoutLeader }: Core, timeoutTicks: 
 export function handleClosed(core: Core, node: NodeId): void {
   const { role } = core
   if (role.role !== 'follower' || role.leader !== node) return
+
   role.leader = null
   core.lostLeader = { id: node, term: core.term, tick: core.now }
 }
@@ -187,8 +204,10 @@ export function handleClosed(core: Core, node: NodeId): void {
 function hasEarlyTurn(core: Core): boolean {
   const { lostLeader, settings } = core
   if (lostLeader?.term !== core.term || leaderOf(core) !== null) return false
+
   const waitedTicks = core.now - lostLeader.tick - 1
   if (waitedTicks >= 2 * settings.electionTicks || waitedTicks % settings.heartbeatTicks !== 0) return false
+
   const voters = votersOf(core).filter((id) => id !== lostLeader.id)
   return voters[(waitedTicks / settings.heartbeatTicks) % voters.length] === core.id
 }
@@ -201,6 +220,7 @@ function hasEarlyTurn(core: Core): boolean {
 function yieldTurn(core: Core, to: NodeId): void {
   const { role } = core
   if (role.role !== 'pre-candidate' || core.lostLeader?.term !== core.term || to > core.id) return
+
   core.role = { role: 'follower', leader: null, elapsedTicks: role.elapsedTicks, timeoutTicks: role.timeoutTicks }
 }
 
@@ -215,13 +235,19 @@ export function checkQuorum(core: Core, leader: LeaderState): void {
   }
 }
 
-/** Learners vote too: a node may not know yet that it is a voter (P25). */
+/**
+ * A node has one vote in a term, and only for a log that is at least as new as its own. A committed entry is on a
+ * majority, so every winner has it (paper §5.4.1).
+ *
+ * Learners vote too: a node may not know yet that it is a voter (P25).
+ */
 function isGrantable(core: Core, message: RequestVote): boolean {
   const isFuture = message.kind === 'preVote' && message.term > core.term
   const isFree = core.vote === message.from || (core.vote === null && leaderOf(core) === null)
   return (isFuture || isFree) && core.log.isUpToDate(message.last)
 }
 
+/** The response waits for the disk, so that a crash cannot make this node forget a vote that was counted. */
 function respondToVote(core: Core, to: NodeId, granted: boolean): void {
   core.outbox.sendAfter(core.persistence.lastSeq, {
     kind: 'requestVoteResponse',
@@ -235,6 +261,7 @@ function respondToVote(core: Core, to: NodeId, granted: boolean): void {
 function countVotes(core: Core): void {
   const { role } = core
   if (role.role !== 'candidate' && role.role !== 'pre-candidate') return
+
   switch (tallyVotes(votersOf(core), role.votes)) {
     case 'won':
       if (role.role === 'pre-candidate') campaign(core, false)
@@ -250,6 +277,7 @@ function countVotes(core: Core): void {
 /** The leader appends an empty entry. When it is committed, all earlier entries are committed too. */
 function becomeLeader(core: Core): void {
   invariant(core.role.role === 'candidate' && core.vote === core.id, 'only a candidate can become the leader')
+
   const leader: LeaderState = {
     role: 'leader',
     firstOwnIndex: core.log.lastIndex + 1,
@@ -264,6 +292,7 @@ function becomeLeader(core: Core): void {
   }
   core.role = leader
   endHandover(core, core.id)
+
   syncProgress(core, leader)
   appendOwn(core, leader, 'noop', new Uint8Array(), null, null)
   advanceCommit(core, leader)

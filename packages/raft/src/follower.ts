@@ -18,6 +18,7 @@ import type {
   RaftMembership,
 } from './types.ts'
 
+/** Makes this log equal to the leader's log up to the last entry of the message (paper §5.3). */
 export function handleAppendEntries(core: Core, message: AppendEntries): void {
   // Otherwise the responses would pile up behind a hanging write.
   if (isStalled(core, core.writeWait)) return
@@ -25,16 +26,19 @@ export function handleAppendEntries(core: Core, message: AppendEntries): void {
   const { log } = core
   const memberships = decodeMemberships(core, message.entries)
   if (memberships === null) return
+
   const { prev, entries } = message
   const lastNew = prev.index + entries.length
   checkCommitted(core, prev, entries)
+
+  // Two logs with the same entry are equal up to that entry. So one comparison covers all earlier entries.
   if (prev.index >= core.commitIndex && !log.matches(prev)) {
     reject(core, message.from, message.readRound, prev.index, hintFor(core, prev))
     return
   }
-  // Skip the entries that the log already has. The first different entry and all after it are new.
-  let skip = Math.max(0, Math.min(entries.length, core.commitIndex - prev.index))
-  while (skip < entries.length && log.matches(entries[skip] as Entry)) skip += 1
+
+  // An old or repeated message must not shorten the log. So only a different entry causes a truncation.
+  const skip = countKnown(core, message)
   if (skip < entries.length) {
     const from = prev.index + skip + 1
     if (from <= log.lastIndex) {
@@ -44,21 +48,31 @@ export function handleAppendEntries(core: Core, message: AppendEntries): void {
     }
     appendAll(core, entries, skip, memberships)
   }
+
   // Later entries in this log may differ from the leader's (P3).
   commitTo(core, Math.min(message.commitIndex, lastNew))
   accept(core, message.from, message.readRound, Math.max(lastNew, core.commitIndex))
 }
 
+/** How many entries at the beginning of the message this log has. Committed entries may be compacted, and count too. */
+function countKnown({ log, commitIndex }: Core, { prev, entries }: AppendEntries): number {
+  let count = Math.max(0, Math.min(entries.length, commitIndex - prev.index))
+  while (count < entries.length && log.matches(entries[count] as Entry)) count += 1
+  return count
+}
+
+/** The response promises nothing about the log, so it does not wait for the disk. */
 export function handleHeartbeat(core: Core, message: Heartbeat): void {
   const { commitIndex, from, readRound } = message
   const { lastIndex } = core.log
+
   // A heartbeat contains only indexes that this node has confirmed. So this node has lost entries, perhaps because an
-  // old copy of its disk was
-  // restored (P18).
+  // old copy of its disk was restored (P18).
   if (commitIndex > lastIndex) {
     halt(core, `the leader knows that this node had entries up to ${commitIndex}, and its log ends at ${lastIndex}`)
     return
   }
+
   commitTo(core, commitIndex)
 
   const response = { kind: 'heartbeatResponse', from: core.id, to: from, term: core.term, readRound } as const

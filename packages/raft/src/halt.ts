@@ -18,10 +18,13 @@ export function halt(core: Core, reason: string): void {
     if (role.transfer !== null) core.outbox.transferred({ context: role.transfer.context, leader: null })
   }
   endHandover(core, null)
+
   core.role = { role: 'halted', reason }
   core.outbox.discard()
   core.persistence.discard()
   core.receipt = null
+
+  // This comes after `discard`, which would drop the last message too.
   for (const context of reads) drop(core, context, 'halted', 'this node has halted before a quorum confirmed the read')
   if (lastMessage !== null) core.outbox.send(lastMessage)
 }

@@ -32,6 +32,7 @@ export function handleEntriesLoaded(core: Core, request: number, entries: readon
   const load = core.loads.get(request)
   if (load === undefined) return
   core.loads.delete(request)
+
   const usable = isPartOfLog(core, load, entries) ? entries : []
   if (load.node === null) {
     if (core.apply.loadRequest !== request) return
@@ -39,10 +40,12 @@ export function handleEntriesLoaded(core: Core, request: number, entries: readon
     core.apply.staged = usable
     return
   }
+
   const { role } = core
   if (role.role !== 'leader') return
   const progress = role.progress.get(load.node)
   if (progress === undefined || progress.loadRequest !== request) return
+
   progress.loadRequest = 0
   progress.staged = usable
   // If the entries are not usable, the next heartbeat asks for them again.

@@ -21,10 +21,12 @@ import { makesSense } from './validation.ts'
 
 export function handleMessage(core: Core, message: Message): void {
   if (!makesSense(message, core.id)) return
+
   if (message.term < core.term) {
     respondToEarlierTerm(core, message)
     return
   }
+
   if (message.term > core.term && !enterTerm(core, message)) return
   dispatch(core, message)
 }
@@ -35,9 +37,11 @@ export function handleMessage(core: Core, message: Message): void {
  */
 function enterTerm(core: Core, message: Message): boolean {
   if (isResponseOfRemoved(core, message)) return false
+
   switch (message.kind) {
     case 'preVote':
     case 'requestVote':
+      // A node that was cut off or removed must not depose a leader that works (thesis §4.2.3).
       if (!message.transfer && holdsToLeader(core)) return false
       if (message.kind === 'requestVote') becomeFollower(core, message.term, null)
       return true
@@ -67,6 +71,7 @@ function enterTerm(core: Core, message: Message): boolean {
  */
 function isResponseOfRemoved(core: Core, { kind, from }: Message): boolean {
   if (core.role.role !== 'leader' || (kind !== 'appendEntriesResponse' && kind !== 'heartbeatResponse')) return false
+
   const { current } = core.log.memberships
   if (current === null) return false
   return !nodesOf(current.membership).includes(from)
@@ -133,6 +138,7 @@ function acceptLeader(core: Core, leader: NodeId): boolean {
   if (role.role === 'leader' || (role.role === 'follower' && role.leader !== null && role.leader !== leader)) {
     return false
   }
+
   becomeFollower(core, core.term, leader)
   return true
 }

@@ -76,12 +76,15 @@ export class Persistence {
   append(entry: Entry): void {
     const open = this.#opened()
     open.entries.push(entry)
-    ;(this.#promised.at(-1) as Promised).lastIndex = entry.index
+    const promised = this.#promised.at(-1) as Promised
+    promised.lastIndex = entry.index
   }
 
   truncate(from: Index): void {
     const open = this.#opened()
     const onDiskBefore = this.#promised.at(-2)?.lastIndex ?? this.#durableIndex
+
+    // Entries of the open operation are simply left out. Only older entries need a deletion on disk.
     while (open.entries.length > 0 && (open.entries.at(-1) as Entry).index >= from) open.entries.pop()
     if (from <= onDiskBefore) open.truncateFrom = Math.min(open.truncateFrom ?? from, from)
     this.#clip(from - 1)
@@ -107,15 +110,18 @@ export class Persistence {
     this.#completeOpen()
     const ops = this.#complete
     this.#complete = []
+
     const last = ops.pop()
     if (last !== undefined) ops.push({ ...last, commitIndex })
     this.#handedOutSeq = this.#lastSeq
     return ops
   }
 
+  /** All operations up to `seq` are on disk. */
   acknowledge(seq: number): void {
     invariant(seq <= this.#handedOutSeq, () => `only operations up to ${this.#handedOutSeq} can be on disk, not ${seq}`)
     invariant(seq >= this.#durableSeq, () => `writes must end in order: ${seq} after ${this.#durableSeq}`)
+
     this.#durableSeq = seq
     this.#pendingTerms = this.#pendingTerms.filter((term) => term.seq > seq)
     while (this.#promised.length > 0 && (this.#promised[0] as Promised).seq <= seq) {

@@ -19,7 +19,9 @@ type Flow =
 
 export class Progress {
   readonly id: NodeId
+  /** The node has this log up to here, on disk. It never falls within a term. */
   matchIndex: Index = 0
+  /** The next entry to send. It is a guess, which a rejection corrects. */
   nextIndex: Index
   flow: Flow = { kind: 'probe', paused: false }
   readonly inflights: Inflights

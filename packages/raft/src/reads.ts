@@ -14,6 +14,8 @@ export function handleReadIndex(core: Core, context: number): void {
     drop(core, context, 'busy', `${core.settings.maxPendingReads} reads are waiting`)
     return
   }
+
+  // A new leader may not know all commits of its predecessor before it has committed an entry itself.
   if (core.commitIndex < leader.firstOwnIndex) leader.reads.park(context)
   else addRead(core, leader, context)
 }
@@ -26,6 +28,7 @@ export function unparkReads(core: Core, leader: LeaderState): void {
 /** Release the reads that a majority of the voters has confirmed. Learners do not count (P15). */
 export function confirmReads(core: Core, leader: LeaderState): void {
   if (leader.reads.pending === 0) return
+
   const round = quorumIndex(votersOf(core), (id) =>
     id === core.id ? leader.reads.round : (leader.progress.get(id)?.ackedRound ?? 0),
   )
@@ -33,11 +36,13 @@ export function confirmReads(core: Core, leader: LeaderState): void {
 }
 
 function addRead(core: Core, leader: LeaderState, context: number): void {
+  // Nobody can replace a sole voter, so it needs no confirmation.
   const voters = votersOf(core)
   if (voters.length === 1 && voters[0] === core.id) {
     core.outbox.read({ context, index: core.commitIndex })
     return
   }
+
   leader.reads.add(context, core.commitIndex)
   leader.dirty = true
 }

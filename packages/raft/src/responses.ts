@@ -10,17 +10,21 @@ export function handleAppendResponse(core: Core, message: AppendEntriesResponse)
   if (role.role !== 'leader') return
   const progress = role.progress.get(message.from)
   if (progress === undefined) return
+
+  // A node cannot have more of this log than the leader. Counting it could commit entries that do not exist.
   const { outcome } = message
   if (outcome.kind === 'accepted' && outcome.matchIndex > core.log.lastIndex) return
+
   hear(core, role, progress, message.readRound)
   if (outcome.kind === 'accepted') {
     accepted(core, role, progress, outcome.matchIndex)
   } else {
     // The terms of both logs show which entries cannot be the same. So there is at most one more attempt for each term.
-    const candidate =
-      outcome.hint.term > 0 ? core.log.lastAtMost(outcome.hint.index, outcome.hint.term).index : outcome.hint.index
+    const { hint } = outcome
+    const candidate = hint.term > 0 ? core.log.lastAtMost(hint.index, hint.term).index : hint.index
     if (progress.reject(outcome.rejectedIndex, candidate)) role.dirty = true
   }
+
   conclude(core, role)
 }
 
@@ -30,8 +34,10 @@ export function handleHeartbeatResponse(core: Core, message: HeartbeatResponse):
   if (role.role !== 'leader') return
   const progress = role.progress.get(message.from)
   if (progress === undefined) return
+
   hear(core, role, progress, message.readRound)
   progress.wantedIndex = message.wantedIndex
+
   const { flow } = progress
   if (flow.kind === 'probe') {
     flow.paused = false
@@ -40,6 +46,7 @@ export function handleHeartbeatResponse(core: Core, message: HeartbeatResponse):
     flow.nudge = true
     role.dirty = true
   }
+
   conclude(core, role)
 }
 
@@ -47,6 +54,7 @@ export function handleHeartbeatResponse(core: Core, message: HeartbeatResponse):
 export function handleUnreachable(core: Core, node: NodeId): void {
   const { role } = core
   if (role.role !== 'leader') return
+
   const progress = role.progress.get(node)
   if (progress?.flow.kind === 'replicate') {
     progress.becomeProbe()
@@ -56,9 +64,11 @@ export function handleUnreachable(core: Core, node: NodeId): void {
 
 function accepted(core: Core, leader: LeaderState, progress: Progress, matchIndex: number): void {
   const isNews = progress.accept(matchIndex)
+
   const { flow } = progress
   switch (flow.kind) {
     case 'probe':
+      // The common entry is found. A lower index would come from an old response.
       if (matchIndex === progress.matchIndex) progress.becomeReplicate()
       break
     case 'replicate':
@@ -72,10 +82,12 @@ function accepted(core: Core, leader: LeaderState, progress: Progress, matchInde
         progress.becomeReplicate()
       }
   }
+
   leader.dirty = true
   if (isNews && matchIndex > core.commitIndex) advanceCommit(core, leader)
 }
 
+/** Any response in this term shows that the node still accepts this leader, even a rejection. */
 function hear(core: Core, leader: LeaderState, progress: Progress, readRound: number): void {
   progress.heardTick = core.now
   if (readRound > progress.ackedRound && readRound <= leader.reads.round) progress.ackedRound = readRound

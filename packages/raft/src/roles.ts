@@ -3,6 +3,7 @@ import { invariant } from './invariant.ts'
 import { drop, type Core, type LeaderState } from './state.ts'
 import type { NodeId, Term } from './types.ts'
 
+/** Between one and two election timeouts. Different timeouts make split votes rare (paper §5.2). */
 export function drawTimeout({ settings }: Pick<Core, 'settings'>): number {
   const { electionTicks, random } = settings
   const drawn = Math.floor(random() * electionTicks)
@@ -16,6 +17,7 @@ export function setHardState(core: Core, term: Term, vote: NodeId | null): void 
     () => `a node has one vote in a term: ${core.vote}, not ${vote}`,
   )
   if (term === core.term && vote === core.vote) return
+
   if (term > core.term) {
     // The new leader may replace entries before they are written. So do not confirm them to the old leader.
     core.outbox.discardAcknowledgements()
@@ -23,6 +25,7 @@ export function setHardState(core: Core, term: Term, vote: NodeId | null): void 
     core.electionWait.advanced()
     core.termsWithoutLeader += 1
   }
+
   core.term = term
   core.vote = vote
   core.persistence.hardState({ term, vote })
@@ -33,13 +36,17 @@ export function becomeFollower(core: Core, term: Term, leader: NodeId | null): v
   const { role } = core
   invariant(role.role !== 'halted', 'a halted node must not follow a leader')
   if (term > core.term) setHardState(core, term, null)
+
   if (role.role === 'follower') {
     role.leader = leader
+
+    // A higher term alone does not restart the timer. Otherwise a node that cannot win could delay all the others.
     if (leader !== null) role.elapsedTicks = 0
   } else {
     core.role = { role: 'follower', leader, elapsedTicks: 0, timeoutTicks: drawTimeout(core) }
     if (role.role === 'leader') endLeadership(core, role)
   }
+
   if (leader !== null) endHandover(core, leader)
 }
 
@@ -49,6 +56,7 @@ export function grantVote(core: Core, to: NodeId): void {
   core.role = { role: 'follower', leader: null, elapsedTicks: 0, timeoutTicks: drawTimeout(core) }
 }
 
+/** Tells the host who leads after its transfer. Null: no leader is known. */
 export function endHandover(core: Core, leader: NodeId | null): void {
   if (core.handover === null) return
   core.outbox.transferred({ context: core.handover.context, leader })

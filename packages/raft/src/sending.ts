@@ -11,6 +11,7 @@ import type { AppendEntries, Entry, Index } from './types.ts'
 export function replicate(core: Core, leader: LeaderState): void {
   leader.dirty = false
   if (leader.reads.unsent) broadcastHeartbeat(core, leader)
+
   const shared = new SharedSlices(core)
   for (const progress of leader.progress.values()) replicateTo(core, leader, progress, shared)
   forgetRemoved(core, leader)
@@ -20,6 +21,7 @@ export function replicate(core: Core, leader: LeaderState): void {
 export function forgetRemoved(core: Core, leader: LeaderState): void {
   const { current } = core.log.memberships
   if (current === null || current.index > core.commitIndex) return
+
   const members = new Set(nodesOf(current.membership))
   for (const id of leader.progress.keys()) {
     if (!members.has(id)) leader.progress.delete(id)
@@ -47,20 +49,28 @@ function replicateTo(core: Core, leader: LeaderState, progress: Progress, shared
   for (;;) {
     const { flow } = progress
     if (flow.kind === 'snapshot' || (flow.kind === 'probe' && flow.paused)) return
+
+    // The log does not have what this node needs next.
     const startsFromSnapshot = progress.nextIndex === 1 && core.settings.startFromSnapshot
     if (startsFromSnapshot || progress.nextIndex <= core.log.base.index || isSnapshotDue(core, progress)) {
       askForSnapshot(core, progress)
       return
     }
+
+    // The next index is only a guess, and all further messages would be rejected with it. So send only one.
     if (flow.kind === 'probe') {
       core.outbox.send(nextAppend(core, leader, progress, entriesFor(core, progress, shared)))
       return
     }
+
+    // Send without waiting for responses, until the window is full.
     const entries = progress.inflights.full ? NO_ENTRIES : entriesFor(core, progress, shared)
     if (entries.length > 0) {
       core.outbox.send(nextAppend(core, leader, progress, entries))
       continue
     }
+
+    // An empty message shows whether earlier messages were lost, or reports a newer commit.
     if (flow.nudge) core.outbox.send(nextAppend(core, leader, progress, NO_ENTRIES))
     else if (progress.wantsCommit(core.commitIndex)) core.outbox.notify(nextAppend(core, leader, progress, NO_ENTRIES))
     return
@@ -74,6 +84,7 @@ function nextAppend(core: Core, leader: LeaderState, progress: Progress, entries
   const { id: to, nextIndex } = progress
   const { id: from, term, commitIndex } = core
   const prev = core.log.idAt(nextIndex - 1)
+
   let bytes = 0
   for (const entry of entries) bytes += entryBytes(entry)
   progress.sent(entries.length, bytes, commitIndex)
@@ -85,14 +96,19 @@ function entriesFor(core: Core, progress: Progress, shared: SharedSlices): reado
   const { log, settings } = core
   const from = progress.nextIndex
   if (from > log.lastIndex) return NO_ENTRIES
+
+  // Usually the node is nearly up to date, and needs entries that are still in memory.
   if (from >= log.cachedFrom) {
     progress.staged = NO_ENTRIES
     return shared.from(from)
   }
+
+  // A node that is far behind has its own buffer, so it does not push the newest entries out of the cache.
   const first = progress.staged[0]?.index ?? Infinity
   if (from >= first && from < first + progress.staged.length) {
     return firstEntries(progress.staged, from - first, settings.maxEntriesPerMessage, settings.maxBytesPerMessage)
   }
+
   progress.staged = NO_ENTRIES
   if (progress.loadRequest === 0) {
     const to = Math.min(log.cachedFrom - 1, log.lastIndex)
@@ -114,8 +130,8 @@ function maySendSnapshot(core: Core, progress: Progress): boolean {
   if (core.isStateLost || (progress.wantedIndex ?? 0) > core.apply.appliedIndex) return false
 
   // Do not send a whole state to a node that does not respond.
-  const responses = progress.heardTick >= 0 && isHeard(core, progress)
-  return responses && core.now >= progress.snapshotRetryTick
+  const isResponding = progress.heardTick >= 0 && isHeard(core, progress)
+  return isResponding && core.now >= progress.snapshotRetryTick
 }
 
 function askForSnapshot(core: Core, progress: Progress): void {
@@ -123,6 +139,7 @@ function askForSnapshot(core: Core, progress: Progress): void {
     if (progress.flow.kind === 'replicate') progress.becomeProbe()
     return
   }
+
   progress.becomeSnapshot(0)
   core.outbox.snapshotNeeded({ to: progress.id })
 }

@@ -10,7 +10,11 @@ export const MAX_TERM = 2 ** 52
 
 export type Settings = Required<RaftInit>
 
-/** @throws {RangeError} a setting is out of range or contradicts another. */
+/**
+ * Adds the defaults.
+ *
+ * @throws {RangeError} when a setting is out of range, or contradicts another.
+ */
 export function resolveSettings(init: RaftInit): Settings {
   const settings: Settings = {
     electionTicks: 20,
@@ -26,6 +30,7 @@ export function resolveSettings(init: RaftInit): Settings {
     startFromSnapshot: false,
     ...init,
   }
+
   for (const [name, value] of Object.entries(settings)) {
     if (typeof value === 'number' && (!Number.isSafeInteger(value) || value < 1)) {
       throw new RangeError(`${name} must be a positive integer, is ${value}`)
@@ -42,6 +47,7 @@ export function resolveSettings(init: RaftInit): Settings {
       `maxInflightBytes (${settings.maxInflightBytes}) must be at least maxBytesPerMessage (${settings.maxBytesPerMessage})`,
     )
   }
+
   return settings
 }
 

@@ -29,6 +29,7 @@ export function handleSnapshotOpened(core: Core, to: NodeId, snapshot: SnapshotM
     snapshot.index <= core.apply.appliedIndex,
     () => `a snapshot must contain only applied entries: up to ${core.apply.appliedIndex}, not ${snapshot.index}`,
   )
+
   // The log of this leader or of the node may have been compacted past the snapshot meanwhile.
   const isTooOld = !core.log.matches(snapshot) || snapshot.index < (progress.wantedIndex ?? 0)
   if (isTooOld || core.isStateLost) {
@@ -36,6 +37,7 @@ export function handleSnapshotOpened(core: Core, to: NodeId, snapshot: SnapshotM
     role.dirty = true
     return
   }
+
   progress.becomeSnapshot(snapshot.index)
   core.outbox.send({ kind: 'installSnapshot', from: core.id, to, term: core.term, snapshot })
 }
@@ -46,6 +48,7 @@ export function handleSnapshotSent(core: Core, to: NodeId, received: boolean): v
   if (role.role !== 'leader') return
   const progress = role.progress.get(to)
   if (progress?.flow.kind !== 'snapshot') return
+
   const { electionTicks } = core.settings
   if (received && progress.flow.index > 0) {
     // The node uses the snapshot soon. Its next response shows whether it does.
@@ -55,19 +58,24 @@ export function handleSnapshotSent(core: Core, to: NodeId, received: boolean): v
     progress.becomeProbe(progress.flow.index + 1, true)
     return
   }
+
+  // Each attempt sends the whole state, so the pause doubles with each failure.
   progress.snapshotFailures += 1
-  progress.snapshotRetryTick =
-    core.now + Math.min(2 ** (progress.snapshotFailures - 1), MAX_RETRY_ELECTION_TIMEOUTS) * electionTicks
+  const pauseTicks = Math.min(2 ** (progress.snapshotFailures - 1), MAX_RETRY_ELECTION_TIMEOUTS) * electionTicks
+  progress.snapshotRetryTick = core.now + pauseTicks
   progress.becomeProbe(progress.matchIndex + 1, true)
 }
 
 /** The state is on disk up to `index`. Remove these entries from the log, unless a node still needs them (P37). */
 export function handleCompact(core: Core, index: Index, forcedIndex: Index = 0): void {
   if (isInstalling(core)) return
+
+  // Only a leader knows what the others need. Up to `forcedIndex`, the host has no room to wait for them.
   const { log, role } = core
   const unneededIndex = role.role === 'leader' ? Math.max(neededAfter(core, role), forcedIndex) : Infinity
   const limit = Math.min(index, unneededIndex, core.apply.appliedIndex, lowestLoading(core) - 1)
   if (limit <= log.base.index) return
+
   const base = log.baseAt(limit)
   log.compact(base)
   core.persistence.compact(base)
@@ -78,6 +86,8 @@ export function handleInstallSnapshot(core: Core, message: InstallSnapshot): voi
   const { log } = core
   const { snapshot, from } = message
   if (snapshotMembership(core, snapshot) === undefined) return
+
+  // The leader has an old picture of this log. The response corrects it, so that entries follow.
   const isWanted = replacesLostState(core, snapshot)
   if (snapshot.index <= core.commitIndex) {
     invariant(
@@ -87,6 +97,7 @@ export function handleInstallSnapshot(core: Core, message: InstallSnapshot): voi
     accept(core, from, 0, core.commitIndex)
     if (!isWanted) return
   }
+
   if (isInstalling(core)) return
   if (log.matches(snapshot) && !isWanted) {
     // This log has all entries of the snapshot. They are committed, because a state contains only committed entries.
@@ -94,6 +105,7 @@ export function handleInstallSnapshot(core: Core, message: InstallSnapshot): voi
     accept(core, from, 0, core.commitIndex)
     return
   }
+
   core.receipt = { kind: 'receiving', from, snapshot }
   core.outbox.receive({ from, snapshot })
 }
@@ -114,24 +126,30 @@ export function handleSnapshotReceiveFailed(core: Core, snapshot: SnapshotMeta):
 export function install(core: Core): void {
   const { receipt, log } = core
   if (receipt?.kind !== 'received' || core.loads.size > 0) return
+
   const { snapshot, from } = receipt
   const membership = snapshotMembership(core, snapshot)
   if (core.role.role === 'leader' || core.role.role === 'halted' || membership === undefined) {
     core.receipt = null
     return
   }
+
+  // Entries have arrived during the transfer, and the snapshot would take the state back.
   if (snapshot.index <= core.commitIndex && !replacesLostState(core, snapshot)) {
     core.receipt = null
     accept(core, leaderOf(core) ?? from, 0, core.commitIndex)
     return
   }
+
   // A campaign with the old log has no meaning any more.
   if (core.role.role !== 'follower') becomeFollower(core, core.term, null)
-  // Otherwise, the entries after the snapshot belong to another log (P34).
+
+  // If this log differs at the snapshot's index, its later entries belong to another history (P34).
   const keepEntries = log.matches(snapshot)
   const agreedIndex = core.commitIndex
   if (!keepEntries) log.reset(snapshot, membership)
   else if (snapshot.index > log.base.index) log.compact(snapshotToBase(snapshot))
+
   commitTo(core, snapshot.index)
   const seq = core.persistence.installSnapshot(snapshot, keepEntries, agreedIndex)
   core.receipt = { kind: 'installing', snapshot, seq }

@@ -13,17 +13,15 @@ import type { NodeId, TimeoutNow } from './types.ts'
 export function handleTransfer(core: Core, to: NodeId | null, context: number): void {
   const leader = leaderOrDrop(core, context, 'change')
   if (leader === null) return
+
   const target = to ?? mostCaughtUpVoter(core, leader)?.id ?? null
   const membership = core.log.memberships.current?.membership
   if (target === null || target === core.id || membership === undefined || !isVoter(membership, target)) {
-    drop(
-      core,
-      context,
-      'refused',
-      target === null ? 'there is no other voter within reach' : `${target} is not another voter`,
-    )
+    const reason = target === null ? 'there is no other voter within reach' : `${target} is not another voter`
+    drop(core, context, 'refused', reason)
     return
   }
+
   leader.transfer = { to: target, context, ticksLeft: core.settings.electionTicks, told: false }
   leader.dirty = true
 }
@@ -32,8 +30,10 @@ export function handleTransfer(core: Core, to: NodeId | null, context: number): 
 export function advanceTransfer(core: Core, leader: LeaderState): void {
   const { transfer } = leader
   if (transfer === null || transfer.told) return
+
   const { lastId } = core.log
   if (leader.progress.get(transfer.to)?.matchIndex !== lastId.index) return
+
   transfer.told = true
   core.outbox.send({ kind: 'timeoutNow', from: core.id, to: transfer.to, term: core.term, last: lastId })
 }
@@ -55,6 +55,7 @@ export function abortTransfer(core: Core, leader: LeaderState): void {
 export function askSuccessor(core: Core, leader: LeaderState): TimeoutNow | null {
   const successor = mostCaughtUpVoter(core, leader)
   if (successor === null || !core.log.knows(successor.matchIndex)) return null
+
   const last = core.log.idAt(successor.matchIndex)
   return { kind: 'timeoutNow', from: core.id, to: successor.id, term: core.term, last }
 }

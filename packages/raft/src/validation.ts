@@ -5,6 +5,7 @@ import type { AppendEntries, EntryId, Index, Message, NodeId } from './types.ts'
 export function makesSense(message: Message, self: NodeId): boolean {
   if (message.to !== self || message.from === self || message.from === '') return false
   if (!isCount(message.term) || message.term < 1 || message.term > MAX_TERM) return false
+
   switch (message.kind) {
     case 'appendEntries':
       return isCount(message.commitIndex) && isCount(message.readRound) && isContiguous(message)
@@ -44,9 +45,11 @@ export function makesSense(message: Message, self: NodeId): boolean {
   }
 }
 
+/** Whether the entries follow `prev` without a gap, with terms that never fall and never exceed the sender's term. */
 function isContiguous(message: AppendEntries): boolean {
   const { prev, entries, term } = message
   if (!isEntryId(prev) || !isCount(prev.index + entries.length)) return false
+
   let previousTerm = prev.term
   for (let at = 0; at < entries.length; at += 1) {
     const entry = entries[at]
