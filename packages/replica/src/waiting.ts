@@ -46,6 +46,7 @@ export class Conditions {
     if (this.#waiters.size >= this.#maxWaiters) {
       throw new OverloadedError(`${this.#waiters.size} calls are already waiting on this peer; try again later`)
     }
+
     return await new Promise<boolean>((resolve, reject) => {
       const onAbort = (): void => waiter.end(toError(signal?.reason))
       const waiter: Waiter = {
@@ -66,6 +67,7 @@ export class Conditions {
   /** Something has changed. Call this at every tick, too: it ends the waits whose deadline has passed. */
   check(): void {
     if (this.#waiters.size === 0) return
+
     const nowMs = this.#clock.nowMs()
     for (const waiter of Array.from(this.#waiters)) {
       if (waiter.isMet()) waiter.end(true)
@@ -83,7 +85,7 @@ export class Conditions {
 /**
  * Resolves after `delayMs`.
  *
- * @throws the signal's reason
+ * @throws the reason of the signal when it is aborted.
  */
 export async function delay(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
   signal?.throwIfAborted()
@@ -116,6 +118,7 @@ export function repeat(
       await round(stopping.signal)
     }
   }
+
   const ended = run().catch((err: unknown) => {
     if (!stopping.signal.aborted) throw err
   })

@@ -33,6 +33,8 @@ export class CommitNotices {
       this.#send(notice)
       return
     }
+
+    // A newer notice says everything that an older one does, so it replaces it.
     this.#held.set(notice.to, notice)
     this.#cancel ??= this.#clock.setTimer(HOLD_MS, () => {
       this.#cancel = null
@@ -47,11 +49,12 @@ export class CommitNotices {
   beforeSending(message: Message): void {
     const held = this.#held.get(message.to)
     if (held === undefined) return
+
     this.#held.delete(message.to)
     if (!('commitIndex' in message) || message.commitIndex < held.commitIndex) this.#send(held)
   }
 
-  /** Forget all of them. */
+  /** Forgets the delayed messages. */
   close(): void {
     this.#cancel?.()
     this.#cancel = null
@@ -68,6 +71,7 @@ export class CommitNotices {
     const untilMs = this.#awaitedUntilMs.get(node)
     if (untilMs === undefined) return false
     if (untilMs > this.#clock.nowMs()) return true
+
     this.#awaitedUntilMs.delete(node)
     return false
   }

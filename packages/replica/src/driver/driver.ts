@@ -53,6 +53,7 @@ interface DriverComponents {
   readonly handler: DriverHandler
 }
 
+/** The only caller of the Raft core. Inputs of the same turn share their write to the log and their messages. */
 export class Driver {
   readonly #core: Raft
   readonly #log: RaftLogStore
@@ -72,6 +73,7 @@ export class Driver {
   #loadsInFlight = new Set<Promise<void>>()
   #haltCause: Error | null = null
   #stopped = false
+  /** A turn has thrown, so the state of the core may be wrong. After other halts, the core still gets its inputs. */
   #broken = false
 
   constructor(components: DriverComponents) {
@@ -117,6 +119,7 @@ export class Driver {
       respond(false)
       return
     }
+
     this.#respondToOffer = respond
     this.wake()
   }
@@ -134,7 +137,7 @@ export class Driver {
     this.#turnListeners.push(listener)
   }
 
-  /** Returns the log position of the new entry, which is not committed yet. */
+  /** Responds with the log position of the new entry, which is not committed yet. */
   propose(data: Uint8Array, asker: Asker<EntryId>): void {
     this.#ask(asker, (context) => ({ kind: 'propose', data, context }))
   }
@@ -156,6 +159,7 @@ export class Driver {
   /** Never take part in Raft again: a write has failed, or an invariant is broken. A second call has no effect. */
   halt(cause: Error): void {
     if (this.#haltCause !== null) return
+
     this.#haltCause = cause
     this.#persister.close()
     this.#notices.close()
@@ -163,6 +167,8 @@ export class Driver {
       err: cause,
       core: this.#describe(),
     })
+
+    // The core halts too, and a leader asks another voter to take over.
     this.input({ kind: 'persistFailed' })
     this.#contexts.dropAll({ reason: 'halted', leader: null, detail: cause.message })
     this.#endOffer(false)
@@ -179,6 +185,7 @@ export class Driver {
       this.#contexts.dropAll({ reason: 'halted', leader: null, detail: 'this peer has stopped' })
       this.#endOffer(false)
     }
+
     await this.#persister.settled()
     await Promise.all(this.#loadsInFlight)
   }
@@ -196,12 +203,16 @@ export class Driver {
     this.#scheduled = false
     if (this.#stopped || this.#broken) return
     invariant(!this.#inTurn, 'a turn of the driver does not begin inside another one')
+
     this.#inTurn = true
     try {
       for (const turnBegins of this.#turnListeners) turnBegins()
-      this.#drain()
+      this.#stepInputs()
       while (!this.#stopped && this.#core.hasReady()) this.#carryOut(this.#core.takeReady())
+
+      // One write, with one sync, has everything that this turn has produced.
       this.#persister.flush()
+      // The core has seen the offer of a snapshot by now. If it has not accepted it, it does not want it.
       this.#endOffer(false)
     } catch (err) {
       this.#broken = true
@@ -211,7 +222,7 @@ export class Driver {
     }
   }
 
-  #drain(): void {
+  #stepInputs(): void {
     for (const input of this.#inbox.take()) {
       if (input.kind === 'persisted') this.#persister.releaseUpTo(input.seq)
       this.#core.step(input)
@@ -220,33 +231,39 @@ export class Driver {
 
   /** The order matters: the role first, then messages, then writes, then responses. */
   #carryOut(ready: Ready): void {
-    if (ready.soft !== null) {
-      this.#handler.softStateChanged(ready.soft)
-      if (ready.soft.role === 'halted') {
-        this.halt(
-          new DataLossError(
-            `${this.#core.status().halted}. Was an old copy of the data directory of this peer put back?`,
-          ),
-        )
-      }
-    }
+    if (ready.soft !== null) this.#roleChanged(ready.soft)
     if (ready.membership !== null) this.#handler.membershipChanged(ready.membership)
+
+    // These messages promise nothing about this disk. So a leader and its followers write at the same time.
     for (const message of ready.send) {
       // The core says which messages may wait. Other messages without entries must not wait, because they find out
       // which entries the node has.
       if (message.kind === 'appendEntries' && ready.notices.includes(message)) this.#notices.add(message)
       else this.#send(message)
     }
+
+    // Votes and acknowledgements are promises. They leave only after the write on which they rest.
     if (ready.persist.some(({ installSnapshot }) => installSnapshot !== undefined)) this.#handler.switching()
     this.#persister.queue(ready.persist)
     for (const { seq, message } of ready.sendAfter) this.#persister.sendAfter(seq, message)
+
     if (ready.receive !== null) this.#endOffer(true)
     // Callers learn the positions of their entries before these entries are applied.
     this.#contexts.respond(ready)
     if (ready.apply.length > 0) this.#handler.apply(ready.apply)
     if (ready.restore !== null) this.#handler.restore(ready.restore)
+
     for (const load of ready.loads) this.#load(load)
     for (const { to } of ready.snapshotsNeeded) this.#handler.snapshotNeeded(to)
+  }
+
+  #roleChanged(soft: SoftState): void {
+    this.#handler.softStateChanged(soft)
+    if (soft.role !== 'halted') return
+
+    // The core halts by itself only when it lacks entries that it had confirmed.
+    const reason = this.#core.status().halted
+    this.halt(new DataLossError(`${reason}. Was an old copy of the data directory of this peer put back?`))
   }
 
   #endOffer(isAccepted: boolean): void {
@@ -256,6 +273,7 @@ export class Driver {
 
   #send(message: Message): void {
     if (this.#stopped) return
+
     this.#notices.beforeSending(message)
     if (message.kind === 'installSnapshot') {
       this.#handler.sendSnapshot(message)
@@ -269,6 +287,7 @@ export class Driver {
       (entries) => this.input({ kind: 'entriesLoaded', request: load.request, entries }),
       (err: unknown) => this.halt(toError(err)),
     )
+
     this.#loadsInFlight.add(reading)
     void reading.finally(() => this.#loadsInFlight.delete(reading))
   }

@@ -22,6 +22,7 @@ export class Inbox {
       this.#messages += 1
       this.#bytes += bytes
     }
+
     this.#inputs.push(input)
     return true
   }
@@ -66,8 +67,10 @@ export class Contexts {
   #next = 1
 
   add<Reply>(asker: Asker<Reply>): number {
-    this.#askers.set(this.#next, asker)
-    return this.#next++
+    const context = this.#next
+    this.#next += 1
+    this.#askers.set(context, asker)
+    return context
   }
 
   /** Pass on the responses of the core. */

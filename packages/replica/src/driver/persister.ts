@@ -35,8 +35,10 @@ export class Persister {
     return this.#inFlight === null
   }
 
+  /** Adds operations to the next write. `flush` begins it. */
   queue(ops: readonly PersistOp[]): void {
     if (this.#closed) return
+
     for (const op of ops) {
       invariant(op.seq > this.#lastQueuedSeq, () => `persist numbers rise: ${op.seq} after ${this.#lastQueuedSeq}`)
       this.#lastQueuedSeq = op.seq
@@ -44,8 +46,10 @@ export class Persister {
     }
   }
 
+  /** Sends the message once operation `seq` is on disk. */
   sendAfter(seq: number, message: Message): void {
     if (this.#closed) return
+
     if (seq <= this.#durableSeq) {
       this.#handler.release(message)
       return
@@ -56,6 +60,7 @@ export class Persister {
   /** Begin a write, unless one is under way. */
   flush(): void {
     if (this.#closed || this.#inFlight !== null || this.#queue.length === 0) return
+
     const ops = this.#queue
     this.#queue = []
     const last = ops.at(-1)?.seq ?? 0
@@ -66,6 +71,7 @@ export class Persister {
   releaseUpTo(seq: number): void {
     if (this.#closed) return
     this.#durableSeq = Math.max(this.#durableSeq, seq)
+
     let released = 0
     while (released < this.#waiting.length) {
       const next = this.#waiting[released]
@@ -94,11 +100,13 @@ export class Persister {
     } catch (err) {
       this.#inFlight = null
       if (!this.#closed) {
+        // After a failed sync, nobody knows what the disk has. A second attempt could report a false success.
         this.close()
         this.#handler.failed(toError(err))
       }
       return
     }
+
     this.#inFlight = null
     if (!this.#closed) this.#handler.persisted(last)
   }

@@ -101,8 +101,10 @@ export class ClusterMembers implements Admission {
   updateConnections(): void {
     const { driver, peerId, peerset } = this.#runtime
     if (driver.haltCause !== null) return
+
     const { secrets } = peerset
     if (secrets.length > 0) this.#dialer.setSecrets(secrets)
+
     const members = peerset.relation === 'removed' ? [] : peerset.known
     const known = new Map(members.map((each) => [each.peerId, each]))
     known.delete(peerId)
@@ -124,6 +126,7 @@ export class ClusterMembers implements Admission {
       const hasLeader = this.#hasLeader()
       if (hasLeader && peerset.forgetIntroduced(this.#runtime.leader)) this.updateConnections()
       if (hasLeader) this.#setLeftBehind(false)
+
       if (hasLeader || this.identity().clusterId === null) {
         left = PATIENCE
       } else if (left === 0) {
@@ -145,8 +148,10 @@ export class ClusterMembers implements Admission {
   async #ask(signal: AbortSignal): Promise<void> {
     const others = new Map(this.#runtime.peerset.known.map((member) => [member.peerId, nameOf(member)]))
     others.delete(this.#runtime.peerId)
+
     const epochs = await Promise.all([...others.keys()].map((peer) => this.#askOne(peer, signal)))
     this.#setLeftBehind(epochs.some((epoch) => epoch !== null && epoch > this.identity().epoch))
+
     this.#silentRounds = epochs.some((epoch) => epoch !== null) || others.size === 0 ? 0 : this.#silentRounds + 1
     if (this.#silentRounds === MAX_SILENT_ROUNDS && this.#runtime.peerset.relation !== 'removed') {
       this.#runtime.logger.warn(
@@ -160,6 +165,7 @@ export class ClusterMembers implements Admission {
   #setLeftBehind(isLeftBehind: boolean): void {
     const { peerset } = this.#runtime
     if (peerset.isLeftBehind === isLeftBehind) return
+
     peerset.isLeftBehind = isLeftBehind
     this.#onNews(peerset.newest.index)
   }
@@ -171,6 +177,7 @@ export class ClusterMembers implements Admission {
       const response = await this.#rpc.call(peer, CONSENSUS_METHODS.membership, null, { signal })
       const { clusterId, epoch } = this.identity()
       if (signal.aborted || response.clusterId !== clusterId || response.index === 0) return 0
+
       const isNews = response.epoch === epoch && peerset.learn(response)
       if (isNews) this.#onNews(response.index)
       return response.epoch

@@ -67,6 +67,7 @@ export class MemberClocks {
     const { clock, peerId, peerset } = this.#runtime
     const sinceMs = clock.nowMs()
     const peers = peerset.members.filter(({ suffrage }) => suffrage === 'voter')
+
     const times: number[] = []
     for (const voter of peers) {
       const originMs = this.#origins.get(voter.peerId)
@@ -74,6 +75,7 @@ export class MemberClocks {
       else if (originMs !== undefined) times.push(Math.round(originMs + sinceMs))
     }
     times.sort((a, b) => a - b)
+
     const quorum = Math.floor(peers.length / 2) + 1
     return { earliestMs: times[times.length - quorum] ?? -Infinity, latestMs: times[quorum - 1] ?? Infinity }
   }
@@ -84,6 +86,7 @@ export class MemberClocks {
     const aheadMs = clock.wallMs() - this.nowMs()
     // The two readings of the clock may differ by a millisecond.
     const isWrong = Math.abs(aheadMs) >= TOLERANCE_MS
+
     if (isWrong && !this.#isWrong) {
       const seconds = Math.round(Math.abs(aheadMs) / 1000)
       logger.warn(
