@@ -1,6 +1,6 @@
 /**
  * Pins through the library, without HTTP and without IPFS nodes, beside three members of etcd. Each node has its own
- * process.
+ * process. Then the same for a key-value store, with the default checks of a state machine.
  *
  * ```
  * npm run bench -- library
@@ -41,27 +41,33 @@ interface System {
   readonly pids: readonly number[]
 }
 
-const results = await alternate(runs, async (side) => {
-  await using stack = new AsyncDisposableStack()
-  const { generator, work, pids } = await (side === 'ours' ? startLibrary : startEtcd)(stack)
-  const requests = seconds * MOST_PER_SECOND
-  const write = (first: number): Promise<Measured> =>
-    generator.measure({ work, callers, seconds, requests, first }, pids)
-  await write(0)
-  const { perSecond, cpuMicroseconds, errors, firstError } = await write(requests)
-  if (errors > 0) throw new Error(`${errors} writes have failed: ${firstError}`)
-  const name = side === 'ours' ? 'Pinset' : 'etcd'
-  process.stdout.write(`  ${name}: ${figureText(perSecond)}/s, ${figureText(cpuMicroseconds)} µs of CPU each\n`)
-  return perSecond
-})
-const conditions = `${callers} callers, without HTTP and IPFS nodes`
-record({ title: 'Pins through the library', other: 'etcd', unit: 'pins/s', better: 'higher', conditions, ...results })
+await compare('library-node.ts', 'Pins through the library', 'pins/s')
+await compare('key-value-node.ts', 'Writes to an own state machine', 'writes/s')
 
-async function startLibrary(stack: AsyncDisposableStack): Promise<System> {
+/** @param script - runs one node. */
+async function compare(script: string, title: string, unit: string): Promise<void> {
+  const results = await alternate(runs, async (side) => {
+    await using stack = new AsyncDisposableStack()
+    const { generator, work, pids } = await (side === 'ours' ? startLibrary(stack, script) : startEtcd(stack))
+    const requests = seconds * MOST_PER_SECOND
+    const write = (first: number): Promise<Measured> =>
+      generator.measure({ work, callers, seconds, requests, first }, pids)
+    await write(0)
+    const { perSecond, cpuMicroseconds, errors, firstError } = await write(requests)
+    if (errors > 0) throw new Error(`${errors} writes have failed: ${firstError}`)
+    const name = side === 'ours' ? 'Pinset' : 'etcd'
+    process.stdout.write(`  ${name}: ${figureText(perSecond)}/s, ${figureText(cpuMicroseconds)} µs of CPU each\n`)
+    return perSecond
+  })
+  const conditions = `${callers} callers, without HTTP and IPFS nodes`
+  record({ title, other: 'etcd', unit, better: 'higher', conditions, ...results })
+}
+
+async function startLibrary(stack: AsyncDisposableStack, script: string): Promise<System> {
   const root = stack.adopt(await mkdtemp(join(tmpdir(), 'pinset-bench-')), (path) => rm(path, { recursive: true }))
   const secret = randomBytes(32).toString('hex')
   const start = (name: string, ...members: readonly string[]): LoadProcess =>
-    stack.adopt(new LoadProcess('library-node.ts', join(root, name), secret, ...members), (node) => node.stop())
+    stack.adopt(new LoadProcess(script, join(root, name), secret, ...members), (node) => node.stop())
   const leader = start('alice')
   const address = await leader.next<string>()
   const followers = [start('bob', address), start('carol', address)]

@@ -138,7 +138,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   {
     id: 'c-p39-learner-far-behind-is-promoted',
     breaks: 'P39',
-    file: `${replica}/peers/leader-tasks.ts`,
+    file: `${replica}/peers/promotions.ts`,
     find: 'view.healthOf(peerId)',
     replace: "'caught-up'",
     and: [promoteUncompared],
@@ -147,7 +147,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   {
     id: 'c-promotion-waits-for-a-commit',
     breaks: 'P39',
-    file: `${replica}/peers/leader-tasks.ts`,
+    file: `${replica}/peers/promotions.ts`,
     find: 'if (!view.membershipCommitted) return null',
     replace: '',
     and: [promoteUncompared],

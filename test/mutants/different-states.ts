@@ -10,7 +10,7 @@ const verdictTest = { file: 'packages/replica/test/membership/state-verdict.test
 
 /** The comparison also keeps out a learner that has stopped, or is far behind. */
 export const promoteUncompared: Edit = {
-  file: `${replica}/peers/leader-tasks.ts`,
+  file: `${replica}/peers/promotions.ts`,
   find: "if (change.kind === 'promote-peer') {",
   replace: "if (change.kind === 'promote-peer' && signal.aborted) {",
 }

@@ -42,7 +42,7 @@ export const progressMutants: readonly Mutant[] = [
   },
   {
     id: 'progress-unconfirmed-learner-blocks-others',
-    file: `${replica}/peers/leader-tasks.ts`,
+    file: `${replica}/peers/promotions.ts`,
     find: 'if (change === null) this.#postponed.clear()',
     replace: 'this.#postponed.clear()',
     harm: 'A healthy learner gets no vote while a better placed one applies slowly.',

@@ -21,6 +21,8 @@ import { CID } from 'multiformats/cid'
 import { createPinsetMachine } from './machine/machine.ts'
 import { PinsetConsensus, type PinsetConsensusComponents } from './pinset-consensus.ts'
 
+const PIN_OPTION_NAMES = [...Object.keys(DEFAULT_PIN_OPTIONS), 'visibility']
+
 /** The options of `startPinset`. */
 export type StartPinsetOptions = StartOptions & Pick<PinsetConsensusComponents, 'admit' | 'allocate'>
 
@@ -103,6 +105,13 @@ export class PinsetNode extends ClusterNode {
 }
 
 function toPinRequest({ cid, userAllocations = [], ...options }: PinInput): PinRequest {
+  const unknown = Object.keys(options).find((name) => !PIN_OPTION_NAMES.includes(name))
+  if (unknown !== undefined) {
+    throw new InvalidRequestError(
+      `a pin has no option "${unknown}"; give an object with cid, and any of ${PIN_OPTION_NAMES.join(', ')}`,
+    )
+  }
+
   // JavaScript callers pass `undefined` for "the default".
   const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined))
   return { ...DEFAULT_PIN_OPTIONS, ...given, cid: toCid(cid), userAllocations: userAllocations.map(toPeerId) }

@@ -1,29 +1,16 @@
-/**
- * Membership changes that peers make by themselves: the leader promotes and demotes peers, and each peer updates its
- * own record.
- */
-import {
-  type LeaderTask,
-  type ConnectionReport,
-  type Member,
-  type MembershipAt,
-  type PeerId,
-  toError,
-} from '@pinset/interface'
+/** The leader promotes and demotes members by itself. */
+import { type LeaderTask, type ConnectionReport, type Member, type MembershipAt, type PeerId } from '@pinset/interface'
 import { isDeepStrictEqual } from 'node:util'
 
-import { LOG_LIMITS } from '../codec/limits.ts'
-import { type MembershipChange, type Newcomer } from '../codec/membership-change.ts'
+import { type MembershipChange } from '../codec/membership-change.ts'
 import { type Health, nextVoterChange, type VoterView } from '../membership/voters.ts'
-import type { ReplicaComponents } from '../ports.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
-import type { ReplicaInit } from '../settings.ts'
 import { delay } from '../waiting.ts'
 import type { MembershipChanges } from './changes.ts'
 import type { StateComparison } from './compare.ts'
 
 /** Sends a change to the leader, and waits until it is applied. */
-interface Requests {
+export interface Requests {
   ask(request: { readonly change: MembershipChange }, signal: AbortSignal): Promise<unknown>
 }
 
@@ -128,10 +115,12 @@ export class PromotionWatch {
     // them.
     const isNewSecretKnown = members.every(({ peerId }) => (matchIndex(peerId) ?? 0) >= newest.index)
     if (secrets.length > 1 && isNewSecretKnown) return { kind: 'rm-old-secret' }
+
     const healthOf = ({ peerId }: Member): Health => {
       const { kind = 'failed', sinceMs = nowMs } = this.#observed.get(peerId) ?? {}
       return { kind, forMs: nowMs - sinceMs }
     }
+
     // Most calls need no connections, and a large cluster has thousands.
     let indirect: ReadonlyMap<PeerId, ReadonlySet<PeerId>> | undefined
     const isDirect = ({ peerId: a }: Member, { peerId: b }: Member): boolean => {
@@ -140,73 +129,7 @@ export class PromotionWatch {
       )
       return indirect.get(a)?.has(b) !== true && indirect.get(b)?.has(a) !== true
     }
+
     return nextVoterChange({ ...this.#settings, members, healthOf, isDirect })
-  }
-}
-
-/** What this peer reports about itself now. */
-export function describeSelf(
-  { storage, dialer, machine }: Pick<ReplicaComponents, 'storage' | 'dialer' | 'machine'>,
-  { peerId, name, site = '', addresses = dialer.listenAddresses() }: ReplicaInit,
-): Newcomer {
-  const { storageId } = storage.identity
-  return {
-    peerId,
-    storageId,
-    name,
-    site,
-    addresses: addresses.slice(0, LOG_LIMITS.maxAddressesPerMember),
-    supportedVersion: machine.version ?? 1,
-  }
-}
-
-/** Keeps the record of this peer in the membership up to date: name, site, addresses and version. */
-export class SelfRecord {
-  readonly #runtime: RaftRuntime
-  readonly #self: () => Newcomer
-  readonly #requests: Requests
-  #updating: Promise<void> | null = null
-  #notBeforeMs = 0
-
-  /** @param self - what this peer is now. */
-  constructor(runtime: RaftRuntime, self: () => Newcomer, requests: Requests) {
-    this.#runtime = runtime
-    this.#self = self
-    this.#requests = requests
-  }
-
-  /**
-   * Ask for an update if the record is not up to date.
-   *
-   * @param nowMs - of `clock.nowMs()`.
-   */
-  check(nowMs: number, stopping: AbortSignal): void {
-    const { peerset, leader } = this.#runtime
-    if (this.#updating !== null || nowMs < this.#notBeforeMs || stopping.aborted) return
-    const said = peerset.relation === 'member' ? peerset.self : undefined
-    if (said === undefined || leader === null) return
-    const self = this.#self()
-    // Keep the known addresses if this peer does not know its own.
-    const now = self.addresses.length > 0 ? self : { ...self, addresses: said.addresses }
-    if (!isDeepStrictEqual(said, { ...said, ...now })) this.#updating = this.#update(now, stopping)
-  }
-
-  /** Resolves once the last update has ended. */
-  async settled(): Promise<void> {
-    await this.#updating
-  }
-
-  async #update(self: Newcomer, stopping: AbortSignal): Promise<void> {
-    const { clock, logger, timing } = this.#runtime
-    try {
-      await this.#requests.ask({ change: { kind: 'update-peer', newcomer: self } }, stopping)
-    } catch (err) {
-      if (!stopping.aborted) {
-        logger.warn('the member record of this peer could not be updated; trying again', { err: toError(err) })
-      }
-    } finally {
-      this.#updating = null
-      this.#notBeforeMs = clock.nowMs() + 5 * timing.electionTimeoutMs
-    }
   }
 }
