@@ -5,13 +5,13 @@
 import { join } from 'node:path'
 
 import { describeProtoFiles, findBreaks, readRecords, writeRecord } from './formats/records.ts'
-import { describeSchemas } from './formats/schemas.ts'
+import { describeExtensions, describeSchemas } from './formats/schemas.ts'
 
 const repository = join(import.meta.dirname, '..')
-const protocol = join(repository, 'packages', 'protocol')
-const records = readRecords(protocol)
+const records = readRecords(repository)
 const newest = records.length
-const lines = [...new Set([...describeProtoFiles(protocol), ...(await describeSchemas(repository))])]
+const protoLines = describeProtoFiles(repository)
+const lines = [...new Set([...protoLines, ...(await describeSchemas(repository)), ...describeExtensions(protoLines)])]
 
 function check(): string[] {
   const recorded = records.flat()
@@ -32,7 +32,7 @@ function record(version: number): string[] {
   if (version !== newest && version !== newest + 1) return [`Give the version ${newest} or ${newest + 1}.`]
 
   const breaks = findBreaks(records.slice(0, version - 1), lines)
-  if (breaks.length === 0) writeRecord(protocol, version, lines)
+  if (breaks.length === 0) writeRecord(repository, version, lines)
   return breaks
 }
 

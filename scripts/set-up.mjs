@@ -19,6 +19,7 @@ const BUILD_SETTINGS = [
   'tsconfig.base.json',
   'scripts/generate-protobuf.ts',
   'scripts/formats',
+  'formats',
   'package-lock.json',
 ]
 /** The build writes these folders of a package. */

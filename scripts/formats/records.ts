@@ -1,5 +1,5 @@
 /**
- * The records in packages/protocol/formats. `N.txt` has one line for each part of a format that version N has added.
+ * The records in the folder `formats`. `N.txt` has one line for each part of a format that version N has added.
  * So the number of records is the version of this build.
  */
 import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs'
@@ -11,34 +11,43 @@ export type Records = readonly (readonly string[])[]
 
 const HEADING = '# What this version has added. `npm run formats` writes this file; see docs/decisions/formats.md.'
 
-/** @param protocol - the folder with `proto` and `formats`. */
-export function readRecords(protocol: string): Records {
+export function readRecords(repository: string): Records {
   const records: string[][] = []
-  for (let version = 1; existsSync(recordPath(protocol, version)); version++) {
-    const lines = readFileSync(recordPath(protocol, version), 'utf8').split(/\r?\n/u)
+  for (let version = 1; existsSync(recordPath(repository, version)); version++) {
+    const lines = readFileSync(recordPath(repository, version), 'utf8').split(/\r?\n/u)
     records.push(lines.filter((line) => line !== '' && !line.startsWith('#')))
   }
   return records
 }
 
 /** Records the lines that no earlier version has. */
-export function writeRecord(protocol: string, version: number, lines: readonly string[]): void {
+export function writeRecord(repository: string, version: number, lines: readonly string[]): void {
   const earlier = new Set(
-    readRecords(protocol)
+    readRecords(repository)
       .slice(0, version - 1)
       .flat(),
   )
   const added = [...new Set(lines)].filter((line) => !earlier.has(line)).sort()
-  writeFileSync(recordPath(protocol, version), `${[HEADING, ...added].join('\n')}\n`)
+  writeFileSync(recordPath(repository, version), `${[HEADING, ...added].join('\n')}\n`)
 }
 
-function recordPath(protocol: string, version: number): string {
-  return join(protocol, 'formats', `${version}.txt`)
+function recordPath(repository: string, version: number): string {
+  return join(repository, 'formats', `${version}.txt`)
+}
+
+/** The `.proto` files of all packages, from the root of the repository. */
+export function listProtoFiles(repository: string): string[] {
+  return globSync('packages/*/{proto,src}/**/*.proto', { cwd: repository }).sort()
+}
+
+/** An extension counts as a message whose only field is its command. So it gets its version like any field. */
+export function describeExtension(name: string, message: string): string {
+  return `field extension:${name} 1 ${message} command single`
 }
 
 /** The lines `field MESSAGE NUMBER TYPE NAME RULE` and `value ENUM NUMBER NAME`. */
-export function describeProtoFiles(protocol: string): string[] {
-  const root = protobuf.loadSync(globSync('proto/*.proto', { cwd: protocol }).map((name) => join(protocol, name)))
+export function describeProtoFiles(repository: string): string[] {
+  const root = protobuf.loadSync(listProtoFiles(repository).map((name) => join(repository, name)))
   return describeType(root.resolveAll())
 }
 

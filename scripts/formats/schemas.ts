@@ -3,8 +3,10 @@ import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
-import { declaredSchemas } from '../../packages/protocol/src/codec.ts'
+import { EXTENSIONS } from '../../packages/peer/src/extensions.ts'
+import { declaredMessages, declaredSchemas } from '../../packages/protocol/src/codec.ts'
 import { describeSchema } from '../../packages/protocol/src/describe-schema.ts'
+import { describeExtension } from './records.ts'
 
 const DECLARATION = /\b(?:createCodec|declareCall)\(/gu
 const COMMENT = /^\s*(?:\/?\*|\/\/).*$/gmu
@@ -26,4 +28,21 @@ export async function describeSchemas(repository: string): Promise<string[]> {
   return declaredSchemas
     .flatMap((each) => Object.entries(each))
     .flatMap(([name, schema]) => describeSchema(name, schema))
+}
+
+/**
+ * The names, commands and tables of the extensions that a peer has.
+ *
+ * @throws {Error} when the message of a command cannot be found, because then its versions are not known.
+ */
+export function describeExtensions(protoLines: readonly string[]): string[] {
+  return EXTENSIONS.flatMap(({ name, codec, tables }) => {
+    const message = declaredMessages.get(codec)
+    if (typeof message !== 'function') throw new Error(`make the codec of the extension ${name} with \`createCodec\``)
+    if (!protoLines.some((line) => line.startsWith(`field ${message.name} `))) {
+      throw new Error(`the command of the extension ${name} must be a top-level message with a field`)
+    }
+
+    return [describeExtension(name, message.name), ...tables.map((table) => `table ${table.name} of ${name}`)]
+  })
 }

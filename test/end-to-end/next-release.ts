@@ -1,20 +1,26 @@
 /**
  * Builds the next release of Pinset, as it may look one day, so that tests can run two releases in one cluster.
  *
- * It is this code with three additions to the `.proto` files. No changed line names a version.
+ * It is this code with three additions to its formats. No changed line names a version.
  *
- * - `pinset deny` uses a new command.
+ * - `pinset deny` uses a new extension.
  * - `pinset users add --public` sets a new field, which is also stored in the row.
  * - `pinset invite laptop` sets a new field of the membership.
  */
 import { execFile } from 'node:child_process'
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { promisify } from 'node:util'
 import { build } from 'vite'
 
 import config, { buildId } from '../../packages/cli/vite.config.ts'
-import { describeProtoFiles, readRecords, writeRecord } from '../../scripts/formats/records.ts'
+import {
+  describeExtension,
+  describeProtoFiles,
+  listProtoFiles,
+  readRecords,
+  writeRecord,
+} from '../../scripts/formats/records.ts'
 
 const repository = join(import.meta.dirname, '..', '..')
 const cli = join(repository, 'packages', 'cli')
@@ -23,25 +29,18 @@ const cli = join(repository, 'packages', 'cli')
 type Change = readonly [find: string, replacement: string]
 
 const PROTO_CHANGES: Readonly<Record<string, Change>> = {
-  'pin.proto': ['DenyChange deny = 10;', '$& DenyChange block = 100;'],
-  'user.proto': ['message User {', '$& bool is_public = 100;'],
-  'log.proto': ['message Invitation {', '$& bool is_laptop = 100;'],
+  'peer/src/auth/user.proto': ['message User {', '$& bool is_public = 100;'],
+  'protocol/proto/log.proto': ['message Invitation {', '$& bool is_laptop = 100;'],
 }
 
 /** By compiled file. */
 const CODE_CHANGES: Readonly<Record<string, Change>> = {
-  'consensus/dist/codec/pin-codec.js': [
-    'deny: z.object(',
-    'block: z.object({ rules: field.list(denyRule, 2048), remove: z.boolean() }), $&',
-  ],
-  'consensus/dist/codec/command-codec.js': ["case 'deny':", "$& case 'block':"],
-  'consensus/dist/unapplied.js': ["case 'deny':", "$& case 'block':"],
-  'consensus/dist/machine/apply-command.js': ["request.kind === 'deny'", "$& || request.kind === 'block'"],
-  'consensus/dist/codec/user-codec.js': ['tokenHash: hash,', '$& isPublic: z.boolean().optional(),'],
-  'consensus/dist/pinset-consensus.js': [
-    'const committed = await ',
-    `if (request.kind === 'deny') request.kind = 'block';
-     if (request.change?.user?.visibility === 'public') request.change.user.isPublic = true;
+  'peer/dist/extensions.js': ['EXTENSIONS = [', "$& { ...DENY_EXTENSION, name: 'block', tables: [] },"],
+  'peer/dist/auth/user-table.js': ['passwordSalt:', 'isPublic: z.boolean().optional(), $&'],
+  'consensus/dist/machine/extension.js': [
+    "return { kind: 'extension',",
+    `if (name === 'deny') name = 'block';
+     if (command.user?.visibility === 'public') command.user.isPublic = true;
      $&`,
   ],
   'replica/dist/codec/membership-codec.js': ['ticketHash: hash,', '$& isLaptop: z.boolean().optional(),'],
@@ -58,11 +57,12 @@ const CODE_CHANGES: Readonly<Record<string, Change>> = {
  * @returns its path, as for `TestPeer.program`.
  */
 export async function buildNextRelease(directory: string, release = 2): Promise<string> {
-  const messages = await generateMessages(join(directory, 'protocol'), release)
+  const copy = join(directory, 'formats')
+  await generateMessages(copy, release)
 
   const missing = new Set(Object.keys(CODE_CHANGES))
   const transform = (code: string, id: string): string | null => {
-    if (id.endsWith('protocol/generated/messages.js')) return messages
+    if (id.endsWith('/generated/messages.js')) return readFileSync(join(copy, relative(repository, id)), 'utf8')
     const [file, change] = Object.entries(CODE_CHANGES).find(([name]) => id.endsWith(name)) ?? ['']
     missing.delete(file)
     return change === undefined ? null : applyChange(code, change, file)
@@ -80,21 +80,21 @@ export async function buildNextRelease(directory: string, release = 2): Promise<
   return join(directory, 'cli', 'bin', 'pinset.js')
 }
 
-/** Changes a copy of the `.proto` files, records them, and returns their generated code. */
-async function generateMessages(protocol: string, release: number): Promise<string> {
-  for (const name of ['proto', 'formats']) {
-    cpSync(join(repository, 'packages', 'protocol', name), join(protocol, name), { recursive: true })
+/** Changes a copy of the `.proto` files, records them, and generates their code there. */
+async function generateMessages(copy: string, release: number): Promise<void> {
+  for (const name of ['formats', ...listProtoFiles(repository)]) {
+    cpSync(join(repository, name), join(copy, name), { recursive: true })
   }
   for (const [name, change] of Object.entries(PROTO_CHANGES)) {
-    const path = join(protocol, 'proto', name)
+    const path = join(copy, 'packages', name)
     writeFileSync(path, applyChange(readFileSync(path, 'utf8'), change, name))
   }
 
-  const present = readRecords(protocol).length
-  for (let step = 1; step < release; step++) writeRecord(protocol, present + step, describeProtoFiles(protocol))
+  const present = readRecords(copy).length
+  const lines = [...describeProtoFiles(copy), describeExtension('block', 'DenyChange')]
+  for (let step = 1; step < release; step++) writeRecord(copy, present + step, lines)
 
-  await promisify(execFile)(process.execPath, [join(repository, 'scripts', 'generate-protobuf.ts'), protocol])
-  return readFileSync(join(protocol, 'generated', 'messages.js'), 'utf8')
+  await promisify(execFile)(process.execPath, [join(repository, 'scripts', 'generate-protobuf.ts'), copy])
 }
 
 function applyChange(text: string, [find, replacement]: Change, file: string): string {

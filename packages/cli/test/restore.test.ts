@@ -10,6 +10,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { cidOf, cidText } from '../../api/test/fake-cluster.ts'
 import { createPinsetMachine } from '../../consensus/src/index.ts'
 import { writeBackupFile } from '../../peer/src/backups/backup-file.ts'
+import { EXTENSIONS } from '../../peer/src/extensions.ts'
 import { openStoppedPeer } from '../../peer/src/offline/stopped-peer.ts'
 import { startOwnersPeer } from '../../peer/test/owners-fixture.ts'
 import { membershipOf } from '../../replica/src/internal.ts'
@@ -73,7 +74,7 @@ describe('a backup @long', { timeout: 60_000 }, () => {
     await using snapshot = await restored.storage.state.snapshot()
     const tables = new Set((await Array.fromAsync(snapshot.rows())).flat().map(({ table }) => table))
     // For a new table, add a row in `beforeAll`.
-    expect(createPinsetMachine().tables.filter(({ name }) => !tables.has(name))).toEqual([])
+    expect(createPinsetMachine({ extensions: EXTENSIONS }).tables.filter(({ name }) => !tables.has(name))).toEqual([])
     const before = old.cluster.clusterStatus()
     // This compares the restored rows with their digest.
     await Array.fromAsync(writeBackupFile(snapshot))

@@ -1,4 +1,5 @@
 /** The parts that the `Cluster` of a peer needs. */
+import type { ExtensionHost } from '@pinset/consensus'
 import type {
   AbortOptions,
   BackupStatus,
@@ -25,7 +26,7 @@ import type { PublicContent } from './privacy/public-content.ts'
 import type { PinTracker } from './tracker/pin-tracker.ts'
 
 export interface ClusterComponents {
-  readonly consensus: Consensus
+  readonly consensus: Consensus & ExtensionHost
   readonly backups: { readonly status: BackupStatus | undefined; readonly create: Cluster['backup'] }
   readonly users: Users
   readonly invitations: Invitations

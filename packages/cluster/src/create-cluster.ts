@@ -8,6 +8,7 @@ import { catchUp } from './catch-up.ts'
 import { clusterPeers } from './cluster-peers.ts'
 import { clusterPins } from './cluster-pins.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
+import { changeDenyRules, readDenylist } from './deny/deny-table.ts'
 import { clusterDomains } from './domains/cluster-domains.ts'
 import { ServedVersions } from './domains/served-versions.ts'
 import { EventFeed } from './events/event-feed.ts'
@@ -85,8 +86,8 @@ export function createCluster(
     domains: clusterDomains({ consensus, pin, served }),
     invitations,
     users,
-    denylist: () => consensus.denylist(),
-    changeDenyRules: (change, options) => consensus.logDenyChange(change, options),
+    denylist: () => readDenylist(consensus),
+    changeDenyRules: (change, options) => changeDenyRules(consensus, change, options),
     version: () => init.version,
     alerts: () => alerts.list(),
     traffic: () => dialer.traffic(),

@@ -110,7 +110,7 @@ describe('Allocator: pins of known size', () => {
     const moving = leader.allocator.rebalance(false, signal)
     await leader.pass(3)
     expect(await moving).toEqual(plan)
-    const holders = (await leader.consensus.all()).flatMap(({ allocations }) => allocations.map(nameOf))
+    const holders = (await leader.consensus.allPins()).flatMap(({ allocations }) => allocations.map(nameOf))
     expect(tally(holders)).toEqual({ a: 5, added: 5 })
   })
 

@@ -96,7 +96,7 @@ describe('Allocator', () => {
         clock.advance(1000)
         await turn()
       }
-      return (await consensus.all()).flatMap((pin) => pin.allocations.concat(pin.userAllocations))
+      return (await consensus.allPins()).flatMap((pin) => pin.allocations.concat(pin.userAllocations))
     }
 
     expect(await namedSoon()).toEqual(Array.from({ length: 12 }, () => old))
@@ -121,7 +121,7 @@ describe('Allocator', () => {
       clock.advance(1000)
       await turn()
     }
-    expect((await consensus.all()).map(({ allocations }) => allocations)).toEqual([[member.peerId]])
+    expect((await consensus.allPins()).map(({ allocations }) => allocations)).toEqual([[member.peerId]])
     expect((await allocator.leave(removed)).problem).toBe('')
   })
 
@@ -147,7 +147,7 @@ describe('Allocator', () => {
       clock.advance(1000)
       await turn()
     }
-    expect((await consensus.all()).map(({ allocations }) => allocations)).toEqual([chosen])
+    expect((await consensus.allPins()).map(({ allocations }) => allocations)).toEqual([chosen])
   })
 
   it('moves the pins of a peer that is gone, also when a user has pinned something a moment before', async ({
@@ -176,7 +176,7 @@ describe('Allocator', () => {
     allocator.allocate({ cid: pin.cid, min: 1, max: 1, userAllocations: [], present: [] })
     await pass(80)
     for (let second = 0; second < 3; second++) await pass(1000)
-    expect((await consensus.all()).map(({ allocations }) => allocations)).toEqual([[member.peerId]])
+    expect((await consensus.allPins()).map(({ allocations }) => allocations)).toEqual([[member.peerId]])
   })
 
   it('moves the pins of a leaving peer when there are enough others, also soon after a refusal', async ({

@@ -80,7 +80,7 @@ describe('pins that exist already', () => {
     const { reports } = await reportsOf(pinMany(consensus, listOf(bare)))
 
     expect(reports.at(-1)?.recorded).toBe(3)
-    expect((await consensus.all()).map(({ name, metadata, expireAtMs }) => [name, metadata, expireAtMs])).toEqual([
+    expect((await consensus.allPins()).map(({ name, metadata, expireAtMs }) => [name, metadata, expireAtMs])).toEqual([
       ['photos', {}, null],
       ['film', { a: '1' }, null],
       ['', {}, null],
@@ -117,7 +117,7 @@ describe('a list that is repeated', () => {
     expect(reports).toMatchObject([
       { recorded: 2, changed: 2, refused: [{ request: requests[1], reason: 'changed meanwhile' }] },
     ])
-    expect((await consensus.all()).map(({ name }) => name)).toEqual(['old', 'b', ''])
+    expect((await consensus.allPins()).map(({ name }) => name)).toEqual(['old', 'b', ''])
   })
 })
 
@@ -139,7 +139,7 @@ describe('a peer that is behind', () => {
     consensus.remove(requestOf(1).cid)
     await reportsOf(pinMany(consensus, listOf([requestOf(1)])))
 
-    expect(await consensus.all()).toHaveLength(1)
+    expect(await consensus.allPins()).toHaveLength(1)
   })
 })
 
@@ -165,12 +165,12 @@ describe('a list that replaces the pinset', () => {
     const changes = dry.reports.flatMap((report) => report.changes ?? [])
     expect(changes.slice(0, 3).map(({ change, name }) => change + name)).toEqual(['+added', '~new', '-other'])
     expect(changes).toHaveLength(602)
-    expect([await consensus.all(), consensus.sizes, consensus.openViews]).toMatchObject([before, [], 0])
+    expect([await consensus.allPins(), consensus.sizes, consensus.openViews]).toMatchObject([before, [], 0])
 
     const revision = dry.reports.at(-1)?.revision
     const { reports } = await reportsOf(pinMany(consensus, listOf(list), { replace: true, unchangedSince: revision }))
     expect(reports.at(-1)).toMatchObject({ recorded: 603, changed: 602, refused: [] })
-    expect(await consensus.all()).toEqual(
+    expect(await consensus.allPins()).toEqual(
       list.slice(0, 3).map((request) => expect.objectContaining(request) as unknown),
     )
   })
@@ -186,7 +186,7 @@ describe('a list that replaces the pinset', () => {
     consensus.putSilently({ ...named(1000, 'changed'), allocations: [], timestampMs: 1 })
     consensus.putSilently({ ...named(9, 'somebody else'), allocations: [], timestampMs: 1 })
     await reportsOf(pinMany(consensus, listOf(list), { replace: true, unchangedSince: before.length }))
-    expect((await consensus.all()).map(({ name }) => name).sort()).toEqual(
+    expect((await consensus.allPins()).map(({ name }) => name).sort()).toEqual(
       ['added', 'changed', 'new', 'same', 'somebody else'].sort(),
     )
   })
@@ -199,7 +199,7 @@ describe('a list that replaces the pinset', () => {
     const consensus = await pinned()
     const { error } = await reportsOf(pinMany(consensus, listOf(requests, failure), { replace: true }))
     expect((error as Error).message).toMatch(message)
-    expect((await consensus.all()).length).toBeGreaterThanOrEqual(before.length)
+    expect((await consensus.allPins()).length).toBeGreaterThanOrEqual(before.length)
   })
 })
 
@@ -219,7 +219,7 @@ describe('pinMany()', () => {
     expect(error).toBeNull()
     expect(consensus.sizes).toEqual([PIN_MANY_LIMITS.maxPins, 69, 35])
     expect(reports.at(-1)).toMatchObject({ recorded: requests.length, revision: requests.length, refused: [] })
-    expect(await consensus.all()).toHaveLength(requests.length)
+    expect(await consensus.allPins()).toHaveLength(requests.length)
   })
 
   it('gives no pin the options of its neighbours', async () => {
@@ -236,7 +236,7 @@ describe('pinMany()', () => {
     ]
     const requests = changes.flatMap((change, n) => [requestOf(2 * n + 1, change), requestOf(2 * n + 2)])
     await reportsOf(pinMany(consensus, listOf(requests)))
-    expect(await consensus.all()).toMatchObject(requests)
+    expect(await consensus.allPins()).toMatchObject(requests)
   })
 
   it('refuses pins that too few peers could hold, and records the others', async () => {
@@ -254,7 +254,7 @@ describe('pinMany()', () => {
 
     expect(error).toBeNull()
     expect(reports.flatMap(({ refused }) => refused)).toEqual([{ request: requests[1], reason: 'not enough peers' }])
-    expect(await consensus.all()).toHaveLength(2)
+    expect(await consensus.allPins()).toHaveLength(2)
   })
 
   it('writes the requests for one CID in the order of the list, even in different groups', async () => {

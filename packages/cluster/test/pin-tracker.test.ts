@@ -301,7 +301,7 @@ describe('PinTracker', () => {
           }
         }
         await eventually(async () => {
-          const wanted = await consensus.all()
+          const wanted = await consensus.allPins()
           expect([...ipfs.pinned.keys()].toSorted()).toEqual(wanted.map(({ cid }) => cid.toString()).toSorted())
           expect((await tracker.counts(wanted.length)).byStatus).toEqual(
             wanted.length === 0 ? {} : { pinned: wanted.length },

@@ -26,7 +26,7 @@ function folder(name: string, bytes: number, options: Partial<Pin> = {}): Pin {
   return pinOf(name, { cid, ...options })
 }
 
-const sizes = async (): Promise<unknown[]> => (await consensus.all()).map(({ bytes }) => bytes)
+const sizes = async (): Promise<unknown[]> => (await consensus.allPins()).map(({ bytes }) => bytes)
 const expectSizes = (expected: unknown[]): Promise<void> =>
   eventually(async () => expect(await sizes()).toEqual(expected))
 

@@ -25,3 +25,9 @@ export { PinsetConsensus, type PinsetConsensusComponents } from './pinset-consen
 export { type PinsetPage, pinsetPages } from './pinset-pages.ts'
 export { type PinInput, type PinsetNode, startPinset, type StartPinsetOptions } from './start-pinset.ts'
 export { readStoredPinset, rowsToPins } from './stored-pinset.ts'
+
+// For extensions.
+export { quotaChange } from './codec/fields.ts'
+export type { Extension, ExtensionHost } from './machine/extension.ts'
+export { setQuota } from './machine/owner-table.ts'
+export { refused } from './machine/refusals.ts'

@@ -1,12 +1,10 @@
-import { batchDenyRules, type DenyRule, parseDenyRule } from '@pinset/dag'
 import type {
   AbortOptions,
+  ChangeOutcome,
   ClusterStatus,
   Committed,
   Consensus,
   ConsensusEvents,
-  DenyChange,
-  Denylist,
   Domain,
   DomainChange,
   FollowChange,
@@ -20,18 +18,15 @@ import type {
   PinWriteOptions,
   PrivatePinCount,
   PublicationChange,
+  QuotaChange,
   ReadOptions,
   StoredFollow,
   StoredPublication,
   UnappliedEntries,
   UnpinOutcome,
   UnpinWriteOptions,
-  UserChange,
-  UserDirectory,
-  UserOutcome,
   Written,
 } from '@pinset/interface'
-import { InvalidRequestError, messageOf, NotFoundError, RefusedError } from '@pinset/interface'
 import { Replica, type ReplicaComponents, type ReplicaInit } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 
@@ -40,16 +35,14 @@ import { type PinsetRequest, toLoggedRequest, toRemoval } from './codec/pin-code
 import { expiry } from './expiry.ts'
 import type { CommandOutcome } from './machine/apply-command.ts'
 import type { Allocate } from './machine/complete-pin.ts'
-import { readDenylist } from './machine/deny-table.ts'
 import { DOMAINS } from './machine/domain-table.ts'
+import { type Extension, type ExtensionHost, toExtensionRequest } from './machine/extension.ts'
 import { FOLLOWS } from './machine/follow-table.ts'
 import { type Admit, createPinsetMachine } from './machine/machine.ts'
 import { recordOfRow } from './machine/pin-row.ts'
 import { PINS } from './machine/pin-table.ts'
 import { PUBLICATIONS } from './machine/publication-table.ts'
-import { REFUSALS } from './machine/refusals.ts'
 import { findSum, NO_TOTALS, TOTALS } from './machine/totals.ts'
-import { createUserDirectory, USERS } from './machine/user-table.ts'
 import { SnapshotView } from './snapshot-view.ts'
 import { findUnapplied } from './unapplied.ts'
 
@@ -59,6 +52,8 @@ export interface PinsetConsensusComponents extends Omit<ReplicaComponents, 'mach
   readonly allocate?: Allocate | undefined
   /** @default accepts every pin */
   readonly admit?: Admit | undefined
+  /** More tables with their commands. Every peer needs the same list. */
+  readonly extensions?: readonly Extension[] | undefined
 }
 
 /**
@@ -82,30 +77,27 @@ export interface PinsetConsensusComponents extends Omit<ReplicaComponents, 'mach
  *   await consensus.start()
  *   await consensus.logPin({ ...DEFAULT_PIN_OPTIONS, cid })
  */
-export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, ConsensusEvents> implements Consensus {
-  #users = createUserDirectory(new Map())
+export class PinsetConsensus
+  extends Replica<PinsetCommand, CommandOutcome, ConsensusEvents>
+  implements Consensus, ExtensionHost
+{
+  readonly #extensions: readonly Extension[]
   #unapplied: Promise<UnappliedEntries> | undefined
 
-  constructor({ allocate, admit, ...components }: PinsetConsensusComponents, init: ReplicaInit) {
+  constructor({ allocate, admit, extensions = [], ...components }: PinsetConsensusComponents, init: ReplicaInit) {
     const changes: PinsetChange[] = []
     const sized: CID[] = []
     const machine = createPinsetMachine({
       allocate,
       admit,
+      extensions,
       onChange: (change) => changes.push(change),
       onSize: (cid) => sized.push(cid),
     })
     super({ ...components, machine }, init)
+    this.#extensions = extensions
     this.whileLeading(expiry(this, this.clocks, components))
-    let known: Denylist | undefined
-    const compareRules = (): void => {
-      if (known === this.denylist()) return
-      known = this.denylist()
-      this.emitter.emit('denylist:change', known)
-    }
-    this.events.on('snapshot:install', compareRules)
     this.events.on('entries:apply', ({ revision }) => {
-      compareRules()
       // Drop the changes of an entry that was rolled back.
       const applied = changes.splice(0).filter((change) => change.revision <= revision)
       for (const [at, change] of applied.entries()) {
@@ -138,17 +130,19 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
     return await this.#write({ kind: 'update-many', updates }, options)
   }
 
-  async logUserChange(change: UserChange, options: AbortOptions = {}): Promise<Committed<UserOutcome>> {
-    return await this.#write({ kind: 'user', change }, options)
+  async logQuota(owner: string, quota: QuotaChange, options: AbortOptions = {}): Promise<Written> {
+    return await this.#write({ kind: 'set-quota', owner, quota }, options)
   }
 
-  users(): UserDirectory {
-    const byName = this.all(USERS)
-    if (this.#users.byName !== byName) this.#users = createUserDirectory(byName)
-    return this.#users
+  async logChange<Command>(
+    extension: Extension<Command>,
+    command: NoInfer<Command>,
+    options: AbortOptions = {},
+  ): Promise<Committed<ChangeOutcome>> {
+    return await this.#write(toExtensionRequest(extension, command), options)
   }
 
-  async logDomainChange(change: DomainChange, options: AbortOptions = {}): Promise<Committed<UserOutcome>> {
+  async logDomainChange(change: DomainChange, options: AbortOptions = {}): Promise<Committed<ChangeOutcome>> {
     return await this.#write({ kind: 'domain', change }, options)
   }
 
@@ -156,7 +150,7 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
     return this.all(DOMAINS)
   }
 
-  async logFollowChange(change: FollowChange, options: AbortOptions = {}): Promise<Committed<UserOutcome>> {
+  async logFollowChange(change: FollowChange, options: AbortOptions = {}): Promise<Committed<ChangeOutcome>> {
     return await this.#write({ kind: 'follow', change }, options)
   }
 
@@ -164,7 +158,7 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
     return this.all(FOLLOWS)
   }
 
-  async logPublicationChange(change: PublicationChange, options: AbortOptions = {}): Promise<Committed<UserOutcome>> {
+  async logPublicationChange(change: PublicationChange, options: AbortOptions = {}): Promise<Committed<ChangeOutcome>> {
     return await this.#write({ kind: 'publication', change }, options)
   }
 
@@ -172,27 +166,12 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
     return this.all(PUBLICATIONS)
   }
 
-  async logDenyChange({ rules: texts, remove = false }: DenyChange, options: AbortOptions = {}): Promise<Written> {
-    let written: Written | undefined
-    for (const rules of batchDenyRules(parseRules(texts))) {
-      const { outcome, revision } = await this.#write<UserOutcome>({ kind: 'deny', rules, remove }, options)
-      if (outcome.kind === 'done') written = { revision }
-      else if (!remove) throw new RefusedError(outcome.reason)
-    }
-    if (written === undefined) throw new NotFoundError(REFUSALS.unknownRules)
-    return written
-  }
-
-  denylist(): Denylist {
-    return readDenylist(this)
-  }
-
   privatePins(): readonly PrivatePinCount[] {
     return (this.all(TOTALS).get('') ?? NO_TOTALS).privatePins
   }
 
   async unapplied(): Promise<UnappliedEntries> {
-    this.#unapplied ??= findUnapplied((visit) => this.visitUnapplied(visit))
+    this.#unapplied ??= findUnapplied(this.#extensions, (visit) => this.visitUnapplied(visit))
     return await this.#unapplied.catch((err: unknown) => {
       this.#unapplied = undefined // This peer has not started yet.
       throw err
@@ -225,14 +204,5 @@ export class PinsetConsensus extends Replica<PinsetCommand, CommandOutcome, Cons
     if (committed.outcome.revision === undefined) return committed as Committed<Outcome>
     const { revision, ...outcome } = committed.outcome
     return { outcome: outcome as Outcome, revision }
-  }
-}
-
-function parseRules(texts: readonly string[]): readonly DenyRule[] {
-  if (texts.length === 0) throw new InvalidRequestError('give at least one rule')
-  try {
-    return texts.map(parseDenyRule)
-  } catch (cause) {
-    throw new InvalidRequestError(messageOf(cause), { cause })
   }
 }

@@ -2,6 +2,7 @@
 import type { PeerId, PinRecord, Row } from '@pinset/interface'
 import { readWholeLog, type ReplicaStorage } from '@pinset/replica/internal'
 
+import type { Extension } from './machine/extension.ts'
 import { createPinsetMachine } from './machine/machine.ts'
 import { decodePinRecord, PINS } from './machine/pin-table.ts'
 import { findSum, NO_TOTALS, TOTALS } from './machine/totals.ts'
@@ -16,9 +17,12 @@ interface StoredPinset {
   countElsewhere(peerId: PeerId): number
 }
 
-/** @throws {UpgradeRequiredError} a newer version has written the log. */
-export async function readStoredPinset(storage: ReplicaStorage): Promise<StoredPinset> {
-  const { rows, unwritten } = await readWholeLog(storage, createPinsetMachine())
+/** @throws {UpgradeRequiredError} when the log needs a newer version, or another extension. */
+export async function readStoredPinset(
+  storage: ReplicaStorage,
+  extensions: readonly Extension[],
+): Promise<StoredPinset> {
+  const { rows, unwritten } = await readWholeLog(storage, createPinsetMachine({ extensions }))
   const { meta } = unwritten
   const totals = rows.get(TOTALS, '') ?? NO_TOTALS
   return {

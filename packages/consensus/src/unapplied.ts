@@ -5,11 +5,13 @@ import type { UnappliedCommands } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 
 import { listCids, type PinsetCommand } from './codec/command-codec.ts'
+import { type Extension, readExtensionRequest } from './machine/extension.ts'
 
 export async function findUnapplied(
+  extensions: readonly Extension[],
   visitUnapplied: (visit: (command: PinsetCommand) => void) => Promise<UnappliedCommands>,
 ): Promise<UnappliedEntries> {
-  const affected = new Affected()
+  const affected = new Affected(extensions)
   const commands = await visitUnapplied(affected.add)
   /** Forgets the commands once a leader has decided about them. */
   const isKnown = (): boolean => {
@@ -25,10 +27,15 @@ export async function findUnapplied(
   }
 }
 
-/** The pins, names, users and domains that some commands change. */
+/** Everything that some commands change. */
 class Affected {
   readonly pins = new Map<string, { readonly cid: CID; readonly mode: PinMode | undefined }>()
   readonly subjects = new Set<string>()
+  readonly #extensions: readonly Extension[]
+
+  constructor(extensions: readonly Extension[]) {
+    this.#extensions = extensions
+  }
 
   readonly add = ({ request }: PinsetCommand): void => {
     switch (request.kind) {
@@ -45,11 +52,13 @@ class Affected {
         return listCids(request).forEach((cid) => this.#change({ kind: 'pin', cid }))
       case 'update-many':
         return listCids(request).forEach((cid) => this.#keep(cid, undefined))
-      case 'user':
-        if (request.change.kind === 'rm-user') this.#change({ kind: 'user', name: request.change.name })
+      case 'extension': {
+        const { extension, command } = readExtensionRequest(this.#extensions, request)
+        const key = extension.restricts?.(command)
+        if (key !== undefined) this.#change({ kind: 'extension', name: extension.name, key })
         return
-      case 'deny':
-        return this.#change({ kind: 'denylist' })
+      }
+      case 'set-quota':
       case 'follow':
       case 'publication':
         return
@@ -76,11 +85,9 @@ function keyOf(subject: EntrySubject): string {
       return `pin ${bytesKey(subject.cid.multihash.bytes)}`
     case 'name':
       return `name ${subject.owner}\0${subject.name}`
-    case 'user':
-      return `user ${subject.name}`
+    case 'extension':
+      return `extension ${subject.name} ${subject.key}`
     case 'domain':
       return `domain ${subject.host}`
-    case 'denylist':
-      return subject.kind
   }
 }

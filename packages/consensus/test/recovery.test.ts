@@ -78,7 +78,7 @@ describe('recoverCluster()', () => {
     await leader.crash()
 
     const storage = await openStorage(leader.disk.mount(), { mayReplace: false })
-    expect(await readStoredPinset(storage)).toMatchObject({ count: 1 })
+    expect(await readStoredPinset(storage, [])).toMatchObject({ count: 1 })
     expect(newestMembership(storage).members).toHaveLength(3)
     await storage.close()
     await recover(leader)

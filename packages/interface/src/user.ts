@@ -87,30 +87,6 @@ export interface StoredUser extends User {
 /** The first bytes of the hash of a token identify the token. They are not secret. */
 export const TOKEN_ID_BYTES = 9
 
-/** The users in the state of one peer. Also contains users whose tokens have expired. */
-export interface UserDirectory {
-  readonly byName: ReadonlyMap<string, StoredUser>
-  /**
-   * The user whose `tokenHash` begins with the first `TOKEN_ID_BYTES` of these bytes. The caller must compare the rest.
-   */
-  withTokenId(bytes: Uint8Array): StoredUser | undefined
-}
-
-/** The argument of `Consensus.logUserChange`. */
-export type UserChange =
-  /** Also replaces an expired user with this name, and removes the users in `expired` if their tokens have expired. */
-  | {
-      readonly kind: 'add-user'
-      readonly user: StoredUser
-      readonly quota: QuotaChange
-      readonly expired: readonly string[]
-    }
-  | { readonly kind: 'rm-user'; readonly name: string }
-  | { readonly kind: 'set-quota'; readonly owner: string; readonly quota: QuotaChange }
-
-/** The outcome of `Consensus.logUserChange` and `Consensus.logDomainChange`. */
-export type UserOutcome = { readonly kind: 'done' } | { readonly kind: 'refused'; readonly reason: string }
-
 /** A link that works without a token. It is signed with the token of a user. */
 export interface SignedUrl {
   /** The link ends when this pin request is removed. */
@@ -129,7 +105,7 @@ export interface AddedUser extends Written {
 
 /**
  * The users of a cluster. `add`, `remove` and `setQuota` are writes: they throw the same errors as
- * `Consensus.logUserChange`.
+ * `Consensus.logPin`.
  */
 export interface Users {
   readonly count: number

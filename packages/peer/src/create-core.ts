@@ -7,6 +7,7 @@ import type { LevelEnvironment } from '@pinset/storage'
 import { createTransport, type Transport } from '@pinset/transport'
 
 import { saveOutvoted } from './backups/backups.ts'
+import { EXTENSIONS } from './extensions.ts'
 import { planJoining } from './joining.ts'
 import type { PeerOptions } from './peer-options.ts'
 import { recallPorts, rememberPorts } from './repo/ports-file.ts'
@@ -53,7 +54,8 @@ export async function createCore(
   const { directory, config, identity, logger, admit } = options
   const electionTimeoutMs = parseDuration(config.cluster.electionTimeout)
 
-  const opened = await openDirectory({ environment, logger, machine: createPinsetMachine() }, owned)
+  const machine = createPinsetMachine({ extensions: EXTENSIONS })
+  const opened = await openDirectory({ environment, logger, machine }, owned)
   const { storage, addressBook, clock, steadyMs, random } = opened
   const joining = await planJoining(storage, options)
 
@@ -88,6 +90,7 @@ export async function createCore(
       logger,
       admit,
       allocate,
+      extensions: EXTENSIONS,
       saveOutvoted: (snapshot, abort) => saveOutvoted({ consensus, logger }, directory.backups, snapshot, abort),
     },
     {

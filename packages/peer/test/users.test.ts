@@ -6,7 +6,9 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { TestCluster } from '../../consensus/test/support/test-cluster.ts'
 import { createToken } from '../src/auth/tokens.ts'
+import { USERS } from '../src/auth/user-table.ts'
 import { ClusterUsers } from '../src/auth/users.ts'
+import { EXTENSIONS } from '../src/extensions.ts'
 
 const A = CID.parse('bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4')
 const forever = { scope: 'pin', expireAtMs: null } as const
@@ -17,7 +19,7 @@ let consensus: TestCluster['peers'][number]['consensus']
 let users: ClusterUsers
 
 beforeEach(async () => {
-  cluster = await TestCluster.start(1)
+  cluster = await TestCluster.start(1, { extensions: EXTENSIONS })
   ;({ consensus } = await cluster.leader())
   users = new ClusterUsers(consensus, local, await consensus.unapplied())
 })
@@ -38,7 +40,7 @@ describe('ClusterUsers', () => {
     expect(token).toMatch(/^pinset_[0-9a-f]{64}$/)
     expect(users.authenticate(token)).toEqual(user)
     expect(users.list()).toEqual([user])
-    expect(JSON.stringify([...consensus.users().byName])).not.toContain(token)
+    expect(JSON.stringify([...consensus.all(USERS)])).not.toContain(token)
     for (const wrong of ['', createToken(), token.slice(0, -1), `${token} `, 'x'.repeat(100_000)]) {
       expect(users.authenticate(wrong)).toBeNull()
     }
@@ -105,7 +107,7 @@ describe('ClusterUsers', () => {
 
   it('stores a salted slow hash of a password, and forgets the password with its user', async () => {
     await users.add({ name: 'alice', ...forever, password: 'sesame' })
-    const { passwordSalt, tokenHash = [] } = consensus.users().byName.get('alice') ?? {}
+    const { passwordSalt, tokenHash = [] } = consensus.all(USERS).get('alice') ?? {}
     const token = `pinset_${scryptSync('sesame', passwordSalt ?? '', 32, { N: 16_384, r: 8, p: 5 }).toString('hex')}`
     expect(Buffer.from(tokenHash).toString('hex')).toBe(hash('sha256', token))
     expect(await users.tokenOfPassword('alice', 'sesame')).toBe(token)

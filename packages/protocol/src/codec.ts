@@ -69,6 +69,9 @@ type Matching<Input, Message> = [WrongFields<Input, Message>] extends [never]
 /** One item for each codec and call of the loaded modules. `npm run formats` compares them with the records. */
 export const declaredSchemas: Readonly<Record<string, z.ZodType>>[] = []
 
+/** The generated class of each codec, also for `npm run formats`. */
+export const declaredMessages = new WeakMap<object, object>()
+
 /** A class whose decoder skips unknown fields. Use it only where a reader without these fields still acts correctly. */
 export function skipUnknownFields<Message>(type: MessageClass<Message>): MessageClass<Message> {
   return {
@@ -96,7 +99,9 @@ export function createCodec<Message, Schema extends z.ZodType>(
   options?: CodecOptions,
 ): MessageCodec<Readonly<z.output<Schema>>> {
   declaredSchemas.push({ [`schema ${name}`]: schema })
-  return createSchemaCodec<Message, Schema>(name, type, schema, options)
+  const codec = createSchemaCodec<Message, Schema>(name, type, schema, options)
+  declaredMessages.set(codec, type)
+  return codec
 }
 
 /** As `createCodec`, but the caller declares the schema. */

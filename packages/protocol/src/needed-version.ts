@@ -22,6 +22,12 @@ export function neededVersion(message: keyof typeof pb, bytes: Uint8Array, addit
   return needed
 }
 
+/** Like `neededVersion`, for the command of an extension. A new extension needs the version that has added it. */
+export function neededExtensionVersion(name: string, bytes: Uint8Array, additions = ADDITIONS): number {
+  const { version = 1, type = '' } = additions[`extension:${name}`]?.[1] ?? {}
+  return Math.max(version, neededVersion(type as keyof typeof pb, bytes, additions))
+}
+
 /** Reads the value of one field, and returns the version that this value needs. */
 function readContentVersion(
   reader: protobuf.Reader,

@@ -2,29 +2,37 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import * as z from 'zod'
 
-import { describeProtoFiles, findBreaks, listAdditions } from '../../../scripts/formats/records.ts'
+import { describeExtension, describeProtoFiles, findBreaks, listAdditions } from '../../../scripts/formats/records.ts'
 import { describeSchema } from '../src/describe-schema.ts'
-import { field, neededVersion, pb } from '../src/index.ts'
+import { field, neededExtensionVersion, neededVersion, pb } from '../src/index.ts'
 
-const lines = describeProtoFiles(join(import.meta.dirname, '..'))
+const lines = describeProtoFiles(join(import.meta.dirname, '..', '..', '..'))
 
 describe('neededVersion()', () => {
   // As if versions 2, 3 and 4 had added these parts.
-  const later = ['field User 8 ', 'field PinsetRequest 10 ', 'value Scope 4 '].map((start) =>
+  const later = ['field Pin 18 ', 'field PinsetRequest 6 ', 'value PinMode 2 '].map((start) =>
     lines.filter((line) => line.startsWith(start)),
   )
-  const additions = listAdditions([lines.filter((line) => !later.flat().includes(line)), ...later])
-  const addUser = (user: object): object => ({ user: { addUser: { user } } })
+  const first = [...lines.filter((line) => !later.flat().includes(line)), describeExtension('old', 'Pin')]
+  const additions = listAdditions([first, ...later, [describeExtension('new', 'Pin')]])
 
   it.each([
     ['an old command', 1, { pin: { name: 'a' } }],
-    ['a new field with its default', 1, addUser({ scope: 1, visibility: 0 })],
-    ['a new field', 2, addUser({ name: 'ci', visibility: 2 })],
-    ['a new command', 3, { deny: {} }],
-    ['a new value of an enum', 4, addUser({ scope: 4, visibility: 2 })],
+    ['a new field with its default', 1, { pin: { mode: 1, keep: 0 } }],
+    ['a new field', 2, { pin: { name: 'a', keep: 2 } }],
+    ['a new command', 3, { setQuota: {} }],
+    ['a new value of an enum', 4, { pin: { mode: 2, keep: 2 } }],
   ])('%s needs version %i', (_what, version, request) => {
     const bytes = pb.PinsetCommand.encode({ request, actor: 'a' }).finish()
     expect(neededVersion('PinsetCommand', bytes, additions)).toBe(version)
+  })
+
+  it.each([
+    ['old', { name: 'a' }, 1],
+    ['old', { keep: 2 }, 2],
+    ['new', {}, 5],
+  ])('the %s extension with the command %j needs version %i', (name, command, version) => {
+    expect(neededExtensionVersion(name, pb.Pin.encode(command).finish(), additions)).toBe(version)
   })
 })
 

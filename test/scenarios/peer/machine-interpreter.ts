@@ -23,6 +23,7 @@ import { MemoryDisk } from '@pinset/storage/testing'
 import { readQueue } from '../../../packages/consensus/src/machine/idempotency-table.ts'
 import { createPinsetMachine } from '../../../packages/consensus/src/machine/machine.ts'
 import { TOTALS } from '../../../packages/consensus/src/machine/totals.ts'
+import { EXTENSIONS } from '../../../packages/peer/src/extensions.ts'
 import { EntryCodec } from '../../../packages/replica/src/codec/entry-codec.ts'
 import { whyTooOld } from '../../../packages/replica/src/membership/quorum.ts'
 import { AppliedState } from '../../../packages/replica/src/state/applied-state.ts'
@@ -44,7 +45,7 @@ import { decodeNumber } from './wire-numbers.ts'
 
 /** `regroup` applies all entries again in groups of these sizes. 0: all at once. */
 const GROUPINGS = [1, 2, 3, 0]
-const MACHINE = createPinsetMachine()
+const MACHINE = createPinsetMachine({ extensions: EXTENSIONS })
 
 export async function createMachineInterpreter(): Promise<Interpreter> {
   return new MachineInterpreter(await freshStorage())

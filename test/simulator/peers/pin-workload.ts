@@ -2,6 +2,7 @@
 import type { DomainChange } from '@pinset/interface'
 
 import { REBALANCE } from '../../../packages/cluster/src/rpc/methods.ts'
+import { USER_EXTENSION } from '../../../packages/peer/src/auth/user-table.ts'
 import type { Random } from '../random.ts'
 import { FACTORS } from './pin-options.ts'
 import { anyPeer, type Calls } from './workload.ts'
@@ -45,7 +46,8 @@ function changeUsers(world: World, calls: Calls, random: Random): string | null 
   calls.watch(
     `${isNew ? 'add' : 'rm'}-user at ${peer.name}`,
     peer.ask((consensus) =>
-      consensus.logUserChange(
+      consensus.logChange(
+        USER_EXTENSION,
         isNew ? { kind: 'add-user', user, quota: {}, expired: USER_NAMES } : { kind: 'rm-user', name },
       ),
     ),

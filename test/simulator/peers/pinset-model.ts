@@ -175,12 +175,12 @@ export class PinsetModel {
         for (const update of request.updates.filter(isUnchanged)) this.#update(operation, update)
         return
       case 'follow':
-      case 'deny':
+      case 'extension':
       case 'publication':
       case 'domain':
         return
-      case 'user':
-        if (request.change.kind === 'set-quota') this.#setQuota(request.change.owner, request.change.quota)
+      case 'set-quota':
+        this.#setQuota(request.owner, request.quota)
     }
   }
 

@@ -6,6 +6,7 @@ import type { Clock } from '@pinset/replica/internal'
 import { Allocator } from '../../../packages/cluster/src/allocator/allocator.ts'
 import { MemberReports } from '../../../packages/cluster/src/members/member-reports.ts'
 import { INFO, LEAVE, type PeerResponse, REBALANCE } from '../../../packages/cluster/src/rpc/methods.ts'
+import { EXTENSIONS } from '../../../packages/peer/src/extensions.ts'
 import { checkAllocations } from '../invariants/pin-holders.ts'
 import type { SimulatedPeer } from './peer.ts'
 import { PinRules } from './pin-rules.ts'
@@ -23,6 +24,7 @@ export class PinsetWorld extends World {
     const consensus = new WatchedConsensus(
       {
         ...components,
+        extensions: EXTENSIONS,
         allocate: (request) => {
           const allocations = allocator.allocate(request)
           const { min: replicationFactorMin, max: replicationFactorMax } = request

@@ -63,8 +63,8 @@ export function drawList(world: PinsetWorld, peer: SimulatedPeer, random: Random
       maxPins: random.pick([undefined, null, 2, 5, 20]),
       maxBytes: random.pick([undefined, null, 0, 60, 200]),
     }
-    const change = { kind: 'set-quota', owner: random.pick(OWNERS.slice(1)), quota } as const
-    return { kind, send: (consensus) => consensus.logUserChange(change) }
+    const owner = random.pick(OWNERS.slice(1))
+    return { kind, send: (consensus) => consensus.logQuota(owner, quota) }
   }
   if (kind === 'unpins') {
     const removed = cids.map((cid) => {

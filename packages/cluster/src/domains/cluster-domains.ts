@@ -16,6 +16,7 @@ import {
 import { countText, listRequests } from '@pinset/model'
 import { raceSignal } from 'race-signal'
 
+import { ANY_DENY_RULE } from '../deny/deny-table.ts'
 import { rewriteRequest, type VersionComponents } from '../versions/request-store.ts'
 import { noVersion } from '../versions/retention.ts'
 import { hostToDomain, parseDomain } from './host-name.ts'
@@ -44,7 +45,7 @@ export function clusterDomains(components: DomainsComponents): Domains {
       if (!domain || !version) return undefined
       const unapplied = await consensus.unapplied()
       const mayBeTakenDown =
-        unapplied.mayChange({ kind: 'denylist' }) ||
+        unapplied.mayChange(ANY_DENY_RULE) ||
         unapplied.mayChange({ kind: 'domain', host: domain.domain }) ||
         unapplied.mayChange({ kind: 'name', owner: domain.owner, name: domain.name }) ||
         unapplied.mayChange({ kind: 'pin', cid: version.cid })

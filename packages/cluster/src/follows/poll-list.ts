@@ -3,6 +3,7 @@
  *
  * A source chooses no option that could cost content: no expiry, retention, successor or number of copies.
  */
+import type { ExtensionHost } from '@pinset/consensus'
 import { type ListedPath, listedPinReader } from '@pinset/endpoints'
 import {
   type AbortOptions,
@@ -55,7 +56,7 @@ export const MAX_REMOVALS = 50
 const RESOLVE_MS = 30_000
 
 export interface ListComponents {
-  readonly consensus: Consensus
+  readonly consensus: Consensus & ExtensionHost
   readonly cluster: Pick<Cluster, 'content' | 'createImportStream' | 'pinMany' | 'retry'>
 }
 

@@ -20,6 +20,7 @@ import { GatewayClient, originToMultiaddr, parseGateway } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
+import { readDenylist } from '../deny/deny-table.ts'
 import { diffLists, LIST_LIMITS, type ListChanges } from '../public-list/list-dag.ts'
 import { type ListVersion, ListVersions, type ListVersionsComponents } from '../public-list/list-versions.ts'
 import { Share } from '../public-list/share.ts'
@@ -97,7 +98,7 @@ export class PublicListFollower {
     const hasNewRecord = checkRecords(follow, records, root.equals(newest?.root))
     const problem = lackingText(await this.#countLacking())
     const isSame = root.equals(newest?.root) && root.equals(this.#applied?.root)
-    if (isSame && this.#applied?.denylist === consensus.denylist()) {
+    if (isSame && this.#applied?.denylist === readDenylist(consensus)) {
       if (hasNewRecord || !this.#hasPassedOn) await acceptRecords(consensus, follow, records, signal)
       this.#hasPassedOn = true
       return problem
@@ -140,7 +141,7 @@ export class PublicListFollower {
       ? base
       : await this.#versions.add({ base, changes, root, maxBytes, source: withoutQuery(source) })
 
-    const denylist = consensus.denylist()
+    const denylist = readDenylist(consensus)
     const before = this.#applied
     this.#applied = undefined
     let share = before?.share
@@ -222,7 +223,7 @@ export class PublicListFollower {
       for (const [at, cid] of cids.entries()) {
         const record = records[at]
         const isListed = batch[at]?.[1] !== null
-        if (isListed && consensus.denylist().denies(cid)) continue
+        if (isListed && readDenylist(consensus).denies(cid)) continue
         if (isListed) {
           yield* findChange({ ...DEFAULT_PIN_OPTIONS, cid, owner, origins }, record, record?.pin.bytes === undefined)
         } else if (expireAtMs !== null) {

@@ -6,14 +6,17 @@
  * a limited walk of the public pins adds the links for clients that begin inside of a pin. A result only says that the
  * pin contains the block. The caller checks that the pin is still public.
  */
+import type { ExtensionHost } from '@pinset/consensus'
 import { dagKey, LinkCache, RAW, readableLinks } from '@pinset/dag'
 import { type Consensus, type IpfsContent, LIST_NAME, type Pin } from '@pinset/interface'
 import { take, versionsIn, visibilityOf } from '@pinset/model'
 import { pause, waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
+import { readDenylist } from '../deny/deny-table.ts'
+
 export interface PublicBlocksComponents {
-  readonly consensus: Pick<Consensus, 'denylist' | 'find' | 'follows' | 'state'>
+  readonly consensus: Pick<Consensus & ExtensionHost, 'all' | 'find' | 'follows' | 'state'>
   readonly content: Pick<IpfsContent, 'open'>
 }
 
@@ -169,7 +172,7 @@ export class PublicBlocks {
     for (const [key, { pin, cid }] of queue) {
       if (work.bytes >= maxBytes || work.links >= maxLinks) return false
       await pause()
-      if (consensus.denylist().denies(cid)) continue
+      if (readDenylist(consensus).denies(cid)) continue
       using reader = await content.open(pin, { offline: true, signal })
       const block = await reader.getBlock(cid).catch(() => undefined)
       // A missing block may arrive later, so the walk must run again.

@@ -4,6 +4,7 @@
  * The pinset of this peer decides. The IPFS node and other members only name the pins that contain a block. A refusal
  * does not read the block, and asks nobody outside of the cluster.
  */
+import type { ExtensionHost } from '@pinset/consensus'
 import { IDENTITY, MAX_INLINE_BYTES, RAW } from '@pinset/dag'
 import {
   type AbortOptions,
@@ -27,6 +28,7 @@ import { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
 import { catchUp } from '../catch-up.ts'
+import { readDenylist, watchDenylist } from '../deny/deny-table.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { MemberSearch, type MemberSearchComponents, type Search } from './member-search.ts'
 import { PublicBlocks, type WalkLimits } from './public-blocks.ts'
@@ -34,8 +36,8 @@ import type { PublicRoots } from './public-roots.ts'
 
 export interface PublicContentComponents extends MemberSearchComponents {
   readonly consensus: Pick<
-    Consensus,
-    'denylist' | 'events' | 'find' | 'follows' | 'isDiverged' | 'ready' | 'state' | 'status'
+    Consensus & ExtensionHost,
+    'all' | 'events' | 'find' | 'follows' | 'isDiverged' | 'ready' | 'state' | 'status'
   >
   /** Undefined: the node has no index of links, so this peer walks the public pins. */
   readonly access: Pick<IpfsAccess, 'publicPins'> | undefined
@@ -109,7 +111,7 @@ export class PublicContent implements Startable {
         }
       }),
       consensus.events.on('snapshot:install', invalidate),
-      consensus.events.on('denylist:change', () => {
+      watchDenylist(consensus, () => {
         this.#denyChanges += 1
         this.#blocks.forget()
         invalidate()
@@ -231,7 +233,7 @@ export class PublicContent implements Startable {
     const cache = this.#cache
     const cached = cache.get(cidKey(cid))
     if (cached !== undefined) return cached
-    if (this.#components.consensus.denylist().denies(cid)) throw notPublic()
+    if (readDenylist(this.#components.consensus).denies(cid)) throw notPublic()
     const own = await this.#widest(bothVersionsOf(cid), options)
     const above = own?.mode === 'recursive' ? undefined : await findPinAbove(cid)
     const grant: Grant | undefined = above === undefined ? own : { cid: above, mode: 'recursive' }
@@ -291,7 +293,7 @@ export class PublicContent implements Startable {
   async #widest(cids: readonly CID[], options: AbortOptions): Promise<Grant | undefined> {
     if (cids.length === 0) return undefined
     const { consensus } = this.#components
-    const allowed = cids.filter((cid) => !consensus.denylist().denies(cid))
+    const allowed = cids.filter((cid) => !readDenylist(consensus).denies(cid))
     const { records } = await consensus.find(allowed, options)
     const pins = records.flatMap((record) => (record && visibilityOf(record.pin) === 'public' ? record.pin : []))
     const pin = pins.find(({ mode }) => mode === 'recursive') ?? pins[0]

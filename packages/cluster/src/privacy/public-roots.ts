@@ -7,13 +7,14 @@
  * A public pin that the node learns late is only private for longer. So new public pins follow the `WritePace`, and do
  * not slow down writes.
  */
-import { type PinsetPage, pinsetPages } from '@pinset/consensus'
+import { type ExtensionHost, type PinsetPage, pinsetPages } from '@pinset/consensus'
 import type { Consensus, IpfsAccess, IpfsRoot, Logger, Pin, PinMode, PinsetChange, Startable } from '@pinset/interface'
 import { cidFromBytes, cidKey, visibilityOf } from '@pinset/model'
 import { waitBriefly, Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
+import { readDenylist, watchDenylist } from '../deny/deny-table.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import type { WritePace } from '../monitor/write-pace.ts'
 import type { PrivateContent } from './private-content.ts'
@@ -29,7 +30,7 @@ const BATCH_DENY_ROWS = 64
 const MAX_CHANGES = 100_000
 
 export interface PublicRootsComponents {
-  readonly consensus: Pick<Consensus, 'denylist' | 'events' | 'isDiverged' | 'ready' | 'state'>
+  readonly consensus: Pick<Consensus & ExtensionHost, 'all' | 'events' | 'isDiverged' | 'ready' | 'state'>
   readonly access: IpfsAccess
   readonly watch: Pick<IpfsWatch, 'check' | 'onCheck' | 'store'>
   readonly privateContent: Pick<PrivateContent, 'check'>
@@ -67,7 +68,7 @@ export class PublicRoots implements Startable {
     const subscribe = (): (() => void)[] => [
       consensus.events.on('pin:apply', ({ changes }) => this.#onApply(changes)),
       consensus.events.on('snapshot:install', () => this.#beginAgain()),
-      consensus.events.on('denylist:change', () => this.#sender.wake()),
+      watchDenylist(consensus, () => this.#sender.wake()),
       consensus.events.on('status:change', () => this.#sender.wake()),
       pace.onHurry(() => this.#sender.wake()),
       watch.onCheck(() => this.#sender.wake()),
@@ -131,7 +132,7 @@ export class PublicRoots implements Startable {
    * @returns false if it lacks them.
    */
   async hasDenyRules(): Promise<boolean> {
-    const { rows } = this.#components.consensus.denylist()
+    const { rows } = readDenylist(this.#components.consensus)
     if (rows.size === 0 || rows === this.#denyRows) return true
     this.#sender.wake()
     this.#rulesSent ??= Promise.withResolvers()
@@ -236,7 +237,7 @@ export class PublicRoots implements Startable {
   /** A node that has started gets all rules before the first public pin. */
   async #sendDenyRules(signal: AbortSignal): Promise<void> {
     const { access, consensus } = this.#components
-    const [before, { rows }] = [this.#denyRows, consensus.denylist()]
+    const [before, { rows }] = [this.#denyRows, readDenylist(consensus)]
     if (rows === before) return
     const keys = [...new Set([...rows.keys(), ...before.keys()])].filter((key) => rows.get(key) !== before.get(key))
     const changes = keys.map((key) => [key, rows.get(key) ?? ''] as const)

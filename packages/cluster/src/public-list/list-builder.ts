@@ -4,6 +4,7 @@
  *
  * A pin has a size only after a peer has hashed all its blocks. So the size shows that a pin is verified.
  */
+import type { ExtensionHost } from '@pinset/consensus'
 import {
   type Consensus,
   LIST_NAME,
@@ -20,6 +21,7 @@ import { cidText, inBatches, isFollowOwner, parseCid, visibilityOf } from '@pins
 import { pause, Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
+import { readDenylist, watchDenylist } from '../deny/deny-table.ts'
 import type { WritePace } from '../monitor/write-pace.ts'
 import { checkSize, type ListChanges } from './list-dag.ts'
 import { type ListVersion, ListVersions, type ListVersionsComponents } from './list-versions.ts'
@@ -43,7 +45,7 @@ const RETRY_MS = 10_000
 const ROUND_MS = 500
 
 export interface ListBuilderComponents extends ListVersionsComponents {
-  readonly consensus: Consensus
+  readonly consensus: Consensus & ExtensionHost
   readonly pace: Pick<WritePace, 'gatherMs' | 'putOffMs'>
   readonly logger: Logger
 }
@@ -86,7 +88,7 @@ export class ListBuilder implements Startable {
     const subscribe = (): (() => void)[] => [
       consensus.events.on('size:apply', ({ cids }) => cids.forEach(note)),
       consensus.events.on('pin:apply', ({ changes }) => this.#changed && changes.forEach(onChange)),
-      consensus.events.on('denylist:change', forget),
+      watchDenylist(consensus, forget),
       consensus.events.on('leader:change', forget),
     ]
     this.#worker = new Worker(
@@ -164,7 +166,7 @@ export class ListBuilder implements Startable {
    */
   #listedBytes({ pin, requests = [] }: Partial<PinRecord> = {}): number | null {
     if (pin?.bytes === undefined || visibilityOf(pin) !== 'public' || pin.mode !== 'recursive') return null
-    if (this.#components.consensus.denylist().denies(pin.cid)) return null
+    if (readDenylist(this.#components.consensus).denies(pin.cid)) return null
     return requests.some(({ owner, metadata }) => !isFollowOwner(owner) && !(LIST_ROOT_KEY in metadata))
       ? pin.bytes
       : null

@@ -1,8 +1,10 @@
 /** The names that the public gateway knows: publications, domains and follows. */
+import type { ExtensionHost } from '@pinset/consensus'
 import type { Consensus, Follow, OwnedName, PublicRouting } from '@pinset/interface'
 import { parseContentAddress, parseKey, versionToRoot } from '@pinset/model'
 import { raceSignal } from 'race-signal'
 
+import { readDenylist } from '../deny/deny-table.ts'
 import { hostToDomain } from '../domains/host-name.ts'
 import type { ServedVersions } from '../domains/served-versions.ts'
 import type { MemberReports } from '../members/member-reports.ts'
@@ -11,7 +13,7 @@ import type { MemberReports } from '../members/member-reports.ts'
 const followedNames = new WeakMap<Follow, string | undefined>()
 
 export function createPublicRouting(
-  consensus: Consensus,
+  consensus: Consensus & ExtensionHost,
   served: ServedVersions,
   reports: MemberReports,
   follows: Pick<PublicRouting, 'findSchedule'>,
@@ -36,7 +38,7 @@ export function createPublicRouting(
     },
 
     async findRecord(ipnsName) {
-      if (consensus.denylist().deniesName(ipnsName)) return undefined
+      if (readDenylist(consensus).deniesName(ipnsName)) return undefined
       const own = consensus.publications().get(ipnsName)
       const followed = [...consensus.follows().values()].flatMap(({ name, records }) =>
         records.flatMap((each) => (each.name === ipnsName ? { ...each, owner: '', name, record: each.bytes } : [])),

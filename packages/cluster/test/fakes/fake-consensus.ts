@@ -1,6 +1,6 @@
 /** An in-memory pinset with the methods of `Consensus` that other parts of a peer use. Changes are visible at once. */
-import { DenyRows } from '@pinset/dag'
 import {
+  type ChangeOutcome,
   type ClusterStatus,
   type Committed,
   type Consensus,
@@ -25,8 +25,6 @@ import {
   type StoredRequest,
   type UnpinOutcome,
   type UnpinWriteOptions,
-  type UserDirectory,
-  type UserOutcome,
 } from '@pinset/interface'
 import { cidOfRequestId, mergeRequests, ownedBy, requestWithId } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -90,7 +88,7 @@ export class FakeConsensus implements Consensus {
     this.#pins.delete(cid.toString())
   }
 
-  async all(): Promise<readonly Pin[]> {
+  async allPins(): Promise<readonly Pin[]> {
     return [...this.#pins.values()].map(({ pin }) => pin)
   }
 
@@ -244,23 +242,19 @@ export class FakeConsensus implements Consensus {
     return NO_MEMBERS
   }
 
-  async logUserChange(): Promise<Committed<UserOutcome>> {
-    return { outcome: { kind: 'refused', reason: 'this fake has no users' }, revision: this.#revision }
+  async logQuota(): Promise<never> {
+    throw new Error('this fake has no quotas')
   }
 
-  users(): UserDirectory {
-    return { byName: new Map(), withTokenId: () => undefined }
-  }
-
-  async logDomainChange(): Promise<Committed<UserOutcome>> {
+  async logDomainChange(): Promise<Committed<ChangeOutcome>> {
     return { outcome: { kind: 'refused', reason: 'this fake has no domains' }, revision: this.#revision }
   }
 
-  async logFollowChange(): Promise<Committed<UserOutcome>> {
+  async logFollowChange(): Promise<Committed<ChangeOutcome>> {
     return { outcome: { kind: 'refused', reason: 'this fake has no follows' }, revision: this.#revision }
   }
 
-  async logPublicationChange(): Promise<Committed<UserOutcome>> {
+  async logPublicationChange(): Promise<Committed<ChangeOutcome>> {
     return { outcome: { kind: 'refused', reason: 'this fake has no publications' }, revision: this.#revision }
   }
 
@@ -268,12 +262,12 @@ export class FakeConsensus implements Consensus {
     return new Map<string, never>()
   }
 
-  async logDenyChange(): Promise<never> {
-    throw new Error('this fake has no deny rules')
+  async logChange(): Promise<never> {
+    throw new Error('this fake has no extensions')
   }
 
-  denylist(): DenyRows {
-    return NO_RULES
+  all(): ReadonlyMap<string, never> {
+    return NO_ROWS
   }
 
   privatePins(): readonly PrivatePinCount[] {
@@ -360,4 +354,4 @@ function ownersOf(requests: readonly StoredRequest[]): readonly string[] {
   return [...new Set(requests.map(({ owner }) => owner))]
 }
 
-const NO_RULES = new DenyRows()
+const NO_ROWS = new Map<string, never>()

@@ -57,8 +57,8 @@ export function listCids(request: PinsetRequest): readonly CID[] {
       return request.removals.map(({ cid }) => cid)
     case 'update-many':
       return request.updates.map(({ cid }) => cid)
-    case 'user':
-    case 'deny':
+    case 'set-quota':
+    case 'extension':
     case 'domain':
     case 'follow':
     case 'publication':

@@ -1,9 +1,9 @@
 /** Field types that several messages of this package share. */
-import { InvalidRequestError, PIN_LIMITS, PIN_MANY_LIMITS, USER_LIMITS } from '@pinset/interface'
+import { InvalidRequestError, PIN_LIMITS, PIN_MANY_LIMITS, type QuotaChange, USER_LIMITS } from '@pinset/interface'
 import { cidOfRequestId } from '@pinset/model'
 import { field } from '@pinset/protocol'
 import { logField } from '@pinset/replica/internal'
-import type * as z from 'zod'
+import * as z from 'zod'
 
 /** The CIDs of one request. */
 export const cids = field.list(field.cid, PIN_MANY_LIMITS.maxPins)
@@ -45,3 +45,15 @@ export function optional<Value, Input>(
     .mapped(schema.nullable(), { decode: (value) => value ?? undefined, encode: (value?: Value) => value ?? null })
     .optional()
 }
+
+const limit = field.int({ min: -1 }).nullable()
+const toLimit = (value: number | null | undefined): number | null => (value === undefined ? null : (value ?? -1))
+
+/** A message with the fields of `QuotaChange` in pin.proto. */
+export const quotaChange = field.mapped(z.object({ maxPins: limit, maxBytes: limit }), {
+  encode: ({ maxPins, maxBytes }: QuotaChange) => ({ maxPins: toLimit(maxPins), maxBytes: toLimit(maxBytes) }),
+  decode: ({ maxPins, maxBytes }) => ({
+    ...(maxPins !== null && { maxPins: maxPins < 0 ? null : maxPins }),
+    ...(maxBytes !== null && { maxBytes: maxBytes < 0 ? null : maxBytes }),
+  }),
+})

@@ -3,18 +3,19 @@
  * of its keys.
  */
 import {
+  type ChangeOutcome,
   InvalidRequestError,
   type PeerId,
-  type PinRequestId,
   PIN_LIMITS,
   PIN_MANY_LIMITS,
   type PinManyOutcome,
   type PinOutcome,
   type PinRequest,
+  type PinRequestId,
   REQUEST_LIMITS,
   type StoredRequest,
   type UnpinOutcome,
-  type UserOutcome,
+  USER_LIMITS,
 } from '@pinset/interface'
 import { cidOfRequestId, haveSameOptions } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
@@ -23,10 +24,9 @@ import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
 import { domainChange } from './domain-codec.ts'
-import { cids, optional, origins, owner, pinRequestId } from './fields.ts'
+import { cids, optional, origins, owner, pinRequestId, quotaChange } from './fields.ts'
 import { followChange } from './follow-codec.ts'
 import { publicationChange } from './publication-codec.ts'
-import { userChange } from './user-codec.ts'
 
 /**
  * A request in a command. With `createdMs` 0, the machine chooses the time. Until the leader has chosen the
@@ -91,8 +91,6 @@ const loggedRequest = rowRequest.extend({ cid, allocations, bytes: size })
 const wholePin = options.extend({ cid, name, allocations, timestampMs: timeMs, bytes: size })
 
 export const { encode: encodeRequest } = createCodec('pin', pb.Pin, rowRequest)
-
-const denyRule = z.object({ row: field.id(/^[\w-]{1,16}\/\d{1,4}$/), line: field.id(/^\S+(?: \S+)?$/) })
 
 const { maxPins } = PIN_MANY_LIMITS
 const pinList = z
@@ -216,18 +214,19 @@ export const pinsetRequest = field.oneof({
   'pin-many': ['pins', manyPins],
   'unpin-many': z.object({ removals }),
   'update-many': z.object({ updates }),
-  user: ['change', userChange],
+  'set-quota': z.object({ owner: field.text({ min: 1, max: USER_LIMITS.maxNameBytes }), quota: quotaChange }),
   domain: ['change', domainChange],
   follow: ['change', followChange],
   publication: ['change', publicationChange],
-  deny: z.object({ rules: field.list(denyRule, 2048), remove: z.boolean() }),
+  extension: z.object({ name: field.id(/^[a-z\d-]{1,32}$/), bytes: field.bytes() }),
 })
 export const encodePinsetRequest = createCodec('request', pb.PinsetRequest, pinsetRequest).encode
 export type PinsetRequest = ValueOf<typeof pinsetRequest>
+export type ExtensionRequest = Extract<PinsetRequest, { readonly kind: 'extension' }>
 
 /** The outcome of an operation that may have an idempotency key. */
 export type KeyedOutcome = PinOutcome | UnpinOutcome
-export type OperationOutcome = KeyedOutcome | PinManyOutcome | UserOutcome
+export type OperationOutcome = KeyedOutcome | PinManyOutcome | ChangeOutcome
 
 export const outcome = field.oneof({
   pinned: z.object({

@@ -12,14 +12,14 @@ import { crc32 } from 'node:zlib'
 
 import { listCids, type PinsetCommand } from '../codec/command-codec.ts'
 import type { KeyedOutcome, OperationOutcome, PinsetRequest } from '../codec/pin-codec.ts'
-import { changeDenyRules } from './deny-table.ts'
 import { changeDomain } from './domain-table.ts'
+import { type Extension, readExtensionRequest } from './extension.ts'
 import { changeFollow } from './follow-table.ts'
 import { lookUpKey, passTime, rememberKey } from './idempotency-table.ts'
+import { setQuota } from './owner-table.ts'
 import { PinWriter } from './pin-table.ts'
 import { changePublication } from './publication-table.ts'
 import { REFUSALS } from './refusals.ts'
-import { changeUsers } from './user-table.ts'
 
 /** `revision` is there if the request has finished before, with the same idempotency key. */
 export type CommandOutcome = OperationOutcome & { readonly revision?: number }
@@ -41,6 +41,7 @@ function nameKey({ owner, name }: Pick<StoredRequest, 'owner' | 'name'>): Uint8A
 export function applyCommand(
   command: PinsetCommand,
   context: ApplyContext,
+  extensions: readonly Extension[],
   onChange: (change: PinsetChange) => void,
 ): CommandOutcome {
   const { request, idempotency } = command
@@ -48,11 +49,19 @@ export function applyCommand(
   passTime(rows, timeMs)
   const known = idempotency && lookUpKey(rows, idempotency)
   if (known !== null) return known
-  if (request.kind === 'deny') return changeDenyRules(rows, request.rules, request.remove)
+
+  if (request.kind === 'extension') {
+    const { extension, command: change } = readExtensionRequest(extensions, request)
+    return extension.apply(change, context)
+  }
   if (request.kind === 'domain') return changeDomain(rows, request.change)
   if (request.kind === 'follow') return changeFollow(context, request.change)
   if (request.kind === 'publication') return changePublication(context, request.change)
-  if (request.kind === 'user') return changeUsers(rows, request.change, timeMs)
+  if (request.kind === 'set-quota') {
+    setQuota(rows, request.owner, request.quota)
+    return { kind: 'done' }
+  }
+
   const pins = new PinWriter(command, context, onChange)
   if (request.kind !== 'pin' && request.kind !== 'unpin') return changeMany(pins, request, command.ifModifiedIndex)
   const outcome = changeOne(pins, request, command, context)

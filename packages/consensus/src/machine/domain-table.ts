@@ -1,5 +1,5 @@
 /** The domains under which names are published. */
-import type { Domain, DomainChange, UserOutcome } from '@pinset/interface'
+import type { Domain, DomainChange, ChangeOutcome } from '@pinset/interface'
 import type { Rows, Table } from '@pinset/replica'
 
 import { domainRow } from '../codec/domain-codec.ts'
@@ -8,7 +8,7 @@ import { REFUSALS, refused } from './refusals.ts'
 /** By host name. A visitor of a site needs no disk, and a crash must not bring back a removed domain. */
 export const DOMAINS: Table<Domain> = { name: 'domain', inMemory: true, sync: true, ...domainRow }
 
-export function changeDomain(rows: Rows, change: DomainChange): UserOutcome {
+export function changeDomain(rows: Rows, change: DomainChange): ChangeOutcome {
   if (change.kind === 'unpublish') {
     if (rows.get(DOMAINS, change.domain) === undefined) return refused(REFUSALS.unknownDomain)
     rows.set(DOMAINS, change.domain, undefined)

@@ -1,5 +1,5 @@
 /** The sources that the leader keeps reading. */
-import type { FollowChange, StoredFollow, UserOutcome } from '@pinset/interface'
+import type { FollowChange, StoredFollow, ChangeOutcome } from '@pinset/interface'
 import { followOwner } from '@pinset/model'
 import type { ApplyContext, Table } from '@pinset/replica'
 
@@ -10,7 +10,7 @@ import { REFUSALS, refused } from './refusals.ts'
 /** By name. */
 export const FOLLOWS: Table<StoredFollow> = { name: 'follow', inMemory: true, ...followRow }
 
-export function changeFollow({ rows, index }: ApplyContext, change: FollowChange): UserOutcome {
+export function changeFollow({ rows, index }: ApplyContext, change: FollowChange): ChangeOutcome {
   const { name } = change
   const present = rows.get(FOLLOWS, name)
   if (change.kind === 'add') {

@@ -1,6 +1,6 @@
-/** The pinset as a state machine: LogPin, LogUnpin, and the changes of users, domains and follows. */
+/** The pinset as a state machine: LogPin, LogUnpin, quotas, and the commands of its extensions. */
 import { type PinRequest, type PinsetChange, RefusedError } from '@pinset/interface'
-import { neededVersion } from '@pinset/protocol'
+import { neededExtensionVersion, neededVersion } from '@pinset/protocol'
 import type { PrepareContext, StateMachine } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
 
@@ -8,15 +8,14 @@ import { commandCodec, listCids, type PinsetCommand } from '../codec/command-cod
 import { OPERATION_VERSION } from '../codec/limits.ts'
 import { applyCommand, type CommandOutcome, NAMES } from './apply-command.ts'
 import { type Allocate, completePins } from './complete-pin.ts'
-import { checkRoomForRules, DENY, readDenylist } from './deny-table.ts'
 import { DOMAINS } from './domain-table.ts'
+import { type Extension, readExtensionRequest } from './extension.ts'
 import { FOLLOWS } from './follow-table.ts'
 import { checkRoomForKey, EXPIRIES, EXPIRY_QUEUE, IDEMPOTENCY_KEYS } from './idempotency-table.ts'
 import { OWNERS } from './owner-table.ts'
 import { PINS } from './pin-table.ts'
 import { PUBLICATIONS } from './publication-table.ts'
 import { TOTALS } from './totals.ts'
-import { USERS } from './user-table.ts'
 
 /**
  * A program's own rule for pins. It runs on the leader before the log, for each new or changed pin request. So give the
@@ -28,6 +27,7 @@ import { USERS } from './user-table.ts'
 export type Admit = (request: PinRequest) => string | undefined
 
 interface PinsetMachineOptions {
+  readonly extensions?: readonly Extension[] | undefined
   readonly allocate?: Allocate | undefined
   readonly admit?: Admit | undefined
   /** Called for each change of a pin, in the order of the log. A new size alone is no change. */
@@ -36,55 +36,69 @@ interface PinsetMachineOptions {
   readonly onSize?: (cid: CID) => void
 }
 
+const TABLES = [PINS, TOTALS, NAMES, OWNERS, DOMAINS, FOLLOWS, PUBLICATIONS, IDEMPOTENCY_KEYS, EXPIRIES, EXPIRY_QUEUE]
+
+/** @throws {TypeError} when two extensions or two tables have the same name. */
 export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMachine<PinsetCommand, CommandOutcome> {
-  const { onChange = () => {} } = options
+  const { extensions = [], onChange = () => {} } = options
+  const tables = [...TABLES, ...extensions.flatMap((each) => each.tables)]
+  checkUnique('extensions', extensions)
+  checkUnique('tables', tables)
+
+  /** No command may get into a log unless its extension can read it. */
+  const checkReadable = (command: PinsetCommand): PinsetCommand => {
+    if (command.request.kind === 'extension') readExtensionRequest(extensions, command.request)
+    return command
+  }
+
   return {
     version: OPERATION_VERSION,
-    versionOf: (_command, bytes) => neededVersion('PinsetCommand', bytes),
-    tables: [
-      PINS,
-      TOTALS,
-      NAMES,
-      OWNERS,
-      USERS,
-      DENY,
-      DOMAINS,
-      FOLLOWS,
-      PUBLICATIONS,
-      IDEMPOTENCY_KEYS,
-      EXPIRIES,
-      EXPIRY_QUEUE,
-    ],
-    ...commandCodec,
+    versionOf({ request }, bytes) {
+      const inner = request.kind === 'extension' ? neededExtensionVersion(request.name, request.bytes) : 1
+      return Math.max(inner, neededVersion('PinsetCommand', bytes))
+    },
+    tables,
+    encode: (command) => commandCodec.encode(checkReadable(command)),
+    decode: (bytes) => checkReadable(commandCodec.decode(bytes)),
     keys: ({ request }) => listCids(request).map((cid) => [PINS, cid.bytes]),
     prepare: (command, context) => prepareCommand(command, context, options),
     apply(command, context) {
       if (command.request.kind === 'update-many') {
         for (const { cid } of command.request.updates) options.onSize?.(cid)
       }
-      return applyCommand(command, context, onChange)
+      return applyCommand(command, context, extensions, onChange)
     },
   }
+}
+
+function checkUnique(what: string, parts: readonly { readonly name: string }[]): void {
+  const twice = parts.map(({ name }) => name).find((name, at, names) => names.indexOf(name) !== at)
+  if (twice !== undefined) throw new TypeError(`two ${what} have the name "${twice}"; rename the new one`)
 }
 
 function prepareCommand(
   command: PinsetCommand,
   context: PrepareContext,
-  { allocate = () => [], admit }: PinsetMachineOptions,
+  { allocate = () => [], admit, extensions = [] }: PinsetMachineOptions,
 ): PinsetCommand | Promise<PinsetCommand> {
   const { request, idempotency } = command
   if (idempotency !== null) checkRoomForKey(context)
-  const denylist = readDenylist(context)
-  if (request.kind === 'deny' && !request.remove) checkRoomForRules(denylist, request.rules)
+  if (request.kind === 'extension') {
+    const { extension, command: change } = readExtensionRequest(extensions, request)
+    extension.check?.(change, context)
+  }
   if (request.kind !== 'pin' && request.kind !== 'pin-many') return command
+
   const given = request.kind === 'pin' ? [request.pin] : request.pins
   if (admit !== undefined) {
     for (const pin of given) checkAdmitted(admit(pin), request.kind === 'pin' ? null : pin.cid)
   }
-  const isAnyDenied = given.some(({ cid }) => denylist.denies(cid))
+
+  const isDenied = ({ cid }: PinRequest): boolean => extensions.some((each) => each.denies?.(cid, context))
+  const denied = given.some(isDenied) && Uint8Array.from(given, (pin) => Number(isDenied(pin)))
   return completePins(given, context, allocate, (pins) => ({
     ...command,
-    ...(isAnyDenied && { denied: Uint8Array.from(given, ({ cid }) => Number(denylist.denies(cid))) }),
+    ...(denied && { denied }),
     request: request.kind === 'pin' ? { kind: 'pin', pin: pins[0] ?? request.pin } : { kind: 'pin-many', pins },
   }))
 }

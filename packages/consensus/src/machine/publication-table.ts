@@ -1,5 +1,5 @@
 /** The IPNS names that the cluster signs. A record replaces only the record that its signer has seen. */
-import type { PublicationChange, StoredPublication, UserOutcome } from '@pinset/interface'
+import type { PublicationChange, StoredPublication, ChangeOutcome } from '@pinset/interface'
 import type { ApplyContext, Table } from '@pinset/replica'
 
 import { publicationRow } from '../codec/publication-codec.ts'
@@ -10,7 +10,7 @@ export const PUBLICATIONS: Table<StoredPublication> = { name: 'publication', inM
 
 const UNSIGNED = { record: new Uint8Array(), value: '', sequence: '0', expiresMs: 0 }
 
-export function changePublication({ rows, index }: ApplyContext, change: PublicationChange): UserOutcome {
+export function changePublication({ rows, index }: ApplyContext, change: PublicationChange): ChangeOutcome {
   const { ipnsName } = change
   const present = rows.get(PUBLICATIONS, ipnsName)
   if (change.kind === 'add') {

@@ -13,10 +13,6 @@ export const REFUSALS = Object.freeze({
   pinQuota: QUOTA_REFUSALS.pins,
   byteQuota: QUOTA_REFUSALS.bytes,
   denied: 'a deny rule of the cluster blocks this content; ask an administrator',
-  tooManyRules: 'one CID or name has too many deny rules; replace some by a prefix, such as /ipfs/CID/folder/*',
-  unknownRules: 'there is no such rule; `pinset deny ls` lists the rules',
-  userExists: 'there is already a user with this name',
-  unknownUser: 'there is no user with this name',
   domainInUse: 'the domain serves another name',
   unknownDomain: 'the domain is not published',
   unknownFollow: 'the follow has ended or changed',
@@ -24,6 +20,7 @@ export const REFUSALS = Object.freeze({
   unknownPublication: 'the publication has ended or changed',
 })
 
+/** The outcome of a command that has changed nothing. */
 export function refused(reason: string): { readonly kind: 'refused'; readonly reason: string } {
   return { kind: 'refused', reason }
 }

@@ -23,6 +23,7 @@ import { foundCluster } from '../../../replica/src/membership/next-membership.ts
 import type { Clock } from '../../../replica/src/ports.ts'
 import { type ReplicaLimits, type JoinInit } from '../../../replica/src/settings.ts'
 import { OPERATION_VERSION } from '../../src/codec/limits.ts'
+import type { Extension } from '../../src/index.ts'
 import type { Admit } from '../../src/machine/machine.ts'
 import { PinsetConsensus } from '../../src/pinset-consensus.ts'
 import { invitationOf, ticketOf } from '../fakes/samples.ts'
@@ -52,6 +53,7 @@ export interface TestPeerOptions {
   readonly limits?: Partial<ReplicaLimits>
   readonly join?: JoinInit | null
   readonly admit?: Admit
+  readonly extensions?: readonly Extension[]
 }
 
 export class TestPeer {
@@ -115,6 +117,7 @@ export class TestPeer {
         clock: realClock,
         logger,
         admit: this.options.admit,
+        extensions: this.options.extensions,
         allocate: ({ present, max }) => {
           const all = this.#cluster.peers.map(({ peerId }) => peerId)
           return [...new Set([...present, ...all])].slice(0, max).toSorted()

@@ -25,6 +25,13 @@ export interface DenyChange {
 export interface ClusterDenylist {
   /** The rules that this peer has applied. */
   denylist(): Denylist
-  /** See `Consensus.logDenyChange`. */
+  /**
+   * Adds or removes deny rules. Many rules need several operations, so repeat the call after an error. Throws the
+   * errors of `logPin` too.
+   *
+   * @throws {InvalidRequestError} when a rule is malformed. Nothing has changed.
+   * @throws {NotFoundError} when none of the rules to remove exists.
+   * @throws {RefusedError} when there are too many rules.
+   */
   changeDenyRules(change: DenyChange, options?: AbortOptions): Promise<{ readonly revision: number }>
 }

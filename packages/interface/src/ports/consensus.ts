@@ -3,9 +3,8 @@ import type { CID } from 'multiformats/cid'
 
 import type { Domain, DomainChange } from '../domain.ts'
 import type { PinsetChange } from '../events.ts'
-import type { AbortOptions, PinManyOptions, ReadOptions } from '../options.ts'
+import type { AbortOptions, PinManyOptions, ReadOptions, Written } from '../options.ts'
 import type { PeerId } from '../peer.ts'
-import type { DenyChange, Denylist } from '../pins/denylist.ts'
 import type { FollowChange, StoredFollow } from '../pins/follow.ts'
 import type {
   IndexedRequest,
@@ -21,7 +20,7 @@ import type {
 import type { Pin, PinUpdate } from '../pins/pin.ts'
 import type { PublicationChange, StoredPublication } from '../pins/publication.ts'
 import type { SizeSum } from '../pins/usage.ts'
-import type { UserChange, UserDirectory, UserOutcome } from '../user.ts'
+import type { QuotaChange } from '../user.ts'
 import type { Committed, Emitter, ReplicaEvents, Replication } from './replication.ts'
 import type { UnappliedEntries } from './unapplied.ts'
 
@@ -42,6 +41,9 @@ export interface RefusedOutcome {
   readonly kind: 'refused'
   readonly reason: string
 }
+
+/** The outcome of a command that has no result of its own. */
+export type ChangeOutcome = { readonly kind: 'done' } | RefusedOutcome
 
 /** What a committed pin operation did. Only `pinned` is a success. `changed` is false if an equal request existed. */
 export type PinOutcome =
@@ -153,8 +155,6 @@ export interface ConsensusEvents extends ReplicaEvents {
   'pin:apply': { readonly revision: number; readonly changes: readonly PinsetChange[] }
   /** These pins may have got their sizes. */
   'size:apply': { readonly cids: readonly CID[] }
-  /** The deny rules may have changed, also by a snapshot. A long list causes about a thousand events. */
-  'denylist:change': Denylist
 }
 
 /** The replicated pinset. Every method works on every peer. Followers forward writes to the leader. */
@@ -204,17 +204,8 @@ export interface Consensus extends Replication {
     updates: readonly PinUpdate[],
     options?: PinManyOptions,
   ): Promise<Committed<PinManyOutcome | RefusedOutcome>>
-  /**
-   * Adds or removes a user, or sets a quota. Resolves when the change is applied on this peer.
-   *
-   * @returns the outcome `refused` if the name of a new user is in use, or the user to remove does not exist.
-   * @throws {NoLeaderError} when no leader was found in time. Nothing has changed.
-   * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
-   */
-  logUserChange(change: UserChange, options?: AbortOptions): Promise<Committed<UserOutcome>>
-
-  /** The users in the applied state. Reads only memory, so it works without a quorum. */
-  users(): UserDirectory
+  /** Changes the quota of an owner. A quota below the usage removes nothing. Throws the same errors as `logPin`. */
+  logQuota(owner: string, quota: QuotaChange, options?: AbortOptions): Promise<Written>
   /**
    * Adds, replaces or removes a domain. Resolves when the change is applied on this peer.
    *
@@ -223,7 +214,7 @@ export interface Consensus extends Replication {
    * @throws {NoLeaderError} when no leader was found in time. Nothing has changed.
    * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
    */
-  logDomainChange(change: DomainChange, options?: AbortOptions): Promise<Committed<UserOutcome>>
+  logDomainChange(change: DomainChange, options?: AbortOptions): Promise<Committed<ChangeOutcome>>
   /** The domains in the applied state, by host name. Reads only memory. */
   domains(): ReadonlyMap<string, Domain>
   /**
@@ -231,26 +222,15 @@ export interface Consensus extends Replication {
    *
    * @returns the outcome `refused` if the follow to change does not exist.
    */
-  logFollowChange(change: FollowChange, options?: AbortOptions): Promise<Committed<UserOutcome>>
+  logFollowChange(change: FollowChange, options?: AbortOptions): Promise<Committed<ChangeOutcome>>
   /** The follows in the applied state, by name, with their tokens. Reads only memory. A change replaces the map. */
   follows(): ReadonlyMap<string, StoredFollow>
   /** Adds, changes or removes a publication, like `logFollowChange`. */
-  logPublicationChange(change: PublicationChange, options?: AbortOptions): Promise<Committed<UserOutcome>>
+  logPublicationChange(change: PublicationChange, options?: AbortOptions): Promise<Committed<ChangeOutcome>>
   /**
    * The publications in the applied state, by IPNS name, with their keys. Reads only memory. A change replaces the map.
    */
   publications(): ReadonlyMap<string, StoredPublication>
-  /**
-   * Adds or removes deny rules. Many rules need several operations, so repeat the call after an error. Throws the
-   * errors of `logPin` too.
-   *
-   * @throws {InvalidRequestError} when a rule is malformed. Nothing has changed.
-   * @throws {NotFoundError} when none of the rules to remove exists.
-   * @throws {RefusedError} when there are too many rules.
-   */
-  logDenyChange(change: DenyChange, options?: AbortOptions): Promise<{ readonly revision: number }>
-  /** The deny rules in the applied state. A change replaces the object. */
-  denylist(): Denylist
   /** Empty if the applied state has no private pin. Undecided pins do not count. Reads only memory. */
   privatePins(): readonly PrivatePinCount[]
   /**

@@ -3,17 +3,15 @@ import type { CID } from 'multiformats/cid'
 
 import type { PinMode } from '../pins/pin.ts'
 
-/** A pin, name, user or domain whose access a log entry may end. */
+/** Something to which a log entry may end access. */
 export type EntrySubject =
   /** Any request for this CID, or for another CID of the same block. */
   | { readonly kind: 'pin'; readonly cid: CID }
   /** A private version of this name. */
   | { readonly kind: 'name'; readonly owner: string; readonly name: string }
-  /** The removal of this user. */
-  | { readonly kind: 'user'; readonly name: string }
   | { readonly kind: 'domain'; readonly host: string }
-  /** Any deny rule. */
-  | { readonly kind: 'denylist' }
+  /** `key` is a result of `Extension.restricts`. */
+  | { readonly kind: 'extension'; readonly name: string; readonly key: string }
 
 /**
  * The entries that were in the log at the start of a peer, but not applied. After a power cut, the peer may have

@@ -2,7 +2,8 @@
  * The users of the cluster, and the administrator of this machine, whose token is in a file that only its owner can
  * read.
  */
-import { checkExpiry, checkText } from '@pinset/cluster'
+import { ANY_DENY_RULE, checkExpiry, checkText } from '@pinset/cluster'
+import type { ExtensionHost } from '@pinset/consensus'
 import { decryptSignedUrl } from '@pinset/endpoints'
 import {
   type AbortOptions,
@@ -30,6 +31,7 @@ import { timingSafeEqual } from 'node:crypto'
 import { type DataDirectory, tryReadFile, writeFileAtomic } from '../repo/data-directory.ts'
 import { hashNewPassword, PasswordChecker } from './passwords.ts'
 import { createPageToken, createToken, hashOf, TOKEN } from './tokens.ts'
+import { findByTokenId, USER_EXTENSION, USERS } from './user-table.ts'
 
 /**
  * Nobody has the token of this user. The secret of the cluster cannot be the key for links, because invitations contain
@@ -43,7 +45,7 @@ export class ClusterUsers implements Users {
    * stopped peer, where another account may listen.
    */
   readonly pageToken = createPageToken()
-  readonly #consensus: Pick<Consensus, 'find' | 'isDiverged' | 'logUserChange' | 'time' | 'users'>
+  readonly #consensus: Consensus & ExtensionHost
   readonly #local: StoredUser
   readonly #page: StoredUser
   readonly #unapplied: UnappliedEntries
@@ -54,7 +56,7 @@ export class ClusterUsers implements Users {
    * @param localToken - the token of the administrator of this machine. It also counts when the cluster has no quorum.
    */
   constructor(
-    consensus: Pick<Consensus, 'find' | 'isDiverged' | 'logUserChange' | 'time' | 'users'>,
+    consensus: Consensus & ExtensionHost,
     localToken: string,
     unapplied: UnappliedEntries,
     removal: { readonly isRemoved: boolean } = { isRemoved: false },
@@ -68,7 +70,7 @@ export class ClusterUsers implements Users {
   }
 
   get count(): number {
-    const { byName } = this.#consensus.users()
+    const byName = this.#consensus.all(USERS)
     return byName.size - Number(byName.has(URL_SIGNER.name))
   }
 
@@ -77,11 +79,11 @@ export class ClusterUsers implements Users {
   }
 
   list(): readonly User[] {
-    return [...this.#consensus.users().byName.values()].map(withoutHash).sort((a, b) => (a.name < b.name ? -1 : 1))
+    return [...this.#consensus.all(USERS).values()].map(withoutHash).sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
   find(name: string): User | undefined {
-    const user = this.#consensus.users().byName.get(name)
+    const user = this.#consensus.all(USERS).get(name)
     return user && withoutHash(user)
   }
 
@@ -102,14 +104,14 @@ export class ClusterUsers implements Users {
       password === undefined ? { token: createToken(), passwordSalt: null } : await hashNewPassword(password)
     const stored = { ...user, tokenHash: hashOf(token), passwordSalt }
     const change = { kind: 'add-user', user: stored, quota, expired } as const
-    const { outcome, revision } = await this.#consensus.logUserChange(change, options)
+    const { outcome, revision } = await this.#consensus.logChange(USER_EXTENSION, change, options)
     if (outcome.kind === 'done') return { user, token, revision }
     throw new RefusedError(`there is already a user ${JSON.stringify(name)}; remove it first, or choose another name`)
   }
 
   async remove(name: string, options?: AbortOptions): Promise<{ readonly revision: number }> {
     checkName(name)
-    const { outcome, revision } = await this.#consensus.logUserChange({ kind: 'rm-user', name }, options)
+    const { outcome, revision } = await this.#consensus.logChange(USER_EXTENSION, { kind: 'rm-user', name }, options)
     if (outcome.kind === 'refused') throw unknownUser(name)
     return { revision }
   }
@@ -117,18 +119,18 @@ export class ClusterUsers implements Users {
   async setQuota(name: string, quota: QuotaChange, options?: AbortOptions): ReturnType<Users['setQuota']> {
     // Another peer may have added the user a moment ago.
     await this.#consensus.find([], { ...options, consistency: 'linearizable' })
-    const user = name === LOCAL_USER ? this.#local : this.#consensus.users().byName.get(name)
+    const user = name === LOCAL_USER ? this.#local : this.#consensus.all(USERS).get(name)
     if (user === undefined) throw unknownUser(name)
     if (quota.maxPins === undefined && quota.maxBytes === undefined) {
       throw new InvalidRequestError('give a limit in bytes, in pins, or both')
     }
     checkQuota(user, quota)
-    const { revision } = await this.#consensus.logUserChange({ kind: 'set-quota', owner: user.owner, quota }, options)
+    const { revision } = await this.#consensus.logQuota(user.owner, quota, options)
     return { user: withoutHash(user), revision }
   }
 
   async tokenOfPassword(name: string, password: string, address = ''): Promise<string | null> {
-    const user = this.#consensus.users().byName.get(name)
+    const user = this.#consensus.all(USERS).get(name)
     if (user === undefined || hasExpired(user, Date.now())) return null
     return await this.#passwords.check(user, password, address)
   }
@@ -144,14 +146,14 @@ export class ClusterUsers implements Users {
     const signer = this.#find(signature, () => link !== undefined)
     const cid = cidOfRequestId(link?.requestId ?? '')
     if (link === undefined || signer === null || cid === null) return null
-    if (this.#unapplied.mayChange({ kind: 'pin', cid }) || this.#unapplied.mayChange({ kind: 'denylist' })) {
+    if (this.#unapplied.mayChange({ kind: 'pin', cid }) || this.#unapplied.mayChange(ANY_DENY_RULE)) {
       throw new NoLeaderError('this peer is not up to date; try again later')
     }
     return { ...link, signer }
   }
 
   async localSigningKey(options?: AbortOptions): Promise<Uint8Array> {
-    const findKey = (): Uint8Array | undefined => this.#consensus.users().byName.get(URL_SIGNER.name)?.tokenHash
+    const findKey = (): Uint8Array | undefined => this.#consensus.all(USERS).get(URL_SIGNER.name)?.tokenHash
     try {
       return findKey() ?? hashOf((await this.add(URL_SIGNER, options)).token)
     } catch (error) {
@@ -164,7 +166,8 @@ export class ClusterUsers implements Users {
 
   #find(tokenId: Uint8Array, isRight: (user: StoredUser) => boolean): User | null {
     const user = this.#withTokenId(tokenId)
-    const mayBeRemoved = user.name !== LOCAL_USER && this.#unapplied.mayChange({ kind: 'user', name: user.name })
+    const removal = { kind: 'extension', name: USER_EXTENSION.name, key: user.name } as const
+    const mayBeRemoved = user.name !== LOCAL_USER && this.#unapplied.mayChange(removal)
     if (!isRight(user) || hasExpired(user, Date.now()) || mayBeRemoved) return null
 
     // The other voters may have removed this user, or the content of this link.
@@ -177,13 +180,13 @@ export class ClusterUsers implements Users {
   /** The only user that this id can belong to. The caller must compare the rest of the hash. */
   #withTokenId(tokenId: Uint8Array): StoredUser {
     const isPage = this.#page.tokenHash.subarray(0, TOKEN_ID_BYTES).every((byte, at) => byte === tokenId[at])
-    return isPage ? this.#page : (this.#consensus.users().withTokenId(tokenId) ?? this.#local)
+    return isPage ? this.#page : (findByTokenId(this.#consensus, tokenId) ?? this.#local)
   }
 
   #expiredNames(): readonly string[] {
     const { passedMs } = this.#consensus.time()
     const names: string[] = []
-    for (const user of this.#consensus.users().byName.values()) {
+    for (const user of this.#consensus.all(USERS).values()) {
       if (hasExpired(user, passedMs) && names.push(user.name) === USER_LIMITS.maxExpiredPerChange) break
     }
     return names

@@ -39,6 +39,7 @@ import { atEnd } from '../at-end.ts'
 import { type InvitationText, invitationToToken, tokenToInvitation } from '../auth/invitation-text.ts'
 import { readBackupFile } from '../backups/backup-file.ts'
 import { type BootstrapOptions, parseBootstrap } from '../bootstrap/bootstrap.ts'
+import { EXTENSIONS } from '../extensions.ts'
 import { hasPeer, type InitSettings, newSettings, withInitSettings } from '../repo/config.ts'
 import {
   dataDirectory,
@@ -307,7 +308,13 @@ async function build(
   const environment = new LevelEnvironment(building.path)
   const founding = { member, secret, timeMs: Date.now() }
   if (mode.kind !== 'found') await createStorage(environment, { storageId, cluster: null })
-  else if (mode.backup) await restoreBackup(environment, createPinsetMachine(), founding, readBackupFile(mode.backup))
+  else if (mode.backup)
+    await restoreBackup(
+      environment,
+      createPinsetMachine({ extensions: EXTENSIONS }),
+      founding,
+      readBackupFile(mode.backup),
+    )
   else await createStorage(environment, { storageId, cluster: { ...foundCluster(founding), epoch: 1 } })
   return peerId
 }

@@ -15,6 +15,7 @@ import { CONSENSUS_METHODS, newestMembership, recoverCluster as beginAlone } fro
 import { createTransport, NOBODY } from '@pinset/transport'
 
 import { atEnd } from '../at-end.ts'
+import { EXTENSIONS } from '../extensions.ts'
 import { checkIdentity, readConfig } from '../repo/config.ts'
 import { dataDirectory } from '../repo/data-directory.ts'
 import { type Identity, readIdentity } from '../repo/keys.ts'
@@ -77,7 +78,7 @@ export async function recoverCluster(options: RecoverClusterOptions): Promise<Re
   const { members, replication, secrets } = newestMembership(storage)
   if (storage.identity.clusterId === null || members.length === 0) throw emptyPeer(directory.consensus)
   const others = members.filter((member) => member.peerId !== peerId)
-  const pinset = await readStoredPinset(storage)
+  const pinset = await readStoredPinset(storage, EXTENSIONS)
   const responses = await askOthers(others, identity, secrets, storage.identity)
   checkNeeded(members, isDamaged ? null : peerId, responses, storage.identity.epoch)
   const plan: RecoveryPlan = {

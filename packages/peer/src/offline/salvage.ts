@@ -13,6 +13,7 @@ import { basename, join } from 'node:path'
 import { atEnd } from '../at-end.ts'
 import { readBackupPins, writeBackupFile } from '../backups/backup-file.ts'
 import { backupsIn } from '../backups/backups.ts'
+import { EXTENSIONS } from '../extensions.ts'
 import { dataDirectory } from '../repo/data-directory.ts'
 import { openStoppedPeer } from './stopped-peer.ts'
 
@@ -58,7 +59,7 @@ export async function* salvageBackup({ directory, signal }: SalvageOptions): Asy
   for (const name of PINSET_FILES) await copyWritable(join(directory, name), join(copy, name))
   await using stopped = await openStoppedPeer(copy)
   const { state } = stopped.storage
-  const { unwritten } = await readWholeLog(stopped.storage, createPinsetMachine())
+  const { unwritten } = await readWholeLog(stopped.storage, createPinsetMachine({ extensions: EXTENSIONS }))
   if (unwritten.meta.appliedIndex > state.meta.appliedIndex) await state.write(unwritten, { sync: false })
   await using snapshot = await state.snapshot()
   yield* writeBackupFile(snapshot, signal)

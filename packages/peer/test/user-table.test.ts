@@ -1,8 +1,10 @@
-import type { DomainChange, QuotaChange, StoredUser, UserChange } from '@pinset/interface'
+import type { DomainChange, QuotaChange, StoredUser } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { userOf } from './fakes/samples.ts'
-import { requestOf, TestCluster, type TestPeer, until } from './support/test-cluster.ts'
+import { userOf } from '../../consensus/test/fakes/samples.ts'
+import { requestOf, TestCluster, type TestPeer, until } from '../../consensus/test/support/test-cluster.ts'
+import { findByTokenId, USER_EXTENSION, type UserChange, USERS } from '../src/auth/user-table.ts'
+import { EXTENSIONS } from '../src/extensions.ts'
 
 function adding(user: StoredUser, quota: QuotaChange = {}, expired: readonly string[] = []): UserChange {
   return { kind: 'add-user', user, quota, expired }
@@ -13,27 +15,29 @@ function publishing(domain: string): DomainChange {
 }
 
 function namesAt({ consensus }: TestPeer): string[] {
-  return [...consensus.users().byName.keys()].sort()
+  return [...consensus.all(USERS).keys()].sort()
 }
 
 describe('the users of a cluster', () => {
   it('are the same on all peers after changes at the same time, which change no membership', async ({
     onTestFinished,
   }) => {
-    const cluster = await TestCluster.start(3)
+    const cluster = await TestCluster.start(3, { extensions: EXTENSIONS })
     onTestFinished(() => cluster.stop())
     const { consensus } = await cluster.follower()
     const names = Array.from({ length: 12 }, (_, at) => `user ${at + 10}`)
     const results = await Promise.all(
-      cluster.peers.flatMap((peer) => names.map((name) => peer.consensus.logUserChange(adding(userOf(name))))),
+      cluster.peers.flatMap((peer) =>
+        names.map((name) => peer.consensus.logChange(USER_EXTENSION, adding(userOf(name)))),
+      ),
     )
     expect(results.filter(({ outcome }) => outcome.kind === 'done')).toHaveLength(names.length)
     const [removed = '', ...others] = names
     const removal = { kind: 'rm-user', name: removed } as const
-    expect((await consensus.logUserChange(removal)).outcome.kind).toBe('done')
-    expect(consensus.users().withTokenId(userOf(removed).tokenHash)).toBeUndefined()
-    for (const name of others) expect(consensus.users().withTokenId(userOf(name).tokenHash)).toEqual(userOf(name))
-    expect((await consensus.logUserChange(removal)).outcome.kind).toBe('refused')
+    expect((await consensus.logChange(USER_EXTENSION, removal)).outcome.kind).toBe('done')
+    expect(findByTokenId(consensus, userOf(removed).tokenHash)).toBeUndefined()
+    for (const name of others) expect(findByTokenId(consensus, userOf(name).tokenHash)).toEqual(userOf(name))
+    expect((await consensus.logChange(USER_EXTENSION, removal)).outcome.kind).toBe('refused')
     await until(
       () => cluster.peers.every((peer) => namesAt(peer).join() === others.join()),
       () => cluster.describe(),
@@ -44,7 +48,7 @@ describe('the users of a cluster', () => {
   it('lose only expired users when a user is added, and a refused user changes no quota', async ({
     onTestFinished,
   }) => {
-    const cluster = await TestCluster.start(1)
+    const cluster = await TestCluster.start(1, { extensions: EXTENSIONS })
     onTestFinished(() => cluster.stop())
     const peer = await cluster.leader()
     const { consensus } = peer
@@ -54,38 +58,41 @@ describe('the users of a cluster', () => {
       return [maxPins, maxBytes]
     }
     const expired = userOf('anna', { expireAtMs: 1 })
-    await consensus.logUserChange(adding(expired, { maxPins: 0, maxBytes: 2 ** 50 }))
-    await consensus.logUserChange(adding(userOf('ben', { expireAtMs: 1 })))
-    await consensus.logUserChange(adding(userOf('carl', { expireAtMs: Date.now() + 3_600_000 })))
+    await consensus.logChange(USER_EXTENSION, adding(expired, { maxPins: 0, maxBytes: 2 ** 50 }))
+    await consensus.logChange(USER_EXTENSION, adding(userOf('ben', { expireAtMs: 1 })))
+    await consensus.logChange(USER_EXTENSION, adding(userOf('carl', { expireAtMs: Date.now() + 3_600_000 })))
     const again = userOf('anna', { tokenHash: new Uint8Array(32) })
-    await consensus.logUserChange(adding(again, {}, ['ben', 'carl', 'nobody']))
+    await consensus.logChange(USER_EXTENSION, adding(again, {}, ['ben', 'carl', 'nobody']))
     expect(namesAt(peer)).toEqual(['anna', 'carl'])
-    expect(consensus.users().withTokenId(expired.tokenHash)).toBeUndefined()
-    expect((await consensus.logUserChange(adding(again, { maxPins: 5 }))).outcome.kind).toBe('refused')
+    expect(findByTokenId(consensus, expired.tokenHash)).toBeUndefined()
+    expect((await consensus.logChange(USER_EXTENSION, adding(again, { maxPins: 5 }))).outcome.kind).toBe('refused')
     expect(await quotaOfAnna()).toEqual([0, 2 ** 50])
-    await consensus.logUserChange({ kind: 'set-quota', owner: 'anna', quota: { maxPins: null } })
+    await consensus.logQuota('anna', { maxPins: null })
     expect(await quotaOfAnna()).toEqual([null, 2 ** 50])
   })
 
   it('and its domains come with a snapshot, and are there after a crash without a quorum', async ({
     onTestFinished,
   }) => {
-    const cluster = await TestCluster.start(3, { limits: { compactAfterEntries: 30, trailingEntries: 5 } })
+    const cluster = await TestCluster.start(3, {
+      extensions: EXTENSIONS,
+      limits: { compactAfterEntries: 30, trailingEntries: 5 },
+    })
     onTestFinished(() => cluster.stop())
     const away = await cluster.follower()
-    await away.consensus.logUserChange(adding(userOf('removed')))
+    await away.consensus.logChange(USER_EXTENSION, adding(userOf('removed')))
     await away.consensus.logDomainChange(publishing('removed.test'))
     await away.stop()
     const { consensus } = await cluster.leader()
-    await consensus.logUserChange({ kind: 'rm-user', name: 'removed' })
+    await consensus.logChange(USER_EXTENSION, { kind: 'rm-user', name: 'removed' })
     await consensus.logDomainChange({ kind: 'unpublish', domain: 'removed.test' })
     await consensus.logDomainChange(publishing('new.test'))
     const names = Array.from({ length: 80 }, (_, at) => `user ${at + 10}`)
-    for (const name of names) await consensus.logUserChange(adding(userOf(name)))
+    for (const name of names) await consensus.logChange(USER_EXTENSION, adding(userOf(name)))
     await away.start()
-    await away.consensus.logUserChange({ kind: 'rm-user', name: names.pop() ?? '' })
+    await away.consensus.logChange(USER_EXTENSION, { kind: 'rm-user', name: names.pop() ?? '' })
     expect(namesAt(away)).toEqual(names)
-    expect(away.consensus.users().withTokenId(userOf('removed').tokenHash)).toBeUndefined()
+    expect(findByTokenId(away.consensus, userOf('removed').tokenHash)).toBeUndefined()
     expect([...away.consensus.domains().keys()]).toEqual(['new.test'])
     await away.consensus.logDomainChange(publishing('last.test'))
     for (const peer of [away, ...cluster.peers.filter((other) => other !== away)]) await peer.crash()
@@ -95,7 +102,7 @@ describe('the users of a cluster', () => {
   })
 
   it('are named with their changes of the pinset', async ({ onTestFinished }) => {
-    const cluster = await TestCluster.start(1)
+    const cluster = await TestCluster.start(1, { extensions: EXTENSIONS })
     onTestFinished(() => cluster.stop())
     const { consensus } = await cluster.leader()
     const changes: string[] = []

@@ -1,0 +1,68 @@
+/** How a package above this one adds replicated tables. "Add a feature" in ARCHITECTURE.md has an example. */
+import type { AbortOptions, ChangeOutcome, Committed } from '@pinset/interface'
+import type { MessageCodec } from '@pinset/protocol'
+import { type ApplyContext, type PrepareContext, type Table, UpgradeRequiredError } from '@pinset/replica'
+import type { CID } from 'multiformats/cid'
+
+import type { ExtensionRequest } from '../codec/pin-codec.ts'
+
+/** Some tables, and the command that changes them. The rules of `StateMachine` hold for all its functions. */
+export interface Extension<Command = unknown> {
+  /** Up to 32 small letters, digits and hyphens. It is in the log, so it can never change. */
+  readonly name: string
+  readonly tables: readonly Table<unknown>[]
+  /** From `createCodec`, so that `npm run formats` knows which version a command needs. */
+  readonly codec: MessageCodec<Command>
+  /** Changes the rows, on every peer. It must use only its arguments. */
+  apply(command: Command, context: ApplyContext): ChangeOutcome
+  /** Runs on the leader, before the log. Throw to refuse the command. */
+  check?(command: Command, context: PrepareContext): void
+  /** Runs on the leader for each pin. True: the pinset accepts no new request for this CID. */
+  denies?(cid: CID, context: PrepareContext): boolean
+  /** The key of the thing to which this command may end access, for `UnappliedEntries.mayChange`. */
+  restricts?(command: Command): string | undefined
+}
+
+/** What the code of an extension uses of a running pinset. */
+export interface ExtensionHost {
+  /** The applied rows of a table with `inMemory`. Needs no quorum. A change of a row replaces the map. */
+  all<Value>(table: Table<Value>): ReadonlyMap<string, Value>
+  /** Records a command, and resolves when it is applied on this peer. Throws the same errors as `logPin`. */
+  logChange<Command>(
+    extension: Extension<Command>,
+    command: NoInfer<Command>,
+    options?: AbortOptions,
+  ): Promise<Committed<ChangeOutcome>>
+}
+
+interface ExtensionCommand {
+  readonly extension: Extension
+  readonly command: unknown
+}
+
+/** A command is needed several times on its way through the log, and may be large. */
+const decoded = new WeakMap<ExtensionRequest, unknown>()
+
+/** @throws {InvalidRequestError} when the codec refuses the command. */
+export function toExtensionRequest<Command>(
+  { name, codec }: Extension<Command>,
+  command: NoInfer<Command>,
+): ExtensionRequest {
+  return { kind: 'extension', name, bytes: codec.encode(command) }
+}
+
+/**
+ * Finds the extension of a request, and decodes its command.
+ *
+ * @throws {UpgradeRequiredError} when the extension is missing. So a peer stops at such a command, and never skips it.
+ * @throws {CorruptError} when the bytes are no command of the extension.
+ */
+export function readExtensionRequest(extensions: readonly Extension[], request: ExtensionRequest): ExtensionCommand {
+  const extension = extensions.find(({ name }) => name === request.name)
+  if (extension === undefined) {
+    throw new UpgradeRequiredError(`this program lacks the extension "${request.name}"; run one that has it`)
+  }
+
+  if (!decoded.has(request)) decoded.set(request, extension.codec.decode(request.bytes))
+  return { extension, command: decoded.get(request) }
+}

@@ -1,0 +1,7 @@
+import { DENY_EXTENSION } from '@pinset/cluster'
+import type { Extension } from '@pinset/consensus'
+
+import { USER_EXTENSION } from './auth/user-table.ts'
+
+/** All that a peer replicates besides its pins. The running peer and the offline tools use this one list. */
+export const EXTENSIONS: readonly Extension[] = [USER_EXTENSION, DENY_EXTENSION]
