@@ -12,7 +12,7 @@ export const transportMutants: readonly Mutant[] = [
   {
     id: 't-proof-of-the-request-is-not-checked',
     file,
-    find: "this.#secrets.find((each) => includes(request, prove(each, 'request', peer, this.localPeer)))",
+    find: "this.#secrets.find((each) => includes(request, this.#prove(each, 'request', peer, this.localPeer)))",
     replace: 'this.#secrets.find(() => request.length > 0)',
     harm: 'A stranger who dials a member gets a connection.',
     test: replayedProof,
@@ -20,7 +20,7 @@ export const transportMutants: readonly Mutant[] = [
   {
     id: 't-proof-of-the-response-is-not-checked',
     file,
-    find: "!this.#secrets.some((secret) => includes(response, prove(secret, 'response', peer, this.localPeer)))",
+    find: "!this.#secrets.some((secret) => includes(response, this.#prove(secret, 'response', peer, this.localPeer)))",
     replace: 'response.length === 0',
     harm: 'A stranger whom a member dials gets a connection.',
     test: replayedProof,

@@ -1,4 +1,5 @@
 /** Options and results that several packages use. */
+import type { VoteSetting } from './suffrage.ts'
 
 /** The options of every call that waits. */
 export interface AbortOptions {
@@ -48,6 +49,16 @@ export interface PinManyOptions extends Pick<WriteOptions, 'actor' | 'signal'> {
    * other pins are refused.
    */
   readonly ifUnchangedSince?: number | undefined
+}
+
+/** The options for adding a peer. */
+export interface AddPeerOptions extends AbortOptions {
+  /**
+   * `off`: the peer gets the log, but no vote until `changeMember` allows it.
+   *
+   * @default 'auto'
+   */
+  readonly vote?: VoteSetting
 }
 
 /** The options for the removal of a peer. */

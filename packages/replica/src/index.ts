@@ -8,6 +8,7 @@ export { type ReplicaNode, startReplica, type StartReplicaOptions } from './libr
 // State machines, options and results.
 export type {
   AbortOptions,
+  AddPeerOptions,
   ClusterStatus,
   Committed,
   Emitter,
@@ -20,6 +21,7 @@ export type {
   MemberStatus,
   ReadOptions,
   RemoveOptions,
+  VoteSetting,
   Written,
 } from '@pinset/interface'
 export type { ClusterNode, NodeEvents } from './library/cluster-node.ts'

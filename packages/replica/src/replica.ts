@@ -1,6 +1,7 @@
 /** Creates the parts of a replica, starts and stops them, and reports events. */
 import {
   type AbortOptions,
+  type AddPeerOptions,
   type Admission,
   type ClusterStatus,
   type Committed,
@@ -131,6 +132,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     this.#members = new ClusterMembers(runtime, this.#joiner, components, (index) => this.#membersTold(index))
     this.#comparison = new StateComparison(runtime, clocks, components)
     this.#leaderTasks = new LeaderTasks(components.clock, logger, runtime.timing.electionTimeoutMs)
+    // This task reads no rows, and progress may depend on it. So it starts with the election, unlike other tasks.
     this.#leaderTasks.add(promotions(runtime, this.#changes, this.#requests, this.#comparison))
     this.#selfRecord = new SelfRecord(runtime, self, this.#requests)
     this.#progressReports = new ProgressReports(runtime, rpc)
@@ -222,12 +224,12 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     return this.#runtime.applier.state.all(table)
   }
 
-  async addPeer(address: MultiaddrText, options: AbortOptions = {}): Promise<Written & { readonly peerId: PeerId }> {
+  async addPeer(address: MultiaddrText, options: AddPeerOptions = {}): Promise<Written & { readonly peerId: PeerId }> {
     this.#checkWritable()
     const { storage, rpc } = this.#components
     const newcomer = await newcomerAt(address, storage.identity, rpc, options)
     const { revision } = await this.#change(
-      { kind: 'add-peer', newcomer, mayBeAway: false, ticket: null },
+      { kind: 'add-peer', newcomer, mayBeAway: false, ticket: null, vote: options.vote },
       options.signal,
     )
     return { peerId: newcomer.peerId, revision }
@@ -256,7 +258,12 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   }
 
   whileLeading(leaderTask: LeaderTask): void {
-    this.#leaderTasks.add(leaderTask)
+    const runtime = this.#runtime
+    this.#leaderTasks.add(async ({ term, signal }) => {
+      // A new leader has all committed entries, but may apply them only after it has committed an entry of its own.
+      await runtime.conditions.until(() => runtime.meta.appliedTerm >= term, { signal })
+      if (!signal.aborted) await leaderTask({ term, signal })
+    })
   }
 
   /** False while this peer waits for a snapshot, because its state is lost or wrong. */

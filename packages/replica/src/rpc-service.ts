@@ -78,7 +78,7 @@ export function serve(rpc: Rpc, served: Served): () => void {
 
 async function join(
   { change, runtime }: Served,
-  { newcomer, clusterId, ticket, mayBeAway }: JoinRequest,
+  { newcomer, clusterId, ticket, mayBeAway, vote }: JoinRequest,
   { from, signal }: RpcContext,
 ): Promise<AdmissionRecord> {
   const { identity } = runtime.storage
@@ -90,7 +90,7 @@ async function join(
       `this peer belongs to ${identity.clusterId ?? 'no cluster'}, not to ${clusterId}; use a token of this cluster`,
     )
   }
-  await change({ kind: 'add-peer', newcomer, mayBeAway, ticket }, signal)
+  await change({ kind: 'add-peer', newcomer, mayBeAway, ticket, vote }, signal)
   const { membershipIndex: index, membership } = runtime.meta
   return { clusterId, epoch: identity.epoch, index, members: membershipOf(membership).members }
 }

@@ -1,5 +1,5 @@
 /** Settings of a replica, each with its unit and its default. */
-import type { MultiaddrText, PeerId } from '@pinset/interface'
+import type { MultiaddrText, PeerId, VoteSetting } from '@pinset/interface'
 
 /** Where a new peer asks to be added. */
 export interface JoinInit {
@@ -9,7 +9,7 @@ export interface JoinInit {
    * @default the cluster of the first peer that responds
    */
   readonly clusterId?: string
-  /** Addresses of members. One member that responds is enough. Each address ends in `/p2p/<peerId>`. */
+  /** Addresses of members. One member that responds is enough. */
   readonly addresses: readonly MultiaddrText[]
   /**
    * Finds the addresses again before each attempt. Its result replaces `addresses`. Rejects only when the signal is
@@ -24,6 +24,8 @@ export interface JoinInit {
    * @default false
    */
   readonly mayBeAway?: boolean
+  /** See `AddPeerOptions`. */
+  readonly vote?: VoteSetting | undefined
 }
 
 /** The settings of one node. All durations are milliseconds. */

@@ -5,6 +5,7 @@ import { InvalidRequestError, type Logger } from '@pinset/interface'
 import { SECRET_BYTES } from './keys.ts'
 import { DEFAULT_LIMITS } from './limits.ts'
 import { parseMultiaddr } from './multiaddrs.ts'
+import { parseGroup } from './network/group.ts'
 import { createLibp2pNetwork } from './network/libp2p-network.ts'
 import { SharedNetwork } from './network/shared-network.ts'
 import { type NetworkTransportInit, Transport } from './transport.ts'
@@ -42,6 +43,13 @@ export interface TransportInit extends NetworkTransportInit {
 export interface SharedNodeTransportInit extends NetworkTransportInit {
   /** A started node. Its peer id and its addresses are those of the transport. `stop()` leaves it running. */
   readonly libp2p: Libp2p
+  /**
+   * Clusters with different group names can share the node. All members of a cluster need the same name: up to 64
+   * letters, digits, `.`, `_` and `-`.
+   *
+   * @default 'default'
+   */
+  readonly group?: string
   /** Each has 32 bytes. Another peer must prove one of them before it can use a protocol of the transport. */
   readonly secrets: readonly Uint8Array[]
 }
@@ -57,7 +65,7 @@ export interface SharedNodeTransportInit extends NetworkTransportInit {
  *   )
  *   await transport.start(consensus.admission)
  *
- * @throws {InvalidRequestError} when an address or a secret is invalid.
+ * @throws {InvalidRequestError} when an address, a secret or the name of the group is invalid.
  */
 export async function createTransport(
   { logger }: TransportComponents,
@@ -68,7 +76,12 @@ export async function createTransport(
     throw new InvalidRequestError(`a secret does not have ${SECRET_BYTES} bytes`)
   }
   const limits = { ...DEFAULT_LIMITS, ...init.limits }
-  if ('libp2p' in init) return new Transport({ network: new SharedNetwork({ ...init, limits }, logger), logger }, init)
+
+  if ('libp2p' in init) {
+    const network = new SharedNetwork({ libp2p: init.libp2p, group: parseGroup(init.group), secrets, limits }, logger)
+    return new Transport({ network, logger }, init)
+  }
+
   const { privateKey, mdns = false } = init
   const listen = init.listen.map((address) => parseMultiaddr(address).address)
   const announce = (init.announce ?? []).map((address) => parseMultiaddr(address).address)

@@ -23,7 +23,14 @@ export {
 } from './keys.ts'
 export type { PrivateKey } from './keys.ts'
 export { DEFAULT_LIMITS, type TransportLimits } from './limits.ts'
-export { parseAnyMultiaddr, type ParsedMultiaddr, parseMultiaddr, parsePeerMultiaddr } from './multiaddrs.ts'
+export {
+  parseAnyMultiaddr,
+  type ParsedMultiaddr,
+  parseMultiaddr,
+  parseNodeAddress,
+  parsePeerMultiaddr,
+} from './multiaddrs.ts'
+export { parseGroup } from './network/group.ts'
 export { PROTOCOLS, type Route } from './network/network.ts'
 export { peerAt } from './network/peer-at.ts'
 export { Processes, type ProcessIdentity } from './processes.ts'

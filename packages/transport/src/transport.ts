@@ -178,13 +178,13 @@ export class Transport implements RaftTransport, Rpc, Dialer {
 
   readonly callAddress: Rpc['callAddress'] = async (text, method, request, options) => {
     const { peerId, address } = this.#context.network.parseAddress(text)
-    return await this.#calls.call(
-      peerId,
-      method,
-      request,
-      () => this.#connections.acquireAt(peerId, address),
-      options?.signal,
-    )
+    if (peerId === null) {
+      const peer = await this.#connections.dialer.findPeerAt(address, options?.signal)
+      return await this.call(peer, method, request, options)
+    }
+
+    const connect = (): Promise<Connection> => this.#connections.acquireAt(peerId, address)
+    return await this.#calls.call(peerId, method, request, connect, options?.signal)
   }
 
   readonly handle: Rpc['handle'] = (method, handler) => this.#server.handle(method, handler)

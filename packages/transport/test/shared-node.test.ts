@@ -7,8 +7,8 @@ import { createLibp2p } from 'libp2p'
 import { once } from 'node:events'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { createTransport, generateSecret, PROTOCOLS } from '../src/index.ts'
-import { AUTH_PROTOCOL } from '../src/network/shared-network.ts'
+import { createTransport, generateSecret } from '../src/index.ts'
+import { protocolsOf } from '../src/network/group.ts'
 import { addressOf, introduce, Lab, type LabPeer, type PeerInit, type TransportAdapter } from './conformance/lab.ts'
 import { raftSuite } from './conformance/raft-suite.ts'
 import { rpcSuite } from './conformance/rpc-suite.ts'
@@ -16,6 +16,7 @@ import { snapshotSuite } from './conformance/snapshot-suite.ts'
 import { FakeAdmission, heartbeat, method, toFailure, until } from './fakes.ts'
 
 const SECRET = generateSecret()
+const { auth: AUTH_PROTOCOL, ...PROTOCOLS } = protocolsOf('default')
 const ECHO = '/program/echo/1'
 const ping = method<null, string>('test.ping', { policy: 'open', timeoutMs: 15_000 })
 
@@ -146,10 +147,10 @@ describe('the transport on the node of a program', () => {
     expect(await a.transport.callAddress(addressOf(b), ping, null)).toBe('pong')
   })
 
-  it('tags a peer while it has a connection, so that libp2p keeps its connection', async () => {
+  it('tags a peer while it is in use, so that libp2p keeps its connection', async () => {
     const [one, other] = [await startNode(), await startNode()]
     const [a, b] = [await startPeer(one), await startPeer(other)]
-    const isTagged = async (): Promise<boolean> => (await one.peerStore.get(other.peerId)).tags.has('pinset')
+    const isTagged = async (): Promise<boolean> => (await one.peerStore.get(other.peerId)).tags.has('pinset/default')
     await a.transport.callAddress(addressOf(b), ping, null)
     await expect.poll(isTagged, { timeout: 10_000 }).toBe(true)
     await b.transport.stop()

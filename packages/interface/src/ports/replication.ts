@@ -1,5 +1,5 @@
 /** What every replicated state machine has: members, a leader and a status. */
-import type { AbortOptions, RemoveOptions, Startable, Written } from '../options.ts'
+import type { AbortOptions, AddPeerOptions, RemoveOptions, Startable, Written } from '../options.ts'
 import type { MemberStatus } from '../peer.ts'
 import type { Membership, MembershipAt, MultiaddrText, PeerId, ReplicationFactors, SettingsChange } from '../peer.ts'
 import type { FollowStatus } from '../pins/follow.ts'
@@ -171,7 +171,7 @@ export interface Replication extends Startable {
    * @throws {NoLeaderError} when no leader was found in time. Nothing has changed.
    * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
    */
-  addPeer(address: MultiaddrText, options?: AbortOptions): Promise<Written & { readonly peerId: PeerId }>
+  addPeer(address: MultiaddrText, options?: AddPeerOptions): Promise<Written & { readonly peerId: PeerId }>
   /**
    * Removes a peer from the membership. Resolves when this is committed.
    *
@@ -212,8 +212,8 @@ export interface Replication extends Startable {
    */
   transferLeadership(to: PeerId | null): Promise<PeerId | null>
   /**
-   * Runs this leader task whenever this peer leads. Writes of a leader task must use its signal. Then only the leader
-   * of the current term makes them.
+   * Runs this leader task whenever this peer leads, once it has applied all writes of earlier leaders. Writes of a
+   * leader task must use its signal. Then only the leader of the current term makes them.
    */
   whileLeading(leaderTask: LeaderTask): void
   /** The leader that this peer knows. Null: none, for example during an election. */

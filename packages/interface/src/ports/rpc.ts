@@ -56,7 +56,7 @@ export interface Rpc {
     request: Request,
     options?: AbortOptions,
   ): Promise<Response>
-  /** Calls a peer that is not known yet, at an address that ends with `/p2p/<peerId>`. */
+  /** Calls a peer that is not known yet. If the address lacks `/p2p/<peerId>`, any peer with the secret may respond. */
   callAddress<Request, Response>(
     address: MultiaddrText,
     method: RpcMethod<Request, Response>,

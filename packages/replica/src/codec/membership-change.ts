@@ -14,9 +14,9 @@ export const ticket = field.bytes({ max: TICKET_BYTES })
 export const change = field.oneof({
   /**
    * `ticket`: the peer asks for itself, with the ticket of an invitation. Empty: it has none. Null: a member adds the
-   * peer.
+   * peer. Without `vote`, a new peer gets `auto`, and a peer with a new database keeps its setting.
    */
-  'add-peer': z.object({ newcomer, mayBeAway: z.boolean(), ticket: ticket.nullable() }),
+  'add-peer': z.object({ newcomer, mayBeAway: z.boolean(), ticket: ticket.nullable(), vote: vote.optional() }),
   /** `force`: remove the peer even if the remaining voters have no quorum. */
   'rm-peer': z.object({ peerId, force: z.boolean() }),
   /** Only the leader asks for this, when the learner has caught up. */

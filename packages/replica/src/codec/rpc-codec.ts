@@ -11,14 +11,14 @@ import { commandGroup } from './entry-codec.ts'
 import { clusterId, hash, index, peerId, storageId, timeMs } from './fields.ts'
 import { LOG_LIMITS } from './limits.ts'
 import { ticket } from './membership-change.ts'
-import { admission, checkMembers, memberRecord, members, newcomer, voucher } from './membership-codec.ts'
+import { admission, checkMembers, memberRecord, members, newcomer, vote, voucher } from './membership-codec.ts'
 import { changeRequest, leaderResponse } from './rpc-messages.ts'
 
 /** `clusterId` is null when the peer belongs to no cluster yet. */
 const identification = z.object({ self: newcomer, clusterId: clusterId.nullable(), epoch: field.int() })
 
 /** `ticket` is that of an invitation. Empty: the peer is a member already. */
-const joinRequest = z.object({ newcomer, clusterId, ticket, mayBeAway: z.boolean() })
+const joinRequest = z.object({ newcomer, clusterId, ticket, mayBeAway: z.boolean(), vote: vote.optional() })
 export type JoinRequest = ValueOf<typeof joinRequest>
 
 /**

@@ -1,6 +1,7 @@
 /** What a program sees of a running replica. The secret and the inner parts stay hidden. */
 import type {
   AbortOptions,
+  AddPeerOptions,
   ClusterStatus,
   Emitter,
   LeaderTask,
@@ -12,7 +13,7 @@ import type {
 } from '@pinset/interface'
 
 import type { AnyReplica } from '../replica.ts'
-import { type Address, type PeerIdInput, toPeerId } from '../start/inputs.ts'
+import { type Address, checkVote, type PeerIdInput, toPeerId } from '../start/inputs.ts'
 import type { StartedNode } from '../start/start-node.ts'
 
 /** The events of a node, by name. */
@@ -60,16 +61,17 @@ export class ClusterNode implements AsyncDisposable {
   }
 
   /**
-   * Adds the node that waits at this address. It starts as a learner, and gets a vote when it has caught up. It is safe
-   * to repeat the call.
+   * Adds the node that waits at this address, with or without a peer id. It starts as a learner, and gets a vote when
+   * it has caught up, unless `vote` is `off`. It is safe to repeat the call.
    *
-   * @throws {PeerUnreachableError} when no node responds at the address.
-   * @throws {InvalidRequestError} when the address is malformed, or a node with another peer id responds.
+   * @throws {PeerUnreachableError} when no node with the secret responds at the address.
+   * @throws {InvalidRequestError} when the address is malformed, or the node is a member with another `vote`.
    * @throws {RefusedError} when the node belongs to another cluster.
    * @throws {NoLeaderError} when there was no leader in time. Nothing has changed.
    * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
    */
-  async addPeer(address: Address, options?: AbortOptions): Promise<Written & { readonly peerId: string }> {
+  async addPeer(address: Address, options?: AddPeerOptions): Promise<Written & { readonly peerId: string }> {
+    checkVote(options?.vote)
     return await this.#replica.addPeer(String(address), options)
   }
 
@@ -92,6 +94,7 @@ export class ClusterNode implements AsyncDisposable {
    * @throws the same errors as `rmPeer`.
    */
   async changeMember(peerId: PeerIdInput, change: MemberSettingsChange, options?: AbortOptions): Promise<Written> {
+    checkVote(change.vote)
     return await this.#replica.changeMember(toPeerId(peerId), change, options)
   }
 
@@ -105,7 +108,10 @@ export class ClusterNode implements AsyncDisposable {
     return await this.#replica.transferLeadership(to === undefined ? null : toPeerId(to))
   }
 
-  /** Runs a task whenever this node leads. Pass the task's signal to its writes, so that they end with the term. */
+  /**
+   * Runs a task whenever this node leads. The task starts when the node has applied all writes of earlier leaders.
+   * Pass the task's signal to its writes, so that they end with the term.
+   */
   whileLeading(task: LeaderTask): void {
     this.#replica.whileLeading(task)
   }

@@ -167,10 +167,16 @@ function addPeer(current: Membership, change: AddPeer, nowMs: number, isRunning:
       const next = withSuccessor(admission.next, former, newcomer)
       return { kind: 'changed', op: 'rm-peer', next, loses: former.peerId, goesOn: true }
     }
-    return changed('add-peer', admission.next, { ...newcomer, suffrage: 'learner', ...admission.settings })
+    const vote = change.vote ?? admission.settings.vote
+    return changed('add-peer', admission.next, { ...newcomer, suffrage: 'learner', ...admission.settings, vote })
   }
   if (isAnother && isLastVoter(current, known)) return lastVoter(known, 'be replaced')
   if (isAnother) return removed(current, known, { goesOn: true })
+
+  // A peer that asks for itself is not refused: an operator may have changed its vote while it repeats its request.
+  if (change.ticket === null && (change.vote ?? known.vote) !== known.vote) {
+    return refused('invalid', `${nameOf(known)} is a member already; change its vote with \`changeMember\``)
+  }
   return changed('add-peer', current, { ...known, ...newcomer })
 }
 

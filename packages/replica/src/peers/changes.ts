@@ -29,6 +29,7 @@ import { nextVouchers, voucherText } from '../membership/vouchers.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
 import { delay, type WaitOptions } from '../waiting.ts'
 import type { MemberClocks } from './member-clocks.ts'
+import { withPeerId } from './peer-address.ts'
 
 /** A member must be silent for so many election timeouts before a new peer takes its place. */
 const SILENT_ELECTION_TIMEOUTS = 5
@@ -226,7 +227,7 @@ function refusalError({ why, reason }: MembershipDecision & { readonly kind: 're
  * @throws {RefusedError} when the peer belongs to another cluster, or this cluster was recovered without it.
  */
 export async function newcomerAt(
-  address: MultiaddrText,
+  given: MultiaddrText,
   own: Pick<StreamIdentity, 'clusterId' | 'epoch'>,
   rpc: Rpc,
   options: AbortOptions,
@@ -234,6 +235,8 @@ export async function newcomerAt(
   if (own.clusterId === null) {
     throw new NotAdmittedError('this peer belongs to no cluster yet, so it cannot add another one')
   }
+
+  const address = await withPeerId(given, rpc, options)
   const { self, clusterId, epoch } = await rpc.callAddress(address, CONSENSUS_METHODS.identify, null, options)
   if (!address.endsWith(`/p2p/${self.peerId}`)) {
     throw new InvalidRequestError(`the peer at ${address} says that it is ${self.peerId}`)

@@ -23,6 +23,7 @@ import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
 import type { JoinInit } from '../settings.ts'
 import { delay } from '../waiting.ts'
+import { withPeerId } from './peer-address.ts'
 
 /** What the joiner uses of the replica. */
 type Own = Pick<RaftRuntime, 'storage' | 'clock' | 'logger' | 'random' | 'timing' | 'orHalt'>
@@ -148,17 +149,21 @@ export class Joiner {
   }
 
   /** Returns whether this peer is a member now. */
-  async #ask(address: MultiaddrText, { ticket = NO_TICKET, mayBeAway = false, ...join }: JoinInit): Promise<boolean> {
+  async #ask(
+    address: MultiaddrText,
+    { ticket = NO_TICKET, mayBeAway = false, vote, ...join }: JoinInit,
+  ): Promise<boolean> {
     const { logger } = this.#runtime
     const { signal } = this.#stopping
     try {
+      const member = await withPeerId(address, this.#rpc, { signal })
       const clusterId =
-        join.clusterId ?? (await this.#rpc.callAddress(address, CONSENSUS_METHODS.identify, null, { signal })).clusterId
+        join.clusterId ?? (await this.#rpc.callAddress(member, CONSENSUS_METHODS.identify, null, { signal })).clusterId
       if (clusterId === null) throw new InvalidRequestError(`the peer at ${address} belongs to no cluster itself`)
       const granted = await this.#rpc.callAddress(
-        address,
+        member,
         CONSENSUS_METHODS.join,
-        { newcomer: this.#self(), clusterId, ticket, mayBeAway },
+        { newcomer: this.#self(), clusterId, ticket, mayBeAway, vote },
         { signal },
       )
       if (granted.clusterId !== clusterId) {

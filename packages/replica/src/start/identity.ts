@@ -6,6 +6,7 @@ import { InvalidRequestError } from '@pinset/interface'
 import { hasStorage, type LevelEnvironment } from '@pinset/storage'
 import {
   generatePrivateKey,
+  parseGroup,
   peerIdOf,
   type PrivateKey,
   privateKeyFromBytes,
@@ -17,8 +18,8 @@ import * as z from 'zod'
 const FILE = 'replica.json'
 const START_ANEW = 'start with an empty directory, and join the cluster again'
 
-/** A program that brings its own libp2p node keeps the key by itself. */
-const storedIdentity = z.object({ peerId: z.string(), privateKey: z.base64().optional() })
+/** A program that brings its own libp2p node keeps the key by itself, and names a group. */
+const storedIdentity = z.object({ peerId: z.string(), privateKey: z.base64().optional(), group: z.string().optional() })
 type StoredIdentity = z.output<typeof storedIdentity>
 
 /**
@@ -43,16 +44,25 @@ export async function openKey(environment: LevelEnvironment): Promise<PrivateKey
 }
 
 /**
- * The first call gives the directory to this libp2p node.
+ * The first call gives the directory to this libp2p node and this group.
  *
- * @throws {InvalidRequestError} when it belongs to another node.
+ * @throws {InvalidRequestError} when it belongs to another node or group.
  */
-export async function claimDirectory(environment: LevelEnvironment, peerId: string): Promise<void> {
-  const owner = (await readOrWrite(environment, { peerId })).peerId
-  if (owner === peerId) return
-  throw new InvalidRequestError(
-    `${environment.location} belongs to ${owner}, but the libp2p node is ${peerId}; give the node the same private key at every start, or ${START_ANEW}`,
-  )
+export async function claimDirectory(environment: LevelEnvironment, peerId: string, group: string): Promise<void> {
+  const owner = await readOrWrite(environment, { peerId, group })
+
+  if (owner.peerId !== peerId) {
+    throw new InvalidRequestError(
+      `${environment.location} belongs to ${owner.peerId}, but the libp2p node is ${peerId}; give the node the same private key at every start, or ${START_ANEW}`,
+    )
+  }
+
+  const ownGroup = parseGroup(owner.group)
+  if (ownGroup !== group) {
+    throw new InvalidRequestError(
+      `${environment.location} belongs to the group "${ownGroup}", not to "${group}"; give each group its own directory`,
+    )
+  }
 }
 
 async function readOrWrite(environment: LevelEnvironment, fresh: StoredIdentity): Promise<StoredIdentity> {

@@ -7,12 +7,14 @@ import {
   type MultiaddrText,
   type PeerId,
   silentLogger,
+  type VoteSetting,
 } from '@pinset/interface'
 import { createStorage, hasStorage, LevelEnvironment, readClusterFile } from '@pinset/storage'
 import {
   createTransport,
-  parseAnyMultiaddr,
-  parsePeerMultiaddr,
+  parseGroup,
+  parseMultiaddr,
+  parseNodeAddress,
   peerIdOf,
   type SharedNodeTransportInit,
   type TransportInit,
@@ -28,7 +30,7 @@ import { lockForVersion } from './directory-version.ts'
 import { foundIfEmpty } from './found.ts'
 import { claimDirectory, openKey } from './identity.ts'
 import type { StoredMachine } from './indexes.ts'
-import type { Address } from './inputs.ts'
+import { type Address, checkVote } from './inputs.ts'
 import { openDirectory } from './open-directory.ts'
 import { parsePreparedSecret } from './prepared-secret.ts'
 import { type Owned, stopAll } from './stop-all.ts'
@@ -37,8 +39,13 @@ import { type Owned, stopAll } from './stop-all.ts'
 export type StartMode =
   /** Create a new cluster. Give this mode to one node only, and change it if this node loses its directory. */
   | { readonly kind: 'found' }
-  /** Ask these members until one of them adds this node. Each address ends in `/p2p/<peerId>`. */
-  | { readonly kind: 'join'; readonly addresses: readonly Address[] }
+  /** Ask these members until one of them adds this node. The addresses need no peer id. */
+  | {
+      readonly kind: 'join'
+      readonly addresses: readonly Address[]
+      /** `off`: this node gets no vote until `changeMember` allows it. */
+      readonly vote?: VoteSetting
+    }
   /** Wait until a member calls `addPeer`. */
   | { readonly kind: 'wait' }
 
@@ -57,7 +64,7 @@ export type StartNetwork =
        */
       readonly announce?: readonly Address[]
     }
-  | Pick<SharedNodeTransportInit, 'libp2p'>
+  | Pick<SharedNodeTransportInit, 'libp2p' | 'group'>
 
 /** The settings that all kinds of node have. */
 export interface StartSettings extends Pick<ReplicaInit, 'site' | 'electionTimeoutMs' | 'heartbeatMs' | 'limits'> {
@@ -104,7 +111,9 @@ export interface NodeFactory<Node> {
 }
 
 /** How the transport gets its libp2p node. */
-type NodeOptions = Pick<TransportInit, 'privateKey' | 'listen' | 'announce'> | Pick<SharedNodeTransportInit, 'libp2p'>
+type NodeOptions =
+  | Pick<TransportInit, 'privateKey' | 'listen' | 'announce'>
+  | Pick<SharedNodeTransportInit, 'libp2p' | 'group'>
 
 // oxlint-disable-next-line no-console -- Without a logger, nobody would learn why a node cannot join.
 const CONSOLE: Logger = { ...silentLogger, warn: console.warn, error: console.error }
@@ -123,7 +132,7 @@ async function startParts<Node extends AnyReplica>(
 ): Promise<StartedNode<Node>> {
   const { directory, mode, name = '', site = '', logger = CONSOLE } = options
   const prepared = parsePreparedSecret(options.secret)
-  const join = mode.kind === 'join' ? parseJoin(mode.addresses.map(String), prepared.ticket, options) : null
+  const join = mode.kind === 'join' ? parseJoin(mode, prepared.ticket, options) : null
   const { electionTimeoutMs } = timingOf(options)
   const { machine } = factory
   const { version = 1 } = machine
@@ -170,10 +179,17 @@ async function startParts<Node extends AnyReplica>(
   }
 }
 
-function parseJoin(addresses: readonly MultiaddrText[], ticket: Uint8Array, network: StartNetwork): JoinInit {
+function parseJoin(
+  { addresses, vote }: StartMode & { kind: 'join' },
+  ticket: Uint8Array,
+  network: StartNetwork,
+): JoinInit {
   if (addresses.length === 0) throw new InvalidRequestError('the mode "join" needs the address of at least one member')
-  const parse = 'libp2p' in network ? parseAnyMultiaddr : (address: string) => parsePeerMultiaddr(address).text
-  return { addresses: addresses.map(parse), ticket }
+  checkVote(vote)
+
+  const parse = (text: string): MultiaddrText =>
+    'libp2p' in network ? parseNodeAddress(text).address : parseMultiaddr(text).text
+  return { addresses: addresses.map(String).map(parse), ticket, vote }
 }
 
 /**
@@ -194,9 +210,12 @@ async function openIdentity(
 ): Promise<{ readonly peerId: PeerId } & NodeOptions> {
   if ('libp2p' in network) {
     const peerId = network.libp2p.peerId.toString() as PeerId
-    await claimDirectory(environment, peerId)
-    return { peerId, libp2p: network.libp2p }
+    const group = parseGroup(network.group)
+    await claimDirectory(environment, peerId, group)
+    return { peerId, libp2p: network.libp2p, group }
   }
+
+  if ('group' in network) throw new InvalidRequestError('`group` needs the option `libp2p`: the node that groups share')
   const privateKey = await openKey(environment)
   const { listen, announce = [] } = network
   return { peerId: peerIdOf(privateKey), privateKey, listen: listen.map(String), announce: announce.map(String) }

@@ -217,7 +217,7 @@ describe('startReplica()', () => {
   it.each<[Partial<StartSettings>, RegExp]>([
     [{ secret: 'password' }, /64 hex digits/u],
     [{ mode: { kind: 'join', addresses: [] } }, /at least one member/u],
-    [{ mode: { kind: 'join', addresses: ['/ip4/127.0.0.1/tcp/1'] } }, /\/p2p\/.* is missing/u],
+    [{ mode: { kind: 'join', addresses: ['/ip4/127.0.0.1'] } }, /needs \/tcp and a port/u],
   ])('refuses %j before it writes anything', async (settings, message) => {
     const directory = await newDirectory()
     await expect(start(directory, settings)).rejects.toThrow(message)

@@ -135,6 +135,25 @@ export class DirectDialer {
     return connection
   }
 
+  /**
+   * Connects to whichever peer proves the secret at this address.
+   *
+   * @throws {PeerUnreachableError} when there is no such peer.
+   */
+  async findPeerAt(address: MultiaddrText, signal?: AbortSignal): Promise<PeerId> {
+    const { network, stopping } = this.#context
+    const stop = signal === undefined ? stopping : AbortSignal.any([stopping, signal])
+
+    try {
+      const { remotePeer } = await network.dial(null, [address], stop)
+      this.#forgetOld()
+      return remotePeer
+    } catch (err) {
+      stop.throwIfAborted()
+      throw new PeerUnreachableError(`the peer cannot be reached: ${messageOf(err)}`, { cause: err })
+    }
+  }
+
   /** Dial a member once at addresses that may be new, unless it has a direct connection. */
   tryHint(peer: PeerId, addresses: readonly MultiaddrText[]): void {
     const target = this.#targets.get(peer)

@@ -13,7 +13,8 @@ export interface FailedAddress {
 }
 
 /** Describe the result for each address. Addresses with the same result are listed together. */
-export function dialFailure(peer: PeerId, failed: readonly FailedAddress[]): Error {
+export function dialFailure(peerId: PeerId | null, failed: readonly FailedAddress[]): Error {
+  const peer = peerId ?? 'the other peer'
   const others = failed.filter(({ error }) => !isOwnAddress(error))
   if (others.length === 0) {
     const where = failed.map(({ address }) => address).join(', ')
@@ -26,7 +27,7 @@ export function dialFailure(peer: PeerId, failed: readonly FailedAddress[]): Err
 }
 
 /** The message for people. The caller replaces `%` with the addresses. */
-function resultOf(peer: PeerId, { address, error, responded }: FailedAddress): string {
+function resultOf(peer: string, { address, error, responded }: FailedAddress): string {
   const text = messagesOf(error).join('; ')
   const [, another] = /(\S+) does not match expected remote identity key/i.exec(text) ?? []
   if (another !== undefined) return `the peer at % is ${another}, not ${peer}: check the address`

@@ -11,7 +11,7 @@ import { createNode, type Node, textToMultiaddr } from '@pinset/libp2p'
 
 import { peerIdOf } from '../keys.ts'
 import type { TransportLimits } from '../limits.ts'
-import { isLocal, parsePeerMultiaddr, withoutPeerId } from '../multiaddrs.ts'
+import { isLocal, parseMultiaddr, withoutPeerId } from '../multiaddrs.ts'
 import { NoticeLog } from '../notice-log.ts'
 import { createSigner } from '../signer.ts'
 import { CircuitRelay, endCircuits, type RelayComponents, relayOf } from './circuit-relay.ts'
@@ -140,27 +140,13 @@ class Libp2pNetwork implements Network {
     await this.#node.stop()
   }
 
-  async dial(peer: PeerId, addresses: readonly MultiaddrText[], signal: AbortSignal): Promise<Connection> {
-    const dialOne = async (
-      address: MultiaddrText,
-      stop: AbortSignal,
-      onResponse: () => void,
-    ): Promise<RawConnection> => {
-      if (this.#node.services.network.addresses().some((own) => String(own) === address)) throw ownAddressError()
-      const target = textToMultiaddr(`${address}/p2p/${peer}`)
-      this.onDialed.set(String(target), onResponse)
-      try {
-        // The dial queue of libp2p dials the addresses of a peer one after another. But only it can resolve `/dnsaddr`.
-        return await limitDial(stop, this.#init.limits.dialTimeoutMs, (signal) =>
-          address.startsWith('/dnsaddr/')
-            ? this.#node.dial(target, { signal, force: true })
-            : this.#components.transportManager.dial(target, { signal }),
-        )
-      } finally {
-        this.onDialed.delete(String(target))
-      }
-    }
-    return this.#connectionOf(await dialInParallel({ peer, addresses: addresses.map(withoutPeerId) }, dialOne, signal))
+  async dial(peer: PeerId | null, addresses: readonly MultiaddrText[], signal: AbortSignal): Promise<Connection> {
+    const raw = await dialInParallel(
+      { peer, addresses: addresses.map(withoutPeerId) },
+      (address, stop, onResponse) => this.#dialOne(peer, address, stop, onResponse),
+      signal,
+    )
+    return this.#connectionOf(raw)
   }
 
   async dialRelayed(peer: PeerId, relay: PeerId, signal: AbortSignal): Promise<Connection> {
@@ -184,7 +170,7 @@ class Libp2pNetwork implements Network {
   }
 
   parseAddress(text: string): PeerAddress {
-    const parsed = parsePeerMultiaddr(text)
+    const parsed = parseMultiaddr(text)
     return { peerId: parsed.peerId, address: parsed.text }
   }
 
@@ -199,6 +185,29 @@ class Libp2pNetwork implements Network {
     return addresses.map((address) => `${address}/p2p/${this.localPeer}`)
   }
 
+  async #dialOne(
+    peer: PeerId | null,
+    address: MultiaddrText,
+    stop: AbortSignal,
+    onResponse: () => void,
+  ): Promise<RawConnection> {
+    if (this.#node.services.network.addresses().some((own) => String(own) === address)) throw ownAddressError()
+
+    const target = textToMultiaddr(peer === null ? address : `${address}/p2p/${peer}`)
+    this.onDialed.set(String(target), onResponse)
+    try {
+      // The dial queue of libp2p dials the addresses of a peer one after another. But only it can resolve `/dnsaddr`.
+      return await limitDial(stop, this.#init.limits.dialTimeoutMs, (signal) =>
+        address.startsWith('/dnsaddr/')
+          ? this.#node.dial(target, { signal, force: true })
+          : this.#components.transportManager.dial(target, { signal }),
+      )
+    } finally {
+      this.onDialed.delete(String(target))
+    }
+  }
+
+  /** A dial, an event or a stream may show a raw connection first. The handler hears of it once. */
   #connectionOf(raw: RawConnection): Libp2pConnection {
     let connection = this.#connections.get(raw)
     if (connection === undefined) {
@@ -238,7 +247,7 @@ class Libp2pConnection implements Connection {
   }
 
   async openStream(protocol: Protocol, signal: AbortSignal): Promise<ByteStream> {
-    return await openStream(this.raw, protocol, signal)
+    return await openStream(this.raw, PROTOCOLS[protocol], signal)
   }
 
   endCircuits(): void {

@@ -1,7 +1,7 @@
 /** Adapts a libp2p stream to `ByteStream`. */
 import type { Connection, Stream } from '@libp2p/interface'
 
-import { type ByteStream, type ByteStreamHandler, type Protocol, PROTOCOLS } from './network.ts'
+import type { ByteStream, ByteStreamHandler } from './network.ts'
 
 const CLOSE_TIMEOUT_MS = 5_000
 /**
@@ -10,8 +10,8 @@ const CLOSE_TIMEOUT_MS = 5_000
  */
 export const STREAM_LIMITS = { maxInboundStreams: 64, maxOutboundStreams: 64 }
 
-export async function openStream(connection: Connection, protocol: Protocol, signal: AbortSignal): Promise<ByteStream> {
-  return new Libp2pByteStream(await connection.newStream(PROTOCOLS[protocol], { ...STREAM_LIMITS, signal }))
+export async function openStream(connection: Connection, protocolId: string, signal: AbortSignal): Promise<ByteStream> {
+  return new Libp2pByteStream(await connection.newStream(protocolId, { ...STREAM_LIMITS, signal }))
 }
 
 export class Libp2pByteStream implements ByteStream {
@@ -29,6 +29,7 @@ export class Libp2pByteStream implements ByteStream {
       this.#done = true
       handler.onClose(reason)
     }
+
     stream.addEventListener('message', (event) => {
       const { data } = event
       if (data instanceof Uint8Array) {
@@ -40,6 +41,8 @@ export class Libp2pByteStream implements ByteStream {
     stream.addEventListener('drain', () => handler.onDrain())
     stream.addEventListener('end', () => handler.onEnd())
     stream.addEventListener('close', (event) => onClose(event.error ?? null))
+
+    // A stream that is closed already sends no event.
     if (stream.status !== 'open' && stream.status !== 'closing') onClose(new Error(`the stream is ${stream.status}`))
   }
 

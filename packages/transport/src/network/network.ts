@@ -7,7 +7,7 @@
 import type { MultiaddrText, PeerId, Signer } from '@pinset/interface'
 import type { Socket } from 'node:net'
 
-/** The libp2p protocol ids of the streams between peers. */
+/** The protocol ids on a libp2p node of the transport. On the node of a program, they also name the group. */
 export const PROTOCOLS = { raft: '/pinset/raft/1', snapshot: '/pinset/snapshot/1', rpc: '/pinset/rpc/1' } as const
 
 export type Protocol = keyof typeof PROTOCOLS
@@ -85,7 +85,8 @@ export interface DiscoveryInit {
 }
 
 export interface PeerAddress {
-  readonly peerId: PeerId
+  /** Null if the address does not end in `/p2p/<peer id>`. */
+  readonly peerId: PeerId | null
   readonly address: MultiaddrText
 }
 
@@ -96,10 +97,12 @@ export interface Network {
   start(handler: NetworkHandler): Promise<void>
   stop(): Promise<void>
   /**
-   * Connect to a peer and verify its identity. The error says what happened at each address. Each address gets
-   * `dialTimeoutMs`.
+   * Connects to a peer and verifies its identity. Each address gets `dialTimeoutMs`.
+   *
+   * @param peer - null: any peer that knows the secret.
+   * @throws {Error} when no address works. The message says what happened at each address.
    */
-  dial(peer: PeerId, addresses: readonly MultiaddrText[], signal: AbortSignal): Promise<Connection>
+  dial(peer: PeerId | null, addresses: readonly MultiaddrText[], signal: AbortSignal): Promise<Connection>
   /** Connect through a member that has direct connections to both peers. */
   dialRelayed(peer: PeerId, relay: PeerId, signal: AbortSignal): Promise<Connection>
   /**
@@ -107,7 +110,7 @@ export interface Network {
    * search now.
    */
   discover(init: DiscoveryInit): (() => void) | null
-  /** @throws {InvalidRequestError} */
+  /** @throws {InvalidRequestError} when this network cannot dial such an address. */
   parseAddress(text: string): PeerAddress
   /** New connections need one of these secrets. Returns false if nothing has changed. */
   setSecrets(secrets: readonly Uint8Array[]): boolean

@@ -37,7 +37,7 @@ export async function limitDial<Result>(
 
 /** @throws an error that says what happened at each address. */
 export async function dialInParallel<Connection>(
-  { peer, addresses }: { readonly peer: PeerId; readonly addresses: readonly MultiaddrText[] },
+  { peer, addresses }: { readonly peer: PeerId | null; readonly addresses: readonly MultiaddrText[] },
   dialOne: DialOne<Connection>,
   signal: AbortSignal,
 ): Promise<Connection> {

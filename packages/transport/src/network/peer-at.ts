@@ -11,7 +11,7 @@ const DIAL_TIMEOUT_MS = 6_000
  * so a peer can also find itself.
  *
  * @param secret - of the cluster.
- * @throws {Error} says why no peer with this secret has responded within six seconds.
+ * @throws {Error} when no peer with this secret has responded within six seconds.
  */
 export async function peerAt(address: MultiaddrText, secret: Uint8Array, options: AbortOptions = {}): Promise<PeerId> {
   let responded = false
@@ -22,6 +22,7 @@ export async function peerAt(address: MultiaddrText, secret: Uint8Array, options
       responded = true
     },
   })
+
   const timeout = AbortSignal.timeout(DIAL_TIMEOUT_MS)
   try {
     await node.start()
@@ -29,9 +30,7 @@ export async function peerAt(address: MultiaddrText, secret: Uint8Array, options
     return (await node.dial(textToMultiaddr(address), { signal })).remotePeer.toString() as PeerId
   } catch (error) {
     options.signal?.throwIfAborted()
-    throw dialFailure('the other peer' as PeerId, [
-      { address, error: timeout.aborted ? timeout.reason : error, responded },
-    ])
+    throw dialFailure(null, [{ address, error: timeout.aborted ? timeout.reason : error, responded }])
   } finally {
     await node.stop()
   }

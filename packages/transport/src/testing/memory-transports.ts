@@ -97,8 +97,10 @@ export class MemoryTransports {
       },
       // The transport has closed its connections.
       stop: async () => void (this.#online.get(localPeer) === own && this.#online.delete(localPeer)),
-      dial: (peer, _addresses, stopping) =>
-        this.#dial(localPeer, peer, AbortSignal.any([stopping, AbortSignal.timeout(timeoutMs)])),
+      dial: (peer, [address = ''], stopping) => {
+        const to = peer ?? (address.replace('/memory/', '') as PeerId)
+        return this.#dial(localPeer, to, AbortSignal.any([stopping, AbortSignal.timeout(timeoutMs)]))
+      },
       dialRelayed: () => Promise.reject(new Error('this network has no relays')),
       discover: () => null,
       parseAddress,
@@ -128,7 +130,9 @@ function pairKey(a: PeerId, b: PeerId): string {
 }
 
 function parseAddress(text: string): PeerAddress {
-  const [, peerId] = /\/p2p\/([^/]+)$/.exec(text.trim()) ?? []
-  if (peerId !== undefined) return { peerId: peerId as PeerId, address: text.trim() }
-  throw new InvalidRequestError(`"${text}" is not an address of a peer: its /p2p/<peer id> part is missing`)
+  const address = text.trim()
+  if (!address.startsWith('/')) throw new InvalidRequestError(`"${text}" is not an address of a peer`)
+
+  const [, peerId = null] = /\/p2p\/([^/]+)$/.exec(address) ?? []
+  return { peerId: peerId as PeerId | null, address }
 }

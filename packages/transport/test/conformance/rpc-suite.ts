@@ -313,12 +313,19 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
       expect(await a.transport.call(b.id, openEcho, { text: 'again' })).toMatchObject({ text: 'again' })
     })
 
-    it('callAddress() refuses an address without a peer id, and reports one where nobody is', async () => {
+    it('callAddress() needs no peer id', async () => {
+      const [a, b] = [await lab.peer('a'), await lab.peer('b')]
+      b.transport.handle(openEcho, async ({ text }, { from }) => ({ text, from }))
+      const address = addressOf(b).replace(/\/p2p\/.*/, '')
+      expect(await a.transport.callAddress(address, openEcho, { text: 'hello' })).toEqual({ text: 'hello', from: a.id })
+    })
+
+    it('callAddress() refuses a malformed address, and reports one where nobody is', async () => {
       const [a, b] = await lab.pair()
       const address = addressOf(b)
-      expect(
-        await toFailure(a.transport.callAddress(address.replace(/\/p2p\/.*/, ''), openEcho, { text: '' })),
-      ).toBeInstanceOf(InvalidRequestError)
+      expect(await toFailure(a.transport.callAddress('localhost:9096', openEcho, { text: '' }))).toBeInstanceOf(
+        InvalidRequestError,
+      )
       await until('they are connected', () => a.transport.sinceHeardMs(b.id) !== null)
       await b.transport.stop()
       await until('the connection is gone', () => a.handler.unreachable.includes(b.id))
