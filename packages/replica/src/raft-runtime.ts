@@ -47,7 +47,7 @@ import { SnapshotReception } from './snapshot/receive.ts'
 import { SnapshotSender } from './snapshot/send.ts'
 import type { StateMachine } from './state-machine.ts'
 import type { Position } from './state/applied-state.ts'
-import { type AppliedEntry, checkStateVersion, checkTables, StateMachineError } from './state/apply-entry.ts'
+import { type AppliedEntry, checkMachine, checkStateVersion, StateMachineError } from './state/apply-entry.ts'
 import { clusterStatus, describeQuorum } from './status.ts'
 import { Conditions } from './waiting.ts'
 
@@ -130,7 +130,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
     this.#handler = handler
     this.#hasState = storage.state.meta.appliedIndex >= boot.base.index
     if (storage.wasDiverged) this.#difference = 'it disagreed with other voters before its restart; start all voters'
-    checkTables(machine)
+    checkMachine(machine)
     checkStateVersion(storage.state.meta, machine)
     this.conditions = new Conditions(clock, this.limits.maxWaiters)
     this.#soft = { role: 'follower', term: boot.hardState.term, leader: null }

@@ -5,9 +5,13 @@ import type { IndexKey, Membership } from '@pinset/interface'
 export type Key = string | Uint8Array
 
 /**
- * A sorted map on disk. The replica also keeps values in memory. So never change a value that you have got from it; set
- * a new one.
+ * Returns the keys under which an index has a row: one, several or none. Many rows may have the same key. It must
+ * depend only on the value.
  */
+// The type of a method lets `tables` contain tables with different values.
+export type TableIndex<Value> = { keysOf(value: Value): Key | readonly Key[] | undefined }['keysOf']
+
+/** A sorted map on disk. Each read returns a new copy of the value, and only `Rows.set` changes a row. */
 export interface Table<Value> {
   /** Up to 32 small letters, digits and hyphens. `origin` is reserved. */
   readonly name: string
@@ -18,14 +22,21 @@ export interface Table<Value> {
   encode(value: Value): Uint8Array
   decode(bytes: Uint8Array, key: Uint8Array): Value
   /**
-   * The entries of secondary indexes for a row. No two rows may have the same entry. Read them with
-   * `StateSnapshot.indexKeys`. `startReplica` builds the indexes again when the text of this function or
-   * `StateMachine.version` has changed. So increase the version if you change only a function that this one calls.
+   * Secondary indexes by name, for `range`. A node builds them again at its start when the text of these functions or
+   * `StateMachine.version` has changed. So increase the version if you change only a function that they call.
+   *
+   * @example
+   *   indexes: { city: (user) => user.city, tag: (user) => user.tags }
+   */
+  readonly indexes?: Readonly<Record<string, TableIndex<Value>>>
+  /**
+   * Index entries with a layout of your own, which only `@pinset/replica/internal` can read. No two rows may have the
+   * same entry. Most programs use `indexes`.
    */
   indexKeys?(value: Value): readonly IndexKey[]
   /**
-   * Keep all rows in memory too, for `Replica.all`. Their keys must be texts. Each change copies the map, so keep the
-   * table small.
+   * Keep all rows in memory too, for `Replica.all`. Their keys must be texts. Each change and each call copies the
+   * map, so keep the table small.
    *
    * @default false
    */
@@ -38,7 +49,7 @@ export interface Table<Value> {
    */
   readonly sync?: boolean
   /**
-   * Keep the value of `Rows.set` itself, and encode it only when it is written. This is faster. But
+   * For an `unchecked` machine: keep the value of `Rows.set`, and encode it only when it is written. But
    * `decode(encode(value))` must equal `value`, or the peers read different values. And if `encode` throws, the peers
    * halt only after the command has succeeded.
    *
@@ -50,11 +61,11 @@ export interface Table<Value> {
 /** Names a row. */
 export type RowName = readonly [table: Table<unknown>, key: Key]
 
-/** The state while a command is applied. It contains the changes of all earlier commands. */
+/** The state with the changes of all earlier commands. It can be used only until `apply` returns. */
 export interface Rows {
-  /** Undefined: no such row. */
+  /** Undefined: no such row. If you change the value, `set` it; otherwise the command is refused. */
   get<Value>(table: Table<Value>, key: Key): Value | undefined
-  /** Undefined deletes the row. */
+  /** Undefined deletes the row. If the key or the value is too large, the command is refused and changes nothing. */
   set<Value>(table: Table<Value>, key: Key, value: NoInfer<Value> | undefined): void
 }
 
@@ -91,6 +102,9 @@ export interface PrepareContext {
   all<Value>(table: Table<Value>): ReadonlyMap<string, Value>
 }
 
+/** Any value except a promise. With `void` alone, TypeScript would accept an async function. */
+export type NotPromise = void | null | string | number | bigint | boolean | (object & { readonly then?: never })
+
 /**
  * A deterministic state machine. Every peer applies the same commands in the same order, so every peer has the same
  * rows. The replica stores the rows, sends snapshots of them, and compares their hashes.
@@ -114,6 +128,14 @@ export interface StateMachine<Command, Outcome> {
    * @param bytes - the encoded command.
    */
   versionOf?(command: Command, bytes: Uint8Array): number
+  /**
+   * Turns off the checks for mistakes, which about double the work of `apply`. Then `apply` runs once, and a row that
+   * is too large halts the peers. Commands and values are shared instead of copied, so never change them. All members
+   * need the same setting. The test kit always checks.
+   *
+   * @default false
+   */
+  readonly unchecked?: boolean
   /** Returns a new buffer of at most 32 KiB. Throw to refuse an invalid command. */
   encode(command: Command): Uint8Array
   /**
@@ -129,16 +151,17 @@ export interface StateMachine<Command, Outcome> {
   /**
    * Runs on the leader, before the log. Adds what is not deterministic, such as random numbers. Throw to refuse the
    * command: the caller gets a `RefusedError` with the message. It can run more than once for a command, also on
-   * different leaders. On the caller's own peer, the command has not passed `decode` yet. A promise that takes longer
-   * than `leaderWaitMs` may be given up.
+   * different leaders. A promise that takes longer than `leaderWaitMs` may be given up. If the machine is `unchecked`,
+   * a command of the leader's own caller has not passed `decode` yet.
    */
   prepare?(command: Command, context: PrepareContext): Command | Promise<Command>
   /**
    * Changes the rows, and returns the outcome for the caller. It must use only its arguments: no clock, randomness, I/O
    * or other variables. To refuse a command here, return an outcome that says so.
    *
-   * If it throws, the peer halts before the entry with this command, and keeps its log. Correct the program, and start
-   * the peer again.
+   * Each peer calls it twice, and compares the rows and the outcomes. So an outcome is data, without functions. If the
+   * calls differ, or if it throws or returns a promise, the peer halts before the entry with this command, and keeps
+   * its log. Correct the program, and start the peer again.
    */
-  apply(command: Command, context: ApplyContext): Outcome
+  apply(command: Command, context: ApplyContext): Outcome & NotPromise
 }

@@ -21,6 +21,8 @@ export interface KeyRange extends AbortOptions {
   readonly gte?: Uint8Array
   readonly gt?: Uint8Array
   readonly lt?: Uint8Array
+  /** Begin with the last key. */
+  readonly reverse?: boolean
   /**
    * The most entries.
    *

@@ -9,7 +9,7 @@ import type { AbortOptions } from '../options.ts'
 
 /** The names of tables and indexes. */
 export const TABLE_NAME = /^[a-z][a-z0-9-]{0,31}$/
-/** The limit for the key of a row or of an index. */
+/** The limit for the key of a row. */
 export const MAX_KEY_BYTES = 1024
 
 /** Identifies a row. */
@@ -34,20 +34,27 @@ export const MAX_ROW_BYTES = 192 * 1024
  */
 export interface IndexKey {
   readonly index: string
-  /** At most `MAX_KEY_BYTES`. */
   readonly key: Uint8Array
 }
 
+/** Selects a part of one table or index. */
+export interface KeyBounds extends AbortOptions {
+  /** Only this key and later ones. `after` replaces it. */
+  readonly from?: Uint8Array | undefined
+  /** Only keys before this one. */
+  readonly before?: Uint8Array | undefined
+  /** Begin with the last key. */
+  readonly reverse?: boolean
+  readonly limit?: number
+}
+
 /** Selects keys of one index. */
-export interface IndexRange extends AbortOptions {
+export interface IndexRange extends KeyBounds {
   readonly index: string
   /** Only keys that begin with these bytes. */
   readonly prefix?: Uint8Array
   /** Only keys after this one. */
   readonly after?: Uint8Array
-  /** Only keys before this one. */
-  readonly before?: Uint8Array
-  readonly limit?: number
 }
 
 /** Everything about the state at one applied index except the rows. Written in the same batch as the rows. */
@@ -92,12 +99,11 @@ export interface StateWrite {
   readonly meta: StateMeta
 }
 
-/** Selects rows of the state. */
-export interface RowRange extends AbortOptions {
+/** Selects rows of the state. `from` and `before` need a `table`. */
+export interface RowRange extends KeyBounds {
   readonly table?: string
   /** Read the rows after this key. */
   readonly after?: RowKey
-  readonly limit?: number
 }
 
 /** The state at one moment. It uses disk space until it is closed. */

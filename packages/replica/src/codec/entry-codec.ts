@@ -66,13 +66,15 @@ export const batch = createCodec(
 
 /** Encodes and decodes the entries of one state machine. */
 export class EntryCodec<Command> {
-  readonly #machine: Pick<StateMachine<Command, unknown>, 'encode' | 'decode' | 'versionOf'>
+  readonly #machine: Pick<StateMachine<Command, unknown>, 'encode' | 'decode' | 'versionOf' | 'unchecked'>
   /** The highest version that this peer can apply. */
   readonly version: number
   /** Entries that are decoded but not applied yet, by their data. So no entry is decoded twice. */
   readonly #decoded = new WeakMap<Uint8Array, EntryContent<Command>>()
 
-  constructor(machine: Pick<StateMachine<Command, unknown>, 'encode' | 'decode' | 'version' | 'versionOf'>) {
+  constructor(
+    machine: Pick<StateMachine<Command, unknown>, 'encode' | 'decode' | 'version' | 'versionOf' | 'unchecked'>,
+  ) {
     this.#machine = machine
     this.version = machine.version ?? 1
   }
@@ -81,7 +83,7 @@ export class EntryCodec<Command> {
   encodeCommand(command: Command): Uint8Array {
     let bytes: Uint8Array
     try {
-      bytes = this.#machine.encode(command)
+      bytes = this.#isolate(this.#machine.encode(command))
     } catch (cause) {
       throw new InvalidRequestError(messageOf(cause), { cause })
     }
@@ -92,10 +94,19 @@ export class EntryCodec<Command> {
   /** @throws {InvalidRequestError} */
   decodeCommand(bytes: Uint8Array): Command {
     try {
-      return this.#machine.decode(bytes)
+      return this.#machine.decode(this.#isolate(bytes))
     } catch (cause) {
       throw new InvalidRequestError(messageOf(cause), { cause })
     }
+  }
+
+  /**
+   * A command that stays the same if the program changes the given one. An `unchecked` machine needs no copy.
+   *
+   * @throws {InvalidRequestError} when the command cannot be encoded or decoded.
+   */
+  copyCommand(command: Command): Command {
+    return this.#machine.unchecked === true ? command : this.decodeCommand(this.encodeCommand(command))
   }
 
   /**
@@ -157,6 +168,11 @@ export class EntryCodec<Command> {
     return { decoded, stopped: null }
   }
 
+  /** A command may contain the buffer that it is encoded in. A change of the command must not reach the log. */
+  #isolate(bytes: Uint8Array): Uint8Array {
+    return this.#machine.unchecked === true ? bytes : Buffer.from(bytes)
+  }
+
   #decodeContent({ kind, data }: Entry): EntryContent<Command> {
     if (kind === 'noop') return { kind }
     if (kind === 'membership') return { kind, ...decodeMembershipEntry(data, this.version) }
@@ -167,7 +183,7 @@ export class EntryCodec<Command> {
       )
     }
     const { timeMs, groups } = batch.decode(data)
-    const decode = (bytes: Uint8Array): Command => this.#machine.decode(bytes)
+    const decode = (bytes: Uint8Array): Command => this.#machine.decode(this.#isolate(bytes))
     return { kind, version, timeMs, groups: groups.map((each) => ({ ...each, commands: each.commands.map(decode) })) }
   }
 }

@@ -13,7 +13,6 @@ import type { ReplicaLimits } from '../settings.ts'
 import type { RowName, StateMachine } from '../state-machine.ts'
 import { AppliedState } from '../state/applied-state.ts'
 import { type AppliedEntry, applyEntry, StateMachineError } from '../state/apply-entry.ts'
-import { ORIGINS } from '../state/origins.ts'
 import { beginsPeriod, type Checkpoint, CHECKPOINT_ENTRIES, Checkpoints, entriesToCheckpoint } from './checkpoints.ts'
 import { type CompactInput, Compaction, type CompactionLimits } from './compaction.ts'
 
@@ -113,7 +112,7 @@ export class Applier<Command, Outcome> {
 
   /** Loads the tables in memory, once. No entry is applied before. */
   load(): Promise<void> {
-    this.#loading ??= this.#loadTables(this.#state)
+    this.#loading ??= this.#state.loadTables(this.#components.machine)
     return this.#loading
   }
 
@@ -185,10 +184,6 @@ export class Applier<Command, Outcome> {
     await this.#running
     this.#writeChanges()
     await this.#writing
-  }
-
-  #loadTables(state: AppliedState): Promise<void> {
-    return state.loadTables([ORIGINS, ...this.#components.machine.tables])
   }
 
   #start(): void {
@@ -328,7 +323,7 @@ export class Applier<Command, Outcome> {
     const { storage, handler, logger, input } = this.#components
     await storage.adoptState()
     const state = new AppliedState(storage.state)
-    await this.#loadTables(state)
+    await state.loadTables(this.#components.machine)
     const { appliedIndex, appliedTerm } = state.position
     invariant(
       appliedIndex === index && appliedTerm === term && index >= this.#reportedIndex,

@@ -9,8 +9,8 @@ import { UpgradeRequiredError } from '../codec/limits.ts'
 import { decodeMembershipEntry, encodeMembershipEntry } from '../codec/membership-codec.ts'
 import { foundCluster, type NewCluster } from '../membership/next-membership.ts'
 import { encodeSnapshot, SnapshotVerifier } from '../snapshot/chunks.ts'
-import { listIndexKeys } from '../snapshot/receive.ts'
 import type { StateMachine } from '../state-machine.ts'
+import { listIndexKeys } from '../state/index-entries.ts'
 
 /** Clients may have seen later revisions than that of the backup. A restored cluster must not use these again. */
 const SKIPPED_REVISIONS = 1_000_000_000

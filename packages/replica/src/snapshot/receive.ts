@@ -4,12 +4,13 @@
  * Only one snapshot is received at a time. The core gets `snapshotReceived` when the new state is complete, verified
  * and on disk, and `snapshotReceiveFailed` when the stream has failed.
  */
-import { type IndexKey, type Logger, type Row, type StateReceiver, StoppedError, toError } from '@pinset/interface'
+import { type Logger, type StateReceiver, StoppedError, toError } from '@pinset/interface'
 import type { Input, InstallSnapshot, SnapshotResponse, SnapshotMeta, SnapshotSink } from '@pinset/raft'
 
 import type { Clock, ReplicaStorage } from '../ports.ts'
 import type { StateMachine } from '../state-machine.ts'
 import { checkStateVersion } from '../state/apply-entry.ts'
+import { listIndexKeys } from '../state/index-entries.ts'
 import { SnapshotVerifier } from './chunks.ts'
 
 interface SnapshotReceptionComponents {
@@ -217,12 +218,4 @@ export class SnapshotReception {
       .then(() => reception.receiver.abort())
       .catch((err: unknown) => this.#components.logger.warn('a received state could not be deleted', { err }))
   }
-}
-
-/** A snapshot contains no indexes, so its receiver computes them. */
-export function listIndexKeys({ tables }: SnapshotReceptionComponents['machine'], rows: readonly Row[]): IndexKey[] {
-  return tables.flatMap((table) => {
-    const own = table.indexKeys === undefined ? [] : rows.filter((row) => row.table === table.name)
-    return own.flatMap(({ key, value }) => table.indexKeys?.(table.decode(value, key)) ?? [])
-  })
 }

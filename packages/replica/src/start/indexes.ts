@@ -4,19 +4,19 @@
  * complete.
  */
 import { DamagedStateError, DataLossError, type Logger, type StateStore } from '@pinset/interface'
-import { type LevelEnvironment, StateFile } from '@pinset/storage'
+import { type KeyValueEnvironment, StateFile } from '@pinset/storage'
 import { hash } from 'node:crypto'
 
-import { listIndexKeys } from '../snapshot/receive.ts'
 import type { StateMachine } from '../state-machine.ts'
+import { isIndexed, listIndexKeys } from '../state/index-entries.ts'
 
 const FILE = 'indexes.json'
 
 /** The parts of a state machine that decide what is in its directory. */
-export type StoredMachine = Pick<StateMachine<unknown, unknown>, 'tables' | 'version'>
+export type StoredMachine = Pick<StateMachine<unknown, unknown>, 'tables' | 'version' | 'unchecked'>
 
 export interface DirectoryComponents {
-  readonly environment: LevelEnvironment
+  readonly environment: KeyValueEnvironment
   readonly logger: Logger
   readonly machine: StoredMachine
 }
@@ -43,7 +43,9 @@ export async function updateIndexes(components: DirectoryComponents, state: Stat
 }
 
 function hashDefinition({ tables, version = 1 }: StoredMachine): string {
-  const functions = tables.flatMap((table) => (table.indexKeys ? [table.name, table.indexKeys.toString()] : []))
+  const functions = tables
+    .filter(isIndexed)
+    .map((table) => [table.name, table.indexKeys?.toString(), Object.entries(table.indexes ?? {}).map(String)])
   return hash('sha256', JSON.stringify([version, functions]))
 }
 
@@ -52,7 +54,7 @@ async function buildIndexes(machine: StoredMachine, state: StateStore): Promise<
 
   const sameRows = { puts: [], deletes: [], meta: state.meta }
   await using snapshot = await state.snapshot()
-  for (const { name } of machine.tables.filter((table) => table.indexKeys !== undefined)) {
+  for (const { name } of machine.tables.filter(isIndexed)) {
     for await (const rows of snapshot.rows({ table: name })) {
       await state.write({ ...sameRows, index: { puts: listIndexKeys(machine, rows), deletes: [] } }, { sync: false })
     }

@@ -9,6 +9,7 @@ import type { Clock } from '../ports.ts'
 import { repeat } from '../waiting.ts'
 import { openAddressBook } from './address-book.ts'
 import { type DirectoryComponents, updateIndexes } from './indexes.ts'
+import { recordTables } from './known-tables.ts'
 import { startSteadyClock } from './steady-clock.ts'
 import type { Owned } from './stop-all.ts'
 
@@ -16,7 +17,7 @@ const CHECK_PAUSE_MS = 60_000
 /** Each check reads the new files. The first check, and then one check per day, reads all files. */
 const CHECKS_PER_DAY = 24 * 60
 
-const clock: Clock = {
+export const clock: Clock = {
   nowMs: () => performance.now(),
   wallMs: () => Date.now(),
   setTimer: (delayMs, callback) => {
@@ -39,6 +40,7 @@ export async function openDirectory(
   { environment, logger, machine }: DirectoryComponents,
   owned: Owned,
 ): Promise<OpenedDirectory> {
+  await recordTables({ environment, logger, machine })
   const storage = await openStorage(environment)
   owned.push(() => storage.close())
   if (storage.setAside !== null) {

@@ -4,37 +4,41 @@
  * The log already has the changes on disk, so the state is written behind. Until then, a row is hashed only once,
  * however often it changes.
  */
-import {
-  type IndexKey,
-  MAX_KEY_BYTES,
-  MAX_ROW_BYTES,
-  type Row,
-  type RowKey,
-  type StateMeta,
-  type StateStore,
-  type StateWrite,
-} from '@pinset/interface'
+import type { IndexKey, Row, RowKey, StateMeta, StateStore, StateWrite } from '@pinset/interface'
 import { bytesKey } from '@pinset/model'
 
-import { bytesEqual } from '../codec/fields.ts'
-import type { Key, RowName, Rows, Table } from '../state-machine.ts'
+import type { Key, RowName, Rows, StateMachine, Table } from '../state-machine.ts'
 import { StateDigest } from './digests.ts'
+import { indexEntriesOf, isIndexed } from './index-entries.ts'
+import { ORIGINS } from './origins.ts'
+import { decodeCopy, encodeRow, isSameRow, toId, toRowKey } from './tables.ts'
 
 /** The meta data without the digest, which is computed on demand. */
 export type Position = Omit<StateMeta, 'digest'>
 
-/** A row that was read or changed since the last write. An undefined value: there is no such row. */
-interface Cell {
-  readonly table: Table<unknown>
-  readonly key: Uint8Array
-  readonly before: unknown
-  readonly bytesBefore: Uint8Array | undefined
-  value: unknown
-  /** What the digest contains for this row. */
+/** What a row contains at one time. */
+interface Content {
+  /** Undefined: there is no such row. */
+  readonly value: unknown
+  /** With `encodeLater`, they are missing until `bytesOf` is called. */
   bytes: Uint8Array | undefined
 }
 
+/** A row that was read or changed since the last write. */
+interface Cell {
+  readonly table: Table<unknown>
+  readonly key: Uint8Array
+  /** What the store has, once the writes that have begun are finished. */
+  readonly stored: Content
+  /** What the digest contains. */
+  hashed: Content
+  present: Content
+}
+
+/** By table, and by the `toId` of the key. */
 type Cells = Map<Table<unknown>, Map<string, Cell>>
+
+const NO_ROW: Content = { value: undefined, bytes: undefined }
 
 /** A read of so few rows takes less time than passing it to another thread. */
 const MAX_BLOCKING_READS = 8
@@ -44,19 +48,24 @@ export class AppliedState implements Rows {
   position: Position
   /** Whether a change since the last write wants to be synced. */
   needsSync = false
+
+  /** Undefined before `loadTables`. */
+  #tables: ReadonlySet<Table<unknown>> | undefined
+  /** See `StateMachine.unchecked`. */
+  #sharesValues = true
+  readonly #inMemory = new Map<Table<unknown>, ReadonlyMap<string, unknown>>()
+
   #cells: Cells = new Map()
   #cellCount = 0
   /** The cells of writes that are under way or have failed, the newest first. */
   #unwritten: readonly Cells[] = []
   readonly #unhashed = new Set<Cell>()
   readonly #digest: StateDigest
-  /** The changes of the running transaction, with the values before them. */
-  #undo: (readonly [Cell, unknown])[] = []
+
+  /** The changes of the running transaction, with the contents before them. */
+  #undo: (readonly [Cell, Content])[] = []
   /** A read of the running transaction has failed. */
   #readError: unknown
-  /** Null before `loadTables`. */
-  #tables: ReadonlySet<Table<unknown>> | null = null
-  readonly #inMemory = new Map<Table<unknown>, ReadonlyMap<string, unknown>>()
 
   constructor(store: StateStore) {
     this.store = store
@@ -75,69 +84,68 @@ export class AppliedState implements Rows {
   }
 
   /** Call this before the first transaction. */
-  async loadTables(tables: readonly Table<unknown>[]): Promise<void> {
-    this.#tables = new Set(tables)
+  async loadTables({ tables, unchecked }: Pick<StateMachine<unknown, unknown>, 'tables' | 'unchecked'>): Promise<void> {
+    this.#tables = new Set([ORIGINS, ...tables])
+    this.#sharesValues = unchecked === true
+
     await using snapshot = await this.store.snapshot()
     for (const table of tables.filter(({ inMemory }) => inMemory === true)) {
       const values = new Map<string, unknown>()
       for await (const rows of snapshot.rows({ table: table.name })) {
-        for (const { key, value } of rows) values.set(Buffer.from(key).toString(), table.decode(value, key))
+        for (const { key, value } of rows) values.set(Buffer.from(key).toString(), this.#decode(table, key, value))
       }
       this.#inMemory.set(table, values)
     }
   }
 
-  /** A change replaces the map. Empty before `loadTables`. */
+  /**
+   * The name is not enough: another object with the same name would find the rows on disk, but not the newer ones.
+   *
+   * @throws {TypeError} when this object is not among the tables of the state machine.
+   */
+  checkDeclared(table: Table<unknown>): void {
+    if (this.#tables?.has(table) === false) {
+      throw new TypeError(
+        `the table ${table.name} is unknown; use the object that is in the tables of the state machine, or add it there`,
+      )
+    }
+  }
+
+  // Reads outside of a transaction
+
+  /** A later change of the table does not change the returned map. Empty before `loadTables`. */
   all<Value>(table: Table<Value>): ReadonlyMap<string, Value> {
+    this.checkDeclared(table)
     if (table.inMemory !== true) {
       throw new TypeError(`the table ${table.name} is not in memory; give it "inMemory: true"`)
     }
-    return (this.#inMemory.get(table) ?? new Map()) as ReadonlyMap<string, Value>
+
+    const values = (this.#inMemory.get(table) ?? new Map()) as ReadonlyMap<string, Value>
+    if (this.#sharesValues) return values
+    return new Map(Array.from(values, ([key, value]) => [key, decodeCopy(table, key, table.encode(value))]))
   }
 
-  get<Value>(table: Table<Value>, key: Key): Value | undefined {
-    return this.#load(table, key).value as Value | undefined
-  }
-
-  set<Value>(table: Table<Value>, key: Key, value: Value | undefined): void {
-    const cell = this.#load(table, key)
-    // A later command must read the same value, whether the row is written by then or not.
-    const isKept = value === undefined || table.encodeLater === true
-    const stored = isKept ? value : table.decode(encodeRow(table, value), cell.key)
-    if (!isKept) table.indexKeys?.(stored as Value) // If it throws, the command must fail now.
-    this.#undo.push([cell, cell.value])
-    cell.value = stored
-    this.#unhashed.add(cell)
-    if (table.sync === true) this.needsSync = true
-  }
-
-  /** For readers outside of a transaction: the values at the time of the call. */
+  /** The values at the time of the call. */
   async getMany<Value>(table: Table<Value>, keys: readonly Key[]): Promise<readonly (Value | undefined)[]> {
+    // Take the values from memory before the first wait, because later entries change the cells.
     const cells = keys.map((key) => this.#find(table, toId(key)))
-    const values = cells.map((cell) => cell?.value as Value | undefined)
+    const values = cells.map((cell) => cell && this.#valueForReader(cell))
+
     const missing = [...cells.keys()].filter((at) => cells[at] === undefined)
     const rowKeys = missing.map((at) => toRowKey(table, keys[at] as Key))
     const isFew = rowKeys.length <= MAX_BLOCKING_READS
     const stored = isFew ? rowKeys.map((key) => this.store.get(key)) : await this.store.getMany(rowKeys)
-    for (const [at, bytes] of stored.entries()) {
-      values[missing[at] as number] = bytes && table.decode(bytes, (rowKeys[at] as RowKey).key)
-    }
-    return values
+
+    for (const [at, { key }] of rowKeys.entries()) values[missing[at] as number] = this.#decode(table, key, stored[at])
+    return values as readonly (Value | undefined)[]
   }
 
   /** Reads rows in the background, if they are many. No transaction may run until the promise resolves. */
   prefetch(names: readonly RowName[]): Promise<void> | null {
-    return names.length <= MAX_BLOCKING_READS ? null : this.#readMissing(names)
+    return names.length <= MAX_BLOCKING_READS ? null : this.#loadMany(names)
   }
 
-  async #readMissing(names: readonly RowName[]): Promise<void> {
-    const missing = names.filter(([table, key]) => this.#find(table, toId(key)) === undefined)
-    const keys = missing.map(([table, key]) => toRowKey(table, key))
-    const stored = await this.store.getMany(keys)
-    for (const [at, [table, key]] of missing.entries()) {
-      this.#add(table, toId(key), (keys[at] as RowKey).key, stored[at])
-    }
-  }
+  // Transactions
 
   /** Runs `change`. If it throws, or a read fails, nothing has changed. */
   transaction<Result>(change: () => Result): Result {
@@ -145,10 +153,11 @@ export class AppliedState implements Rows {
     try {
       const result = change()
       if (this.#readError !== undefined) throw this.#readError
+
       this.#updateInMemory()
       return result
     } catch (err) {
-      for (const [cell, value] of this.#undo.toReversed()) cell.value = value
+      for (const [cell, content] of this.#undo.toReversed()) cell.present = content
       this.position = position
       throw this.#readError ?? err
     } finally {
@@ -157,18 +166,48 @@ export class AppliedState implements Rows {
     }
   }
 
+  /** The caller must not change the value. */
+  get<Value>(table: Table<Value>, key: Key): Value | undefined {
+    return this.#load(table, key).present.value as Value | undefined
+  }
+
+  getBytes(table: Table<unknown>, key: Key): Uint8Array | undefined {
+    return bytesOf(this.#load(table, key))
+  }
+
+  set<Value>(table: Table<Value>, key: Key, value: Value | undefined): void {
+    if (value === undefined || table.encodeLater === true) {
+      this.#change(this.#load(table, key), { value, bytes: undefined })
+    } else {
+      this.setBytes(table, key, encodeRow(table, key, value))
+    }
+  }
+
+  setBytes(table: Table<unknown>, key: Key, bytes: Uint8Array | undefined): void {
+    const cell = this.#load(table, key)
+    // A later command must read the same value, whether the row is written by then or not.
+    const content = this.#toContent(table, cell.key, bytes)
+    // If an index throws, the command must fail now, and not the write after its response.
+    indexEntriesOf(table, key, content.value)
+
+    this.#change(cell, content)
+  }
+
+  // Writes to the store
+
   /**
    * Encodes and hashes the changed rows.
    *
-   * @throws {RangeError} a row is too large.
+   * @throws {InvalidRowError} when a row with `encodeLater` is too large.
    */
   meta(): StateMeta {
     for (const cell of this.#unhashed) {
-      const { table, key } = cell
-      const bytes = cell.value === undefined ? undefined : encodeRow(table, cell.value)
-      if (cell.bytes !== undefined) this.#digest.remove({ table: table.name, key, value: cell.bytes })
+      const { table, key, hashed } = cell
+      const bytes = bytesOf(cell)
+      if (hashed.bytes !== undefined) this.#digest.remove({ table: table.name, key, value: hashed.bytes })
       if (bytes !== undefined) this.#digest.add({ table: table.name, key, value: bytes })
-      cell.bytes = bytes
+
+      cell.hashed = cell.present
       this.#unhashed.delete(cell)
     }
     return { ...this.position, digest: this.#digest.bytes() }
@@ -177,15 +216,18 @@ export class AppliedState implements Rows {
   /** All changes since the last write. */
   changes(): StateWrite {
     const meta = this.meta()
-    const [puts, deletes]: [Row[], RowKey[]] = [[], []]
+    const puts: Row[] = []
+    const deletes: RowKey[] = []
     const index = { puts: [], deletes: [] }
+
     for (const [table, cells] of this.#cells) {
       for (const cell of cells.values()) {
-        const { key, bytes, bytesBefore } = cell
-        if (bytes === bytesBefore || (bytes && bytesBefore && bytesEqual(bytes, bytesBefore))) continue
-        if (bytes === undefined) deletes.push({ table: table.name, key })
-        else puts.push({ table: table.name, key, value: bytes })
-        if (table.indexKeys !== undefined) compareIndexKeys(cell, index)
+        const bytes = bytesOf(cell)
+        if (isSameRow(bytes, cell.stored.bytes)) continue
+
+        if (bytes === undefined) deletes.push({ table: table.name, key: cell.key })
+        else puts.push({ table: table.name, key: cell.key, value: bytes })
+        if (isIndexed(table)) addIndexChanges(cell, index)
       }
     }
     return { puts, deletes, index, meta }
@@ -194,40 +236,56 @@ export class AppliedState implements Rows {
   /** Begins to write all changes. When this call returns, snapshots of the store contain them. */
   write(options: { readonly sync: boolean }): Promise<void> {
     const writing = this.store.write(this.changes(), options)
+    if (options.sync) this.needsSync = false
+
+    // `store.get` sees the rows only when the write has ended. Until then, reads need the cells.
     const cells = this.#cells
     this.#unwritten = [cells, ...this.#unwritten]
     this.#cells = new Map()
     this.#cellCount = 0
-    this.needsSync &&= !options.sync
+
     const forget = (): void => {
       this.#unwritten = this.#unwritten.filter((each) => each !== cells)
     }
     return writing.then(forget)
   }
 
+  // Cells
+
+  /** The newest cell of a row. Undefined: the store is up to date. */
   #find(table: Table<unknown>, id: string): Cell | undefined {
-    // Another object with the same name would find the rows on disk, but not the newer ones.
-    if (this.#tables?.has(table) === false) {
-      throw new TypeError(
-        `the table ${table.name} is unknown; use the object that is in the tables of the state machine`,
-      )
-    }
+    this.checkDeclared(table)
+
     let cell = this.#cells.get(table)?.get(id)
     for (const cells of this.#unwritten) cell ??= cells.get(table)?.get(id)
     return cell
   }
 
+  /** The cell of a row for the next write. */
   #load(table: Table<unknown>, key: Key): Cell {
     const id = toId(key)
     const cell = this.#cells.get(table)?.get(id)
     if (cell !== undefined) return cell
-    const older = this.#find(table, id)
-    if (older !== undefined) return this.#add(table, id, older.key, older.bytes, older.value)
+
+    const unwritten = this.#find(table, id)
+    if (unwritten !== undefined) return this.#add(table, id, unwritten.key, unwritten.present)
+
     const rowKey = toRowKey(table, key)
-    return this.#add(table, id, rowKey.key, this.#read(rowKey))
+    return this.#add(table, id, rowKey.key, this.#toContent(table, rowKey.key, this.#read(rowKey)))
   }
 
-  /** The error is not the fault of the state machine, which must not go on without the row either. */
+  async #loadMany(names: readonly RowName[]): Promise<void> {
+    const missing = names.filter(([table, key]) => this.#find(table, toId(key)) === undefined)
+    const rowKeys = missing.map(([table, key]) => toRowKey(table, key))
+    const stored = await this.store.getMany(rowKeys)
+
+    for (const [at, [table, name]] of missing.entries()) {
+      const { key } = rowKeys[at] as RowKey
+      this.#add(table, toId(name), key, this.#toContent(table, key, stored[at]))
+    }
+  }
+
+  /** Keeps the error of a failed read, because `apply` may catch it, and go on as if the row did not exist. */
   #read(key: RowKey): Uint8Array | undefined {
     try {
       return this.store.get(key)
@@ -237,64 +295,73 @@ export class AppliedState implements Rows {
     }
   }
 
-  #add(
-    table: Table<unknown>,
-    id: string,
-    key: Uint8Array,
-    bytes: Uint8Array | undefined,
-    value = bytes && table.decode(bytes, key),
-  ): Cell {
-    const cell = { table, key, before: value, bytesBefore: bytes, value, bytes }
+  #add(table: Table<unknown>, id: string, key: Uint8Array, stored: Content): Cell {
+    const cell = { table, key, stored, hashed: stored, present: stored }
     if (!this.#cells.has(table)) this.#cells.set(table, new Map())
     this.#cells.get(table)?.set(id, cell)
     this.#cellCount += 1
     return cell
   }
 
+  #change(cell: Cell, content: Content): void {
+    this.#undo.push([cell, cell.present])
+    cell.present = content
+    this.#unhashed.add(cell)
+    if (cell.table.sync === true) this.needsSync = true
+  }
+
+  #toContent(table: Table<unknown>, key: Uint8Array, bytes: Uint8Array | undefined): Content {
+    return bytes === undefined ? NO_ROW : { value: this.#decode(table, key, bytes), bytes }
+  }
+
+  #decode(table: Table<unknown>, key: Uint8Array, bytes: Uint8Array | undefined): unknown {
+    if (bytes === undefined) return undefined
+    return this.#sharesValues ? table.decode(bytes, key) : decodeCopy(table, key, bytes)
+  }
+
+  #valueForReader(cell: Cell): unknown {
+    return this.#sharesValues ? cell.present.value : this.#decode(cell.table, cell.key, bytesOf(cell))
+  }
+
+  /** Readers may still have the old map of a table. So each transaction that changes the table makes a new map. */
   #updateInMemory(): void {
-    const copies = new Map<Table<unknown>, Map<string, unknown>>()
-    for (const { table, key, value } of new Set(this.#undo.flatMap(([cell]) => (cell.table.inMemory ? cell : [])))) {
-      const copy = copies.get(table) ?? new Map(this.all(table))
-      if (value === undefined) copy.delete(Buffer.from(key).toString())
-      else copy.set(Buffer.from(key).toString(), value)
-      copies.set(table, copy)
-      this.#inMemory.set(table, copy)
+    const changed = new Set(this.#undo.flatMap(([cell]) => (cell.table.inMemory ? cell : [])))
+    const newMaps = new Map<Table<unknown>, Map<string, unknown>>()
+
+    for (const { table, key, present } of changed) {
+      const values = newMaps.get(table) ?? new Map(this.#inMemory.get(table))
+      if (present.value === undefined) values.delete(Buffer.from(key).toString())
+      else values.set(Buffer.from(key).toString(), present.value)
+      newMaps.set(table, values)
     }
+
+    for (const [table, values] of newMaps) this.#inMemory.set(table, values)
   }
 }
 
-/** One character for each byte of the key. */
-export function toId(key: Key): string {
-  if (typeof key !== 'string') return bytesKey(key)
-  return Buffer.byteLength(key) === key.length ? key : bytesKey(Buffer.from(key))
+/** The present value of a row as bytes. Undefined: no such row. */
+function bytesOf({ table, key, present }: Cell): Uint8Array | undefined {
+  if (present.value !== undefined) present.bytes ??= encodeRow(table, key, present.value)
+  return present.bytes
 }
 
-/** @throws {RangeError} the row is too large. */
-function encodeRow<Value>(table: Table<Value>, value: Value): Uint8Array {
-  const bytes = table.encode(value)
-  if (bytes.length <= MAX_ROW_BYTES) return bytes
-  throw new RangeError(`a row of the table ${table.name} has ${bytes.length} bytes; at most ${MAX_ROW_BYTES} fit`)
-}
-
-/** @throws {RangeError} the key is too long. */
-function toRowKey({ name }: Table<unknown>, key: Key): RowKey {
-  const bytes = Buffer.from(key) // A copy, because the caller may use its buffer again.
-  if (bytes.length > MAX_KEY_BYTES) {
-    throw new RangeError(`a key of the table ${name} has ${bytes.length} bytes; at most ${MAX_KEY_BYTES} fit`)
-  }
-  return { table: name, key: bytes }
-}
-
-function compareIndexKeys({ table, before, value }: Cell, index: { puts: IndexKey[]; deletes: IndexKey[] }): void {
-  const [old = [], next = []] = [before, value].map((each) => (each === undefined ? [] : table.indexKeys?.(each)))
-  if (old.length === 0) {
-    for (const key of next) index.puts.push(key)
+/** Entries that the row had before and still has are not written again. */
+function addIndexChanges(
+  { table, key, stored, present }: Cell,
+  index: { puts: IndexKey[]; deletes: IndexKey[] },
+): void {
+  const before = indexEntriesOf(table, key, stored.value)
+  const after = indexEntriesOf(table, key, present.value)
+  if (before.length === 0) {
+    for (const entry of after) index.puts.push(entry)
     return
   }
-  const toText = (each: IndexKey): string => `${each.index} ${bytesKey(each.key)}`
-  const unused = new Map(old.map((key) => [toText(key), key]))
-  for (const key of next) {
-    if (!unused.delete(toText(key))) index.puts.push(key)
+
+  const toText = (entry: IndexKey): string => `${entry.index} ${bytesKey(entry.key)}`
+  const obsolete = new Map(before.map((entry) => [toText(entry), entry]))
+  for (const entry of after) {
+    const isKept = obsolete.delete(toText(entry))
+    if (!isKept) index.puts.push(entry)
   }
-  for (const key of unused.values()) index.deletes.push(key)
+  for (const entry of obsolete.values()) index.deletes.push(entry)
 }

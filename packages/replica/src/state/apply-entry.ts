@@ -2,20 +2,25 @@
  * Applies one committed entry. The result depends only on the state and the entry. So all peers have the same state at
  * the same index, however many entries each of them applies or writes at a time.
  */
-import { CorruptError, messageOf, type StateMeta, TABLE_NAME } from '@pinset/interface'
+import { CorruptError, messageOf, type StateMeta } from '@pinset/interface'
 import { invariant } from '@pinset/raft'
+import { types } from 'node:util'
 
-import type { CommandGroup, DecodedEntry } from '../codec/entry-codec.ts'
+import { batch, type CommandGroup, type DecodedEntry } from '../codec/entry-codec.ts'
 import { UpgradeRequiredError } from '../codec/limits.ts'
 import { type MembershipEntry, membershipOrNone } from '../codec/membership-codec.ts'
 import type { ApplyContext, StateMachine } from '../state-machine.ts'
-import type { AppliedState } from './applied-state.ts'
+import type { AppliedState, Position } from './applied-state.ts'
+import { applyChecked, NOT_ASYNC } from './apply-checked.ts'
 import { extendChain } from './digests.ts'
-import { claimSerials, ORIGINS } from './origins.ts'
+import { claimSerials } from './origins.ts'
+import { checkTableNames, InvalidRowError } from './tables.ts'
 
 /** What has become of a command. */
 export type CommandResult<Outcome> =
   | { readonly kind: 'applied'; readonly outcome: Outcome }
+  /** Not applied, on any peer: one of its rows cannot be stored. */
+  | { readonly kind: 'refused'; readonly cause: InvalidRowError }
   /** Not applied: its serial was used before, or its origin has given it up. */
   | { readonly kind: 'repeated' }
   /** Not applied: its origin is not a member with this database. */
@@ -43,7 +48,7 @@ export class StateMachineError extends Error {
   }
 }
 
-/** @throws {UpgradeRequiredError} a newer version has written this state. */
+/** @throws {UpgradeRequiredError} when a newer version has written this state. */
 export function checkStateVersion(
   { operationVersion }: StateMeta,
   { version = 1 }: { readonly version?: number },
@@ -55,39 +60,55 @@ export function checkStateVersion(
   }
 }
 
-/** @throws {TypeError} a table cannot have its name. */
-export function checkTables({ tables }: Pick<StateMachine<unknown, unknown>, 'tables'>): void {
-  const names = tables.map(({ name }) => name)
-  for (const [at, name] of names.entries()) {
-    if (!TABLE_NAME.test(name)) {
-      throw new TypeError(
-        `"${name}" cannot name a table; use up to 32 small letters, digits and hyphens, with a letter first`,
-      )
-    }
-    if (name === ORIGINS.name) throw new TypeError(`the table name "${name}" is reserved; choose another one`)
-    if (names.indexOf(name) < at) throw new TypeError(`the table name "${name}" is used twice; choose another one`)
-  }
+/** @throws {TypeError} when `apply` is an async function, or a table cannot have its name. */
+export function checkMachine(machine: StateMachine<unknown, unknown>): void {
+  // oxlint-disable-next-line typescript/unbound-method -- It is not called here.
+  if (types.isAsyncFunction(machine.apply)) throw new TypeError(NOT_ASYNC)
+  checkTableNames(machine.tables)
 }
 
 /**
  * Call this in a transaction.
  *
- * @throws {StateMachineError} when `apply` of the state machine throws.
+ * @throws {StateMachineError} when `apply` throws, returns a promise, or is not deterministic.
  * @throws {CorruptError} when the stored state is damaged.
  */
 export function applyEntry<Command, Outcome>(
   machine: StateMachine<Command, Outcome>,
   state: AppliedState,
-  { entry, content }: DecodedEntry<Command>,
+  decoded: DecodedEntry<Command>,
 ): AppliedEntry<Outcome> {
+  const { entry, content } = decoded
+  const { index } = entry
+  state.position = advance(state.position, decoded)
+  if (content.kind !== 'operations') {
+    return { index, groups: [], membership: content.kind === 'membership' ? content : null }
+  }
+
+  const { timeMs, version } = content
+  const context = { rows: state, index, timeMs, version, membership: membershipOrNone(state.position.membership) }
+  // The checks decode each command a second time.
+  const encoded = machine.unchecked === true ? undefined : batch.decode(entry.data).groups
+
+  const groups = content.groups.map((group, groupAt) => {
+    const results = applyGroup(group, context, (command, at) =>
+      applyCommand(machine, command, encoded?.[groupAt]?.commands[at], context),
+    )
+    return [group, results] as const
+  })
+  return { index, groups, membership: null }
+}
+
+/** The position of the state after this entry. */
+function advance(before: Position, { entry, content }: DecodedEntry<unknown>): Position {
   const { term, index } = entry
-  const before = state.position
   invariant(
     index === before.appliedIndex + 1 && term >= before.appliedTerm,
     () => `entry ${index} of term ${term} follows ${before.appliedIndex} of term ${before.appliedTerm}`,
   )
+
   const isMembership = content.kind === 'membership'
-  state.position = {
+  return {
     appliedIndex: index,
     appliedTerm: term,
     head: extendChain(before.head, entry),
@@ -96,29 +117,41 @@ export function applyEntry<Command, Outcome>(
     committedTimeMs: content.kind === 'noop' ? before.committedTimeMs : (isMembership ? content.cause : content).timeMs,
     operationVersion: Math.max(before.operationVersion, content.kind === 'noop' ? 0 : content.version),
   }
-  if (content.kind !== 'operations') return { index, groups: [], membership: isMembership ? content : null }
-
-  const { timeMs, version } = content
-  const context = { rows: state, index, timeMs, version, membership: membershipOrNone(before.membership) }
-  const groups = content.groups.map((group) => [group, applyGroup(machine, group, context)] as const)
-  return { index, groups, membership: null }
 }
 
+/** Calls `apply` for those commands of one origin that may take effect. */
 function applyGroup<Command, Outcome>(
-  machine: StateMachine<Command, Outcome>,
   group: CommandGroup<Command>,
-  context: ApplyContext,
+  { membership, rows }: ApplyContext,
+  apply: (command: Command, at: number) => CommandResult<Outcome>,
 ): readonly CommandResult<Outcome>[] {
   const { peerId, storageId, commands } = group
-  if (!context.membership.members.some((member) => member.peerId === peerId && member.storageId === storageId)) {
-    return commands.map(() => ({ kind: 'not-member' }))
-  }
-  const areNew = claimSerials(context.rows, group)
+  // The leader has checked this too, but the origin may have been removed while its commands waited.
+  const isMember = membership.members.some((member) => member.peerId === peerId && member.storageId === storageId)
+  if (!isMember) return commands.map(() => ({ kind: 'not-member' }))
+
+  const areNew = claimSerials(rows, group)
+  return commands.map((command, at) => (areNew[at] ? apply(command, at) : { kind: 'repeated' }))
+}
+
+/** @param bytes - the encoded command. Undefined: the machine is `unchecked`. */
+function applyCommand<Command, Outcome>(
+  machine: StateMachine<Command, Outcome>,
+  command: Command,
+  bytes: Uint8Array | undefined,
+  context: ApplyContext & { readonly rows: AppliedState },
+): CommandResult<Outcome> {
+  const isChecked = bytes !== undefined
   try {
-    return commands.map((command, at) =>
-      areNew[at] ? { kind: 'applied', outcome: machine.apply(command, context) } : { kind: 'repeated' },
-    )
-  } catch (err) {
-    throw err instanceof CorruptError ? err : new StateMachineError(`at entry ${context.index}`, err)
+    const outcome = isChecked
+      ? applyChecked(machine, [command, machine.decode(Buffer.from(bytes))], context)
+      : machine.apply(command, context)
+    return { kind: 'applied', outcome }
+  } catch (cause) {
+    // Without the checks, the command may have changed other rows already.
+    if (isChecked && cause instanceof InvalidRowError) return { kind: 'refused', cause }
+
+    // Any other error may happen only on this peer, which would get another state if it skipped the command.
+    throw cause instanceof CorruptError ? cause : new StateMachineError(`at entry ${context.index}`, cause)
   }
 }

@@ -108,6 +108,7 @@ class LevelReader implements KeyValueReader {
       ...(gt === undefined ? {} : { gt }),
       ...(lt === undefined ? {} : { lt }),
       ...(limit === undefined ? {} : { limit }),
+      reverse: range.reverse === true,
       highWaterMarkBytes: chunkBytes,
       fillCache: false,
     })

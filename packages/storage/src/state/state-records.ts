@@ -71,8 +71,8 @@ export function indexToOperations({ puts, deletes }: NonNullable<StateWrite['ind
   ]
 }
 
-export function indexRangeToKeys({ index, prefix = EMPTY, after, before }: IndexRange): KeyRange {
-  const first = indexKeyToKey({ index, key: after ?? prefix })
+export function indexRangeToKeys({ index, prefix = EMPTY, from, after, before }: IndexRange): KeyRange {
+  const first = indexKeyToKey({ index, key: after ?? from ?? prefix })
   const lt =
     before === undefined ? afterAll(indexKeyToKey({ index, key: prefix })) : indexKeyToKey({ index, key: before })
   return after === undefined ? { gte: first, lt } : { gt: first, lt }
@@ -121,14 +121,14 @@ function describeKey(key: Uint8Array): string {
   return `${readTableName(key)}/${toHex(withoutName(key))}`
 }
 
-export function rowRangeToKeys({ table, after }: RowRange): KeyRange {
+export function rowRangeToKeys({ table, after, from = EMPTY, before }: RowRange): KeyRange {
   invariant(
     after === undefined || table === undefined || after.table === table,
     () => `rows of ${table} cannot be after a row of ${after?.table}`,
   )
-  const first = table === undefined ? Uint8Array.of(ROW_PREFIX) : rowKeyToKey({ table, key: EMPTY })
-  const lt = afterAll(first)
-  return after === undefined ? { gte: first, lt } : { gt: rowKeyToKey(after), lt }
+  const prefix = table === undefined ? Uint8Array.of(ROW_PREFIX) : rowKeyToKey({ table, key: EMPTY })
+  const lt = before === undefined ? afterAll(prefix) : Buffer.concat([prefix, before])
+  return after === undefined ? { gte: Buffer.concat([prefix, from]), lt } : { gt: rowKeyToKey(after), lt }
 }
 
 export function metaToPut(meta: StateMeta): BatchOperation {

@@ -63,6 +63,8 @@ async function* readRange(
   newer: ReadonlyMap<string, BatchOperation>,
 ): AsyncGenerator<readonly KeyValue[], void, void> {
   const { limit = Infinity, chunkEntries = DEFAULT_CHUNK_ENTRIES } = range
+  const direction = range.reverse === true ? -1 : 1
+  const compareKeys = (a: KeyValue, b: KeyValue): number => direction * Buffer.compare(a.key, b.key)
   const puts = [...newer.values()]
     .filter((each) => each.kind === 'put')
     .map(copy)
@@ -87,8 +89,4 @@ async function* readRange(
 /** Readers get plain arrays of their own, as from the disk. */
 function copy({ key, value }: KeyValue): KeyValue {
   return { key: new Uint8Array(key), value: new Uint8Array(value) }
-}
-
-function compareKeys(a: Pick<KeyValue, 'key'>, b: Pick<KeyValue, 'key'>): number {
-  return Buffer.compare(a.key, b.key)
 }

@@ -45,10 +45,13 @@ export class SortedTable {
   }
 
   /** The entries in this range, in order. */
-  range({ gt, gte, lt, limit = Infinity }: KeyRange = {}): readonly KeyValue[] {
+  range({ gt, gte, lt, reverse, limit = Infinity }: KeyRange = {}): readonly KeyValue[] {
     const low = this.#position(gt === undefined ? toText(gte ?? EMPTY) : `${toText(gt)}\0`)
-    const high = lt === undefined ? Infinity : this.#position(toText(lt))
-    return this.#cells.slice(low, Math.min(high, low + limit)).map(({ entry }) => entry)
+    const high = lt === undefined ? this.#cells.length : this.#position(toText(lt))
+    const cells = reverse
+      ? this.#cells.slice(Math.max(low, high - limit), high).toReversed()
+      : this.#cells.slice(low, Math.min(high, low + limit))
+    return cells.map(({ entry }) => entry)
   }
 
   #own(): Cell[] {

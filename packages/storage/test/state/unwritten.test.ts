@@ -16,13 +16,14 @@ const run = fc.record({
   disk: fc.constantFrom('slow write', 'slow sync', 'full'),
   mostPerChunk: fc.integer({ min: 1, max: 4 }),
   after: fc.option(key, { freq: 2 }),
+  reverse: fc.boolean(),
   limit: fc.constantFrom(1, 2, 3, Infinity),
 })
 
 describe('a snapshot of the state', () => {
   it('has all writes that have begun, whether they are finished, slow or have failed', async () => {
     await fc.assert(
-      fc.asyncProperty(run, async ({ written, unwritten, mostPerChunk, after, limit, disk: trouble }) => {
+      fc.asyncProperty(run, async ({ written, unwritten, mostPerChunk, after, reverse, limit, disk: trouble }) => {
         const { disk, storage } = await memoryPeer()
         const model = new Map<string, Row>()
         let index = 0
@@ -54,8 +55,8 @@ describe('a snapshot of the state', () => {
         await writes
 
         const rows = KEYS.slice(after === null ? 0 : KEYS.indexOf(after) + 1).flatMap((name) => model.get(name) ?? [])
-        const page = rows.slice(0, limit)
-        const range = limit === Infinity ? {} : { limit }
+        const page = (reverse ? rows.toReversed() : rows).slice(0, limit)
+        const range = limit === Infinity ? { reverse } : { reverse, limit }
         expect(snapshot.meta).toEqual(meta(index))
         expect(await collect(snapshot.rows({ ...range, ...(after !== null && { after: row(after, '') }) }))).toEqual(
           page,
