@@ -79,7 +79,8 @@ function checkFile(name: string, file: string): void {
     if (target === 'pinset' || (other !== undefined && (levels.get(other) ?? Infinity) >= (levels.get(name) ?? 0))) {
       problems.push(`${file}: imports ${target}, which has no lower level in ARCHITECTURE.md`)
     }
-    if (path !== undefined && path !== '/internal') {
+    const isForTestKit = path === '/testing' && file.includes('/testing/')
+    if (path !== undefined && path !== '/internal' && !isForTestKit) {
       problems.push(`${file}: imports ${target}, which is no entry point for the program`)
     }
     if (target.startsWith('node:') && WITHOUT_NODE.has(name)) {

@@ -14,6 +14,7 @@ const counters: Table<number> = {
 }
 
 const machine: StateMachine<string, void> = {
+  unchecked: true, // Only the comparison of the states may find the random numbers.
   tables: [counters],
   encode: (key) => Buffer.from(key),
   decode: (bytes) => Buffer.from(bytes).toString(),

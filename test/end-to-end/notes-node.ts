@@ -32,6 +32,7 @@ const NOTES: Table<string> = { name: 'note', ...text }
 const keyOf = (note: string): string => note.slice(0, note.indexOf(' '))
 
 const machine: StateMachine<string, void> = {
+  unchecked: true, // `apply` must run once, so that a command takes `applyMs`.
   tables: [NOTES],
   ...text,
   keys: (note) => [[NOTES, keyOf(note)]],

@@ -30,6 +30,7 @@ export type { ReplicaLimits } from './settings.ts'
 export type { Address, PeerIdInput } from './start/inputs.ts'
 export type { StartMode, StartNetwork, StartOptions, StartSettings } from './start/start-node.ts'
 export type * from './state-machine.ts'
+export type { RangeOptions, RangePage, RangeRow } from './state/ranges.ts'
 
 // Errors.
 export {

@@ -19,8 +19,9 @@ import {
 import { CONSENSUS_METHODS } from './codec/rpc-codec.ts'
 import type { RaftRuntime } from './raft-runtime.ts'
 import type { Key, Table } from './state-machine.ts'
+import { type RangeOptions, type RangePage, readRange } from './state/ranges.ts'
 
-/** What the reader uses of the replica. */
+/** What the reader uses of the runtime. */
 type Own = Pick<
   RaftRuntime,
   | 'peerId'
@@ -53,15 +54,18 @@ export class Reader {
   readonly #views = new Set<StateSnapshot>()
   readonly #opening = new Set<Promise<StateSnapshot>>()
   readonly #stopping = new AbortController()
-  /** How often the leader was asked for its commit index. */
-  #requests = 0
+
+  // One request for the leader's commit index runs at a time, and serves all reads that began before it.
+  /** The number of the newest request. */
+  #lastRequest = 0
   /** The newest request that a read waits for. */
-  #wanted = 0
+  #wantedRequest = 0
   /** The newest request that has a response, and that response. */
   #confirmed = { request: 0, index: 0 }
   #isAsking = false
   #retryAtMs = 0
-  #detail = ''
+  /** Why the last request has failed. */
+  #failure: string | undefined
 
   constructor(runtime: Own, rpc: Pick<Rpc, 'call'>) {
     this.#runtime = runtime
@@ -69,19 +73,30 @@ export class Reader {
   }
 
   async get<Value>(table: Table<Value>, keys: readonly Key[], options: ReadOptions): Promise<FoundRows<Value>> {
-    await this.#prepare(options)
+    await this.#waitUntilReadable(options)
     return await this.#runtime.applier.read(async (state) => ({
       revision: state.position.appliedIndex,
       values: await state.getMany(table, keys),
     }))
   }
 
+  async range<Value>(table: Table<Value>, options: RangeOptions): Promise<RangePage<Value>> {
+    this.#runtime.applier.state.checkDeclared(table)
+
+    await using view = await this.view(options)
+    return await readRange(view, table, options)
+  }
+
+  /** The caller must close the view. */
   async view(options: ReadOptions): Promise<StateSnapshot> {
-    await this.#prepare(options)
+    await this.#waitUntilReadable(options)
+
     const count = this.#views.size + this.#opening.size
     if (count >= this.#runtime.limits.maxViews) {
       throw new OverloadedError(`${count} views of the state are open on this peer; close some, or try again later`)
     }
+
+    // A view counts from now on, so that many calls at once cannot pass the limit.
     const opening = this.#openView()
     this.#opening.add(opening)
     try {
@@ -110,13 +125,13 @@ export class Reader {
 
   /** Ask the leader again when the last request has failed. Call this at every tick. */
   tick(): void {
-    if (this.#runtime.clock.nowMs() >= this.#retryAtMs) this.#ask()
+    if (this.#runtime.clock.nowMs() >= this.#retryAtMs) this.#askLeader()
   }
 
   /** Another peer leads: do not wait for the response of the former leader. */
   leaderChanged(): void {
     this.#isAsking = false
-    this.#ask()
+    this.#askLeader()
   }
 
   /** Close all views. Later reads fail. */
@@ -132,27 +147,28 @@ export class Reader {
     if (!Number.isSafeInteger(minRevision) || minRevision < 0) {
       throw new InvalidRequestError(`minRevision must be an integer from 0, not ${minRevision}`)
     }
+
     const { clock, conditions, limits } = this.#runtime
     const deadlineMs = clock.nowMs() + limits.revisionWaitMs
     const confirmed = consistency === 'linearizable' ? await this.#readIndex(signal) : 0
     const index = Math.max(confirmed, minRevision)
+
     const isReached = (): boolean => this.#runtime.hasState && this.#runtime.appliedIndex >= index
-    if (!(await conditions.until(isReached, { deadlineMs, signal }))) {
-      const { appliedIndex, hasState } = this.#runtime
-      if (!hasState) {
-        throw new RevisionTimeoutError(
-          'this peer waits for a snapshot of the state; try again later, or ask another peer',
-        )
-      }
-      throw new RevisionTimeoutError(
-        `this peer has applied the log up to ${appliedIndex} and did not reach ${index} in time; try again later, or ask another peer`,
-      )
-    }
+    const isInTime = await conditions.until(isReached, { deadlineMs, signal })
+    if (!isInTime) throw this.#revisionTimeout(index)
     this.#checkOpen()
   }
 
-  /** A difference may be known before the wait, or may be found during it. */
-  async #prepare(options: ReadOptions): Promise<void> {
+  #revisionTimeout(index: number): RevisionTimeoutError {
+    const { appliedIndex, hasState } = this.#runtime
+    const reason = hasState
+      ? `has applied the log up to ${appliedIndex} and did not reach ${index} in time`
+      : 'waits for a snapshot of the state'
+    return new RevisionTimeoutError(`this peer ${reason}; try again later, or ask another peer`)
+  }
+
+  /** As `reach`. A state that differs serves no linearizable read, even if the difference is found during the wait. */
+  async #waitUntilReadable(options: ReadOptions): Promise<void> {
     if (options.consistency !== 'linearizable') return await this.reach(options)
 
     this.#runtime.checkAgreement()
@@ -163,30 +179,35 @@ export class Reader {
   /**
    * A commit index that the leader has confirmed after this call began.
    *
-   * @throws {NoLeaderError}
+   * @throws {NoLeaderError} when no leader has responded in time.
    */
   async #readIndex(signal: AbortSignal | undefined): Promise<number> {
     const { clock, conditions, limits } = this.#runtime
+
     // The leader may have responded to the present request before this read began. So wait for the next one.
-    const request = this.#requests + 1
-    this.#wanted = request
-    this.#ask()
+    const request = this.#lastRequest + 1
+    this.#wantedRequest = request
+    this.#askLeader()
+
     const isConfirmed = (): boolean => this.#confirmed.request >= request
     const deadlineMs = clock.nowMs() + limits.leaderWaitMs
     if (await conditions.until(isConfirmed, { deadlineMs, signal })) return this.#confirmed.index
-    const last = this.#detail === '' ? '' : ` (last: ${this.#detail})`
+
+    const last = this.#failure === undefined ? '' : ` (last: ${this.#failure})`
     throw new NoLeaderError(
       `no leader confirmed the read within ${limits.leaderWaitMs / 1000} s: ${this.#runtime.describeQuorum()}${last}`,
     )
   }
 
-  #ask(): void {
+  #askLeader(): void {
     const { leader, peerId } = this.#runtime
-    const isWanted = this.#wanted > this.#confirmed.request && !this.#stopping.signal.aborted
+    const isWanted = this.#wantedRequest > this.#confirmed.request && !this.#stopping.signal.aborted
     if (!isWanted || this.#isAsking || leader === null) return
+
     this.#isAsking = true
-    this.#requests += 1
-    const request = this.#requests
+    this.#lastRequest += 1
+    const request = this.#lastRequest
+
     const response =
       leader === peerId
         ? confirmCommitIndex(this.#runtime)
@@ -198,17 +219,20 @@ export class Reader {
   }
 
   #responded(request: number, index: number): void {
+    // A former leader may respond after the present one.
     if (request > this.#confirmed.request) this.#confirmed = { request, index }
-    if (request === this.#requests) this.#isAsking = false
+    if (request === this.#lastRequest) this.#isAsking = false
+
     this.#runtime.conditions.check()
-    this.#ask()
+    this.#askLeader()
   }
 
   #failed(request: number, { message }: Error): void {
-    if (request !== this.#requests) return
+    if (request !== this.#lastRequest) return
+
     const { clock, random, retryDelayMs } = this.#runtime
     this.#isAsking = false
-    this.#detail = message
+    this.#failure = message
     this.#retryAtMs = clock.nowMs() + retryDelayMs * (0.5 + random())
   }
 
@@ -227,6 +251,8 @@ export class Reader {
       [Symbol.asyncDispose]: close,
     }
     this.#views.add(view)
+
+    // `close` cannot close a view that is still being opened.
     if (this.#stopping.signal.aborted) {
       await view.close()
       this.#checkOpen()
@@ -242,7 +268,7 @@ export class Reader {
 /**
  * On the leader: its commit index, after a quorum has confirmed that it still leads.
  *
- * @throws {NoLeaderError}
+ * @throws {NoLeaderError} when this peer does not lead, or loses the leadership meanwhile.
  */
 export function confirmCommitIndex({ driver }: Pick<RaftRuntime, 'driver'>): Promise<number> {
   return new Promise((resolve, reject) => {

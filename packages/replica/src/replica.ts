@@ -48,6 +48,7 @@ import { serve } from './rpc-service.ts'
 import type { ReplicaInit } from './settings.ts'
 import type { Key, Table } from './state-machine.ts'
 import type { AppliedEntry } from './state/apply-entry.ts'
+import { type RangeOptions, type RangePage } from './state/ranges.ts'
 import { StatusWatch } from './status.ts'
 import { type UnappliedCommands, visitUnapplied } from './unapplied.ts'
 import { Forwarder } from './writes/forwarder.ts'
@@ -190,7 +191,10 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   /** Resolves when the command is applied on this peer. `ReplicaNode.propose` lists the errors. */
   async propose(command: Command, { signal }: AbortOptions = {}): Promise<Committed<Outcome>> {
     this.#checkWritable()
-    return (await this.#requests.ask({ command }, signal)) as Committed<Outcome>
+    return (await this.#requests.ask(
+      { command: this.#runtime.codec.copyCommand(command) },
+      signal,
+    )) as Committed<Outcome>
   }
 
   /**
@@ -201,6 +205,12 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   async get<Value>(table: Table<Value>, keys: readonly Key[], options: ReadOptions = {}): Promise<FoundRows<Value>> {
     this.#checkRunning()
     return await this.#reader.get(table, keys, options)
+  }
+
+  /** As `get`, for rows in the order of their keys or of an index. */
+  async range<Value>(table: Table<Value>, options: RangeOptions = {}): Promise<RangePage<Value>> {
+    this.#checkRunning()
+    return await this.#reader.range(table, options)
   }
 
   /**

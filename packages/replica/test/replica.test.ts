@@ -143,12 +143,12 @@ describe('a state machine that throws', () => {
     expect(await read(peer, 'a')).toEqual(['bad'])
   })
 
-  it('on a row that is too large halts its peer before the command', async () => {
+  it('on a row that is too large, without the checks, halts its peer before the command', async () => {
     const apply: NotesMachine['apply'] = (write, context) =>
       notes.apply({ ...write, value: 'x'.repeat(MAX_ROW_BYTES + 1) }, context)
-    const peer = await TestReplica.found({ ...notes, apply })
+    const peer = await TestReplica.found({ ...notes, apply, unchecked: true })
     await expect(peer.replica.propose({ key: 'a', value: '1' })).rejects.toThrow('may have taken effect')
-    expect(await peer.halted()).toMatch(/failed at entry \d+: a row of the table note has \d+ bytes/)
+    expect(await peer.halted()).toMatch(/failed at entry \d+: the row "a" of the table note would have \d+ bytes/)
     expect(await list(peer)).toEqual([])
   })
 
@@ -158,9 +158,9 @@ describe('a state machine that throws', () => {
       rows.set(table, key, 'x'.repeat(MAX_ROW_BYTES + 1))
       return null
     }
-    const peer = await TestReplica.found({ ...notes, tables: [table], keys: () => [], apply })
+    const peer = await TestReplica.found({ ...notes, tables: [table], keys: () => [], apply, unchecked: true })
     await peer.replica.propose({ key: 'a', value: '1' })
-    expect(await peer.halted()).toMatch(/failed to encode a row: a row of the table note has \d+ bytes/)
+    expect(await peer.halted()).toMatch(/failed to encode a row: the row "a" of the table note would have \d+ bytes/)
     await expect(list(peer)).rejects.toThrow(StoppedError)
     await peer.stop()
     await peer.start()

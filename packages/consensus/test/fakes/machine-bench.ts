@@ -1,5 +1,7 @@
 /** The pinset machine on a state in memory. */
 import type { OwnerUsage, PinsetChange } from '@pinset/interface'
+import type { Entry } from '@pinset/raft'
+import { deepStrictEqual } from 'node:assert'
 
 import { listOutcomes, StateBench } from '../../../replica/test/support/state-bench.ts'
 import type { PinsetCommand } from '../../src/codec/command-codec.ts'
@@ -13,11 +15,24 @@ import { cidOf, member, type Operation, operationsEntry } from './samples.ts'
 export class MachineBench extends StateBench<PinsetCommand, CommandOutcome> {
   /** All changes of pins so far. */
   readonly changes: PinsetChange[]
+  /** A peer runs the machine without the library's checks for mistakes. Here, each entry must pass them too. */
+  readonly #checked = new StateBench({ ...createPinsetMachine(), unchecked: false })
 
   constructor() {
     const changes: PinsetChange[] = []
     super(createPinsetMachine({ onChange: (change) => changes.push(change) }))
     this.changes = changes
+  }
+
+  override apply(entries: readonly Entry[]) {
+    const { store } = this.#checked
+    store.meta = this.store.meta
+    store.get = (key) => this.store.peek(key)
+    this.#checked.apply(entries)
+
+    const applied = super.apply(entries)
+    deepStrictEqual(store.meta, this.store.meta)
+    return applied
   }
 
   /** One entry with these operations; their outcomes. */

@@ -4,6 +4,7 @@ import type { FoundRows } from '../reads.ts'
 import { Replica } from '../replica.ts'
 import { type StartedNode, startNode, type StartOptions } from '../start/start-node.ts'
 import type { Key, StateMachine, Table } from '../state-machine.ts'
+import { type RangeOptions, type RangePage } from '../state/ranges.ts'
 import { ClusterNode } from './cluster-node.ts'
 
 /** The options of `startReplica`. */
@@ -50,11 +51,11 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    * Has the leader append a command to the log. Resolves with the outcome when the command is applied on this node. If
    * the leader changes, the replica sends the command again; it is applied at most once.
    *
-   * @param command - must not change afterwards.
    * @param options.signal - ends the waiting, not the command, which may still be committed.
    * @throws {NoLeaderError} when there was no leader in time. Nothing was proposed.
    * @throws {OverloadedError} when too many commands wait. Nothing was proposed.
-   * @throws {InvalidRequestError} when the command cannot be encoded or decoded. Nothing was proposed.
+   * @throws {InvalidRequestError} when the command cannot be encoded or decoded, or one of its rows cannot be stored.
+   *   Nothing was changed.
    * @throws {RefusedError} when `prepare` has refused the command, a member is too old for it, or this node was
    *   removed. Nothing was proposed.
    * @throws {CommitOutcomeUnknownError} when the command was proposed, but its outcome is unknown.
@@ -75,9 +76,19 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
   }
 
   /**
-   * The applied rows of a table with `inMemory`, by key. Works without a quorum. The map never changes; a change of a
-   * row makes a new map.
+   * Reads rows at one revision, in the order of their keys or of an index. There is nothing to close afterwards.
+   *
+   * @example
+   *   const { rows, cursor } = await node.range(users, { index: 'city', equals: 'Oslo', limit: 100 })
+   *
+   * @throws {InvalidRequestError} when an option is wrong, or a range without a `limit` does not fit into one page.
+   * @throws the same errors as `get`.
    */
+  async range<Value>(table: Table<Value>, options?: RangeOptions): Promise<RangePage<Value>> {
+    return await this.#replica.range(table, options)
+  }
+
+  /** A copy of the applied rows of a table with `inMemory`, by key. Works without a quorum. */
   all<Value>(table: Table<Value>): ReadonlyMap<string, Value> {
     return this.#replica.all(table)
   }

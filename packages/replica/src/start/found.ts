@@ -1,6 +1,6 @@
 /** Creates a new cluster in an empty database. */
 import type { PeerId } from '@pinset/interface'
-import { type LevelEnvironment, openStorage, type Storage } from '@pinset/storage'
+import { type KeyValueEnvironment, openStorage, type Storage } from '@pinset/storage'
 
 import { foundCluster } from '../membership/next-membership.ts'
 import { preparedInvitation, type PreparedSecret } from './prepared-secret.ts'
@@ -21,7 +21,7 @@ export interface Founder {
  * @returns whether the cluster was created.
  */
 export async function foundIfEmpty(
-  environment: LevelEnvironment,
+  environment: KeyValueEnvironment,
   founder: Founder,
   prepared: PreparedSecret,
 ): Promise<boolean> {

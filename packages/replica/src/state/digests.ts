@@ -3,6 +3,10 @@ import type { Row } from '@pinset/interface'
 import type { Entry, EntryKind } from '@pinset/raft'
 import { hash } from 'node:crypto'
 
+export const DIGEST_BYTES = 32
+/** The term, the index and the kind. */
+const ENTRY_HEADER_BYTES = 8 + 8 + 1
+
 /** These numbers are part of all hashes. Never change or reuse one. */
 const ENTRY_KIND_NUMBERS: Readonly<Record<EntryKind, number>> = Object.freeze({ noop: 0, operations: 1, membership: 2 })
 
@@ -11,12 +15,13 @@ const ENTRY_KIND_NUMBERS: Readonly<Record<EntryKind, number>> = Object.freeze({ 
  * and the data.
  */
 export function extendChain(head: Uint8Array, entry: Entry): Uint8Array {
-  const bytes = Buffer.allocUnsafe(49 + entry.data.length)
+  const bytes = Buffer.allocUnsafe(DIGEST_BYTES + ENTRY_HEADER_BYTES + entry.data.length)
   bytes.set(head)
-  bytes.writeBigUInt64BE(BigInt(entry.term), 32)
-  bytes.writeBigUInt64BE(BigInt(entry.index), 40)
-  bytes[48] = ENTRY_KIND_NUMBERS[entry.kind]
-  bytes.set(entry.data, 49)
+  let at = bytes.writeBigUInt64BE(BigInt(entry.term), DIGEST_BYTES)
+  at = bytes.writeBigUInt64BE(BigInt(entry.index), at)
+  at = bytes.writeUInt8(ENTRY_KIND_NUMBERS[entry.kind], at)
+  bytes.set(entry.data, at)
+
   return new Uint8Array(hash('sha256', bytes, 'buffer'))
 }
 
@@ -25,7 +30,6 @@ export function clusterIdOf({ kind, data }: Entry): string {
   return hash('sha256', Buffer.concat([Uint8Array.of(ENTRY_KIND_NUMBERS[kind]), data]), 'hex')
 }
 
-export const DIGEST_BYTES = 32
 const LANES = 8
 const LANE_SIZE = 2 ** 32
 /** 2²⁰ additions of numbers below 2³² stay below 2⁵³. */
@@ -58,6 +62,7 @@ export class StateDigest {
 
   bytes(): Uint8Array {
     this.#carry()
+
     const bytes = new Uint8Array(DIGEST_BYTES)
     const view = new DataView(bytes.buffer)
     for (let lane = 0; lane < LANES; lane++) view.setUint32(lane * 4, this.#lanes[lane] ?? 0)
@@ -70,10 +75,12 @@ export class StateDigest {
       const high = hash.charCodeAt(at) * 65_536 + hash.charCodeAt(at + 1) * 256 + hash.charCodeAt(at + 2)
       this.#lanes[lane] = (this.#lanes[lane] ?? 0) + sign * (high * 256 + hash.charCodeAt(at + 3))
     }
+
     this.#additions += 1
     if (this.#additions >= ADDITIONS_BEFORE_CARRY) this.#carry()
   }
 
+  /** Brings each lane below 2³². The carry of the first lane is dropped, which is the modulo. */
   #carry(): void {
     let carry = 0
     for (let lane = LANES - 1; lane >= 0; lane--) {
@@ -94,9 +101,12 @@ function rowHash({ table, key, value }: Row): string {
   const bytes = Buffer.allocUnsafe(start + 8 + key.length + value.length)
   bytes[0] = table.length
   for (let at = 1; at < start; at++) bytes[at] = table.charCodeAt(at - 1)
+
+  // With the lengths, two different rows never have the same bytes.
   bytes.writeUInt32BE(key.length, start)
   bytes.writeUInt32BE(value.length, start + 4)
   bytes.set(key, start + 8)
   bytes.set(value, start + 8 + key.length)
+
   return hash('sha256', bytes, 'binary')
 }

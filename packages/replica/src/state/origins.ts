@@ -20,6 +20,7 @@ const originRow = createCodec(
   pb.OriginRow,
   z.object({
     lowWater: field.int(),
+    /** The applied serials above the mark, as distances from it. Small numbers need fewer bytes. */
     offsets: field.list(field.int({ min: 1, max: maxOpenRequests }), maxOpenRequests),
   }),
 )
@@ -35,16 +36,22 @@ export function originKey({ peerId, storageId }: Pick<CommandGroup<unknown>, 'pe
 export function claimSerials(rows: Rows, group: CommandGroup<unknown>): readonly boolean[] {
   const key = originKey(group)
   const before = rows.get(ORIGINS, key) ?? { lowWater: 0, offsets: [] }
+
+  // Move the mark, and forget the serials that it passes.
   const lowWater = Math.max(before.lowWater, group.lowWater)
   const offsets = before.offsets.map((offset) => before.lowWater + offset - lowWater).filter((offset) => offset > 0)
+
+  // Serials usually ascend, so a comparison with the highest one saves the search.
   let highest = Math.max(0, ...offsets)
   const areNew = group.serials.map((serial) => {
     const offset = serial - lowWater
     if (offset <= 0 || (offset <= highest && offsets.includes(offset))) return false
+
     offsets.push(offset)
     highest = Math.max(highest, offset)
     return true
   })
+
   rows.set(ORIGINS, key, { lowWater, offsets })
   return areNew
 }

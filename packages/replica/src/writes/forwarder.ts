@@ -8,21 +8,25 @@ import type { EntryCodec } from '../codec/entry-codec.ts'
 import type { RequestId } from '../codec/fields.ts'
 import { LOG_LIMITS } from '../codec/limits.ts'
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
-import { errorToResponse, type LeaderResponse } from '../codec/rpc-messages.ts'
+import { type ChangeMembershipRequest, errorToResponse, type ProposedCommand } from '../codec/rpc-messages.ts'
 import type { Peerset } from '../membership/peerset.ts'
 import { checkMembersKnow, whyTooOld } from '../membership/quorum.ts'
 import type { MembershipChanges } from '../peers/changes.ts'
 import type { Scheduler } from '../ports.ts'
-import { type Proposer, toGroup } from './proposer.ts'
+import { type Proposer, type Respond, toGroup } from './proposer.ts'
 import type { Sent } from './requests.ts'
 
 const MAX_COMMANDS_PER_CALL = 500
 const MAX_CALLS = 4
+/** The bytes that name the origin of a call, at most. */
+const ORIGIN_BYTES = 256
+/** The bytes for the field number, the length and the serial of a command. */
+const COMMAND_OVERHEAD_BYTES = 12
 
 interface Waiting {
   readonly requestId: RequestId
   readonly encoded: Uint8Array
-  readonly respond: (response: LeaderResponse) => void
+  readonly respond: Respond
 }
 
 /** What takes requests when this peer leads. */
@@ -51,21 +55,36 @@ export class Forwarder<Command> {
     this.#own = own
   }
 
-  send(leader: PeerId, request: Sent<Command>, respond: (response: LeaderResponse) => void): void {
-    const { peerId, proposer, codec, changes, peerset } = this.#own
+  /** `respond` is called once, perhaps before this call returns. */
+  send(leader: PeerId, request: Sent<Command>, respond: Respond): void {
+    const { peerId, proposer, changes } = this.#own
     if (leader === peerId) {
       if ('change' in request) void changes.make(request.change, request.requestId).then(respond)
       else proposer.submit(request, respond)
       return
     }
-    if (leader !== this.#leader) this.#turnTo(leader)
-    if ('change' in request) {
-      const { signal } = this.#ending
-      this.#rpc.call(leader, CONSENSUS_METHODS.changeMembership, request, { signal }).then(respond, (err: unknown) => {
-        respond(errorToResponse(this.#explainFailedChange(leader, toError(err))))
-      })
-      return
-    }
+
+    if (leader !== this.#leader) this.#switchLeader(leader)
+    if ('change' in request) this.#sendChange(leader, request, respond)
+    else this.#queueCommand(request, respond)
+  }
+
+  /** End the calls to the present leader. Requests that were not sent yet certainly have no effect. */
+  close(): void {
+    this.#ending.abort()
+    for (const { respond } of this.#waiting.splice(0)) respond({ kind: 'not-now', detail: 'the leader has changed' })
+  }
+
+  /** Changes are rare, so each one has its own call, and never waits behind commands. */
+  #sendChange(leader: PeerId, request: ChangeMembershipRequest, respond: Respond): void {
+    const { signal } = this.#ending
+    this.#rpc.call(leader, CONSENSUS_METHODS.changeMembership, request, { signal }).then(respond, (err: unknown) => {
+      respond(errorToResponse(this.#explainFailedChange(leader, toError(err))))
+    })
+  }
+
+  #queueCommand(request: ProposedCommand<Command>, respond: Respond): void {
+    const { codec, peerset } = this.#own
     try {
       const encoded = codec.encodeCommand(request.command)
       // An older leader cannot know which version the command needs, and its `decode` may drop a field.
@@ -75,13 +94,8 @@ export class Forwarder<Command> {
       respond(errorToResponse(toError(err)))
       return
     }
-    this.#wake()
-  }
 
-  /** End the calls to the present leader. Requests that were not sent yet certainly have no effect. */
-  close(): void {
-    this.#ending.abort()
-    for (const { respond } of this.#waiting.splice(0)) respond({ kind: 'not-now', detail: 'the leader has changed' })
+    this.#scheduleCalls()
   }
 
   /** An older leader refuses a change that it cannot decode, but cannot name the peers to upgrade. */
@@ -97,15 +111,17 @@ export class Forwarder<Command> {
   }
 
   /** The callers send their requests again, to the new leader. */
-  #turnTo(leader: PeerId): void {
+  #switchLeader(leader: PeerId): void {
     this.close()
     this.#leader = leader
     this.#ending = new AbortController()
     this.#calls = 0
   }
 
-  #wake(): void {
+  /** Waits for the end of this turn, so that its commands share a call. */
+  #scheduleCalls(): void {
     if (this.#isScheduled) return
+
     this.#isScheduled = true
     this.#scheduler.schedule(() => {
       this.#isScheduled = false
@@ -117,6 +133,7 @@ export class Forwarder<Command> {
     const { signal } = this.#ending
     const sent = this.#waiting.splice(0, countForOneCall(this.#waiting))
     const group = toGroup(sent, ({ encoded }) => encoded)
+
     this.#calls += 1
     try {
       const responses = await this.#rpc.call(this.#leader as PeerId, CONSENSUS_METHODS.propose, group, { signal })
@@ -124,20 +141,22 @@ export class Forwarder<Command> {
         respond(responses[at] ?? { kind: 'lost', detail: 'the leader sent no response to this request' })
       }
     } catch (err) {
-      const said = errorToResponse(toError(err))
-      for (const { respond } of sent) respond(said)
+      const response = errorToResponse(toError(err))
+      for (const { respond } of sent) respond(response)
     }
+
+    // The calls to a former leader are not counted any more.
     if (signal.aborted) return
     this.#calls -= 1
-    if (this.#waiting.length > 0) this.#wake()
+    if (this.#waiting.length > 0) this.#scheduleCalls()
   }
 }
 
 /** How many commands, from the first one, fit into one call. */
 export function countForOneCall(waiting: readonly Pick<Waiting, 'encoded'>[]): number {
-  let bytes = 256 // The origin.
+  let bytes = ORIGIN_BYTES
   for (const [count, { encoded }] of waiting.entries()) {
-    bytes += encoded.length + 12 // The field number, the length and the serial.
+    bytes += encoded.length + COMMAND_OVERHEAD_BYTES
     if (count === MAX_COMMANDS_PER_CALL || bytes > LOG_LIMITS.maxBatchBytes) return count
   }
   return waiting.length

@@ -4,8 +4,10 @@
  * It proposes an entry when no write is under way, or when the entry is full. The index of the entry is the revision of
  * its changes, and a conditional write must find only one value of a row at each revision. So no two commands of an
  * entry have a common key.
+ *
+ * A command is first _submitted_, then _preparing_ if `prepare` returns a promise, and then _waiting_ for its entry.
  */
-import { InvalidRequestError, MAX_KEY_BYTES, messageOf, NoLeaderError, RefusedError, toError } from '@pinset/interface'
+import { messageOf, NoLeaderError, RefusedError, toError } from '@pinset/interface'
 
 import type { CommandGroup } from '../codec/entry-codec.ts'
 import type { RequestId } from '../codec/fields.ts'
@@ -14,10 +16,12 @@ import { agreedVersion, checkMembersKnow } from '../membership/quorum.ts'
 import type { MemberClocks } from '../peers/member-clocks.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
 import type { Key, PrepareContext, Table } from '../state-machine.ts'
-import { toId } from '../state/applied-state.ts'
+import { toRowId } from '../state/tables.ts'
 
-type Respond = (response: LeaderResponse) => void
+/** Tells the origin of a request what the leader has done with it. */
+export type Respond = (response: LeaderResponse) => void
 
+/** A prepared command that waits for its entry. */
 interface Taken<Command> {
   readonly requestId: RequestId
   /** Decoded from `bytes`, as on every other peer. */
@@ -25,6 +29,7 @@ interface Taken<Command> {
   readonly bytes: Uint8Array
   /** Every member needs this version to apply the command. */
   readonly version: number
+  /** The ids of the rows that `StateMachine.keys` names. */
   readonly keys: readonly string[]
   readonly respond: Respond
 }
@@ -49,7 +54,8 @@ export class Proposer<Command> {
   readonly #preparing = new Map<Respond, number>()
   #waiting: Taken<Command>[] = []
   #waitingBytes = 0
-  #closed = ''
+  /** Why nothing is proposed any more. */
+  #closed: string | undefined
 
   constructor(runtime: RaftRuntime<Command>, clocks: MemberClocks) {
     this.#runtime = runtime
@@ -61,17 +67,20 @@ export class Proposer<Command> {
   submit(proposed: ProposedCommand<Command>, respond: Respond): void {
     const { limits, driver } = this.#runtime
     if (this.#preparing.size > 0) this.#giveUpOverdue()
+
     const queued = this.#submitted.length + this.#preparing.size + this.#waiting.length
     if (queued >= limits.maxQueuedOperations) {
       respond({ kind: 'not-now', detail: `${queued} operations wait on the leader` })
       return
     }
+
     try {
       this.#checkLeading(proposed.requestId)
     } catch (err) {
       respond(toRefusal(err))
       return
     }
+
     this.#submitted.push([proposed, respond])
     driver.wake()
   }
@@ -89,7 +98,9 @@ export class Proposer<Command> {
    */
   #checkLeading({ peerId, storageId }: RequestId): void {
     const { isLeader, peerset } = this.#runtime
-    if (!isLeader || this.#closed !== '') throw new NoLeaderError(this.#closed || 'this peer does not lead')
+    if (this.#closed !== undefined) throw new NoLeaderError(this.#closed)
+    if (!isLeader) throw new NoLeaderError('this peer does not lead')
+
     const { members } = peerset.newest.membership
     if (!members.some((member) => member.peerId === peerId && member.storageId === storageId)) {
       throw new RefusedError(
@@ -99,16 +110,18 @@ export class Proposer<Command> {
   }
 
   #prepareSubmitted(): void {
-    const { machine, peerset, applier } = this.#runtime
+    const { applier, codec, machine, peerset } = this.#runtime
     const context: PrepareContext = {
       timeMs: this.#clocks.nowMs(),
       membership: peerset.newest.membership,
       get: (table, keys) => this.#readCommitted(table, keys),
       all: (table) => applier.state.all(table),
     }
+
     for (const [{ requestId, command }, respond] of this.#submitted.splice(0)) {
       try {
-        const prepared = machine.prepare === undefined ? command : machine.prepare(command, context)
+        // `prepare` may change its argument, but a repeated request must have the original command.
+        const prepared = machine.prepare === undefined ? command : machine.prepare(codec.copyCommand(command), context)
         if (prepared instanceof Promise) void this.#takeLater(requestId, prepared, respond)
         else this.#take(requestId, prepared, respond)
       } catch (err) {
@@ -117,6 +130,7 @@ export class Proposer<Command> {
     }
   }
 
+  /** @throws {NoLeaderError} when this peer cannot read the committed state now. The origin then asks again. */
   async #readCommitted<Value>(table: Table<Value>, keys: readonly Key[]): Promise<readonly (Value | undefined)[]> {
     const runtime = this.#runtime
     const { commitIndex } = runtime.status()
@@ -124,10 +138,10 @@ export class Proposer<Command> {
     const isUpToDate = (): boolean =>
       !runtime.isLeader || (runtime.meta.appliedTerm === runtime.term && runtime.appliedIndex >= commitIndex)
     const deadlineMs = runtime.clock.nowMs() + runtime.limits.leaderWaitMs
+
     try {
-      if (await runtime.conditions.until(isUpToDate, { deadlineMs })) {
-        if (runtime.isLeader) return await runtime.applier.read((state) => state.getMany(table, keys))
-      }
+      const isInTime = await runtime.conditions.until(isUpToDate, { deadlineMs })
+      if (isInTime && runtime.isLeader) return await runtime.applier.read((state) => state.getMany(table, keys))
     } catch (cause) {
       throw new NoLeaderError(messageOf(cause), { cause })
     }
@@ -137,9 +151,13 @@ export class Proposer<Command> {
   async #takeLater(requestId: RequestId, preparing: Promise<Command>, respond: Respond): Promise<void> {
     const { clock, limits } = this.#runtime
     this.#preparing.set(respond, clock.nowMs() + limits.leaderWaitMs)
+
     try {
       const command = await preparing
-      if (!this.#preparing.has(respond)) return
+      const isGivenUp = !this.#preparing.has(respond)
+      if (isGivenUp) return
+
+      // The leader and the members may have changed during the wait.
       this.#checkLeading(requestId)
       this.#take(requestId, command, respond)
       this.#runtime.driver.wake()
@@ -162,16 +180,14 @@ export class Proposer<Command> {
 
   /** A command that the followers cannot decode would stop the log for ever. So the leader decodes it first. */
   #take(requestId: RequestId, prepared: Command, respond: Respond): void {
-    const { codec, machine } = this.#runtime
+    const { applier, codec, machine } = this.#runtime
     const bytes = codec.encodeCommand(prepared)
     const command = codec.decodeCommand(bytes)
     const keys = (machine.keys?.(command) ?? []).map(([table, key]) => {
-      const id = toId(key)
-      if (id.length <= MAX_KEY_BYTES) return `${table.name} ${id}`
-      throw new InvalidRequestError(
-        `a key of the table ${table.name} has ${id.length} bytes; at most ${MAX_KEY_BYTES} fit`,
-      )
+      applier.state.checkDeclared(table)
+      return toRowId(table, key)
     })
+
     this.#waiting.push({ requestId, command, bytes, version: codec.versionOf(command, bytes), keys, respond })
     this.#waitingBytes += bytes.length + COMMAND_OVERHEAD_BYTES
   }
@@ -180,6 +196,8 @@ export class Proposer<Command> {
   #proposeWaiting(): void {
     const { driver } = this.#runtime
     if (this.#submitted.length > 0) this.#prepareSubmitted()
+
+    // While the disk is busy, more commands arrive. They share one entry and one sync, and lose no time by it.
     while (this.#waiting.length > 0 && (driver.persisterFree || this.#waitingBytes >= MAX_ENTRY_BYTES)) {
       const taken = this.#refuseTooNew(this.#nextEntry())
       if (taken.length > 0) this.#propose(taken)
@@ -200,39 +218,44 @@ export class Proposer<Command> {
     })
   }
 
+  /** Removes the commands of one entry from the queue: at least one, and in the order of their arrival. */
   #nextEntry(): readonly Taken<Command>[] {
     const used = new Set<string>()
     let bytes = 0
     let count = 0
+
     for (const taken of this.#waiting) {
       const size = bytes + taken.bytes.length + COMMAND_OVERHEAD_BYTES
       const isFull = size > MAX_ENTRY_BYTES || count === MAX_ENTRY_COMMANDS
-      if (count > 0 && (isFull || taken.keys.some((key) => used.has(key)))) break
+      const hasCommonKey = taken.keys.some((key) => used.has(key))
+      if (count > 0 && (isFull || hasCommonKey)) break
+
       for (const key of taken.keys) used.add(key)
       bytes = size
       count += 1
     }
+
     this.#waitingBytes -= bytes
     return this.#waiting.splice(0, count)
   }
 
   #propose(taken: readonly Taken<Command>[]): void {
     const { codec, driver, peerset } = this.#runtime
-    const byOrigin: Taken<Command>[][] = []
-    for (const each of taken) {
-      const group = byOrigin.find(([first]) => isSameOrigin((first as Taken<Command>).requestId, each.requestId))
-      if (group === undefined) byOrigin.push([each])
-      else group.push(each)
-    }
+    const byOrigin = groupByOrigin(taken)
+    // During an upgrade, all members behave like the oldest release.
     const version = Math.min(codec.version, agreedVersion(peerset.newest.membership.members))
     const data = codec.encodeEntry(
       { version, timeMs: this.#clocks.nowMs(), groups: byOrigin.map((group) => toGroup(group, ({ bytes }) => bytes)) },
       byOrigin.map((group) => toGroup(group, ({ command }) => command)),
     )
-    const tell = (response: LeaderResponse): void => {
+
+    const respondToAll = (response: LeaderResponse): void => {
       for (const each of taken) each.respond(response)
     }
-    driver.propose(data, { done: () => tell(TAKEN), dropped: ({ detail }) => tell({ kind: 'not-now', detail }) })
+    driver.propose(data, {
+      done: () => respondToAll(TAKEN),
+      dropped: ({ detail }) => respondToAll({ kind: 'not-now', detail }),
+    })
   }
 }
 
@@ -240,6 +263,17 @@ export class Proposer<Command> {
 function toRefusal(cause: unknown): LeaderResponse {
   const response = errorToResponse(toError(cause))
   return response.kind === 'lost' ? { kind: 'refused', error: new RefusedError(response.detail, { cause }) } : response
+}
+
+/** An entry names each origin only once, because the name is longer than most commands. */
+function groupByOrigin<Command>(taken: readonly Taken<Command>[]): readonly (readonly Taken<Command>[])[] {
+  const groups: [Taken<Command>, ...Taken<Command>[]][] = []
+  for (const each of taken) {
+    const group = groups.find(([first]) => isSameOrigin(first.requestId, each.requestId))
+    if (group === undefined) groups.push([each])
+    else group.push(each)
+  }
+  return groups
 }
 
 function isSameOrigin(a: RequestId, b: RequestId): boolean {

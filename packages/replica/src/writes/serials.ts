@@ -31,7 +31,7 @@ export class Serials {
     return this.#next
   }
 
-  /** Reserve a block above this serial; before the first `take`. */
+  /** Reserves a block above this serial. Call this before the first `take`. */
   async reserveAbove(above: number): Promise<void> {
     this.#reserving ??= this.#reserveBlock(above).finally(() => {
       this.#reserving = null
@@ -39,13 +39,14 @@ export class Serials {
     await this.#reserving
   }
 
-  /** @throws {OverloadedError} the disk has not responded for long. */
+  /** @throws {OverloadedError} when all reserved serials are used, because the disk has not responded for long. */
   take(): number {
-    // If the write fails, the peer halts, and all requests end.
+    // Reserve early, so that no request waits for the disk. If the write fails, the peer halts, and all requests end.
     if (this.#end - this.#next < SERIALS_PER_BLOCK / 2) this.reserveAbove(0).catch(() => {})
     if (this.#next >= this.#end) {
       throw new OverloadedError('the disk of this peer does not answer; nothing was proposed, try again later')
     }
+
     this.#next += 1
     return this.#next - 1
   }
@@ -53,6 +54,8 @@ export class Serials {
   async #reserveBlock(above: number): Promise<void> {
     const first = await this.#reserve({ count: SERIALS_PER_BLOCK, above })
     invariant(first >= this.#end, () => `serials are given out once: ${first} after ${this.#end}`)
+
+    // If the new block follows the old one without a gap, the rest of the old one stays in use.
     if (first > this.#end) this.#next = first
     this.#end = first + SERIALS_PER_BLOCK
   }

@@ -23,6 +23,11 @@ export class MemoryStateStore implements StateStore {
 
   get(key: RowKey): Uint8Array | undefined {
     this.rowsRead += 1
+    return this.peek(key)
+  }
+
+  /** As `get`, but does not count. */
+  peek(key: RowKey): Uint8Array | undefined {
     return this.rows.get(rowId(key))?.value
   }
 

@@ -1,6 +1,7 @@
 import { NO_MEMBERS, RefusedError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
+import { EntryCodec } from '../../src/codec/entry-codec.ts'
 import { type LeaderResponse } from '../../src/codec/rpc-messages.ts'
 import type { MemberClocks } from '../../src/peers/member-clocks.ts'
 import { Conditions } from '../../src/waiting.ts'
@@ -18,6 +19,7 @@ function setUp(maxQueuedOperations: number) {
   let beginTurn = (): void => {}
   const replica = partOfRuntime({
     machine: { ...notes, prepare },
+    codec: new EntryCodec(notes),
     clock,
     conditions,
     driver: {
