@@ -11,6 +11,7 @@ import {
   bankWithBonus,
   bankWithoutDebts,
   createCluster,
+  type Deposit,
   ONE,
   POLL,
   TAGGED,
@@ -37,14 +38,19 @@ describe('an index that is added or changed later', () => {
 
 describe('a changed apply', () => {
   it('with a new version takes effect when all nodes have it, and a new node gets the same state', async () => {
-    const corrected = { ...bankWithBonus((version) => (version < 2 ? 0 : 9)), version: 2, versionOf: () => 1 }
+    const corrected = {
+      ...bankWithBonus((version) => (version < 2 ? 0 : 9)),
+      version: 2,
+      versionOf: ({ amount }: Deposit) => (amount === 0 ? 2 : 1),
+    }
     const start = createCluster()
     await start('a', bank)
     const b = await start('b', corrected)
     expect((await b.propose(ONE)).outcome).toBe(1)
 
     const a = await start('a', corrected)
-    await expect.poll(() => a.members().map(({ supportedVersion }) => supportedVersion), POLL).toEqual([2, 2])
+    // This command is refused until the cluster knows of the upgrade.
+    await expect.poll(() => a.propose({ name: 'bob', amount: 0 }), POLL).toBeDefined()
     expect((await b.propose(ONE)).outcome).toBe(11)
     expect([await balanceOn(a), await balanceOn(await start('c', corrected))]).toEqual([11, 11])
   })

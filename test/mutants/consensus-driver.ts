@@ -52,7 +52,7 @@ export const consensusDriverMutants: readonly Mutant[] = [
   {
     id: 'c-two-operations-of-a-cid-in-an-entry',
     file: `${replica}/writes/proposer.ts`,
-    find: ' || taken.keys.some((key) => used.has(key))',
+    find: ' || hasCommonKey',
     replace: '',
     harm: 'Two states of a pin have the same index, so a conditional write can overwrite a change that its caller has not seen.',
   },
@@ -60,8 +60,8 @@ export const consensusDriverMutants: readonly Mutant[] = [
     id: 'c-old-copy-is-not-noticed',
     breaks: 'P41',
     file: `${replica}/writes/requests.ts`,
-    find: '} else if (open.mayBeInSnapshot) {',
-    replace: '} else if (open.serial > 0) {',
+    find: 'if (open.mayBeInSnapshot) {',
+    replace: 'if (open.serial > 0) {',
     harm: 'After an old copy of a data directory was put back, the peer goes on with it, and has forgotten entries that it confirmed.',
     test: { file: 'packages/replica/test/writes/requests.test.ts' },
   },
@@ -92,7 +92,7 @@ export const consensusDriverMutants: readonly Mutant[] = [
   {
     id: 'c-behind-sync-table-is-not-synced',
     file: `${replica}/state/applied-state.ts`,
-    find: '    if (table.sync === true) this.needsSync = true\n',
+    find: 'if (cell.table.sync === true) this.needsSync = true',
     replace: '',
     harm: 'A crash brings back a revoked token.',
     test: { file: 'packages/replica/test/driver/applier.test.ts' },
@@ -116,7 +116,7 @@ export const consensusDriverMutants: readonly Mutant[] = [
   {
     id: 'c-rollback-keeps-rows',
     file: `${replica}/state/applied-state.ts`,
-    find: '      for (const [cell, value] of this.#undo.toReversed()) cell.value = value\n',
+    find: 'for (const [cell, content] of this.#undo.toReversed()) cell.present = content',
     replace: '',
     harm: 'Half of a failed entry reaches the disk, and a corrected program applies it twice.',
     test: { file: 'packages/replica/test/state/applied-state.test.ts' },

@@ -55,8 +55,8 @@ export const consensusMutants: readonly Mutant[] = [
     id: 'c-p43-request-known-by-its-serial-alone',
     breaks: 'P43',
     file: `${replica}/writes/requests.ts`,
-    find: 'groups.filter(([origin]) => this.#isOwn(origin))',
-    replace: 'groups',
+    find: 'if (!this.#isOwn(group)) return',
+    replace: '',
     harm: 'A caller gets the answer to a request of another peer.',
   },
   {
@@ -366,7 +366,7 @@ export const consensusMutants: readonly Mutant[] = [
   {
     id: 'c-what-waits-does-not-go-with-the-next-call',
     file: `${replica}/writes/forwarder.ts`,
-    find: 'if (this.#waiting.length > 0) this.#wake()',
+    find: 'if (this.#waiting.length > 0) this.#scheduleCalls()',
     replace: '',
     harm: 'Writes that arrive while all calls to the leader are in use wait until somebody else writes, or until they time out.',
   },
@@ -390,8 +390,8 @@ export const consensusMutants: readonly Mutant[] = [
     id: 'c-read-joins-a-confirmation-under-way',
     breaks: 'P17',
     file: `${replica}/reads.ts`,
-    find: 'const request = this.#requests + 1\n',
-    replace: 'const request = this.#requests\n',
+    find: 'this.#lastRequest + 1',
+    replace: 'this.#lastRequest',
     harm: 'A read gets an index that was confirmed before it began.',
   },
   {
@@ -404,15 +404,15 @@ export const consensusMutants: readonly Mutant[] = [
   {
     id: 'c-digest-keeps-replaced-rows',
     file: `${replica}/state/applied-state.ts`,
-    find: '      if (cell.bytes !== undefined) this.#digest.remove({ table: table.name, key, value: cell.bytes })\n',
-    replace: '',
+    find: 'if (hashed.bytes !== undefined)',
+    replace: 'if (false)',
     harm: 'Every snapshot of the state is refused, because its digest is wrong.',
   },
   {
     id: 'c-chain-without-the-data',
     file: `${replica}/state/digests.ts`,
-    find: 'bytes.set(entry.data, 49)',
-    replace: 'bytes.fill(0, 49)',
+    find: 'bytes.set(entry.data, at)',
+    replace: 'bytes.fill(0, at)',
     harm: 'Two peers have applied different entries, but their checksums are equal.',
   },
 ]

@@ -13,6 +13,7 @@ import { reconciliationMutants } from './content-reconciliation.ts'
 import { releaseMutants } from './content-release.ts'
 import { uncertaintyMutants } from './content-uncertainty.ts'
 import { differentStateMutants } from './different-states.ts'
+import { mistakeMutants } from './mistakes.ts'
 import type { Mutant } from './mutant.ts'
 import { pinMutants } from './pins.ts'
 import { progressMutants } from './progress.ts'
@@ -43,6 +44,7 @@ export const mutants: readonly Mutant[] = [
   ...pinMutants,
   ...requestMutants,
   ...upgradeMutants,
+  ...mistakeMutants,
   ...userMutants,
   ...releaseMutants,
   ...reconciliationMutants,

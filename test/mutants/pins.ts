@@ -59,7 +59,7 @@ export const pinMutants: readonly Mutant[] = [
   {
     id: 'a-old-index-keys-stay',
     file: `${replica}/state/applied-state.ts`,
-    find: '  for (const key of unused.values()) index.deletes.push(key)\n',
+    find: 'for (const entry of obsolete.values()) index.deletes.push(entry)',
     replace: '',
     test: { file: 'packages/consensus/test/pin-index.test.ts' },
     harm: 'A pin is removed at its old time, although a user has given it more time.',

@@ -102,8 +102,8 @@ export interface PrepareContext {
   all<Value>(table: Table<Value>): ReadonlyMap<string, Value>
 }
 
-/** Any value except a promise. With `void` alone, TypeScript would accept an async function. */
-export type NotPromise = void | null | string | number | bigint | boolean | (object & { readonly then?: never })
+/** The outcome, unless it is a promise. The second part is for `void`, which alone would accept an async function. */
+export type Synchronous<Outcome> = Exclude<Outcome, PromiseLike<unknown>> | (Outcome & undefined)
 
 /**
  * A deterministic state machine. Every peer applies the same commands in the same order, so every peer has the same
@@ -129,7 +129,7 @@ export interface StateMachine<Command, Outcome> {
    */
   versionOf?(command: Command, bytes: Uint8Array): number
   /**
-   * Turns off the checks for mistakes, which about double the work of `apply`. Then `apply` runs once, and a row that
+   * Turns off the checks for mistakes, which call `apply` and `decode` again. Then `apply` runs once, and a row that
    * is too large halts the peers. Commands and values are shared instead of copied, so never change them. All members
    * need the same setting. The test kit always checks.
    *
@@ -163,5 +163,5 @@ export interface StateMachine<Command, Outcome> {
    * calls differ, or if it throws or returns a promise, the peer halts before the entry with this command, and keeps
    * its log. Correct the program, and start the peer again.
    */
-  apply(command: Command, context: ApplyContext): Outcome & NotPromise
+  apply(command: Command, context: ApplyContext): Synchronous<Outcome>
 }
