@@ -1,5 +1,5 @@
 /** A process with one node of the library. It gets `NodeSettings` as its argument, and responds to each `Order`. */
-import { type ClusterStatus, silentLogger } from '@pinset/interface'
+import { type ReplicaStatus, silentLogger } from '@pinset/interface'
 import { type StartSettings, startReplica, type StateMachine, type Table } from '@pinset/replica'
 import { randomBytes } from 'node:crypto'
 
@@ -17,7 +17,7 @@ export interface Order {
 
 export interface Report {
   readonly addresses: readonly string[]
-  readonly status: ClusterStatus
+  readonly status: ReplicaStatus
   readonly snapshots: number
   /** Of the last order. */
   readonly failures: number

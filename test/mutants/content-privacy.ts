@@ -292,6 +292,14 @@ export const privacyMutants: readonly Mutant[] = [
     test: { file: 'packages/peer/test/public-user.test.ts' },
   },
   {
+    id: 'content-privacy-old-default-publishes',
+    file: 'packages/consensus/src/pinset-consensus.ts',
+    find: "if (applied !== 'public') return applied",
+    replace: 'return applied',
+    harm: 'A peer that is behind publishes uploads after the default has become private.',
+    test: { file: 'packages/consensus/test/defaults.test.ts' },
+  },
+  {
     id: 'content-privacy-gateway-continues-a-read',
     file: `${cluster}/privacy/public-content.ts`,
     find: 'if (cache !== this.#cache) {',

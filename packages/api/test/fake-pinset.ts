@@ -203,6 +203,7 @@ export abstract class FakePinset extends FakeContent implements ClusterVersions 
       find: (...query) => this.find(...query),
       state: (...query) => this.state(...query),
       status: () => this.clusterStatus(),
+      defaultVisibility: async () => this.clusterStatus().visibility,
       time: () => ({ passedMs: -Infinity, latestMs: Infinity }),
       logPin: (...write) => this.pin(...write),
       logUnpin: (...write) => this.unpin(...write),

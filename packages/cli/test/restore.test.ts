@@ -1,5 +1,5 @@
 /** The commands back up a real peer, and restore it in other directories. */
-import { DEFAULT_PIN_OPTIONS, type Membership } from '@pinset/interface'
+import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import * as peerModule from '@pinset/peer'
 import { copyFile, mkdtemp, open, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -8,24 +8,12 @@ import { gunzipSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
 import { cidOf, cidText } from '../../api/test/fake-cluster.ts'
-import { createPinsetMachine } from '../../consensus/src/index.ts'
+import { createPinsetMachine, readStoredPinset } from '../../consensus/src/index.ts'
 import { writeBackupFile } from '../../peer/src/backups/backup-file.ts'
 import { EXTENSIONS } from '../../peer/src/extensions.ts'
 import { openStoppedPeer } from '../../peer/src/offline/stopped-peer.ts'
 import { startOwnersPeer } from '../../peer/test/owners-fixture.ts'
-import { membershipOf } from '../../replica/src/internal.ts'
 import { runCommand, type RunOptions } from './cli-fixture.ts'
-
-/** A new setting needs a decision here. */
-const IS_RESTORED: Record<keyof Membership, boolean> = {
-  replication: true,
-  visibility: true,
-  members: false,
-  secrets: false,
-  invitations: false,
-  returning: false,
-  replaced: false,
-}
 
 const pinset = (directory: string, argv: readonly string[], options?: RunOptions) =>
   runCommand([...argv, '--data', directory], { peer: peerModule, ...options })
@@ -79,9 +67,8 @@ describe('a backup @long', { timeout: 60_000 }, () => {
     // This compares the restored rows with their digest.
     await Array.fromAsync(writeBackupFile(snapshot))
     expect(Buffer.from(snapshot.meta.digest).toString('hex')).toBe(before.stateDigest)
-    const membership = membershipOf(snapshot.meta.membership)
-    const settings = Object.entries(membership).filter(([key]) => IS_RESTORED[key as keyof Membership])
-    expect(Object.fromEntries(settings)).toEqual({ replication: { min: 1, max: 2 }, visibility: 'public' })
+    const { defaults } = await readStoredPinset(restored.storage, EXTENSIONS)
+    expect(defaults).toEqual({ replication: { min: 1, max: 2 }, visibility: 'public' })
     expect(restored.storage.identity.clusterId).not.toBe(before.clusterId)
     expect(snapshot.meta.appliedIndex).toBeGreaterThan(before.appliedIndex + 1e6)
 

@@ -115,10 +115,9 @@ function createWrites(
         throw new InvalidRequestError('the replication factors must be from 1, or -1 for all peers')
       }
       checkEnoughPeers(consensus, factors.min, (member) => !member.mayBeAway)
-      return await consensus.changeSettings({ kind: 'set-replication', replication: factors }, options)
+      return await consensus.logDefaults({ replication: factors }, options)
     },
-    setDefaultVisibility: (visibility, options) =>
-      consensus.changeSettings({ kind: 'set-visibility', visibility }, options),
+    setDefaultVisibility: (visibility, options) => consensus.logDefaults({ visibility }, options),
     checkPinOptions(options) {
       checkPinOptions(options)
       checkEnoughPeers(consensus, options.replicationFactorMin)
@@ -256,7 +255,7 @@ async function logUpload(
   }
   const isPrivate =
     decidedVisibilityOf(given) === undefined &&
-    consensus.status().visibility !== 'public' &&
+    (await consensus.defaultVisibility({ signal })) !== 'public' &&
     !(await hasOwnVisibility())
   signal?.throwIfAborted()
   // The upload needs the outcome, also if its client has left.

@@ -27,7 +27,7 @@ export { type PinInput, type PinsetNode, startPinset, type StartPinsetOptions } 
 export { readStoredPinset, rowsToPins } from './stored-pinset.ts'
 
 // For extensions.
-export { quotaChange } from './codec/fields.ts'
+export { optionalVisibility, quotaChange } from './codec/fields.ts'
 export type { Extension, ExtensionHost } from './machine/extension.ts'
 export { setQuota } from './machine/owner-table.ts'
 export { refused } from './machine/refusals.ts'

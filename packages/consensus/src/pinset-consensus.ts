@@ -9,6 +9,7 @@ import type {
   DomainChange,
   FollowChange,
   FoundPins,
+  PinDefaults,
   PinManyOptions,
   PinOutcome,
   PinRequest,
@@ -25,6 +26,7 @@ import type {
   UnappliedEntries,
   UnpinOutcome,
   UnpinWriteOptions,
+  Visibility,
   Written,
 } from '@pinset/interface'
 import { Replica, type ReplicaComponents, type ReplicaInit } from '@pinset/replica/internal'
@@ -35,6 +37,7 @@ import { type PinsetRequest, toLoggedRequest, toRemoval } from './codec/pin-code
 import { expiry } from './expiry.ts'
 import type { CommandOutcome } from './machine/apply-command.ts'
 import type { Allocate } from './machine/complete-pin.ts'
+import { DEFAULTS, rowToDefaults } from './machine/defaults-table.ts'
 import { DOMAINS } from './machine/domain-table.ts'
 import { type Extension, type ExtensionHost, toExtensionRequest } from './machine/extension.ts'
 import { FOLLOWS } from './machine/follow-table.ts'
@@ -170,6 +173,19 @@ export class PinsetConsensus
     return (this.all(TOTALS).get('') ?? NO_TOTALS).privatePins
   }
 
+  async logDefaults(defaults: Partial<PinDefaults>, options: AbortOptions = {}): Promise<Written> {
+    const { revision } = await this.#write({ kind: 'defaults', defaults }, options)
+    return { revision }
+  }
+
+  async defaultVisibility({ signal }: AbortOptions = {}): Promise<Visibility | undefined> {
+    const applied = this.all(DEFAULTS).get('')?.visibility
+    if (applied !== 'public') return applied
+
+    const { values } = await this.get(DEFAULTS, [''], { consistency: 'linearizable', signal })
+    return values[0]?.visibility
+  }
+
   async unapplied(): Promise<UnappliedEntries> {
     this.#unapplied ??= findUnapplied(this.#extensions, (visit) => this.visitUnapplied(visit))
     return await this.#unapplied.catch((err: unknown) => {
@@ -192,7 +208,7 @@ export class PinsetConsensus
     const status = super.status()
     const totals = this.all(TOTALS).get('') ?? NO_TOTALS
     const members = status.members.map((each) => ({ ...each, allocatedPins: findSum(totals, each.peerId).pins }))
-    return { ...status, members }
+    return { ...status, members, ...rowToDefaults(this.all(DEFAULTS).get('')) }
   }
 
   /** The outcome fits the request, because requests of different kinds have different fingerprints. */

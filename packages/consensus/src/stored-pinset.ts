@@ -1,7 +1,8 @@
 /** Reads the pinset of a peer that does not run, or of a backup. */
-import type { PeerId, PinRecord, Row } from '@pinset/interface'
+import type { PeerId, PinDefaults, PinRecord, Row } from '@pinset/interface'
 import { readWholeLog, type ReplicaStorage } from '@pinset/replica/internal'
 
+import { DEFAULTS, rowToDefaults } from './machine/defaults-table.ts'
 import type { Extension } from './machine/extension.ts'
 import { createPinsetMachine } from './machine/machine.ts'
 import { decodePinRecord, PINS } from './machine/pin-table.ts'
@@ -11,6 +12,7 @@ import { findSum, NO_TOTALS, TOTALS } from './machine/totals.ts'
 interface StoredPinset {
   readonly revision: number
   readonly count: number
+  readonly defaults: PinDefaults
   /** The time of the last change, in Unix milliseconds. */
   readonly lastChangeMs: number
   /** The number of pins that only other peers hold. */
@@ -28,6 +30,7 @@ export async function readStoredPinset(
   return {
     revision: meta.appliedIndex,
     count: totals.pins,
+    defaults: rowToDefaults(rows.get(DEFAULTS, '')),
     lastChangeMs: meta.committedTimeMs,
     countElsewhere: (peerId) => totals.pins - findSum(totals).pins - findSum(totals, peerId).pins,
   }

@@ -43,8 +43,8 @@ describe.concurrent('the holders of pins', () => {
     }
     const request = await requestOf('x', factors(0))
     expect(await allocationsOf(request)).toEqual([])
-    await consensus.changeSettings({ kind: 'set-replication', replication: { min: 1, max: 2 } })
-    expect(consensus.peers().membership.replication).toEqual({ min: 1, max: 2 })
+    await consensus.logDefaults({ replication: { min: 1, max: 2 } })
+    expect(consensus.status().replication).toEqual({ min: 1, max: 2 })
     expect(await allocationsOf(request)).toEqual([first, second])
     expect(await allocationsOf(await requestOf('x', factors(-1)))).toEqual([])
     const old = await requestOf('old', factors(1))

@@ -25,12 +25,14 @@ describe('recoverCluster()', () => {
     const leader = await cluster.leader()
     const [survivor, lost] = cluster.peers.filter((peer) => peer !== leader) as [TestPeer, TestPeer]
     await leader.consensus.logPin(await requestOf('before'))
+    await leader.consensus.logDefaults({ replication: { min: 1, max: 2 } })
     await cluster.agreed()
     await Promise.all(cluster.peers.map((peer) => peer.crash()))
     await recover(survivor)
     await survivor.start()
     await survivor.consensus.logPin(await requestOf('after'))
     expect(survivor.status).toMatchObject({ role: 'leader', members: [{ peerId: survivor.peerId }] })
+    expect(survivor.status.replication).toEqual({ min: 1, max: 2 })
 
     // The old invitations have ended.
     const ticket = ticketOf('new')

@@ -1,7 +1,6 @@
 /** The ids of peers, and the replicated membership. */
 import type { StoredInvitation } from './invitation.ts'
 import type { MemberSettings, Suffrage } from './suffrage.ts'
-import type { Visibility } from './visibility.ts'
 
 /**
  * A libp2p peer id in its canonical text form (`12D3Koo…`). Only `parsePeerId`, packages that use libp2p, and codecs
@@ -31,23 +30,10 @@ export interface Member extends MemberSettings {
   readonly supportedVersion: number
 }
 
-/** How many peers hold a pin: at least `min` and at most `max`. −1: all peers. */
-export interface ReplicationFactors {
-  readonly min: number
-  readonly max: number
-}
-
-/** All peers hold a pin. */
-export const EVERYWHERE: ReplicationFactors = Object.freeze({ min: -1, max: -1 })
-
 /** The members of the cluster, and the settings that all of them share. */
 export interface Membership {
   /** Sorted by `peerId`. */
   readonly members: readonly Member[]
-  /** For pins without factors of their own. */
-  readonly replication: ReplicationFactors
-  /** For added content without a visibility of its own. Missing: private. */
-  readonly visibility?: Visibility | undefined
   /** The secrets that let peers connect, the newest first. The old one stays until all members have the new one. */
   readonly secrets: readonly Uint8Array[]
   /** The oldest first. */
@@ -57,17 +43,13 @@ export interface Membership {
    * fails between them, the next leader finds the peer here and adds it without an invitation.
    */
   readonly returning: readonly Member[]
-  /**
-   * Peers that have lost their key, each with the peer that has taken its place and gets its allocations. The oldest
-   * first.
-   */
+  /** Peers that have lost their key, each with the peer that has taken its place. The oldest first. */
   readonly replaced: readonly { readonly peerId: PeerId; readonly successor: PeerId }[]
 }
 
 /** The membership of a peer that has not joined a cluster yet. */
 export const NO_MEMBERS: Membership = Object.freeze({
   members: [],
-  replication: EVERYWHERE,
   secrets: [],
   invitations: [],
   returning: [],
@@ -76,8 +58,6 @@ export const NO_MEMBERS: Membership = Object.freeze({
 
 /** A change of the settings that all members share. */
 export type SettingsChange =
-  | { readonly kind: 'set-replication'; readonly replication: ReplicationFactors }
-  | { readonly kind: 'set-visibility'; readonly visibility: Visibility }
   | { readonly kind: 'new-secret'; readonly secret: Uint8Array }
   | { readonly kind: 'add-invitation'; readonly invitation: StoredInvitation }
   /** `invited`: the name or the id of an invitation. Takes back all invitations with this name. */
@@ -92,7 +72,7 @@ export interface MembershipAt {
 }
 
 /** A member as this peer sees it now. Unlike `Member`, this is observed and not replicated. */
-export interface MemberStatus extends MemberSettings, Progress {
+export interface ReplicaMemberStatus extends MemberSettings, Progress {
   readonly peerId: PeerId
   readonly name: string
   readonly suffrage: Suffrage
@@ -101,11 +81,6 @@ export interface MemberStatus extends MemberSettings, Progress {
   /** The tag `site` of the peer, or empty. */
   readonly site: string
   readonly addresses: readonly MultiaddrText[]
-  /**
-   * The number of pins whose allocations name this member. Pins for all peers do not count. 0 in a replica of another
-   * state machine.
-   */
-  readonly allocatedPins: number
 }
 
 /** How far a member is, and why it does not advance. */

@@ -9,7 +9,7 @@ export { type ReplicaNode, startReplica, type StartReplicaOptions } from './libr
 export type {
   AbortOptions,
   AddPeerOptions,
-  ClusterStatus,
+  ReplicaStatus,
   Committed,
   Emitter,
   IndexKey,
@@ -18,7 +18,7 @@ export type {
   Member,
   MemberSettingsChange,
   Membership,
-  MemberStatus,
+  ReplicaMemberStatus,
   ReadOptions,
   RemoveOptions,
   VoteSetting,

@@ -6,7 +6,7 @@
  * (`leader-search.ts`).
  */
 import {
-  type ClusterStatus,
+  type ReplicaStatus,
   DamagedStateError,
   DataLossError,
   type Dialer,
@@ -280,7 +280,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
     return this.#dialer.connectionReports?.() ?? new Map()
   }
 
-  clusterStatus(): ClusterStatus {
+  clusterStatus(): ReplicaStatus {
     return clusterStatus(this)
   }
 

@@ -3,7 +3,7 @@ import {
   type AbortOptions,
   type AddPeerOptions,
   type Admission,
-  type ClusterStatus,
+  type ReplicaStatus,
   type Committed,
   type Emitter,
   type KnownCluster,
@@ -306,7 +306,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     return this.#runtime.peerset.newest
   }
 
-  status(): ClusterStatus {
+  status(): ReplicaStatus {
     return this.#runtime.clusterStatus()
   }
 

@@ -100,6 +100,11 @@ export interface PrepareContext {
   get<Value>(table: Table<Value>, keys: readonly Key[]): Promise<readonly (Value | undefined)[]>
   /** See `Replica.all`. */
   all<Value>(table: Table<Value>): ReadonlyMap<string, Value>
+  /**
+   * Whether `all` has every committed change of the rows that `StateMachine.keys` names. False for a moment after an
+   * election, and after such a change. Then use `get`, which waits.
+   */
+  readonly isAllCurrent: boolean
 }
 
 /** The outcome, unless it is a promise. The second part is for `void`, which alone would accept an async function. */

@@ -1,8 +1,8 @@
 /** The status of the cluster, as this peer sees it. */
 import {
-  type ClusterStatus,
+  type ReplicaStatus,
   type ReplicaEvents,
-  type MemberStatus,
+  type ReplicaMemberStatus,
   type PeerId,
   type StateMeta,
 } from '@pinset/interface'
@@ -29,14 +29,14 @@ interface StatusSource {
   status(): RaftStatus
 }
 
-export function clusterStatus(runtime: StatusSource): ClusterStatus {
+export function clusterStatus(runtime: StatusSource): ReplicaStatus {
   const { peerId, storage, driver, peerset } = runtime
   const meta = runtime.applier.meta()
   const { clusterId, epoch } = storage.identity
   // A halted peer sends nothing, so the role in its core has no meaning any more.
   const raft: RaftStatus =
     driver.haltCause === null ? runtime.status() : { ...runtime.status(), role: 'halted', leader: null }
-  const { replication, visibility, secrets } = peerset.newest.membership
+  const { secrets } = peerset.newest.membership
   const isLearner = raft.role === 'follower' && peerset.self?.suffrage === 'learner'
   const members = memberStatuses(runtime, raft)
   return {
@@ -56,15 +56,13 @@ export function clusterStatus(runtime: StatusSource): ClusterStatus {
     pending: peerset.newest.index > raft.commitIndex,
     members,
     quorum: quorumOf(members),
-    replication,
-    ...(visibility && { visibility }),
     secretIsChanging: secrets.length > 1,
     haltedReason: driver.haltCause?.message ?? null,
   }
 }
 
 /** Explains why a call finds no leader or gets no response: which voters are missing, and their addresses. */
-export function describeQuorum(status: ClusterStatus): string {
+export function describeQuorum(status: ReplicaStatus): string {
   const { relation, leader, members, quorum } = status
   const absence = absenceText(status)
   if (absence !== null) return absence
@@ -92,10 +90,10 @@ export function describeQuorum(status: ClusterStatus): string {
 /** Emits `status:change` when an important part of the status has changed. */
 export class StatusWatch {
   readonly #events: SyncEmitter<ReplicaEvents>
-  readonly #status: () => ClusterStatus
+  readonly #status: () => ReplicaStatus
   #last = ''
 
-  constructor(events: SyncEmitter<ReplicaEvents>, status: () => ClusterStatus) {
+  constructor(events: SyncEmitter<ReplicaEvents>, status: () => ReplicaStatus) {
     this.#events = events
     this.#status = status
   }
@@ -112,13 +110,13 @@ export class StatusWatch {
 }
 
 /** Indexes are not among the important parts, because they change all the time. */
-function importantOf(status: ClusterStatus): string {
+function importantOf(status: ReplicaStatus): string {
   const { members, relation, isLeftBehind, role, leader, term, membershipIndex, pending, haltedReason } = status
   const progress = members.map(({ reachable, obstacle }) => obstacle?.kind ?? reachable)
   return JSON.stringify([relation, isLeftBehind, role, leader, term, membershipIndex, pending, haltedReason, progress])
 }
 
-function memberStatuses(runtime: StatusSource, raft: RaftStatus): readonly MemberStatus[] {
+function memberStatuses(runtime: StatusSource, raft: RaftStatus): readonly ReplicaMemberStatus[] {
   const { peerset, progress } = runtime
   const voterCount = votersOf(peerset.members).length
   return peerset.members.map((member) => {
@@ -133,7 +131,6 @@ function memberStatuses(runtime: StatusSource, raft: RaftStatus): readonly Membe
       site,
       addresses,
       ...progress.of(peerId, raft),
-      allocatedPins: 0,
     }
   })
 }

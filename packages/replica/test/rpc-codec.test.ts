@@ -23,8 +23,6 @@ describe('the calls of consensus', () => {
     { kind: 'demote-peer', peerId },
     { kind: 'change-member', peerId, vote: 'off', mayBeAway: null },
     { kind: 'update-peer', newcomer },
-    { kind: 'set-replication', replication: { min: -1, max: -1 } },
-    { kind: 'set-visibility', visibility: 'public' },
     { kind: 'new-secret', secret: hash },
     { kind: 'rm-old-secret' },
     { kind: 'add-invitation', invitation },

@@ -94,7 +94,7 @@ const samples: readonly [RpcMethod<never, never>, readonly unknown[], readonly u
       { change: { kind: 'change-member', peerId: peer('b'), vote: 'off', mayBeAway: null }, requestId },
       { change: { kind: 'change-member', peerId: peer('b'), vote: null, mayBeAway: false }, requestId },
       { change: { kind: 'demote-peer', peerId: peer('b') }, requestId },
-      { change: { kind: 'set-replication', replication: { min: -1, max: -1 } }, requestId },
+      { change: { kind: 'rm-old-secret' }, requestId },
       { change: { kind: 'new-secret', secret: bytes(1) }, requestId },
       { change: { kind: 'rm-old-secret' }, requestId },
       { change: { kind: 'add-invitation', invitation: invitationOf(ticketOf('bob')) }, requestId },

@@ -1,11 +1,11 @@
-import type { ClusterStatus, MemberStatus, PeerId } from '@pinset/interface'
+import type { ReplicaStatus, ReplicaMemberStatus, PeerId } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { describeQuorum } from '../src/status.ts'
 import { member } from './support/samples.ts'
 
-function statusOf(leader: string | null, reachable: readonly string[]): ClusterStatus {
-  const members = ['a', 'b', 'c'].map((name): MemberStatus => ({
+function statusOf(leader: string | null, reachable: readonly string[]): ReplicaStatus {
+  const members = ['a', 'b', 'c'].map((name): ReplicaMemberStatus => ({
     ...member(name),
     wanted: 'voter',
     addresses: [],
@@ -13,7 +13,6 @@ function statusOf(leader: string | null, reachable: readonly string[]): ClusterS
     matchIndex: null,
     appliedIndex: null,
     respondedAtMs: null,
-    allocatedPins: 0,
   }))
   return {
     relation: 'member',
@@ -23,7 +22,7 @@ function statusOf(leader: string | null, reachable: readonly string[]): ClusterS
     members,
     quorum: { size: 2, reachable: reachable.length, tolerates: reachable.length - 2 },
     votingSuspended: false,
-  } as Partial<ClusterStatus> as ClusterStatus
+  } as Partial<ReplicaStatus> as ReplicaStatus
 }
 
 describe('describeQuorum', () => {

@@ -45,13 +45,22 @@ describe('an upgrade', () => {
   })
 
   it('the leader refuses a new field of the membership until all members know it', async () => {
-    // As if the newest record had added the field `visibility`.
-    const recorded = ADDITIONS['MembershipEntry']
-    ADDITIONS['MembershipEntry'] = { ...recorded, 10: { version: 1000, type: 'Visibility' } }
-    onTestFinished(() => void Object.assign(ADDITIONS, { MembershipEntry: recorded }))
+    // As if the newest record had added the field `may_be_away` to invitations.
+    const { MembershipEntry, Invitation } = ADDITIONS
+    ADDITIONS['MembershipEntry'] = { ...MembershipEntry, 8: { version: 1, type: 'Invitation' } }
+    ADDITIONS['Invitation'] = { ...Invitation, 5: { version: 1000, type: 'bool' } }
+    onTestFinished(() => void Object.assign(ADDITIONS, { MembershipEntry, Invitation }))
 
     const [a, b] = await startMixed(next)
-    const change = { kind: 'set-visibility', visibility: 'public' } as const
+    const invitation = {
+      name: '',
+      ticketHash: new Uint8Array(32),
+      createdMs: 0,
+      expireAtMs: 1,
+      mayBeAway: true,
+      used: null,
+    }
+    const change = { kind: 'add-invitation', invitation } as const
     await expect(a.replica.changeSettings(change)).rejects.toThrow(`newer release of Pinset on ${b.peerId};`)
 
     await upgrade(b, next)

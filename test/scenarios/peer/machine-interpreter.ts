@@ -229,6 +229,7 @@ async function admit(command: Command): Promise<string> {
     headDueMs: START_MS + 1,
   }
   const context: PrepareContext = {
+    isAllCurrent: true,
     timeMs: START_MS + parseDuration(command.option('quiet') ?? '0s'),
     membership: { ...NO_MEMBERS, members },
     get: async () => [],

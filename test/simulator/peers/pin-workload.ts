@@ -26,7 +26,7 @@ function setReplication(world: World, calls: Calls, random: Random): string | nu
   const factors = random.pick(FACTORS)
   calls.watch(
     `set-replication at ${peer.name}`,
-    peer.ask((consensus) => consensus.changeSettings({ kind: 'set-replication', replication: factors })),
+    peer.ask((consensus) => consensus.logDefaults({ replication: factors })),
   )
   return `${factors.min} to ${factors.max}, ${peer.name}`
 }

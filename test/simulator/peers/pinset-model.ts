@@ -174,6 +174,7 @@ export class PinsetModel {
       case 'update-many':
         for (const update of request.updates.filter(isUnchanged)) this.#update(operation, update)
         return
+      case 'defaults':
       case 'follow':
       case 'extension':
       case 'publication':

@@ -4,7 +4,7 @@
  * At the same index, all peers have the same head and digest, and the committed log gives the same head. A restart
  * keeps everything that was synced. The applied index never goes back while a peer runs.
  */
-import { type ClusterStatus, EMPTY_STATE_META, type StateMeta, type StateWrite } from '@pinset/interface'
+import { type ReplicaStatus, EMPTY_STATE_META, type StateMeta, type StateWrite } from '@pinset/interface'
 
 import type { StateAt } from '../invariants/checker.ts'
 import { Violation } from '../invariants/violation.ts'
@@ -56,7 +56,7 @@ export class States {
   }
 
   /** Callers can read this state, which may not be written yet. */
-  shown({ appliedIndex, head, stateDigest }: ClusterStatus): void {
+  shown({ appliedIndex, head, stateDigest }: ReplicaStatus): void {
     this.#world.checker.machines.holds(this.#id, appliedIndex, head)
     this.#world.digests.holds(this.#id, appliedIndex, stateDigest)
   }

@@ -101,9 +101,10 @@ export async function writeVersion(
     }
     if (newest !== undefined) await cancelRemovals(components, newest, request.keep ?? 0, options)
     const isPrivate = visibilityOf(ownedBy(record, read.owner)?.pin ?? {}) === 'private'
-    const usual = (isPrivate ? undefined : options.defaultVisibility) ?? components.consensus.status().visibility
+    const ofUser = isPrivate ? undefined : options.defaultVisibility
+    let { visibility } = request
     // Without a visibility, the request would get that of other requests for this CID.
-    const visibility = request.visibility ?? (isUpload && isNew ? usual : undefined)
+    if (isUpload && isNew) visibility ??= ofUser ?? (await components.consensus.defaultVisibility({ signal }))
     const checksPin = !isNew || request.name === '' || read.needsPin === true || options.ifModifiedIndex !== undefined
     const conditions: PinWriteOptions = {
       ...(checksPin && { ifModifiedIndex: modifiedIndex }),

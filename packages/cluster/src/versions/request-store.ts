@@ -14,7 +14,10 @@ import {
 import { cidOfRequestId, type FoundRequest, requestWithId } from '@pinset/model'
 
 export interface VersionComponents {
-  readonly consensus: Pick<Consensus, 'find' | 'logPin' | 'logUnpin' | 'state' | 'status' | 'time'>
+  readonly consensus: Pick<
+    Consensus,
+    'defaultVisibility' | 'find' | 'logPin' | 'logUnpin' | 'state' | 'status' | 'time'
+  >
   /** `Cluster.pin`, which checks the options before it writes. */
   readonly pin: (request: PinRequest, options: PinWriteOptions) => Promise<Committed<PinOutcome>>
   readonly logger: Logger

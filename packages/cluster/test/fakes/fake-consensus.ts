@@ -234,6 +234,14 @@ export class FakeConsensus implements Consensus {
     }
   }
 
+  async logDefaults(): Promise<{ readonly revision: number }> {
+    return { revision: this.#revision }
+  }
+
+  async defaultVisibility(): ReturnType<Consensus['defaultVisibility']> {
+    return this.status().visibility
+  }
+
   async changeSettings(_change: SettingsChange): Promise<{ readonly revision: number }> {
     return { revision: this.#revision }
   }

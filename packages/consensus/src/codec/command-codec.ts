@@ -57,6 +57,7 @@ export function listCids(request: PinsetRequest): readonly CID[] {
       return request.removals.map(({ cid }) => cid)
     case 'update-many':
       return request.updates.map(({ cid }) => cid)
+    case 'defaults':
     case 'set-quota':
     case 'extension':
     case 'domain':

@@ -2,7 +2,7 @@
 import { InvalidRequestError, PIN_LIMITS, PIN_MANY_LIMITS, type QuotaChange, USER_LIMITS } from '@pinset/interface'
 import { cidOfRequestId } from '@pinset/model'
 import { field } from '@pinset/protocol'
-import { logField } from '@pinset/replica/internal'
+import { LOG_LIMITS, logField } from '@pinset/replica/internal'
 import * as z from 'zod'
 
 /** The CIDs of one request. */
@@ -14,6 +14,23 @@ export const owner = actor.refine((name) => !name.includes('\0'), 'contains the 
 export const pinRequestId = field.text().refine((id) => cidOfRequestId(id) !== null, 'not the id of a pin request')
 
 export const origins = field.list(logField.address, PIN_LIMITS.maxOrigins)
+
+/** −1: all peers. */
+export const replicationFactor = field.int({ min: -1, max: LOG_LIMITS.maxMembers })
+
+const VISIBILITIES = [undefined, 'private', 'public'] as const
+export const optionalVisibility = field
+  .mapped(field.int({ max: 2 }), {
+    decode: (number) => VISIBILITIES[number],
+    encode: (value: (typeof VISIBILITIES)[number]) => VISIBILITIES.indexOf(value),
+  })
+  .optional()
+
+/** Missing in a command: this default stays. Missing in the row: nobody has chosen it. */
+export const pinDefaults = z.object({
+  replication: optional(z.object({ min: replicationFactor, max: replicationFactor })),
+  visibility: optionalVisibility,
+})
 
 const KEY_TEXT = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/i
 

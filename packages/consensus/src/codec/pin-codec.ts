@@ -24,7 +24,17 @@ import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
 import { domainChange } from './domain-codec.ts'
-import { cids, optional, origins, owner, pinRequestId, quotaChange } from './fields.ts'
+import {
+  cids,
+  optional,
+  optionalVisibility,
+  origins,
+  owner,
+  pinDefaults,
+  pinRequestId,
+  quotaChange,
+  replicationFactor,
+} from './fields.ts'
 import { followChange } from './follow-codec.ts'
 import { publicationChange } from './publication-codec.ts'
 
@@ -50,7 +60,7 @@ export function toLoggedRequest(request: PinRequest): LoggedRequest {
 }
 
 const { cid, peerId } = field
-const { index, optionalVisibility, replicationFactor, timeMs } = logField
+const { index, timeMs } = logField
 
 const PIN_VISIBILITIES = [undefined, 'private', 'public', 'undecided'] as const
 const pinVisibility = field.mapped(field.int({ max: PIN_VISIBILITIES.length - 1 }), {
@@ -209,6 +219,7 @@ const updates = field.list(update, maxPins)
 
 /** What a client asks for. */
 export const pinsetRequest = field.oneof({
+  defaults: ['defaults', pinDefaults],
   pin: ['pin', loggedRequest],
   unpin: ['removal', removal],
   'pin-many': ['pins', manyPins],

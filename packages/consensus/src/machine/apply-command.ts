@@ -12,6 +12,7 @@ import { crc32 } from 'node:zlib'
 
 import { listCids, type PinsetCommand } from '../codec/command-codec.ts'
 import type { KeyedOutcome, OperationOutcome, PinsetRequest } from '../codec/pin-codec.ts'
+import { changeDefaults } from './defaults-table.ts'
 import { changeDomain } from './domain-table.ts'
 import { type Extension, readExtensionRequest } from './extension.ts'
 import { changeFollow } from './follow-table.ts'
@@ -49,6 +50,7 @@ export function applyCommand(
   passTime(rows, timeMs)
   const known = idempotency && lookUpKey(rows, idempotency)
   if (known !== null) return known
+  if (request.kind === 'defaults') return changeDefaults(rows, request.defaults)
 
   if (request.kind === 'extension') {
     const { extension, command: change } = readExtensionRequest(extensions, request)

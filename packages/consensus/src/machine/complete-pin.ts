@@ -14,6 +14,7 @@ import type { PrepareContext } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
 
 import type { LoggedRequest } from '../codec/pin-codec.ts'
+import { DEFAULTS, rowToDefaults } from './defaults-table.ts'
 import { recordOfRow } from './pin-row.ts'
 import { PINS } from './pin-table.ts'
 
@@ -46,14 +47,31 @@ export interface CompletionContext {
   readonly allocate: Allocate
 }
 
-/** Completes the requests, and passes them to `then`. Returns a promise only if it has to read present pins. */
+/** Completes the requests, and passes them to `then`. Returns a promise only if it has to wait for the state. */
 export function completePins<Result>(
   requests: readonly LoggedRequest[],
   context: PrepareContext,
   allocate: Allocate,
   then: (completed: readonly LoggedRequest[]) => Result,
 ): Result | Promise<Result> {
-  const defaults = context.membership.replication
+  if (context.isAllCurrent) {
+    const { replication } = rowToDefaults(context.all(DEFAULTS).get(''))
+    return completeWith(replication, requests, context, allocate, then)
+  }
+
+  // Old factors could give a pin too few copies.
+  return context
+    .get(DEFAULTS, [''])
+    .then(([row]) => completeWith(rowToDefaults(row).replication, requests, context, allocate, then))
+}
+
+function completeWith<Result>(
+  defaults: ReplicationFactors,
+  requests: readonly LoggedRequest[],
+  context: PrepareContext,
+  allocate: Allocate,
+  then: (completed: readonly LoggedRequest[]) => Result,
+): Result | Promise<Result> {
   const complete = (find: CompletionContext['find']): Result =>
     then(requests.map((request) => completePin(request, { nowMs: context.timeMs, defaults, find, allocate })))
   const keys: Uint8Array[] = []

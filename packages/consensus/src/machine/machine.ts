@@ -8,6 +8,7 @@ import { commandCodec, listCids, type PinsetCommand } from '../codec/command-cod
 import { OPERATION_VERSION } from '../codec/limits.ts'
 import { applyCommand, type CommandOutcome, NAMES } from './apply-command.ts'
 import { type Allocate, completePins } from './complete-pin.ts'
+import { DEFAULTS } from './defaults-table.ts'
 import { DOMAINS } from './domain-table.ts'
 import { type Extension, readExtensionRequest } from './extension.ts'
 import { FOLLOWS } from './follow-table.ts'
@@ -36,7 +37,19 @@ interface PinsetMachineOptions {
   readonly onSize?: (cid: CID) => void
 }
 
-const TABLES = [PINS, TOTALS, NAMES, OWNERS, DOMAINS, FOLLOWS, PUBLICATIONS, IDEMPOTENCY_KEYS, EXPIRIES, EXPIRY_QUEUE]
+const TABLES = [
+  PINS,
+  DEFAULTS,
+  TOTALS,
+  NAMES,
+  OWNERS,
+  DOMAINS,
+  FOLLOWS,
+  PUBLICATIONS,
+  IDEMPOTENCY_KEYS,
+  EXPIRIES,
+  EXPIRY_QUEUE,
+]
 
 /** @throws {TypeError} when two extensions or two tables have the same name. */
 export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMachine<PinsetCommand, CommandOutcome> {
@@ -62,7 +75,8 @@ export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMa
     tables,
     encode: (command) => commandCodec.encode(checkReadable(command)),
     decode: (bytes) => checkReadable(commandCodec.decode(bytes)),
-    keys: ({ request }) => listCids(request).map((cid) => [PINS, cid.bytes]),
+    keys: ({ request }) =>
+      request.kind === 'defaults' ? [[DEFAULTS, '']] : listCids(request).map((cid) => [PINS, cid.bytes]),
     prepare: (command, context) => prepareCommand(command, context, options),
     apply(command, context) {
       if (command.request.kind === 'update-many') {

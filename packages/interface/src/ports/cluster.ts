@@ -1,11 +1,13 @@
 /** A running peer, for the HTTP API and other programs. */
 import type { CID } from 'multiformats/cid'
 
+import type { ClusterStatus } from '../cluster-status.ts'
 import type { Domains } from '../domain.ts'
 import type { ClusterEvent, WatchOptions } from '../events.ts'
 import type { Invitations } from '../invitation.ts'
 import type { AbortOptions, ReadOptions, RemoveOptions, WriteOptions, Written } from '../options.ts'
-import type { MultiaddrText, PeerId, ReplicationFactors } from '../peer.ts'
+import type { MultiaddrText, PeerId } from '../peer.ts'
+import type { ReplicationFactors } from '../pins/defaults.ts'
 import type { ClusterDenylist } from '../pins/denylist.ts'
 import type { Follows } from '../pins/follow.ts'
 import type { PinRequest, PinWriteOptions, UnpinOptions } from '../pins/pin-request.ts'
@@ -25,7 +27,7 @@ import type {
   IpfsStorage,
 } from './ipfs-connector.ts'
 import type { IpfsVerification } from './ipfs-copies.ts'
-import type { ClusterStatus, Committed } from './replication.ts'
+import type { Committed } from './replication.ts'
 import type { ClusterVersions } from './versions.ts'
 
 /** A peer and its IPFS node, as the peer describes them. */

@@ -1,10 +1,12 @@
 /** The replicated pinset, for the other parts of a peer. */
 import type { CID } from 'multiformats/cid'
 
+import type { ClusterStatus } from '../cluster-status.ts'
 import type { Domain, DomainChange } from '../domain.ts'
 import type { PinsetChange } from '../events.ts'
 import type { AbortOptions, PinManyOptions, ReadOptions, Written } from '../options.ts'
 import type { PeerId } from '../peer.ts'
+import type { PinDefaults } from '../pins/defaults.ts'
 import type { FollowChange, StoredFollow } from '../pins/follow.ts'
 import type {
   IndexedRequest,
@@ -21,6 +23,7 @@ import type { Pin, PinUpdate } from '../pins/pin.ts'
 import type { PublicationChange, StoredPublication } from '../pins/publication.ts'
 import type { SizeSum } from '../pins/usage.ts'
 import type { QuotaChange } from '../user.ts'
+import type { Visibility } from '../visibility.ts'
 import type { Committed, Emitter, ReplicaEvents, Replication } from './replication.ts'
 import type { UnappliedEntries } from './unapplied.ts'
 
@@ -148,6 +151,7 @@ export interface PinsetView extends AsyncDisposable {
 
 /** The events of `Consensus.events`, by name. */
 export interface ConsensusEvents extends ReplicaEvents {
+  'status:change': ClusterStatus
   /**
    * Every change of one batch of log entries, in order. Listeners may miss events, so they also have to compare with
    * the pinset.
@@ -160,6 +164,18 @@ export interface ConsensusEvents extends ReplicaEvents {
 /** The replicated pinset. Every method works on every peer. Followers forward writes to the leader. */
 export interface Consensus extends Replication {
   readonly events: Emitter<ConsensusEvents>
+
+  /** The status of the replica, with the defaults for pins and the pins of each member. Reads only memory. */
+  status(): ClusterStatus
+  /** Changes these defaults for new pins. Existing pins do not change. Throws the same errors as `logPin`. */
+  logDefaults(defaults: Partial<PinDefaults>, options?: AbortOptions): Promise<Written>
+  /**
+   * The visibility for added content. Undefined: nobody has chosen one, so it is private. This peer may be behind, so
+   * it returns `public` only after a linearizable read.
+   *
+   * @throws the same errors as `state`.
+   */
+  defaultVisibility(options?: AbortOptions): Promise<Visibility | undefined>
 
   /**
    * Records a pin request. Resolves when it is applied on this peer.

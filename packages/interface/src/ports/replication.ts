@@ -1,11 +1,8 @@
 /** What every replicated state machine has: members, a leader and a status. */
 import type { AbortOptions, AddPeerOptions, RemoveOptions, Startable, Written } from '../options.ts'
-import type { MemberStatus } from '../peer.ts'
-import type { Membership, MembershipAt, MultiaddrText, PeerId, ReplicationFactors, SettingsChange } from '../peer.ts'
-import type { FollowStatus } from '../pins/follow.ts'
-import type { PublicationStatus } from '../pins/publication.ts'
+import type { ReplicaMemberStatus } from '../peer.ts'
+import type { Membership, MembershipAt, MultiaddrText, PeerId, SettingsChange } from '../peer.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
-import type { Visibility } from '../visibility.ts'
 
 /** The result of a write that is certainly in the log. */
 export interface Committed<Outcome> {
@@ -32,14 +29,14 @@ export type PeerRelation =
 export type ConsensusRole = 'follower' | 'pre-candidate' | 'candidate' | 'leader' | 'learner' | 'halted'
 
 /** The state of consensus as this peer sees it. Reads only memory. */
-export interface ClusterStatus {
+export interface ReplicaStatus {
   /** In hex. Null: this peer does not belong to a cluster yet. */
   readonly clusterId: string | null
   /** 1, or the time of the last recovery or restore, in Unix milliseconds. */
   readonly epoch: number
   readonly peerId: PeerId
   readonly relation: PeerRelation
-  /** True if this peer has no leader, because another one has gone on alone with `pinset cluster recover`. */
+  /** True if this peer has no leader, because another one has recovered the cluster without it. */
   readonly isLeftBehind: boolean
   readonly role: ConsensusRole
   readonly leader: PeerId | null
@@ -53,73 +50,20 @@ export interface ClusterStatus {
   readonly membershipIndex: number
   /** True if the newest membership in the log is not committed yet. */
   readonly pending: boolean
-  readonly members: readonly MemberStatus[]
+  readonly members: readonly ReplicaMemberStatus[]
   /**
    * Numbers of voters: needed for a decision, and reachable without an obstacle now. `tolerates` is the number of
-   * members that may fail, whichever they are. In the status of `Cluster`, it also counts members that relay for
-   * others.
+   * members that may fail, whichever they are.
    */
   readonly quorum: { readonly size: number; readonly reachable: number; readonly tolerates: number }
-  /**
-   * One for each pair of members, unless this peer hears neither of the two. Missing if this peer is alone, or not a
-   * member.
-   */
-  readonly connections?: readonly MemberConnection[]
-  /** For pins without factors of their own. */
-  readonly replication: ReplicationFactors
-  /** For added content. Missing: private. */
-  readonly visibility?: Visibility | undefined
   /** The secret was changed, and not all members have the new one yet. Until then, the old one works, too. */
   readonly secretIsChanging: boolean
   /** Why this peer has halted. Null: it takes part. */
   readonly haltedReason: string | null
-  /** Missing if this peer writes no backups. */
-  readonly backup?: BackupStatus
-  /** Missing if there are none, or if the caller sees only the pins of one owner. */
-  readonly follows?: readonly FollowStatus[]
-  /** Missing like `follows`. */
-  readonly publications?: readonly PublicationStatus[]
-  /** Missing if there are none. */
-  readonly ipfsDisconnections?: readonly IpfsDisconnection[]
-  /** Missing if there are none. Those of other members may be ten seconds old. */
-  readonly ipfsProblems?: readonly IpfsProblem[]
-}
-
-/** How two members are connected. */
-export interface MemberConnection {
-  readonly peerIds: readonly [PeerId, PeerId]
-  readonly state: 'direct' | 'relayed' | 'down'
-  /** The member that relays. Only in the state `relayed`. */
-  readonly relay?: PeerId
-  /** Why the last direct dial has failed, for people. Only for connections of this peer that are not direct. */
-  readonly problem?: string
-}
-
-/** A member whose IPFS node does not work, has damaged or missing copies, or is the node of another member too. */
-export interface IpfsProblem {
-  readonly peerId: PeerId
-  /** A sentence for people, which says what to do. */
-  readonly message: string
-}
-
-/** Two members whose IPFS nodes run, but cannot connect. So they cannot exchange content. */
-export interface IpfsDisconnection {
-  /** The two members. */
-  readonly peerIds: readonly PeerId[]
-  /** Names the machines and their ports, and says what to do. */
-  readonly message: string
 }
 
 /** A backup file begins with these bytes, in Latin-1. No text begins with the first one. A gzip stream follows. */
 export const BACKUP_SIGNATURE = '\u0089pinset backup\n'
-
-/** The backups that this peer writes at regular times. */
-export interface BackupStatus {
-  /** When the newest backup was written, in Unix milliseconds. Null: there is none. */
-  readonly lastMs: number | null
-  /** Why the last attempt has failed. Null: it has not. */
-  readonly failure: string | null
-}
 
 /**
  * Work that exactly one peer has to do. Runs on the leader. `signal` is aborted when this peer stops to lead in this
@@ -137,7 +81,7 @@ export interface ReplicaEvents {
   'entries:apply': { readonly revision: number }
   /** A snapshot at this revision has replaced the whole state. */
   'snapshot:install': { readonly revision: number }
-  'status:change': ClusterStatus
+  'status:change': ReplicaStatus
   /**
    * The database of this peer must not be used again, because it has lost data that this peer had confirmed, and a
    * leader can replace it. Restart the peer. It then joins the cluster with a new database.
@@ -191,8 +135,7 @@ export interface Replication extends Startable {
   changeMember(peerId: PeerId, settings: MemberSettingsChange, options?: AbortOptions): Promise<Written>
 
   /**
-   * Changes a setting that all members share. Resolves when the change is applied on this peer. Other replication
-   * factors do not change existing pins.
+   * Changes a setting that all members share. Resolves when the change is applied on this peer.
    *
    * @throws {NotFoundError} when there is no such invitation.
    * @throws {RefusedError} when there are too many invitations, or the last change of the secret is not finished.
@@ -237,5 +180,5 @@ export interface Replication extends Startable {
    */
   time(): { readonly passedMs: number; readonly latestMs: number }
   /** The role, the log indexes and the quorum, as this peer sees them. Reads only memory. */
-  status(): ClusterStatus
+  status(): ReplicaStatus
 }

@@ -1,5 +1,12 @@
 /** The users of the HTTP API, with the hashes of their tokens. */
-import { type Extension, type ExtensionHost, quotaChange, refused, setQuota } from '@pinset/consensus'
+import {
+  type Extension,
+  type ExtensionHost,
+  optionalVisibility,
+  quotaChange,
+  refused,
+  setQuota,
+} from '@pinset/consensus'
 import { type ChangeOutcome, type StoredUser, TOKEN_ID_BYTES, USER_LIMITS } from '@pinset/interface'
 import { bytesKey } from '@pinset/model'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'
@@ -9,7 +16,7 @@ import * as z from 'zod'
 
 import { pinset as pb } from '../../generated/messages.js'
 
-const { hash, optionalVisibility, timeMs } = logField
+const { hash, timeMs } = logField
 const name = field.text({ min: 1, max: USER_LIMITS.maxNameBytes })
 const user = z.object({
   name,

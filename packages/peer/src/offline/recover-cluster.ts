@@ -75,7 +75,7 @@ export async function recoverCluster(options: RecoverClusterOptions): Promise<Re
     isDamaged = true
   })
   const { peerId } = identity
-  const { members, replication, secrets } = newestMembership(storage)
+  const { members, secrets } = newestMembership(storage)
   if (storage.identity.clusterId === null || members.length === 0) throw emptyPeer(directory.consensus)
   const others = members.filter((member) => member.peerId !== peerId)
   const pinset = await readStoredPinset(storage, EXTENSIONS)
@@ -94,7 +94,7 @@ export async function recoverCluster(options: RecoverClusterOptions): Promise<Re
       .sort((a, b) => b.appliedIndex - a.appliedIndex)
       .map(({ member }) => nameOf(member)),
     isDamaged,
-    replication,
+    replication: pinset.defaults.replication,
   }
   await options.confirm(plan)
   await beginAlone(storage, { peerId, name: config.name, timeMs: Date.now(), version: OPERATION_VERSION })

@@ -11,8 +11,6 @@ export const clusterId = field.id(/^[0-9a-f]{64}$/)
 export const index = field.int()
 /** Unix milliseconds. */
 export const timeMs = field.int()
-/** −1: all peers. */
-export const replicationFactor = field.int({ min: -1, max: LOG_LIMITS.maxMembers })
 export const memberName = field.text({ max: LOG_LIMITS.maxMemberNameBytes })
 /** Empty: for everybody. */
 export const invitedName = field.text({ max: INVITATION_LIMITS.maxNameBytes })
@@ -41,11 +39,3 @@ export function toHex(bytes: Uint8Array): string {
 export function bytesEqual(a: Uint8Array, b: Uint8Array): boolean {
   return Buffer.compare(a, b) === 0
 }
-
-const VISIBILITIES = [undefined, 'private', 'public'] as const
-export const optionalVisibility = field
-  .mapped(field.int({ max: 2 }), {
-    decode: (number) => VISIBILITIES[number],
-    encode: (value: (typeof VISIBILITIES)[number]) => VISIBILITIES.indexOf(value),
-  })
-  .optional()

@@ -1,10 +1,10 @@
 /** The changes of the membership that somebody can ask for. */
 import { TICKET_BYTES } from '@pinset/interface'
-import { field, pb, type ValueOf } from '@pinset/protocol'
+import { field, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
 
 import { invitedName, peerId, storageId } from './fields.ts'
-import { invitation, newcomer, replicationFactors, secret, vote } from './membership-codec.ts'
+import { invitation, newcomer, secret, vote } from './membership-codec.ts'
 
 /** What a peer reports about itself. */
 export type Newcomer = ValueOf<typeof newcomer>
@@ -28,8 +28,6 @@ export const change = field.oneof({
   /** The name, the site, the addresses or the version of a member has changed. */
   'update-peer': ['newcomer', newcomer],
   // `SettingsChange` describes these.
-  'set-replication': ['replication', replicationFactors],
-  'set-visibility': ['visibility', field.word(pb.Visibility)],
   'new-secret': ['secret', secret],
   'rm-old-secret': field.empty,
   'add-invitation': ['invitation', invitation],

@@ -4,24 +4,12 @@
  * Each entry contains all members, in the order of their peer ids. A peer can read the members of an entry that a newer
  * version wrote; it needs that version to apply the entry.
  */
-import { EVERYWHERE, INVITATION_LIMITS, type Member, type Membership, NO_MEMBERS } from '@pinset/interface'
+import { INVITATION_LIMITS, type Member, type Membership, NO_MEMBERS } from '@pinset/interface'
 import { createCodec, field, pb, skipUnknownFields, type ValueOf } from '@pinset/protocol'
 import type { RaftMembership } from '@pinset/raft'
 import * as z from 'zod'
 
-import {
-  addresses,
-  clusterId,
-  hash,
-  invitedName,
-  memberName,
-  peerId,
-  replicationFactor,
-  requestId,
-  storageId,
-  timeMs,
-  optionalVisibility,
-} from './fields.ts'
+import { addresses, clusterId, hash, invitedName, memberName, peerId, requestId, storageId, timeMs } from './fields.ts'
 import { LOG_LIMITS, UpgradeRequiredError } from './limits.ts'
 
 const operation = field.word(pb.MembershipOperation)
@@ -34,7 +22,6 @@ export const vote = field.word(pb.VoteSetting)
 export const newcomer = z.object({ peerId, storageId, name: memberName, site, addresses, supportedVersion: version })
 export const memberRecord = newcomer.extend({ suffrage, vote, mayBeAway: z.boolean() })
 export const members = field.list(memberRecord, LOG_LIMITS.maxMembers)
-export const replicationFactors = z.object({ min: replicationFactor, max: replicationFactor })
 export const secret = field.bytes({ min: 32, max: 32 })
 
 export const invitation = z.object({
@@ -56,14 +43,9 @@ const voucherList = field.list(voucher, LOG_LIMITS.maxVouchers)
 const content = z
   .object({
     members,
-    replication: field.mapped(replicationFactors.nullable(), {
-      decode: (factors) => factors ?? EVERYWHERE,
-      encode: (factors: Membership['replication']) => (factors === EVERYWHERE ? null : factors),
-    }),
     secrets: field.list(secret, 2),
     invitations: field.list(invitation, INVITATION_LIMITS.maxInvitations),
     returning: members,
-    visibility: optionalVisibility,
     replaced: field.list(z.object({ peerId, successor: peerId }), LOG_LIMITS.maxMembers),
   })
   .check(checkMembers)

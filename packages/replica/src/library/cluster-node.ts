@@ -2,11 +2,11 @@
 import type {
   AbortOptions,
   AddPeerOptions,
-  ClusterStatus,
+  ReplicaStatus,
   Emitter,
   LeaderTask,
   MemberSettingsChange,
-  MemberStatus,
+  ReplicaMemberStatus,
   RemoveOptions,
   ReplicaEvents,
   Written,
@@ -46,12 +46,12 @@ export class ClusterNode implements AsyncDisposable {
   }
 
   /** The role, the log indexes and the quorum, as this node sees them. Reads only memory. */
-  status(): ClusterStatus {
+  status(): ReplicaStatus {
     return this.#replica.status()
   }
 
   /** The members in the log of this node, with their votes and their progress. */
-  members(): readonly MemberStatus[] {
+  members(): readonly ReplicaMemberStatus[] {
     return this.status().members
   }
 

@@ -132,8 +132,6 @@ function decide(
       return changeMember(current, change)
     case 'update-peer':
       return updatePeer(current, change.newcomer)
-    case 'set-replication':
-    case 'set-visibility':
     case 'new-secret':
     case 'rm-old-secret':
     case 'add-invitation':

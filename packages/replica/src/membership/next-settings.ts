@@ -1,4 +1,4 @@
-/** Computes the next settings of a cluster: its replication factors, invitations and secrets. */
+/** Computes the next settings of a cluster: its invitations and secrets. */
 import { INVITATION_LIMITS, type Membership, type SettingsChange } from '@pinset/interface'
 
 import { bytesEqual } from '../codec/fields.ts'
@@ -12,14 +12,6 @@ type SettingsDecision =
 export function nextSettings(current: Membership, change: SettingsChange, passedMs: number): SettingsDecision {
   const { secrets } = current
   switch (change.kind) {
-    case 'set-replication': {
-      const { min, max } = current.replication
-      if (min === change.replication.min && max === change.replication.max) return { kind: 'unchanged' }
-      return { kind: 'changed', next: { ...current, replication: change.replication } }
-    }
-    case 'set-visibility':
-      if (change.visibility === (current.visibility ?? 'private')) return { kind: 'unchanged' }
-      return { kind: 'changed', next: { ...current, visibility: change.visibility } }
     case 'add-invitation': {
       const { invitation } = change
       if (current.invitations.some(({ ticketHash }) => bytesEqual(ticketHash, invitation.ticketHash))) {

@@ -1,10 +1,10 @@
 /** Counts voters: how many must respond, and whether the others are enough without a certain one. */
-import { type ClusterStatus, type Member, type PeerId, type Progress, RefusedError } from '@pinset/interface'
+import { type ReplicaStatus, type Member, type PeerId, type Progress, RefusedError } from '@pinset/interface'
 import { isWorking, nameOf, obstacleTexts } from '@pinset/model'
 
 type Observed = Pick<Progress, 'reachable' | 'obstacle'>
 
-export function quorumOf(members: readonly (Pick<Member, 'suffrage'> & Observed)[]): ClusterStatus['quorum'] {
+export function quorumOf(members: readonly (Pick<Member, 'suffrage'> & Observed)[]): ReplicaStatus['quorum'] {
   const voters = members.filter(({ suffrage }) => suffrage === 'voter')
   const size = voters.length === 0 ? 0 : Math.floor(voters.length / 2) + 1
   const working = voters.filter(isWorking).length

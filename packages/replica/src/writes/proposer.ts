@@ -29,6 +29,8 @@ interface Taken<Command> {
   readonly bytes: Uint8Array
   /** Every member needs this version to apply the command. */
   readonly version: number
+  /** Whether one of its keys is in a table with `inMemory`. */
+  readonly isAboutMemory: boolean
   /** The ids of the rows that `StateMachine.keys` names. */
   readonly keys: readonly string[]
   readonly respond: Respond
@@ -54,6 +56,8 @@ export class Proposer<Command> {
   readonly #preparing = new Map<Respond, number>()
   #waiting: Taken<Command>[] = []
   #waitingBytes = 0
+  /** The last entry of this leader with a command about a table with `inMemory`. */
+  #memoryChangedAt = 0
   /** Why nothing is proposed any more. */
   #closed: string | undefined
 
@@ -110,12 +114,13 @@ export class Proposer<Command> {
   }
 
   #prepareSubmitted(): void {
-    const { applier, codec, machine, peerset } = this.#runtime
+    const { applier, codec, machine, meta, peerset, term } = this.#runtime
     const context: PrepareContext = {
       timeMs: this.#clocks.nowMs(),
       membership: peerset.newest.membership,
       get: (table, keys) => this.#readCommitted(table, keys),
       all: (table) => applier.state.all(table),
+      isAllCurrent: meta.appliedTerm === term && meta.appliedIndex >= this.#memoryChangedAt,
     }
 
     for (const [{ requestId, command }, respond] of this.#submitted.splice(0)) {
@@ -183,12 +188,15 @@ export class Proposer<Command> {
     const { applier, codec, machine } = this.#runtime
     const bytes = codec.encodeCommand(prepared)
     const command = codec.decodeCommand(bytes)
-    const keys = (machine.keys?.(command) ?? []).map(([table, key]) => {
+    const rows = machine.keys?.(command) ?? []
+    const isAboutMemory = rows.some(([table]) => table.inMemory === true)
+    const keys = rows.map(([table, key]) => {
       applier.state.checkDeclared(table)
       return toRowId(table, key)
     })
 
-    this.#waiting.push({ requestId, command, bytes, version: codec.versionOf(command, bytes), keys, respond })
+    const version = codec.versionOf(command, bytes)
+    this.#waiting.push({ requestId, command, bytes, version, isAboutMemory, keys, respond })
     this.#waitingBytes += bytes.length + COMMAND_OVERHEAD_BYTES
   }
 
@@ -253,7 +261,10 @@ export class Proposer<Command> {
       for (const each of taken) each.respond(response)
     }
     driver.propose(data, {
-      done: () => respondToAll(TAKEN),
+      done: ({ index }) => {
+        if (taken.some((each) => each.isAboutMemory)) this.#memoryChangedAt = index
+        respondToAll(TAKEN)
+      },
       dropped: ({ detail }) => respondToAll({ kind: 'not-now', detail }),
     })
   }

@@ -7,7 +7,7 @@ import { member, START_MS } from '../support/samples.ts'
 const one: Membership = { ...NO_MEMBERS, members: [member('a')] }
 
 describe('nextSettings', () => {
-  const two: Membership = { ...one, replication: { min: 1, max: 2 } }
+  const two: Membership = { ...one, members: [member('a'), member('b')] }
 
   it('keeps the old secret until it is removed, and refuses a third one', () => {
     const [first, second, third] = [1, 2, 3].map((value) => new Uint8Array(32).fill(value)) as [

@@ -1,0 +1,68 @@
+/** What Pinset adds to the status of a replica. */
+import type { PeerId, ReplicaMemberStatus } from './peer.ts'
+import type { PinDefaults } from './pins/defaults.ts'
+import type { FollowStatus } from './pins/follow.ts'
+import type { PublicationStatus } from './pins/publication.ts'
+import type { ReplicaStatus } from './ports/replication.ts'
+
+/** A member of a pinset, as this peer sees it now. */
+export interface MemberStatus extends ReplicaMemberStatus {
+  /** The number of pins whose allocations name this member. Pins for all peers do not count. */
+  readonly allocatedPins: number
+}
+
+/**
+ * The cluster as this peer sees it. In the status of `Cluster`, `quorum.tolerates` also counts members that relay for
+ * others.
+ */
+export interface ClusterStatus extends ReplicaStatus, PinDefaults {
+  readonly members: readonly MemberStatus[]
+  /**
+   * One for each pair of members, unless this peer hears neither of the two. Missing if this peer is alone, or not a
+   * member.
+   */
+  readonly connections?: readonly MemberConnection[]
+  /** Missing if this peer writes no backups. */
+  readonly backup?: BackupStatus
+  /** Missing if there are none, or if the caller sees only the pins of one owner. */
+  readonly follows?: readonly FollowStatus[]
+  /** Missing like `follows`. */
+  readonly publications?: readonly PublicationStatus[]
+  /** Missing if there are none. */
+  readonly ipfsDisconnections?: readonly IpfsDisconnection[]
+  /** Missing if there are none. Those of other members may be ten seconds old. */
+  readonly ipfsProblems?: readonly IpfsProblem[]
+}
+
+/** How two members are connected. */
+export interface MemberConnection {
+  readonly peerIds: readonly [PeerId, PeerId]
+  readonly state: 'direct' | 'relayed' | 'down'
+  /** The member that relays. Only in the state `relayed`. */
+  readonly relay?: PeerId
+  /** Why the last direct dial has failed, for people. Only for connections of this peer that are not direct. */
+  readonly problem?: string
+}
+
+/** A member whose IPFS node does not work, has damaged or missing copies, or is the node of another member too. */
+export interface IpfsProblem {
+  readonly peerId: PeerId
+  /** A sentence for people, which says what to do. */
+  readonly message: string
+}
+
+/** Two members whose IPFS nodes run, but cannot connect. So they cannot exchange content. */
+export interface IpfsDisconnection {
+  /** The two members. */
+  readonly peerIds: readonly PeerId[]
+  /** Names the machines and their ports, and says what to do. */
+  readonly message: string
+}
+
+/** The backups that this peer writes at regular times. */
+export interface BackupStatus {
+  /** When the newest backup was written, in Unix milliseconds. Null: there is none. */
+  readonly lastMs: number | null
+  /** Why the last attempt has failed. Null: it has not. */
+  readonly failure: string | null
+}

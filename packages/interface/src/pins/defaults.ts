@@ -1,0 +1,18 @@
+import type { Visibility } from '../visibility.ts'
+
+/** How many peers hold a pin: at least `min` and at most `max`. −1: all peers. */
+export interface ReplicationFactors {
+  readonly min: number
+  readonly max: number
+}
+
+/** All peers hold a pin. */
+export const EVERYWHERE: ReplicationFactors = Object.freeze({ min: -1, max: -1 })
+
+/** The options that the cluster gives to pins without their own. */
+export interface PinDefaults {
+  /** For pins without factors of their own. */
+  readonly replication: ReplicationFactors
+  /** For added content without a visibility of its own. Missing: private. */
+  readonly visibility?: Visibility | undefined
+}
