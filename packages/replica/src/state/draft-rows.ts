@@ -57,7 +57,7 @@ export class DraftRows implements Rows {
     return this.#findWriteMissingIn(other) ?? other.#findWriteMissingIn(this)
   }
 
-  /** @throws {InvalidRowError} when `apply` has changed a value and has not set it, so that the change would be lost. */
+  /** @throws {InvalidRowError} when `apply` has changed a value without setting it, which loses the change. */
   checkNothingIsLost(): void {
     for (const [value, access] of this.#objects) {
       const isReplaced = (this.#writes.get(access.id) ?? access) !== access
