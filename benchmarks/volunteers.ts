@@ -12,7 +12,7 @@
 import { hash } from 'node:crypto'
 import { parseArgs } from 'node:util'
 
-import { Share } from '../packages/cluster/src/public-list/share.ts'
+import { Share } from '../packages/sharing/src/public-list/share.ts'
 import { count, figureText } from './support/comparison.ts'
 import { say } from './support/script.ts'
 

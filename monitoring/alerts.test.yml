@@ -118,7 +118,7 @@ tests:
       - { series: 'pinset_ipfs_up{job="pinset", instance="heidi"}', values: '0x420' }
       - { series: 'pinset_ipfs_disconnected{job="pinset", instance="ivan", member="bob"}', values: '1x420' }
       - { series: 'pinset_backup_failed{job="pinset", instance="heidi"}', values: '1x420' }
-      - { series: 'pinset_follow_failed{job="pinset", instance="heidi", follow="docs"}', values: '1x420' }
+      - { series: 'pinset_problem{job="pinset", instance="heidi", feature="follow", subject="docs"}', values: '1x420' }
       - { series: 'pinset_ipfs_free_bytes{job="pinset", instance="ivan"}', values: '1e9x420' }
       - { series: 'pinset_ipfs_used_bytes{job="pinset", instance="ivan"}', values: '99e9x420' }
       - { series: 'pinset_peer_pins{job="pinset", instance="ivan", status="pin_error"}', values: '4x420' }
@@ -135,8 +135,8 @@ tests:
           - { labels: '{alertname="PinsetCopiesMissing", instance="ivan"}', value: 1 }
           - { labels: '{alertname="PinsetDataDiskNearlyFull", instance="frank"}', value: 1 }
           - { labels: '{alertname="PinsetDiskLosesData", instance="ivan"}', value: 1 }
+          - { labels: '{alertname="PinsetFeatureFailed"}', value: 1 }
           - { labels: '{alertname="PinsetFewFilesLeft", instance="grace"}', value: 1 }
-          - { labels: '{alertname="PinsetFollowFailed"}', value: 1 }
           - { labels: '{alertname="PinsetIpfsDisconnected", instance="ivan", member="bob"}', value: 1 }
           - { labels: '{alertname="PinsetIpfsDiskNearlyFull", instance="ivan"}', value: 1 }
           - { labels: '{alertname="PinsetIpfsNodeDown", instance="heidi"}', value: 1 }

@@ -194,14 +194,14 @@ groups:
           summary: >-
             {{ $labels.instance }} cannot write its backups. `pinset cluster status` on this machine gives the reason.
 
-      - alert: PinsetFollowFailed
-        expr: max by (job, follow) (pinset_follow_failed) == 1
+      - alert: PinsetFeatureFailed
+        expr: max by (job, feature, subject) (pinset_problem) == 1
         for: 1h
         labels:
           severity: warning
         annotations:
           summary: >-
-            The follow {{ $labels.follow }} has had a problem for an hour, so its copy may be out of date. `pinset follow` shows the last success and the reason.
+            {{ $labels.subject }} ({{ $labels.feature }}) has had a problem for an hour, so it may be out of date. `pinset cluster status` gives the reason.
 
       - alert: PinsetCopiesDamaged
         expr: sum by (job, instance) (pinset_copies{state=~"damaged|missing"}) > 0

@@ -6,6 +6,7 @@
  * - No folders import each other in a cycle. A file beside these folders counts as a folder.
  * - A package has few files outside of folders.
  * - Only the parsers, which have the limits, use the libraries that read CIDs, peer ids, multiaddrs and blocks.
+ * - Only a few packages name a feature, in code, `.proto` files or comments.
  */
 import { globSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -33,6 +34,46 @@ const PARSERS = [
   { file: 'packages/dag/src/codecs/ipld-codecs.ts', code: /'@ipld\/dag-\w+'/u },
 ]
 
+/** The package with the features, and those that show them to users. */
+const MAY_NAME_FEATURES = new Set(['sharing', 'endpoints', 'client', 'cli', 'dashboard'])
+/**
+ * The words of each feature. Lower packages have general mechanisms that features use, and these are allowed:
+ *
+ * - They read `/ipns/` paths, resolve them, and send a signed record to the DHT. So the word IPNS alone is no feature.
+ * - The public gateway serves a _site_ for a host name, `/ipns/` and `/routing/v1`, from its `ports.ts`.
+ * - `cluster` asks which versions are _generated_. Today, only those of public lists are.
+ * - The verb _follow_ and the _follower_ of Raft are other things than a follow.
+ */
+const FEATURES = [
+  {
+    feature: 'domains',
+    words: /(?<!sub)domain/iu,
+    // Here, a domain is anybody's DNS name, as in the path `/ipns/example.org`.
+    except: [
+      'api/src/public-gateway/name-addresses.ts',
+      'dag/src/denylist/rules.ts',
+      'interface/src/pins/denylist.ts',
+      'interface/src/ports/ipfs-connector.ts',
+      'model/src/parsers/content-address.ts',
+      'model/src/parsers/limits.ts',
+      'sources/src/names/dnslink.ts',
+      'sources/src/names/name-resolver.ts',
+    ],
+  },
+  {
+    feature: 'IPNS publishing',
+    words: /publication|publisher|ipns_?name|signRecord|pinset (?:un)?publish|--ipns/iu,
+    // The proxy tells users of `ipfs name` which command to use instead.
+    except: ['api/src/ipfs-proxy/absent-commands.ts'],
+  },
+  {
+    feature: 'follows',
+    words:
+      /\b(?:[Aa]|[Tt]he|each|of|pinset) follows?\b|unfollow|followed (?:list|name|source|key)|['`/.]follows?\b(?! the)|_follow(?!er)|FOLLOW(?!ER)|[a-z]Follows?\b|Follows?[A-Z]|\bfollow(?::|s\?:|Owner|sName)|(?:message|type|interface|class) Follows?\b|[Pp]inset-[Pp]oll/u,
+  },
+  { feature: 'the public list', words: /public[ _-]?list(?!en)|pinset-list|LIST_(?:NAME|ROOT|FOLDER)|volunteer/iu },
+]
+
 const rows = readFileSync('ARCHITECTURE.md', 'utf8').matchAll(/^\| (\d+) \| \[`([\w-]+)`\]/gmu)
 const levels = new Map(Array.from(rows, ([, level, name]) => [name, Number(level)]))
 const packages = globSync('packages/*/package.json').map((path) => path.split('/')[1] ?? '')
@@ -47,7 +88,12 @@ for (const name of packages) {
   if (name !== 'raft' && globSync(`packages/${name}/src/*.ts`).length > MAX_LOOSE_FILES) {
     problems.push(`packages/${name}/src: has more than ${MAX_LOOSE_FILES} files; put some of them into a folder`)
   }
-  for (const file of globSync(`packages/${name}/src/**/*.{ts,tsx}`)) checkFile(name, file)
+  for (const file of globSync(`packages/${name}/src/**/*.{ts,tsx}`, { exclude: ['**/*.test.ts'] })) {
+    checkFile(name, file)
+  }
+  if (!MAY_NAME_FEATURES.has(name)) {
+    for (const file of globSync(`packages/${name}/{src,proto}/**/*.{ts,tsx,proto}`)) checkFeatures(file)
+  }
 }
 for (const cycle of findCycles(imports)) problems.push(`import cycle: ${cycle.join(' → ')}`)
 for (const cycle of findCycles(new Map(Array.from(neighbours, ([from, to]) => [from, [...to.keys()]])))) {
@@ -62,7 +108,9 @@ if (problems.length > 0) {
   process.stderr.write(`${problems.join('\n')}\n`)
   process.exit(1)
 }
-process.stdout.write(`imports: ${packages.length} packages, all imports point down, no cycles\n`)
+process.stdout.write(
+  `imports: ${packages.length} packages, all imports point down, no cycles, no feature in the core\n`,
+)
 
 function checkFile(name: string, file: string): void {
   const code = readFileSync(file, 'utf8').replaceAll(/^\s*\/\*[^]*?\*\/|^\s*\/\/.*/gmu, '')
@@ -94,6 +142,15 @@ function checkFile(name: string, file: string): void {
   const isImpure = /\b(Date|Math\.random|setTimeout|setInterval|Promise|queueMicrotask)\b\s*[.(<]/u.test(code)
   if (name === 'raft' && !file.endsWith('/ports.ts') && isImpure) {
     problems.push(`${file}: packages/raft may not use the clock, random numbers or promises`)
+  }
+}
+
+function checkFeatures(file: string): void {
+  const text = readFileSync(file, 'utf8')
+  for (const { feature, words, except = [] } of FEATURES) {
+    const found = words.exec(text)?.[0]
+    if (found === undefined || except.some((name) => file === `packages/${name}`)) continue
+    problems.push(`${file}: "${found}" names ${feature}; move this to packages/sharing, or declare a port`)
   }
 }
 

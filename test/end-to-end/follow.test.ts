@@ -25,8 +25,8 @@ const requests = (filters: { name?: string; owner: string }): Promise<ListedRequ
 
 async function untilFollow(name: string, isReached: (follow: FollowStatus) => boolean): Promise<FollowStatus> {
   return await until(`all peers show the result of ${name}`, async () => {
-    const statuses = await Promise.all(running().map((peer) => client(peer).cluster()))
-    const follows = statuses.map((status) => status.follows?.find((each) => each.name === name))
+    const lists = await Promise.all(running().map((peer) => Array.fromAsync(client(peer).follows())))
+    const follows = lists.map((list) => list.find((each) => each.name === name))
     if (follows.every((each) => each !== undefined && isReached(each))) return follows[0]
     throw new Error(JSON.stringify(follows))
   })
@@ -93,7 +93,7 @@ describe('pinset follow', () => {
     const peer = await cluster.follower(running())
     expect(await peer.must('cluster', 'status')).toMatch(/site has a problem \(last success: 20.*is older than/u)
     expect(await (await peer.fetch('/metrics')).text()).toMatch(
-      /pinset_follow_failed\{follow="site",reason=".*older.*\} 1/u,
+      /pinset_problem\{feature="follow",subject="site",reason=".*older.*\} 1/u,
     )
     await until('an alert', async () =>
       (await (await peer.fetch('/health/alerts')).text()).includes('site has a problem'),
@@ -167,11 +167,13 @@ describe('pinset follow', () => {
     const user = await client().addUser({ name: 'anna', scope: 'pin' })
     const anna = createClient({ url: client().url, token: user.token })
     await expect(anna.addFollow(follow)).rejects.toThrow('admin')
-    expect((await anna.cluster()).follows).toBeUndefined()
+    await expect(Array.fromAsync(anna.follows())).rejects.toThrow('only its own pins')
     const alerts = async (init = {}): Promise<string> =>
       await (await cluster.peer(1).fetch('/health/alerts', init)).text()
     await until('an alert', async () => (await alerts()).includes('the follow list'))
     expect(await alerts({ headers: { authorization: `Bearer ${user.token}` } })).not.toContain('follow')
+    expect((await client().cluster()).problems).toMatchObject([{ feature: 'follow', subject: 'list' }])
+    expect((await anna.cluster()).problems).toBeUndefined()
 
     // The new version of b has not arrived, so the old one stays.
     list = line(absent, 'b')

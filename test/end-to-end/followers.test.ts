@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
 import { send } from '../../packages/api/test/api-fixture.ts'
-import { type ListChanges, updateList } from '../../packages/cluster/src/public-list/list-dag.ts'
+import { type ListChanges, updateList } from '../../packages/sharing/src/public-list/list-dag.ts'
 import { createNameKey } from '../../packages/sources/test/name-servers.ts'
 import { serve } from '../../packages/sources/test/web-server.ts'
 import { createBuilder } from '../../packages/unixfs/src/index.ts'
@@ -28,14 +28,14 @@ async function kept(peer: TestPeer): Promise<string[]> {
 
 async function untilKept(peer: TestPeer, cids: readonly string[]): Promise<void> {
   await until(`${peer.name} keeps ${cids.length} pins`, async () => {
-    expect(await kept(peer), JSON.stringify((await client(peer).cluster()).follows)).toEqual(cids.toSorted())
+    expect(await kept(peer), JSON.stringify(await Array.fromAsync(client(peer).follows()))).toEqual(cids.toSorted())
     return true
   })
 }
 
 async function untilProblem(peer: TestPeer, text: string): Promise<void> {
   await until(`the follow says: ${text}`, async () => {
-    expect((await client(peer).cluster()).follows?.[0]?.problem).toContain(text)
+    expect((await Array.fromAsync(client(peer).follows()))[0]?.problem).toContain(text)
     return true
   })
 }
@@ -105,7 +105,7 @@ describe('pinset publish --pinset', () => {
     }
     const blocks = blocksOf('docs/guide/volunteers.md')
     for (const block of blocks.slice(0, -1)) {
-      const key = (await client(nas).cluster()).publications?.[0]?.ipnsName
+      const key = (await Array.fromAsync(client(nas).publications()))[0]?.ipnsName
       if (key) await until('a record', async () => (await visit(nas, `/routing/v1/ipns/${key}`)).ok)
       const text = block.text.replace('https://HOST/ipns/KEY', `${nas.runFile.gateway}/ipns/${key}`)
       await machines.type({ ...block, text, note: key ? 'box' : 'nas' })

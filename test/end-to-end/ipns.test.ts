@@ -32,7 +32,8 @@ async function addSite(name: string, text: string, flags: string[] = [], peer = 
 }
 
 function untilSigned(cid: string, peer?: TestPeer): Promise<PublicationStatus> {
-  const find = async () => (await client(peer).cluster()).publications?.find(({ value }) => value === `/ipfs/${cid}`)
+  const find = async () =>
+    (await Array.fromAsync(client(peer).publications())).find(({ value }) => value === `/ipfs/${cid}`)
   return until(`a record has ${cid}`, find)
 }
 
@@ -144,7 +145,8 @@ describe('pinset publish --ipns', () => {
       const token = (await peer.must('users', 'add', `may-${scope}`, '--scope', scope)).trim()
       const user = createClient({ url: peer.runFile.api, token })
       await expect(user.exportKey(key)).rejects.toThrow('admin')
-      expect('publications' in (await user.cluster())).toBe(scope === 'read')
+      const listed = await peer.fetch('/publications', { headers: { authorization: `Bearer ${token}` } })
+      expect(listed.status).toBe(scope === 'read' ? 200 : 403)
     }
     for (const path of ['/cluster', '/publications', '/state']) {
       expect(await (await peer.fetch(path)).text()).not.toContain(privateKey)

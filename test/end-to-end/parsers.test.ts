@@ -53,8 +53,8 @@ describe('a value just above its limit', () => {
     await peer.must('follow', `${source.url}/list`, '--name', name)
 
     const { problem } = await until('the poll has ended', async () => {
-      const { follows } = await createClient({ url: peer.runFile.api }).cluster()
-      return follows?.find((each) => each.name === name && (each.problem !== '' || each.lastSuccessMs !== null))
+      const follows = await Array.fromAsync(createClient({ url: peer.runFile.api }).follows())
+      return follows.find((each) => each.name === name && (each.problem !== '' || each.lastSuccessMs !== null))
     })
     expect(problem).toContain(reason)
   })

@@ -188,8 +188,8 @@ describe('an undecided line of a followed list', () => {
 
     line = { cid: next, visibility: 'undecided' }
     await until('the peer has read the line', async () => {
-      const { follows } = await peer.client.cluster()
-      return follows?.[0]?.problem.includes('undecided') === true || (await peer.pins()).has(next)
+      const follows = await Array.fromAsync(peer.client.follows())
+      return follows[0]?.problem.includes('undecided') === true || (await peer.pins()).has(next)
     })
     expect(await listExpiries()).toEqual([[old, null]])
 

@@ -23,7 +23,7 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     id: 'content-backup-keeps-an-old-record',
-    file: 'packages/cluster/src/publications/publisher.ts',
+    file: 'packages/sharing/src/ipns/publisher.ts',
     find: 'BigInt(this.#components.consensus.status().epoch)',
     replace: '0n',
     harm: 'A restored cluster serves a lower sequence number than its followers have seen.',

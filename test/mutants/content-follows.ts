@@ -1,7 +1,7 @@
 /** Mutants of "a source that fails removes nothing". */
 import type { Mutant } from './mutant.ts'
 
-const follows = 'packages/cluster/src/follows'
+const follows = 'packages/sharing/src/follows'
 const file = 'test/end-to-end/follow.test.ts'
 
 export const followMutants: readonly Mutant[] = [
@@ -23,7 +23,7 @@ export const followMutants: readonly Mutant[] = [
   },
   {
     id: 'content-list-has-private-pins',
-    file: 'packages/cluster/src/public-list/list-builder.ts',
+    file: 'packages/sharing/src/public-list/list-builder.ts',
     find: " || visibilityOf(pin) !== 'public'",
     replace: '',
     harm: 'Every follower learns the private CIDs.',
@@ -32,17 +32,25 @@ export const followMutants: readonly Mutant[] = [
   {
     id: 'content-upload-inherits-from-a-list',
     file: 'packages/cluster/src/versions/add-version.ts',
-    find: ' || LIST_ROOT_KEY in parent.metadata',
+    find: ' || isGenerated(parent)',
     replace: '',
     harm: 'An upload with the name of a follow becomes public.',
     test: { file: 'test/end-to-end/followers.test.ts', name: 'does not publish an upload' },
   },
   {
     id: 'content-list-is-not-rebuilt',
-    file: 'packages/cluster/src/public-list/list-versions.ts',
+    file: 'packages/sharing/src/public-list/list-versions.ts',
     find: 'root?.equals(block.cid) === false',
     replace: 'root === null',
     harm: 'A follower passes on a record whose list it cannot serve.',
     test: { file: 'test/end-to-end/followers.test.ts', name: 'changes nothing' },
+  },
+  {
+    id: 'content-feature-routes-are-open-to-owners',
+    file: 'packages/api/src/feature-routes.ts',
+    find: 'isOpen(each) ? each : closeToOwners(each)',
+    replace: 'isOpen(each) ? closeToOwners(each) : each',
+    harm: 'A user sees the follows and the IPNS names of all owners.',
+    test: { file: 'packages/peer/test/owners-routes.test.ts', name: 'follows tells nothing' },
   },
 ]

@@ -197,7 +197,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-undecided-line-is-recorded',
-    file: `${cluster}/follows/poll-list.ts`,
+    file: 'packages/sharing/src/follows/poll-list.ts',
     find: "request.visibility === 'undecided' && ",
     replace: 'false && ',
     harm: 'A follower publishes a pin that may be private at its source.',
@@ -205,7 +205,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-undecided-line-ends-old-version',
-    file: `${cluster}/follows/poll-list.ts`,
+    file: 'packages/sharing/src/follows/poll-list.ts',
     find: '...this.#undecided, ',
     replace: '',
     harm: 'The old version expires before the new version is recorded.',

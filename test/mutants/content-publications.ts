@@ -1,20 +1,20 @@
 /** Mutants of "an IPNS name never goes back, and shows nothing private". */
 import type { Mutant } from './mutant.ts'
 
-const test = { file: 'packages/cluster/test/domains.test.ts', name: 'neither goes back nor forward' }
+const test = { file: 'packages/sharing/test/features.test.ts', name: 'neither goes back nor forward' }
 
 export const publicationMutants: readonly Mutant[] = [
   {
     id: 'content-ipns-takes-a-late-record',
-    file: 'packages/consensus/src/machine/publication-table.ts',
+    file: 'packages/sharing/src/ipns/publication-table.ts',
     find: 'present?.sequence === change.ifSequence',
     replace: 'present !== undefined',
     harm: 'A former leader replaces the newest record with an older one.',
-    test: { file: 'packages/consensus/test/publications.test.ts', name: 'against a late signer' },
+    test: { file: 'packages/sharing/test/features.test.ts', name: 'against a late signer' },
   },
   {
     id: 'content-ipns-goes-back',
-    file: 'packages/cluster/src/publications/publisher.ts',
+    file: 'packages/sharing/src/ipns/publisher.ts',
     find: ' || versionToPath(each) === publication.value',
     replace: '',
     harm: 'A new leader without a copy of the signed version publishes an older version.',
@@ -22,7 +22,7 @@ export const publicationMutants: readonly Mutant[] = [
   },
   {
     id: 'content-ipns-renews-a-private-version',
-    file: 'packages/cluster/src/domains/served-versions.ts',
+    file: 'packages/sharing/src/versions/served-versions.ts',
     find: 'untilPrivate(all.filter(isUsable))',
     replace: 'all.filter(isUsable)',
     harm: 'The cluster keeps telling the CID of a version that has become private.',

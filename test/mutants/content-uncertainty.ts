@@ -26,7 +26,7 @@ export const uncertaintyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-power-cut-serves-a-private-site',
-    file: `${cluster}/domains/cluster-domains.ts`,
+    file: 'packages/sharing/src/domains/domains.ts',
     find: 'if (mayBeTakenDown)',
     replace: 'if (false)',
     harm: 'A peer that starts alone serves a site that was made private.',

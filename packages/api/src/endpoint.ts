@@ -11,6 +11,9 @@ import type { Failure } from './failure.ts'
 
 export type ResponseHeaders = Readonly<Record<string, string>>
 
+/** Declarations by name. */
+export type RouteTable = Readonly<Record<string, RouteDefinition>>
+
 /** Several lines of a response at a time, which is faster. A plain array would be the value of one line. */
 export class Page<Item> {
   readonly items: readonly Item[]
@@ -98,6 +101,8 @@ export interface Call<Path extends string = string, Query extends Options = Opti
   /** For a call with `onlyOwner`, it has only the pins of this owner. */
   readonly cluster: Cluster
   readonly settings: ApiSettings
+  /** See `ApiDefinition.routes`. */
+  readonly routes: RouteTable
 }
 
 type Handler<Of> =
@@ -106,7 +111,7 @@ type Handler<Of> =
     : never
 
 /** One handler for each endpoint of a table. */
-export type Handlers<Table extends Readonly<Record<string, RouteDefinition>>> = {
+export type Handlers<Table extends RouteTable> = {
   readonly [Name in keyof Table]: Handler<Table[Name]>
 }
 
@@ -118,6 +123,8 @@ export interface Endpoint {
 /** What one port serves. */
 export interface ApiDefinition {
   readonly endpoints: readonly Endpoint[]
+  /** The declarations of the endpoints, for an API that describes itself. */
+  readonly routes?: RouteTable
   /** The setting in `config.json` that has its address, for messages. */
   readonly setting: string
   /** @default false: unknown options are refused */
@@ -175,10 +182,7 @@ function revisionHeader({ revision }: Partial<Written>): ResponseHeaders {
 }
 
 /** Connects each declaration with its handler. */
-export function endpointsOf<Table extends Readonly<Record<string, RouteDefinition>>>(
-  table: Table,
-  handlers: Handlers<Table>,
-): readonly Endpoint[] {
+export function endpointsOf<Table extends RouteTable>(table: Table, handlers: Handlers<Table>): readonly Endpoint[] {
   return Object.entries(table).map(([name, route]) => ({
     route,
     handle: handlers[name] as unknown as Endpoint['handle'],

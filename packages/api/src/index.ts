@@ -10,3 +10,9 @@ export { Shares } from './limits/shares.ts'
 export type { FinishedRequest } from './endpoint.ts'
 export type { Api, ApiComponents } from './server/api.ts'
 export { ApiListenError } from './server/listen-error.ts'
+
+// For features.
+export { done as doneResponse, type Handlers, json as jsonResponse, lines as linesResponse } from './endpoint.ts'
+export { createRoutes, type FeatureRoutes } from './feature-routes.ts'
+export type { NamedContent, PublicRouting, Site } from './public-gateway/ports.ts'
+export { selectedOwner } from './rest/requests.ts'

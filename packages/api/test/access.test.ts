@@ -1,5 +1,5 @@
 /** Who may use the API: tokens, scopes, limits and the pages of other origins. */
-import { type RouteDefinition, REST } from '@pinset/endpoints'
+import { type RouteDefinition, CORE_REST } from '@pinset/endpoints'
 import { LOCAL_USER, type LogFields, PIN_MANY_LIMITS, SCOPES, silentLogger } from '@pinset/interface'
 import { request as httpRequest, type IncomingMessage } from 'node:http'
 import { afterAll, describe, expect, it } from 'vitest'
@@ -24,7 +24,7 @@ async function addUsers(cluster: FakeCluster): Promise<void> {
 describe('the scope of each endpoint', async () => {
   const cluster = new FakeCluster()
   await addUsers(cluster)
-  const endpoints = Object.values<RouteDefinition>(REST).map((route) => ({
+  const endpoints = Object.values<RouteDefinition>(CORE_REST).map((route) => ({
     route,
     handle: () => ({ kind: 'empty' }) as const,
   }))
@@ -232,7 +232,7 @@ describe('a request that takes long', () => {
     const cluster = new FakeCluster()
     await addUsers(cluster)
     const commit: Endpoint = {
-      route: REST.pinMany,
+      route: CORE_REST.pinMany,
       handle: async ({ signal }) => {
         await cluster.users.remove('pin')
         return await new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error)))
@@ -271,7 +271,7 @@ describe('a request that takes long', () => {
 describe('each change of the pinset', async () => {
   const fixture = await startSharedApi()
   const { cluster, url } = fixture
-  const endpoints = Object.values<RouteDefinition>(REST).filter(
+  const endpoints = Object.values<RouteDefinition>(CORE_REST).filter(
     ({ scope, method }) => (scope === 'pin' || scope === 'add') && method !== 'GET',
   )
 

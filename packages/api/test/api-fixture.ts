@@ -1,10 +1,11 @@
 /** An API over a fake cluster on a free port, and a plain HTTP client that also shows trailers. */
+import { REST } from '@pinset/endpoints'
 import { silentLogger } from '@pinset/interface'
 import type { IncomingHttpHeaders } from 'node:http'
 import { request as httpRequest } from 'node:http'
 import { afterAll, beforeEach } from 'vitest'
 
-import type { Api, ApiInit } from '../src/index.ts'
+import { type Api, type ApiInit, createRoutes } from '../src/index.ts'
 import { createApi } from '../src/index.ts'
 import { FakeCluster } from './fake-cluster.ts'
 import { LOCAL_TOKEN } from './fake-users.ts'
@@ -18,9 +19,19 @@ export interface ApiFixture extends AsyncDisposable {
   readonly url: string
 }
 
+/** Several commands ask for the domains of a name. */
+const NO_DOMAINS = createRoutes(
+  { domains: REST.domains },
+  { domains: () => ({ kind: 'empty' }) },
+  { openToOwners: ['domains'] },
+)
+
 export async function startApi(init: ApiInit = {}): Promise<ApiFixture> {
   const cluster = new FakeCluster()
-  const api = createApi({ cluster, logger: silentLogger }, { port: 0, stopGraceMs: 50, ...init })
+  const api = createApi(
+    { cluster, featureRoutes: [NO_DOMAINS], logger: silentLogger },
+    { port: 0, stopGraceMs: 50, ...init },
+  )
   const { url } = await api.start()
   return { cluster, api, url, [Symbol.asyncDispose]: () => api.stop() }
 }

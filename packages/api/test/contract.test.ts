@@ -1,4 +1,4 @@
-import { parameterSchema, type RouteDefinition, REST } from '@pinset/endpoints'
+import { parameterSchema, type RouteDefinition, CORE_REST } from '@pinset/endpoints'
 import { NoLeaderError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
@@ -6,7 +6,7 @@ import { json, type RawResponse, send, startSharedApi } from './api-fixture.ts'
 import { prepareForSamples, sampleRequest, type SampleRequest } from './sample-request.ts'
 
 // The files of the web page have other names after each build.
-const ENDPOINTS = Object.entries<RouteDefinition>(REST)
+const ENDPOINTS = Object.entries<RouteDefinition>(CORE_REST)
   .filter(([name]) => name !== 'pageFile')
   .map(([name, endpoint]) => [`${endpoint.method} ${endpoint.path} (${name})`, endpoint] as const)
 /** Endpoints that answer without asking the cluster. */
@@ -22,9 +22,6 @@ const ALWAYS = new Set([
   '/metrics',
   '/users',
   '/denylist',
-  '/domains',
-  '/publications',
-  '/follows',
   '/invitations',
   '/users/me',
   '/token',

@@ -36,7 +36,6 @@ import {
 import { isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { fakeDomains } from './fake-domains.ts'
 import { FakeInvitations } from './fake-invitations.ts'
 import { cidOf, clusterStatusOf, peerInfoOf, PEERS, pinInfoOf } from './fake-peers.ts'
 import { FakePinset } from './fake-pinset.ts'
@@ -49,29 +48,10 @@ export class FakeCluster extends FakePinset implements Cluster {
     (method, details) => this.enter(method, details),
     () => this.nextRevision(),
   )
-  readonly publications: Cluster['publications'] = {
-    list: () => [],
-    add: async ({ name = '', owner = '', isList = false }) => {
-      await this.enter('addPublication', {})
-      const unsigned = { value: '', sequence: '0', lastSuccessMs: null, problem: '' }
-      return { publication: { ipnsName: 'k51', name, owner, isList, ...unsigned }, revision: this.nextRevision() }
-    },
-    exportKey: () => this.enter('exportKey', {}).then(() => ''),
-    remove: () => this.enter('rmPublication', {}).then(() => ({ revision: this.nextRevision() })),
-  }
-  readonly follows: Cluster['follows'] = {
-    list: () => [],
-    add: () => this.enter('addFollow', {}).then(() => ({ revision: this.nextRevision() })),
-    remove: () => this.enter('rmFollow', {}).then(() => ({ revision: this.nextRevision() })),
-  }
   readonly denylist: Cluster['denylist'] = () => new DenyRows()
   readonly changeDenyRules: Cluster['changeDenyRules'] = () =>
     this.enter('changeDenyRules', {}).then(() => ({ revision: this.nextRevision() }))
   readonly retry: Cluster['retry'] = (cids) => this.enter('retry', {}).then(() => cids)
-  readonly domains = fakeDomains(
-    (method, details) => this.enter(method, details),
-    () => this.nextRevision(),
-  )
   readonly invitations = new FakeInvitations((method, details) => this.enter(method, details))
   readonly statuses = new Map<string, PinStatus[]>()
   /** What `rmPeer` tells before it removes the peer. */

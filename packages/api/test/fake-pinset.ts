@@ -211,7 +211,12 @@ export abstract class FakePinset extends FakeContent implements ClusterVersions 
   }
 
   get #versions(): ClusterVersions {
-    return clusterVersions({ consensus: this.#consensus, pin: (...write) => this.pin(...write), logger: silentLogger })
+    return clusterVersions({
+      isGenerated: () => false,
+      consensus: this.#consensus,
+      pin: (...write) => this.pin(...write),
+      logger: silentLogger,
+    })
   }
 
   nextRevision(): number {

@@ -147,9 +147,8 @@ describe.skipIf(!hasKubo)('the gateway beside the gateway of Kubo', () => {
     for (const [kind, content] of Object.entries({ 'the built-in node': builtIn.ipfs, Kubo: onKubo })) {
       resources.defer(() => content.stop())
       if (kind !== 'Kubo') await collect(content.add(streamOf([file('all.car', car)]), { format: 'car' }))
-      const domains = { find: () => undefined, resolve: async () => undefined }
       const gateway = createGateway(
-        { content, domains, links: new FakeCluster(), logger: silentLogger },
+        { content, links: new FakeCluster(), logger: silentLogger },
         { port: 0, stopGraceMs: 50 },
       )
       resources.defer(() => gateway.stop())

@@ -40,10 +40,7 @@ const components: Parameters<typeof createGateway>[0] = {
       }
     },
   },
-  domains: {
-    find: (host) => (host === 'shop.example' ? { domain: host, owner: '', name: 'shop' } : undefined),
-    resolve: async () => ({ cid: published, version: 1 }),
-  },
+  findSite: (name) => (name === 'shop.example' ? { name, resolve: async () => ({ cid: published }) } : undefined),
 }
 const gateway = createGateway(components, { port: 0, stopGraceMs: 50 })
 const { url } = await gateway.start()

@@ -5,7 +5,7 @@
  * If a request has changed something, its response has a status 2xx or 504, or there is no response. The API must stay
  * healthy.
  */
-import { type RouteDefinition, REST } from '@pinset/endpoints'
+import { type RouteDefinition, CORE_REST } from '@pinset/endpoints'
 import { silentLogger } from '@pinset/interface'
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -111,7 +111,7 @@ export async function sendMutated({ count, seed }: { readonly count: number; rea
   const { url } = await api.start()
   const port = Number(new URL(url).port)
   const random = randomFrom(seed)
-  const endpoints = Object.values<RouteDefinition>(REST)
+  const endpoints = Object.values<RouteDefinition>(CORE_REST)
   const responses: Record<string, number> = {}
   const failures: string[] = []
   try {
@@ -120,7 +120,7 @@ export async function sendMutated({ count, seed }: { readonly count: number; rea
         Object.assign(cluster, new FakeCluster())
         await prepareForSamples(cluster)
       }
-      const endpoint = endpoints[random(endpoints.length)] ?? REST.id
+      const endpoint = endpoints[random(endpoints.length)] ?? CORE_REST.id
       const bytes = mutate(bytesOf(await sampleRequest(endpoint, random(4) === 0)), random)
       const { revision } = cluster
       const response = await exchange(port, bytes)

@@ -1,4 +1,4 @@
-import { REST, type RouteDefinition } from '@pinset/endpoints'
+import { CORE_REST, type RouteDefinition } from '@pinset/endpoints'
 import { NoLeaderError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
@@ -16,7 +16,7 @@ describe('GET /openapi.json', async () => {
     return { status, type: headers['content-type'], text }
   }
 
-  it.each(Object.entries<RouteDefinition>(REST))(
+  it.each(Object.entries<RouteDefinition>(CORE_REST))(
     'describes the response and the errors of %s',
     async (name, endpoint) => {
       await prepareForSamples(cluster)
@@ -28,7 +28,7 @@ describe('GET /openapi.json', async () => {
 
   it('does not fit a pin with another field, without a field, or with a field of another type', async () => {
     await prepareForSamples(cluster)
-    const response = await ask(REST.getPin)
+    const response = await ask(CORE_REST.getPin)
     const pin = JSON.parse(response.text) as object
 
     for (const change of [{ colour: 'red' }, { name: undefined }, { max_depth: '0' }]) {

@@ -17,9 +17,11 @@ import { FakeCluster } from './fake-cluster.ts'
 
 async function startGateway(init: Parameters<typeof createGateway>[1] = {}) {
   const cluster = new FakeCluster()
-  const { content, domains } = cluster
+  const { content } = cluster
+  const sites = new Map<string, { readonly cid: CID }>()
+  const findSite = (name: string) => (sites.has(name) ? { name, resolve: async () => sites.get(name) } : undefined)
   const gateway = createGateway(
-    { content, domains, links: cluster, logger: silentLogger },
+    { content, findSite, links: cluster, logger: silentLogger },
     { port: 0, stopGraceMs: 50, hosts: ['Files.example'], ...init },
   )
   const { url } = await gateway.start()
@@ -28,8 +30,7 @@ async function startGateway(init: Parameters<typeof createGateway>[1] = {}) {
     cluster.files.set(cid.toString(), bytes)
     return cid
   }
-  const publish = (domain: string, cid: CID): unknown =>
-    domains.byHost.set(domain, { domain, owner: '', name: 'site', served: { cid, version: 1 }, problem: '' })
+  const publish = (domain: string, cid: CID): unknown => sites.set(domain, { cid })
   return { cluster, url, add, publish, [Symbol.asyncDispose]: () => gateway.stop() }
 }
 

@@ -9,8 +9,6 @@ import { cidOf, cidText, type FakeCluster, PEERS } from './fake-cluster.ts'
 /** The content of the only file. */
 const CONTENT = 'A'
 
-const DOMAIN = 'www.example.org'
-
 /** The newer of two versions. */
 const SAMPLE = { ...DEFAULT_PIN_OPTIONS, owner: '', name: 'site', createdMs: Date.UTC(2025, 0) }
 
@@ -28,7 +26,6 @@ export async function prepareForSamples(cluster: FakeCluster): Promise<void> {
   }
   await cluster.users.add({ name: 'alice', scope: 'read', expireAtMs: null })
   await cluster.invitations.create({ name: 'alice', expireAtMs: Date.now() + 60_000, mayBeAway: false })
-  await cluster.domains.publish({ domain: DOMAIN, owner: '', name: SAMPLE.name })
   cluster.calls.length = 0
 }
 
@@ -41,7 +38,6 @@ export async function sampleRequest(endpoint: RouteDefinition, isFull = false): 
   const [, , signature = ''] = signedPath('token-of-alice', link, cid).split('/')
   const values: Readonly<Record<string, string>> = {
     cid,
-    domain: DOMAIN,
     peer: PEERS[1],
     name,
     id,

@@ -201,9 +201,9 @@ describe('the limits of the API', () => {
 describe('the limits of the public gateway', () => {
   async function startGateway(init: Parameters<typeof createGateway>[1]) {
     const cluster = new FakeCluster()
-    const { content, domains } = cluster
+    const { content } = cluster
     const gateway = createGateway(
-      { content, domains, links: cluster, logger: silentLogger },
+      { content, links: cluster, logger: silentLogger },
       { port: 0, stopGraceMs: 50, ...init },
     )
     onTestFinished(() => gateway.stop())

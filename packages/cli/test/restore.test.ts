@@ -37,14 +37,14 @@ describe('a backup @long', { timeout: 60_000 }, () => {
     await must('users', 'set', 'alice', '--max-pins', '7')
     await must('deny', 'add', await cidText('denied'))
     // This user has no pins, so the follow changes nothing.
-    await old.cluster.follows.add({ name: 'followed', source: old.urls.api, token: old.tokens.bob })
+    await old.admin.addFollow({ name: 'followed', source: old.urls.api, token: old.tokens.bob })
     await must('invite')
     await old.cluster.setReplication({ min: 1, max: 2 })
     await old.cluster.setDefaultVisibility('public')
     const time = Date.now().toString(16).padStart(12, '0')
     const idempotencyKey = `${time.slice(0, 8)}-${time.slice(8)}-7000-8000-000000000000`
     await old.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf('a'), name: 'a' }, { idempotencyKey })
-    await vi.waitUntil(() => old.cluster.publications.list()[0]?.value, 30_000)
+    await vi.waitUntil(async () => (await Array.fromAsync(old.admin.publications()))[0]?.value, 30_000)
     await must('state', 'export', file)
   }, 120_000)
   afterAll(async () => {

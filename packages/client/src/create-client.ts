@@ -1,8 +1,16 @@
 /**
  * Implements the client. Each method calls one endpoint, whose declaration says which of the given options are sent.
  */
-import { chosenUnixfsOptions, type Options, REST, type RouteDefinition, toCid } from '@pinset/endpoints'
-import type { ClusterEvent, DomainResult, DomainStatus, ListedRequest, Pin, RequestResult } from '@pinset/interface'
+import {
+  chosenUnixfsOptions,
+  type DomainResult,
+  type DomainStatus,
+  type Options,
+  REST,
+  type RouteDefinition,
+  toCid,
+} from '@pinset/endpoints'
+import type { ClusterEvent, ListedRequest, Pin, RequestResult } from '@pinset/interface'
 import { CorruptError, InvalidRequestError, MAX_CIDS_ASKED, NotFoundError } from '@pinset/interface'
 import { decidedVisibilityOf, isLoopback, take } from '@pinset/model'
 

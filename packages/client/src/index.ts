@@ -7,7 +7,17 @@ export { createClient } from './create-client.ts'
 export { watchCluster, type WatchedEvent } from './watch-cluster.ts'
 export * from './names.ts'
 export type { Operation } from './operation.ts'
-export type { AddedRoot } from '@pinset/endpoints'
+export type {
+  AddedRoot,
+  DomainResult,
+  DomainStatus,
+  FollowStatus,
+  NewFollow,
+  NewPublication,
+  Publication,
+  PublicationResult,
+  PublicationStatus,
+} from '@pinset/endpoints'
 export type * from './client.ts'
 export type * from './options.ts'
 export type * from './request-calls.ts'
@@ -43,18 +53,10 @@ export type {
   AddSourceEntry,
   ClusterEvent,
   ClusterStatus,
-  DomainResult,
-  DomainStatus,
-  FollowStatus,
   GlobalPinInfo,
   IpfsLink,
   ListedName,
   ListedRequest,
-  NewFollow,
-  NewPublication,
-  Publication,
-  PublicationResult,
-  PublicationStatus,
   PeerId,
   PeerInfo,
   Pin,

@@ -1,16 +1,18 @@
 /** The methods of the client for pin requests, names, versions, domains and follows. */
 import type {
-  AbortOptions,
-  DenyChange,
   DomainResult,
   DomainStatus,
   FollowStatus,
-  ListedName,
-  ListedRequest,
   NewFollow,
   NewPublication,
   PublicationResult,
   PublicationStatus,
+} from '@pinset/endpoints'
+import type {
+  AbortOptions,
+  DenyChange,
+  ListedName,
+  ListedRequest,
   ReadOptions,
   RequestChange,
   RequestResult,
@@ -150,7 +152,7 @@ export interface RequestCalls {
    * @throws {NotFoundError} when the domain is not published.
    */
   unpublish(domain: string, options?: AbortOptions): Promise<DomainResult>
-  /** Lists the IPNS names of the cluster. Needs the scope `admin`. */
+  /** Lists the IPNS names of the cluster. Needs the scope `read` or `admin`. */
   publications(options?: AbortOptions): AsyncIterable<PublicationStatus>
   /**
    * Publishes a name or the list of public pins with IPNS, as `Publications.add` does. A write; needs the scope
@@ -169,7 +171,7 @@ export interface RequestCalls {
    * @throws {RefusedError} without `deleteKey`.
    */
   rmPublication(ipnsName: string, options: AbortOptions & { readonly deleteKey: boolean }): Promise<Written>
-  /** Lists the follows by name, each with its last success and its problem. Needs the scope `admin`. */
+  /** Lists the follows by name, each with its last success and its problem. Needs the scope `read` or `admin`. */
   follows(options?: AbortOptions): AsyncIterable<FollowStatus>
   /**
    * Makes the cluster keep a copy of a name or a list, as `Follows.add` does. A write; needs the scope `admin`.

@@ -6,11 +6,12 @@ import type {
   Cluster,
   Committed,
   Consensus,
-  PeerId,
   Dialer,
+  FeatureProblem,
   Invitations,
   IpfsConnector,
   Logger,
+  PeerId,
   Rpc,
   Users,
 } from '@pinset/interface'
@@ -24,8 +25,9 @@ import type { IpfsWatch } from './monitor/ipfs-watch.ts'
 import type { PrivateContent } from './privacy/private-content.ts'
 import type { PublicContent } from './privacy/public-content.ts'
 import type { PinTracker } from './tracker/pin-tracker.ts'
+import type { VersionComponents } from './versions/request-store.ts'
 
-export interface ClusterComponents {
+export interface ClusterComponents extends Pick<VersionComponents, 'isGenerated'> {
   readonly consensus: Consensus & ExtensionHost
   readonly backups: { readonly status: BackupStatus | undefined; readonly create: Cluster['backup'] }
   readonly users: Users
@@ -46,6 +48,7 @@ export interface ClusterComponents {
   }
   /** The metrics of the peer, in the text format of Prometheus. */
   readonly metrics: (options?: AbortOptions) => Promise<string>
+  readonly featureProblems: () => readonly FeatureProblem[]
   /** The free space on the disk of the log. */
   readonly freeLogBytes: () => Promise<number>
   readonly rpc: Rpc

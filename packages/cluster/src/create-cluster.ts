@@ -2,53 +2,38 @@
  * The `Cluster` that the HTTP API and other programs call. It checks requests and passes them to consensus, the pin
  * tracker and the IPFS node. While it runs, it also answers the requests of other members.
  */
-import type { Cluster, PublicRouting, Startable } from '@pinset/interface'
+import type { Cluster, Startable } from '@pinset/interface'
 
 import { catchUp } from './catch-up.ts'
 import { clusterPeers } from './cluster-peers.ts'
 import { clusterPins } from './cluster-pins.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { changeDenyRules, readDenylist } from './deny/deny-table.ts'
-import { clusterDomains } from './domains/cluster-domains.ts'
-import { ServedVersions } from './domains/served-versions.ts'
 import { EventFeed } from './events/event-feed.ts'
-import { ClusterFollows } from './follows/cluster-follows.ts'
 import { handleMemberRequests } from './member-requests.ts'
 import {
   Alerts,
+  featureToProblem,
   findIpfsProblems,
-  findJobProblems,
   findRoutingProblems,
   findStuckMembers,
   type Problem,
 } from './monitor/alerts.ts'
 import { withConnections } from './monitor/connections.ts'
 import { clusterVisibility } from './privacy/content-visibility.ts'
-import { ListBuilder } from './public-list/list-builder.ts'
-import { clusterPublications } from './publications/cluster-publications.ts'
-import { createPublicRouting } from './publications/public-routing.ts'
-import { Publisher } from './publications/publisher.ts'
 import { clusterVersions } from './versions/cluster-versions.ts'
 
 /**
  * Creates the `Cluster` of a peer. Start it after the pin tracker and stop it before, because it responds to other
  * members with data of the tracker.
  */
-export function createCluster(
-  components: ClusterComponents,
-  init: ClusterInit,
-): Cluster & Startable & { readonly routing: PublicRouting } {
+export function createCluster(components: ClusterComponents, init: ClusterInit): Cluster & Startable {
   const { backups, consensus, dialer, invitations, ipfsConnections, reports, secret, tracker, users, watch } =
     components
   const pins = clusterPins(components, init)
   const feed = new EventFeed(components)
-  const served = new ServedVersions(components)
   const pin: Cluster['pin'] = (...write) => pins.pin(...write)
   const versions = clusterVersions({ ...components, pin })
-  const follows = new ClusterFollows({ ...components, cluster: { ...pins, ...versions } }, init.peerId)
-  const list = new ListBuilder({ ...components, cluster: { ...pins, ...versions }, pace: tracker.pace }, init.peerId)
-  const publisher = new Publisher({ ...components, served, list }, init.peerId)
-  const publications = clusterPublications({ consensus, pin, served, publisher })
   const alerts = new Alerts()
   const otherReports = (): typeof reports.current => reports.current.filter(({ peerId }) => peerId !== init.peerId)
   const findProblems = (): readonly Problem[] => {
@@ -57,15 +42,15 @@ export function createCluster(
     return findIpfsProblems(states.map((each) => ({ ...each, ipfsPeerId: reports.get(each.peerId).node?.id })))
   }
   const observeProblems = (): void => {
-    const jobs = { follows: follows.list(), publications: publications.list() }
+    const ofFeatures = components.featureProblems().map((each) => featureToProblem(each, init.peerId))
     const stuck = findStuckMembers(consensus.status())
-    alerts.observeProblems([...stuck, ...findProblems(), ...findJobProblems(jobs, init.peerId)], Date.now())
+    alerts.observeProblems([...stuck, ...findProblems(), ...ofFeatures], Date.now())
   }
   const ends: (() => void)[] = []
   return {
     async start() {
-      ends.push(...handleMemberRequests(components, init), ...served.watchPinset())
-      await Promise.all([feed.start(), follows.start(), list.start(), publisher.start()])
+      ends.push(...handleMemberRequests(components, init))
+      await feed.start()
       alerts.observe(consensus.status(), Date.now())
       ends.push(consensus.events.on('status:change', (status) => alerts.observe(status, Date.now())))
       ends.push(ipfsConnections.onAlert((alert) => alerts.add(alert)))
@@ -73,17 +58,13 @@ export function createCluster(
       ends.push(consensus.events.on('status:change', observeProblems))
     },
     async stop() {
-      await Promise.all([feed.stop(), follows.stop(), list.stop(), publisher.stop()])
+      await feed.stop()
       for (const end of ends.splice(0)) end()
     },
     ...clusterPeers(components, init),
     ...pins,
     ...versions,
-    follows,
-    publications,
-    routing: createPublicRouting(consensus, served, reports, follows),
     ...clusterVisibility(components, init.peerId),
-    domains: clusterDomains({ consensus, pin, served }),
     invitations,
     users,
     denylist: () => readDenylist(consensus),
@@ -94,12 +75,12 @@ export function createCluster(
     backup: backups.create,
     newSecret: (options) => secret.renew(options),
     clusterStatus() {
+      const problems = components.featureProblems()
       const routing = findRoutingProblems([{ ...init, routingError: watch.routingError }, ...otherReports()])
       const ipfsProblems = [...findProblems(), ...routing].map(({ peerId, message }) => ({ peerId, message }))
       return {
         ...withConnections(consensus.status(), dialer),
-        ...(consensus.follows().size > 0 && { follows: follows.list() }),
-        ...(consensus.publications().size > 0 && { publications: publications.list() }),
+        ...(problems.length > 0 && { problems }),
         ...(backups.status && { backup: backups.status }),
         ...(ipfsConnections.all.length > 0 && { ipfsDisconnections: ipfsConnections.all }),
         ...(ipfsProblems.length > 0 && { ipfsProblems }),

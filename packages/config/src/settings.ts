@@ -147,7 +147,7 @@ export const CONFIG = z.strictObject({
     }),
     gateway: setting(HTTP_API_OR_OFF, {
       about:
-        'Address of the public gateway. It serves published domains, public pins and links to everybody, without a token and without TLS.',
+        'Address of the public gateway. It serves published sites, public pins and links to everybody, without a token and without TLS.',
       default: DEFAULT_GATEWAY,
       example: '0.0.0.0:9098',
     }),

@@ -5,9 +5,6 @@ import type {
   Committed,
   Consensus,
   ConsensusEvents,
-  Domain,
-  DomainChange,
-  FollowChange,
   FoundPins,
   PinDefaults,
   PinManyOptions,
@@ -18,11 +15,8 @@ import type {
   PinUpdate,
   PinWriteOptions,
   PrivatePinCount,
-  PublicationChange,
   QuotaChange,
   ReadOptions,
-  StoredFollow,
-  StoredPublication,
   UnappliedEntries,
   UnpinOutcome,
   UnpinWriteOptions,
@@ -38,13 +32,10 @@ import { expiry } from './expiry.ts'
 import type { CommandOutcome } from './machine/apply-command.ts'
 import type { Allocate } from './machine/complete-pin.ts'
 import { DEFAULTS, rowToDefaults } from './machine/defaults-table.ts'
-import { DOMAINS } from './machine/domain-table.ts'
 import { type Extension, type ExtensionHost, toExtensionRequest } from './machine/extension.ts'
-import { FOLLOWS } from './machine/follow-table.ts'
 import { type Admit, createPinsetMachine } from './machine/machine.ts'
 import { recordOfRow } from './machine/pin-row.ts'
 import { PINS } from './machine/pin-table.ts'
-import { PUBLICATIONS } from './machine/publication-table.ts'
 import { findSum, NO_TOTALS, TOTALS } from './machine/totals.ts'
 import { SnapshotView } from './snapshot-view.ts'
 import { findUnapplied } from './unapplied.ts'
@@ -143,30 +134,6 @@ export class PinsetConsensus
     options: AbortOptions = {},
   ): Promise<Committed<ChangeOutcome>> {
     return await this.#write(toExtensionRequest(extension, command), options)
-  }
-
-  async logDomainChange(change: DomainChange, options: AbortOptions = {}): Promise<Committed<ChangeOutcome>> {
-    return await this.#write({ kind: 'domain', change }, options)
-  }
-
-  domains(): ReadonlyMap<string, Domain> {
-    return this.all(DOMAINS)
-  }
-
-  async logFollowChange(change: FollowChange, options: AbortOptions = {}): Promise<Committed<ChangeOutcome>> {
-    return await this.#write({ kind: 'follow', change }, options)
-  }
-
-  follows(): ReadonlyMap<string, StoredFollow> {
-    return this.all(FOLLOWS)
-  }
-
-  async logPublicationChange(change: PublicationChange, options: AbortOptions = {}): Promise<Committed<ChangeOutcome>> {
-    return await this.#write({ kind: 'publication', change }, options)
-  }
-
-  publications(): ReadonlyMap<string, StoredPublication> {
-    return this.all(PUBLICATIONS)
   }
 
   privatePins(): readonly PrivatePinCount[] {

@@ -59,13 +59,7 @@ class Affected {
         return
       }
       case 'set-quota':
-      case 'follow':
-      case 'publication':
         return
-      case 'domain': {
-        const { change } = request
-        return this.#change({ kind: 'domain', host: change.kind === 'publish' ? change.domain.domain : change.domain })
-      }
     }
   }
 
@@ -87,7 +81,5 @@ function keyOf(subject: EntrySubject): string {
       return `name ${subject.owner}\0${subject.name}`
     case 'extension':
       return `extension ${subject.name} ${subject.key}`
-    case 'domain':
-      return `domain ${subject.host}`
   }
 }

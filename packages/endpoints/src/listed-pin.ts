@@ -10,13 +10,14 @@ import {
   type PinOptions,
   type PinRequest,
 } from '@pinset/interface'
-import { attempt, isFollowOwner, parseCid, parseContentAddress } from '@pinset/model'
+import { attempt, parseCid, parseContentAddress } from '@pinset/model'
 import * as z from 'zod/mini'
 
 import { cid as cidField } from './fields.ts'
 import { type PinFields, translateJson, translateText } from './foreign-pins.ts'
 import { format, type Json } from './format.ts'
 import { PIN, PIN_REQUEST, REQUEST_FIELDS } from './formats.ts'
+import { isFollowOwner } from './sharing/follows.ts'
 import { cidFromText, timeFromText } from './values.ts'
 
 /** Says whose requests the lines are. */

@@ -5,7 +5,6 @@ import {
   type ContentVisibility,
   type CopyCounts,
   type CreatedInvitation,
-  type FollowStatus,
   type Invitation,
   type MemberSettingsChange,
   OBSTACLE_KINDS,
@@ -13,7 +12,6 @@ import {
   type PeerIdentity,
   type PinListProgress,
   type PinsetAgreement,
-  type PublicationStatus,
   type RebalancePlan,
   type RemovalProgress,
   type ReplicationFactors,
@@ -21,7 +19,7 @@ import {
 } from '@pinset/interface'
 import * as z from 'zod/mini'
 
-import { cid, integer, peerId, peerIds, status, text, texts, time, unixTime } from './fields.ts'
+import { cid, integer, peerId, peerIds, status, text, texts, unixTime } from './fields.ts'
 import { convert, format, type Json, message, omitEmpty, optional, renamed } from './format.ts'
 import { PIN, PROGRESS } from './formats.ts'
 
@@ -104,32 +102,6 @@ const MEMBER_CONNECTION = z.object({
   problem: optional(text),
 })
 
-/** A follow without its token, and the result of its polls. */
-export const FOLLOW: Json<FollowStatus> = message('Follow', {
-  name: text,
-  source: text,
-  every_ms: integer,
-  keep: integer,
-  keep_removed_ms: integer,
-  is_public_list: z.boolean(),
-  max_bytes: integer,
-  origins: z.array(text),
-  last_success: ['lastSuccessMs', time],
-  problem: text,
-})
-
-/** An IPNS name of the cluster, without its private key. */
-export const PUBLICATION: Json<PublicationStatus> = message('Publication', {
-  ipns_name: text,
-  owner: text,
-  name: text,
-  is_list: z.boolean(),
-  value: text,
-  sequence: text,
-  last_success: ['lastSuccessMs', time],
-  problem: text,
-})
-
 /** The cluster as one peer sees it. Times are Unix milliseconds. */
 export const CLUSTER_STATUS: Json<ClusterStatus> = message('ClusterStatus', {
   clusterId: z.nullable(text),
@@ -154,8 +126,7 @@ export const CLUSTER_STATUS: Json<ClusterStatus> = message('ClusterStatus', {
   secretIsChanging: z.boolean(),
   haltedReason: omitEmpty(z.nullable(text), null),
   backup: optional(z.object({ lastMs: z.nullable(integer), failure: z.nullable(text) })),
-  follows: optional(z.array(FOLLOW.schema)),
-  publications: optional(z.array(PUBLICATION.schema)),
+  problems: optional(z.array(z.object({ feature: text, subject: text, reason: text, message: text }))),
   ipfsDisconnections: optional(z.array(z.object({ peerIds, message: text }))),
   ipfsProblems: optional(z.array(z.object({ peerId, message: text }))),
 })

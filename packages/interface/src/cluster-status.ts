@@ -1,8 +1,6 @@
 /** What Pinset adds to the status of a replica. */
 import type { PeerId, ReplicaMemberStatus } from './peer.ts'
 import type { PinDefaults } from './pins/defaults.ts'
-import type { FollowStatus } from './pins/follow.ts'
-import type { PublicationStatus } from './pins/publication.ts'
 import type { ReplicaStatus } from './ports/replication.ts'
 
 /** A member of a pinset, as this peer sees it now. */
@@ -25,9 +23,7 @@ export interface ClusterStatus extends ReplicaStatus, PinDefaults {
   /** Missing if this peer writes no backups. */
   readonly backup?: BackupStatus
   /** Missing if there are none, or if the caller sees only the pins of one owner. */
-  readonly follows?: readonly FollowStatus[]
-  /** Missing like `follows`. */
-  readonly publications?: readonly PublicationStatus[]
+  readonly problems?: readonly FeatureProblem[]
   /** Missing if there are none. */
   readonly ipfsDisconnections?: readonly IpfsDisconnection[]
   /** Missing if there are none. Those of other members may be ten seconds old. */
@@ -65,4 +61,16 @@ export interface BackupStatus {
   readonly lastMs: number | null
   /** Why the last attempt has failed. Null: it has not. */
   readonly failure: string | null
+}
+
+/** Something that a feature above the core cannot do now. Status, alerts and metrics show it. */
+export interface FeatureProblem {
+  /** One word in small letters. */
+  readonly feature: string
+  /** What has the problem, such as the key of a row. Each subject causes one alert, however its texts change. */
+  readonly subject: string
+  /** The cause, without times, because it becomes the label of a metric. */
+  readonly reason: string
+  /** A whole sentence for people, with the subject and the reason. */
+  readonly message: string
 }

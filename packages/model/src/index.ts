@@ -24,9 +24,7 @@ export {
   multihashText,
   parseMultihash,
 } from './parsers/multibase.ts'
-export * from './versions/follows.ts'
 export * from './versions/names.ts'
-export * from './versions/publications.ts'
 export * from './pin.ts'
 export * from './pin-request.ts'
 export * from './upload-part.ts'

@@ -33,6 +33,8 @@ interface ContentComponents {
   readonly ipfsNode: StartedIpfs
   readonly reports: MemberReports
   readonly removal: RemovalMarker
+  /** See `FeatureParts.generatedNames`. */
+  readonly generatedNames: () => readonly string[]
 }
 
 export interface Content {
@@ -54,7 +56,7 @@ export async function createContent(
   options: PeerOptions,
   owned: Owned,
 ): Promise<Content> {
-  const { transport, consensus, rpc, ipfsNode, reports, removal } = components
+  const { transport, consensus, rpc, ipfsNode, reports, removal, generatedNames } = components
   const { directory, config, logger } = options
   const { peerId } = options.identity
   const { tunnels } = transport
@@ -88,7 +90,16 @@ export async function createContent(
   const hasListedRoots = (): boolean => roots?.hasListed === true
   const privateContent = new PrivateContent({ consensus, rpc, access, watch, tracker, hasListedRoots, logger }, peerId)
   const roots = access && new PublicRoots({ consensus, access, watch, privateContent, pace: tracker.pace, logger })
-  const publicContent = new PublicContent({ consensus, rpc, access, watch, content: ipfs, roots, removal })
+  const publicContent = new PublicContent({
+    consensus,
+    rpc,
+    access,
+    watch,
+    content: ipfs,
+    roots,
+    removal,
+    generatedNames,
+  })
 
   return { ipfs, watch, ipfsConnections, siblings, tracker, privateContent, publicContent, roots }
 }

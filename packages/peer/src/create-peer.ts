@@ -10,10 +10,11 @@ import {
   watchLastSeen,
   watchMembers,
 } from '@pinset/cluster'
-import type { Cluster, IpfsRpc, LeaderTask, PeerId, PublicRouting, Startable } from '@pinset/interface'
+import type { Cluster, IpfsRpc, LeaderTask, PeerId, Startable } from '@pinset/interface'
 import { KuboConnector } from '@pinset/ipfs-connector'
 import { parseDuration } from '@pinset/model'
 import type { Owned } from '@pinset/replica/internal'
+import { Features } from '@pinset/sharing'
 import { LevelEnvironment } from '@pinset/storage'
 
 import { createInvitations } from './auth/invitations.ts'
@@ -34,7 +35,8 @@ import { VERSION } from './version.ts'
 /** A peer whose parts run. The HTTP API is separate. */
 export interface Peer {
   readonly peerId: PeerId
-  readonly cluster: Cluster & { readonly routing: PublicRouting }
+  readonly cluster: Cluster
+  readonly features: Features
   readonly counters: Counters
   /** The RPC API of the peer's Kubo, for the IPFS proxy. Undefined with the built-in node. */
   readonly ipfs: IpfsRpc | undefined
@@ -91,12 +93,13 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
 
   const ipfsNode = await startingIpfs
   const removal = new RemovalMarker({ consensus, directory, logger })
+  const generatedNames = (): readonly string[] => features.generatedNames()
   const content = await createContent(
-    { transport, consensus, rpc, environment, ipfsNode, reports, removal },
+    { transport, consensus, rpc, environment, ipfsNode, reports, removal, generatedNames },
     options,
     owned,
   )
-  const { cluster, gateway, pageToken } = await startCluster(
+  const { cluster, features, gateway, pageToken } = await startCluster(
     { core, content, environment, reports, allocator, removal, counters },
     options,
     owned,
@@ -112,6 +115,7 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
   return {
     peerId,
     cluster,
+    features,
     counters,
     gateway,
     pageToken,
@@ -138,7 +142,7 @@ async function startCluster(
   { core, content, environment, reports, allocator, removal, counters }: ClusterParts,
   { directory, config, identity: { peerId }, logger, bootstrap }: PeerOptions,
   owned: Owned,
-): Promise<Pick<Peer, 'cluster' | 'gateway' | 'pageToken'>> {
+): Promise<Pick<Peer, 'cluster' | 'features' | 'gateway' | 'pageToken'>> {
   const { transport, consensus, rpc } = core
   const { ipfs, watch, ipfsConnections, siblings, tracker, privateContent, publicContent, roots } = content
   const self = { peerId, name: config.name, tags: config.tags, version: VERSION, gateway: {} }
@@ -162,9 +166,9 @@ async function startCluster(
   )
 
   const metrics: Cluster['metrics'] = (options) => {
-    const { follows } = cluster.clusterStatus()
+    const problems = features.problems()
     return metricsText(
-      { consensus, connections: transport, tracker, allocator, watch, ipfsConnections, counters, backups, follows },
+      { consensus, connections: transport, tracker, allocator, watch, ipfsConnections, counters, backups, problems },
       { ...self, directory: directory.path },
       options,
     )
@@ -189,23 +193,37 @@ async function startCluster(
       backups,
       counters,
       metrics,
+      featureProblems: () => features.problems(),
+      isGenerated: (version) => features.isGenerated(version),
       freeLogBytes: () => freeBytesOf(directory.consensus),
       logger,
     },
     self,
   )
+  const features: Features = new Features({
+    peerId,
+    consensus,
+    cluster,
+    rpc,
+    ipfs,
+    tracker,
+    reports,
+    privateContent,
+    logger,
+  })
 
   // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
   await startInOrder([lastSeen, awayCopies, removal, secret], owned)
   await startInOrder([watch, siblings, tracker, privateContent, publicContent, cluster, members], owned)
   if (roots !== undefined) await startInOrder([roots], owned)
+  await startInOrder(features.workers, owned)
 
   // The leader asks all peers, also itself. So this peer must respond first.
   consensus.whileLeading(allocator.leaderTask)
   consensus.whileLeading(releaseOldVersions({ consensus, rpc, logger }))
   consensus.whileLeading(decideUndecidedPins({ consensus, cluster, privateContent, logger }))
 
-  return { cluster, gateway: self.gateway, pageToken: users.pageToken }
+  return { cluster, features, gateway: self.gateway, pageToken: users.pageToken }
 }
 
 async function startInOrder(parts: readonly Startable[], owned: Owned): Promise<void> {

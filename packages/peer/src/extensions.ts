@@ -1,7 +1,8 @@
 import { DENY_EXTENSION } from '@pinset/cluster'
 import type { Extension } from '@pinset/consensus'
+import { FEATURE_EXTENSIONS } from '@pinset/sharing'
 
 import { USER_EXTENSION } from './auth/user-table.ts'
 
 /** All that a peer replicates besides its pins. The running peer and the offline tools use this one list. */
-export const EXTENSIONS: readonly Extension[] = [USER_EXTENSION, DENY_EXTENSION]
+export const EXTENSIONS: readonly Extension[] = [USER_EXTENSION, DENY_EXTENSION, ...FEATURE_EXTENSIONS]

@@ -51,7 +51,11 @@ export async function startApis(options: StartOptions): Promise<{ readonly api: 
   const create = (name: keyof typeof CREATE, init: ApiInit): Api => {
     const onResponse: ApiComponents['onResponse'] = (request) => peer.counters.responded(name, request)
     const page = name === 'api' && { page: pageDirectory }
-    return CREATE[name]({ cluster: peer.cluster, ipfs: peer.ipfs, logger, onResponse }, { ...common, ...page, ...init })
+    const { cluster, ipfs, features } = peer
+    return CREATE[name](
+      { cluster, ipfs, featureRoutes: features.routes, logger, onResponse },
+      { ...common, ...page, ...init },
+    )
   }
   const start = async (name: keyof typeof CREATE, address: string): Promise<string> => {
     const { host, port: wanted } = apiAddress(address)
@@ -112,8 +116,15 @@ async function startGateway(options: StartOptions): Promise<string> {
   const { gateway: address, gatewayHosts: hosts } = config.api
   const { host, port: wanted } = apiAddress(address)
   const onResponse: ApiComponents['onResponse'] = (request) => peer.counters.responded('gateway', request)
-  const { domains, routing } = peer.cluster
-  const components = { content: peer.publicContent, links: peer.cluster, domains, routing, logger, onResponse }
+  const { features } = peer
+  const components = {
+    content: peer.publicContent,
+    links: peer.cluster,
+    findSite: (header: string) => features.findSite(header),
+    routing: features.routing,
+    logger,
+    onResponse,
+  }
   const create = (port: number): Api =>
     createGateway({ ...components, denylist: () => peer.cluster.denylist() }, { host, port, hosts })
   const url = await listenOn(options, 'gateway', wanted, create).catch(async (error: unknown) => {

@@ -92,6 +92,8 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
         awayCopies,
         counters: new Counters(),
         metrics: async () => '',
+        featureProblems: () => [],
+        isGenerated: () => false,
         backups: { status: undefined, create: async function* () {} },
         rpc,
         logger: silentLogger,

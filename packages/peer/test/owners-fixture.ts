@@ -1,4 +1,5 @@
 /** A real peer with all its APIs, and a user for each scope. `ci` adds for alice. */
+import { createClient } from '@pinset/client'
 import { type NewUser, silentLogger } from '@pinset/interface'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -63,5 +64,6 @@ export async function startOwnersPeer(ipfs: object = {}, { logger = silentLogger
     await peer.stop()
     await rm(directory, { recursive: true })
   }
-  return { directory, cluster, urls, tokens, ask, add, stop }
+  const admin = createClient({ url: urls.api, token: tokens.root })
+  return { directory, cluster, admin, urls, tokens, ask, add, stop }
 }

@@ -27,7 +27,7 @@ const DECISIONS: Readonly<Record<ApiName, Partial<Record<Decision, string>>>> = 
       usage exportRequests requests names changeRequest rmRequest prune rollback domains file signedFile link list blocks
       id version peers cluster verify copies events graph alerts bandwidth monitorNames monitorMetric me token`,
     pins: 'pin pinIpfsPath pinIpldPath pinMany add has',
-    refuses: 'metrics',
+    refuses: 'follows publications metrics',
   },
   pinningService: { hides: 'requests request replaceRequest removeRequest', pins: 'addRequest' },
   ipfsProxy: {
@@ -59,7 +59,7 @@ const { '': folder = '', 'hush.txt': file = '' } = await peer.add('bob', 'name=h
   'hush.txt': 'hush',
 })
 await ask('bob', `POST /pins/${file}?name=hush-file&meta-hush=hush&visibility=public`)
-await cluster.domains.publish({ domain: 'hush.example.org', owner: 'bob', name: 'hush-file' })
+await peer.admin.publish('hush-file', { domain: 'hush.example.org', owner: 'bob' })
 const unknown = await cidText('nobody pins this')
 const requestsOfBob = async () =>
   (await cluster.find([CID.parse(file), CID.parse(folder)])).records.map((record) =>

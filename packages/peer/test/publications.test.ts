@@ -1,15 +1,15 @@
 /** A real peer sends its IPNS records to real Kubos. */
-import type { Cluster } from '@pinset/interface'
-import { signRecord } from '@pinset/sources'
+import type { PinsetClient } from '@pinset/client'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { signRecord } from '../../sharing/src/ipns/keys.ts'
 import { startOwnersPeer } from './owners-fixture.ts'
 
 const WAIT = { timeout: 40_000, interval: 200 }
-const findStatus = (cluster: Cluster) => cluster.publications.list()[0]
+const findStatus = async (admin: PinsetClient) => (await Array.fromAsync(admin.publications()))[0]
 
 async function startPeer(ipfs: object = {}) {
   const peer = await startOwnersPeer(ipfs)
@@ -33,7 +33,7 @@ describe.skipIf(!hasKubo)('publications, with Kubos @long', { timeout: 120_000 }
     ['a routing server', 'rsa', async () => ({ routing: ['http://127.0.0.1:1', await other.gateway()] })],
     ['its Kubo', 'ed25519', async () => ({ api: await other.url() })],
   ])('takes a name over through %s, with an %s key', async (way, type, settings) => {
-    const { cluster, directory, first, addVersion } = await startPeer(await settings())
+    const { admin, directory, first, addVersion } = await startPeer(await settings())
     const [label, file] = [way.replaceAll(' ', '-'), join(directory, 'key')]
     const name = (await reader.run('key', 'gen', `--type=${type}`, label)).trim()
     await reader.run('key', 'export', label, '-o', file)
@@ -43,30 +43,30 @@ describe.skipIf(!hasKubo)('publications, with Kubos @long', { timeout: 120_000 }
     await reader.run('name', 'put', name, file)
     const resolve = (): Promise<string> => reader.call(`name/resolve?arg=${name}&nocache=true`)
 
-    await cluster.publications.add({ name: 'site', privateKey })
-    await vi.waitUntil(() => findStatus(cluster)?.lastSuccessMs, WAIT)
-    expect(findStatus(cluster)).toMatchObject({ ipnsName: name, sequence: String(2n ** 60n + 1n), problem: '' })
+    await admin.addPublication({ name: 'site', privateKey })
+    await vi.waitUntil(async () => (await findStatus(admin))?.lastSuccessMs, WAIT)
+    expect(await findStatus(admin)).toMatchObject({ ipnsName: name, sequence: String(2n ** 60n + 1n), problem: '' })
     await expect.poll(resolve, WAIT).toContain(first)
     const second = await addVersion('two')
     await expect.poll(resolve, WAIT).toContain(second)
 
-    const { ipnsName } = (await cluster.publications.add({ isList: true })).publication
-    await writeFile(file, await cluster.publications.exportKey(ipnsName), 'base64')
+    const { ipnsName } = (await admin.addPublication({ isList: true })).publication
+    await writeFile(file, await admin.exportKey(ipnsName), 'base64')
     expect((await other.run('key', 'import', label, file)).trim()).toBe(ipnsName)
   })
 })
 
 describe('publications @long', { timeout: 120_000 }, () => {
   it('reports a server that takes no record, and still renews the record after a day', async () => {
-    const { cluster, first } = await startPeer({ routing: ['http://127.0.0.1:1'] })
-    await cluster.publications.add({ name: 'site' })
+    const { admin, first } = await startPeer({ routing: ['http://127.0.0.1:1'] })
+    await admin.addPublication({ name: 'site' })
     await expect
-      .poll(() => findStatus(cluster)?.problem, WAIT)
+      .poll(async () => (await findStatus(admin))?.problem, WAIT)
       .toMatch(/only your own gateways have the record \(127.0.0.1:1/u)
-    const before = findStatus(cluster)?.sequence
+    const before = (await findStatus(admin))?.sequence
     vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 25 * 3_600_000 })
     onTestFinished(() => void vi.useRealTimers())
-    await vi.waitUntil(() => findStatus(cluster)?.sequence !== before, WAIT)
-    expect(findStatus(cluster)?.value).toBe(first)
+    await vi.waitUntil(async () => (await findStatus(admin))?.sequence !== before, WAIT)
+    expect((await findStatus(admin))?.value).toBe(first)
   })
 })

@@ -1,8 +1,9 @@
-import type { DomainChange, QuotaChange, StoredUser } from '@pinset/interface'
+import type { QuotaChange, StoredUser } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { userOf } from '../../consensus/test/fakes/samples.ts'
 import { requestOf, TestCluster, type TestPeer, until } from '../../consensus/test/support/test-cluster.ts'
+import { DOMAIN_EXTENSION, type DomainChange, DOMAINS } from '../../sharing/src/domains/domain-table.ts'
 import { findByTokenId, USER_EXTENSION, type UserChange, USERS } from '../src/auth/user-table.ts'
 import { EXTENSIONS } from '../src/extensions.ts'
 
@@ -81,24 +82,24 @@ describe('the users of a cluster', () => {
     onTestFinished(() => cluster.stop())
     const away = await cluster.follower()
     await away.consensus.logChange(USER_EXTENSION, adding(userOf('removed')))
-    await away.consensus.logDomainChange(publishing('removed.test'))
+    await away.consensus.logChange(DOMAIN_EXTENSION, publishing('removed.test'))
     await away.stop()
     const { consensus } = await cluster.leader()
     await consensus.logChange(USER_EXTENSION, { kind: 'rm-user', name: 'removed' })
-    await consensus.logDomainChange({ kind: 'unpublish', domain: 'removed.test' })
-    await consensus.logDomainChange(publishing('new.test'))
+    await consensus.logChange(DOMAIN_EXTENSION, { kind: 'unpublish', domain: 'removed.test' })
+    await consensus.logChange(DOMAIN_EXTENSION, publishing('new.test'))
     const names = Array.from({ length: 80 }, (_, at) => `user ${at + 10}`)
     for (const name of names) await consensus.logChange(USER_EXTENSION, adding(userOf(name)))
     await away.start()
     await away.consensus.logChange(USER_EXTENSION, { kind: 'rm-user', name: names.pop() ?? '' })
     expect(namesAt(away)).toEqual(names)
     expect(findByTokenId(away.consensus, userOf('removed').tokenHash)).toBeUndefined()
-    expect([...away.consensus.domains().keys()]).toEqual(['new.test'])
-    await away.consensus.logDomainChange(publishing('last.test'))
+    expect([...away.consensus.all(DOMAINS).keys()]).toEqual(['new.test'])
+    await away.consensus.logChange(DOMAIN_EXTENSION, publishing('last.test'))
     for (const peer of [away, ...cluster.peers.filter((other) => other !== away)]) await peer.crash()
     await away.start()
     expect(namesAt(away)).toEqual(names)
-    expect([...away.consensus.domains().keys()]).toEqual(['last.test', 'new.test'])
+    expect([...away.consensus.all(DOMAINS).keys()]).toEqual(['last.test', 'new.test'])
   })
 
   it('are named with their changes of the pinset', async ({ onTestFinished }) => {

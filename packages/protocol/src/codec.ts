@@ -21,7 +21,7 @@ export interface MessageCodec<Value> {
   decode(this: void, bytes: Uint8Array): Value
 }
 
-/** The values of a codec, or the domain values of a schema. */
+/** The values of a codec, or the decoded values of a schema. */
 export type ValueOf<Of> = Readonly<Of extends MessageCodec<infer Value> ? Value : z.output<Of>>
 
 /** A class in `pb`. */
@@ -88,7 +88,7 @@ export function skipUnknownFields<Message>(type: MessageClass<Message>): Message
  *   const row = createCodec('expiry row', pb.ExpiryRow, z.object({ dueMs: field.uint(), key: field.bytes({ max: 16 }) }))
  *
  * @param name - begins each error message: `pin.metadata[2].key: …`.
- * @param schema - has the limits. Its input is the protobuf message, and its output is the domain value. It runs in
+ * @param schema - has the limits. Its input is the protobuf message, and its output is the decoded value. It runs in
  *   both directions (https://zod.dev/codecs). It may leave out fields of the message; a field that the message does not
  *   have is a type error.
  */

@@ -1,6 +1,6 @@
 /**
  * zod schemas for the fields of messages. The input of each is what protobufjs or `JSON.parse` returns, and the output
- * is the domain value.
+ * is the decoded value.
  */
 import { type PeerId, PIN_LIMITS } from '@pinset/interface'
 import { cidFromBytes, isUsualCid } from '@pinset/model'
@@ -212,7 +212,7 @@ export function single<Key extends string, Value, Input>(
 }
 
 /**
- * `z.codec` for domain values that have another shape than their message. `schema` checks the message in both
+ * `z.codec` for decoded values that have another shape than their message. `schema` checks the message in both
  * directions.
  */
 export function mapped<Value, Message, Input>(

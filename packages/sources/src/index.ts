@@ -2,7 +2,6 @@
 export { GatewayClient } from './gateways/gateway-client.ts'
 export * from './gateways/origins.ts'
 export { readList } from './lists/read-list.ts'
-export { createKey, keyToName, signRecord } from './names/keys.ts'
 export { RECORD_TYPE } from './names/record-servers.ts'
 export { NameResolver, type NameResolverInit } from './names/name-resolver.ts'
 export { MAX_RECORD_BYTES, nameToRoutingKey } from './names/records.ts'

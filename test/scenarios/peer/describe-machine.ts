@@ -3,7 +3,6 @@ import type { Row, StateMeta, StoredRequest } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 
 import { listCids, type PinsetCommand } from '../../../packages/consensus/src/codec/command-codec.ts'
-import { domainRow } from '../../../packages/consensus/src/codec/domain-codec.ts'
 import type { OperationOutcome } from '../../../packages/consensus/src/codec/pin-codec.ts'
 import { type CommandOutcome, NAMES } from '../../../packages/consensus/src/machine/apply-command.ts'
 import { EXPIRIES, EXPIRY_QUEUE, IDEMPOTENCY_KEYS } from '../../../packages/consensus/src/machine/idempotency-table.ts'
@@ -14,6 +13,7 @@ import type { DecodedEntry } from '../../../packages/replica/src/codec/entry-cod
 import { membershipOf } from '../../../packages/replica/src/codec/membership-codec.ts'
 import type { AppliedEntry, CommandResult } from '../../../packages/replica/src/state/apply-entry.ts'
 import { ORIGINS } from '../../../packages/replica/src/state/origins.ts'
+import { DOMAIN_EXTENSION, DOMAINS } from '../../../packages/sharing/src/domains/domain-table.ts'
 import { describeTime, nameOfCid, nameOfKey, short, START_MS } from './names.ts'
 
 export function describeOutcome(outcome: OperationOutcome): string {
@@ -36,7 +36,8 @@ export function describeOutcome(outcome: OperationOutcome): string {
 }
 
 function describeCommand({ request }: PinsetCommand): string {
-  return `${request.kind} ${request.kind === 'domain' ? request.change.kind : listCids(request).map(nameOfCid).join(' ')}`
+  if (request.kind === 'extension') return `${request.name} ${DOMAIN_EXTENSION.codec.decode(request.bytes).kind}`
+  return `${request.kind} ${listCids(request).map(nameOfCid).join(' ')}`
 }
 
 function describeResult(result: CommandResult<CommandOutcome>): string {
@@ -103,7 +104,7 @@ export function describeRow({ table, key, value }: Row): string {
     case 'user':
       return `user ${textOf(key)}`
     case 'domain': {
-      const { owner, name } = domainRow.decode(value)
+      const { owner, name } = DOMAINS.decode(value, key)
       return `domain ${textOf(key)} serves ${owner}:${name}`
     }
     case 'expiry': {

@@ -5,9 +5,11 @@ import type { Entry, EntryKind } from '@pinset/raft'
 
 import { commandCodec, type PinsetCommand, toCommand } from '../../../packages/consensus/src/codec/command-codec.ts'
 import { type PinsetRequest, toLoggedRequest } from '../../../packages/consensus/src/codec/pin-codec.ts'
+import { toExtensionRequest } from '../../../packages/consensus/src/machine/extension.ts'
 import { type RequestId } from '../../../packages/replica/src/codec/fields.ts'
 import { encodeMembershipEntry } from '../../../packages/replica/src/codec/membership-codec.ts'
 import { commandsEntry } from '../../../packages/replica/test/support/samples.ts'
+import { DOMAIN_EXTENSION } from '../../../packages/sharing/src/domains/domain-table.ts'
 import type { Command } from '../scenario-file.ts'
 import { cidOf, keyOf, ON_ALL_PEERS } from './names.ts'
 
@@ -107,10 +109,12 @@ function readRequest(command: Command): PinsetRequest {
   const { verb } = command
   const owner = command.option('owner')
   const name = command.option('name') ?? ''
-  if (verb === 'unpublish') return { kind: 'domain', change: { kind: verb, domain: command.argument('HOST') } }
+  if (verb === 'unpublish') {
+    return toExtensionRequest(DOMAIN_EXTENSION, { kind: verb, domain: command.argument('HOST') })
+  }
   if (verb === 'publish') {
     const domain = { domain: command.argument('HOST'), owner: owner ?? '', name }
-    return { kind: 'domain', change: { kind: verb, domain, replace: command.flag('replace') } }
+    return toExtensionRequest(DOMAIN_EXTENSION, { kind: verb, domain, replace: command.flag('replace') })
   }
   if (verb !== 'pin' && verb !== 'unpin') throw command.mistake(`"${verb}" is no operation; pin or unpin is`)
   const cid = cidOf(command.argument('CID'))

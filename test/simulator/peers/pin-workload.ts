@@ -1,8 +1,8 @@
 /** Requests that change the settings, users and domains of the cluster, or the allocated peers of many pins. */
-import type { DomainChange } from '@pinset/interface'
 
 import { REBALANCE } from '../../../packages/cluster/src/rpc/methods.ts'
 import { USER_EXTENSION } from '../../../packages/peer/src/auth/user-table.ts'
+import { DOMAIN_EXTENSION, type DomainChange } from '../../../packages/sharing/src/domains/domain-table.ts'
 import type { Random } from '../random.ts'
 import { FACTORS } from './pin-options.ts'
 import { anyPeer, type Calls } from './workload.ts'
@@ -65,7 +65,7 @@ function changeDomains(world: World, calls: Calls, random: Random): string | nul
     : { kind: 'unpublish', domain: domain.domain }
   calls.watch(
     `${change.kind} at ${peer.name}`,
-    peer.ask((consensus) => consensus.logDomainChange(change)),
+    peer.ask((consensus) => consensus.logChange(DOMAIN_EXTENSION, change)),
   )
   return `${change.kind} ${domain.domain}, ${peer.name}`
 }

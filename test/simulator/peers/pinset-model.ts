@@ -175,10 +175,7 @@ export class PinsetModel {
         for (const update of request.updates.filter(isUnchanged)) this.#update(operation, update)
         return
       case 'defaults':
-      case 'follow':
       case 'extension':
-      case 'publication':
-      case 'domain':
         return
       case 'set-quota':
         this.#setQuota(request.owner, request.quota)

@@ -5,7 +5,7 @@
  * Each method is listed by hand. So a new method of `Cluster` does not compile until somebody has decided what an owner
  * may do with it.
  */
-import type { Cluster, ClusterPeers, ClusterPins, ClusterVersions, Domains, User } from '@pinset/interface'
+import type { Cluster, ClusterPeers, ClusterPins, ClusterVersions, User } from '@pinset/interface'
 
 import { ForbiddenError } from '../failure.ts'
 import { restrictOrigins } from '../origins.ts'
@@ -39,25 +39,18 @@ export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User
     get users() {
       return needsAdmin()
     },
-    get publications() {
-      return needsAdmin()
-    },
-    get follows() {
-      return needsAdmin()
-    },
-    domains: ownDomains(owned),
     visibility: (cid, options) => ownVisibility(owned, cid, options),
     backup: needsAdmin,
     newSecret: needsAdmin,
     denylist: () => cluster.denylist(),
     changeDenyRules: needsAdmin,
     version: () => cluster.version(),
-    alerts: () => cluster.alerts().filter(({ kind }) => kind !== 'follow' && kind !== 'ipns'),
+    alerts: () => cluster.alerts().filter(({ feature }) => feature === undefined),
     traffic: () => cluster.traffic(),
     catchUp: (options) => cluster.catchUp(options),
     ready: (options) => cluster.ready(options),
     clusterStatus() {
-      const { follows: _follows, publications: _publications, ...status } = cluster.clusterStatus()
+      const { problems: _problems, ...status } = cluster.clusterStatus()
       return { ...status, members: withoutCounts(status.members) }
     },
     metrics: () => Promise.reject(needsAllPins()),
@@ -152,18 +145,6 @@ function versionMethods(owned: Owned, mayChange: boolean): ClusterVersions {
       checkMayChange(mayChange, 'remove a pin')
       return await cluster.rmRequest(id, { ...options, onlyOwner })
     },
-  }
-}
-
-function ownDomains({ cluster: { domains }, owner }: Owned): Domains {
-  const isOwn = (host: string): boolean => domains.find(host)?.owner === owner
-  return {
-    list: () => domains.list().filter((each) => each.owner === owner),
-    find: (host) => (isOwn(host) ? domains.find(host) : undefined),
-    resolve: async (host, options) => (isOwn(host) ? await domains.resolve(host, options) : undefined),
-    status: async (domain, options) => await (domain.owner === owner ? domains.status(domain, options) : needsAdmin()),
-    publish: needsAdmin,
-    unpublish: needsAdmin,
   }
 }
 

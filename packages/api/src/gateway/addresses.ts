@@ -1,6 +1,6 @@
 /**
  * Finds the content that the address of a request names: `HOST/ipfs/CID/path`, `CID.ipfs.HOST/path`, or a path of a
- * published domain.
+ * site.
  *
  * Browsers keep the data of each host name apart, so only the last two can run a web site without a sandbox.
  *
@@ -22,10 +22,11 @@ export interface Target extends Pick<ContentPath, 'cid' | 'names'> {
   /** `/ipfs/CID/path` or `/ipns/NAME/path`, with the path as it is written in the URL. */
   readonly url: string
   /**
-   * `site`: a published domain, whose CID changes. `signed`: a link to the CID, whose `url` is `/signed/TITLE/path`.
+   * `site`: a host name of its own, whose CID changes. `signed`: a link to the CID, whose `url` is
+   * `/signed/TITLE/path`.
    */
   readonly origin: 'path' | 'subdomain' | 'site' | 'signed'
-  /** The domain or IPNS name that has led to the CID. */
+  /** The host name or IPNS name that has led to the CID. */
   readonly name?: string
   /** The name of the shared file or folder. */
   readonly title?: string
@@ -42,7 +43,7 @@ const MAX_URI_PATH = 1024
 const TOO_LONG = `CID incompatible with DNS label length limit of ${MAX_LABEL_CHARACTERS}; use a gateway without subdomains`
 
 /**
- * The target of a request to a published domain whose current version is `cid`.
+ * The target of a request to a site whose current version is `cid`.
  *
  * @throws {InvalidRequestError} for a malformed path.
  */
@@ -100,7 +101,7 @@ export function visitedOrigin(headers: IncomingHttpHeaders): { readonly scheme: 
   return { scheme: firstOf(headers['x-forwarded-proto']) === 'https' ? 'https' : 'http', host }
 }
 
-/** Whether the address gets other content with each version: that of a domain, or of an IPNS name. */
+/** Whether the address gets other content with each version: that of a site, or of an IPNS name. */
 export function isMutable({ origin, url }: Target): boolean {
   return origin === 'site' || url.startsWith('/ipns/')
 }
@@ -139,7 +140,7 @@ export function belowRoot({ url }: { readonly url: string }): string {
 
 /** The header `Ipfs-Uri` of IPIP-548: the root in its canonical form, and the path with only unreserved characters. */
 export function uriHeader({ cid, name, names, url }: Target): ResponseHeaders {
-  // A published domain may have no DNSLink, so it gets its CID.
+  // A site may have no DNSLink, so it gets its CID.
   const root = url.startsWith('/ipns/') ? `ipns://${name}` : `ipfs://${cid.toV1().toString()}`
   const escape = (character: string): string => `%${character.charCodeAt(0).toString(16).toUpperCase()}`
   const path = names.map((each) => `/${encodeURIComponent(each).replaceAll(/[!'()*]/gu, escape)}`).join('')

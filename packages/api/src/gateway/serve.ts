@@ -75,7 +75,7 @@ interface Exchange extends Policy {
   readonly raw: IncomingMessage
   readonly target: Target
   readonly getBlock: GetBlock
-  /** Empty for a published domain, because there the query belongs to the pages of the site. */
+  /** Empty for a site, because there the query belongs to its pages. */
   readonly query: URLSearchParams
   readonly format: Format | undefined
 }

@@ -4,21 +4,15 @@
  *
  * Its connections and requests have their own limits, so visitors cannot use up those of the API.
  */
-import { IDENTITY } from '@pinset/dag'
 import { bytes, get } from '@pinset/endpoints'
 import {
   type DagReader,
-  type Domains,
   InvalidRequestError,
-  type IpfsContent,
-  LIST_FOLDER,
   type Logger,
   NoLeaderError,
   NotFoundError,
   type OpenOptions,
-  type PublicRouting,
 } from '@pinset/interface'
-import { walkPath } from '@pinset/unixfs'
 import { fastify, type FastifyReply, type FastifyRequest } from 'fastify'
 import type { CID } from 'multiformats/cid'
 
@@ -43,19 +37,19 @@ import { sendResponse } from '../server/send-response.ts'
 import { withAdmission } from './admission.ts'
 import { DownloadLimit, isDownload } from './download-limit.ts'
 import { locateName } from './name-addresses.ts'
+import type { Content, PublicRouting, Site } from './ports.ts'
 import { recordResponse, routingResponse } from './routing.ts'
-
-type Content = Pick<IpfsContent, 'open'>
 
 export interface GatewayComponents extends Omit<ApiComponents, 'cluster'>, Pick<Policy, 'denylist'> {
   /**
    * Must refuse all content that is not public, always with the same `NotFoundError`. `isSite`: the root is from
-   * `domains.resolve`.
+   * `Site.resolve`.
    */
   readonly content: {
     open(root: CID, options?: OpenOptions & { readonly isSite?: boolean }): Promise<DagReader>
   }
-  readonly domains: Pick<Domains, 'find' | 'resolve'>
+  /** Gets the header `Host` of each request. */
+  readonly findSite?: (host: string) => Site | undefined
   /** Without it, the gateway has neither `/ipns/` nor `/routing/v1`. */
   readonly routing?: PublicRouting
   /** Read its content only for signed links, because it has private content too. */
@@ -130,26 +124,28 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
 }
 
 /**
- * Only the header `Host` chooses a domain, because caches do not know other headers. At a domain, every path belongs to
- * its site.
+ * Only the header `Host` chooses a site, because caches do not know other headers. Every path at this host belongs
+ * to the site.
  */
 async function respond(
   request: Parameters<typeof serve>[0],
-  { content, domains, routing, links }: GatewayComponents,
+  { content, findSite, routing, links }: GatewayComponents,
   subdomainHosts: readonly string[],
   policy: Policy,
 ): Promise<ApiResponse<never>> {
   const { raw, signal } = request
   const { host = '' } = raw.headers
   if (raw.url?.startsWith('/') !== true) throw new InvalidRequestError('the address must begin with a slash')
-  const name = domains.find(host)?.domain
-  if (name !== undefined) {
-    const site: Content = { open: (root, options) => content.open(root, { ...options, isSite: true }) }
+
+  const site = findSite?.(host)
+  if (site !== undefined) {
+    const files: Content = { open: (root, options) => content.open(root, { ...options, isSite: true }) }
     return await serveNewest(
-      () => domains.resolve(host, { signal }),
-      ({ cid }) => serve(request, { ...siteTarget(cid, raw.url), name }, site, policy),
+      () => site.resolve({ signal }),
+      ({ cid }) => serve(request, { ...siteTarget(cid, raw.url), name: site.name }, files, policy),
     )
   }
+
   const address = locateName(raw, subdomainHosts)
   if (routing === undefined || address === undefined) {
     const target = locate(raw, subdomainHosts)
@@ -161,12 +157,14 @@ async function respond(
   if (address.kind === 'redirect') return redirect(address.status ?? 301, address.location)
   return await serveNewest(
     () => routing.resolve(address.name, { signal }),
-    async ({ cid, isList }) => {
-      const root = isList ? await openList(content, cid, signal) : { cid, content }
+    async ({ cid, openJoined }) => {
+      const root = openJoined ? await openJoined(content, signal) : { cid, content }
       const target = { ...address.target, name: address.name, cid: root.cid }
       const response = await serve(request, target, root.content, policy)
-      // Under the subdomain of a list, the pins of all users have the same origin.
-      return isList ? { ...response, headers: { 'content-security-policy': SANDBOX, ...response.headers } } : response
+      // In a joined folder, the pins of all users have the same origin.
+      return openJoined
+        ? { ...response, headers: { 'content-security-policy': SANDBOX, ...response.headers } }
+        : response
     },
   )
 }
@@ -175,17 +173,6 @@ async function respond(
 async function refuse(error: unknown, { links }: GatewayComponents, signal: AbortSignal): Promise<never> {
   const isUncertain = error instanceof NotFoundError && !(await links.catchUp({ signal }))
   throw isUncertain ? new NoLeaderError('this peer is not up to date; use another peer') : error
-}
-
-/** No pin contains the folder of a list as a DAG. So each block needs its own check. */
-async function openList(content: Content, root: CID, signal: AbortSignal): Promise<{ cid: CID; content: Content }> {
-  const getBlock = async (cid: CID): Promise<Uint8Array> => {
-    // `isOneBlock` saves a search at the other members. But it would allow an inlined page without a pin.
-    using reader = await content.open(cid, { isOneBlock: cid.multihash.code !== IDENTITY, signal })
-    return await reader.getBlock(cid)
-  }
-  const { cid } = await walkPath(getBlock, root, [LIST_FOLDER])
-  return { cid, content: { open: async () => ({ getBlock, [Symbol.dispose]() {} }) } }
 }
 
 async function serveNewest<Version extends { readonly cid: CID }>(

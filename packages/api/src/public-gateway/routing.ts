@@ -4,7 +4,7 @@
  *
  * @see https://specs.ipfs.tech/routing/http-routing-v1/
  */
-import { InvalidRequestError, type IpfsContent, NotFoundError, type PublicRouting } from '@pinset/interface'
+import { InvalidRequestError, type IpfsContent, NotFoundError } from '@pinset/interface'
 import { multihashText, parseKey } from '@pinset/model'
 import { isPrivateHost, originToMultiaddr, RECORD_TYPE } from '@pinset/sources'
 import { sha256 } from 'multiformats/hashes/sha2'
@@ -15,6 +15,7 @@ import type { ApiResponse } from '../endpoint.ts'
 import { searchOf, visitedOrigin } from '../gateway/addresses.ts'
 import { rootFrom } from '../gateway/content-path.ts'
 import { disposition, notModified, refusal } from '../gateway/responses.ts'
+import type { PublicRouting } from './ports.ts'
 
 const PATH = /^\/routing\/v1\/(providers|peers|ipns)\/(\w{1,256})(?:\?|$)/u
 
@@ -46,21 +47,21 @@ export async function routingResponse(
   return jsonResponse({ Providers: await listPeers(raw, routing) })
 }
 
-/** Caches must ask again each time, because each cache in a chain of followers would add its delay. */
+/** Caches must ask again each time, because each cache in a chain of gateways would add its delay. */
 export async function recordResponse(
   raw: IncomingMessage,
   name: string,
   routing: PublicRouting,
 ): Promise<ApiResponse<never>> {
-  // The schedule comes first, so that a poll which ends in between is not missed.
-  const schedule = routing.findSchedule(requireKey(name))
-  const bytes = await routing.findRecord(requireKey(name))
-  if (bytes === undefined) throw new NotFoundError('this server has no record of this name')
+  const record = await routing.findRecord(requireKey(name))
+  if (record === undefined) throw new NotFoundError('this server has no record of this name')
+
+  const { bytes } = record
   const caching = { etag: `"${hash('sha256', bytes)}"`, 'cache-control': 'no-cache', vary: 'accept' }
   const file = new URLSearchParams(searchOf(raw.url)).get('filename') || `${name}.ipns-record`
   const headers = {
     ...caching,
-    ...(schedule !== undefined && { 'pinset-poll': schedule }),
+    ...record.headers,
     'content-type': RECORD_TYPE,
     ...disposition('attachment', file),
   }

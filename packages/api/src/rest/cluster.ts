@@ -1,5 +1,5 @@
 /** Handlers for the state of this peer and its cluster. */
-import { type CLUSTER, openApi, REST } from '@pinset/endpoints'
+import { type CLUSTER, openApi } from '@pinset/endpoints'
 import { InvalidRequestError } from '@pinset/interface'
 
 import { done, type Handlers, json } from '../endpoint.ts'
@@ -14,7 +14,7 @@ function revisionFrom(id: string): number {
 }
 
 /** Written once, because it takes some milliseconds, and everybody may ask for it. */
-let description: string | undefined
+const descriptions = new WeakMap<object, string>()
 
 export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {
   cluster: ({ cluster }) => json(cluster.clusterStatus()),
@@ -72,8 +72,10 @@ export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {
     return json({ ready: true })
   },
 
-  description({ cluster }) {
-    description ??= JSON.stringify(openApi(REST, { title: 'Pinset', version: cluster.version() }))
+  description({ cluster, routes }) {
+    const description =
+      descriptions.get(routes) ?? JSON.stringify(openApi(routes, { title: 'Pinset', version: cluster.version() }))
+    descriptions.set(routes, description)
     return { kind: 'text', text: description }
   },
 }

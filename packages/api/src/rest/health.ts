@@ -35,8 +35,8 @@ export const HEALTH_HANDLERS: Handlers<typeof HEALTH> = {
   },
 
   alerts({ cluster }) {
-    const alerts = cluster.alerts().map(({ peerId, kind, ...alert }) => {
-      const name = kind ?? (alert.message === undefined ? 'ping' : 'ipfs_connection')
+    const alerts = cluster.alerts().map(({ peerId, kind, feature, ...alert }) => {
+      const name = feature ?? kind ?? (alert.message === undefined ? 'ping' : 'ipfs_connection')
       return { ...metricOf(name, peerId, null, alert.triggeredMs), ...alert }
     })
     return json(alerts)

@@ -3,7 +3,7 @@
  *
  * The page may run only its own scripts. So text from other people, such as the name of a pin, never becomes a script.
  */
-import { type PAGE, REST } from '@pinset/endpoints'
+import type { PAGE } from '@pinset/endpoints'
 import { NotFoundError } from '@pinset/interface'
 import { hash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
@@ -33,7 +33,11 @@ export const PAGE_HANDLERS: Handlers<typeof PAGE> = {
   async page(call) {
     const vary = { vary: 'accept' }
     if (call.headers.accept?.includes('text/html') !== true) {
-      return { kind: 'text', headers: { ...vary, 'content-type': 'text/plain; charset=utf-8' }, text: OVERVIEW }
+      return {
+        kind: 'text',
+        headers: { ...vary, 'content-type': 'text/plain; charset=utf-8' },
+        text: overviewText(call),
+      }
     }
     return await fileResponse(call, 'index.html', {
       ...vary,
@@ -64,9 +68,11 @@ async function fileResponse(call: PageCall, path: string, given: ResponseHeaders
 }
 
 /** For people who ask with a program such as curl. */
-const OVERVIEW = [
-  'This is the HTTP API of a Pinset peer. Open this address in a browser to see the cluster.',
-  '',
-  ...Object.values(REST).map(({ method, path, summary }) => `${method.padEnd(6)} ${path.padEnd(22)} ${summary}`),
-  '',
-].join('\n')
+function overviewText({ routes }: Pick<Call, 'routes'>): string {
+  return [
+    'This is the HTTP API of a Pinset peer. Open this address in a browser to see the cluster.',
+    '',
+    ...Object.values(routes).map(({ method, path, summary }) => `${method.padEnd(6)} ${path.padEnd(22)} ${summary}`),
+    '',
+  ].join('\n')
+}

@@ -96,6 +96,7 @@ function readCall(request: FastifyRequest, route: RouteDefinition, options: Opti
     signal: request.abortController.signal,
     cluster: onlyOwner === undefined ? cluster : createOwnerCluster(cluster, { owner, scope }),
     settings: options,
+    routes: definition.routes ?? {},
   }
 }
 

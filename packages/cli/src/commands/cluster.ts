@@ -1,14 +1,7 @@
 /** `pinset cluster`. */
 import { CLUSTER_STATUS } from '@pinset/endpoints'
 import type { ClusterStatus, MemberStatus, ReplicationFactors, Visibility } from '@pinset/interface'
-import {
-  absenceText,
-  followText,
-  connectionSentences,
-  obstacleTexts,
-  publicationText,
-  silentNames,
-} from '@pinset/model'
+import { absenceText, connectionSentences, obstacleTexts, silentNames } from '@pinset/model'
 import { setTimeout } from 'node:timers/promises'
 
 import type { Command } from '../command.ts'
@@ -166,8 +159,7 @@ function sentencesOf(status: ClusterStatus): string[] {
     status.visibility === 'public' && PUBLIC_BY_DEFAULT,
     status.secretIsChanging && secretText(status),
     ...[...(status.ipfsDisconnections ?? []), ...(status.ipfsProblems ?? [])].map(({ message }) => message),
-    ...(status.follows ?? []).map((follow) => followText(follow, dateText)),
-    ...(status.publications ?? []).map(publicationText),
+    ...(status.problems ?? []).map(({ message }) => message),
     ...backupText(status),
     leader === null && hasQuorum && 'there is no leader yet; wait a few seconds',
   ].filter((sentence) => typeof sentence === 'string')

@@ -1,7 +1,6 @@
 /** `pinset follow` and `pinset unfollow`. */
-import { FOLLOW } from '@pinset/endpoints'
-import type { Follow, FollowStatus } from '@pinset/interface'
-import { bytesText, countText, durationText, followOwner, followsName, parseBytes } from '@pinset/model'
+import { type Follow, FOLLOW, followOwner, followsName, type FollowStatus } from '@pinset/endpoints'
+import { bytesText, countText, durationText, parseBytes } from '@pinset/model'
 import { InvalidArgumentError } from 'commander'
 
 import { CommandError } from '../command-error.ts'

@@ -1,7 +1,13 @@
 /** The parts of `pinset publish` and `pinset unpublish` for IPNS names. */
-import { PUBLICATION } from '@pinset/endpoints'
-import { messageOf, type NewPublication, type PublicationStatus } from '@pinset/interface'
-import { isLoopback, ownerToName, publicationText, volunteerCommand } from '@pinset/model'
+import {
+  type NewPublication,
+  PUBLICATION,
+  type PublicationStatus,
+  publicationText,
+  volunteerCommand,
+} from '@pinset/endpoints'
+import { messageOf } from '@pinset/interface'
+import { isLoopback, ownerToName } from '@pinset/model'
 import { existsSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 
@@ -48,9 +54,11 @@ export async function unpublishIpns(context: Context, text: string, flags: KeyFl
   if (!context.json) context.note(`${publication.name} stays public, and its last record is valid for up to a year`)
 }
 
-/** Those of `--owner`, if it is given. The status has them for everybody who sees all pins. */
+/** Those of `--owner`, if it is given. Empty for a user who sees only one owner. */
 export async function listPublications({ client, options }: Context): Promise<readonly PublicationStatus[]> {
-  const { publications = [] } = await client.cluster()
+  if (!(await client.me()).seesAllOwners) return []
+
+  const publications = await Array.fromAsync(client.publications())
   return publications.filter(({ owner }) => [undefined, owner, ownerToName(owner)].includes(options.owner))
 }
 

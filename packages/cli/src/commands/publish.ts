@@ -1,8 +1,7 @@
 /** `pinset publish` and `pinset unpublish`. */
 import type { DomainStatus, PeerInfo } from '@pinset/client'
-import { DOMAIN, PUBLICATION } from '@pinset/endpoints'
-import { LIST_NAME } from '@pinset/interface'
-import { checkSite, isLoopback, ownerToName, publicationText, visibilityOf } from '@pinset/model'
+import { DOMAIN, LIST_NAME, PUBLICATION, publicationText } from '@pinset/endpoints'
+import { checkSite, isLoopback, ownerToName, visibilityOf } from '@pinset/model'
 
 import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'

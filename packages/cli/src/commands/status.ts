@@ -1,14 +1,14 @@
 /** `pinset status` and `pinset retry`. */
 import { PIN_STATUS, STATUS_FILTER } from '@pinset/endpoints'
 import { type GlobalPinInfo } from '@pinset/interface'
-import { FAILED_STATUSES, followText, isSpare, publicationText, silentNames } from '@pinset/model'
+import { FAILED_STATUSES, isSpare, silentNames } from '@pinset/model'
 
 import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import { checkMember } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { duration, OWNER_OPTION, parsing } from '../options/arguments.ts'
-import { dateText, NOTHING_PINNED, requestText, stuckTexts } from '../output/format.ts'
+import { NOTHING_PINNED, requestText, stuckTexts } from '../output/format.ts'
 import { noteUndecided } from '../views/pin-notes.ts'
 import { printStatus, printStatusList } from '../views/status-list.ts'
 import { MAX_LISTED, needsSummary, printStatusSummary } from '../views/status-summary.ts'
@@ -52,13 +52,8 @@ async function status(context: Context, wanted: readonly string[], flags: Status
   const cluster = context.json || local ? undefined : await checkMember(client)
   for (const text of cluster === undefined ? [] : stuckTexts(cluster)) context.note(text)
 
-  const { members = [], follows = [], publications = [] } = cluster ?? {}
-  for (const follow of follows) {
-    if (follow.problem !== '') context.note(followText(follow, dateText))
-  }
-  for (const each of publications) {
-    if (each.problem !== '') context.note(publicationText(each))
-  }
+  const { members = [], problems = [] } = cluster ?? {}
+  for (const { message } of problems) context.note(message)
   if (flags.wait === true) await waitForAll(context, flags.waitTimeout)
   const found = []
   for (const text of wanted) found.push(await names.findWhole(text))

@@ -11,15 +11,13 @@ import type {
 } from '@pinset/interface'
 import {
   bytesText,
-  countText,
-  followText,
-  isWorking,
   connectionSentences,
+  countText,
+  isWorking,
   nameOf,
   numberText,
   obstacleTexts,
   ownerToName,
-  publicationText,
 } from '@pinset/model'
 
 type NamedPeer = Parameters<typeof nameOf>[0]
@@ -187,8 +185,7 @@ export function clusterText(status: ClusterStatus): string {
     ...[...(status.ipfsDisconnections ?? []), ...(status.ipfsProblems ?? [])].map(
       ({ message }) => `ipfs    ${message}`,
     ),
-    ...(status.publications ?? []).map((each) => `ipns    ${publicationText(each)}`),
-    ...(status.follows ?? []).map((follow) => `follow  ${followText(follow, dateText)}`),
+    ...(status.problems ?? []).map(({ feature, message }) => `${feature.padEnd(7)} ${message}`),
     'members',
     ...status.members.map((member) => {
       const match = member.matchIndex === null ? '' : ` | match ${member.matchIndex}`

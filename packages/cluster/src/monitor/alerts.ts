@@ -1,15 +1,6 @@
 /** Remembers when other members stopped answering, and other alerts. */
-import type { Alert, ClusterStatus, IpfsState, PeerId, PinCounts } from '@pinset/interface'
-import {
-  damageText,
-  findSharedNodes,
-  followText,
-  isSpare,
-  nameOf,
-  obstacleText,
-  publicationText,
-  sharedNodeText,
-} from '@pinset/model'
+import type { Alert, ClusterStatus, FeatureProblem, IpfsState, PeerId, PinCounts } from '@pinset/interface'
+import { damageText, findSharedNodes, isSpare, nameOf, obstacleText, sharedNodeText } from '@pinset/model'
 
 const MAX_ALERTS = 1000
 
@@ -24,7 +15,7 @@ interface NodeState {
 }
 
 /** A problem with the same `key` causes no further alert, even if its message changes. */
-export type Problem = Required<Omit<Alert, 'triggeredMs'>> & { readonly key?: string }
+export type Problem = Omit<Alert, 'triggeredMs'> & { readonly message: string; readonly key?: string }
 
 export class Alerts {
   readonly #alerts: Alert[] = []
@@ -98,19 +89,8 @@ export function findStuckMembers({ members }: Pick<ClusterStatus, 'members'>): r
   })
 }
 
-export function findJobProblems(
-  { follows = [], publications = [] }: Pick<ClusterStatus, 'follows' | 'publications'>,
-  peerId: PeerId,
-): readonly Problem[] {
-  const timeText = (timeMs: number): string => new Date(timeMs).toISOString()
-  const problems: Problem[] = []
-  for (const each of follows.filter(({ problem }) => problem !== '')) {
-    problems.push({ peerId, kind: 'follow', key: `follow ${each.name}`, message: followText(each, timeText) })
-  }
-  for (const each of publications.filter(({ problem }) => problem !== '')) {
-    problems.push({ peerId, kind: 'ipns', key: each.ipnsName, message: publicationText(each) })
-  }
-  return problems
+export function featureToProblem({ feature, subject, message }: FeatureProblem, peerId: PeerId): Problem {
+  return { peerId, feature, key: `${feature} ${subject}`, message }
 }
 
 /** One sentence for all members whose searches fail. This is no alert, because no copy is in danger. */

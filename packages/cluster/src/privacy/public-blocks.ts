@@ -8,7 +8,7 @@
  */
 import type { ExtensionHost } from '@pinset/consensus'
 import { dagKey, LinkCache, RAW, readableLinks } from '@pinset/dag'
-import { type Consensus, type IpfsContent, LIST_NAME, type Pin } from '@pinset/interface'
+import type { Consensus, IpfsContent, Pin } from '@pinset/interface'
 import { take, versionsIn, visibilityOf } from '@pinset/model'
 import { pause, waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
@@ -16,8 +16,10 @@ import type { CID } from 'multiformats/cid'
 import { readDenylist } from '../deny/deny-table.ts'
 
 export interface PublicBlocksComponents {
-  readonly consensus: Pick<Consensus & ExtensionHost, 'all' | 'find' | 'follows' | 'state'>
+  readonly consensus: Pick<Consensus & ExtensionHost, 'all' | 'find' | 'state'>
   readonly content: Pick<IpfsContent, 'open'>
+  /** Names of the administrators that nobody reads from the root of their pin. So each whole walk begins with them. */
+  readonly generatedNames?: () => readonly string[]
 }
 
 export interface WalkLimits {
@@ -133,14 +135,13 @@ export class PublicBlocks {
     this.#wasWhole = false
     const { records } = await consensus.find(this.#changed.splice(0).toReversed(), { signal })
     const roots = records.flatMap((record) => (record && isWalked(record.pin) ? record.pin.cid : []))
-    const lists: CID[] = []
+    const generated: CID[] = []
     let hasAllPins = false
     if (includesAll) {
       await using view = await consensus.state({ signal })
-      const followed = [...consensus.follows().values()].flatMap(({ name, isPublicList }) => (isPublicList ? name : []))
-      for (const name of [LIST_NAME, ...followed]) {
+      for (const name of this.#components.generatedNames?.() ?? []) {
         for await (const { record } of take(versionsIn(view, { owner: '', name }, { signal }), 1)) {
-          if (isWalked(record.pin)) lists.push(record.pin.cid)
+          if (isWalked(record.pin)) generated.push(record.pin.cid)
         }
       }
       hasAllPins = view.count <= this.#limits.maxPins
@@ -150,8 +151,7 @@ export class PublicBlocks {
         await pause()
       }
     }
-    // Nobody reads a public list from the root of its pin, so only a walk finds its blocks.
-    await this.#walkBlocks(lists, work, signal)
+    await this.#walkBlocks(generated, work, signal)
     this.#wasWhole = (await this.#walkBlocks(roots, work, signal)) && hasAllPins
   }
 

@@ -31,13 +31,14 @@ import { catchUp } from '../catch-up.ts'
 import { readDenylist, watchDenylist } from '../deny/deny-table.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { MemberSearch, type MemberSearchComponents, type Search } from './member-search.ts'
-import { PublicBlocks, type WalkLimits } from './public-blocks.ts'
+import { PublicBlocks, type PublicBlocksComponents, type WalkLimits } from './public-blocks.ts'
 import type { PublicRoots } from './public-roots.ts'
 
-export interface PublicContentComponents extends MemberSearchComponents {
+export interface PublicContentComponents
+  extends MemberSearchComponents, Pick<PublicBlocksComponents, 'generatedNames'> {
   readonly consensus: Pick<
     Consensus & ExtensionHost,
-    'all' | 'events' | 'find' | 'follows' | 'isDiverged' | 'ready' | 'state' | 'status'
+    'all' | 'events' | 'find' | 'isDiverged' | 'ready' | 'state' | 'status'
   >
   /** Undefined: the node has no index of links, so this peer walks the public pins. */
   readonly access: Pick<IpfsAccess, 'publicPins'> | undefined
@@ -137,7 +138,7 @@ export class PublicContent implements Startable {
   /**
    * Like `IpfsContent.open`. The reader fails as soon as `root` is no longer public.
    *
-   * @param options.isSite - also open `root` before this peer has caught up, because `Domains.resolve` has already
+   * @param options.isSite - also open `root` before this peer has caught up, because `Site.resolve` has already
    *   waited for that.
    * @throws {NotFoundError} the same error for private, removed and unknown CIDs.
    * @throws {NoLeaderError} for every CID, until this peer has caught up after its start, and after its removal. A pin

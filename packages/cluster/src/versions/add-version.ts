@@ -4,7 +4,6 @@ import {
   type Committed,
   DEFAULT_PIN_OPTIONS,
   InvalidRequestError,
-  LIST_ROOT_KEY,
   type ListedRequest,
   messageOf,
   NotFoundError,
@@ -94,7 +93,7 @@ export async function writeVersion(
     }
 
     checkSameContent(read, options)
-    const { request, isNew } = decide(read, options)
+    const { request, isNew } = decide(components, read, options)
     const followsFuture = isNew && read.name !== '' && newest !== undefined && isInFuture(components, newest)
     if (followsFuture && options.ifModifiedIndex === undefined && (await correctOneDate(components, read, options))) {
       continue
@@ -193,6 +192,7 @@ function checkSameContent({ given, name, newest, newestPin }: ReadName, { emptyB
 
 /** The request to write: a new version, or the newest version with the given options. */
 function decide(
+  components: VersionComponents,
   { given, owner, name, newest, number, updated }: ReadName,
   { onlyAdds = false }: VersionWriteOptions,
 ): { readonly request: PinRequest; readonly isNew: boolean } {
@@ -203,7 +203,7 @@ function decide(
   }
   const parent = updated ?? newest
   const next: PinRequest = {
-    ...withOptions({ ...DEFAULT_PIN_OPTIONS, ...inherited(parent) }, options),
+    ...withOptions({ ...DEFAULT_PIN_OPTIONS, ...inherited(components, parent) }, options),
     ...(bytes !== undefined && { bytes }),
     cid,
     owner,
@@ -230,9 +230,9 @@ function decide(
  * A request without a visibility is public only because its content came from outside. This says nothing about the next
  * version.
  */
-function inherited(parent: StoredRequest | undefined): Partial<PinRequest> {
-  // Nobody has chosen the options of a public list for other content.
-  if (parent === undefined || LIST_ROOT_KEY in parent.metadata) return {}
+function inherited({ isGenerated }: VersionComponents, parent: StoredRequest | undefined): Partial<PinRequest> {
+  // Nobody has chosen the options of a generated version for other content.
+  if (parent === undefined || isGenerated(parent)) return {}
   const { replicationFactorMin, replicationFactorMax, mode, userAllocations, metadata, origins } = parent
   const visibility = decidedVisibilityOf(parent)
   return { replicationFactorMin, replicationFactorMax, mode, userAllocations, metadata, origins, visibility }

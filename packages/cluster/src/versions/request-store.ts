@@ -6,10 +6,10 @@ import {
   NotFoundError,
   type PinOutcome,
   type PinRequest,
+  type PinWriteOptions,
   RefusedError,
   type RequestWriteOptions,
   type StoredRequest,
-  type PinWriteOptions,
 } from '@pinset/interface'
 import { cidOfRequestId, type FoundRequest, requestWithId } from '@pinset/model'
 
@@ -20,6 +20,8 @@ export interface VersionComponents {
   >
   /** `Cluster.pin`, which checks the options before it writes. */
   readonly pin: (request: PinRequest, options: PinWriteOptions) => Promise<Committed<PinOutcome>>
+  /** Whether a feature has made this version, content and options. The next version does not inherit from it. */
+  readonly isGenerated: (version: StoredRequest) => boolean
   readonly logger: Logger
 }
 

@@ -1,6 +1,5 @@
 /** An in-memory pinset with the methods of `Consensus` that other parts of a peer use. Changes are visible at once. */
 import {
-  type ChangeOutcome,
   type ClusterStatus,
   type Committed,
   type Consensus,
@@ -254,22 +253,6 @@ export class FakeConsensus implements Consensus {
     throw new Error('this fake has no quotas')
   }
 
-  async logDomainChange(): Promise<Committed<ChangeOutcome>> {
-    return { outcome: { kind: 'refused', reason: 'this fake has no domains' }, revision: this.#revision }
-  }
-
-  async logFollowChange(): Promise<Committed<ChangeOutcome>> {
-    return { outcome: { kind: 'refused', reason: 'this fake has no follows' }, revision: this.#revision }
-  }
-
-  async logPublicationChange(): Promise<Committed<ChangeOutcome>> {
-    return { outcome: { kind: 'refused', reason: 'this fake has no publications' }, revision: this.#revision }
-  }
-
-  publications(): ReadonlyMap<string, never> {
-    return new Map<string, never>()
-  }
-
   async logChange(): Promise<never> {
     throw new Error('this fake has no extensions')
   }
@@ -282,14 +265,6 @@ export class FakeConsensus implements Consensus {
     return [...this.#pins.values()]
       .filter(({ pin }) => pin.visibility === 'private')
       .reduce<readonly PrivatePinCount[]>((counts, { pin }) => countPrivatePin(counts, pin.allocations, 1), [])
-  }
-
-  follows(): ReadonlyMap<string, never> {
-    return new Map<string, never>()
-  }
-
-  domains(): ReadonlyMap<string, never> {
-    return new Map<string, never>()
   }
 
   /** This peer always leads. */

@@ -60,9 +60,6 @@ export function listCids(request: PinsetRequest): readonly CID[] {
     case 'defaults':
     case 'set-quota':
     case 'extension':
-    case 'domain':
-    case 'follow':
-    case 'publication':
       return []
   }
 }

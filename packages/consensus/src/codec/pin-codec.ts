@@ -23,7 +23,6 @@ import { LOG_LIMITS, logField } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
-import { domainChange } from './domain-codec.ts'
 import {
   cids,
   optional,
@@ -35,8 +34,6 @@ import {
   quotaChange,
   replicationFactor,
 } from './fields.ts'
-import { followChange } from './follow-codec.ts'
-import { publicationChange } from './publication-codec.ts'
 
 /**
  * A request in a command. With `createdMs` 0, the machine chooses the time. Until the leader has chosen the
@@ -226,9 +223,6 @@ export const pinsetRequest = field.oneof({
   'unpin-many': z.object({ removals }),
   'update-many': z.object({ updates }),
   'set-quota': z.object({ owner: field.text({ min: 1, max: USER_LIMITS.maxNameBytes }), quota: quotaChange }),
-  domain: ['change', domainChange],
-  follow: ['change', followChange],
-  publication: ['change', publicationChange],
   extension: z.object({ name: field.id(/^[a-z\d-]{1,32}$/), bytes: field.bytes() }),
 })
 export const encodePinsetRequest = createCodec('request', pb.PinsetRequest, pinsetRequest).encode

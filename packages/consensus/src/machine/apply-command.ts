@@ -13,13 +13,10 @@ import { crc32 } from 'node:zlib'
 import { listCids, type PinsetCommand } from '../codec/command-codec.ts'
 import type { KeyedOutcome, OperationOutcome, PinsetRequest } from '../codec/pin-codec.ts'
 import { changeDefaults } from './defaults-table.ts'
-import { changeDomain } from './domain-table.ts'
 import { type Extension, readExtensionRequest } from './extension.ts'
-import { changeFollow } from './follow-table.ts'
 import { lookUpKey, passTime, rememberKey } from './idempotency-table.ts'
 import { setQuota } from './owner-table.ts'
 import { PinWriter } from './pin-table.ts'
-import { changePublication } from './publication-table.ts'
 import { REFUSALS } from './refusals.ts'
 
 /** `revision` is there if the request has finished before, with the same idempotency key. */
@@ -56,9 +53,6 @@ export function applyCommand(
     const { extension, command: change } = readExtensionRequest(extensions, request)
     return extension.apply(change, context)
   }
-  if (request.kind === 'domain') return changeDomain(rows, request.change)
-  if (request.kind === 'follow') return changeFollow(context, request.change)
-  if (request.kind === 'publication') return changePublication(context, request.change)
   if (request.kind === 'set-quota') {
     setQuota(rows, request.owner, request.quota)
     return { kind: 'done' }

@@ -9,13 +9,10 @@ import { OPERATION_VERSION } from '../codec/limits.ts'
 import { applyCommand, type CommandOutcome, NAMES } from './apply-command.ts'
 import { type Allocate, completePins } from './complete-pin.ts'
 import { DEFAULTS } from './defaults-table.ts'
-import { DOMAINS } from './domain-table.ts'
 import { type Extension, readExtensionRequest } from './extension.ts'
-import { FOLLOWS } from './follow-table.ts'
 import { checkRoomForKey, EXPIRIES, EXPIRY_QUEUE, IDEMPOTENCY_KEYS } from './idempotency-table.ts'
 import { OWNERS } from './owner-table.ts'
 import { PINS } from './pin-table.ts'
-import { PUBLICATIONS } from './publication-table.ts'
 import { TOTALS } from './totals.ts'
 
 /**
@@ -37,19 +34,7 @@ interface PinsetMachineOptions {
   readonly onSize?: (cid: CID) => void
 }
 
-const TABLES = [
-  PINS,
-  DEFAULTS,
-  TOTALS,
-  NAMES,
-  OWNERS,
-  DOMAINS,
-  FOLLOWS,
-  PUBLICATIONS,
-  IDEMPOTENCY_KEYS,
-  EXPIRIES,
-  EXPIRY_QUEUE,
-]
+const TABLES = [PINS, DEFAULTS, TOTALS, NAMES, OWNERS, IDEMPOTENCY_KEYS, EXPIRIES, EXPIRY_QUEUE]
 
 /** @throws {TypeError} when two extensions or two tables have the same name. */
 export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMachine<PinsetCommand, CommandOutcome> {

@@ -13,11 +13,6 @@ export const REFUSALS = Object.freeze({
   pinQuota: QUOTA_REFUSALS.pins,
   byteQuota: QUOTA_REFUSALS.bytes,
   denied: 'a deny rule of the cluster blocks this content; ask an administrator',
-  domainInUse: 'the domain serves another name',
-  unknownDomain: 'the domain is not published',
-  unknownFollow: 'the follow has ended or changed',
-  keyInUse: 'this key publishes another name; end that with `pinset unpublish` first',
-  unknownPublication: 'the publication has ended or changed',
 })
 
 /** The outcome of a command that has changed nothing. */

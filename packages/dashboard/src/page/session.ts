@@ -1,6 +1,12 @@
 /** The connection to the peer that has sent this page, and the credentials of the person who uses it. */
 import { createClient } from '@pinset/client'
-import { PAGE_TOKEN_PREFIX, type Permission, SIGN_IN_FRAGMENT, UnauthorizedError, type User } from '@pinset/interface'
+import {
+  type CurrentUser,
+  PAGE_TOKEN_PREFIX,
+  type Permission,
+  SIGN_IN_FRAGMENT,
+  UnauthorizedError,
+} from '@pinset/interface'
 import { attempt, includesScope } from '@pinset/model'
 import { batch, type ReadonlySignal, type Signal, signal } from '@preact/signals'
 
@@ -13,7 +19,12 @@ interface Credentials {
 /** The browser forgets this when the tab is closed. One host may serve several clusters below different paths. */
 const STORAGE_KEY = `pinset-token ${location.pathname}`
 
-const UNKNOWN_USER: Pick<User, 'name' | 'owner' | 'scope'> = { name: '', owner: '', scope: 'pin' }
+const UNKNOWN_USER: Pick<CurrentUser, 'name' | 'owner' | 'scope' | 'seesAllOwners'> = {
+  name: '',
+  owner: '',
+  scope: 'pin',
+  seesAllOwners: false,
+}
 
 /** Everybody reads the signals of a part, but only the part changes them. */
 export type Part<Class> = {

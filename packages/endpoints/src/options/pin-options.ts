@@ -96,3 +96,6 @@ export function chosenPinOptions(query: QueryOf<typeof PIN_OPTIONS>, nowMs: numb
     ...(replication !== undefined && { replicationFactorMin: replication, replicationFactorMax: replication }),
   }
 }
+
+/** Selects the versions of one name. */
+export const NAME_OPTIONS = { name: about('The name of the versions', TEXT), owner: VERSION_OPTIONS.owner }

@@ -1,12 +1,12 @@
-/** The endpoints for pin requests, names, versions, domains and sizes. IPFS Cluster does not have them. */
-import { type DomainStatus, type ListedName, type ListedRequest, type Usage, USAGE_GROUPS } from '@pinset/interface'
+/** The endpoints for pin requests, names, versions and sizes. IPFS Cluster does not have them. */
+import { type ListedName, type ListedRequest, type Usage, USAGE_GROUPS } from '@pinset/interface'
 import * as z from 'zod/mini'
 
 import { get, json, lines, post, remove } from '../declare.ts'
 import { cid, integer, peerId, peerIds, text, unixTime } from '../fields.ts'
 import { type Json, message, optional } from '../format.ts'
 import { OPTION_FIELDS } from '../formats.ts'
-import { PIN_OPTIONS, VERSION_OPTIONS } from '../options/pin-options.ts'
+import { NAME_OPTIONS, PIN_OPTIONS, VERSION_OPTIONS } from '../options/pin-options.ts'
 import { READ_OPTIONS } from '../options/read-options.ts'
 import { about, CID_TEXT, FLAG, number, TEXT, values, word } from '../parameter.ts'
 
@@ -38,9 +38,8 @@ const LISTED_NAME: Json<ListedName> = message('Name', {
   visibility: z.enum(['private', 'public']),
 })
 
-const { owner, keep, source, 'if-newest': ifNewest } = VERSION_OPTIONS
+const { keep, source, 'if-newest': ifNewest } = VERSION_OPTIONS
 const { name: _name, 'pin-update': _update, 'shard-size': _size, ...CHANGEABLE } = PIN_OPTIONS
-const NAME = { name: about('The name of the versions', TEXT), owner }
 
 /** The endpoints that list and change requests. */
 export const REQUESTS = {
@@ -50,7 +49,7 @@ export const REQUESTS = {
     stream: 'list',
     query: {
       ...READ_OPTIONS,
-      ...NAME,
+      ...NAME_OPTIONS,
       cid: about('Only the requests for this CID', CID_TEXT),
       limit: about('The largest number of requests', number(1, 1_000_000)),
     },
@@ -76,7 +75,7 @@ export const REQUESTS = {
       ...READ_OPTIONS,
       search: about('Only names that contain this text, and CIDs without a name that begin with it', TEXT),
       cids: about('The names of each of these CIDs. Other versions do not count', values(CID_TEXT, 1000)),
-      'after-name': about('Begin after this line: `OWNER/NAME`, or the CID of a line without a name', TEXT),
+      'after-name': about('Begin after this line: `OWNER/NAME_OPTIONS`, or the CID of a line without a name', TEXT),
       limit: about('The largest number of lines', number(1, 1_000_000)),
     },
     response: lines(LISTED_NAME),
@@ -86,7 +85,7 @@ export const REQUESTS = {
     scope: 'pin',
     stream: 'list',
     query: {
-      ...NAME,
+      ...NAME_OPTIONS,
       keep: about('For `/names/prune`: how many complete versions stay; 1 by default', number(1, 1_000_000)),
       'dry-run': about('Only report what would change', FLAG),
     },
@@ -96,7 +95,7 @@ export const REQUESTS = {
     summary: 'Add a new version with the content of an old one',
     scope: 'pin',
     query: {
-      ...NAME,
+      ...NAME_OPTIONS,
       version: about(
         'The number of the old version. Default: the last complete version with other content',
         number(1, Number.MAX_SAFE_INTEGER),
@@ -104,36 +103,6 @@ export const REQUESTS = {
       'if-newest': ifNewest,
     },
     response: json(LISTED_REQUEST),
-  }),
-}
-
-/** A domain, and what the asked peer serves there. */
-export const DOMAIN: Json<DomainStatus> = message('Domain', {
-  domain: text,
-  owner: text,
-  name: text,
-  served: z.nullable(z.object({ cid, version: integer })),
-  problem: text,
-})
-
-/** The endpoints that publish names under domains. */
-export const DOMAINS = {
-  domains: get('/domains', {
-    summary: 'The published names by domain, each with the version that this peer serves',
-    scope: 'list',
-    query: NAME,
-    response: lines(DOMAIN),
-  }),
-  publish: post('/domains/:domain', {
-    summary: 'Serve a name under a domain. Its newest version and all later versions become public',
-    scope: 'admin',
-    query: { ...NAME, replace: about('For `/domains/{domain}`: also if the domain serves another name', FLAG) },
-    response: json(DOMAIN),
-  }),
-  unpublish: remove('/domains/:domain', {
-    summary: 'Stop serving a domain. The versions stay pinned and public',
-    scope: 'admin',
-    response: json(DOMAIN),
   }),
 }
 

@@ -28,11 +28,14 @@ import {
   word,
   REVISION,
 } from '../parameter.ts'
+import { DOMAIN_ROUTES } from '../sharing/domains.ts'
+import { FOLLOW_ROUTES } from '../sharing/follows.ts'
+import { PUBLICATION_ROUTES } from '../sharing/ipns.ts'
 import { STATUS_FILTER } from '../status-filter.ts'
 import { cidFromText, toCid } from '../values.ts'
 import { PEERS, CLUSTER, HEALTH, PAGE } from './rest-cluster.ts'
-import { DOMAINS, REQUESTS, USAGE } from './rest-requests.ts'
-import { DENYLIST, FOLLOWS, PUBLICATIONS } from './rest-sharing.ts'
+import { DENYLIST } from './rest-denylist.ts'
+import { REQUESTS, USAGE } from './rest-requests.ts'
 import { USERS } from './rest-users.ts'
 
 const WRITE_OPTIONS = {
@@ -301,9 +304,9 @@ export const CONTENT = {
 export const SECTIONS = {
   Pins: PINS,
   'Requests, names and versions': REQUESTS,
-  Domains: DOMAINS,
-  'IPNS names': PUBLICATIONS,
-  Follows: FOLLOWS,
+  Domains: DOMAIN_ROUTES,
+  'IPNS names': PUBLICATION_ROUTES,
+  Follows: FOLLOW_ROUTES,
   'Deny rules': DENYLIST,
   Status: STATUS,
   Sizes: USAGE,
@@ -315,13 +318,10 @@ export const SECTIONS = {
   'Web page': PAGE,
 }
 
-/** All endpoints by name. */
-export const REST = {
+/** The endpoints that `@pinset/api` handles itself. */
+export const CORE_REST = {
   ...PINS,
   ...REQUESTS,
-  ...DOMAINS,
-  ...PUBLICATIONS,
-  ...FOLLOWS,
   ...DENYLIST,
   ...STATUS,
   ...USAGE,
@@ -332,3 +332,6 @@ export const REST = {
   ...USERS,
   ...PAGE,
 }
+
+/** All endpoints that the client knows, by name. */
+export const REST = { ...CORE_REST, ...DOMAIN_ROUTES, ...PUBLICATION_ROUTES, ...FOLLOW_ROUTES }

@@ -2,17 +2,14 @@
 import type { CID } from 'multiformats/cid'
 
 import type { ClusterStatus } from '../cluster-status.ts'
-import type { Domains } from '../domain.ts'
 import type { ClusterEvent, WatchOptions } from '../events.ts'
 import type { Invitations } from '../invitation.ts'
 import type { AbortOptions, ReadOptions, RemoveOptions, WriteOptions, Written } from '../options.ts'
 import type { MultiaddrText, PeerId } from '../peer.ts'
 import type { ReplicationFactors } from '../pins/defaults.ts'
 import type { ClusterDenylist } from '../pins/denylist.ts'
-import type { Follows } from '../pins/follow.ts'
 import type { PinRequest, PinWriteOptions, UnpinOptions } from '../pins/pin-request.ts'
 import type { PinOptions } from '../pins/pin.ts'
-import type { Publications } from '../pins/publication.ts'
 import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.ts'
 import type { Users } from '../user.ts'
 import type { ClusterVisibility, Visibility } from '../visibility.ts'
@@ -80,13 +77,15 @@ export interface PeerConnections {
 export interface Alert {
   readonly peerId: PeerId
   readonly triggeredMs: number
-  /** Only for an `IpfsDisconnection`, and with `kind`. */
+  /** Only for an `IpfsDisconnection`, and with `kind` or `feature`. */
   readonly message?: string
   /**
    * `copies`: the member has damaged or missing copies. `ipfs`: its IPFS node does not work, or another member uses it
-   * too. `follow`: a source fails. `ipns`: a publication fails. `progress`: the member has an `Obstacle`.
+   * too. `progress`: the member has an `Obstacle`.
    */
-  readonly kind?: 'copies' | 'ipfs' | 'follow' | 'ipns' | 'progress'
+  readonly kind?: 'copies' | 'ipfs' | 'progress'
+  /** Only for a `FeatureProblem`, instead of `kind`. */
+  readonly feature?: string
 }
 
 /** What is left to do before a peer can be removed. */
@@ -411,9 +410,6 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
 export interface Cluster extends ClusterDenylist, ClusterPeers, ClusterPins, ClusterVersions, ClusterVisibility {
   readonly invitations: Invitations
   readonly users: Users
-  readonly domains: Domains
-  readonly follows: Follows
-  readonly publications: Publications
   /** The version of Pinset, such as `0.1.0`. */
   version(): string
   /** The latest alerts since this peer was started, the oldest first. */

@@ -2,12 +2,10 @@
 import type { CID } from 'multiformats/cid'
 
 import type { ClusterStatus } from '../cluster-status.ts'
-import type { Domain, DomainChange } from '../domain.ts'
 import type { PinsetChange } from '../events.ts'
 import type { AbortOptions, PinManyOptions, ReadOptions, Written } from '../options.ts'
 import type { PeerId } from '../peer.ts'
 import type { PinDefaults } from '../pins/defaults.ts'
-import type { FollowChange, StoredFollow } from '../pins/follow.ts'
 import type {
   IndexedRequest,
   OwnerUsage,
@@ -20,7 +18,6 @@ import type {
   UnpinWriteOptions,
 } from '../pins/pin-request.ts'
 import type { Pin, PinUpdate } from '../pins/pin.ts'
-import type { PublicationChange, StoredPublication } from '../pins/publication.ts'
 import type { SizeSum } from '../pins/usage.ts'
 import type { QuotaChange } from '../user.ts'
 import type { Visibility } from '../visibility.ts'
@@ -222,31 +219,6 @@ export interface Consensus extends Replication {
   ): Promise<Committed<PinManyOutcome | RefusedOutcome>>
   /** Changes the quota of an owner. A quota below the usage removes nothing. Throws the same errors as `logPin`. */
   logQuota(owner: string, quota: QuotaChange, options?: AbortOptions): Promise<Written>
-  /**
-   * Adds, replaces or removes a domain. Resolves when the change is applied on this peer.
-   *
-   * @returns the outcome `refused` if the domain serves another name and may not be replaced, or the domain to remove
-   *   does not exist.
-   * @throws {NoLeaderError} when no leader was found in time. Nothing has changed.
-   * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
-   */
-  logDomainChange(change: DomainChange, options?: AbortOptions): Promise<Committed<ChangeOutcome>>
-  /** The domains in the applied state, by host name. Reads only memory. */
-  domains(): ReadonlyMap<string, Domain>
-  /**
-   * Adds, changes or removes a follow, like `logDomainChange`.
-   *
-   * @returns the outcome `refused` if the follow to change does not exist.
-   */
-  logFollowChange(change: FollowChange, options?: AbortOptions): Promise<Committed<ChangeOutcome>>
-  /** The follows in the applied state, by name, with their tokens. Reads only memory. A change replaces the map. */
-  follows(): ReadonlyMap<string, StoredFollow>
-  /** Adds, changes or removes a publication, like `logFollowChange`. */
-  logPublicationChange(change: PublicationChange, options?: AbortOptions): Promise<Committed<ChangeOutcome>>
-  /**
-   * The publications in the applied state, by IPNS name, with their keys. Reads only memory. A change replaces the map.
-   */
-  publications(): ReadonlyMap<string, StoredPublication>
   /** Empty if the applied state has no private pin. Undecided pins do not count. Reads only memory. */
   privatePins(): readonly PrivatePinCount[]
   /**

@@ -408,8 +408,8 @@ export interface ResolveOptions extends AbortOptions {
    * @default false
    */
   readonly onlyOrigins?: boolean | undefined
-  /** Gets the header `Pinset-Poll` of the first gateway. */
-  readonly onSchedule?: ((schedule: string) => void) | undefined
+  /** Gets the headers with which the first gateway responds. */
+  readonly onHeaders?: ((headers: Readonly<Record<string, unknown>>) => void) | undefined
 }
 
 /** A request for the RPC API of the IPFS node, as a client has sent it. */

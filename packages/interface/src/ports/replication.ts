@@ -1,7 +1,6 @@
 /** What every replicated state machine has: members, a leader and a status. */
 import type { AbortOptions, AddPeerOptions, RemoveOptions, Startable, Written } from '../options.ts'
-import type { ReplicaMemberStatus } from '../peer.ts'
-import type { Membership, MembershipAt, MultiaddrText, PeerId, SettingsChange } from '../peer.ts'
+import type { Membership, MembershipAt, MultiaddrText, PeerId, ReplicaMemberStatus, SettingsChange } from '../peer.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
 
 /** The result of a write that is certainly in the log. */

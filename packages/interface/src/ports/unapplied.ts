@@ -9,7 +9,6 @@ export type EntrySubject =
   | { readonly kind: 'pin'; readonly cid: CID }
   /** A private version of this name. */
   | { readonly kind: 'name'; readonly owner: string; readonly name: string }
-  | { readonly kind: 'domain'; readonly host: string }
   /** `key` is a result of `Extension.restricts`. */
   | { readonly kind: 'extension'; readonly name: string; readonly key: string }
 

@@ -389,14 +389,14 @@ export class BlockIndex {
     return this.#db.all('SELECT blocks.* FROM links JOIN blocks ON id = child WHERE parent = ?', parent)
   }
 
-  /** Visits each row once, depth first. Skips a row and its children if `follows` returns false. */
-  *#walk(roots: readonly BlockRow[], follows: (row: BlockRow) => boolean): Generator<BlockRow> {
+  /** Visits each row once, depth first. Skips a row and its children if `enters` returns false. */
+  *#walk(roots: readonly BlockRow[], enters: (row: BlockRow) => boolean): Generator<BlockRow> {
     // A row counts as visited when it is pushed. Otherwise, children with many parents would fill the memory.
     const visited = new Set<number>()
     const stack: BlockRow[] = []
     const push = (rows: readonly BlockRow[]): void => {
       for (const row of rows.toReversed()) {
-        if (!visited.has(row.id) && follows(row)) stack.push(row)
+        if (!visited.has(row.id) && enters(row)) stack.push(row)
         visited.add(row.id)
       }
     }

@@ -12,7 +12,7 @@ import {
   type PinTracker,
   withConnections,
 } from '@pinset/cluster'
-import type { Cluster, ClusterStatus, Consensus, FollowStatus, PeerId, PinCounts, PinStatus } from '@pinset/interface'
+import type { Cluster, ClusterStatus, Consensus, FeatureProblem, PeerId, PinCounts, PinStatus } from '@pinset/interface'
 import { countByState, isSpare, nameToOwner, take, UNFINISHED_STATUSES, versionsIn } from '@pinset/model'
 import type { StatsFs } from 'node:fs'
 import { statfs } from 'node:fs/promises'
@@ -31,7 +31,7 @@ export interface MetricsComponents {
   readonly ipfsConnections: Pick<IpfsConnections, 'own'>
   readonly counters: Counters
   readonly backups: Pick<Backups, 'status'>
-  readonly follows?: readonly FollowStatus[] | undefined
+  readonly problems?: readonly FeatureProblem[] | undefined
 }
 
 export interface MetricsInit {
@@ -155,13 +155,9 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
     '1 if the last backup of the pinset could not be written. The log of the peer and `pinset cluster status` give the reason.',
     ({ backups: { status } }) => status && status.failure !== null,
   ],
-  pinset_follow_success_time_seconds: [
-    'When the source of this follow was last read, in Unix time. 0: not since the start of the cluster.',
-    ({ follows }) => follows?.map(({ name, lastSuccessMs }) => [{ follow: name }, (lastSuccessMs ?? 0) / 1000]),
-  ],
-  pinset_follow_failed: [
-    '1 if the last poll of this follow had a problem. The label `reason` names it.',
-    ({ follows }) => follows?.map(({ name, problem }) => [{ follow: name, reason: problem }, problem !== '']),
+  pinset_problem: [
+    '1 for each present problem of a feature. `pinset cluster status` lists the same problems.',
+    ({ problems }) => problems?.map(({ feature, subject, reason }) => [{ feature, subject, reason }, 1]),
   ],
   pinset_name_revision: [
     'The last write of the newest complete version, for each name in the option `names`. Each `add` raises it, also without a change. 0: no such version.',

@@ -12,7 +12,14 @@ import { parseRecordValue } from './record-value.ts'
 
 const DOMAIN = /^[\p{L}\p{M}\d_-]+(?:\.[\p{L}\p{M}\d_-]+)+\.?$/u
 
-/** @param servers - empty: those of the system. */
+/**
+ * Returns the path in the TXT record of `_dnslink.DOMAIN`.
+ *
+ * @param servers - the DNS servers to ask. Empty: those of the system.
+ * @throws {InvalidRequestError} when the text is no domain.
+ * @throws {NotFoundError} when the domain has no such record.
+ * @throws {SourceError} when the DNS server fails, or the domain has several records.
+ */
 export async function findDnsLink(
   domain: string,
   servers: readonly string[],
@@ -33,6 +40,7 @@ export async function findDnsLink(
     if (code === 'ENOTFOUND' || code === 'ENODATA') return []
     throw new SourceError(`the DNS server has failed for ${host} (${code}); try again, or check the setting ipfs.dns`)
   })
+
   const [link, second] = records.flatMap(
     (strings) => parseRecordValue(strings.join('').replace(/^dnslink=/u, '')) ?? [],
   )

@@ -73,7 +73,7 @@ export class NameResolver {
     if (start === undefined) throw new InvalidRequestError('give a path such as /ipns/NAME')
     const gateways = origins.filter((origin) => /^https?:\/\//iu.test(origin))
     const sources = gateways.map((url, at) =>
-      createSource(url, 'gateway', allowsPrivate, at === 0 ? options.onSchedule : undefined),
+      createSource(url, 'gateway', allowsPrivate, at === 0 ? options.onHeaders : undefined),
     )
     if (options.onlyOrigins !== true) sources.unshift(...this.#sources)
     const records: NameRecord[] = []

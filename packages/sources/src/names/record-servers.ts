@@ -34,7 +34,7 @@ export function createSource(
   server: string,
   kind: 'routing' | 'gateway',
   allowsPrivate: boolean,
-  onSchedule?: (schedule: string) => void,
+  onHeaders?: (headers: Readonly<Record<string, unknown>>) => void,
 ): RecordSource {
   const base = new URL(server.replace(/\/?$/u, '/'))
   // For a missing record, Kubo sends a text: with the status 200 as a routing server, and with 500 as a gateway.
@@ -44,7 +44,7 @@ export function createSource(
     const path = kind === 'routing' ? `routing/v1/ipns/${name}` : `ipns/${name}?format=ipns-record`
     using response = await request(new URL(path, base), { ...options, signal })
     const { status, headers, body } = response
-    onSchedule?.(String(headers['pinset-poll']))
+    onHeaders?.(headers)
     if (status === 200 && headers['content-type']?.startsWith(RECORD_TYPE) === true) return [await buffer(body)]
     if (status === 404 || status === missing) return []
     throw new Error(`HTTP status ${status} without a record`)

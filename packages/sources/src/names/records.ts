@@ -3,7 +3,7 @@
  *
  * @see https://specs.ipfs.tech/ipns/ipns-record/
  */
-import { messageOf, type NameRecord, NotFoundError, PUBLICATION_LIMITS, SourceError } from '@pinset/interface'
+import { messageOf, type NameRecord, NotFoundError, SourceError } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
 import { pause } from '@pinset/resources'
 
@@ -25,7 +25,8 @@ interface VerifiedRecord extends NameRecord {
   readonly expiresNs: number
 }
 
-export const MAX_RECORD_BYTES = PUBLICATION_LIMITS.maxRecordBytes
+/** From the IPNS specification. */
+export const MAX_RECORD_BYTES = 10 << 10
 /** The API waits for 30 seconds. */
 const TIMEOUT_MS = 25_000
 /** After the first valid record, the other sources have this time to send a better record. */

@@ -6,10 +6,9 @@ import { useEffect, useState } from 'preact/hooks'
 import { cluster, notices, pins, place, session, tab, uploads } from '../app.ts'
 import { chosenFromDrop } from '../chosen-files.ts'
 import { Files } from '../files/files.tsx'
-import { Follows } from '../machines/follows.tsx'
 import { MachineBar } from '../machines/machine-bar.tsx'
 import { Machines } from '../machines/machines.tsx'
-import { Publications } from '../machines/publications.tsx'
+import { Problems } from '../machines/problems.tsx'
 import { Dialog } from '../parts/dialog.tsx'
 import { Button, withCode } from '../parts/elements.tsx'
 import { useTask } from '../parts/hooks.ts'
@@ -23,8 +22,6 @@ import { showFiles, Tabs } from './tabs.tsx'
 
 export function Page(): JSX.Element {
   const status = cluster.status.value
-  const failingNames = status?.publications?.filter(({ problem }) => problem !== '') ?? []
-  const failing = status?.follows?.filter(({ problem }) => problem !== '') ?? []
   return (
     <>
       <header class="top row spread">
@@ -39,8 +36,7 @@ export function Page(): JSX.Element {
         {tab.value === 'machines' && status !== null && <Machines status={status} />}
         {tab.value === 'users' && <Users />}
         {tab.value === 'files' && status !== null && place.value === null && <MachineBar status={status} />}
-        {tab.value === 'files' && place.value === null && <Follows follows={failing} title="Follows with a problem" />}
-        {tab.value === 'files' && place.value === null && <Publications all={failingNames} />}
+        {tab.value === 'files' && place.value === null && <Problems problems={status?.problems ?? []} />}
         {tab.value === 'files' && status !== null && <Files />}
       </main>
       <DropArea />

@@ -1,22 +1,18 @@
 /** The names and lists that the cluster follows. */
-import type { FollowStatus } from '@pinset/interface'
 import { bytesText } from '@pinset/model'
 import type { JSX } from 'preact'
 
+import { client } from '../app.ts'
 import { withCode } from '../parts/elements.tsx'
+import { useReading } from '../parts/hooks.ts'
 import { fullSentence, timeText } from '../text.ts'
 
-export function Follows({
-  follows,
-  title,
-}: {
-  readonly follows: readonly FollowStatus[]
-  readonly title: string
-}): JSX.Element | null {
+export function Follows({ everyMs }: { readonly everyMs: number }): JSX.Element | null {
+  const { value: follows = [] } = useReading((signal) => Array.fromAsync(client.follows({ signal })), { everyMs })
   if (follows.length === 0) return null
   return (
-    <section class="follows" aria-label={title}>
-      <h2>{title}</h2>
+    <section class="feature" aria-label="Follows">
+      <h2>Follows</h2>
       <ul class="rows card">
         {follows.map(({ name, source, maxBytes, lastSuccessMs, problem }) => (
           <li key={name} class={`machine level-${problem === '' ? 'running' : 'warning'}`}>

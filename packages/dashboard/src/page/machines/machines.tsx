@@ -37,8 +37,8 @@ export function Machines({ status }: { readonly status: ClusterStatus }): JSX.El
           ))}
         </ul>
         {session.may('admin') && <OpenInvitations />}
-        <Publications all={status.publications ?? []} />
-        <Follows follows={status.follows ?? []} title="Follows" />
+        {session.user.value.seesAllOwners && <Publications everyMs={REFRESH_MS} />}
+        {session.user.value.seesAllOwners && <Follows everyMs={REFRESH_MS} />}
       </section>
       {conditions.length > 1 && <ConnectionPicture status={status} conditions={conditions} />}
     </div>

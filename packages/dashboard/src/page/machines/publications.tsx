@@ -1,16 +1,18 @@
 /** The IPNS names of the cluster. */
-import type { PublicationStatus } from '@pinset/interface'
-import { volunteerCommand } from '@pinset/model'
+import { volunteerCommand } from '@pinset/endpoints'
 import type { JSX } from 'preact'
 
+import { client } from '../app.ts'
 import { Copyable } from '../parts/copy.tsx'
 import { withCode } from '../parts/elements.tsx'
+import { useReading } from '../parts/hooks.ts'
 import { fullSentence } from '../text.ts'
 
-export function Publications({ all }: { readonly all: readonly PublicationStatus[] }): JSX.Element | null {
+export function Publications({ everyMs }: { readonly everyMs: number }): JSX.Element | null {
+  const { value: all = [] } = useReading((signal) => Array.fromAsync(client.publications({ signal })), { everyMs })
   if (all.length === 0) return null
   return (
-    <section class="follows" aria-label="IPNS names">
+    <section class="feature" aria-label="IPNS names">
       <h2>IPNS names</h2>
       <ul class="rows card">
         {all.map(({ ipnsName, name, isList, value, problem }) => (

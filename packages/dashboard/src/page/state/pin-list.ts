@@ -5,7 +5,8 @@
  * A short list begins with the newest pin. A long list has the order of the API, which is by name.
  */
 import type { ListedName } from '@pinset/client'
-import type { ClusterEvent, DomainStatus, OwnedName } from '@pinset/interface'
+import type { DomainStatus } from '@pinset/endpoints'
+import type { ClusterEvent, OwnedName } from '@pinset/interface'
 import { countCopies } from '@pinset/model'
 import { signal } from '@preact/signals'
 

@@ -1,5 +1,6 @@
 /** The domains of a name, and the dialog that adds one. */
-import type { DomainStatus, OwnedName } from '@pinset/interface'
+import type { DomainStatus } from '@pinset/endpoints'
+import type { OwnedName } from '@pinset/interface'
 import { checkSite } from '@pinset/model'
 import type { JSX } from 'preact'
 

@@ -1,0 +1,140 @@
+/** Publishes names under domains. The reads need no quorum. The writes throw the same errors as `Consensus.logPin`. */
+import type { Site } from '@pinset/api'
+import { ANY_DENY_RULE } from '@pinset/cluster'
+import type { Domain, DomainResult, DomainStatus, ServedVersion } from '@pinset/endpoints'
+import {
+  type AbortOptions,
+  InvalidRequestError,
+  NoLeaderError,
+  NotFoundError,
+  type OwnedName,
+  RefusedError,
+  type WriteOptions,
+} from '@pinset/interface'
+import { countText } from '@pinset/model'
+import { raceSignal } from 'race-signal'
+
+import type { Core } from '../feature.ts'
+import { makePublic, versionsToPublish } from '../versions/make-public.ts'
+import { DOMAIN_EXTENSION, DOMAIN_LIMITS, DOMAINS } from './domain-table.ts'
+import { hostToDomain, parseDomain } from './host-name.ts'
+
+/** `domain` may have capital letters, letters outside ASCII, and a dot at its end. */
+interface NewDomain extends Domain {
+  /** Also publish if the domain serves another name. */
+  readonly replace?: boolean | undefined
+}
+
+export class Domains {
+  readonly #core: Core
+
+  constructor(core: Core) {
+    this.#core = core
+  }
+
+  /** Sorted by domain, each with the version that this peer serves. */
+  async *list(
+    { owner, name }: { readonly owner: string | undefined; readonly name: string | undefined },
+    options: AbortOptions,
+  ): AsyncGenerator<DomainStatus> {
+    const all = [...this.#core.consensus.all(DOMAINS).values()].sort((a, b) => (a.domain < b.domain ? -1 : 1))
+    for (const each of all) {
+      const isSelected = (owner ?? each.owner) === each.owner && (name ?? each.name) === each.name
+      if (isSelected) yield await this.#describe(each, options)
+    }
+  }
+
+  /** @param host - the header `Host` of a request: case, a port and a dot at the end are ignored. */
+  findSite(host: string): Site | undefined {
+    const name = hostToDomain(host)
+    if (!this.#core.consensus.all(DOMAINS).has(name)) return undefined
+    return { name, resolve: (options) => this.#resolve(name, options) }
+  }
+
+  /**
+   * Serves a name under a domain, and makes its newest version public. Later versions and rollbacks inherit this. It is
+   * safe to repeat the call.
+   *
+   * @throws {InvalidRequestError} when `domain` is not a host name that Pinset can serve.
+   * @throws {NotFoundError} when the name has no version.
+   * @throws {RefusedError} when the domain serves another name, when the name has no complete version, or when there
+   *   are too many domains.
+   */
+  async publish(
+    { owner, name, replace = false, ...given }: NewDomain,
+    options: Pick<WriteOptions, 'actor' | 'signal'>,
+  ): Promise<DomainResult> {
+    const { consensus } = this.#core
+    const domain = { domain: parseDomain(given.domain), owner, name }
+    if (name === '') throw new InvalidRequestError('only a name can be published; give the option name')
+    await versionsToPublish(consensus, domain, options)
+    if (!consensus.all(DOMAINS).has(domain.domain) && consensus.all(DOMAINS).size >= DOMAIN_LIMITS.maxDomains) {
+      throw new RefusedError(
+        `the cluster has the maximum of ${countText(DOMAIN_LIMITS.maxDomains, 'domain')}; remove one with \`pinset unpublish\``,
+      )
+    }
+
+    // The domain comes first, so that a refused call makes nothing public.
+    const written = await consensus.logChange(DOMAIN_EXTENSION, { kind: 'publish', domain, replace }, options)
+    if (written.outcome.kind === 'refused') throw inUse(domain.domain, consensus.all(DOMAINS).get(domain.domain))
+
+    const revision = (await makePublic(this.#core, domain, options)) ?? written.revision
+    return { domain: await this.#describe(domain), revision }
+  }
+
+  /**
+   * Removes a domain. The versions stay pinned and public. The result says what the domain served before.
+   *
+   * @throws {NotFoundError} when the domain is not published.
+   */
+  async unpublish(text: string, options: AbortOptions): Promise<DomainResult> {
+    const { consensus } = this.#core
+    const host = parseDomain(text)
+    await consensus.find([], { consistency: 'linearizable', signal: options.signal })
+    const found = consensus.all(DOMAINS).get(host)
+    if (found === undefined) throw notPublished(host)
+
+    const domain = await this.#describe(found)
+    const written = await consensus.logChange(DOMAIN_EXTENSION, { kind: 'unpublish', domain: host }, options)
+    if (written.outcome.kind === 'refused') throw notPublished(host)
+    return { domain, revision: written.revision }
+  }
+
+  /**
+   * The version that this peer serves. After the start of the peer, it waits up to five seconds to catch up.
+   *
+   * @throws {NoLeaderError} when an entry that this peer has not applied yet may take the site down.
+   */
+  async #resolve(host: string, options: AbortOptions): Promise<ServedVersion | undefined> {
+    const { consensus, served } = this.#core
+    await served.started
+    const domain = consensus.all(DOMAINS).get(host)
+    const version = domain && (await this.#describe(domain, options)).served
+    if (!domain || !version) return undefined
+
+    const unapplied = await consensus.unapplied()
+    const mayBeTakenDown =
+      unapplied.mayChange(ANY_DENY_RULE) ||
+      unapplied.mayChange({ kind: 'extension', name: DOMAIN_EXTENSION.name, key: host }) ||
+      unapplied.mayChange({ kind: 'name', owner: domain.owner, name: domain.name }) ||
+      unapplied.mayChange({ kind: 'pin', cid: version.cid })
+    if (mayBeTakenDown) throw new NoLeaderError('this peer is not up to date; use another peer')
+    return version
+  }
+
+  async #describe(domain: Domain, { signal }: AbortOptions = {}): Promise<DomainStatus> {
+    return { ...domain, ...(await raceSignal(this.#core.served.choose(domain), signal)) }
+  }
+}
+
+function notPublished(host: string): NotFoundError {
+  return new NotFoundError(
+    `${host} is not published as a domain; see \`pinset publish\`, and add --ipns for an IPNS name`,
+  )
+}
+
+function inUse(host: string, present: OwnedName | undefined): RefusedError {
+  const name = present === undefined ? 'another name' : JSON.stringify(present.name)
+  const owner = present?.owner ? ` of ${present.owner}` : ''
+  return new RefusedError(`${host} already serves ${name}${owner}; use --reassign to serve this name instead`)
+}

@@ -1,0 +1,39 @@
+/** The public gateway of every peer serves a name under a host name of its own. */
+import { createRoutes, type Handlers, jsonResponse, linesResponse, selectedOwner } from '@pinset/api'
+import { DOMAIN_ROUTES } from '@pinset/endpoints'
+
+import type { Feature } from '../feature.ts'
+import { DOMAIN_EXTENSION, DOMAINS } from './domain-table.ts'
+import { Domains } from './domains.ts'
+
+export const DOMAIN_FEATURE: Feature = {
+  extension: DOMAIN_EXTENSION,
+  create(core) {
+    const domains = new Domains(core)
+    return {
+      routes: createRoutes(DOMAIN_ROUTES, createHandlers(domains), { openToOwners: ['domains'] }),
+      findSite: (host) => domains.findSite(host),
+      findName: (root) => core.consensus.all(DOMAINS).get(root),
+    }
+  },
+}
+
+function createHandlers(domains: Domains): Handlers<typeof DOMAIN_ROUTES> {
+  return {
+    domains(call) {
+      const { query, signal } = call
+      return linesResponse(domains.list({ owner: selectedOwner(call, query.owner), name: query.name }, { signal }))
+    },
+
+    async publish({ params: { domain }, query, owner, actor, signal }) {
+      const asked = { domain, owner: query.owner ?? owner, name: query.name ?? '', replace: query.replace }
+      const published = await domains.publish(asked, { actor, signal })
+      return jsonResponse(published.domain, published)
+    },
+
+    async unpublish({ params, signal }) {
+      const removed = await domains.unpublish(params.domain, { signal })
+      return jsonResponse(removed.domain, removed)
+    },
+  }
+}

@@ -1,0 +1,54 @@
+/** Host names as people type them, and as requests send them. */
+import { InvalidRequestError } from '@pinset/interface'
+import { TEXT_LIMITS } from '@pinset/model'
+import { isIP } from 'node:net'
+import { domainToASCII } from 'node:url'
+
+import { DOMAIN_LIMITS } from './domain-table.ts'
+
+/** RFC 1123, section 2.1. */
+const LABEL = /^(?!-)[a-z\d-]{1,63}(?<!-)$/u
+const EXAMPLE = 'give a host name such as www.example.org'
+
+/**
+ * The form in which a domain is stored: lower case, Punycode, and no dot at the end.
+ *
+ * @throws {InvalidRequestError} when the text is not a host name, or the public gateway uses that host name for
+ *   something else.
+ * @see https://url.spec.whatwg.org/#concept-domain-to-ascii
+ */
+export function parseDomain(text: string): string {
+  const refusal = (reason: string): Error =>
+    new InvalidRequestError(`${JSON.stringify(text.slice(0, 300))} is not a domain: ${reason}`)
+  // A URL may have a password, so the error does not repeat it.
+  if (text.includes('@')) throw new InvalidRequestError(`a domain has no "@"; ${EXAMPLE}`)
+  if (text.length > TEXT_LIMITS.maxAddressCharacters) throw refusal(`it is too long; ${EXAMPLE}`)
+
+  const host = text.replace(/^[a-z]+:\/\//iu, '').replace(/[/?#].*$/su, '')
+  const withoutPort = host.replace(/:\d*$/u, '')
+  const domain = domainToASCII(withoutPort).replace(/\.$/u, '')
+  if (isIP(host) !== 0 || isIP(domain) !== 0 || host.startsWith('[')) {
+    throw refusal('it is an IP address; to try a site without DNS, use a name such as site.localhost')
+  }
+  const labels = domain.split('.')
+  if (labels[0] === '*') throw refusal('Pinset has no wildcards; publish the name under each host name')
+  // `domainToASCII` also accepts percent signs, backslashes and tabs.
+  if (
+    /[%\\\s]/u.test(host) ||
+    domain.length > DOMAIN_LIMITS.maxDomainBytes ||
+    !labels.every((each) => LABEL.test(each))
+  ) {
+    throw refusal(`${EXAMPLE}, with letters, digits and hyphens`)
+  }
+  if (withoutPort !== text) throw refusal(`give only the host name, ${domain}`)
+  if (domain === 'localhost') throw refusal('it is the address of the gateway; use a name such as site.localhost')
+  if ((labels[1] === 'ipfs' || labels[1] === 'ipns') && labels.length > 2) {
+    throw refusal('the gateway uses host names like CID.ipfs.example.org for CIDs; choose another one')
+  }
+  return domain
+}
+
+/** The domain in the header `Host` of a request. Browsers send it in Punycode. */
+export function hostToDomain(host: string): string {
+  return host.toLowerCase().replace(/\.?(?::\d*)?$/u, '')
+}

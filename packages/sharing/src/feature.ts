@@ -1,0 +1,67 @@
+/** What a feature gets from a peer, and what it adds. "Add a feature" in ARCHITECTURE.md has an example. */
+import type { FeatureRoutes, Site } from '@pinset/api'
+import type { MemberReports, PinTracker, PrivateContent } from '@pinset/cluster'
+import type { Extension, ExtensionHost } from '@pinset/consensus'
+import type {
+  Cluster,
+  Consensus,
+  FeatureProblem,
+  IpfsConnector,
+  Logger,
+  OwnedName,
+  PeerId,
+  Rpc,
+  Startable,
+  StoredRequest,
+} from '@pinset/interface'
+
+import type { ServedVersions } from './versions/served-versions.ts'
+
+export interface Feature {
+  /** Its replicated tables, and the command that changes them. */
+  readonly extension?: Extension
+  /** Runs at each start of a peer. It must start nothing itself, but return `workers`. */
+  create(core: Core): FeatureParts
+}
+
+/** The parts of a peer that features may use. They have the data of all owners. */
+export interface Core {
+  readonly peerId: PeerId
+  readonly consensus: Consensus & ExtensionHost
+  readonly cluster: Cluster
+  readonly rpc: Rpc
+  readonly ipfs: Pick<IpfsConnector, 'publishRecord' | 'resolveName'>
+  readonly tracker: Pick<PinTracker, 'complete' | 'pace'>
+  readonly reports: Pick<MemberReports, 'current' | 'get'>
+  readonly privateContent: Pick<PrivateContent, 'check'>
+  readonly served: ServedVersions
+  readonly logger: Logger
+}
+
+/** All functions read only memory. */
+export interface FeatureParts {
+  readonly routes?: FeatureRoutes
+  /** The peer starts them after the core, and stops them before it. */
+  readonly workers?: readonly Startable[]
+  /** For status, alerts and metrics. A user who sees only one owner does not get them. */
+  problems?(): readonly FeatureProblem[]
+
+  /** For the public gateway: the site for the header `Host` of a request. */
+  findSite?(host: string): Site | undefined
+  /** For the public gateway: the name whose versions `/ipns/ROOT` shows. */
+  findName?(root: string): OwnedName | undefined
+  /** For the public gateway: the signed records of a key, the best one first. */
+  findRecords?(ipnsName: string): readonly KnownRecord[]
+
+  /** Whether the feature has made this version. A person's next version then does not inherit its options. */
+  isGenerated?(version: StoredRequest): boolean
+  /** The names of such versions, if visitors ask for their blocks without reading the root first. */
+  generatedNames?(): readonly string[]
+}
+
+/** An IPNS record, and the name that has its content. */
+export interface KnownRecord extends OwnedName {
+  readonly bytes: Uint8Array
+  readonly expiresMs: number
+  readonly headers?: Readonly<Record<string, string>>
+}

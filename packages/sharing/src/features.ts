@@ -1,0 +1,51 @@
+/** The list of features. It is fixed at build time, because every peer must apply the same commands. */
+import type { FeatureRoutes, PublicRouting, Site } from '@pinset/api'
+import type { Extension } from '@pinset/consensus'
+import type { FeatureProblem, Startable, StoredRequest } from '@pinset/interface'
+
+import { DOMAIN_FEATURE } from './domains/feature.ts'
+import type { Core, Feature, FeatureParts } from './feature.ts'
+import { FOLLOW_FEATURE } from './follows/feature.ts'
+import { IPNS_FEATURE } from './ipns/feature.ts'
+import { PUBLIC_LIST_FEATURE } from './public-list/feature.ts'
+import { createPublicRouting } from './public-routing.ts'
+import { ServedVersions } from './versions/served-versions.ts'
+
+/** If several features know a name, the public gateway takes the first one. */
+const FEATURES: readonly Feature[] = [IPNS_FEATURE, DOMAIN_FEATURE, PUBLIC_LIST_FEATURE, FOLLOW_FEATURE]
+
+export const FEATURE_EXTENSIONS: readonly Extension[] = FEATURES.flatMap(({ extension }) => extension ?? [])
+
+/** The `FeatureParts` of all features of one peer, joined. */
+export class Features {
+  readonly routes: readonly FeatureRoutes[]
+  /** In the order in which they start. */
+  readonly workers: readonly Startable[]
+  readonly routing: PublicRouting
+  readonly #parts: readonly FeatureParts[]
+
+  constructor(components: Omit<Core, 'served'>) {
+    const core = { ...components, served: new ServedVersions(components) }
+    this.#parts = FEATURES.map((feature) => feature.create(core))
+
+    this.routes = this.#parts.flatMap(({ routes }) => routes ?? [])
+    this.workers = [core.served, ...this.#parts.flatMap(({ workers }) => workers ?? [])]
+    this.routing = createPublicRouting(core, this.#parts)
+  }
+
+  problems(): readonly FeatureProblem[] {
+    return this.#parts.flatMap((each) => each.problems?.() ?? [])
+  }
+
+  findSite(host: string): Site | undefined {
+    return this.#parts.map((each) => each.findSite?.(host)).find((site) => site !== undefined)
+  }
+
+  isGenerated(version: StoredRequest): boolean {
+    return this.#parts.some((each) => each.isGenerated?.(version))
+  }
+
+  generatedNames(): readonly string[] {
+    return this.#parts.flatMap((each) => each.generatedNames?.() ?? [])
+  }
+}

@@ -1,0 +1,41 @@
+/** The cluster keeps a copy of a name or a list that somebody else changes. */
+import { createRoutes, doneResponse, type Handlers, linesResponse } from '@pinset/api'
+import { FOLLOW_ROUTES, type FollowStatus } from '@pinset/endpoints'
+import type { FeatureProblem } from '@pinset/interface'
+import { Readable } from 'node:stream'
+
+import type { Feature } from '../feature.ts'
+import { FOLLOW_EXTENSION } from './follow-table.ts'
+import { Follows } from './follows.ts'
+
+export const FOLLOW_FEATURE: Feature = {
+  extension: FOLLOW_EXTENSION,
+  create(core) {
+    const follows = new Follows(core, core.peerId)
+    return {
+      routes: createRoutes(FOLLOW_ROUTES, createHandlers(follows)),
+      workers: [follows],
+      problems: () => follows.list().flatMap(listProblems),
+      findName: (root) => follows.findName(root),
+      findRecords: (ipnsName) => follows.findRecords(ipnsName),
+      generatedNames: () => follows.list().flatMap(({ name, isPublicList }) => (isPublicList ? name : [])),
+    }
+  },
+}
+
+function createHandlers(follows: Follows): Handlers<typeof FOLLOW_ROUTES> {
+  return {
+    follows: () => linesResponse(Readable.from(follows.list())),
+    addFollow: async ({ body, signal }) => doneResponse(await follows.add(body, { signal })),
+    rmFollow: async ({ params, query, signal }) =>
+      doneResponse(await follows.remove(params.name, { ...query, signal })),
+  }
+}
+
+function listProblems({ name, lastSuccessMs, problem }: FollowStatus): readonly FeatureProblem[] {
+  if (problem === '') return []
+
+  const success = lastSuccessMs === null ? 'no success yet' : `last success: ${new Date(lastSuccessMs).toISOString()}`
+  const message = `the follow ${name} has a problem (${success}): ${problem}`
+  return [{ feature: 'follow', subject: name, reason: problem, message }]
+}

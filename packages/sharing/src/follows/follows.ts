@@ -1,0 +1,295 @@
+/** Keeps the follows. The leader polls each source in a job of its own. */
+import { checkText } from '@pinset/cluster'
+import { type Follow, followsName, type FollowStatus, LIST_NAME, type NewFollow } from '@pinset/endpoints'
+import {
+  type AbortOptions,
+  InvalidRequestError,
+  messageOf,
+  NotFoundError,
+  type OwnedName,
+  type PeerId,
+  RefusedError,
+  REQUEST_LIMITS,
+  type Startable,
+  type Written,
+} from '@pinset/interface'
+import { parseContentAddress, parseKey } from '@pinset/model'
+import { declareCall } from '@pinset/protocol'
+import { hideSecrets, openSource, parseGateway } from '@pinset/sources'
+import * as z from 'zod'
+
+import { hostToDomain } from '../domains/host-name.ts'
+import type { KnownRecord } from '../feature.ts'
+import { jobResults, LeaderJobs, type LeaderJobsComponents, MAX_PROBLEM_CHARACTERS } from '../leader-jobs.ts'
+import { FOLLOW_EXTENSION, FOLLOW_LIMITS, FOLLOWS, type StoredFollow } from './follow-table.ts'
+import { cancelExpiries, ListPoll, removePins } from './poll-list.ts'
+import { findNewest, pollName, resolveSource, withoutQuery } from './poll-name.ts'
+import { type PublicListComponents, PublicListFollower } from './public-list-follower.ts'
+import { SCHEDULE_HEADER, scheduleText } from './schedule.ts'
+
+const DEFAULTS = { everyMs: 600_000, keep: 1, keepRemovedMs: 30 * 86_400_000, maxBytes: 0 }
+const MIN_MS = 1_000
+const MAX_MS = 3650 * 86_400_000
+/** After a failure, a follow with a longer interval polls again after this time. */
+const RETRY_MS = 600_000
+const REST_FACTOR = 10
+const CHECK_SOURCE_MS = 60_000
+const MIN_TAKE_OVER_MS = 5_000
+const MAX_TAKE_OVER_MS = 30_000
+
+const RESULTS = declareCall('follows.results', z.null(), jobResults)
+
+export type FollowsComponents = PublicListComponents & LeaderJobsComponents
+
+export class Follows implements Startable {
+  readonly #components: FollowsComponents
+  readonly #jobs: LeaderJobs
+  /**
+   * A job has the same signal in all its rounds. So a new job, after a change of the follow or the leader, gets a new
+   * follower.
+   */
+  readonly #followers = new WeakMap<AbortSignal, PublicListFollower>()
+
+  constructor(components: FollowsComponents, self: PeerId) {
+    this.#components = components
+    this.#jobs = new LeaderJobs(components, {
+      self,
+      table: FOLLOWS,
+      results: RESULTS,
+      run: this.#poll.bind(this),
+      takeOverMs: this.#takeOverMs.bind(this),
+    })
+  }
+
+  async start(): Promise<void> {
+    await this.#jobs.start()
+  }
+
+  async stop(): Promise<void> {
+    await this.#jobs.stop()
+  }
+
+  /** Sorted by name. Reads only memory; the results of the polls are up to two seconds behind the leader. */
+  list(): readonly FollowStatus[] {
+    const follows = this.#all().sort((a, b) => (a.name < b.name ? -1 : 1))
+    return follows.map((follow) => {
+      const { token: _token, revision: _revision, records: _records, ...shown } = follow
+      const { lastSuccessMs, problem } = this.#jobs.findResult(follow)
+      return { ...shown, source: withoutQuery(follow.source), lastSuccessMs, problem }
+    })
+  }
+
+  /** The name that has the versions of this key or domain. */
+  findName(root: string): OwnedName | undefined {
+    const follow = this.#all().find((each) => findFollowedName(each) === root)
+    return follow && { owner: '', name: follow.name }
+  }
+
+  /**
+   * The accepted records of a key, the newest first. Each has the schedule from the same moment, so the next follower
+   * misses no poll.
+   */
+  findRecords(ipnsName: string): readonly KnownRecord[] {
+    const found = this.#all().flatMap((follow) => {
+      const record = follow.records.find(({ name }) => name === ipnsName)
+      if (record === undefined) return []
+
+      const schedule = scheduleText(this.#jobs.findResult(follow).nextMs - Date.now(), follow.everyMs)
+      return { ...record, owner: '', name: follow.name, headers: { [SCHEDULE_HEADER]: schedule } }
+    })
+    return found.sort((a, b) => Number(BigInt(b.sequence) - BigInt(a.sequence)))
+  }
+
+  /**
+   * Checks the source, and follows it. The first poll begins at once. For the same name and source, the call changes
+   * only the given options.
+   *
+   * @throws {SourceError} when the source cannot be read now.
+   * @throws {NotFoundError} when the name of the source has no record.
+   * @throws {RefusedError} when the name is in use, or there are too many follows.
+   */
+  async add(given: NewFollow, options: AbortOptions = {}): Promise<Written> {
+    const signal = AbortSignal.any([AbortSignal.timeout(CHECK_SOURCE_MS), ...(options.signal ? [options.signal] : [])])
+    const { consensus } = this.#components
+    const { name, source, replace = false } = given
+    checkFollow(given)
+
+    const newest = await findNewest(consensus, name, signal)
+    const present = consensus.all(FOLLOWS).get(name)
+    if (present === undefined && consensus.all(FOLLOWS).size >= FOLLOW_LIMITS.maxFollows) {
+      throw new RefusedError(
+        `the cluster has the maximum of ${FOLLOW_LIMITS.maxFollows} follows; end one with \`pinset unfollow\``,
+      )
+    }
+    if (present !== undefined && present.source !== source && !replace) {
+      throw new RefusedError(`${name} follows ${withoutQuery(present.source)}; choose another name, or add --reassign`)
+    }
+
+    const before = present ?? DEFAULTS
+    const { everyMs = before.everyMs, keep = before.keep, keepRemovedMs = before.keepRemovedMs } = given
+    // A token must never go to another source.
+    const same = present?.source === source ? present : undefined
+    const { token = same?.token ?? '', origins = same?.origins ?? [] } = given
+
+    // A volunteer can change the budget while the source is down.
+    let isPublicList = same?.isPublicList === true && !replace
+    if (!followsName(given)) {
+      await openSource(source, { token, signal })
+    } else if (!isPublicList) {
+      const value = await resolveSource(this.#components, { source, origins }, signal)
+      isPublicList = value.isPublicList
+      const isForeign = newest !== undefined && newest.source !== withoutQuery(source)
+      if (isForeign && !replace) {
+        throw new RefusedError(
+          `${name} has other versions, which ${value.cid.toString()} would replace; choose another name, or add --reassign`,
+        )
+      }
+    }
+    checkOptions(given, isPublicList)
+
+    const maxBytes = isPublicList ? (given.maxBytes ?? before.maxBytes) : 0
+    const follow = { name, source, token, origins, isPublicList, everyMs, keep, keepRemovedMs, maxBytes }
+    const written = await consensus.logChange(FOLLOW_EXTENSION, { kind: 'add', ...follow }, options)
+    if (keepRemovedMs !== before.keepRemovedMs) await cancelExpiries(this.#components, name, options)
+    return written
+  }
+
+  /**
+   * Ends a follow. Its pins stay, also those that have left its list. `removePins` removes the pins of a list, also in
+   * a later call.
+   *
+   * @throws {NotFoundError} when there is no such follow, and no pin to remove.
+   */
+  async remove(name: string, options: AbortOptions & { readonly removePins?: boolean | undefined }): Promise<Written> {
+    checkText('the name', name, FOLLOW_LIMITS.maxNameBytes)
+    const { consensus } = this.#components
+    const follow = consensus.all(FOLLOWS).get(name)
+    if (options.removePins && follow && followsName(follow) && !follow.isPublicList) {
+      refuse(`${name} follows no list; leave out --remove-pins, and remove its versions like any others`)
+    }
+
+    const written = await consensus.logChange(FOLLOW_EXTENSION, { kind: 'remove', name }, options)
+    // Also without a follow, so that a repeated call finishes this.
+    const revision = options.removePins ? await removePins(consensus, name, options) : undefined
+    if (revision !== undefined) return { revision }
+
+    await cancelExpiries(this.#components, name, options)
+    if (written.outcome.kind === 'done') return written
+    throw new NotFoundError(`there is no follow ${JSON.stringify(name)}; \`pinset follow\` lists the follows`)
+  }
+
+  #all(): StoredFollow[] {
+    return [...this.#components.consensus.all(FOLLOWS).values()]
+  }
+
+  /**
+   * A poll may have stopped the last leader, which could not report this. So a new leader leaves time for `unfollow`.
+   */
+  #takeOverMs(name: string): number {
+    const { everyMs } = this.#components.consensus.all(FOLLOWS).get(name) ?? DEFAULTS
+    return Math.min(Math.max(everyMs, MIN_TAKE_OVER_MS), MAX_TAKE_OVER_MS)
+  }
+
+  /** @returns the pause before the next poll. */
+  async #poll(name: string, signal: AbortSignal): Promise<number> {
+    const { consensus, logger } = this.#components
+    // A new leader may not have applied the newest records yet.
+    await consensus.find([], { consistency: 'linearizable', signal })
+    const follow = consensus.all(FOLLOWS).get(name)
+    if (follow === undefined) return Infinity
+
+    const before = this.#jobs.findResult(follow)
+    let { lastSuccessMs } = before
+    let problem = ''
+    const beginMs = performance.now()
+    const slow = {
+      ...before,
+      problem: `the source is being read since ${new Date().toISOString()}; it is slow, or has much new content`,
+    }
+    using _ = setTimeout(() => this.#jobs.report(slow), RETRY_MS)
+
+    let pauseMs = follow.everyMs
+    try {
+      if (follow.isPublicList) {
+        const follower = this.#followers.get(signal) ?? new PublicListFollower(this.#components, follow, signal)
+        this.#followers.set(signal, follower)
+        problem = await follower.poll(follow)
+        pauseMs = follower.pauseMs
+      } else if (followsName(follow)) {
+        problem = await pollName(this.#components, follow, signal)
+      } else {
+        problem = await new ListPoll(this.#components, follow, signal).run()
+      }
+      lastSuccessMs = Date.now()
+    } catch (error) {
+      signal.throwIfAborted()
+      problem = hideSecrets(messageOf(error), follow.source, follow.token).slice(0, MAX_PROBLEM_CHARACTERS)
+    }
+
+    if (problem !== '' && problem !== before.problem) logger.warn('A follow has a problem', { follow: name, problem })
+    // A pin that does not fit is downloaded again at each poll. So a long poll with the same problem gets a long pause.
+    const restMs = problem === before.problem ? REST_FACTOR * (performance.now() - beginMs) : 0
+    if (problem !== '') pauseMs = Math.max(Math.min(pauseMs, RETRY_MS), restMs)
+    this.#jobs.report({ ...before, lastSuccessMs, problem, nextMs: Math.ceil(Date.now() + pauseMs) })
+    return pauseMs
+  }
+}
+
+/** Visitors must not make a peer parse all sources for each request. */
+const followedNames = new WeakMap<Follow, string | undefined>()
+
+/**
+ * The key or domain of a follow. Undefined unless it follows a whole name: a follow of `/ipns/NAME/docs` cannot serve
+ * the rest of NAME.
+ */
+function findFollowedName(follow: Follow): string | undefined {
+  if (!followedNames.has(follow)) {
+    const { path, root = '' } = parseContentAddress(follow.source) ?? {}
+    followedNames.set(follow, path === `/ipns/${root}` ? (parseKey(root) ?? hostToDomain(root)) : undefined)
+  }
+  return followedNames.get(follow)
+}
+
+/** @throws {InvalidRequestError} when a field is malformed, or above its limit. */
+function checkFollow(follow: NewFollow): void {
+  const { name, source, token = '', everyMs = MIN_MS, keepRemovedMs, origins = [] } = follow
+  checkText('the name', name, FOLLOW_LIMITS.maxNameBytes)
+  checkText('the source', source, REQUEST_LIMITS.maxSourceBytes)
+  checkText('the token', token, FOLLOW_LIMITS.maxTokenBytes)
+
+  if (/^\.*$|\//u.test(name)) refuse('a follow needs a name without a slash, such as --name site')
+  if ([everyMs, keepRemovedMs || MIN_MS].some((ms) => ms < MIN_MS || ms > MAX_MS)) {
+    refuse('a time must be from 1s to 3650d')
+  }
+
+  if (/^\w+:\/\/[^/]*@/u.test(source)) refuse('the URL must not contain a password; use --token-file')
+  if (parseContentAddress(source)?.namespace === 'ipfs') refuse('a CID never changes; pin it with `pinset pin add`')
+  if (!followsName(follow) && !source.includes('://')) {
+    refuse(`${JSON.stringify(source)} is not a source; write /ipns/NAME, or a URL`)
+  }
+
+  if (followsName(follow) ? token !== '' : origins.length > 0) {
+    refuse('a name takes no token, and only a name takes --origin')
+  }
+  if (origins.length > FOLLOW_LIMITS.maxOrigins || origins.some((each) => !parseGateway(each) || !URL.canParse(each))) {
+    refuse(`give at most ${FOLLOW_LIMITS.maxOrigins} origins, each as https://HOST`)
+  }
+  if (name === LIST_NAME) refuse(`${LIST_NAME} is the name of this cluster's own list; choose another name`)
+}
+
+/** @throws {InvalidRequestError} when an option does not fit the kind of the source. */
+function checkOptions(follow: NewFollow, isPublicList: boolean): void {
+  const isList = isPublicList || !followsName(follow)
+  if (isList && follow.keep !== undefined) refuse('this source is a list, so use --keep-removed instead of --keep')
+  if (!isList && follow.keepRemovedMs !== undefined) {
+    refuse('this source is no list, so use --keep instead of --keep-removed')
+  }
+  if (!isPublicList && follow.maxBytes) refuse('only a list from `pinset publish --pinset` takes --max-bytes')
+  if (follow.maxBytes && follow.keepRemovedMs !== undefined) {
+    refuse('with --max-bytes, a removed pin goes at once; leave out --keep-removed')
+  }
+}
+
+function refuse(why: string): never {
+  throw new InvalidRequestError(why)
+}

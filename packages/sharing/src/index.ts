@@ -1,0 +1,6 @@
+/**
+ * The features above the core: domains, IPNS names, follows and the public list.
+ *
+ * @module `@pinset/sharing`
+ */
+export { FEATURE_EXTENSIONS, Features } from './features.ts'

@@ -1,0 +1,55 @@
+/** The cluster signs IPNS records for a name, or for its public list. */
+import { createRoutes, doneResponse, type Handlers, jsonResponse, linesResponse } from '@pinset/api'
+import { PUBLICATION_ROUTES, type PublicationStatus, publicationText } from '@pinset/endpoints'
+import type { FeatureProblem } from '@pinset/interface'
+import { Readable } from 'node:stream'
+
+import type { Feature } from '../feature.ts'
+import { ListBuilder } from '../public-list/list-builder.ts'
+import { PUBLICATION_EXTENSION, PUBLICATIONS } from './publication-table.ts'
+import { Publications } from './publications.ts'
+import { Publisher } from './publisher.ts'
+
+export const IPNS_FEATURE: Feature = {
+  extension: PUBLICATION_EXTENSION,
+  create(core) {
+    const { consensus, peerId } = core
+    const hasList = (): boolean => [...consensus.all(PUBLICATIONS).values()].some(({ isList }) => isList)
+    const list = new ListBuilder(core, hasList)
+    const publisher = new Publisher({ ...core, list }, peerId)
+    const publications = new Publications(core, publisher)
+
+    return {
+      routes: createRoutes(PUBLICATION_ROUTES, createHandlers(publications)),
+      workers: [list, publisher],
+      problems: () => publications.list().flatMap(listProblems),
+      findName: (root) => consensus.all(PUBLICATIONS).get(root),
+      findRecords: (ipnsName) => publications.findRecords(ipnsName),
+    }
+  },
+}
+
+function createHandlers(publications: Publications): Handlers<typeof PUBLICATION_ROUTES> {
+  return {
+    publications: () => linesResponse(Readable.from(publications.list())),
+
+    async addPublication({ body, actor, signal }) {
+      const added = await publications.add(body, { actor, signal })
+      return jsonResponse(added.publication, added)
+    },
+
+    async exportKey({ params, signal }) {
+      const { privateKey } = await publications.find(params.name, { signal })
+      return jsonResponse({ privateKey })
+    },
+
+    async rmPublication({ params, query, signal }) {
+      return doneResponse(await publications.remove(params.name, { deleteKey: query.deleteKey, signal }))
+    },
+  }
+}
+
+function listProblems(status: PublicationStatus): readonly FeatureProblem[] {
+  if (status.problem === '') return []
+  return [{ feature: 'ipns', subject: status.ipnsName, reason: status.problem, message: publicationText(status) }]
+}

@@ -1,0 +1,70 @@
+/** The IPNS names that the cluster signs. A record replaces only the record that its signer has seen. */
+import { type Extension, refused } from '@pinset/consensus'
+import type { Publication } from '@pinset/endpoints'
+import { type ChangeOutcome, PIN_LIMITS, USER_LIMITS } from '@pinset/interface'
+import { createCodec, field, type ValueOf } from '@pinset/protocol'
+import type { ApplyContext, Table } from '@pinset/replica'
+import { MAX_RECORD_BYTES } from '@pinset/sources'
+import * as z from 'zod'
+
+import { pinset as pb } from '../../generated/messages.js'
+
+/** A publication in the replicated state. */
+export interface StoredPublication extends Publication {
+  readonly privateKey: string
+  /** The log index of the last `Publications.add`. */
+  readonly revision: number
+  readonly record: Uint8Array
+  readonly expiresMs: number
+}
+
+/** Each peer keeps all publications in memory. */
+export const PUBLICATION_LIMITS = Object.freeze({ maxPublications: 256, maxKeyBytes: 8192 })
+
+const ipnsName = field.text({ min: 1, max: 128 })
+const sequence = field.id(/^\d{1,20}$/)
+const add = z.object({
+  ipnsName,
+  owner: field.text({ max: USER_LIMITS.maxNameBytes }),
+  name: field.text({ min: 1, max: PIN_LIMITS.maxNameBytes }),
+  isList: z.boolean(),
+  privateKey: field.text({ min: 1, max: PUBLICATION_LIMITS.maxKeyBytes }),
+})
+const max = MAX_RECORD_BYTES
+const signed = { record: field.bytes({ max }), value: field.text({ max }), sequence, expiresMs: field.int() }
+const sign = z.object({ ipnsName, ifSequence: sequence, ...signed })
+const row = add.extend({ revision: field.int(), ...signed })
+
+const publicationRow = createCodec('publication row', pb.Publication, row)
+const publicationChange = field.oneof({ add, sign, remove: ['ipnsName', ipnsName] })
+export type PublicationChange = ValueOf<typeof publicationChange>
+
+/** By IPNS name. */
+export const PUBLICATIONS: Table<StoredPublication> = { name: 'publication', inMemory: true, ...publicationRow }
+
+export const PUBLICATION_EXTENSION: Extension<PublicationChange> = {
+  name: 'publication',
+  tables: [PUBLICATIONS],
+  codec: createCodec('publication change', pb.PublicationChange, publicationChange),
+  apply: changePublication,
+}
+
+const UNSIGNED = { record: new Uint8Array(), value: '', sequence: '0', expiresMs: 0 }
+
+function changePublication(change: PublicationChange, { rows, index }: ApplyContext): ChangeOutcome {
+  const { ipnsName } = change
+  const present = rows.get(PUBLICATIONS, ipnsName)
+  if (change.kind === 'add') {
+    if (present && (present.owner !== change.owner || present.name !== change.name)) {
+      return refused('this key publishes another name; end that with `pinset unpublish` first')
+    }
+    rows.set(PUBLICATIONS, ipnsName, { ...UNSIGNED, ...present, ...change, revision: index })
+  } else if (change.kind === 'sign' && present?.sequence === change.ifSequence) {
+    rows.set(PUBLICATIONS, ipnsName, { ...present, ...change })
+  } else if (change.kind === 'remove' && present !== undefined) {
+    rows.set(PUBLICATIONS, ipnsName, undefined)
+  } else {
+    return refused('the publication has ended or changed')
+  }
+  return { kind: 'done' }
+}

@@ -1,0 +1,112 @@
+/** Begins and ends the publications of IPNS names. */
+import { LIST_NAME, type NewPublication, type PublicationResult, type PublicationStatus } from '@pinset/endpoints'
+import {
+  type AbortOptions,
+  type Consensus,
+  InvalidRequestError,
+  NotFoundError,
+  RefusedError,
+  type WriteOptions,
+  type Written,
+} from '@pinset/interface'
+import { listRequests, parseKey } from '@pinset/model'
+
+import type { Core, KnownRecord } from '../feature.ts'
+import { LIST_ROOT_KEY } from '../public-list/list-paths.ts'
+import { makePublic, versionsToPublish } from '../versions/make-public.ts'
+import { createKey, keyToName } from './keys.ts'
+import { PUBLICATION_EXTENSION, PUBLICATION_LIMITS, PUBLICATIONS, type StoredPublication } from './publication-table.ts'
+import type { Publisher } from './publisher.ts'
+
+/** The writes throw the same errors as `Consensus.logPin`. */
+export class Publications {
+  readonly #core: Core
+  readonly #publisher: Publisher
+
+  constructor(core: Core, publisher: Publisher) {
+    this.#core = core
+    this.#publisher = publisher
+  }
+
+  /** Sorted by name. Reads only memory. */
+  list(): readonly PublicationStatus[] {
+    const all = [...this.#core.consensus.all(PUBLICATIONS).values()].sort((a, b) => (a.name < b.name ? -1 : 1))
+    return all.map((each) => this.#publisher.describe(each))
+  }
+
+  /**
+   * A publication with its private key, also one that another peer has just added.
+   *
+   * @throws {NotFoundError} when the IPNS name is not published.
+   */
+  async find(ipnsName: string, { signal }: AbortOptions): Promise<StoredPublication> {
+    const { consensus } = this.#core
+    await consensus.find([], { consistency: 'linearizable', signal })
+
+    const found = consensus.all(PUBLICATIONS).get(parseKey(ipnsName) ?? '')
+    if (found !== undefined) return found
+    throw new NotFoundError('this IPNS name is not published; `pinset publish` lists the names')
+  }
+
+  findRecords(ipnsName: string): readonly KnownRecord[] {
+    const found = this.#core.consensus.all(PUBLICATIONS).get(ipnsName)
+    return found ? [{ owner: found.owner, name: found.name, bytes: found.record, expiresMs: found.expiresMs }] : []
+  }
+
+  /**
+   * Publishes a name, and makes its newest version public, as `Domains.publish` does. A repeated call sends the record
+   * again.
+   *
+   * @throws {NotFoundError} when the name has no version.
+   * @throws {RefusedError} when the key publishes another name, or there are too many publications.
+   */
+  async add(given: NewPublication, options: Pick<WriteOptions, 'actor' | 'signal'>): Promise<PublicationResult> {
+    const { consensus } = this.#core
+    const { isList = false, owner = '', name = isList ? LIST_NAME : '' } = given
+    if (name === '' || isList !== (owner === '' && name === LIST_NAME)) {
+      throw new InvalidRequestError(`publish either a name other than ${LIST_NAME}, or the list of pins with --pinset`)
+    }
+    if (isList) await checkListName(consensus, options)
+    else await versionsToPublish(consensus, { owner, name }, options)
+
+    const present = [...consensus.all(PUBLICATIONS).values()].find((each) => each.owner === owner && each.name === name)
+    const privateKey = given.privateKey ?? present?.privateKey ?? (await createKey())
+    const ipnsName = await keyToName(privateKey)
+    const { maxPublications: max } = PUBLICATION_LIMITS
+    if (!consensus.all(PUBLICATIONS).has(ipnsName) && consensus.all(PUBLICATIONS).size >= max) {
+      throw new RefusedError(`the cluster has the maximum of ${max} IPNS names; end one with \`pinset unpublish\``)
+    }
+
+    // The key comes first, so that a refused call makes nothing public.
+    const change = { kind: 'add', ipnsName, owner, name, isList, privateKey } as const
+    const { outcome } = await consensus.logChange(PUBLICATION_EXTENSION, change, options)
+    if (outcome.kind === 'refused') throw new RefusedError(outcome.reason)
+
+    if (!isList) await makePublic(this.#core, { owner, name }, options)
+    const signed = (await this.#publisher.sign(ipnsName, options)) ?? (await this.find(ipnsName, options))
+    return { publication: this.#publisher.describe(signed), revision: consensus.status().appliedIndex }
+  }
+
+  /**
+   * Ends a publication and deletes its key. The versions stay.
+   *
+   * @throws {RefusedError} without `deleteKey`.
+   * @throws {NotFoundError} when the IPNS name is not published.
+   */
+  async remove(text: string, options: AbortOptions & { readonly deleteKey: boolean | undefined }): Promise<Written> {
+    const { ipnsName } = await this.find(text, options)
+    if (options.deleteKey !== true) {
+      throw new RefusedError('this deletes the key of the name for ever; add --export-key FILE, or --delete-key')
+    }
+    return await this.#core.consensus.logChange(PUBLICATION_EXTENSION, { kind: 'remove', ipnsName }, options)
+  }
+}
+
+/** The versions of the list would replace all other versions of its name. */
+async function checkListName(consensus: Consensus, { signal }: AbortOptions): Promise<void> {
+  await using view = await consensus.state({ consistency: 'linearizable', signal })
+  const inUse = `the list needs the name ${LIST_NAME}, which is in use`
+  for await (const { metadata } of listRequests(view, { owner: '', name: LIST_NAME, signal })) {
+    if (metadata[LIST_ROOT_KEY] === undefined) throw new RefusedError(`${inUse}; rename or remove its versions`)
+  }
+}

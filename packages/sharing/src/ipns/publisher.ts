@@ -1,0 +1,195 @@
+/**
+ * Signs IPNS records and sends them. A record leaves a peer only after its commit, so no later leader signs a lower
+ * sequence number.
+ *
+ * One worker signs, and a job for each name sends. So a slow DHT does not delay the records at the public gateway.
+ */
+import type { PublicationStatus } from '@pinset/endpoints'
+import {
+  type AbortOptions,
+  type IpfsConnector,
+  messageOf,
+  type PeerId,
+  RefusedError,
+  type Startable,
+} from '@pinset/interface'
+import { declareCall } from '@pinset/protocol'
+import { Worker } from '@pinset/resources'
+import * as z from 'zod'
+
+import { jobResults, LeaderJobs, type LeaderJobsComponents, MAX_PROBLEM_CHARACTERS } from '../leader-jobs.ts'
+import { versionToPath } from '../public-list/list-paths.ts'
+import type { ServedVersions } from '../versions/served-versions.ts'
+import { signRecord } from './keys.ts'
+import { PUBLICATION_EXTENSION, PUBLICATIONS, type StoredPublication } from './publication-table.ts'
+
+const RENEW_MS = 86_400_000
+/** Followers pass a record on after the cluster is gone. */
+const LIFETIME_MS = 365 * 86_400_000
+/** The nodes of the DHT forget a record after 48 hours. */
+const RESEND_MS = 4 * 3_600_000
+const RETRY_MS = 60_000
+/** A routing server may respond from its cache for this time after a change. */
+const CACHED_MS = 300_000
+const ROUND_MS = 500
+const MAX_SEQUENCE = 2n ** 63n - 1n
+
+const RESULTS = declareCall('publications.results', z.null(), jobResults)
+
+export interface PublisherComponents extends LeaderJobsComponents {
+  readonly ipfs: Pick<IpfsConnector, 'publishRecord'>
+  readonly served: ServedVersions
+  readonly list: { readonly problem: string }
+}
+
+export class Publisher implements Startable {
+  readonly #components: PublisherComponents
+  readonly #jobs: LeaderJobs
+  readonly #signer: Worker
+  #epoch = 0n
+
+  constructor(components: PublisherComponents, self: PeerId) {
+    const { consensus, logger } = components
+    this.#components = components
+    this.#jobs = new LeaderJobs(components, { self, table: PUBLICATIONS, results: RESULTS, run: this.#send.bind(this) })
+
+    /** By IPNS name: its sequence number and the problem of the list. When they change, the job must run. */
+    let due = new Map<string, string>()
+    this.#signer = new Worker({ task: 'sign IPNS records', logger }, async (signal) => {
+      const before = due
+      due = new Map()
+      for (const name of consensus.leader() === self ? consensus.all(PUBLICATIONS).keys() : []) {
+        // The job meets the same error, and reports it.
+        const signed = await this.sign(name, { signal }).catch(() => signal.throwIfAborted())
+        due.set(name, [signed?.sequence, components.list.problem].join())
+        if (due.get(name) !== before.get(name)) this.#jobs.wake(name)
+      }
+      return ROUND_MS
+    })
+  }
+
+  async start(): Promise<void> {
+    await Promise.all([this.#jobs.start(), this.#signer.start()])
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#jobs.stop(), this.#signer.stop()])
+  }
+
+  describe({ ipnsName, owner, name, isList, value, sequence, revision }: StoredPublication): PublicationStatus {
+    const { lastSuccessMs, problem } = this.#jobs.findResult({ name: ipnsName, revision })
+    return { ipnsName, owner, name, isList, value, sequence, lastSuccessMs, problem }
+  }
+
+  /**
+   * Commits a new record if the present one has another value, is a day old, or has no higher sequence number than
+   * `above`.
+   *
+   * @returns the publication with its committed record. Undefined: no version may be published now.
+   */
+  async sign(
+    ipnsName: string,
+    options: AbortOptions,
+    above = this.#findEpoch(),
+  ): Promise<StoredPublication | undefined> {
+    const { consensus } = this.#components
+    const present = consensus.all(PUBLICATIONS).get(ipnsName)
+    const value = present && (await this.#chooseValue(present))
+    if (present === undefined || value === undefined) return undefined
+    const own = BigInt(present.sequence)
+    if (value === present.value && ageMs(present) < RENEW_MS && own > above) return present
+
+    // The last number of an imported key may be unknown. The time is almost certainly higher.
+    const next = [own + 1n, above + 1n, BigInt(Date.now())].reduce((a, b) => (a > b ? a : b))
+    if (next > MAX_SEQUENCE) throw new RefusedError('this key has no sequence numbers left; publish with a new key')
+
+    const fields = { ipnsName, value, sequence: String(next), expiresMs: Date.now() + LIFETIME_MS }
+    const record = await signRecord(present.privateKey, fields)
+    await consensus.logChange(
+      PUBLICATION_EXTENSION,
+      { kind: 'sign', ifSequence: present.sequence, record, ...fields },
+      options,
+    )
+    return consensus.all(PUBLICATIONS).get(ipnsName)
+  }
+
+  /**
+   * After a restore or a recovery, the epoch is its time. So it is above the sequence numbers of the records that were
+   * lost.
+   */
+  #findEpoch(): bigint {
+    this.#epoch ||= BigInt(this.#components.consensus.status().epoch)
+    return this.#epoch
+  }
+
+  /**
+   * The version that a domain would serve, unless the signed version is newer. A new leader may lack a copy of the
+   * signed version.
+   */
+  async #chooseValue(publication: StoredPublication): Promise<string | undefined> {
+    const { served } = this.#components
+    const [newest] = await served.candidates(publication)
+    if (newest && versionToPath(newest) === publication.value) return publication.value
+
+    const chosen = (await served.choose(publication)).served
+    const versions = await served.candidates(publication)
+    const version = versions.find((each) => each.cid.equals(chosen?.cid) || versionToPath(each) === publication.value)
+    return version && versionToPath(version)
+  }
+
+  /** @returns the pause before the next round. */
+  async #send(ipnsName: string, signal: AbortSignal): Promise<number> {
+    const { consensus, logger } = this.#components
+    // A new leader may not have applied yet that a version has become private.
+    await consensus.find([], { consistency: 'linearizable', signal })
+    const publication = consensus.all(PUBLICATIONS).get(ipnsName)
+    if (publication === undefined) return Infinity
+
+    const before = this.#jobs.findResult({ name: ipnsName, revision: publication.revision })
+    try {
+      const isReadBack = await this.#exchange(publication, signal)
+      const problem = publication.isList ? this.#components.list.problem.slice(0, MAX_PROBLEM_CHARACTERS) : ''
+      this.#jobs.report({ ...before, ...(isReadBack && { lastSuccessMs: Date.now() }), problem })
+      return isReadBack ? RESEND_MS : RETRY_MS
+    } catch (error) {
+      signal.throwIfAborted()
+      const problem = messageOf(error).slice(0, MAX_PROBLEM_CHARACTERS)
+      if (problem !== before.problem) logger.warn('An IPNS name has a problem', { ipnsName, problem })
+      this.#jobs.report({ ...before, problem })
+      return RETRY_MS
+    }
+  }
+
+  /**
+   * Sends the record.
+   *
+   * @returns whether it was read back.
+   * @throws {Error} with a problem that needs a person.
+   */
+  async #exchange(publication: StoredPublication, signal: AbortSignal): Promise<boolean> {
+    const { consensus, ipfs, logger, served } = this.#components
+    const { ipnsName: name } = publication
+    const signed = await this.sign(name, { signal })
+    if (signed === undefined) {
+      if (publication.value === '' || (await served.candidates(publication)).length > 0) return false
+      throw new RefusedError('its newest version is private or gone; publish it again, or run `pinset unpublish`')
+    }
+
+    const record = { name, sequence: BigInt(signed.sequence), expiresMs: signed.expiresMs, bytes: signed.record }
+    const found = await ipfs.publishRecord(record, { signal })
+    if (found === undefined || consensus.all(PUBLICATIONS).get(name)?.sequence !== signed.sequence) return false
+    if (Buffer.compare(found.bytes, record.bytes) === 0) return true
+
+    if (found.sequence >= record.sequence) {
+      logger.warn('Another node has published with the key of an IPNS name; remove the key there', { ipnsName: name })
+      await this.sign(name, { signal }, found.sequence)
+    } else if (ageMs(signed) > CACHED_MS) {
+      throw new RefusedError('the network keeps an older record; check the settings ipfs.routing and ipfs.dht')
+    }
+    return false
+  }
+}
+
+function ageMs({ expiresMs }: StoredPublication): number {
+  return Date.now() - (expiresMs - LIFETIME_MS)
+}

@@ -1,0 +1,136 @@
+/**
+ * The leader runs a worker for each row of a table, so a slow server delays no other job.
+ *
+ * The results are not in the log. The other members copy them from the leader, so they outlast a change of the leader.
+ */
+import type { ExtensionHost } from '@pinset/consensus'
+import type { Consensus, Logger, PeerId, Rpc, RpcMethod, Startable } from '@pinset/interface'
+import { field } from '@pinset/protocol'
+import type { Table } from '@pinset/replica'
+import { Worker } from '@pinset/resources'
+import * as z from 'zod'
+
+export const MAX_PROBLEM_CHARACTERS = 500
+const MAX_RESULTS = 512
+const ROUND_MS = 1_000
+
+const result = z.object({
+  name: field.text({ max: 128 }),
+  revision: field.int(),
+  lastSuccessMs: field.int().nullable(),
+  /** When the next round begins, in Unix milliseconds. 0: not known. */
+  nextMs: field.int(),
+  problem: field.note(3 * MAX_PROBLEM_CHARACTERS),
+})
+/** The response of the call with which members copy the results. */
+export const jobResults = field.list(result, MAX_RESULTS)
+type Result = z.output<typeof result>
+/** By name. A new revision restarts the job, without a result. */
+type Rows = ReadonlyMap<string, { readonly revision: number }>
+
+export interface LeaderJobsComponents {
+  readonly consensus: Consensus & ExtensionHost
+  readonly rpc: Rpc
+  readonly logger: Logger
+}
+
+interface LeaderJobsInit {
+  readonly self: PeerId
+  readonly table: Table<{ readonly revision: number }>
+  /** A call that only this table uses. */
+  readonly results: RpcMethod<null, readonly Result[]>
+  /**
+   * One round of one job.
+   *
+   * @returns the pause before its next round.
+   */
+  readonly run: (name: string, signal: AbortSignal) => Promise<number>
+  /** The pause before the first round of a job that an earlier leader may have run. Without it, there is no pause. */
+  readonly takeOverMs?: (name: string) => number
+}
+
+export class LeaderJobs implements Startable {
+  readonly #init: LeaderJobsInit & { readonly logger: Logger }
+  readonly #worker: Worker
+  readonly #results = new Map<string, Result>()
+  readonly #jobs = new Map<string, { readonly revision: number; readonly worker: Worker }>()
+  /** The rows that this peer found when it last became the leader. */
+  #inherited: { readonly term: number; readonly rows: Rows } | undefined
+
+  constructor({ consensus, logger, rpc }: LeaderJobsComponents, init: LeaderJobsInit) {
+    const { self, table, results } = init
+    this.#init = { ...init, logger }
+    let known: Rows = consensus.all(table)
+    const subscribe = (): (() => void)[] => [
+      rpc.handle(results, async () => [...this.#results.values()]),
+      consensus.events.on('leader:change', () => this.#worker.wake()),
+      consensus.events.on('entries:apply', () => known === consensus.all(table) || this.#worker.wake()),
+    ]
+    this.#worker = new Worker(
+      { task: `keep the jobs of the table ${table.name}`, logger, subscribe },
+      async (signal) => {
+        if (consensus.leader() === self) await this.#takeOver(consensus, signal)
+
+        known = consensus.all(table)
+        const leader = consensus.leader()
+        await this.#setJobs(leader === self ? known : new Map())
+        for (const name of this.#results.keys()) {
+          if (!known.has(name)) this.#results.delete(name)
+        }
+        if (known.size > 0 && leader !== null && leader !== self) {
+          for (const each of await rpc.call(leader, results, null, { signal })) this.report(each)
+        }
+        return ROUND_MS
+      },
+    )
+  }
+
+  async start(): Promise<void> {
+    await this.#worker.start()
+  }
+
+  async stop(): Promise<void> {
+    await this.#worker.stop()
+    await this.#setJobs(new Map())
+  }
+
+  wake(name: string): void {
+    this.#jobs.get(name)?.worker.wake()
+  }
+
+  report(newest: Result): void {
+    this.#results.set(newest.name, newest)
+  }
+
+  findResult({ name, revision }: Pick<Result, 'name' | 'revision'>): Result {
+    const found = this.#results.get(name)
+    return found?.revision === revision ? found : { name, revision, lastSuccessMs: null, nextMs: 0, problem: '' }
+  }
+
+  /** Once in each term, notes the rows that earlier leaders have committed. */
+  async #takeOver(consensus: Consensus & ExtensionHost, signal: AbortSignal): Promise<void> {
+    const { term } = consensus.status()
+    if (this.#init.takeOverMs === undefined || this.#inherited?.term === term) return
+
+    await this.#setJobs(new Map())
+    await consensus.find([], { consistency: 'linearizable', signal })
+    this.#inherited = { term, rows: consensus.all(this.#init.table) }
+  }
+
+  /** Afterwards, exactly these rows have a job. */
+  async #setJobs(rows: Rows): Promise<void> {
+    const { logger, table, run, takeOverMs = () => 0 } = this.#init
+    const ended = [...this.#jobs].filter(([name, { revision }]) => rows.get(name)?.revision !== revision)
+    await Promise.all(ended.map(([name, { worker }]) => worker.stop().then(() => this.#jobs.delete(name))))
+    for (const [name, { revision }] of rows) {
+      if (this.#jobs.has(name)) continue
+
+      const isInherited = this.#inherited?.rows.get(name)?.revision === revision
+      const firstAfterMs = isInherited ? takeOverMs(name) : 0
+      const task = `update the ${table.name} ${name}`
+      const worker = new Worker({ task, logger, firstAfterMs }, (signal) => run(name, signal))
+      this.#jobs.set(name, { revision, worker })
+      await worker.start()
+    }
+  }
+}

@@ -1,0 +1,164 @@
+/**
+ * On the leader: keeps the public list equal to the public pins. It reads the whole pinset once, and then only the
+ * changed pins.
+ *
+ * A pin has a size only after a peer has hashed all its blocks. So the size shows that a pin is verified.
+ */
+import { readDenylist, watchDenylist } from '@pinset/cluster'
+import { isFollowOwner, LIST_NAME } from '@pinset/endpoints'
+import { MAX_CIDS_ASKED, messageOf, type PinRecord, type PinsetChange, type Startable } from '@pinset/interface'
+import { cidText, inBatches, parseCid, visibilityOf } from '@pinset/model'
+import { pause, Worker } from '@pinset/resources'
+import type { CID } from 'multiformats/cid'
+
+import type { Core } from '../feature.ts'
+import { checkSize, type ListChanges } from './list-dag.ts'
+import { LIST_ROOT_KEY } from './list-paths.ts'
+import { type ListVersion, ListVersions } from './list-versions.ts'
+
+/** After more changes, the whole pinset is read again. */
+const MAX_CHANGED = 200_000
+/**
+ * Each version that has not expired adds this to the pause before the next one. So a busy cluster makes one version a
+ * minute.
+ */
+const PAUSE_MS_PER_VERSION = 1_000
+/** The pause is at least this many times as long as the last update, up to `MAX_REST_MS`. */
+const REST_FACTOR = 10
+const MAX_REST_MS = 120_000
+/**
+ * An extra pause during a stream of pins, because each new version slows the stream down. Followers poll half as often
+ * by default.
+ */
+const STREAM_PAUSE_MS = 300_000
+const RETRY_MS = 10_000
+const ROUND_MS = 500
+
+export class ListBuilder implements Startable {
+  /** Why the list is not current. Empty: there is no problem. */
+  problem = ''
+  readonly #core: Core
+  readonly #worker: Worker
+  /** The CIDs that may have changed since `#version`. Undefined: all. */
+  #changed: Set<string> | undefined
+  #version: ListVersion | undefined
+  #dueMs = performance.now()
+
+  /** @param isPublished - the builder works only while this is true. */
+  constructor(core: Core, isPublished: () => boolean) {
+    this.#core = core
+    const { consensus, logger, peerId } = core
+    const subscribe = (): (() => void)[] => [
+      consensus.events.on('size:apply', ({ cids }) => cids.forEach((cid) => this.#note(cid))),
+      consensus.events.on('pin:apply', ({ changes }) => this.#noteChanges(changes)),
+      consensus.events.on('leader:change', () => this.#noteAll()),
+      watchDenylist(consensus, () => this.#noteAll()),
+    ]
+
+    const task = 'update the public list'
+    this.#worker = new Worker({ task, logger, logLevel: 'warn', subscribe }, async (signal) => {
+      if (isPublished() && consensus.leader() === peerId) await this.#update(signal)
+      else this.#noteAll()
+      return ROUND_MS
+    })
+  }
+
+  async start(): Promise<void> {
+    await this.#worker.start()
+  }
+
+  async stop(): Promise<void> {
+    await this.#worker.stop()
+  }
+
+  #noteChanges(changes: readonly PinsetChange[]): void {
+    if (this.#changed === undefined) return
+
+    for (const change of changes) {
+      if (this.#endsList(change)) this.#noteAll()
+      else if (change.kind === 'unpin') this.#note(change.cid)
+      else if (this.#listedBytes(change.before) !== this.#listedBytes(change)) this.#note(change.pin.cid)
+    }
+  }
+
+  /** Whether somebody has removed the list, or hidden it behind another version. Then it is built again. */
+  #endsList(change: PinsetChange): boolean {
+    if (change.kind === 'unpin') return change.cid.equals(this.#version?.index)
+
+    const { name, metadata } = change.pin
+    return name === LIST_NAME && !(LIST_ROOT_KEY in metadata) && change.owners?.includes('') === true
+  }
+
+  #note(cid: CID): void {
+    this.#changed?.add(cidText(cid))
+    if (this.#changed?.size === MAX_CHANGED) this.#noteAll()
+  }
+
+  #noteAll(): void {
+    this.#changed = undefined
+  }
+
+  /** Adds a version if one is due. */
+  async #update(signal: AbortSignal): Promise<void> {
+    const { pace } = this.#core.tracker
+    const beginMs = performance.now()
+    const isStream = pace.gatherMs() > 0 || pace.putOffMs() > 0
+    if (this.#changed?.size === 0) this.#dueMs = Math.max(this.#dueMs, beginMs)
+    if (this.#changed?.size === 0 || beginMs < this.#dueMs + (isStream ? STREAM_PAUSE_MS : 0)) return
+
+    const versions = new ListVersions(this.#core, LIST_NAME, signal)
+    const base = this.#version && (await versions.isStored(this.#version)) ? this.#version : undefined
+    const changed = base && this.#changed
+    this.#changed = new Set()
+
+    try {
+      const changes = await (changed ? this.#readChanged(changed, signal) : this.#readAll(signal))
+      this.#version = await versions.add({ base: changed && base, changes })
+      this.problem = ''
+    } catch (error) {
+      this.problem = `the list is not current: ${messageOf(error)}`
+      this.#changed = undefined
+      throw error
+    } finally {
+      const restMs = Math.min(REST_FACTOR * (performance.now() - beginMs), MAX_REST_MS)
+      const minRestMs = this.problem === '' ? (await versions.list()).length * PAUSE_MS_PER_VERSION : RETRY_MS
+      this.#dueMs = performance.now() + Math.max(restMs, minRestMs)
+    }
+  }
+
+  async #readChanged(changed: ReadonlySet<string>, signal: AbortSignal): Promise<ListChanges> {
+    const changes: ListChanges = new Map()
+    for await (const names of inBatches(changed, MAX_CIDS_ASKED)) {
+      const cids = names.map((name) => parseCid(name))
+      const { records } = await this.#core.consensus.find(cids, { signal })
+      for (const [at, name] of names.entries()) changes.set(name, this.#listedBytes(records[at]))
+      await pause()
+    }
+    return changes
+  }
+
+  async #readAll(signal: AbortSignal): Promise<ListChanges> {
+    const changes: ListChanges = new Map()
+    await using view = await this.#core.consensus.state({ consistency: 'linearizable', signal })
+    for await (const page of view.pages({ signal })) {
+      for (const record of page) {
+        const bytes = this.#listedBytes(record)
+        if (bytes !== null) changes.set(cidText(record.pin.cid), bytes)
+      }
+      checkSize({ pins: changes.size })
+    }
+    return changes
+  }
+
+  /**
+   * Null if the pin is not in the list. Direct pins are left out, because a mirror would ask for the blocks below them.
+   * So are the pins of followed lists, because two clusters that follow each other would keep them for ever.
+   */
+  #listedBytes({ pin, requests = [] }: Partial<PinRecord> = {}): number | null {
+    if (pin?.bytes === undefined || visibilityOf(pin) !== 'public' || pin.mode !== 'recursive') return null
+    if (readDenylist(this.#core.consensus).denies(pin.cid)) return null
+    return requests.some(({ owner, metadata }) => !isFollowOwner(owner) && !(LIST_ROOT_KEY in metadata))
+      ? pin.bytes
+      : null
+  }
+}

@@ -1,0 +1,36 @@
+/** What the public gateway serves under `/ipns/`. The features find names and records; this file decides what leaves. */
+import type { PublicRouting } from '@pinset/api'
+import { readDenylist } from '@pinset/cluster'
+import { raceSignal } from 'race-signal'
+
+import type { Core, FeatureParts } from './feature.ts'
+import { versionToContent } from './public-list/list-paths.ts'
+
+export function createPublicRouting(
+  { consensus, reports, served }: Core,
+  parts: readonly FeatureParts[],
+): PublicRouting {
+  return {
+    nodes: () => reports.current.flatMap(({ ipfs }) => ipfs ?? []),
+
+    async resolve(root, { signal }) {
+      const name = parts.map((each) => each.findName?.(root)).find((found) => found !== undefined)
+      if (name === undefined) return undefined
+
+      const [versions, choice] = await raceSignal(Promise.all([served.candidates(name), served.choose(name)]), signal)
+      const version = versions.find(({ cid }) => cid.equals(choice.served?.cid))
+      return version && versionToContent(version)
+    },
+
+    async findRecord(ipnsName) {
+      if (readDenylist(consensus).deniesName(ipnsName)) return undefined
+
+      const records = parts.map((each) => each.findRecords?.(ipnsName) ?? []).find(({ length }) => length > 0)
+      for (const record of records ?? []) {
+        const isValid = record.bytes.length > 0 && record.expiresMs > Date.now()
+        if (isValid && (await served.candidates(record)).length > 0) return record
+      }
+      return undefined
+    },
+  }
+}

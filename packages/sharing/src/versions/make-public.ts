@@ -1,0 +1,61 @@
+/** Makes the versions of a name public, for every way to publish it. */
+import { noVersion, rewriteRequest } from '@pinset/cluster'
+import {
+  type AbortOptions,
+  type Cluster,
+  type Consensus,
+  type ListedRequest,
+  type OwnedName,
+  RefusedError,
+} from '@pinset/interface'
+import { listRequests } from '@pinset/model'
+
+import { isWhole } from './served-versions.ts'
+
+/**
+ * Makes the `versionsToPublish` public, also those that somebody adds meanwhile.
+ *
+ * @returns the revision of the last change. Undefined: they were public.
+ */
+export async function makePublic(
+  { consensus, cluster }: { readonly consensus: Consensus; readonly cluster: Pick<Cluster, 'pin'> },
+  name: OwnedName,
+  options: AbortOptions,
+): Promise<number | undefined> {
+  const components = { consensus, pin: cluster.pin.bind(cluster) }
+  let revision: number | undefined
+
+  for (;;) {
+    const left = await versionsToPublish(consensus, name, options)
+    if (left.length === 0) return revision
+
+    for (const { id } of left) {
+      const changed = await rewriteRequest(components, id, (each) => ({ ...each, visibility: 'public' }), options)
+      revision = changed?.revision ?? revision
+    }
+  }
+}
+
+/**
+ * The versions that still have to become public: the newest whole version, which is served, and the newest version,
+ * from which the next one inherits. A version without a visibility counts, because the next version would get the
+ * default of the cluster.
+ *
+ * @throws {NotFoundError} when the name has no version.
+ * @throws {RefusedError} when it has no complete version.
+ */
+export async function versionsToPublish(
+  consensus: Pick<Consensus, 'state'>,
+  { owner, name }: OwnedName,
+  { signal }: AbortOptions,
+): Promise<readonly ListedRequest[]> {
+  await using view = await consensus.state({ consistency: 'linearizable', signal })
+  let newest: ListedRequest | undefined
+  for await (const version of listRequests(view, { owner, name, signal })) {
+    newest ??= version
+    if (isWhole(version)) return [...new Set([newest, version])].filter(({ visibility }) => visibility !== 'public')
+  }
+
+  if (newest === undefined) throw noVersion(name)
+  throw new RefusedError(`${JSON.stringify(name)} has no complete version; add the whole folder first`)
+}

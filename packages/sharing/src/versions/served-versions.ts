@@ -1,0 +1,214 @@
+/**
+ * Chooses the version of a published name that this peer serves. `docs/decisions/gateway.md` explains the rule.
+ *
+ * A cached choice is never older than the applied pinset. Only what it says about copies may be up to a second old.
+ */
+import { COMPLETE, MAX_CIDS_PER_REQUEST, type MemberReports, type PinTracker } from '@pinset/cluster'
+import type { DomainStatus } from '@pinset/endpoints'
+import type { Consensus, ListedRequest, OwnedName, PeerId, PinsetChange, Rpc, Startable } from '@pinset/interface'
+import { cidKey, countNodes, listRequests, SAFE_COPIES, visibilityOf } from '@pinset/model'
+import { LRUCache } from 'lru-cache'
+
+/** How long a choice is cached: if it is the newest version, and if a newer version waits for copies. */
+const CACHED_MS = { newest: 1_000, waiting: 100 }
+/** Visitors wait for the responses of the members. */
+const MEMBER_WAIT_MS = 2_000
+/** After its start, a peer waits this long for a quorum. Then it serves what it knows. */
+const CATCH_UP_WAIT_MS = 5_000
+/** About twice as many as a cluster can publish. */
+const MAX_CACHED_NAMES = 20_000
+
+export interface ServedVersionsComponents {
+  readonly consensus: Pick<Consensus, 'events' | 'ready' | 'state' | 'status'>
+  readonly tracker: Pick<PinTracker, 'complete'>
+  readonly reports: Pick<MemberReports, 'get'>
+  readonly rpc: Pick<Rpc, 'call'>
+}
+
+export type Choice = Pick<DomainStatus, 'served' | 'problem'>
+
+interface CachedName {
+  /** The newest version, and the complete versions before it. Undefined: read them again. */
+  versions?: Promise<readonly ListedRequest[]> | undefined
+  choice?: Promise<Choice> | undefined
+  /** When `choice` gets too old, as in `performance.now()`. */
+  untilMs: number
+  /** The date of the version that this peer has chosen last. */
+  chosenCreatedMs: number
+}
+
+/** Whether the whole folder of a version is pinned. */
+export function isWhole({ isPartial, mode }: ListedRequest): boolean {
+  return !isPartial && mode === 'recursive'
+}
+
+export class ServedVersions implements Startable {
+  readonly #components: ServedVersionsComponents
+  /** Only names that are not published any more can fill the cache. */
+  readonly #names = new LRUCache<string, CachedName>({
+    max: MAX_CACHED_NAMES,
+    memoMethod: () => ({ untilMs: 0, chosenCreatedMs: 0 }),
+  })
+  #ends: (() => void)[] = []
+  #started = Promise.resolve()
+
+  constructor(components: ServedVersionsComponents) {
+    this.#components = components
+  }
+
+  /** Resolves when this peer has caught up after its start, or has given up waiting for that. */
+  get started(): Promise<void> {
+    return this.#started
+  }
+
+  /** Call this before the first `choose`. */
+  async start(): Promise<void> {
+    const { consensus } = this.#components
+    const { events } = consensus
+    this.#started = consensus.ready({ signal: AbortSignal.timeout(CATCH_UP_WAIT_MS) }).catch(() => {})
+    this.#ends = [
+      events.on('pin:apply', ({ changes }) => this.#forgetChanged(changes)),
+      events.on('snapshot:install', () => this.#names.forEach(forget)),
+    ]
+  }
+
+  async stop(): Promise<void> {
+    for (const end of this.#ends.splice(0)) end()
+  }
+
+  /** Concurrent calls share their work, so it has a time limit instead of a signal. */
+  choose(name: OwnedName): Promise<Choice> {
+    const cached = this.#names.memo(keyOf(name))
+    if (cached.choice !== undefined && performance.now() < cached.untilMs) return cached.choice
+
+    cached.untilMs = Infinity
+    const choice: Promise<Choice> = this.#choose(name, cached).then(
+      ({ cachedMs, ...chosen }) => {
+        if (cached.choice === choice) cached.untilMs = performance.now() + cachedMs
+        return chosen
+      },
+      (error: unknown) => {
+        if (cached.choice === choice) forget(cached)
+        throw error
+      },
+    )
+    cached.choice = choice
+    return choice
+  }
+
+  /** The versions among which `choose` chooses, the newest first. Asks no other member. */
+  async candidates(name: OwnedName): Promise<readonly ListedRequest[]> {
+    const cached = this.#names.memo(keyOf(name))
+    cached.versions ??= this.#readVersions(name)
+    const all = await cached.versions.catch((error: unknown) => {
+      forget(cached)
+      throw error
+    })
+    return untilPrivate(all.filter(isUsable))
+  }
+
+  #forgetChanged(changes: readonly PinsetChange[]): void {
+    if (this.#names.size === 0) return
+
+    for (const change of changes) {
+      for (const requests of [change.before?.requests, change.kind === 'pin' ? change.requests : undefined]) {
+        for (const request of requests ?? []) {
+          if (request.name !== '') forget(this.#names.peek(keyOf(request)))
+        }
+      }
+    }
+  }
+
+  async #choose(name: OwnedName, cached: CachedName): Promise<Choice & { readonly cachedMs: number }> {
+    cached.versions ??= this.#readVersions(name)
+    const all = await cached.versions
+    const usable = all.filter(isUsable)
+    const chosen = await this.#newestWithCopy(untilPrivate(usable), cached.chosenCreatedMs)
+    cached.chosenCreatedMs = chosen?.createdMs ?? cached.chosenCreatedMs
+    return {
+      served: chosen === undefined ? null : { cid: chosen.cid, version: chosen.version },
+      problem: problemOf(all[0], usable[0], chosen),
+      cachedMs: Math.min(chosen === usable[0] ? CACHED_MS.newest : CACHED_MS.waiting, msUntilExpiry(chosen)),
+    }
+  }
+
+  async #readVersions({ owner, name }: OwnedName): Promise<readonly ListedRequest[]> {
+    await using view = await this.#components.consensus.state()
+    const versions: ListedRequest[] = []
+    for await (const version of listRequests(view, { owner, name })) {
+      if (versions.length === 0 || isWhole(version)) versions.push(version)
+      if (versions.length === MAX_CIDS_PER_REQUEST) break
+    }
+    return versions
+  }
+
+  async #newestWithCopy(versions: readonly ListedRequest[], chosenMs: number): Promise<ListedRequest | undefined> {
+    const { consensus, reports, rpc, tracker } = this.#components
+    const here = new Set((await tracker.complete(versions.map(({ cid }) => cid))).map(cidKey))
+    const own = versions.find(({ cid }) => here.has(cidKey(cid)))
+    const newer = own === undefined ? versions : versions.slice(0, versions.indexOf(own))
+    if (newer.length === 0) return own
+
+    const { members, peerId: self } = consensus.status()
+    const reachable = members.flatMap(({ peerId, reachable }) => (reachable || peerId === self ? peerId : []))
+    const holdersOf = ({ allocations }: ListedRequest): readonly PeerId[] =>
+      reachable.filter((peerId) => allocations.length === 0 || allocations.includes(peerId))
+
+    const cids = newer.map(({ cid }) => cid)
+    const signal = AbortSignal.timeout(MEMBER_WAIT_MS)
+    const copies = new Map([[self, here]])
+    const asked = [...new Set(newer.flatMap(holdersOf))].filter((peerId) => peerId !== self)
+    await Promise.allSettled(
+      asked.map(async (id) => copies.set(id, new Set((await rpc.call(id, COMPLETE, cids, { signal })).map(cidKey)))),
+    )
+
+    const withCopy = (version: ListedRequest): readonly PeerId[] =>
+      holdersOf(version).filter((peerId) => copies.get(peerId)?.has(cidKey(version.cid)))
+    const count = (peers: readonly PeerId[]): number =>
+      countNodes(peers.map((peerId) => ({ peerId, ipfsPeerId: reports.get(peerId).node?.id })))
+    const isSafe = (version: ListedRequest): boolean => {
+      const [holders, complete] = [holdersOf(version), count(withCopy(version))]
+      // A site must not go back to an older version because one of its peers is lost or slow.
+      if (version.createdMs === chosenMs) return complete > 0 || holders.some((peerId) => !copies.has(peerId))
+      // Without a copy of its own, a peer waits for as many as `pinset add`.
+      return complete >= Math.max(1, Math.min(SAFE_COPIES, count(holders)))
+    }
+    return newer.find(isSafe) ?? own ?? newer.find((version) => withCopy(version).length > 0)
+  }
+}
+
+function isUsable(version: ListedRequest): boolean {
+  return isWhole(version) && msUntilExpiry(version) > 0
+}
+
+/** A private version hides the older ones, wherever its copies are. */
+function untilPrivate(usable: readonly ListedRequest[]): readonly ListedRequest[] {
+  const hidden = usable.findIndex((version) => visibilityOf(version) === 'private')
+  return hidden === -1 ? usable : usable.slice(0, hidden)
+}
+
+function keyOf({ owner, name }: OwnedName): string {
+  return `${owner}\0${name}`
+}
+
+function forget(cached: CachedName | undefined): void {
+  if (cached === undefined) return
+  cached.versions = undefined
+  cached.choice = undefined
+}
+
+function msUntilExpiry(version: ListedRequest | undefined): number {
+  return (version?.expireAtMs ?? Infinity) - Date.now()
+}
+
+/** @param usable - the newest version that could be served if it had copies. */
+function problemOf(...[newest, usable, chosen]: readonly (ListedRequest | undefined)[]): string {
+  if (newest === undefined) return 'the name has no version; add one and publish it again, or unpublish the domain'
+  if (usable !== undefined && visibilityOf(usable) === 'private') {
+    return `version ${usable.version} is private; publish the name again to make it public`
+  }
+  if (chosen !== usable) return `version ${usable?.version} does not have enough verified copies yet`
+  if (chosen === newest) return ''
+  if (msUntilExpiry(newest) <= 0) return `version ${newest.version} has expired; add a new version`
+  return `version ${newest.version} ${newest.isPartial ? 'lacks files' : 'has only its first block'}; add it again`
+}
