@@ -17,13 +17,16 @@ const lockFile = fileURLToPath(new URL('../package-lock.json', import.meta.url))
 const OPTIONS = `--target static-module --wrap esm --force-number --null-semantics --alt-comment
   --no-create --no-verify --no-convert --no-delimited --no-typeurl --no-service`.split(/\s+/u)
 
+const LIBRARY_IMPORT = /import (?:\* as )?\$protobuf from "protobufjs\/minimal.js"/u
+
 /**
  * Makes protobufjs return `number` instead of `Long`, and `Uint8Array` instead of `Buffer`, whose `slice()` does not
  * copy.
  */
-const SET_UP = `import protobuf from 'protobufjs/minimal.js'
+const RUNTIME = `import protobuf from ${JSON.stringify(libraryFile('minimal.js'))}
 protobuf.util.Long = protobuf.util.Buffer = null
 protobuf.configure()
+export const { Reader, Writer, util, roots } = protobuf
 `
 
 /**
@@ -51,14 +54,14 @@ export const ADDITIONS: Record<string, Record<number, { version: number; type?: 
 `
 
 for (const [name, files] of Map.groupBy(listProtoFiles(repository), (file) => file.split(sep)[1] ?? '')) {
-  generate(
+  await generate(
     name,
     files.map((file) => join(repository, file)),
   )
 }
 
 /** Only the package `protocol` gets the versions, which cover the messages of all packages. */
-function generate(name: string, sources: readonly string[]): void {
+async function generate(name: string, sources: readonly string[]): Promise<void> {
   const output = join(repository, 'packages', name, 'generated', 'messages.js')
   const [versions, versionTypes] = name === 'protocol' ? [VERSIONS, VERSION_TYPES] : ['', '']
 
@@ -68,6 +71,9 @@ function generate(name: string, sources: readonly string[]): void {
   if (existsSync(output) && readFileSync(output, 'utf8').startsWith(heading)) return
 
   mkdirSync(dirname(output), { recursive: true })
+  if (name === 'protocol') await writeRuntime(dirname(output))
+  const runtimeImport = `import * as $protobuf from '${name === 'protocol' ? './runtime.js' : '@pinset/protocol/runtime'}'`
+
   // pbjs makes the types from the comments. The second run keeps 400 KB of comments out of the program.
   for (const option of ['--dts', '--no-comments']) {
     execFileSync(process.execPath, [pbjs, ...OPTIONS, option, '--root', name, '--out', output, ...sources], {
@@ -76,6 +82,7 @@ function generate(name: string, sources: readonly string[]): void {
   }
 
   const code = readFileSync(output, 'utf8')
+    .replace(LIBRARY_IMPORT, () => runtimeImport)
     .replaceAll(SKIP_WRONG_TYPE, () => REFUSE_WRONG_TYPE)
     .replaceAll(KEEP_UNKNOWN, () => REFUSE_UNKNOWN)
   if (!code.includes(REFUSE_WRONG_TYPE) || !code.includes(REFUSE_UNKNOWN) || code.includes('discardUnknown')) {
@@ -84,6 +91,36 @@ function generate(name: string, sources: readonly string[]): void {
 
   // The types import a package that they do not use, and that `@pinset/protocol` does not install.
   const types = output.replace(/js$/u, 'd.ts')
-  writeFileSync(types, readFileSync(types, 'utf8').replace('import Long = require("long");\n', '') + versionTypes)
-  writeFileSync(output, heading + SET_UP + code + versions)
+  const declarations = readFileSync(types, 'utf8')
+    .replace('import Long = require("long");\n', '')
+    .replace(LIBRARY_IMPORT, () => runtimeImport)
+  writeFileSync(types, declarations + versionTypes)
+  writeFileSync(output, heading + code + versions)
+}
+
+/**
+ * Copies the reader and the writer of protobufjs into one file. The settings of protobufjs are global, so they would
+ * also change the messages of a program that shares the library. The rest of the library has 4 MB.
+ */
+async function writeRuntime(folder: string): Promise<void> {
+  const { build } = await import('rolldown')
+  const license = `/*! A part of protobufjs.\n\n${readFileSync(libraryFile('LICENSE'), 'utf8')}*/\n`
+  const modules = new Map([
+    ['runtime', RUNTIME],
+    ['long', 'module.exports = null'],
+  ])
+
+  await build({
+    input: 'runtime',
+    plugins: [{ name: 'modules', resolveId: (id) => (modules.has(id) ? id : null), load: (id) => modules.get(id) }],
+    output: { file: join(folder, 'runtime.js'), postBanner: license, comments: false },
+  })
+
+  // A global name would collide with the protobufjs of a program.
+  const types = readFileSync(libraryFile('index.d.ts'), 'utf8').replace('export as namespace protobuf;', '')
+  writeFileSync(join(folder, 'runtime.d.ts'), license + types)
+}
+
+function libraryFile(name: string): string {
+  return fileURLToPath(new URL(name, import.meta.resolve('protobufjs')))
 }

@@ -35,12 +35,21 @@ const BOXO: License = {
 Copyright (c) the authors and contributors of boxo. The texts of both licenses are in LICENSE-APACHE and LICENSE-MIT.`,
 }
 
+/** `@pinset/protocol` has a copy of a part of this library. */
+const protobufjs = join(import.meta.dirname, '..', '..', 'node_modules', 'protobufjs')
+const PROTOBUFJS: License = {
+  name: 'protobufjs',
+  version: (JSON.parse(readFileSync(join(protobufjs, 'package.json'), 'utf8')) as { version: string }).version,
+  identifier: 'BSD-3-Clause',
+  text: readFileSync(join(protobufjs, 'LICENSE'), 'utf8'),
+}
+
 /** One file for the licenses of both builds. */
 function writeLicenses(): void {
   const lists = [page, bundle].map((directory) => join(directory, 'licenses.json'))
   const licenses = lists.flatMap((path) => JSON.parse(readFileSync(path, 'utf8')) as License[])
   const texts = new Map(
-    [...licenses, BOXO].map(({ name, version, identifier, text = NO_TEXT }) => [
+    [...licenses, BOXO, PROTOBUFJS].map(({ name, version, identifier, text = NO_TEXT }) => [
       `${name} ${version} (${identifier})`,
       text,
     ]),

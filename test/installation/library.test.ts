@@ -1,43 +1,21 @@
 /** Installs the packed libraries in an empty project, and runs the examples and the code of the READMEs there. */
 import type { ClusterStatus } from '@pinset/interface'
-import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { copyFileSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 
 import { until } from '../end-to-end/harness.ts'
 import { blocksOf, REPOSITORY } from '../end-to-end/pages.ts'
+import { LIBRARIES, packLibraries, run, TSC } from './packed-libraries.ts'
 
-const LIBRARIES = [
-  'consensus',
-  'dag',
-  'disk',
-  'interface',
-  'libp2p',
-  'model',
-  'protocol',
-  'raft',
-  'replica',
-  'storage',
-  'transport',
-]
 const READMES = ['replica', 'consensus', 'storage']
 const SECRET = randomBytes(32).toString('hex')
 
 let project = ''
-
-async function run(command: string, args: readonly string[], cwd = project): Promise<string> {
-  const running = promisify(execFile)(command, args, { cwd })
-  // The compiler prints its errors to stdout.
-  const { stdout } = await running.catch((error: Error & { stdout: string }) =>
-    Promise.reject(new Error(`${error.message}\n${error.stdout}`)),
-  )
-  return stdout
-}
 
 /**
  * Other packages get the versions of our lock file, so the result does not depend on the day. npm removes those that no
@@ -59,12 +37,18 @@ function readmeCode(name: string): string {
 
 beforeAll(async () => {
   project = mkdtempSync(join(tmpdir(), 'pinset-library-'))
-  const workspaces = LIBRARIES.flatMap((name) => ['--workspace', `@pinset/${name}`])
-  await run('npm', ['pack', ...workspaces, '--pack-destination', project], REPOSITORY)
+  await packLibraries(project)
   writeFileSync(join(project, 'package.json'), '{"type":"module"}')
   writeLockFile()
   const tarballs = globSync(join(project, '*.tgz'))
-  await run('npm', ['install', '--prefer-offline', '--ignore-scripts', '--no-audit', '@types/node@24', ...tarballs])
+  await run(project, 'npm', [
+    'install',
+    '--prefer-offline',
+    '--ignore-scripts',
+    '--no-audit',
+    '@types/node@24',
+    ...tarballs,
+  ])
   for (const name of ['key-value.ts', 'consensus.ts']) {
     copyFileSync(join(REPOSITORY, 'examples', name), join(project, name))
   }
@@ -129,13 +113,13 @@ describe('the packed libraries', () => {
   it('have strict types', async () => {
     const compilerOptions = { noEmit: true, strict: true, module: 'nodenext', types: ['node'] }
     writeFileSync(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions, include: ['*.ts'] }))
-    expect(await run(process.execPath, [join(REPOSITORY, 'node_modules', 'typescript', 'bin', 'tsc')])).toBe('')
+    expect(await run(project, process.execPath, [TSC])).toBe('')
   })
 
   it.each(READMES)('the README of %s prints what its comments say', async (name) => {
     const comments = Array.from(readmeCode(name).matchAll(/console\.log.* \/\/ (.*)/gu), ([, line]) => `${line}\n`)
     expect(comments.length).toBeGreaterThan(0)
-    expect(await run(process.execPath, [`${name}-readme.ts`])).toBe(comments.join(''))
+    expect(await run(project, process.execPath, [`${name}-readme.ts`])).toBe(comments.join(''))
   })
 
   it('the key-value store has fewer than 100 lines', () => {

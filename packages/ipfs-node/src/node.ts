@@ -24,6 +24,7 @@ import { collectGarbage } from './blockstore/collect-garbage.ts'
 import { ChannelListener } from './dag-transfer/block-channel.ts'
 import { DagTransfer } from './dag-transfer/dag-transfer.ts'
 import { NodeError } from './errors.ts'
+import { outboundTls, outboundTransports } from './outbound/outbound.ts'
 import { GarbageCollector } from './pins/garbage-collector.ts'
 import { Pins } from './pins/pins.ts'
 import { Origins } from './routing/origins.ts'
@@ -102,11 +103,11 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
       nodeInfo: { userAgent: `pinset-ipfs-node/${VERSION}` },
       maxStreamBytes: MAX_STREAM_BYTES,
       idleTimeoutMs: IDLE_TIMEOUT_MS,
-      dialsAllTransports: true,
+      outboundTransports: outboundTransports({ maxStreamBytes: MAX_STREAM_BYTES }),
       sharedProtocol: listener,
       onData: (id) => bitswap.heard(id),
       connectionManager: { maxConnections: MAX_CONNECTIONS, inboundConnectionThreshold: MAX_CONNECTIONS },
-      services: { identify: identify(), ping: ping(), ...(await dhtService(dht)) },
+      services: { identify: identify(), ping: ping(), ...(await dhtService(dht)), outboundTls },
     })
     closers.push(() => libp2p.stop())
     const isPrivate = settings.isPrivate === true

@@ -1,15 +1,17 @@
-import type { Libp2p, MultiaddrConnection, PeerId, PrivateKey, ServiceMap } from '@libp2p/interface'
+import type { ConnectionGater, Libp2p, MultiaddrConnection, PeerId, PrivateKey, ServiceMap } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2pOptions, type ServiceFactoryMap } from 'libp2p'
 
 import { createEncrypter, createMuxer, type MuxerInit } from './encrypter-and-muxer.ts'
-import { multiaddrToEndpoint } from './outbound/endpoint.ts'
-import { outboundTls, outboundTransports } from './outbound/outbound.ts'
+import { multiaddrToEndpoint } from './endpoint.ts'
 import { PatchMismatchError } from './patches/mismatch.ts'
 import { checkReadLimits, limitNegotiation } from './patches/read-limits.ts'
 import { type SharedProtocol, shareListeners } from './patches/shared-listener.ts'
 import { PendingConnections } from './pending-connections.ts'
+
+export type TransportFactory = NonNullable<Libp2pOptions['transports']>[number]
+export type Components = Parameters<TransportFactory>[0]
 
 export interface NodeInit<Services extends ServiceMap = ServiceMap>
   extends MuxerInit, Pick<Libp2pOptions, 'connectionManager' | 'nodeInfo' | 'peerStore'> {
@@ -42,11 +44,11 @@ export interface NodeInit<Services extends ServiceMap = ServiceMap>
    */
   readonly sharedProtocol?: SharedProtocol
   /**
-   * Also dial with QUIC, WebSockets and TLS. These know no `secrets`. The node still accepts only TCP with noise.
+   * Further transports, which only dial. If they encrypt by themselves, they ignore `secrets`.
    *
-   * @default false
+   * @default none
    */
-  readonly dialsAllTransports?: boolean
+  readonly outboundTransports?: readonly TransportFactory[]
   readonly services?: ServiceFactoryMap<Services>
   /** Called when an inbound connection has ended before it was encrypted. */
   readonly onHandshakeFailed?: (remote: { readonly host: string; readonly address: string }) => void
@@ -79,19 +81,13 @@ const MAX_PENDING_CONNECTIONS = 1000
 export async function createNode<Services extends ServiceMap>(init: NodeInit<Services>): Promise<Node> {
   checkReadLimits()
 
-  const { privateKey, nodeInfo, peerStore, sharedProtocol, secrets = [undefined], dialsAllTransports = false } = init
+  const { privateKey, nodeInfo, peerStore, sharedProtocol, secrets = [undefined], outboundTransports = [] } = init
   const pending = new PendingConnections({
     max: init.maxPendingConnections ?? MAX_PENDING_CONNECTIONS,
     onBroken: (remote) => init.onHandshakeFailed?.(remote),
   })
-  const watch = (peer: PeerId, connection: MultiaddrConnection): false => {
-    const { idleTimeoutMs, onData } = init
-    // QUIC has its own idle timeout, and its pings are not visible here.
-    const isQuic = multiaddrToEndpoint(connection.remoteAddr)?.kind === 'quic'
-    if (idleTimeoutMs !== undefined && !isQuic) abortWhenIdle(connection, idleTimeoutMs)
-    if (onData !== undefined) connection.addEventListener('message', () => onData(peer))
-    return false
-  }
+  const ownAddresses = (): readonly Multiaddr[] => node.services.network.addresses()
+
   const node: Node = await createLibp2p({
     start: false,
     ...(privateKey && { privateKey }),
@@ -100,41 +96,60 @@ export async function createNode<Services extends ServiceMap>(init: NodeInit<Ser
     addresses: {
       listen: [...init.listen],
       // By itself, libp2p hides public addresses until other nodes have confirmed them.
-      announceFilter: () =>
-        node.services.network.addresses().map((address) => address.encapsulate(`/p2p/${node.peerId.toString()}`)),
+      announceFilter: () => ownAddresses().map((address) => address.encapsulate(`/p2p/${node.peerId.toString()}`)),
     },
     transports: [
       (components) => (sharedProtocol ? shareListeners(tcp()(components), sharedProtocol, pending) : tcp()(components)),
-      ...(dialsAllTransports ? outboundTransports(init) : []),
+      ...outboundTransports,
     ],
     connectionEncrypters: secrets.map((secret) => (components) => createEncrypter(components, secret)),
     streamMuxers: [() => createMuxer(init)],
-    connectionGater: {
-      // Many machines have the same addresses in their container networks.
-      denyDialMultiaddr: (address) =>
-        node.services.network.addresses().some((own) => own.toString() === withoutPeerId(address)),
-      denyInboundConnection: (connection) => {
-        limitNegotiation(connection)
-        // A relay has a limit of its own, and several circuits can have the same address.
-        if (!connection.remoteAddr.toString().includes('/p2p-circuit')) pending.add(connection)
-        return false
-      },
-      denyOutboundConnection: (_peer, connection) => {
-        limitNegotiation(connection)
-        init.onDialed?.(connection.remoteAddr)
-        return false
-      },
-      denyInboundUpgradedConnection: watch,
-      denyOutboundUpgradedConnection: watch,
-    },
+    connectionGater: createGater(init, pending, ownAddresses),
     // At its own limit, libp2p would refuse everybody. `PendingConnections` closes an old connection instead.
     connectionManager: { ...init.connectionManager, maxIncomingPendingConnections: Number.POSITIVE_INFINITY },
     // The monitor closes healthy connections whose pings wait behind other data.
     connectionMonitor: { enabled: false },
-    services: { ...init.services, network, ...(dialsAllTransports && { outboundTls }) },
+    services: { ...init.services, network },
   })
+
   node.addEventListener('connection:open', ({ detail }) => pending.succeeded(detail.remoteAddr.toString()))
   return node
+}
+
+/**
+ * The gater is the only hook that sees each connection before its handshake. So it mostly adds limits and listeners.
+ */
+function createGater(
+  { idleTimeoutMs, onData, onDialed }: Omit<NodeInit, 'services'>,
+  pending: PendingConnections,
+  ownAddresses: () => readonly Multiaddr[],
+): ConnectionGater {
+  const watch = (peer: PeerId, connection: MultiaddrConnection): false => {
+    // QUIC has its own idle timeout, and its pings are not visible here.
+    const isQuic = multiaddrToEndpoint(connection.remoteAddr)?.kind === 'quic'
+    if (idleTimeoutMs !== undefined && !isQuic) abortWhenIdle(connection, idleTimeoutMs)
+
+    if (onData !== undefined) connection.addEventListener('message', () => onData(peer))
+    return false
+  }
+
+  return {
+    // Many machines have the same addresses in their container networks.
+    denyDialMultiaddr: (address) => ownAddresses().some((own) => own.toString() === withoutPeerId(address)),
+    denyInboundConnection: (connection) => {
+      limitNegotiation(connection)
+      // A relay has a limit of its own, and several circuits can have the same address.
+      if (!connection.remoteAddr.toString().includes('/p2p-circuit')) pending.add(connection)
+      return false
+    },
+    denyOutboundConnection: (_peer, connection) => {
+      limitNegotiation(connection)
+      onDialed?.(connection.remoteAddr)
+      return false
+    },
+    denyInboundUpgradedConnection: watch,
+    denyOutboundUpgradedConnection: watch,
+  }
 }
 
 const network: ServiceFactoryMap<{ network: Network }>['network'] = (components) => {

@@ -1,8 +1,12 @@
 /** The one way to create a libp2p node, and all patches of libraries. */
-export { createNode, type Node, type NodeInit } from './create-node.ts'
-export { type Endpoint, endpointToRequestOptions, multiaddrToEndpoint } from './outbound/endpoint.ts'
-export { QuicUnavailableError } from './outbound/outbound.ts'
+export { type Components, createNode, type Node, type NodeInit, type TransportFactory } from './create-node.ts'
+export { type Endpoint, multiaddrToEndpoint } from './endpoint.ts'
 export { textToMultiaddr, textToPeerId } from './parsers.ts'
 export { privateKeyOf } from './patches/private-key.ts'
 export { withReadBuffer } from './patches/read-buffer.ts'
 export type { SharedProtocol } from './patches/shared-listener.ts'
+
+// For further transports and encrypters, which need the same limits.
+export { limitHandshake, type MuxerInit } from './encrypter-and-muxer.ts'
+export { offerOnlyOutbound } from './patches/outbound-encrypter.ts'
+export { limitNegotiation } from './patches/read-limits.ts'

@@ -2,7 +2,6 @@
 import { type MessageStream, StreamMessageEvent, type Transport } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
 import { tcp } from '@libp2p/tcp'
-import { tls } from '@libp2p/tls'
 import { AbstractMessageStream, LengthPrefixedDecoder, multiaddrConnectionPair } from '@libp2p/utils'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p, type Libp2p, type Libp2pOptions } from 'libp2p'
@@ -11,8 +10,7 @@ import { connect, type Server } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { createNode, type Node, type NodeInit, type SharedProtocol } from '../src/index.ts'
-import type { Components } from '../src/outbound/dialer.ts'
+import { type Components, createNode, type Node, type NodeInit, type SharedProtocol } from '../src/index.ts'
 import { limitNegotiation } from '../src/patches/read-limits.ts'
 import { shareListeners } from '../src/patches/shared-listener.ts'
 import { awaitLengthsQuietly } from '../src/patches/small-messages.ts'
@@ -77,26 +75,6 @@ describe('a guard that does not fit', () => {
     limitNegotiation(connection)
     expect(connection.status).toBe('aborted')
     await expect.poll(warnings).toContain('cannot limit')
-  })
-})
-
-describe('TLS', () => {
-  it('is offered for dials only', async () => {
-    const node = await start({ dialsAllTransports: true })
-    const other = await startPlain({ connectionEncrypters: [tls()] })
-
-    await expect(other.dial(node.getMultiaddrs())).rejects.toThrow(/protocol/i)
-    expect((await node.dial(other.getMultiaddrs())).encryption).toBe('/tls/1.0.0')
-  })
-
-  it('is left out with a warning if its patch does not fit', async () => {
-    const warnings = collectWarnings()
-    const change = ({ upgrader }: Components): object => replace(upgrader, '_encryptOutbound', undefined)
-    const node = await start({ dialsAllTransports: true, services: { change } })
-    const other = await startPlain({ connectionEncrypters: [tls(), noise()] })
-
-    expect((await other.dial(node.getMultiaddrs())).encryption).toBe('/noise')
-    expect(warnings()).toContain('cannot dial with /tls')
   })
 })
 

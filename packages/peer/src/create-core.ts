@@ -1,4 +1,5 @@
 /** Wires the core of a peer: the transport, consensus on top of it, and the RPC client. */
+import { mdns } from '@libp2p/mdns'
 import { type Allocate, createPinsetMachine, PinsetConsensus } from '@pinset/consensus'
 import type { Rpc } from '@pinset/interface'
 import { parseDuration } from '@pinset/model'
@@ -66,7 +67,7 @@ export async function createCore(
       secrets: [joining.secret],
       listen: await recallPorts(directory, config.cluster.listen),
       announce: joining.announce,
-      mdns: config.cluster.mdns,
+      mdns: config.cluster.mdns ? mdns : undefined,
       addressBook,
       limits: { tunnelBytesPerSecond: config.cluster.uploadBytesPerSecond ?? Infinity },
       electionTimeoutMs,

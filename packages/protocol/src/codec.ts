@@ -1,8 +1,8 @@
 /** Joins a generated protobuf class with the checks of its values. */
 import { CorruptError, InvalidRequestError, messageOf } from '@pinset/interface'
-import protobuf from 'protobufjs/minimal.js'
 import * as z from 'zod'
 
+import { Reader } from '../generated/runtime.js'
 import { invertSchema } from './invert-schema.ts'
 
 /** Encodes and decodes one kind of message. The encoder refuses every value that the decoder refuses. */
@@ -77,7 +77,7 @@ export function skipUnknownFields<Message>(type: MessageClass<Message>): Message
   return {
     prototype: type.prototype,
     encode: (message) => type.encode(message),
-    decode: (bytes) => type.decode(Object.assign(protobuf.Reader.create(bytes), { skipsUnknown: true }) as never),
+    decode: (bytes) => type.decode(Object.assign(Reader.create(bytes), { skipsUnknown: true }) as never),
   }
 }
 
@@ -85,7 +85,11 @@ export function skipUnknownFields<Message>(type: MessageClass<Message>): Message
  * Creates the codec of a message. Its decoder refuses unknown fields. Call it at the top level of a module.
  *
  * @example
- *   const row = createCodec('expiry row', pb.ExpiryRow, z.object({ dueMs: field.uint(), key: field.bytes({ max: 16 }) }))
+ *   const row = createCodec(
+ *     'expiry row',
+ *     pb.ExpiryRow,
+ *     z.object({ dueMs: field.uint(), key: field.bytes({ max: 16 }) }),
+ *   )
  *
  * @param name - begins each error message: `pin.metadata[2].key: …`.
  * @param schema - has the limits. Its input is the protobuf message, and its output is the decoded value. It runs in

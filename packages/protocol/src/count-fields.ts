@@ -1,4 +1,4 @@
-import protobuf from 'protobufjs/minimal.js'
+import { Reader } from '../generated/runtime.js'
 
 const LENGTH_DELIMITED = 2
 
@@ -10,7 +10,7 @@ const LENGTH_DELIMITED = 2
  * @throws {Error} when the bytes are no protobuf message.
  */
 export function countFields(bytes: Uint8Array, nested?: number): number {
-  const reader = protobuf.Reader.create(bytes)
+  const reader = Reader.create(bytes)
   let count = 0
   for (; reader.pos < reader.len; count += 1) {
     const tag = reader.uint32()

@@ -1,6 +1,5 @@
-import protobuf from 'protobufjs/minimal.js'
-
 import { ADDITIONS, type pinset as pb } from '../generated/messages.js'
+import { Reader } from '../generated/runtime.js'
 
 const LENGTH_DELIMITED = 2
 
@@ -12,7 +11,7 @@ export function neededVersion(message: keyof typeof pb, bytes: Uint8Array, addit
   const fields = additions[message]
   if (fields === undefined) return 1
 
-  const reader = protobuf.Reader.create(bytes)
+  const reader = Reader.create(bytes)
   let needed = 1
   while (reader.pos < reader.len) {
     const tag = reader.uint32()
@@ -29,12 +28,7 @@ export function neededExtensionVersion(name: string, bytes: Uint8Array, addition
 }
 
 /** Reads the value of one field, and returns the version that this value needs. */
-function readContentVersion(
-  reader: protobuf.Reader,
-  wireType: number,
-  type: string,
-  additions: typeof ADDITIONS,
-): number {
+function readContentVersion(reader: Reader, wireType: number, type: string, additions: typeof ADDITIONS): number {
   const parts = additions[type]
   if (parts === undefined) {
     reader.skipType(wireType)
@@ -45,7 +39,7 @@ function readContentVersion(
   if (isMessage) return neededVersion(type as keyof typeof pb, reader.bytes(), additions)
   if (wireType !== LENGTH_DELIMITED) return parts[reader.int32()]?.version ?? 1
 
-  const packed = protobuf.Reader.create(reader.bytes())
+  const packed = Reader.create(reader.bytes())
   let needed = 1
   while (packed.pos < packed.len) needed = Math.max(needed, parts[packed.int32()]?.version ?? 1)
   return needed

@@ -7,6 +7,7 @@ import { DEFAULT_LIMITS } from './limits.ts'
 import { parseMultiaddr } from './multiaddrs.ts'
 import { parseGroup } from './network/group.ts'
 import { createLibp2pNetwork } from './network/libp2p-network.ts'
+import type { Mdns } from './network/local-discovery.ts'
 import { SharedNetwork } from './network/shared-network.ts'
 import { type NetworkTransportInit, Transport } from './transport.ts'
 
@@ -29,11 +30,11 @@ export interface TransportInit extends NetworkTransportInit {
    */
   readonly announce?: readonly string[]
   /**
-   * Search the local network with multicast DNS while a member has no direct connection.
+   * `mdns` of `@libp2p/mdns`, to search the local network while a member has no direct connection.
    *
-   * @default false
+   * @default no search
    */
-  readonly mdns?: boolean
+  readonly mdns?: Mdns | undefined
 }
 
 /**
@@ -82,7 +83,7 @@ export async function createTransport(
     return new Transport({ network, logger }, init)
   }
 
-  const { privateKey, mdns = false } = init
+  const { privateKey, mdns } = init
   const listen = init.listen.map((address) => parseMultiaddr(address).address)
   const announce = (init.announce ?? []).map((address) => parseMultiaddr(address).address)
   const network = await createLibp2pNetwork({ privateKey, secrets, listen, announce, limits, mdns }, logger)

@@ -31,6 +31,7 @@ export {
   parsePeerMultiaddr,
 } from './multiaddrs.ts'
 export { parseGroup } from './network/group.ts'
+export type { Mdns } from './network/local-discovery.ts'
 export { PROTOCOLS, type Route } from './network/network.ts'
 export { peerAt } from './network/peer-at.ts'
 export { Processes, type ProcessIdentity } from './processes.ts'

@@ -257,7 +257,6 @@ describe('the libp2p transport', () => {
           listen: [],
           announce: [],
           limits: DEFAULT_LIMITS,
-          mdns: false,
         }
         const nonMember = await createLibp2pNetwork(init, new FakeLogger())
         nonMembers.push(nonMember)
@@ -296,7 +295,6 @@ describe('the libp2p transport', () => {
           listen: [LOOPBACK],
           announce: [],
           limits: DEFAULT_LIMITS,
-          mdns: false,
         },
         new FakeLogger(),
       )

@@ -1,3 +1,4 @@
+import { mdns } from '@libp2p/mdns'
 import type { PeerId } from '@pinset/interface'
 import { createHash, randomBytes } from 'node:crypto'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
@@ -137,7 +138,6 @@ describe('a relay', () => {
       listen: [],
       announce: [],
       limits: DEFAULT_LIMITS,
-      mdns: false,
     }
     const other = await createLibp2pNetwork(init, new FakeLogger())
     onTestFinished(() => other.stop())
@@ -186,7 +186,7 @@ describe('multicast DNS', () => {
       listen: ['/ip4/127.0.0.1/tcp/0'],
       announce: [],
       limits: DEFAULT_LIMITS,
-      mdns: true,
+      mdns,
     }
     const network = await createLibp2pNetwork({ ...init, privateKey: await generatePrivateKey() }, new FakeLogger())
     onTestFinished(() => network.stop())

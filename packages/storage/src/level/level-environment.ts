@@ -8,7 +8,7 @@ import { renamePath, syncDirectory, writeFileAtomic } from '@pinset/disk'
 import { CorruptError, isErrno, LockedError, type Logger, messageOf, silentLogger } from '@pinset/interface'
 import type { ClassicLevel } from 'classic-level'
 import { LevelDatastore } from 'datastore-level'
-import { access, mkdir, readFile, readdir, rm, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 
 import { DatabaseMissingError, StorageFailedError } from '../errors.ts'
@@ -141,7 +141,8 @@ function openError(err: unknown, path: string): Error {
 }
 
 async function exists(path: string): Promise<boolean> {
-  return (await access(path).catch(nullIfMissing)) !== null
+  // Not `access`, which resolves with null in Bun.
+  return (await stat(path).catch(nullIfMissing)) !== null
 }
 
 function nullIfMissing(err: unknown): null {

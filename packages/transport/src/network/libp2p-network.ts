@@ -17,7 +17,7 @@ import { createSigner } from '../signer.ts'
 import { CircuitRelay, endCircuits, type RelayComponents, relayOf } from './circuit-relay.ts'
 import { listenFailure, ownAddressError } from './dial-failure.ts'
 import { Libp2pByteStream, openStream, STREAM_LIMITS } from './libp2p-stream.ts'
-import { startDiscovery } from './local-discovery.ts'
+import { type Mdns, startDiscovery } from './local-discovery.ts'
 import { PROTOCOLS } from './network.ts'
 import type {
   ByteStream,
@@ -37,8 +37,8 @@ export interface Libp2pNetworkInit {
   readonly listen: readonly string[]
   readonly announce: readonly string[]
   readonly limits: TransportLimits
-  /** Whether to search for members in the local network. */
-  readonly mdns: boolean
+  /** Without it, this peer does not search the local network. */
+  readonly mdns?: Mdns | undefined
 }
 
 /** `ConnectionManager` limits the connections. libp2p cannot tell members from non-members. */
@@ -154,10 +154,11 @@ class Libp2pNetwork implements Network {
   }
 
   discover(init: DiscoveryInit): (() => void) | null {
+    const { mdns } = this.#init
     const addresses = (): readonly Multiaddr[] => this.#node.getMultiaddrs()
     // So a peer that listens only on loopback sends nothing into the network.
-    if (!this.#init.mdns || !addresses().some(isLocal)) return null
-    const end = startDiscovery({ logger: this.#components.logger, addresses }, init)
+    if (mdns === undefined || !addresses().some(isLocal)) return null
+    const end = startDiscovery({ mdns, logger: this.#components.logger, addresses }, init)
     this.#endDiscovery = end
     return () => {
       this.#endDiscovery = null

@@ -6,8 +6,7 @@
  *
  * @see https://github.com/libp2p/specs/blob/master/discovery/mdns.md
  */
-import { start, stop } from '@libp2p/interface'
-import { mdns, type MulticastDNSComponents } from '@libp2p/mdns'
+import { type ComponentLogger, type PeerDiscovery, start, stop } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { PeerId } from '@pinset/interface'
 import { createHash } from 'node:crypto'
@@ -17,9 +16,21 @@ import type { DiscoveryInit } from './network.ts'
 
 const MAX_ADDRESSES = 8
 
+/** The function `mdns` of `@libp2p/mdns`. The program brings it, so that other programs need not install it. */
+export type Mdns = (init: {
+  serviceTag: string
+  interval: number
+}) => (components: { logger: ComponentLogger; addressManager: never }) => PeerDiscovery
+
+interface DiscoveryComponents {
+  readonly mdns: Mdns
+  readonly logger: ComponentLogger
+  readonly addresses: () => readonly Multiaddr[]
+}
+
 /** Sends queries, and responds to those of the same cluster, until the returned function is called. */
 export function startDiscovery(
-  { logger, addresses }: Pick<MulticastDNSComponents, 'logger'> & { readonly addresses: () => readonly Multiaddr[] },
+  { mdns, logger, addresses }: DiscoveryComponents,
   { clusterId, intervalMs, onFound }: DiscoveryInit,
 ): () => Promise<void> {
   // The name of a service has at most 15 characters (RFC 6335).
@@ -27,11 +38,14 @@ export function startDiscovery(
   const addressManager = { getAddresses: () => addresses().filter(isLocal).slice(0, MAX_ADDRESSES) }
   const discovery = mdns({ serviceTag: `_${name}._udp.local`, interval: intervalMs })({
     logger,
-    addressManager: addressManager as MulticastDNSComponents['addressManager'],
+    // The library calls only this method of the address manager.
+    addressManager: addressManager as never,
   })
+
   discovery.addEventListener('peer', ({ detail }) => {
     onFound(detail.id.toString() as PeerId, detail.multiaddrs.filter(isLocal).slice(0, MAX_ADDRESSES).map(String))
   })
+
   const started = start(discovery)
   return () => started.then(() => stop(discovery))
 }

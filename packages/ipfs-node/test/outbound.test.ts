@@ -6,7 +6,8 @@ import { tcp } from '@libp2p/tcp'
 import { tls } from '@libp2p/tls'
 import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
-import { createLibp2p } from 'libp2p'
+import { type Components, createNode, type Node, type NodeInit } from '@pinset/libp2p'
+import { createLibp2p, type Libp2p, type Libp2pOptions } from 'libp2p'
 import { once } from 'node:events'
 import { type AddressInfo, connect } from 'node:net'
 import { pipeline } from 'node:stream'
@@ -14,7 +15,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createWebSocketStream, WebSocketServer } from 'ws'
 
 import { isWine } from '../../../test/tools.ts'
-import { createNode, type Node } from '../src/index.ts'
+import { outboundTls, outboundTransports } from '../src/outbound/outbound.ts'
 
 const PROTOCOL = '/test/1.0.0'
 const unknown = (count: number): string[] => Array.from({ length: count }, (_, at) => `/unknown/${at}`)
@@ -50,7 +51,8 @@ describe.each([...(isWine ? [] : ['QUIC']), 'WebSockets', 'TLS'])('a connection 
     const maxStreamBytes = new Map([[PROTOCOL, 1000]])
     const node = await createNode({
       listen: [],
-      dialsAllTransports: true,
+      outboundTransports: outboundTransports({ maxStreamBytes }),
+      services: { outboundTls },
       maxStreamBytes,
       onData: () => {
         heard += 1
@@ -89,5 +91,48 @@ describe.each([...(isWine ? [] : ['QUIC']), 'WebSockets', 'TLS'])('a connection 
     local.abort(new Error('the test aborts it'))
     await closed
     expect(node.getMultiaddrs()).toEqual([])
+  })
+})
+
+describe('TLS', () => {
+  async function start(
+    services: NodeInit['services'] & {},
+    connectionEncrypters: Libp2pOptions['connectionEncrypters'] & {},
+  ): Promise<{ node: Node; other: Libp2p }> {
+    const listen = ['/ip4/127.0.0.1/tcp/0']
+    const node = await createNode({ listen, services })
+    onTestFinished(() => node.stop())
+    await node.start()
+
+    const other = await createLibp2p({
+      addresses: { listen },
+      transports: [tcp()],
+      connectionEncrypters,
+      streamMuxers: [yamux()],
+    })
+    onTestFinished(() => other.stop())
+    return { node, other }
+  }
+
+  it('is offered for dials only', async () => {
+    const { node, other } = await start({ outboundTls }, [tls()])
+
+    await expect(other.dial(node.getMultiaddrs())).rejects.toThrow(/protocol/i)
+    expect((await node.dial(other.getMultiaddrs())).encryption).toBe('/tls/1.0.0')
+  })
+
+  it('is left out with a warning if its patch does not fit', async () => {
+    const warnings: string[] = []
+    const collect = ({ message }: Error): void => void warnings.push(message)
+    process.on('warning', collect)
+    onTestFinished(() => void process.off('warning', collect))
+
+    const change = ({ upgrader }: Components): object => ({
+      isChanged: Reflect.set(upgrader, '_encryptOutbound', undefined),
+    })
+    const { node, other } = await start({ change, outboundTls }, [tls(), noise()])
+
+    expect((await other.dial(node.getMultiaddrs())).encryption).toBe('/noise')
+    expect(warnings.join()).toContain('cannot dial with /tls')
   })
 })

@@ -1,6 +1,5 @@
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { TEXT_LIMITS } from '@pinset/model'
-import { isIP } from 'node:net'
 
 const HOST = String.raw`^/(?<family>ip4|ip6|dns|dns4|dns6)/(?<host>[^/]+)`
 const PEER = '(?:/p2p/[^/]+)?$'
@@ -35,21 +34,9 @@ export function multiaddrToEndpoint(address: Multiaddr | string): Endpoint | und
   for (const [kind, pattern] of PATTERNS) {
     const { family = '', host, port = HTTPS_PORT, name } = pattern.exec(text)?.groups ?? {}
     if (host === undefined) continue
+
     const version = family.endsWith('4') ? 4 : family.endsWith('6') ? 6 : 0
     return { kind, host, family: version, port: Number(port), name: name ?? host }
   }
   return undefined
-}
-
-/** The options of `node:http` and `node:https` that connect to `host`, and ask for `name`. */
-export function endpointToRequestOptions({ host, family, port, name }: Endpoint): RequestOptions {
-  const authority = name.includes(':') ? `[${name}]` : name
-  const headers = { host: port === HTTPS_PORT ? authority : `${authority}:${port}` }
-  return { hostname: host, family, port, servername: isIP(name) === 0 ? name : '', headers }
-}
-
-interface RequestOptions extends Pick<Endpoint, 'family' | 'port'> {
-  readonly hostname: string
-  readonly servername: string
-  readonly headers: { readonly host: string }
 }

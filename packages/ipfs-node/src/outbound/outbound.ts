@@ -3,11 +3,17 @@
  * needs it.
  */
 import { type ConnectionEncrypter, type Transport, transportSymbol } from '@libp2p/interface'
+import {
+  type Components,
+  type Endpoint,
+  limitHandshake,
+  multiaddrToEndpoint,
+  type MuxerInit,
+  offerOnlyOutbound,
+  type TransportFactory,
+} from '@pinset/libp2p'
 
-import { limitHandshake, type MuxerInit } from '../encrypter-and-muxer.ts'
-import { offerOnlyOutbound } from '../patches/outbound-encrypter.ts'
-import type { Components, Dialer, TransportFactory } from './dialer.ts'
-import { type Endpoint, multiaddrToEndpoint } from './endpoint.ts'
+import type { Dialer } from './dialer.ts'
 
 /** The native code of QUIC is missing, or cannot run on this machine. */
 export class QuicUnavailableError extends Error {
@@ -58,6 +64,7 @@ function lazyTransport(kinds: readonly Endpoint['kind'][], load: () => Promise<D
       throw new Error('this transport only dials')
     },
   }
+
   return Object.assign(transport, {
     start: () => {},
     stop: () => {},

@@ -5,14 +5,11 @@
 import { quic } from '@chainsafe/libp2p-quic'
 import { type Startable, type StreamMuxerFactory, StreamMessageEvent, type Upgrader } from '@libp2p/interface'
 import type { AbstractStream } from '@libp2p/utils'
+import { type Components, limitNegotiation, multiaddrToEndpoint, type MuxerInit, textToMultiaddr } from '@pinset/libp2p'
 import { lookup } from 'node:dns/promises'
 import { raceSignal } from 'race-signal'
 
-import type { MuxerInit } from '../encrypter-and-muxer.ts'
-import { textToMultiaddr } from '../parsers.ts'
-import { limitNegotiation } from '../patches/read-limits.ts'
-import type { Components, Dialer } from './dialer.ts'
-import { multiaddrToEndpoint } from './endpoint.ts'
+import type { Dialer } from './dialer.ts'
 
 /** As in Kubo. Keep-alive packets hold a healthy connection open. */
 const IDLE_TIMEOUT_MS = 30_000
@@ -25,6 +22,7 @@ export function createQuicDialer(components: Components, init: MuxerInit): Diale
       // The library takes no DNS names, and uses the signal only after its handshake.
       const ip = await raceSignal(lookup(host, { family }), options.signal)
       const resolved = textToMultiaddr(address.toString().replace(/^\/[^/]+\/[^/]+/, `/ip${ip.family}/${ip.address}`))
+
       const upgradeOutbound: Upgrader['upgradeOutbound'] = (connection, { muxerFactory, ...rest }) =>
         options.upgrader.upgradeOutbound(connection, {
           ...rest,
@@ -44,6 +42,7 @@ function limitStreams(factory: StreamMuxerFactory, { maxStreamBytes }: MuxerInit
       const muxer = factory.createStreamMuxer(connection)
       const watch = (stream: AbstractStream): AbstractStream => {
         limitNegotiation(stream, maxStreamBytes)
+
         // On the other transports, all bytes pass the connection. `NodeInit.onData` relies on that.
         const onData = stream.onData.bind(stream)
         stream.onData = (data) => {
@@ -52,6 +51,7 @@ function limitStreams(factory: StreamMuxerFactory, { maxStreamBytes }: MuxerInit
         }
         return stream
       }
+
       const createStream = muxer.createStream.bind(muxer)
       muxer.createStream = async (options) => watch((await createStream(options)) as AbstractStream)
       // This listener runs before the listener of libp2p, which starts the negotiation.
