@@ -50,6 +50,7 @@ export function limitHandshake(encrypter: ConnectionEncrypter): ConnectionEncryp
       endNegotiation(connection)
       const secured = await secure(connection, options)
       limitNegotiation(secured.connection)
+
       joinWrites(connection)
       awaitLengthsQuietly(secured.connection)
       return secured
@@ -58,19 +59,23 @@ export function limitHandshake(encrypter: ConnectionEncrypter): ConnectionEncryp
   return encrypter
 }
 
+/** Yamux, with a read limit for the negotiation of each stream, whichever side opens it. */
 export function createMuxer({ streamWindowBytes, maxStreamBytes }: MuxerInit = {}): StreamMuxerFactory {
   const factory = yamux(
     streamWindowBytes === undefined
       ? {}
       : { streamOptions: { initialStreamWindowSize: streamWindowBytes, maxStreamWindowSize: streamWindowBytes } },
   )()
+
   const createStreamMuxer = factory.createStreamMuxer.bind(factory)
   factory.createStreamMuxer = (connection) => {
     endNegotiation(connection)
     if (streamWindowBytes !== undefined) holdWindowUpdates(connection, streamWindowBytes)
+
     const muxer = createStreamMuxer(connection)
     const onRemoteStream = muxer.onRemoteStream.bind(muxer)
     const createStream = muxer.createStream.bind(muxer)
+
     muxer.onRemoteStream = (stream) => {
       limitNegotiation(stream, maxStreamBytes)
       onRemoteStream(stream)
@@ -82,5 +87,6 @@ export function createMuxer({ streamWindowBytes, maxStreamBytes }: MuxerInit = {
     }
     return muxer
   }
+
   return factory
 }

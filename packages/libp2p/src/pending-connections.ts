@@ -33,6 +33,7 @@ export class PendingConnections {
     const host = hostOf(address)
     this.#hosts.set(host, (this.#hosts.get(host) ?? new Map<string, Connection>()).set(address, connection))
     this.#count += 1
+
     connection.addEventListener('close', () => {
       if (this.#remove(address)) this.#init.onBroken?.({ host, address })
     })
@@ -49,6 +50,7 @@ export class PendingConnections {
     for (const connections of this.#hosts.values()) {
       if (connections.size > most.size) most = connections
     }
+
     const [oldest] = most.values()
     oldest?.abort(new Error('there are too many connections that are not encrypted'))
   }
@@ -58,6 +60,7 @@ export class PendingConnections {
     const host = hostOf(address)
     const connections = this.#hosts.get(host)
     if (connections?.delete(address) !== true) return false
+
     this.#count -= 1
     if (connections.size === 0) this.#hosts.delete(host)
     return true

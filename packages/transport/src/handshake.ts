@@ -27,6 +27,7 @@ export function ownSide({ localPeer, admission, release, processId }: ProtocolCo
 /** @returns a message if the protocol versions differ; otherwise null. */
 function versionMismatch(a: Side, b: Side): string | null {
   if (a.hello.protocolVersion === b.hello.protocolVersion) return null
+
   const [older, newer] = a.hello.protocolVersion < b.hello.protocolVersion ? [a, b] : [b, a]
   const { peer } = older
   return `the release ${older.hello.release} of Pinset on ${peer} is too old to talk to ${newer.peer}, which has release ${newer.hello.release}; upgrade ${peer}`
@@ -42,6 +43,7 @@ export function clusterMismatch(a: Side, b: Side): string | null {
   if (a.hello.clusterId === null || a.hello.clusterId !== b.hello.clusterId) {
     return `cluster ids differ: ${cluster(a)}, ${cluster(b)}`
   }
+
   if (a.hello.epoch === b.hello.epoch) return null
   const [old, recovered] = a.hello.epoch < b.hello.epoch ? [a, b] : [b, a]
   return (
@@ -62,7 +64,7 @@ interface NewStream {
 /**
  * The handshake of the side that opened the stream. A failure aborts the stream.
  *
- * @throws {NotAdmittedError} with the reason of the side that refused.
+ * @throws {NotAdmittedError} when either side refuses the other. The message has the reason.
  */
 export async function greet(
   context: ProtocolContext,
@@ -74,10 +76,12 @@ export async function greet(
     const own = ownSide(context)
     const askedAtStep = processes.ask()
     frames.send(helloFrame.encode(own.hello))
+
     const response = helloResponseFrame.decode(await frames.next(signal))
     const other: Side = { peer, hello: response.hello }
     processes.responded(peer, other.hello, askedAtStep)
     if (response.isDuplicate) admission.duplicated(peer)
+
     if (response.refusal !== '') throw new NotAdmittedError(`${peer} refused: ${response.refusal}`)
     const reason =
       versionMismatch(own, other) ??
@@ -101,30 +105,40 @@ export async function admit(context: ProtocolContext, { protocol, frames, peer }
   const signal = AbortSignal.timeout(limits.handshakeMs)
   const other: Side = { peer, hello: helloFrame.decode(await frames.next(signal)) }
   const own = ownSide(context)
+
   const refusal = protocol === 'rpc' ? versionMismatch(own, other) : refuseMember(context, own, other)
   const isDuplicate = refusal !== null && processes.refusal(peer, other.hello) !== null
   frames.send(helloResponseFrame.encode({ hello: own.hello, refusal: refusal ?? '', isDuplicate }))
   if (refusal === null) return other
+
   // Members may open streams before this peer knows that it was added.
   if (protocol === 'raft' && own.hello.clusterId === null) {
     logger.debug('A Raft stream came too early', { peer, refusal })
   } else {
     notices.warn(peer, `${protocol} in ${refusal}`, `A peer was refused: ${refusal}`)
   }
+
+  await closeAfterRefusal(frames, signal)
+  return null
+}
+
+/** Waits until the other side closes the stream. An abort could lose the refusal before it is read. */
+async function closeAfterRefusal(frames: FrameStream, signal: AbortSignal): Promise<void> {
   frames.finish()
   try {
-    // The other side reads the refusal, and then closes the stream.
     for (;;) await frames.next(signal)
   } catch (err) {
     if (signal.aborted) frames.abort(err as Error)
-    return null
   }
 }
 
 /** @returns why the other peer may not open Raft and snapshot streams, for people; null if it may. */
 function refuseMember({ admission, processes }: ProtocolContext, own: Side, other: Side): string | null {
   const { clusterId, storageId } = other.hello
+
+  // A peer that waits to be added learns of its cluster in this way.
   if (own.hello.clusterId === null && clusterId !== null) admission.contacted(other.peer)
+
   return (
     versionMismatch(own, other) ??
     clusterMismatch(own, other) ??

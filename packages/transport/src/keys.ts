@@ -19,7 +19,7 @@ export async function generatePrivateKey(): Promise<PrivateKey> {
 
 /**
  * @param bytes - in the protobuf format of libp2p.
- * @throws {InvalidRequestError}
+ * @throws {InvalidRequestError} when the bytes are no such key.
  */
 export function privateKeyFromBytes(bytes: Uint8Array): PrivateKey {
   try {
@@ -45,7 +45,7 @@ export function peerIdOf(key: PrivateKey): PeerId {
 
 /**
  * @returns the peer id in its canonical form.
- * @throws {InvalidRequestError}
+ * @throws {InvalidRequestError} when the text is no peer id.
  */
 export function parsePeerId(text: string): PeerId {
   try {
@@ -69,14 +69,15 @@ export function secretToSwarmKey(secret: Uint8Array): string {
 }
 
 /**
- * Check the text of a `swarm.key` file.
+ * Checks the text of a `swarm.key` file.
  *
  * @returns the secret in it.
- * @throws {InvalidRequestError} says which line is wrong, without showing the secret.
+ * @throws {InvalidRequestError} when a line is wrong. The message names the line, but not the secret.
  */
 export function parseSwarmKey(text: string): Uint8Array {
   const lines = text.trim().split(/\r\n|\r|\n/)
   const [header, codec, secret] = lines.map((line) => line.trim())
+
   if (header !== SWARM_KEY_HEADER) throw swarmKeyError(`its first line is not "${SWARM_KEY_HEADER}"`)
   if (codec !== SWARM_KEY_CODEC) throw swarmKeyError(`its second line is not "${SWARM_KEY_CODEC}"`)
   if (secret === undefined) throw swarmKeyError('its third line, the secret, is missing')
@@ -85,17 +86,19 @@ export function parseSwarmKey(text: string): Uint8Array {
     throw swarmKeyError(`its third line has ${secret.length} characters instead of 64`)
   }
   if (lines.length > 3) throw swarmKeyError(`it has ${lines.length} lines instead of 3`)
+
   return Uint8Array.from(Buffer.from(secret, 'hex'))
 }
 
 /**
  * Accepts a swarm key file or its 64 hex digits.
  *
- * @throws {InvalidRequestError}
+ * @throws {InvalidRequestError} when the text is neither.
  */
 export function parseSecret(text: string): Uint8Array {
   const hex = text.trim()
   if (/^[0-9a-fA-F]{64}$/.test(hex)) return Uint8Array.from(Buffer.from(hex, 'hex'))
+
   try {
     return parseSwarmKey(text)
   } catch (cause) {
@@ -110,6 +113,7 @@ function swarmKeyError(what: string): InvalidRequestError {
   )
 }
 
+/** Shortens an input for an error message. */
 export function shown(text: string): string {
   return text.length > 100 ? `${text.slice(0, 100)}…` : text
 }

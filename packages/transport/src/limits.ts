@@ -46,7 +46,7 @@ export const DEFAULT_LIMITS = {
   /** Connections from other machines that are not encrypted yet. */
   pendingConnections: 1_000,
   /** Connections from all peers together that are not members. */
-  nonMesh: 128,
+  nonMemberConnections: 128,
   /** Peers that are not members and whose addresses are kept, to respond to them or call them again. */
   rememberedPeers: 1_000,
   /** Tunnels from the IPFS node of one member to that of another member. One is enough. */

@@ -43,7 +43,11 @@ export class Processes {
   responded(peer: PeerId, { storageId, processId }: ProcessIdentity, askedAtStep: number): void {
     const known = this.#peers.get(peer)
     const before = known?.storageId === storageId ? known.processIds : []
-    if (before.at(-1) === processId || askedAtStep < (known?.sinceStep ?? 0)) return // the response of an older process
+
+    // A handshake that began before the present process responded may have reached an older process.
+    const isOutdated = askedAtStep < (known?.sinceStep ?? 0)
+    if (before.at(-1) === processId || isOutdated) return
+
     if (this.#peers.size >= MAX_PEERS) this.#peers.clear()
     this.#peers.set(peer, {
       storageId,

@@ -1,4 +1,12 @@
-/** The transport of one peer: Raft messages, snapshots, RPC, and the connections for them. */
+/**
+ * The transport of one peer. It keeps a connection to each member (`connections/`), and runs three protocols on it:
+ *
+ * - `raft/` sends messages in order, and may lose them.
+ * - `snapshot/` streams a whole state, with backpressure.
+ * - `rpc/` calls a method, and waits for its response.
+ *
+ * Each protocol has streams of its own, so a heartbeat does not wait for the end of a snapshot or a call.
+ */
 import {
   type Admission,
   type Dialer,
@@ -33,6 +41,7 @@ import { receiveSnapshot } from './snapshot/snapshot-receiver.ts'
 import { sendSnapshot } from './snapshot/snapshot-sender.ts'
 import { Tunnels } from './tunnel/tunnels.ts'
 
+/** The settings that do not depend on the kind of network. */
 export interface NetworkTransportInit {
   readonly electionTimeoutMs: number
   /**
@@ -54,17 +63,22 @@ export const NOBODY: Admission = {
   duplicated: () => {},
 }
 
-/** Connects one peer with the others. */
+/**
+ * Connects one peer with the others. It serves three ports: `RaftTransport` for Raft, `Rpc` for calls, and `Dialer`,
+ * through which the replica says who the members are.
+ */
 export class Transport implements RaftTransport, Rpc, Dialer {
   readonly peerId: PeerId
   readonly signer: Signer
   readonly tunnels: Tunnels
+
   readonly #connections: ConnectionManager
   readonly #context: ProtocolContext
   readonly #server: RpcServer
   readonly #calls: RpcCalls
   readonly #gone: GoneMembers
   readonly #stopping = new AbortController()
+  /** Null until `setHandler`. A transport without Raft can still make and serve calls. */
   #raft: RaftStreams | null = null
   #handler: RaftTransportHandler | null = null
   #isStarted = false
@@ -76,6 +90,7 @@ export class Transport implements RaftTransport, Rpc, Dialer {
   ) {
     this.peerId = network.localPeer
     this.signer = network.signer
+
     const shared: TransportContext = {
       network,
       localPeer: network.localPeer,
@@ -88,7 +103,8 @@ export class Transport implements RaftTransport, Rpc, Dialer {
       addressBook: init.addressBook,
     }
     this.#connections = new ConnectionManager(shared)
-    // It stays one object, so that all parts get the admission.
+
+    // Extend the same object instead of copying it, so that all parts see the admission that `start` sets.
     this.#context = Object.assign(shared, {
       connections: this.#connections,
       mesh: new Mesh(shared, this.#connections),
@@ -97,65 +113,68 @@ export class Transport implements RaftTransport, Rpc, Dialer {
       processId: randomUUID(),
       processes: new Processes(),
     })
+
     this.#server = new RpcServer(this.#context)
     this.#calls = new RpcCalls(this.#context, this.#server)
     this.#gone = new GoneMembers({
       connections: this.#connections,
-      // A halted peer closes its Raft stream, but still serves calls.
-      isOverdue: (peer) => this.#raft?.isReceiving(peer) === true && (this.sinceHeardMs(peer) ?? 0) > electionTimeoutMs,
+      isOverdue: (peer) => this.#isOverdue(peer),
       onGone: (peer, error) => this.#calls.endQuickCalls(peer, error),
     })
     this.tunnels = new Tunnels(this.#context, this)
+
+    // Streams belong to one connection, so they have to move with it.
     this.#connections.onChange((peer, connection) => {
       this.#raft?.connectionChanged(peer, connection)
       this.#calls.connectionChanged(peer, connection)
     })
   }
 
-  setHandler(handler: RaftTransportHandler): void {
-    invariant(this.#raft === null, 'the Raft handler is set once')
-    this.#raft = new RaftStreams(this.#context, handler)
-    this.#handler = handler
-    if (this.#isStarted && this.#stopped === null) this.#raft.start()
-  }
-
   /**
-   * Listen and dial. Raft streams and RPC calls are refused until their handlers are set.
+   * Listens, and dials the members. Raft streams and calls are refused until their handlers are set.
    *
    * @param admission - decides which peers may connect.
-   * @throws {InvalidRequestError} a listen address cannot be used.
+   * @throws {InvalidRequestError} when a listen address cannot be used, or the libp2p node of a program is stopped or
+   *   runs this group already.
    */
   async start(admission: Admission): Promise<void> {
     invariant(!this.#isStarted && this.#stopped === null, 'a transport is started once')
     this.#isStarted = true
     this.#context.admission = admission
+
     await this.#context.network.start({
       onConnection: (connection) => this.#connections.opened(connection),
       onConnectionClosed: (connection) => this.#connections.closed(connection),
       onStream: (protocol, stream, connection) => this.#accept(protocol, stream, connection),
-      members: { isMember: (peer) => admission.isMember(peer), connection: (peer) => this.#connections.inUse(peer) },
       onTunnel: (socket, ticket) => this.tunnels.accept(socket, ticket),
+      members: { isMember: (peer) => admission.isMember(peer), connection: (peer) => this.#connections.inUse(peer) },
     })
+
+    // The timers come last, so that a failed start leaves none behind.
     this.#raft?.start()
     this.#connections.dialer.start()
     this.#context.mesh.start()
     this.#gone.start(this.#stopping.signal)
   }
 
-  /** Close everything. May be called again. A stopped transport cannot be started again. */
+  /** Closes everything. It is safe to repeat the call. A stopped transport cannot be started again. */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop()
     return this.#stopped
   }
 
-  async #stop(): Promise<void> {
-    this.#stopping.abort(new StoppedError('the transport has stopped'))
-    this.#raft?.stop()
-    this.tunnels.closeNonMembers()
-    this.#connections.stop()
-    if (this.#isStarted) await this.#context.network.stop()
+  // The port `RaftTransport`.
+
+  /** Sets the receiver of Raft messages and snapshots. Call this once, before or after `start`. */
+  setHandler(handler: RaftTransportHandler): void {
+    invariant(this.#raft === null, 'the Raft handler is set once')
+    this.#raft = new RaftStreams(this.#context, handler)
+    this.#handler = handler
+
+    if (this.#isStarted && this.#stopped === null) this.#raft.start()
   }
 
+  /** Queues a message, and never waits. The handler's `onUnreachable` reports a loss. */
   send(message: StreamedMessage): void {
     invariant(this.#raft !== null, 'the Raft handler is set before a message is sent')
     this.#raft.send(message)
@@ -164,64 +183,42 @@ export class Transport implements RaftTransport, Rpc, Dialer {
   readonly sendSnapshot: RaftTransport['sendSnapshot'] = (message, open, options) =>
     sendSnapshot(this.#context, message, open, options?.signal)
 
+  // The port `Rpc`.
+
   readonly call: Rpc['call'] = (peer, method, request, options) =>
     this.#calls.call(peer, method, request, () => this.#connect(peer), options?.signal)
 
-  /** Does not wait for a member that is gone. It still dials, because the member may have returned. */
-  async #connect(peer: PeerId): Promise<Connection> {
-    const connecting = this.#connections.acquire(peer, 'now')
-    const error = this.#gone.errorFor(peer)
-    if (error === null) return await connecting
-    connecting.catch(() => undefined)
-    throw error
-  }
-
   readonly callAddress: Rpc['callAddress'] = async (text, method, request, options) => {
     const { peerId, address } = this.#context.network.parseAddress(text)
-    if (peerId === null) {
-      const peer = await this.#connections.dialer.findPeerAt(address, options?.signal)
-      return await this.call(peer, method, request, options)
-    }
+    const peer = peerId ?? (await this.#connections.dialer.findPeerAt(address, options?.signal))
 
-    const connect = (): Promise<Connection> => this.#connections.acquireAt(peerId, address)
-    return await this.#calls.call(peerId, method, request, connect, options?.signal)
+    // `findPeerAt` has just connected, so there is no need to dial the address again.
+    const connect = (): Promise<Connection> =>
+      peerId === null ? this.#connections.acquire(peer, 'now') : this.#connections.acquireAt(peer, address)
+    return await this.#calls.call(peer, method, request, connect, options?.signal)
   }
 
   readonly handle: Rpc['handle'] = (method, handler) => this.#server.handle(method, handler)
 
+  // The port `Dialer`.
+
+  /** Keeps connections to these peers from now on. A peer that is left out stays connected, but is not dialled again. */
   setPeers(peers: readonly PeerAddresses[]): void {
     this.#connections.setPeers(peers)
     this.#context.mesh.peersChanged()
     this.tunnels.closeNonMembers()
-    this.#raft?.peersChanged(peers.map((peer) => peer.peerId).filter((peer) => peer !== this.peerId))
+
+    const others = peers.map(({ peerId }) => peerId).filter((peer) => peer !== this.peerId)
+    this.#raft?.peersChanged(others)
   }
 
   setSecrets(secrets: readonly Uint8Array[]): void {
-    if (this.#context.network.setSecrets(secrets)) this.#connections.closeNonMembers()
+    // Only new connections prove a secret. A removed peer must not keep its old connection.
+    const hasChanged = this.#context.network.setSecrets(secrets)
+    if (hasChanged) this.#connections.closeNonMembers()
   }
 
-  /** The route of the connection in use. Null if there is no connection. */
-  route(peer: PeerId): Route | null {
-    const connection = this.#connections.inUse(peer)
-    if (connection === null) return null
-    const { relay, openedBySelf, remoteAddress } = connection
-    return relay === null ? { kind: 'direct', openedBySelf, remoteAddress } : { kind: 'relayed', relay }
-  }
-
-  connectionReports(): ReadonlyMap<PeerId, ConnectionReport> {
-    return this.#context.mesh.reports()
-  }
-
-  /** Why the last direct dial has failed, for people. Null if the peer has had a direct connection since. */
-  dialProblem(peer: PeerId): string | null {
-    return this.#connections.dialer.problem(peer)
-  }
-
-  /** Calls the listener whenever the connection in use changes, even if the new one has the same route. */
-  onRouteChange(listener: (peer: PeerId) => void): void {
-    this.#connections.onChange((peer) => listener(peer))
-  }
-
+  /** For how long the peer has been silent. The longer pauses of a relayed connection do not count. */
   sinceHeardMs(peer: PeerId): number | null {
     const sinceMs = peer === this.peerId ? 0 : this.#connections.sinceHeardMs(peer)
     return sinceMs === null ? null : Math.max(0, sinceMs - this.#context.mesh.graceMs(peer))
@@ -231,16 +228,75 @@ export class Transport implements RaftTransport, Rpc, Dialer {
     return this.#context.network.listenAddresses()
   }
 
-  /** By the names of the protocols. */
+  connectionReports(): ReadonlyMap<PeerId, ConnectionReport> {
+    return this.#context.mesh.reports()
+  }
+
+  // For tunnels, status and metrics.
+
+  /** The route of the connection in use. Null if there is no connection. */
+  route(peer: PeerId): Route | null {
+    const connection = this.#connections.inUse(peer)
+    if (connection === null) return null
+
+    const { relay, openedBySelf, remoteAddress } = connection
+    return relay === null ? { kind: 'direct', openedBySelf, remoteAddress } : { kind: 'relayed', relay }
+  }
+
+  /** Calls the listener whenever the connection in use changes, even if the new one has the same route. */
+  onRouteChange(listener: (peer: PeerId) => void): void {
+    this.#connections.onChange((peer) => listener(peer))
+  }
+
+  /** Why the last direct dial has failed, for people. Null if the peer has had a direct connection since. */
+  dialProblem(peer: PeerId): string | null {
+    return this.#connections.dialer.problem(peer)
+  }
+
+  /** The sent and received bytes, by the name of the protocol. */
   traffic(): Readonly<Record<string, Traffic>> {
     return this.#context.traffic.read()
   }
 
+  async #stop(): Promise<void> {
+    // The signal ends all streams, calls and dials. After it, tunnels count nobody as a member.
+    this.#stopping.abort(new StoppedError('the transport has stopped'))
+    this.#raft?.stop()
+    this.tunnels.closeNonMembers()
+    this.#connections.stop()
+
+    if (this.#isStarted) await this.#context.network.stop()
+  }
+
+  /** Passes a stream that another peer has opened to its protocol, which begins with the handshake. */
   #accept(protocol: Protocol, stream: ByteStream, connection: Connection): void {
-    if (this.#stopping.signal.aborted) stream.abort(new Error('the transport has stopped'))
-    else if (protocol === 'rpc') this.#server.accept(stream, connection)
-    else if (this.#handler === null) stream.abort(new Error('this peer takes no part in Raft'))
-    else if (protocol === 'raft') this.#raft?.accept(stream, connection)
-    else void receiveSnapshot(this.#context, this.#handler, stream, connection)
+    if (this.#stopping.signal.aborted) {
+      stream.abort(new Error('the transport has stopped'))
+    } else if (protocol === 'rpc') {
+      this.#server.accept(stream, connection)
+    } else if (this.#handler === null) {
+      stream.abort(new Error('this peer takes no part in Raft'))
+    } else if (protocol === 'raft') {
+      this.#raft?.accept(stream, connection)
+    } else {
+      void receiveSnapshot(this.#context, this.#handler, stream, connection)
+    }
+  }
+
+  /** @throws {PeerUnreachableError} when the dial fails, and at once for a member that is gone. */
+  async #connect(peer: PeerId): Promise<Connection> {
+    const connecting = this.#connections.acquire(peer, 'now')
+    const error = this.#gone.errorFor(peer)
+    if (error === null) return await connecting
+
+    // The dial goes on for later calls, because the member may have returned.
+    connecting.catch(() => undefined)
+    throw error
+  }
+
+  #isOverdue(peer: PeerId): boolean {
+    // A halted peer closes its Raft stream, but still serves calls. So silence counts only on an open stream.
+    const owesFrames = this.#raft?.isReceiving(peer) === true
+    return owesFrames && (this.sinceHeardMs(peer) ?? 0) > this.#context.electionTimeoutMs
   }
 }

@@ -239,7 +239,7 @@ describe('the libp2p transport', () => {
   })
 
   it('a member gets in while more strangers than may keep connections on which nothing happens', async () => {
-    const hub = await lab.peer('hub', { limits: { nonMesh: 4 } })
+    const hub = await lab.peer('hub', { limits: { nonMemberConnections: 4 } })
     const member = await lab.peer('member')
     hub.admission.members = new Set([member.id])
     const nonMembers: Network[] = []

@@ -76,7 +76,7 @@ describe('TransportNetwork', () => {
   })
 
   it('strangers keep so many connections and no more: the oldest idle one is closed, never that of a member', async () => {
-    const hub = await lab.peer('hub', { limits: { nonMesh: 2 } })
+    const hub = await lab.peer('hub', { limits: { nonMemberConnections: 2 } })
     const wait = method<null, string>('test.wait', { policy: 'open', timeoutMs: 10_000 })
     const open = method<null, string>('test.open', { policy: 'open' })
     const gate = Promise.withResolvers<string>()

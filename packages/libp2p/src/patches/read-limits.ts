@@ -60,12 +60,14 @@ export function limitNegotiation(
 
   const { readBuffer } = stream
   let leftBytes = MAX_NEGOTIATION_BYTES
+
   const abortUnlessAgreed = (): void => {
     // A negotiation that waits to send may still succeed. The time limit of libp2p ends it otherwise.
     if (stream.dispatchReadBuffer === dispatch && !stream.protocol && !stream.writableNeedsDrain) {
       stream.abort(new Error('the protocol negotiation is too long'))
     }
   }
+
   const dispatch = (): void => {
     if (stream.protocol) {
       endNegotiation(stream)
@@ -74,6 +76,7 @@ export function limitNegotiation(
       stream.dispatchReadBuffer()
       return
     }
+
     // Kubo sends its first message without waiting for the end of the negotiation. So the rest stays in the buffer.
     const bytes = Math.min(leftBytes, readBuffer.byteLength)
     if (bytes > 0 && stream.listenerCount('message') > 0) {
@@ -85,9 +88,11 @@ export function limitNegotiation(
     }
     stream.checkReadBufferLength()
   }
+
   stream.dispatchReadBuffer = dispatch
 }
 
+/** Lifts the limit of `limitNegotiation`. */
 export function endNegotiation(stream: MessageStream): void {
   const { dispatchReadBuffer } = Reflect.getPrototypeOf(stream) as Reader
   // Do not delete the property: V8 would make every access to this object slower.
@@ -100,6 +105,7 @@ function limitStream(stream: MessageStream & Reader, maxBytes: number): void {
   stream.dispatchReadBuffer = () => {
     const bytes = stream.readBuffer.byteLength
     if (bytes > leftBytes) return stream.abort(new Error(`the stream is longer than ${maxBytes} bytes`))
+
     dispatch()
     leftBytes -= bytes - stream.readBuffer.byteLength
   }

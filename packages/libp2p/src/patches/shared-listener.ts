@@ -47,6 +47,7 @@ function share(listener: Listener, protocol: SharedProtocol, pending: PendingCon
     if (remoteAddress === undefined || remotePort === undefined) return void socket.destroy()
     // A link-local IPv6 address ends with its zone, which is no part of `/ip6`.
     const remoteAddr = ipPortToMultiaddr(remoteAddress.replace(/%.*/u, ''), remotePort)
+
     const timer = setTimeout(() => socket.destroy(), timeoutMs)
     const forget = (): void => {
       clearTimeout(timer)
@@ -56,24 +57,29 @@ function share(listener: Listener, protocol: SharedProtocol, pending: PendingCon
       forget()
       pending.succeeded(remoteAddr.toString())
     }
-    const decide = (rest: Buffer): void => socket.pause().off('data', onData).unshift(rest)
+
+    // The next owner of the socket must find the bytes that this function has read too many.
+    const stopReading = (rest: Buffer): void => socket.pause().off('data', onData).unshift(rest)
     let received: Buffer = Buffer.alloc(0)
     const onData = (chunk: Buffer): void => {
       received = Buffer.concat([received, chunk])
       const end = prefix.length + headerBytes
+
       if (received[0] !== prefix[0]) {
-        decide(received)
+        stopReading(received)
         passOn()
         toLibp2p(socket)
         socket.resume()
       } else if (received.length >= end) {
         if (!received.subarray(0, prefix.length).equals(prefix)) return void socket.destroy()
-        decide(received.subarray(end))
+
+        stopReading(received.subarray(end))
         // A tunnel takes the handle, and closes this socket before the promise resolves. No handshake has failed then.
         socket.prependOnceListener('close', passOn)
         void protocol.onConnection(socket, received.subarray(prefix.length, end)).then(passOn)
       }
     }
+
     undecided.add(socket.on('data', onData).once('close', forget))
     pending.add({
       remoteAddr,
@@ -82,6 +88,7 @@ function share(listener: Listener, protocol: SharedProtocol, pending: PendingCon
     })
   })
 
+  // The server would wait for sockets that libp2p does not know.
   const close = listener.close.bind(listener)
   listener.close = (...options) => {
     for (const socket of undecided) socket.destroy()

@@ -57,7 +57,7 @@ export function encodeConnectionReport(report: ConnectionReport): Uint8Array {
 
 /**
  * @returns null for a keep-alive frame, and for a connection report, which goes to `onReport`.
- * @throws {CorruptError}
+ * @throws {CorruptError} when the frame is malformed, or its fields contradict each other.
  */
 export function decodeRaftFrame(
   bytes: Uint8Array,
@@ -72,17 +72,20 @@ export function decodeRaftFrame(
     case 'connectionReport':
       onReport?.(frame.connections.map(({ peerId, relay }) => ({ peerId, relay: relay === '' ? null : relay })))
       return null
+
     case 'appendEntriesResponse': {
       const { matchIndex, rejected, ...rest } = frame
       if ((matchIndex === null) === (rejected === null)) {
         throw new CorruptError('a Raft frame: it has no outcome, or two')
       }
       if (rejected === null) return { ...rest, from, to, outcome: { kind: 'accepted', matchIndex: matchIndex ?? 0 } }
+
       if (rejected.hint.index > rejected.rejectedIndex) {
         throw new CorruptError('a Raft frame: the hint is above the rejected index')
       }
       return { ...rest, from, to, outcome: { kind: 'rejected', ...rejected } }
     }
+
     case 'requestVote': {
       const { pre, ...rest } = frame
       return { ...rest, from, to, kind: pre ? 'preVote' : 'requestVote' }
@@ -91,6 +94,7 @@ export function decodeRaftFrame(
       const { pre, ...rest } = frame
       return { ...rest, from, to, kind: pre ? 'preVoteResponse' : 'requestVoteResponse' }
     }
+
     case 'appendEntries':
     case 'heartbeat':
     case 'timeoutNow':
@@ -123,7 +127,7 @@ function messageToFrame(message: StreamedMessage): RaftFrame {
   }
 }
 
-/** Check that the indexes have no gap, and that the terms never fall and are not above the term of the message. */
+/** Checks that the indexes have no gap, and that the terms never fall and are not above the term of the message. */
 function checkOrder(
   context: z.core.ParsePayload<{ term: number; prev: ValueOf<typeof entryId>; entries: readonly Entry[] }>,
 ): void {

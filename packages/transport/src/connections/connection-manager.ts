@@ -23,7 +23,7 @@ interface OpenConnection {
   /** When the last of them has ended here. Its last bytes may still be on the way. */
   releasedMs: number
   /** Being closed because there are too many connections of non-members. */
-  leaving: boolean
+  isLeaving: boolean
   /** Is closed as soon as it is idle, and gets no new calls. */
   isSpare: boolean
 }
@@ -54,7 +54,7 @@ export class ConnectionManager {
     this.dialer = new DirectDialer(context, (peer) => this.inUse(peer))
   }
 
-  /** Call the listener when a peer gets another connection, or loses its last one. */
+  /** Calls the listener when a peer gets another connection, or loses its last one. */
   onChange(listener: ConnectionListener): void {
     this.#listeners.push(listener)
   }
@@ -71,16 +71,13 @@ export class ConnectionManager {
   setPeers(peers: readonly PeerAddresses[]): void {
     const before = this.dialer.wanted()
     this.dialer.setPeers(peers)
+
     for (const peer of before.filter((each) => !this.isWanted(each))) {
-      setTimeout(() => {
-        if (!this.#context.admission.isMember(peer)) {
-          for (const { connection } of this.#peers.get(peer)?.connections ?? []) connection.endCircuits()
-        }
-      }, LAST_CIRCUITS_MS).unref()
+      setTimeout(() => this.#endCircuitsOf(peer), LAST_CIRCUITS_MS).unref()
     }
   }
 
-  /** Close the connections of all peers that are not members, also of a removed one that still sends messages. */
+  /** Closes the connections of all peers that are not members, also of a removed one that still sends messages. */
   closeNonMembers(): void {
     for (const { peer, connections } of this.#peers.values()) {
       if (!this.#context.admission.isMember(peer)) {
@@ -100,16 +97,17 @@ export class ConnectionManager {
   }
 
   /**
-   * Get the connection to use, or dial the peer.
+   * Gets the connection to use, or dials the peer.
    *
    * @param patience - `now` dials at once; `backoff` fails if the last dial failed a short time ago.
+   * @throws {PeerUnreachableError} when the dial fails, or no address of the peer is known.
    */
   async acquire(peer: PeerId, patience: 'now' | 'backoff'): Promise<Connection> {
     return this.inUse(peer) ?? (await this.#firstConnection(peer, () => this.dialer.dial(peer, patience)))
   }
 
   /**
-   * Dial the peer at this address, and remember the address. A connection to another address does not show that this
+   * Dials the peer at this address, and remembers the address. A connection to another address does not show that this
    * one is right.
    */
   async acquireAt(peer: PeerId, address: MultiaddrText): Promise<Connection> {
@@ -117,13 +115,15 @@ export class ConnectionManager {
     const isOpenThere =
       this.#peers.get(peer)?.connections.some(({ connection }) => connection.remoteAddress === address) === true
     if (open !== null && isOpenThere) return open
+
     return await this.#firstConnection(peer, () => this.dialer.dialAt(peer, address))
   }
 
-  /** Keep the connection open until the returned function is called. */
+  /** Keeps the connection open until the returned function is called. */
   hold(connection: Connection): () => void {
     const open = this.#find(connection)
     if (open === undefined) return () => undefined
+
     open.busy++
     let held = true
     return () => {
@@ -134,13 +134,13 @@ export class ConnectionManager {
     }
   }
 
-  /** Note that the other side has opened its Raft stream on this connection. */
+  /** Notes that the other side has opened its Raft stream on this connection. */
   raftStreamOn(connection: Connection): void {
     const state = this.#peers.get(connection.remotePeer)
     if (state !== undefined) state.raftConnection = connection
   }
 
-  /** Note that a Raft or snapshot frame has arrived from this peer. */
+  /** Notes that a Raft or snapshot frame has arrived from this peer. */
   heard(peer: PeerId): void {
     const state = this.#peers.get(peer)
     if (state !== undefined) state.heardMs = performance.now()
@@ -151,40 +151,57 @@ export class ConnectionManager {
     return heardMs === null ? null : performance.now() - heardMs
   }
 
+  /** The network has a new connection, which either side may have opened. */
   opened(connection: Connection): void {
     if (this.#context.stopping.aborted) return connection.close()
+
     const state = this.#state(connection.remotePeer)
     const before = this.inUse(connection.remotePeer)
     state.connections = [
       ...state.connections,
-      { connection, openedMs: performance.now(), busy: 0, releasedMs: -Infinity, leaving: false, isSpare: false },
+      { connection, openedMs: performance.now(), busy: 0, releasedMs: -Infinity, isLeaving: false, isSpare: false },
     ]
     if (connection.relay === null) this.dialer.connected(connection)
     const now = this.inUse(connection.remotePeer)
+
     const { remoteAddress: address, openedBySelf } = connection
     this.#context.logger.debug('A connection was opened', { peer: state.peer, address, openedBySelf })
-    if (state.connections.length > 1) this.#closeSpare(state)
+
+    if (state.connections.length > 1) this.#scheduleCleanUp(state)
     if (now !== before) this.#changed(state.peer, now)
     if (this.#isNonMember(state)) this.#limitNonMembers(connection)
   }
 
+  /** The network has lost a connection. Another one takes over, or the dialer tries again. */
   closed(connection: Connection): void {
     const state = this.#peers.get(connection.remotePeer)
     const open = this.#find(connection)
     if (state === undefined || open === undefined) return
+
     const before = this.inUse(state.peer)
     state.connections = state.connections.filter((other) => other !== open)
     if (state.raftConnection === connection) state.raftConnection = null
     const now = this.inUse(state.peer)
     this.#context.logger.debug('A connection was closed', { peer: state.peer, address: connection.remoteAddress })
+
     if (now === null) {
       if (state.spareTimer !== null) clearTimeout(state.spareTimer)
       this.#peers.delete(state.peer)
     }
-    if (now === null || (connection.relay === null && now.relay !== null)) {
+
+    const needsDial = now === null || (connection.relay === null && now.relay !== null)
+    if (needsDial) {
       this.dialer.disconnected(state.peer, performance.now() - open.openedMs < GOOD_CONNECTION_MS)
     }
+
     if (now !== before) this.#changed(state.peer, now)
+  }
+
+  #endCircuitsOf(peer: PeerId): void {
+    // The peer may have been added again in the meantime.
+    if (this.#context.admission.isMember(peer)) return
+
+    for (const { connection } of this.#peers.get(peer)?.connections ?? []) connection.endCircuits()
   }
 
   /** Waits for the dial, or for another connection: the other side may dial in the meantime, or a member may relay. */
@@ -192,6 +209,7 @@ export class ConnectionManager {
     const { promise, resolve } = Promise.withResolvers<Connection>()
     const waiting = this.#waiting.get(peer) ?? new Set()
     this.#waiting.set(peer, waiting.add(resolve))
+
     try {
       const connection = await Promise.race([promise, dial()])
       return this.inUse(peer) ?? connection
@@ -217,10 +235,12 @@ export class ConnectionManager {
     return this.#peers.get(connection.remotePeer)?.connections.find((open) => open.connection === connection)
   }
 
+  /** Prefers, in this order: not spare, direct, opened by the smaller peer id, newer. */
   #best(state: PeerState): OpenConnection | undefined {
     const selfIsSmaller = this.#context.localPeer < state.peer
     const rank = ({ connection, isSpare }: OpenConnection): number =>
       (isSpare ? 0 : 4) + (connection.relay === null ? 2 : 0) + (connection.openedBySelf === selfIsSmaller ? 1 : 0)
+
     let best: OpenConnection | undefined
     for (const open of state.connections) {
       if (best === undefined || rank(open) >= rank(best)) best = open
@@ -237,37 +257,44 @@ export class ConnectionManager {
       } else if (said.some((topic) => topic.startsWith(NOT_REACHED))) {
         logger.info('A peer can be reached again', { peer, address: connection.remoteAddress })
       }
+
       for (const resolve of this.#waiting.get(peer) ?? []) resolve(connection)
     }
+
     for (const listener of this.#listeners) listener(peer, connection)
   }
 
-  /**
-   * Close the connections that are not in use any more. The other side may have chosen another one for its Raft
-   * messages, because ours is dead: keep that.
-   */
-  #closeSpare(state: PeerState): void {
-    const { spareConnectionMs, handshakeMs } = this.#context.limits
+  /** Looks at the connections of this peer again and again, until only one is left. */
+  #scheduleCleanUp(state: PeerState): void {
     state.spareTimer ??= setTimeout(() => {
       state.spareTimer = null
       const best = this.#best(state)
-      const kept = state.connections.find(({ connection }) => connection === state.raftConnection) ?? best
-      if (best === undefined || kept === undefined || state.connections.length === 1) return
-      // The other side may not have moved to a new connection yet. If each side followed the choice of the other, both
-      // connections would be closed.
-      const isMoving =
-        kept !== best &&
-        kept.openedMs < best.openedMs + spareConnectionMs &&
-        performance.now() - best.openedMs < handshakeMs
-      if (!isMoving) {
-        for (const open of state.connections) open.isSpare = open !== kept
-        if (kept !== best) this.#changed(state.peer, kept.connection)
-        for (const { connection, isSpare, busy, releasedMs } of state.connections) {
-          if (isSpare && busy === 0 && performance.now() - releasedMs >= 2 * spareConnectionMs) connection.close()
-        }
-      }
-      this.#closeSpare(state)
-    }, spareConnectionMs).unref()
+      if (best === undefined || state.connections.length === 1) return
+
+      this.#closeSpare(state, best)
+      this.#scheduleCleanUp(state)
+    }, this.#context.limits.spareConnectionMs).unref()
+  }
+
+  #closeSpare(state: PeerState, best: OpenConnection): void {
+    const { spareConnectionMs, handshakeMs } = this.#context.limits
+
+    // The other side may send its Raft messages on another connection, because the best one is dead. Its choice wins.
+    const kept = state.connections.find(({ connection }) => connection === state.raftConnection) ?? best
+
+    // But it may only be slow to move to a new connection. If each side took the choice of the other, both
+    // connections would be closed.
+    const isBestNew =
+      kept.openedMs < best.openedMs + spareConnectionMs && performance.now() - best.openedMs < handshakeMs
+    if (kept !== best && isBestNew) return
+
+    for (const open of state.connections) open.isSpare = open !== kept
+    if (kept !== best) this.#changed(state.peer, kept.connection)
+
+    for (const { connection, isSpare, busy, releasedMs } of state.connections) {
+      const isIdle = busy === 0 && performance.now() - releasedMs >= 2 * spareConnectionMs
+      if (isSpare && isIdle) connection.close()
+    }
   }
 
   #isNonMember(state: PeerState): boolean {
@@ -275,21 +302,25 @@ export class ConnectionManager {
   }
 
   /**
-   * Close the oldest idle connection if non-members have too many. Connections of members, and those that this peer has
-   * dialled, are never closed here.
+   * Closes the oldest idle connection if non-members have too many. Connections of members, and those that this peer
+   * has dialled, are never closed here.
    */
   #limitNonMembers(newest: Connection): void {
     const { limits, notices } = this.#context
     const open = [...this.#peers.values()]
       .filter((state) => this.#isNonMember(state))
-      .flatMap((state) => state.connections.filter(({ connection, leaving }) => !connection.openedBySelf && !leaving))
-    if (open.length <= limits.nonMesh) return
+      .flatMap((state) =>
+        state.connections.filter(({ connection, isLeaving }) => !connection.openedBySelf && !isLeaving),
+      )
+    if (open.length <= limits.nonMemberConnections) return
+
     const rivals = open.filter(({ connection }) => connection !== newest).sort((a, b) => a.openedMs - b.openedMs)
     const closed = rivals.find(({ busy }) => busy === 0) ?? rivals[0]
     if (closed === undefined) return
-    const message = `There are more than ${limits.nonMesh} connections of peers that are not members; the oldest idle ones are closed`
+
+    const message = `There are more than ${limits.nonMemberConnections} connections of peers that are not members; the oldest idle ones are closed`
     notices.warn('non-members', 'too many', message)
-    closed.leaving = true
+    closed.isLeaving = true
     closed.connection.close()
   }
 }

@@ -41,12 +41,14 @@ export interface TransportContext {
   readonly addressBook: AddressBook | undefined
 }
 
+/** A member, or another peer that this peer has dialled. */
 interface Target {
   readonly peer: PeerId
   /** Without `/p2p/`. */
   addresses: readonly MultiaddrText[]
   /** Is dialled first, even if the peer does not list it. */
   lastGood: MultiaddrText | null
+  /** The peer is a member, so it is dialled until it has a direct connection. */
   wanted: boolean
   failures: number
   notBeforeMs: number
@@ -61,7 +63,7 @@ export class DirectDialer {
   readonly #context: TransportContext
   readonly #connection: (peer: PeerId) => Connection | null
   readonly #targets = new Map<PeerId, Target>()
-  #started = false
+  #isStarted = false
 
   /** @param connection - gets the connection in use. */
   constructor(context: TransportContext, connection: (peer: PeerId) => Connection | null) {
@@ -70,7 +72,7 @@ export class DirectDialer {
   }
 
   start(): void {
-    this.#started = true
+    this.#isStarted = true
     for (const target of this.#targets.values()) this.#schedule(target)
   }
 
@@ -78,23 +80,14 @@ export class DirectDialer {
     const { localPeer } = this.#context
     const wanted = new Map(peers.map(({ peerId, addresses }) => [peerId, addresses.map(withoutPeerId)]))
     wanted.delete(localPeer)
+
     for (const target of this.#targets.values()) {
       if (wanted.has(target.peer)) continue
       target.wanted = false
       cancel(target)
     }
-    for (const [peer, addresses] of wanted) {
-      const target = this.#target(peer)
-      const isNew = !target.wanted
-      const added = addresses.filter((address) => !target.addresses.includes(address))
-      target.wanted = true
-      target.addresses = addresses
-      if (isNew || added.length > 0) reset(target)
-      if (isNew && target.lastGood !== (this.#context.addressBook?.lastGood.get(peer) ?? null)) this.#save()
-      // The present dial may wait a long time for the old addresses.
-      if (target.dialling !== null) this.tryHint(peer, added)
-      this.#schedule(target, isNew && localPeer > peer ? HEAD_START_MS : 0)
-    }
+
+    for (const [peer, addresses] of wanted) this.#want(this.#target(peer), addresses)
     this.#forgetOld()
   }
 
@@ -112,7 +105,12 @@ export class DirectDialer {
     return this.#targets.get(peer)?.problem ?? null
   }
 
-  /** @param patience - `now` dials at once; `backoff` fails if the last dial failed a short time ago. */
+  /**
+   * Dials all known addresses of the peer. Callers share a dial that is running.
+   *
+   * @param patience - `now` dials at once; `backoff` fails if the last dial failed a short time ago.
+   * @throws {PeerUnreachableError} when the dial fails, or no address is known.
+   */
   async dial(peer: PeerId, patience: 'now' | 'backoff'): Promise<Connection> {
     const target = this.#targets.get(peer)
     if (target === undefined || addressesOf(target).length === 0) {
@@ -121,15 +119,17 @@ export class DirectDialer {
     if (target.dialling === null && patience === 'backoff' && performance.now() < target.notBeforeMs) {
       throw new PeerUnreachableError(`${peer} cannot be reached; the last attempt was a moment ago`)
     }
+
     return await this.#dial(target)
   }
 
-  /** Dial the peer at this address, and remember the address. */
+  /** Dials the peer at this address, and remembers the address. */
   async dialAt(peer: PeerId, address: MultiaddrText): Promise<Connection> {
     const known = this.#targets.get(peer)
     if (this.#connection(peer) === null && known?.addresses.includes(withoutPeerId(address)) === true) {
       return await this.#dial(known)
     }
+
     const connection = await this.#connect(peer, [withoutPeerId(address)])
     this.#forgetOld()
     return connection
@@ -154,10 +154,13 @@ export class DirectDialer {
     }
   }
 
-  /** Dial a member once at addresses that may be new, unless it has a direct connection. */
+  /** Dials a member once at addresses that may be new, unless it has a direct connection. */
   tryHint(peer: PeerId, addresses: readonly MultiaddrText[]): void {
     const target = this.#targets.get(peer)
-    if (target?.wanted !== true || target.isTryingHint || addresses.length === 0 || this.#isDirect(peer)) return
+    if (target?.wanted !== true || this.#isDirect(peer)) return
+    if (target.isTryingHint || addresses.length === 0) return
+
+    // Anybody in the local network can send hints, so each dial is followed by a pause.
     target.isTryingHint = true
     const pauseMs = this.#context.limits.dialBackoffMaxMs / 5
     const end = (): void => {
@@ -172,8 +175,11 @@ export class DirectDialer {
   connected({ remotePeer, remoteAddress, openedBySelf }: Connection): void {
     const target = openedBySelf ? this.#target(remotePeer) : this.#targets.get(remotePeer)
     if (target === undefined) return
+
     cancel(target)
     target.problem = null
+
+    // The remote address of an inbound connection has a port at which nobody listens.
     if (!openedBySelf || target.lastGood === withoutPeerId(remoteAddress)) return
     target.lastGood = withoutPeerId(remoteAddress)
     if (target.wanted) this.#save()
@@ -187,10 +193,31 @@ export class DirectDialer {
   disconnected(peer: PeerId, isFailure: boolean): void {
     const target = this.#targets.get(peer)
     if (target === undefined) return
+
     if (isFailure) this.#backOff(target)
     else reset(target)
     cancel(target)
     this.#schedule(target)
+  }
+
+  /** Keeps dialling this member from now on. */
+  #want(target: Target, addresses: readonly MultiaddrText[]): void {
+    const { addressBook, localPeer } = this.#context
+    const { peer } = target
+    const isNew = !target.wanted
+    const added = addresses.filter((address) => !target.addresses.includes(address))
+    target.wanted = true
+    target.addresses = addresses
+
+    // Earlier failures say nothing about new addresses.
+    if (isNew || added.length > 0) reset(target)
+
+    // This peer may have reached the other one before it became a member.
+    if (isNew && target.lastGood !== (addressBook?.lastGood.get(peer) ?? null)) this.#save()
+
+    // The present dial may wait a long time for the old addresses.
+    if (target.dialling !== null) this.tryHint(peer, added)
+    this.#schedule(target, isNew && localPeer > peer ? HEAD_START_MS : 0)
   }
 
   #target(peer: PeerId): Target {
@@ -219,18 +246,13 @@ export class DirectDialer {
     })
   }
 
-  /** Dial a member again after a while, until it has a direct connection. */
+  /** Dials a member again after a while, until it has a direct connection. */
   #schedule(target: Target, atLeastMs = 0): void {
-    const idle = target.timer === null && target.dialling === null && !this.#isDirect(target.peer)
-    if (
-      !this.#started ||
-      this.#context.stopping.aborted ||
-      !target.wanted ||
-      !idle ||
-      addressesOf(target).length === 0
-    ) {
-      return
-    }
+    const isRunning = this.#isStarted && !this.#context.stopping.aborted
+    const needsDial = target.wanted && !this.#isDirect(target.peer) && addressesOf(target).length > 0
+    const isBusy = target.timer !== null || target.dialling !== null
+    if (!isRunning || !needsDial || isBusy) return
+
     const delayMs = Math.max(atLeastMs, target.notBeforeMs - performance.now())
     target.timer = setTimeout(() => {
       target.timer = null
@@ -272,11 +294,13 @@ export class DirectDialer {
     const { dialBackoffMinMs, dialBackoffMaxMs, relayedBackoffMaxMs } = this.#context.limits
     const maxMs = this.#connection(target.peer) === null ? dialBackoffMaxMs : relayedBackoffMaxMs
     const delayMs = Math.min(maxMs, dialBackoffMinMs * 2 ** Math.min(target.failures, 16))
+
+    // The random part keeps the members from dialling a restarted peer all at once.
     target.failures++
     target.notBeforeMs = performance.now() + delayMs * (0.5 + Math.random() / 2)
   }
 
-  /** Drop the oldest addresses of peers that are not members. */
+  /** Drops the oldest addresses of peers that are not members. */
   #forgetOld(): void {
     let excess = this.#targets.size - this.#context.limits.rememberedPeers
     for (const { peer, wanted, dialling } of this.#targets.values()) {

@@ -36,6 +36,7 @@ export class GoneMembers {
   /** The error for a call to this peer. Null unless the peer is a member that is gone. */
   errorFor(peer: PeerId): PeerUnreachableError | null {
     if ((this.#checks.get(peer) ?? 0) < SILENT_CHECKS || !this.#isSilent(peer)) return null
+
     const reason = this.#init.connections.dialer.problem(peer) ?? 'it has stopped answering; is that machine on?'
     return new PeerUnreachableError(`${peer} cannot be reached: ${reason}`)
   }
@@ -49,6 +50,7 @@ export class GoneMembers {
     const { connections, onGone } = this.#init
     const silent = connections.dialer.wanted().filter((peer) => this.#isSilent(peer))
     this.#checks = new Map(silent.map((peer) => [peer, (this.#checks.get(peer) ?? 0) + 1]))
+
     for (const [peer, checks] of this.#checks) {
       const error = checks === SILENT_CHECKS ? this.errorFor(peer) : null
       if (error !== null) onGone(peer, error)

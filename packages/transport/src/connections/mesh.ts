@@ -46,6 +46,7 @@ export class Mesh {
   readonly #outages = new Map<PeerId, Outage>()
   #own: OwnReport | null = null
   #dials = 0
+  /** When this peer last had a direct connection to every member. */
   #lastCompleteMs = performance.now()
   #endDiscovery: (() => void) | null = null
 
@@ -106,6 +107,7 @@ export class Mesh {
     return this.#context.electionTimeoutMs * Math.min(4, Math.max(1 / 4, circuits / RELAYED_KEEP_ALIVES))
   }
 
+  /** The members without a direct connection. `relay` is null for those without any connection. */
   #ownReport(): ConnectionReport {
     return this.#connections.dialer.wanted().flatMap((peerId) => {
       const connection = this.#connections.inUse(peerId)
@@ -114,28 +116,40 @@ export class Mesh {
   }
 
   #tick(nowMs: number): void {
-    const { limits, localPeer } = this.#context
     const report = this.#ownReport()
+    this.#dialThroughRelays(report, nowMs)
+
+    if (report.length === 0) this.#lastCompleteMs = nowMs
+    const needsSearch = nowMs - this.#lastCompleteMs >= this.#context.limits.discoverAfterMs
+    this.#discover(needsSearch, this.#connections.dialer.wanted().length + 1)
+  }
+
+  #dialThroughRelays(report: ConnectionReport, nowMs: number): void {
+    const { limits, localPeer } = this.#context
     const down = new Set(report.filter(({ relay }) => relay === null).map(({ peerId }) => peerId))
     for (const peer of this.#outages.keys()) {
       if (!down.has(peer)) this.#outages.delete(peer)
     }
+
     for (const peer of down) {
       // A direct dial gets a head start, and so does the peer with the smaller id.
       const notBeforeMs = nowMs + limits.relayAfterMs * (localPeer < peer ? 1 : 2)
       const outage = this.#outages.get(peer) ?? { notBeforeMs, failures: 0, isDialling: false }
       this.#outages.set(peer, outage)
-      if (!outage.isDialling && nowMs >= outage.notBeforeMs && this.#dials < limits.relayDials) this.#dial(peer, outage)
+
+      const isDue = !outage.isDialling && nowMs >= outage.notBeforeMs
+      if (isDue && this.#dials < limits.relayDials) this.#dial(peer, outage)
     }
-    if (report.length === 0) this.#lastCompleteMs = nowMs
-    this.#discover(nowMs - this.#lastCompleteMs >= limits.discoverAfterMs, this.#connections.dialer.wanted().length + 1)
   }
 
   #dial(peer: PeerId, outage: Outage): void {
     const { network, limits, logger, stopping } = this.#context
+
+    // Each failure moves on to the next relay.
     const relays = this.#relaysTo(peer)
     const relay = relays[outage.failures % relays.length]
     if (relay === undefined) return
+
     outage.isDialling = true
     this.#dials++
     void network
@@ -161,12 +175,14 @@ export class Mesh {
           this.#connections.inUse(relay)?.relay === null && !report.some(({ peerId }) => peerId === short),
       )
       .map(([relay]) => ({ relay, isDialled: this.#connections.inUse(relay)?.openedBySelf === true }))
+
     return relays.sort((a, b) => Number(b.isDialled) - Number(a.isDialled)).map(({ relay }) => relay)
   }
 
   #discover(isNeeded: boolean, members: number): void {
     const { network, admission } = this.#context
     const { clusterId } = admission.identity()
+
     if (isNeeded && clusterId !== null) {
       this.#endDiscovery ??= network.discover({
         clusterId,

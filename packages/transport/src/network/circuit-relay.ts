@@ -45,6 +45,7 @@ export class CircuitRelay {
   constructor(components: RelayComponents, peers: RelayPeers) {
     this.#components = components
     const view = viewOf(components, peers)
+
     this.#server = circuitRelayServer({
       hopTimeout: HOP_TIMEOUT_MS,
       maxInboundHopStreams: MAX_CIRCUITS,
@@ -55,6 +56,7 @@ export class CircuitRelay {
       maxInboundStopStreams: MAX_CIRCUITS,
       maxOutboundStopStreams: MAX_CIRCUITS,
     })(view)
+
     const { reservations } = this.#server
     const signal = new AbortController().signal as RelayReservation['signal']
     setMaxListeners(0, signal)
@@ -94,9 +96,11 @@ function isCircuit({ protocol }: { readonly protocol: string }): boolean {
   return protocol === RELAY_V2_HOP_CODEC || protocol === RELAY_V2_STOP_CODEC
 }
 
+/** The components of the node, with replacements for those through which the library would reach strangers. */
 function viewOf(components: RelayComponents, peers: RelayPeers): RelayComponents {
   const { registrar } = components
   const isMember = (peer: Libp2pPeerId): boolean => peers.isMember(peer.toString() as PeerId)
+
   const handle: typeof registrar.handle = (protocol, handler, options) =>
     registrar.handle(
       protocol,
@@ -106,6 +110,7 @@ function viewOf(components: RelayComponents, peers: RelayPeers): RelayComponents
       },
       options,
     )
+
   const own = {
     metrics: undefined,
     registrar: {
@@ -130,5 +135,6 @@ function viewOf(components: RelayComponents, peers: RelayPeers): RelayComponents
     // The library would ask for a reservation when a circuit arrives.
     transportManager: { listen: () => Promise.resolve() },
   }
+
   return new Proxy(components, { get: (_target, key): unknown => Reflect.get(key in own ? own : components, key) })
 }

@@ -12,7 +12,7 @@ export interface FailedAddress {
   readonly responded: boolean
 }
 
-/** Describe the result for each address. Addresses with the same result are listed together. */
+/** Describes the result for each address. Addresses with the same result are listed together. */
 export function dialFailure(peerId: PeerId | null, failed: readonly FailedAddress[]): Error {
   const peer = peerId ?? 'the other peer'
   const others = failed.filter(({ error }) => !isOwnAddress(error))

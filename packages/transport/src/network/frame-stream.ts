@@ -33,6 +33,7 @@ type FrameListener = (frame: Uint8Array) => void
 export class FrameStream {
   readonly #stream: ByteStream
   readonly #init: FrameStreamInit
+
   // sending
   #waiting: Uint8Array[] = []
   /** Frames that were joined to be sent, and how many of their bytes have been sent. */
@@ -45,6 +46,7 @@ export class FrameStream {
   #finishing = false
   #writeEnded = false
   #lastSentMs = performance.now()
+
   // receiving
   #maxFrameBytes: number
   /** The received bytes that no frame has taken yet. */
@@ -55,6 +57,7 @@ export class FrameStream {
   #onEnd: (() => void) | null = null
   #remoteEnded = false
   #endDelivered = false
+
   #closed: { readonly reason: Error | null } | null = null
   /** Ends the wait of `next`. */
   #onClose: (() => void) | null = null
@@ -65,6 +68,8 @@ export class FrameStream {
     this.#init = init
     this.#maxFrameBytes = init.maxFrameBytes
     init.stopping.addEventListener('abort', this.#onStop)
+
+    // Nothing is read before `next` or `receive`.
     stream.pause()
     stream.attach({
       onData: (bytes) => this.#received(bytes),
@@ -93,19 +98,19 @@ export class FrameStream {
   }
 
   /**
-   * Queue a frame.
+   * Queues a frame.
    *
    * @returns false if the queue is full or the stream is closed; the frame is then not sent.
    */
   send(frame: Uint8Array): boolean {
     if (!this.isOpen) return false
+
     const bytes = prefixedBytes(frame)
-    if (
-      this.#waiting.length > 0 &&
-      (this.#queuedBytes + bytes > this.#init.maxQueuedBytes || this.#waiting.length >= this.#init.maxQueuedFrames)
-    ) {
-      return false
-    }
+    const { maxQueuedBytes, maxQueuedFrames } = this.#init
+    const isFull = this.#queuedBytes + bytes > maxQueuedBytes || this.#waiting.length >= maxQueuedFrames
+    // An empty queue takes a frame of any size. Otherwise a long frame could never be sent.
+    if (isFull && this.#waiting.length > 0) return false
+
     this.#waiting.push(frame)
     this.#queuedBytes += bytes
     this.#flushing ??= setImmediate(() => {
@@ -115,14 +120,15 @@ export class FrameStream {
     return true
   }
 
-  /** Change the limit for received frames. */
+  /** Changes the limit for received frames. */
   allowFrames(maxFrameBytes: number): void {
     this.#maxFrameBytes = maxFrameBytes
   }
 
-  /** Read one frame, then pause. Make one call at a time. Rejects if the signal is aborted or the stream ends. */
+  /** Reads one frame, then pauses. Make one call at a time. Rejects if the signal is aborted or the stream ends. */
   async next(signal: AbortSignal): Promise<Uint8Array> {
     signal.throwIfAborted()
+
     const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>()
     const end = (frame?: Uint8Array): void => {
       this.#pauseReading()
@@ -131,6 +137,7 @@ export class FrameStream {
       if (frame !== undefined) resolve(frame)
       else reject(signal.reason ?? this.#closed?.reason ?? new Error('the stream was closed'))
     }
+
     using _ = addAbortListener(signal, () => end())
     this.#onClose = end
     if (this.#closed === null) this.receive(end, end)
@@ -138,7 +145,7 @@ export class FrameStream {
     return await promise
   }
 
-  /** Pass all further frames to `onFrame`. If `onFrame` throws, the stream is aborted. */
+  /** Passes all further frames to `onFrame`. If `onFrame` throws, the stream is aborted. */
   receive(onFrame: FrameListener, onEnd: () => void): void {
     this.#onFrame = onFrame
     this.#onEnd = onEnd
@@ -153,7 +160,7 @@ export class FrameStream {
     if (this.#closed === null && !this.#remoteEnded) this.#stream.pause()
   }
 
-  /** Stop writing once the queue is empty. Reading continues. */
+  /** Stops writing once the queue is empty. Reading continues. */
   finish(): void {
     this.#finishing = true
     this.#flush()
@@ -178,7 +185,9 @@ export class FrameStream {
         return
       }
     }
-    if (this.#finishing && !this.#writeEnded && this.#closed === null && this.#queuedBytes === 0) {
+
+    const isAllSent = this.#closed === null && this.#queuedBytes === 0
+    if (isAllSent && this.#finishing && !this.#writeEnded) {
       this.#writeEnded = true
       this.#stream.finish()
     }
@@ -198,6 +207,7 @@ export class FrameStream {
       this.#joined = join(this.#waiting.splice(0, Math.max(1, fitting)))
       this.#sentBytes = 0
     }
+
     const part = this.#joined.subarray(this.#sentBytes, this.#sentBytes + limit)
     this.#sentBytes += part.byteLength
     this.#queuedBytes -= part.byteLength
@@ -206,6 +216,7 @@ export class FrameStream {
 
   #received(bytes: Uint8Array): void {
     if (this.#closed !== null || bytes.byteLength === 0) return
+
     this.#unread.append(bytes)
     this.#init.traffic.received.add(bytes.byteLength)
     this.#init.onProgress?.()
@@ -215,6 +226,7 @@ export class FrameStream {
   /** Not re-entrant, because a listener may pause, resume or close the stream. */
   #deliver(): void {
     if (this.#delivering) return
+
     this.#delivering = true
     try {
       while (this.#reading && this.#closed === null) {
@@ -227,45 +239,60 @@ export class FrameStream {
     } finally {
       this.#delivering = false
     }
-    if (this.#remoteEnded && this.#reading && this.#closed === null && !this.#endDelivered) {
+
+    // A reader that has paused may still have frames to take, so the end waits for it.
+    const isAllDelivered = this.#reading && this.#closed === null
+    if (isAllDelivered && this.#remoteEnded && !this.#endDelivered) {
       this.#endDelivered = true
       if (this.#unread.length > 0) this.abort(new CorruptError('the stream ended inside a frame'))
       else this.#onEnd?.()
     }
   }
 
+  /**
+   * @returns null until a whole frame has arrived.
+   * @throws {CorruptError} when its length is malformed or over the limit.
+   */
   #takeFrame(): Uint8Array | null {
     let length = 0
-    for (let position = 0; ; position++) {
-      if (position >= this.#unread.length) return null
-      if (position === 5) throw new CorruptError('a frame opens with a length of more than 5 bytes')
-      const byte = this.#unread.get(position)
-      length += (byte & 127) * 2 ** (7 * position)
-      if (byte >= 128) continue
-      if (length > this.#maxFrameBytes) {
-        throw new CorruptError(`a frame of ${length} bytes is over the limit of ${this.#maxFrameBytes}`)
-      }
-      if (this.#unread.length < position + 1 + length) return null
-      const frame = new Uint8Array(length)
-      let copied = 0
-      for (const part of this.#unread.sublist(position + 1, position + 1 + length)) {
-        frame.set(part, copied)
-        copied += part.byteLength
-      }
-      this.#unread.consume(position + 1 + length)
-      return frame
+    let lengthBytes = 0
+    for (;;) {
+      if (lengthBytes >= this.#unread.length) return null
+      if (lengthBytes === 5) throw new CorruptError('a frame opens with a length of more than 5 bytes')
+
+      const byte = this.#unread.get(lengthBytes)
+      length += (byte & 127) * 2 ** (7 * lengthBytes)
+      lengthBytes += 1
+      if (byte < 128) break
     }
+
+    if (length > this.#maxFrameBytes) {
+      throw new CorruptError(`a frame of ${length} bytes is over the limit of ${this.#maxFrameBytes}`)
+    }
+    const end = lengthBytes + length
+    if (this.#unread.length < end) return null
+
+    const frame = new Uint8Array(length)
+    let copied = 0
+    for (const part of this.#unread.sublist(lengthBytes, end)) {
+      frame.set(part, copied)
+      copied += part.byteLength
+    }
+    this.#unread.consume(end)
+    return frame
   }
 
   #close(reason: Error | null): void {
     if (this.#closed !== null) return
     this.#closed = { reason }
     this.#init.stopping.removeEventListener('abort', this.#onStop)
+
     this.#reading = false
     if (this.#flushing !== null) clearImmediate(this.#flushing)
     this.#waiting = []
     this.#queuedBytes = 0
     this.#unread = new Uint8ArrayList()
+
     this.#onClose?.()
     this.#init.onClose(reason)
   }
@@ -278,7 +305,7 @@ function prefixedBytes({ byteLength }: Uint8Array): number {
   return bytes
 }
 
-/** Put the length before each frame, and join the frames. */
+/** Puts the length before each frame, and joins the frames. */
 function join(frames: readonly Uint8Array[]): Uint8Array {
   const all = new Uint8Array(frames.reduce((bytes, frame) => bytes + prefixedBytes(frame), 0))
   let offset = 0
@@ -286,6 +313,7 @@ function join(frames: readonly Uint8Array[]): Uint8Array {
     let rest = frame.byteLength
     for (; rest > 127; rest = Math.floor(rest / 128)) all[offset++] = (rest % 128) | 128
     all[offset++] = rest
+
     all.set(frame, offset)
     offset += frame.byteLength
   }

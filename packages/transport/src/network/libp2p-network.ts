@@ -52,6 +52,8 @@ const STREAM_WINDOW_BYTES = 256 * 1024
 
 export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logger): Promise<Network> {
   const notices = new NoticeLog(logger)
+
+  // The relay needs the components of the node, and libp2p gives them only to a service.
   const created = Promise.withResolvers<RelayComponents>()
   const node = await createNode({
     privateKey: init.privateKey,
@@ -81,6 +83,7 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logge
         { remoteAddress },
       ),
   })
+
   const network: Libp2pNetwork = new Libp2pNetwork(node, await created.promise, init)
   return network
 }
@@ -105,6 +108,7 @@ class Libp2pNetwork implements Network {
     this.#node = node
     this.#components = components
     this.#init = init
+
     this.#relay = new CircuitRelay(components, {
       isMember: (peer) => this.handler?.members?.isMember(peer) ?? false,
       directConnection: (peer) => {
@@ -118,6 +122,7 @@ class Libp2pNetwork implements Network {
     this.handler = handler
     this.#node.addEventListener('connection:open', (event) => void this.#connectionOf(event.detail))
     this.#node.addEventListener('connection:close', (event) => this.#closed(event.detail))
+
     for (const protocol of Object.keys(PROTOCOLS) as Protocol[]) {
       await this.#node.handle(
         PROTOCOLS[protocol],
@@ -125,6 +130,7 @@ class Libp2pNetwork implements Network {
         STREAM_LIMITS,
       )
     }
+
     await this.#relay.start()
     try {
       await this.#node.start()
@@ -158,6 +164,7 @@ class Libp2pNetwork implements Network {
     const addresses = (): readonly Multiaddr[] => this.#node.getMultiaddrs()
     // So a peer that listens only on loopback sends nothing into the network.
     if (mdns === undefined || !addresses().some(isLocal)) return null
+
     const end = startDiscovery({ mdns, logger: this.#components.logger, addresses }, init)
     this.#endDiscovery = end
     return () => {
@@ -182,6 +189,7 @@ class Libp2pNetwork implements Network {
     if (reachable.length > 0 || this.#ownAddresses.length === 0) {
       this.#ownAddresses = (reachable.length > 0 ? reachable : listening).map(String)
     }
+
     const addresses = this.#init.announce.length > 0 ? this.#init.announce : this.#ownAddresses
     return addresses.map((address) => `${address}/p2p/${this.localPeer}`)
   }
@@ -225,6 +233,7 @@ class Libp2pNetwork implements Network {
     const connection = this.#connections.get(raw)
     if (connection === undefined || connection.closed) return
     connection.closed = true
+
     // libp2p would remember every non-member for ever. `ConnectionManager` has the addresses of members.
     this.#node.peerStore.delete(raw.remotePeer).catch(() => {})
     this.handler?.onConnectionClosed(connection)

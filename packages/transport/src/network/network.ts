@@ -27,18 +27,18 @@ export interface ByteStream {
   /** Call this once. */
   attach(handler: ByteStreamHandler): void
   /**
-   * Send bytes, which must not change afterwards.
+   * Sends bytes, which must not change afterwards.
    *
    * @returns false if the caller must wait for `onDrain`.
    * @throws if the stream is closed.
    */
   send(bytes: Uint8Array): boolean
-  /** Stop calling `onData`. The other side can then send only until its window is full. */
+  /** Stops calling `onData`. The other side can then send only until its window is full. */
   pause(): void
   resume(): void
-  /** Finish writing. Reading continues. */
+  /** Finishes writing. Reading continues. */
   finish(): void
-  /** Close both directions immediately. May be called again. */
+  /** Closes both directions immediately. May be called again. */
   abort(reason: Error): void
 }
 
@@ -52,7 +52,7 @@ export interface Connection {
   openStream(protocol: Protocol, signal: AbortSignal): Promise<ByteStream>
   /** Ends the relayed connections that pass through this connection. */
   endCircuits(): void
-  /** Start to close the connection. May be called again. */
+  /** Starts to close the connection. May be called again. */
   close(): void
 }
 
@@ -93,7 +93,7 @@ export interface PeerAddress {
 export interface Network {
   readonly localPeer: PeerId
   readonly signer: Signer
-  /** Start to listen. */
+  /** Starts to listen. */
   start(handler: NetworkHandler): Promise<void>
   stop(): Promise<void>
   /**
@@ -103,10 +103,10 @@ export interface Network {
    * @throws {Error} when no address works. The message says what happened at each address.
    */
   dial(peer: PeerId | null, addresses: readonly MultiaddrText[], signal: AbortSignal): Promise<Connection>
-  /** Connect through a member that has direct connections to both peers. */
+  /** Connects through a member that has direct connections to both peers. */
   dialRelayed(peer: PeerId, relay: PeerId, signal: AbortSignal): Promise<Connection>
   /**
-   * Search the local network until the returned function is called, or the network stops. Null: this peer does not
+   * Searches the local network until the returned function is called, or the network stops. Null: this peer does not
    * search now.
    */
   discover(init: DiscoveryInit): (() => void) | null

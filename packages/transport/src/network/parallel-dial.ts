@@ -23,10 +23,12 @@ export async function limitDial<Result>(
   dial: (signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
   stop.throwIfAborted()
+
   const dialling = new AbortController()
   const abort = (): void => dialling.abort(stop.reason ?? new DOMException('the dial has timed out', 'TimeoutError'))
   const timer = setTimeout(abort, timeoutMs)
   stop.addEventListener('abort', abort)
+
   try {
     return await dial(dialling.signal)
   } finally {
@@ -35,50 +37,67 @@ export async function limitDial<Result>(
   }
 }
 
-/** @throws an error that says what happened at each address. */
+/** @throws {Error} when all addresses have failed. The message says what happened at each address. */
 export async function dialInParallel<Connection>(
   { peer, addresses }: { readonly peer: PeerId | null; readonly addresses: readonly MultiaddrText[] },
   dialOne: DialOne<Connection>,
   signal: AbortSignal,
 ): Promise<Connection> {
+  if (addresses.length === 0) throw new Error('its addresses are not known')
+
   const result = Promise.withResolvers<Connection>()
   const attempts: AbortController[] = []
   const failed: FailedAddress[] = []
   let timer: NodeJS.Timeout | undefined
   let isDone = false
-  const nextAfter = (delayMs: number): void => {
+
+  function dialNextAfter(delayMs: number): void {
     clearTimeout(timer)
-    if (!isDone) timer = setTimeout(next, delayMs)
+    if (!isDone) timer = setTimeout(dialNext, delayMs)
   }
-  function next(): void {
+
+  function dialNext(): void {
     const address = addresses[attempts.length]
     if (address === undefined) return
+
     const attempt = new AbortController()
     attempts.push(attempt)
+    dialNextAfter(ATTEMPT_DELAY_MS)
+
     let responded = false
-    nextAfter(ATTEMPT_DELAY_MS)
-    dialOne(address, AbortSignal.any([signal, attempt.signal]), () => {
+    const onResponse = (): void => {
       responded = true
-      nextAfter(HANDSHAKE_DELAY_MS)
-    }).then(
-      (connection) => {
-        for (const other of attempts) {
-          if (other !== attempt && !isDone) other.abort()
-        }
-        isDone = true
-        return result.resolve(connection)
-      },
-      (error: unknown) => {
-        failed.push({ address, error, responded })
-        if (failed.length < addresses.length) return nextAfter(0)
-        // The same order each time, so that the log has the message only once.
-        failed.sort((a, b) => addresses.indexOf(a.address) - addresses.indexOf(b.address))
-        result.reject(dialFailure(peer, failed))
-      },
+      dialNextAfter(HANDSHAKE_DELAY_MS)
+    }
+    dialOne(address, AbortSignal.any([signal, attempt.signal]), onResponse).then(
+      (connection) => succeed(attempt, connection),
+      (error: unknown) => fail({ address, error, responded }),
     )
   }
-  if (addresses.length === 0) throw new Error('its addresses are not known')
-  next()
+
+  function succeed(winner: AbortController, connection: Connection): void {
+    if (isDone) return
+
+    for (const attempt of attempts) {
+      if (attempt !== winner) attempt.abort()
+    }
+    isDone = true
+    result.resolve(connection)
+  }
+
+  function fail(failure: FailedAddress): void {
+    failed.push(failure)
+    if (failed.length < addresses.length) {
+      dialNextAfter(0)
+      return
+    }
+
+    // The same order each time, so that the log has the message only once.
+    failed.sort((a, b) => addresses.indexOf(a.address) - addresses.indexOf(b.address))
+    result.reject(dialFailure(peer, failed))
+  }
+
+  dialNext()
   try {
     return await result.promise
   } finally {

@@ -3,6 +3,9 @@
  *
  * Messages keep their order. If the stream breaks or the peer reads too slowly, all waiting messages are dropped and
  * `onUnreachable` is called. Raft then sends again what is needed.
+ *
+ * The stream goes from `idle` through `opening` to `open`. When the peer gets a better connection, the stream is
+ * `ending` first. Otherwise messages on the new stream could overtake those on the old stream.
  */
 import { NotAdmittedError, type PeerId } from '@pinset/interface'
 
@@ -14,9 +17,13 @@ import type { Connection } from '../network/network.ts'
 import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 
 const RETRY_MIN_MS = 50
-const FAILURES_WORTH_A_WARNING = 4
 const RETRY_MAX_MS = 1_000
+const FAILURES_WORTH_A_WARNING = 4
+const KEEP_ALIVES_PER_ELECTION_TIMEOUT = 4
+/** The stream to a peer that is not a member ends after so many election timeouts without a message. */
+const IDLE_ELECTION_TIMEOUTS = 4
 
+/** One attempt to open the stream. A newer attempt replaces it, and then its result is ignored. */
 interface Attempt {
   readonly abort: AbortController
   /** Null until the peer is connected. */
@@ -34,6 +41,7 @@ export class RaftSender {
   readonly #context: ProtocolContext
   readonly #peer: PeerId
   readonly #onUnreachable: () => void
+
   #state: State = { kind: 'idle' }
   /** Frames that wait until the stream is open. */
   #backlog: Uint8Array[] = []
@@ -42,6 +50,7 @@ export class RaftSender {
   #storageId: string | null = null
   /** The last connection report on the present stream. */
   #report: (OwnReport & { readonly sentMs: number }) | null = null
+  /** Failed attempts in a row. Each doubles the pause until `#notBeforeMs`. */
   #failures = 0
   #notBeforeMs = 0
   #lastMessageMs = performance.now()
@@ -59,77 +68,94 @@ export class RaftSender {
 
   send(frame: Uint8Array): void {
     this.#lastMessageMs = performance.now()
+
     if (this.#state.kind === 'open') {
-      if (this.#state.frames.send(frame)) return
-      this.#context.logger.warn('A peer reads its Raft messages too slowly; the waiting messages were dropped', {
-        peer: this.#peer,
-      })
-      this.#reset()
+      if (!this.#state.frames.send(frame)) this.#overflowed()
       return
     }
+
     if (this.#state.kind === 'idle') {
+      // Do not collect messages during the pause after a failure. Raft will have newer ones by then.
       if (performance.now() < this.#notBeforeMs) {
         this.#onUnreachable()
         return
       }
       this.#open()
     }
-    this.#wait(frame)
+
+    this.#addToBacklog(frame)
   }
 
-  /** The peer has another connection, or none. */
+  /** Moves the stream to the connection that the peer uses now. Null: the peer has lost its last connection. */
   connectionChanged(connection: Connection | null): void {
     if (connection === null) {
       this.#reset()
       return
     }
+
     if (this.#state.kind === 'open' && this.#state.connection !== connection) this.#end(this.#state.frames)
+
+    // Earlier failures say nothing about this connection.
     this.#notBeforeMs = 0
     this.#failures = 0
-    if (
-      this.#state.kind === 'opening' &&
-      this.#state.attempt.connection !== null &&
-      this.#state.attempt.connection !== connection
-    ) {
-      this.#state.attempt.abort.abort(new Error('another connection is in use'))
+
+    // An attempt on the old connection might hang until its time limit. An attempt that still dials gets the new one.
+    const attempt = this.#state.kind === 'opening' ? this.#state.attempt : null
+    if (attempt !== null && attempt.connection !== null && attempt.connection !== connection) {
+      attempt.abort.abort(new Error('another connection is in use'))
       this.#open()
       return
     }
+
     this.wake()
   }
 
-  /** Open the stream if the peer is a member and connected. */
+  /** Opens the stream to a connected member, even without a message. Its keep-alive frames show that this peer runs. */
   wake(): void {
     const { connections, stopping } = this.#context
     if (this.#state.kind !== 'idle' || stopping.aborted || performance.now() < this.#notBeforeMs) return
+
     if (connections.isWanted(this.#peer) && connections.inUse(this.#peer) !== null) this.#open()
   }
 
-  /** Send a keep-alive frame if nothing else was sent. Called several times per election timeout. */
+  /** Keeps the stream to a member alive, and ends other streams when they are idle. Call this often. */
   tick(nowMs: number): void {
     if (this.#state.kind !== 'open') {
       this.wake()
       return
     }
+
     const { frames, connection } = this.#state
-    const { electionTimeoutMs } = this.#context
-    if (this.#context.connections.isWanted(this.#peer)) {
-      const pauseMs = (connection.relay === null ? null : this.#report?.relayedPauseMs) ?? electionTimeoutMs / 4
-      if (connection.relay === null || nowMs - (this.#report?.sentMs ?? 0) >= pauseMs) this.#sendReport(frames)
-      if (nowMs - frames.lastSentMs >= pauseMs && frames.queuedBytes === 0) frames.send(KEEP_ALIVE_FRAME)
-    } else if (nowMs - this.#lastMessageMs > 4 * electionTimeoutMs) {
+    const { connections, electionTimeoutMs } = this.#context
+    if (connections.isWanted(this.#peer)) {
+      this.#keepAlive(frames, connection, nowMs)
+    } else if (nowMs - this.#lastMessageMs > IDLE_ELECTION_TIMEOUTS * electionTimeoutMs) {
       this.#state = { kind: 'idle' }
       frames.finish()
     }
   }
 
+  #keepAlive(frames: FrameStream, connection: Connection, nowMs: number): void {
+    // A relay carries the frames of many members, so they are rarer there. The last report has announced the pause.
+    const isDirect = connection.relay === null
+    const usualPauseMs = this.#context.electionTimeoutMs / KEEP_ALIVES_PER_ELECTION_TIMEOUT
+    const pauseMs = isDirect || this.#report === null ? usualPauseMs : this.#report.relayedPauseMs
+
+    const mayReport = isDirect || nowMs - (this.#report?.sentMs ?? 0) >= pauseMs
+    if (mayReport) this.#sendReport(frames)
+
+    const isSilent = nowMs - frames.lastSentMs >= pauseMs && frames.queuedBytes === 0
+    if (isSilent) frames.send(KEEP_ALIVE_FRAME)
+  }
+
+  /** Tells the other peer which connections of this peer are not direct, if that has changed. */
   #sendReport(frames: FrameStream): void {
     const { own } = this.#context.mesh
     const isSent = this.#report !== null && Buffer.compare(this.#report.frame, own.frame) === 0
     if (!isSent && frames.send(own.frame)) this.#report = { ...own, sentMs: performance.now() }
   }
 
-  #wait(frame: Uint8Array): void {
+  #addToBacklog(frame: Uint8Array): void {
     const { outboxBytes, outboxFrames } = this.#context.limits
     if (this.#backlogBytes + frame.byteLength > outboxBytes || this.#backlog.length >= outboxFrames) {
       this.#dropBacklog()
@@ -145,7 +171,7 @@ export class RaftSender {
     this.#backlogBytes = 0
   }
 
-  /** Close the stream after the other side has read everything. Then open another one. */
+  /** Closes the stream after the other side has read everything. `#closed` then opens the next stream. */
   #end(frames: FrameStream): void {
     const deadline = setTimeout(
       () => frames.abort(new Error('the stream did not end in time')),
@@ -155,10 +181,17 @@ export class RaftSender {
     frames.finish()
   }
 
-  /** Abort the stream, and drop the messages that wait in it. */
+  #overflowed(): void {
+    const { logger } = this.#context
+    logger.warn('A peer reads its Raft messages too slowly; the waiting messages were dropped', { peer: this.#peer })
+    this.#reset()
+  }
+
+  /** Aborts the stream, and drops the messages that wait in it. */
   #reset(): void {
     const state = this.#state
     if (state.kind !== 'open') return
+
     this.#state = { kind: 'idle' }
     state.frames.abort(new Error('the stream is replaced'))
     this.#onUnreachable()
@@ -171,75 +204,111 @@ export class RaftSender {
   }
 
   async #connect(attempt: Attempt): Promise<void> {
-    const { limits, connections, notices, stopping } = this.#context
+    const { limits, connections, stopping } = this.#context
     const signal = AbortSignal.any([
       attempt.abort.signal,
       stopping,
       AbortSignal.timeout(limits.dialTimeoutMs + limits.handshakeMs),
     ])
+
     const connection = await connections.acquire(this.#peer, 'backoff')
     attempt.connection = connection
+
     const frames = createFrameStream(this.#context, 'raft', await connection.openStream('raft', signal), {
       maxQueuedBytes: limits.outboxBytes,
       onClose: (reason) => this.#closed(frames, reason),
     })
     const { other } = await greet(this.#context, { protocol: 'raft', frames, peer: this.#peer }, signal)
-    if (this.#state.kind !== 'opening' || this.#state.attempt !== attempt) {
+    if (!this.#isCurrent(attempt)) {
       frames.abort(new Error('the stream is not wanted any more'))
       return
     }
+
     // The other side sends no frames on this stream.
     frames.receive(
       () => frames.abort(new Error('an unexpected frame came back on a Raft stream')),
       () => frames.finish(),
     )
     if (!frames.isOpen) throw new Error('the stream was closed')
+
+    this.#opened(frames, connection, other.hello.storageId)
+  }
+
+  #isCurrent(attempt: Attempt): boolean {
+    return this.#state.kind === 'opening' && this.#state.attempt === attempt
+  }
+
+  #opened(frames: FrameStream, connection: Connection, storageId: string): void {
+    const { connections, notices } = this.#context
     this.#state = { kind: 'open', frames, connection }
-    notices.forget(this.#peer)
     this.#failures = 0
-    const { storageId } = other.hello
-    const isAnother = this.#storageId !== null && this.#storageId !== storageId
-    this.#storageId = storageId
-    // The messages were meant for the log of the old database.
-    const backlog = isAnother ? [] : this.#backlog
-    this.#dropBacklog()
-    if (isAnother) this.#onUnreachable()
-    for (const frame of backlog) frames.send(frame)
+    notices.forget(this.#peer)
+
+    this.#sendBacklog(frames, storageId)
+
+    // The other peer may have restarted, and forgotten the last report.
     this.#report = null
     this.#sendReport(frames)
+
+    // A better connection may have come during the handshake.
     if (connections.inUse(this.#peer) !== connection) this.#end(frames)
   }
 
+  #sendBacklog(frames: FrameStream, storageId: string): void {
+    const backlog = this.#backlog
+    this.#dropBacklog()
+
+    const hasNewDatabase = this.#storageId !== null && this.#storageId !== storageId
+    this.#storageId = storageId
+    if (hasNewDatabase) {
+      // The messages were meant for the log of the old database.
+      this.#onUnreachable()
+      return
+    }
+
+    for (const frame of backlog) frames.send(frame)
+  }
+
   #failed(attempt: Attempt, err: Error): void {
-    if (this.#state.kind !== 'opening' || this.#state.attempt !== attempt) return
+    if (!this.#isCurrent(attempt)) return
+
     this.#state = { kind: 'idle' }
     this.#notBeforeMs = performance.now() + Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** Math.min(this.#failures, 10))
     this.#failures++
+
     // Without a stream, nothing else would notice that the connection is dead.
     if (err.name === 'TimeoutError') attempt.connection?.close()
-    // A new member may not know yet that it was added, so warn only if the refusals continue.
-    if (err instanceof NotAdmittedError && this.#failures >= FAILURES_WORTH_A_WARNING) {
-      this.#context.notices.warn(
-        this.#peer,
-        `raft out ${err.message}`,
-        `A peer does not accept Raft messages: ${err.message}`,
-      )
-    } else {
-      this.#context.logger.debug('A Raft stream could not be opened', { peer: this.#peer, err })
-    }
+
+    this.#logFailure(err)
     this.#dropBacklog()
     this.#onUnreachable()
   }
 
+  #logFailure(err: Error): void {
+    const { logger, notices } = this.#context
+
+    // A new member may not know yet that it was added, so warn only if the refusals continue.
+    if (err instanceof NotAdmittedError && this.#failures >= FAILURES_WORTH_A_WARNING) {
+      notices.warn(this.#peer, `raft out ${err.message}`, `A peer does not accept Raft messages: ${err.message}`)
+    } else {
+      logger.debug('A Raft stream could not be opened', { peer: this.#peer, err })
+    }
+  }
+
   #closed(frames: FrameStream, reason: Error | null): void {
     const state = this.#state
-    if ((state.kind !== 'open' && state.kind !== 'ending') || state.frames !== frames) return
+    const isPresentStream = (state.kind === 'open' || state.kind === 'ending') && state.frames === frames
+    if (!isPresentStream) return
+
     this.#state = { kind: 'idle' }
     if (state.kind === 'ending') clearTimeout(state.deadline)
+
+    // Only a planned end without an error shows that the other side has read everything.
     if (state.kind === 'open' || reason !== null) {
       this.#notBeforeMs = performance.now() + RETRY_MIN_MS
       this.#onUnreachable()
     }
+
     if (state.kind === 'ending' && this.#backlog.length > 0) this.#open()
     else this.wake()
   }

@@ -16,6 +16,7 @@ import type { ByteStream, Connection } from '../network/network.ts'
 import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 import { RaftSender } from './raft-sender.ts'
 
+/** A connection is closed after so many election timeouts without a frame. */
 const SILENT_ELECTION_TIMEOUTS = 10
 
 interface Inbound {
@@ -51,6 +52,7 @@ export class RaftStreams {
 
   send(message: StreamedMessage): void {
     if (this.#context.stopping.aborted) return
+
     const frame = encodeRaftMessage(message)
     // The limits of `raft` prevent this. Such a message could never be sent, and the follower would never catch up.
     if (frame.byteLength > this.#context.limits.maxFrameBytes) {
@@ -58,6 +60,7 @@ export class RaftStreams {
         `a ${message.kind} of ${frame.byteLength} bytes is over the frame limit of ${this.#context.limits.maxFrameBytes}`,
       )
     }
+
     this.#sender(message.to as PeerId).send(frame)
   }
 
@@ -71,6 +74,7 @@ export class RaftStreams {
         if (reason !== null) logger.debug('A Raft stream ended', { peer, reason: reason.message })
       },
     })
+
     this.#admit(frames, connection).catch((err: unknown) => frames.abort(err as Error))
   }
 
@@ -91,10 +95,11 @@ export class RaftStreams {
     for (const peer of peers) this.#sender(peer).wake()
   }
 
-  /** Close connections on which nothing has arrived for a long time. The other side sends keep-alive frames. */
+  /** Closes connections on which nothing has arrived for a long time. The other side sends keep-alive frames. */
   #closeSilentConnections(silentMs: number): void {
     for (const [peer, inbound] of this.#inbound) {
       if ((this.#context.connections.sinceHeardMs(peer) ?? 0) < silentMs) continue
+
       this.#context.logger.info('A peer was silent for too long; its connection is closed', { peer })
       inbound.connection.close()
       inbound.frames.abort(new Error('nothing was heard for too long'))
@@ -105,9 +110,11 @@ export class RaftStreams {
     const other = await admit(this.#context, { protocol: 'raft', frames, peer: connection.remotePeer })
     if (other === null) return
     frames.allowFrames(this.#context.limits.maxFrameBytes)
+
     this.#inbound.get(other.peer)?.frames.abort(new Error('a newer stream has taken its place'))
     const inbound: Inbound = { frames, connection, hello: other.hello }
     this.#inbound.set(other.peer, inbound)
+
     this.#context.connections.raftStreamOn(connection)
     this.#context.connections.heard(other.peer)
     frames.receive(
@@ -120,11 +127,13 @@ export class RaftStreams {
   #received(frame: Uint8Array, inbound: Inbound): void {
     const { admission, connections, localPeer, logger, mesh, processes } = this.#context
     const peer = inbound.connection.remotePeer
+
     const refusal =
       processes.refusal(peer, inbound.hello) ??
       // Messages of a removed peer may still arrive, but not after it was added again with another database.
       (admission.isMember(peer) ? admission.refusal(peer, inbound.hello.storageId) : null)
     if (refusal !== null) throw new Error(refusal)
+
     let message
     try {
       message = decodeRaftFrame(frame, peer, localPeer, (report) => mesh.received(peer, report))
@@ -132,6 +141,7 @@ export class RaftStreams {
       logger.warn('A peer sent an invalid Raft message; its stream is closed', { peer, err })
       throw err
     }
+
     connections.heard(peer)
     if (message !== null) this.#handler.onMessage(message)
   }
@@ -145,14 +155,18 @@ export class RaftStreams {
     return sender
   }
 
-  /** Report that messages were lost: later, not within `send`, and at most once per peer and turn of the event loop. */
+  /**
+   * Reports that messages were lost: later, not within `send`, and at most once per peer and turn of the event loop.
+   */
   #lost(peer: PeerId): void {
     if (this.#context.stopping.aborted) return
+
     this.#unreachable.add(peer)
     this.#reporting ??= setImmediate(() => {
       this.#reporting = null
       const peers = [...this.#unreachable]
       this.#unreachable.clear()
+
       for (const lost of peers) {
         this.#handler.onUnreachable(lost, this.#context.connections.inUse(lost) === null ? 'closed' : 'dropped')
       }
@@ -162,14 +176,16 @@ export class RaftStreams {
   #tick(): void {
     const nowMs = performance.now()
     const { electionTimeoutMs, connections, limits } = this.#context
+
     for (const [peer, sender] of this.#senders) {
       sender.tick(nowMs)
       if (sender.isIdle && !connections.isWanted(peer) && connections.inUse(peer) === null) this.#senders.delete(peer)
     }
+
     // If this process was paused, the other peers were not silent: their messages are still to be read.
-    const paused = nowMs - this.#lastTickMs > 2 * electionTimeoutMs
+    const wasPaused = nowMs - this.#lastTickMs > 2 * electionTimeoutMs
     this.#lastTickMs = nowMs
-    if (!paused) {
+    if (!wasPaused) {
       this.#closeSilentConnections(Math.max(limits.silentConnectionMs, SILENT_ELECTION_TIMEOUTS * electionTimeoutMs))
     }
   }

@@ -22,19 +22,32 @@ import type { RpcServer } from './rpc-server.ts'
 export class RpcCalls {
   readonly #context: ProtocolContext
   readonly #server: RpcServer
+  /** The stream that new calls to each peer use. */
   readonly #channels = new Map<PeerId, RpcChannel>()
+  /** Calls that begin during a handshake wait for the same stream. */
   readonly #opening = new Map<Connection, Promise<RpcChannel>>()
+  /** The calls whose callers still wait. */
   readonly #calls = new Set<Call>()
 
   constructor(context: ProtocolContext, server: RpcServer) {
     this.#context = context
     this.#server = server
+
     context.stopping.addEventListener('abort', () => {
       for (const call of this.#calls) this.#giveUp(call, context.stopping.reason as Error)
     })
   }
 
-  /** @param connect - gets the connection for the call. */
+  /**
+   * Sends a request once, and waits for its response. The time limit of the method includes the dial.
+   *
+   * @param connect - gets the connection for the call.
+   * @throws {InvalidRequestError} when the request is too large. Nothing was sent.
+   * @throws {OverloadedError} when too many calls to this peer are pending.
+   * @throws {NotAdmittedError} when the method is for members, and one of the two peers refuses the other.
+   * @throws {PeerUnreachableError} when there is no connection, or it breaks. The handler may have run.
+   * @throws {DOMException} named `TimeoutError`, when the time limit has passed. The handler may have run.
+   */
   async call<Req, Res>(
     peer: PeerId,
     method: RpcMethod<Req, Res>,
@@ -44,20 +57,19 @@ export class RpcCalls {
   ): Promise<Res> {
     signal?.throwIfAborted()
     this.#context.stopping.throwIfAborted()
-    const body = method.request.encode(request)
-    if (body.byteLength > this.#context.limits.maxBodyBytes) {
-      throw new InvalidRequestError(
-        `the request of ${method.name} has ${body.byteLength} bytes, over the limit of ${this.#context.limits.maxBodyBytes}`,
-      )
-    }
+
+    const body = encodeRequest(method, request, this.#context.limits.maxBodyBytes)
     const call: Call = { peer, method, body, response: Promise.withResolvers(), cancel: null }
+
     const timer = setTimeout(() => {
       this.#giveUp(call, new DOMException(`${peer} did not answer within ${method.timeoutMs / 1000} s`, 'TimeoutError'))
     }, method.timeoutMs)
     const onAbort = (): void => this.#giveUp(call, signal?.reason as Error)
     signal?.addEventListener('abort', onAbort)
     this.#calls.add(call)
+
     try {
+      // Wait only for the response, so that `#giveUp` also ends the wait for a slow dial.
       const sending = peer === this.#context.localPeer ? this.#callSelf(call) : this.#callPeer(call, connect)
       sending.catch(call.response.reject)
       return decodeResponse(peer, method, await call.response.promise)
@@ -79,19 +91,24 @@ export class RpcCalls {
   connectionChanged(peer: PeerId, connection: Connection | null): void {
     const channel = this.#channels.get(peer)
     if (channel === undefined || channel.connection === connection) return
+
     this.#channels.delete(peer)
     if (connection !== null) channel.retire()
   }
 
+  /** Ends the wait of the caller, and tells the handler that nobody needs its response. */
   #giveUp(call: Call, reason: Error): void {
     if (!this.#calls.delete(call)) return
+
     call.response.reject(reason)
     call.cancel?.(reason)
   }
 
+  /** Skips the network, but not the encoding. So a caller need not care which peer it calls. */
   async #callSelf(call: Call): Promise<void> {
     const handling = new AbortController()
     call.cancel = (reason) => handling.abort(reason)
+
     try {
       call.response.resolve(await this.#server.callSelf(call.method.name, call.body, handling.signal))
     } catch (err) {
@@ -103,35 +120,31 @@ export class RpcCalls {
   }
 
   async #callPeer(call: Call, connect: () => Promise<Connection>): Promise<void> {
-    let channel = await this.#open(await connect())
+    let channel = await this.#channelOn(await connect())
+
     if (call.method.policy === 'member' && channel.mismatch !== null) {
       // One of the two may have joined the cluster since the stream was opened.
       this.#channels.delete(call.peer)
       channel.retire()
-      channel = await this.#open(await connect())
+      channel = await this.#channelOn(await connect())
       if (channel.mismatch !== null) throw new NotAdmittedError(channel.mismatch)
     }
+
     // The caller may have given up in the meantime.
     if (this.#calls.has(call)) channel.send(call)
   }
 
-  async #open(connection: Connection): Promise<RpcChannel> {
+  async #channelOn(connection: Connection): Promise<RpcChannel> {
     const peer = connection.remotePeer
-    const open = this.#channels.get(peer)
-    if (open?.isOpen === true && open.connection === connection) return open
+    const present = this.#channels.get(peer)
+    if (present?.isOpen === true && present.connection === connection) return present
+
     let opening = this.#opening.get(connection)
     if (opening === undefined) {
-      const { limits, connections, stopping } = this.#context
-      // Several callers may wait for this stream, so the signal of one caller must not end it.
-      const signal = AbortSignal.any([stopping, AbortSignal.timeout(limits.handshakeMs)])
-      opening = RpcChannel.open(this.#context, connection, signal)
-        .then((channel) => {
-          if (connections.inUse(peer) === connection) this.#channels.set(peer, channel)
-          return channel
-        })
-        .finally(() => this.#opening.delete(connection))
+      opening = this.#openChannel(connection).finally(() => this.#opening.delete(connection))
       this.#opening.set(connection, opening)
     }
+
     try {
       return await opening
     } catch (err) {
@@ -139,6 +152,28 @@ export class RpcCalls {
       throw new PeerUnreachableError(`${peer} could not be called: ${messageOf(err)}`, { cause: err })
     }
   }
+
+  async #openChannel(connection: Connection): Promise<RpcChannel> {
+    const { limits, connections, stopping } = this.#context
+    const peer = connection.remotePeer
+
+    // Several callers may wait for this stream, so the signal of one caller must not end it.
+    const signal = AbortSignal.any([stopping, AbortSignal.timeout(limits.handshakeMs)])
+    const channel = await RpcChannel.open(this.#context, connection, signal)
+
+    // If the peer has another connection by now, only the calls that have waited use this stream.
+    if (connections.inUse(peer) === connection) this.#channels.set(peer, channel)
+    return channel
+  }
+}
+
+function encodeRequest<Req, Res>(method: RpcMethod<Req, Res>, request: Req, maxBytes: number): Uint8Array {
+  const body = method.request.encode(request)
+  if (body.byteLength <= maxBytes) return body
+
+  throw new InvalidRequestError(
+    `the request of ${method.name} has ${body.byteLength} bytes, over the limit of ${maxBytes}`,
+  )
 }
 
 function decodeResponse<Req, Res>(peer: PeerId, method: RpcMethod<Req, Res>, body: Uint8Array): Res {

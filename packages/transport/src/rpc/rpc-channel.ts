@@ -29,14 +29,17 @@ export class RpcChannel {
   readonly #pending = new Map<number, Call>()
   #mismatch: string | null = null
   #nextId = 1
+  /** Set while calls are pending. Until it is called, the connection is not closed as a spare one. */
   #release: (() => void) | null = null
-  #retired = false
+  #isRetired = false
 
   static async open(context: ProtocolContext, connection: Connection, signal: AbortSignal): Promise<RpcChannel> {
     const channel = new RpcChannel(context, connection, await connection.openStream('rpc', signal))
     const frames = channel.#frames
+
     const { own, other } = await greet(context, { protocol: 'rpc', frames, peer: connection.remotePeer }, signal)
     channel.#mismatch = clusterMismatch(own, other)
+
     frames.allowFrames(context.limits.maxBodyBytes + ENVELOPE_BYTES)
     frames.receive(
       (frame) => channel.#received(frame),
@@ -68,31 +71,35 @@ export class RpcChannel {
   /**
    * Sends the request, and later settles the response of the call.
    *
-   * @throws {PeerUnreachableError | OverloadedError}
+   * @throws {OverloadedError} when too many calls are pending, or too many bytes wait.
+   * @throws {PeerUnreachableError} when the stream is closed.
    */
   send(call: Call): void {
     const { peer, method, body } = call
     if (this.#pending.size >= this.#context.limits.rpcOutboundCalls) {
       throw new OverloadedError(`${this.#pending.size} calls to ${peer} are in flight`)
     }
+
     const id = this.#takeId()
     const request = rpcFrame.encode({ kind: 'request', id, method: method.name, timeoutMs: method.timeoutMs, body })
     if (!this.#frames.send(request)) {
       if (this.isOpen) throw new OverloadedError(`${peer} does not read its requests fast enough`)
       throw unreachable(peer, null)
     }
+
     this.#release ??= this.#context.connections.hold(this.connection)
     this.#pending.set(id, call)
+
     call.cancel = () => {
       this.#frames.send(rpcFrame.encode({ kind: 'cancel', id }))
       this.#take(id)
     }
   }
 
-  /** Accept no new calls, and close the stream once the others have their responses. */
+  /** Accepts no new calls, and closes the stream once the others have their responses. */
   retire(): void {
     if (this.#pending.size === 0) this.#frames.finish()
-    else this.#retired = true
+    else this.#isRetired = true
   }
 
   #received(bytes: Uint8Array): void {
@@ -102,13 +109,15 @@ export class RpcChannel {
     else throw new CorruptError(`"${frame.kind}" came from the side that is called`)
   }
 
+  /** Removes a pending call. Undefined: the caller has given up already. */
   #take(id: number): Call['response'] | undefined {
     const call = this.#pending.get(id)
     this.#pending.delete(id)
+
     if (this.#pending.size === 0) {
       this.#release?.()
       this.#release = null
-      if (this.#retired) this.#frames.finish()
+      if (this.#isRetired) this.#frames.finish()
     }
     return call?.response
   }

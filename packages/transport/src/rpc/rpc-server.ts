@@ -26,10 +26,11 @@ import { errorToFailure, RemoteError, UNKNOWN_METHOD } from './rpc-errors.ts'
 
 interface Served {
   readonly policy: RpcMethod<unknown, unknown>['policy']
-  /** Decode the request, call the handler, and encode the response. */
+  /** Decodes the request, calls the handler, and encodes the response. */
   run(body: Uint8Array, from: PeerId, signal: AbortSignal): Promise<Uint8Array>
 }
 
+/** One inbound stream, with its running handlers by request id. */
 interface Session {
   readonly frames: FrameStream
   readonly other: Side
@@ -54,23 +55,26 @@ export class RpcServer {
     if (this.#methods.has(method.name)) {
       throw new InvariantViolation(`the RPC method ${method.name} has a handler already`)
     }
+
     const { maxBodyBytes } = this.#context.limits
     const served: Served = {
       policy: method.policy,
       run: async (body, from, signal) => {
         const response = method.response.encode(await handler(decodeBody(method, body), { from, signal }))
         if (response.byteLength <= maxBodyBytes) return response
+
         const message = `the response of ${method.name} has ${response.byteLength} bytes, over the limit`
         throw new RemoteError(message, 'ERR_RESPONSE_TOO_LARGE')
       },
     }
+
     this.#methods.set(method.name, served)
     return () => {
       if (this.#methods.get(method.name) === served) this.#methods.delete(method.name)
     }
   }
 
-  /** Call a method of this peer. */
+  /** Calls a method of this peer. */
   async callSelf(name: string, body: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     return await this.#method(name).run(body, this.#context.localPeer, signal)
   }
@@ -79,6 +83,7 @@ export class RpcServer {
     const { limits, connections, logger } = this.#context
     const calls = new Map<number, AbortController>()
     const isMember = this.#context.admission.isMember(connection.remotePeer)
+
     const frames = createFrameStream(this.#context, 'rpc', stream, {
       maxQueuedBytes: isMember ? limits.rpcOutboxBytes : limits.maxSendBytes,
       // A spare connection must stay open while a long request or response is on its way.
@@ -87,6 +92,7 @@ export class RpcServer {
         for (const call of calls.values()) call.abort(reason ?? new Error('the caller has gone'))
       },
     })
+
     this.#admit(frames, connection, calls).catch((err: unknown) => {
       logger.debug('An RPC stream could not be opened', { peer: connection.remotePeer, err })
       frames.abort(err as Error)
@@ -96,10 +102,12 @@ export class RpcServer {
   async #admit(frames: FrameStream, connection: Connection, calls: Map<number, AbortController>): Promise<void> {
     const other = await admit(this.#context, { protocol: 'rpc', frames, peer: connection.remotePeer })
     if (other === null) return
+
     // Non-members can open many streams, so each must need little memory. The methods for non-members have short
     // requests.
     const isMember = this.#context.admission.isMember(other.peer)
     frames.allowFrames(isMember ? this.#context.limits.maxBodyBytes + ENVELOPE_BYTES : ENVELOPE_BYTES)
+
     const session: Session = { frames, other, calls, connection }
     frames.receive(
       (frame) => this.#received(session, rpcFrame.decode(frame)),
@@ -129,31 +137,47 @@ export class RpcServer {
       () => call.abort(new DOMException('the deadline of the caller has passed', 'TimeoutError')),
       Math.min(request.timeoutMs, MAX_TIMEOUT_MS),
     )
+
     session.calls.set(request.id, call)
     const release = this.#context.connections.hold(session.connection)
-    const inFlight = this.#callsByPeer.get(peer) ?? 0
-    this.#callsByPeer.set(peer, inFlight + 1)
+    const inFlight = this.#countCalls(peer, 1)
+
     let reply: RpcFrame
     try {
-      if (inFlight >= this.#context.limits.rpcInboundCalls) {
-        throw new OverloadedError(
-          `${this.#context.localPeer} is busy with ${inFlight} requests of this peer; repeat the request later`,
-        )
-      }
-      const method = this.#method(request.method)
-      if (method.policy !== 'open') this.#checkMember(session.other)
+      const method = this.#admitCall(session.other, request, inFlight)
       reply = { kind: 'response', id: request.id, body: await method.run(request.body, peer, call.signal) }
     } catch (err) {
       reply = { kind: 'failure', id: request.id, ...errorToFailure(err) }
     } finally {
       clearTimeout(timer)
       session.calls.delete(request.id)
-      this.#callsByPeer.set(peer, (this.#callsByPeer.get(peer) ?? 1) - 1)
-      if (this.#callsByPeer.get(peer) === 0) this.#callsByPeer.delete(peer)
+      this.#countCalls(peer, -1)
       release()
     }
+
+    // A caller that has given up gets no response.
     if (call.signal.aborted || !session.frames.isOpen) return
     if (!session.frames.send(rpcFrame.encode(reply))) throw new Error('the caller does not read its responses')
+  }
+
+  /** Counts across all streams of the peer, and returns the number before the change. */
+  #countCalls(peer: PeerId, change: 1 | -1): number {
+    const before = this.#callsByPeer.get(peer) ?? 0
+    if (before + change === 0) this.#callsByPeer.delete(peer)
+    else this.#callsByPeer.set(peer, before + change)
+    return before
+  }
+
+  /** Checks each call, not only the stream, because a member can be removed while its stream is open. */
+  #admitCall(caller: Side, request: Request, inFlight: number): Served {
+    const { limits, localPeer } = this.#context
+    if (inFlight >= limits.rpcInboundCalls) {
+      throw new OverloadedError(`${localPeer} is busy with ${inFlight} requests of this peer; repeat the request later`)
+    }
+
+    const method = this.#method(request.method)
+    if (method.policy !== 'open') this.#checkMember(caller)
+    return method
   }
 
   #method(name: string): Served {
@@ -162,11 +186,12 @@ export class RpcServer {
     throw new RemoteError(`the peer is still starting, or its version of Pinset does not know ${name}`, UNKNOWN_METHOD)
   }
 
-  /** @throws {NotAdmittedError} the caller is not a member of this cluster. */
+  /** @throws {NotAdmittedError} when the caller is not a member of this cluster. */
   #checkMember(other: Side): void {
     const { admission, localPeer, processes } = this.#context
     const refusal = clusterMismatch(ownSide(this.#context), other) ?? processes.refusal(other.peer, other.hello)
     if (refusal !== null) throw new NotAdmittedError(refusal)
+
     if (!admission.isMember(other.peer)) {
       throw new NotAdmittedError(`${other.peer} is not a member of the cluster, as far as ${localPeer} knows`)
     }

@@ -28,6 +28,7 @@ export class SnapshotChannel {
   readonly #gone = Promise.withResolvers<never>()
   /** Checks in a row without a frame. A clock would also count the time in which this process was paused. */
   #silentChecks = 0
+  /** Silence counts only while this side waits for a frame. */
   #waiting = false
   #watch: NodeJS.Timeout | undefined
 
@@ -35,6 +36,7 @@ export class SnapshotChannel {
     this.#context = context
     const { limits } = context
     this.#gone.promise.catch(() => undefined)
+
     this.frames = createFrameStream(context, 'snapshot', stream, {
       maxQueuedBytes: 2 * (limits.maxBodyBytes + ENVELOPE_BYTES),
       maxQueuedFrames: MAX_WAITING_FRAMES,
@@ -47,10 +49,11 @@ export class SnapshotChannel {
     })
   }
 
-  /** Read frames after the handshake. */
+  /** Reads frames after the handshake. */
   open(): void {
     const { maxBodyBytes, snapshotStallMs } = this.#context.limits
     this.frames.allowFrames(maxBodyBytes + ENVELOPE_BYTES)
+
     this.#silentChecks = 0
     this.#watch = setInterval(() => {
       this.#silentChecks += 1
@@ -58,6 +61,7 @@ export class SnapshotChannel {
         this.abort(new Error(`nothing was heard on the snapshot stream for ${snapshotStallMs} ms`))
       }
     }, snapshotStallMs / CHECKS_PER_STALL)
+
     this.frames.receive(
       (frame) => this.#received(frame),
       () => this.#end(new Error('the other side ended the snapshot stream')),
@@ -68,9 +72,11 @@ export class SnapshotChannel {
     if (!this.frames.send(snapshotFrame.encode(frame))) throw new Error('the snapshot stream takes no more')
   }
 
+  /** @throws {Error} when the stream has ended, or the other side stays silent. */
   async take(): Promise<SnapshotFrame> {
     this.#waiting = true
     this.#silentChecks = 0
+
     try {
       const next = await this.#taken.next()
       if (next.done === true) throw this.#ended
@@ -80,10 +86,11 @@ export class SnapshotChannel {
     }
   }
 
-  /** Wait for one step, and send `working` frames meanwhile. */
+  /** Waits for one step, and sends `working` frames meanwhile. */
   async working<Value>(step: Promise<Value>): Promise<Value> {
     step.catch(() => undefined)
     const { snapshotStallMs, snapshotStepMs } = this.#context.limits
+
     const deadline = Promise.withResolvers<never>()
     const startedMs = performance.now()
     const timer = setInterval(() => {
@@ -93,6 +100,7 @@ export class SnapshotChannel {
         this.frames.send(snapshotFrame.encode({ kind: 'working' }))
       }
     }, snapshotStallMs / CHECKS_PER_STALL)
+
     try {
       return await Promise.race([step, deadline.promise, this.#gone.promise])
     } finally {
@@ -100,12 +108,14 @@ export class SnapshotChannel {
     }
   }
 
-  /** Tell the other side why the transfer failed. The other side then closes the stream. */
+  /** Tells the other side why the transfer failed. The other side then closes the stream. */
   fail(reason: Error): void {
     if (!this.frames.send(snapshotFrame.encode({ kind: 'failed', reason: reason.message }))) {
       this.abort(reason)
       return
     }
+
+    // If the other side never closes the stream, the check for silence aborts it.
     this.frames.finish()
     this.#waiting = true
     this.#silentChecks = 0
@@ -119,6 +129,7 @@ export class SnapshotChannel {
     this.#silentChecks = 0
     const frame = snapshotFrame.decode(bytes)
     if (frame.kind === 'working') return
+
     if (this.#inbox.readableLength >= MAX_WAITING_FRAMES) {
       throw new Error('the other side sends more frames than it may')
     }

@@ -12,6 +12,7 @@ import type { ByteStream, Connection } from '../network/network.ts'
 import type { ProtocolContext } from '../protocol-context.ts'
 import { SnapshotChannel } from './snapshot-channel.ts'
 
+/** Serves one stream. Never rejects: the sender and the logger get the reason of a failure. */
 export async function receiveSnapshot(
   context: ProtocolContext,
   handler: RaftTransportHandler,
@@ -22,8 +23,10 @@ export async function receiveSnapshot(
   const peer = connection.remotePeer
   const channel = new SnapshotChannel(stream, context)
   const release = connections.hold(connection)
+
   try {
     if ((await admit(context, { protocol: 'snapshot', frames: channel.frames, peer })) === null) return
+
     channel.open()
     connections.heard(peer)
     await respond(channel, handler, { from: peer, to: localPeer }).catch((err: unknown) => {
@@ -45,6 +48,7 @@ async function respond(
 ): Promise<void> {
   const install = await channel.take()
   if (install.kind !== 'install') throw new Error(`the stream opens with "${install.kind}"`)
+
   const { term, id, at, membership, membershipIndex } = install
   const snapshot = { id, ...at, membership, membershipIndex }
   const response = await channel.working(handler.onSnapshot({ kind: 'installSnapshot', ...peers, term, snapshot }))
@@ -53,6 +57,7 @@ async function respond(
     channel.frames.finish()
     return
   }
+
   const { sink, resumeAfter } = response
   try {
     channel.send({ kind: 'accept', resumeAfter })
@@ -62,6 +67,7 @@ async function respond(
     sink.abort(err as Error)
     throw err
   }
+
   // The snapshot is complete, even if this response is lost.
   channel.send({ kind: 'received' })
   channel.frames.finish()
@@ -72,6 +78,7 @@ async function receiveChunks(channel: SnapshotChannel, sink: SnapshotSink): Prom
     const frame = await channel.take()
     if (frame.kind === 'end') return
     if (frame.kind !== 'chunk') throw new Error(`"${frame.kind}" came instead of a chunk`)
+
     await channel.working(sink.write(frame.data))
     if (frame.data.byteLength > 0) channel.send({ kind: 'credit', bytes: frame.data.byteLength })
   }

@@ -14,7 +14,12 @@ import { SnapshotChannel } from './snapshot-channel.ts'
 
 export type OpenChunks = (resumeAfter: Uint8Array) => AsyncIterable<Uint8Array>
 
-/** @throws {PeerUnreachableError | NotAdmittedError} the error of `open`, or the reason of the signal. */
+/**
+ * Resolves when the receiver has taken or refused the snapshot. An error of the chunks passes unchanged.
+ *
+ * @throws {NotAdmittedError} when the receiver does not accept this peer as a member.
+ * @throws {PeerUnreachableError} when the connection fails, the transfer stalls, or the receiver cannot write.
+ */
 export async function sendSnapshot(
   context: ProtocolContext,
   message: InstallSnapshot,
@@ -24,10 +29,12 @@ export async function sendSnapshot(
   const peer = message.to as PeerId
   const stop = signal === undefined ? context.stopping : AbortSignal.any([context.stopping, signal])
   stop.throwIfAborted()
+
   const connection = await context.connections.acquire(peer, 'now')
   const release = context.connections.hold(connection)
   let channel: SnapshotChannel | null = null
   using _ = addAbortListener(stop, () => channel?.abort(stop.reason as Error))
+
   try {
     const handshake = AbortSignal.any([stop, AbortSignal.timeout(context.limits.handshakeMs)])
     channel = new SnapshotChannel(await connection.openStream('snapshot', handshake), context)
@@ -35,6 +42,8 @@ export async function sendSnapshot(
     return await transfer(channel, message, open, context.limits)
   } catch (err) {
     channel?.abort(err as Error)
+
+    // Blame the network only if nothing else explains the failure.
     stop.throwIfAborted()
     if (err instanceof ChunkSourceError) throw err.cause
     if (err instanceof NotAdmittedError) {
@@ -60,14 +69,18 @@ async function transfer(
   channel.open()
   const { id, term, index, membership, membershipIndex } = message.snapshot
   channel.send({ kind: 'install', term: message.term, id, at: { term, index }, membership, membershipIndex })
+
   const response = await channel.take()
   if (response.kind === 'refuse') {
     channel.frames.finish()
     return { kind: 'refused', reason: response.reason }
   }
   if (response.kind !== 'accept') throw new Error(`the snapshot got the response "${response.kind}"`)
+
   await sendChunks(channel, open(response.resumeAfter)[Symbol.asyncIterator](), limits)
   channel.send({ kind: 'end' })
+
+  // Credits for the last chunks come before the result.
   for (;;) {
     const last = await takeResponse(channel)
     if (last.kind === 'credit') continue
@@ -82,25 +95,28 @@ async function sendChunks(
   chunks: AsyncIterator<Uint8Array>,
   { maxBodyBytes, snapshotWindowBytes }: TransportLimits,
 ): Promise<void> {
-  let onTheWay = 0
+  let bytesInFlight = 0
   try {
     for (;;) {
       const next = await channel.working(chunks.next().catch(throwSourceError))
       if (next.done === true) return
+
       const bytes = next.value.byteLength
       if (bytes > maxBodyBytes) {
         throwSourceError(
           new InvalidRequestError(`a snapshot chunk of ${bytes} bytes is over the limit of ${maxBodyBytes}`),
         )
       }
-      while (onTheWay > 0 && onTheWay + bytes > snapshotWindowBytes) {
+
+      while (bytesInFlight > 0 && bytesInFlight + bytes > snapshotWindowBytes) {
         const frame = await takeResponse(channel)
-        if (frame.kind !== 'credit' || frame.bytes > onTheWay) {
+        if (frame.kind !== 'credit' || frame.bytes > bytesInFlight) {
           throw new Error(`a chunk got the response "${frame.kind}"`)
         }
-        onTheWay -= frame.bytes
+        bytesInFlight -= frame.bytes
       }
-      onTheWay += bytes
+
+      bytesInFlight += bytes
       channel.send({ kind: 'chunk', data: next.value })
     }
   } finally {

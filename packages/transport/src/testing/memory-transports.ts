@@ -33,14 +33,14 @@ export class MemoryTransports {
     return new Transport({ network, logger }, { ...init, electionTimeoutMs })
   }
 
-  /** Hold all data between two peers back until `heal`. The peers see no error. */
+  /** Holds all data between two peers back until `heal`. The peers see no error. */
   stall(a: PeerId, b: PeerId): void {
     this.#stalls.add(pairKey(a, b))
     for (const connection of this.#between(a, b)) connection.isStalled = true
   }
 
   /**
-   * Lose all data on the present connections between two peers. The peers see no error. New connections are not
+   * Loses all data on the present connections between two peers. The peers see no error. New connections are not
    * affected.
    */
   abandon(a: PeerId, b: PeerId): void {
@@ -50,20 +50,20 @@ export class MemoryTransports {
     }
   }
 
-  /** Close all connections between two peers, and prevent new ones until `heal`. */
+  /** Closes all connections between two peers, and prevents new ones until `heal`. */
   cut(a: PeerId, b: PeerId): void {
     this.#cuts.add(pairKey(a, b))
     for (const connection of this.#between(a, b)) connection.close()
   }
 
-  /** Cut the connections to all present peers. */
+  /** Cuts the connections to all present peers. */
   isolate(peer: PeerId): void {
     for (const other of this.#online.keys()) {
       if (other !== peer) this.cut(peer, other)
     }
   }
 
-  /** End cuts and stalls between two peers, of one peer, or all of them. */
+  /** Ends cuts and stalls between two peers, of one peer, or all of them. */
   heal(...peers: readonly PeerId[]): void {
     for (const faults of [this.#cuts, this.#stalls]) {
       for (const key of faults) {
@@ -113,12 +113,15 @@ export class MemoryTransports {
     await nextTurn()
     signal.throwIfAborted()
     while (this.#stalls.has(pairKey(from, to))) await wait(STALL_POLL_MS, undefined, { signal })
+
     const [dialer, listener] = [this.#online.get(from), this.#online.get(to)]
     if (!dialer || !listener || this.#cuts.has(pairKey(from, to))) throw new Error(`nobody listens at /memory/${to}`)
+
     const [here, there] = [new MemoryConnection(dialer, to, true), new MemoryConnection(listener, from, false)]
     here.other = there
     there.other = here
     this.#connections.add(here).add(there)
+
     listener.onConnection(there)
     dialer.onConnection(here)
     return here

@@ -27,6 +27,7 @@ export function nodeEndpoints(addresses: readonly MultiaddrText[], apiHost: stri
   const local = told.filter(({ host }) => isLoopback(host))
   const others = told.filter(({ host }) => !isLoopback(host))
   const besideApi = told.map(({ port }): Endpoint => ({ host: apiHost, port, family: 0 }))
+
   // A Kubo that filters loopback connections does not tell a loopback address.
   const all = isLoopback(apiHost) ? [...local, ...others, ...besideApi] : [...besideApi, ...others]
   return [...new Map(all.map((endpoint) => [`${endpoint.host} ${endpoint.port}`, endpoint])).values()]
@@ -35,7 +36,7 @@ export function nodeEndpoints(addresses: readonly MultiaddrText[], apiHost: stri
 /**
  * Tries the endpoints in order.
  *
- * @throws the error of the last one.
+ * @throws {Error} of the last endpoint, when none accepts the connection.
  */
 export async function connectToFirst(endpoints: readonly Endpoint[], signal: AbortSignal): Promise<Socket> {
   let failure: unknown = new Error('it listens on no TCP address')

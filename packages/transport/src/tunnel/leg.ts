@@ -37,6 +37,7 @@ interface Chunk {
 export class Leg {
   readonly #socket: Writable
   readonly #uplink: Uplink
+
   // sending
   readonly #queue: Chunk[] = []
   #bytesInFlight = 0
@@ -47,6 +48,7 @@ export class Leg {
   #probeAtMs: number | undefined
   #isWaitingForTokens = false
   #isClosing = false
+
   // receiving
   readonly #header = Buffer.alloc(HEADER_BYTES)
   #headerBytes = 0
@@ -71,12 +73,14 @@ export class Leg {
   /** See `Send`. */
   send(bytes: Uint8Array, onSent: () => void): boolean {
     if (!this.#socket.writable) return true
+
     let isSent = false
     let hasReturned = false
     const reportSent = (): void => {
       if (hasReturned) onSent()
       else isSent = true
     }
+
     this.#queue.push({ bytes, onSent: reportSent })
     this.#pump()
     hasReturned = true
@@ -94,10 +98,12 @@ export class Leg {
         if (this.#headerBytes === HEADER_BYTES) this.#readHeader()
         continue
       }
+
       const data = bytes.subarray(at, at + this.#dataBytes)
       at += data.length
       this.#dataBytes -= data.length
       this.#uplink.traffic.received.add(data.length)
+
       const onSent = (): void => {
         this.#heldBytes -= data.length
         this.#acknowledge(data.length)
@@ -105,6 +111,7 @@ export class Leg {
       if (forward(data, onSent)) passedBytes += data.length
       else this.#heldBytes += data.length
     }
+
     if (this.#heldBytes > MAX_WINDOW_BYTES + MIN_FRAME_BYTES) this.#socket.destroy()
     this.#acknowledge(passedBytes)
     this.#pump()
@@ -132,6 +139,7 @@ export class Leg {
     const nowMs = performance.now()
     this.#baseDelayMs = Math.min(this.#baseDelayMs, nowMs - (this.#probeAtMs ?? -Infinity))
     this.#probeAtMs = undefined
+
     this.#recent = { bytes: this.#recentBytes() + bytes, atMs: nowMs }
     this.#bytesInFlight -= bytes
     if (this.#bytesInFlight === 0) this.#uplink.sending.delete(this)
@@ -150,8 +158,10 @@ export class Leg {
         if (this.#isClosing && this.#bytesInFlight === 0) this.#socket.end(() => this.#socket.destroy())
         return
       }
+
       const freeBytes = Math.min(MAX_WINDOW_BYTES, minWindowBytes + this.#recentBytes()) - this.#bytesInFlight
       if (freeBytes <= 0) return
+
       const length = Math.min(chunk.bytes.length, maxFrameBytes, Math.max(MIN_FRAME_BYTES, Math.floor(freeBytes)))
       if (bucket === undefined) this.#write(chunk, length)
       else void this.#writeWithTokens(chunk, length, bucket)
@@ -171,15 +181,19 @@ export class Leg {
     this.#bytesInFlight += length
     this.#uplink.sending.add(this)
     this.#uplink.traffic.sent.add(length)
+
     const data = chunk.bytes.subarray(0, length)
     chunk.bytes = chunk.bytes.subarray(length)
     const isLast = chunk.bytes.length === 0
     if (isLast) this.#queue.shift()
+
     let isBuffered = false
     this.#socket.cork()
     this.#socket.write(header(length))
     this.#socket.write(data, () => isBuffered && chunk.onSent())
     this.#socket.uncork()
+
+    // The memory of the chunk is free once the kernel has its last byte. Usually that is now.
     isBuffered = isLast && this.#socket.writableLength > 0
     if (isLast && !isBuffered) chunk.onSent()
   }

@@ -47,6 +47,7 @@ export class TunnelSocket {
       },
     })
     if (init.side === 'network') this.#leg = new Leg(this.#socket, init.uplink)
+
     this.#socket.pause().setNoDelay()
     this.#socket.setTimeout(init.idleTimeoutMs, () => this.reset())
     this.#socket.on('error', () => {}).once('close', init.onClose)
@@ -77,6 +78,7 @@ export class TunnelSocket {
   #forward(bytes: Uint8Array): boolean {
     const target = this.#target as TunnelSocket
     if (this.#leg === undefined) return target.#send(bytes, () => this.#socket.resume())
+
     this.#leg.receive(bytes, target.#send)
     // A leg reads on, into the rest of the buffer.
     if (this.#leg.holdsBytes && bytes !== this.#early) this.#buffer = this.#buffer.subarray(bytes.length)
@@ -94,6 +96,7 @@ export class TunnelSocket {
   readonly #send: Send = (bytes, onSent) => {
     if (this.#leg !== undefined) return this.#leg.send(bytes, onSent)
     if (!this.#socket.writable) return true
+
     let isBuffered = false
     this.#socket.write(bytes, () => isBuffered && onSent())
     isBuffered = this.#socket.writableLength > 0

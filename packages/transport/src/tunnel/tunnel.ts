@@ -59,6 +59,7 @@ export class Tunnel {
       this.abort(new Error('the connection is closed'))
       return
     }
+
     const [first] = this.#sockets
     const { idleTimeoutMs, uplink } = this.#init
     const added: TunnelSocket = new TunnelSocket(socket, {
@@ -69,6 +70,7 @@ export class Tunnel {
     })
     this.#sockets.add(added)
     if (first === undefined) return
+
     clearTimeout(this.#timer)
     this.#joinedMs = performance.now()
     first.forwardTo(added)

@@ -35,7 +35,7 @@ export interface TunnelExit {
   addresses(options: AbortOptions): Promise<readonly MultiaddrText[]>
 }
 
-interface TunnelConnections extends Pick<Rpc, 'call' | 'handle'> {
+interface TunnelTransport extends Pick<Rpc, 'call' | 'handle'> {
   route(peer: PeerId): Route | null
   onRouteChange(listener: (peer: PeerId) => void): void
 }
@@ -63,7 +63,7 @@ const GOOD_TUNNEL_MS = 1_000
 /** Connects the IPFS node of this peer with those of the other members, through the cluster port. */
 export class Tunnels {
   readonly #context: ProtocolContext
-  readonly #transport: TunnelConnections
+  readonly #transport: TunnelTransport
   readonly #self: PeerId
   readonly #uplink: Uplink
   readonly #tickets = new Tickets()
@@ -72,11 +72,12 @@ export class Tunnels {
   readonly #listeners: ((member: PeerId) => void)[] = []
   #exit: TunnelExit | null = null
 
-  constructor(context: ProtocolContext, transport: TunnelConnections) {
+  constructor(context: ProtocolContext, transport: TunnelTransport) {
     this.#context = context
     this.#transport = transport
     this.#self = context.localPeer
     this.#uplink = new Uplink(context.limits.tunnelBytesPerSecond, context.traffic.tunnel)
+
     transport.handle(OPEN_TUNNEL, (request, { from }) => this.#serve(request, from))
     // The old connection may be dead without a sign, and then so are its tunnels.
     transport.onRouteChange((peer) =>
@@ -99,10 +100,11 @@ export class Tunnels {
    * are closed if that node cannot be reached. The address stays the same until the member is removed or the transport
    * stops.
    *
-   * @throws {NotAdmittedError} the peer is not a member.
+   * @throws {NotAdmittedError} when the peer is not a member.
    */
   async entrance(member: PeerId): Promise<MultiaddrText> {
     this.#admit(member)
+
     let entrance = this.#entrances.get(member)
     if (entrance === undefined) {
       const server = createServer({ pauseOnConnect: true }, (socket) => void this.#enter(socket, member))
@@ -114,6 +116,7 @@ export class Tunnels {
       entrance = { server, address }
       this.#entrances.set(member, entrance)
     }
+
     return await entrance.address
   }
 
@@ -139,6 +142,7 @@ export class Tunnels {
   async #enter(socket: Socket, to: PeerId): Promise<void> {
     let tunnel: Tunnel | undefined
     socket.on('error', () => {}) // 'close' follows
+
     try {
       const route = this.#transport.route(to)
       const next = route?.kind === 'relayed' ? route.relay : to
@@ -156,10 +160,12 @@ export class Tunnels {
   async #serve({ from, to, ticket, callerConnects }: OpenRequest, caller: PeerId): Promise<null> {
     const isRelay = to !== this.#self
     if (isRelay && from !== caller) throw new InvalidRequestError('a tunnel has at most one relay')
+
     const tunnel = this.#create(from, to, [caller])
     try {
       if (isRelay) await this.#requestLeg(tunnel, to, { from, to })
       else tunnel.add(await this.#connectToNode(tunnel.signal), 'node')
+
       if (callerConnects) this.#expectLeg(tunnel, ticket)
       else await this.#connectLeg(tunnel, caller, ticket)
       return null
@@ -170,12 +176,13 @@ export class Tunnels {
   }
 
   /**
-   * The side that has opened the connection also opens the leg, to the same address. So a leg passes every router and
-   * firewall that the connection passes.
+   * The side that has opened the libp2p connection also opens the leg, to the same address. So a leg passes every
+   * router and firewall that the connection passes.
    */
   async #requestLeg(tunnel: Tunnel, next: PeerId, ends: Pick<OpenRequest, 'from' | 'to'>): Promise<void> {
     const route = this.#transport.route(next)
     if (route?.kind !== 'direct') throw new PeerUnreachableError(`there is no direct connection to ${next}`)
+
     const ticket = createTicket()
     const callerConnects = route.openedBySelf
     if (!callerConnects) this.#expectLeg(tunnel, ticket)
@@ -191,6 +198,7 @@ export class Tunnels {
     const route = this.#transport.route(member)
     const endpoint = route?.kind === 'direct' && route.openedBySelf ? endpointOf(route.remoteAddress) : null
     if (endpoint === null) throw new PeerUnreachableError(`${this.#self} has not opened the connection to ${member}`)
+
     const socket = await connectTo(endpoint, tunnel.signal)
     socket.write(Buffer.concat([TUNNEL_PREFIX, ticket]))
     tunnel.add(socket, 'network')
@@ -207,11 +215,15 @@ export class Tunnels {
     if ([...this.#tunnels].filter((other) => other.connects(from, to)).length >= tunnelsPerPair) {
       throw new OverloadedError(`there are ${tunnelsPerPair} tunnels from ${from} to ${to} already`)
     }
+
     const onEnd = (): void => {
       this.#tunnels.delete(tunnel)
-      if (tunnel.ageMs < GOOD_TUNNEL_MS || (from !== this.#self && to !== this.#self)) return
+      const isRelay = from !== this.#self && to !== this.#self
+      if (isRelay || tunnel.ageMs < GOOD_TUNNEL_MS) return
+
       for (const listener of this.#listeners) listener(from === this.#self ? to : from)
     }
+
     const tunnel = new Tunnel({ from, to, neighbours, setUpMs, idleTimeoutMs, uplink: this.#uplink, onEnd })
     this.#tunnels.add(tunnel)
     return tunnel
