@@ -245,4 +245,20 @@ export const consensusMembershipMutants: readonly Mutant[] = [
     replace: 'const identity = { ...before, admission: EMPTY }',
     harm: 'After a recovery, the other peers still take part with logs that contradict the new one.',
   },
+  {
+    id: 'c-leader-task-starts-at-the-election',
+    file: `${replica}/replica.ts`,
+    find: 'runtime.meta.appliedTerm >= term',
+    replace: 'runtime.term >= term',
+    harm: 'A leader task decides on a state that lacks acknowledged writes.',
+    test: { file: 'test/library/leader-tasks.test.ts', name: 'sees the last write' },
+  },
+  {
+    id: 'c-newcomer-without-a-vote-gets-one',
+    file: `${replica}/membership/next-membership.ts`,
+    find: 'change.vote ?? admission.settings.vote',
+    replace: 'admission.settings.vote',
+    harm: 'A node that has joined without a vote is promoted, and writes wait for it.',
+    test: { file: 'test/library/joining.test.ts', name: 'gets none until it is asked' },
+  },
 ]

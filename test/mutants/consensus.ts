@@ -300,8 +300,8 @@ export const consensusMutants: readonly Mutant[] = [
     id: 'c-p39-newcomer-votes-at-once',
     breaks: 'P39',
     file: `${replica}/membership/next-membership.ts`,
-    find: "{ ...newcomer, suffrage: 'learner', ...admission.settings }",
-    replace: "{ ...newcomer, suffrage: 'voter', ...admission.settings }",
+    find: "{ ...newcomer, suffrage: 'learner', ...admission.settings, vote }",
+    replace: "{ ...newcomer, suffrage: 'voter', ...admission.settings, vote }",
     harm: 'A quorum includes a new peer whose log is still empty.',
   },
   {
