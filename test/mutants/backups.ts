@@ -7,7 +7,7 @@ const allLost = { file: 'test/end-to-end/restore.test.ts', name: 'old tokens wor
 export const backupMutants: readonly Mutant[] = [
   {
     id: 'content-backup-of-damaged-rows',
-    file: 'packages/replica/src/recovery/backup.ts',
+    file: 'packages/replica/src/snapshot/backup-file.ts',
     find: '  verifier.finish()\n}',
     replace: '}',
     harm: 'Backups that cannot be restored replace the good ones.',
@@ -15,7 +15,7 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     id: 'content-backup-has-the-secret',
-    file: 'packages/replica/src/recovery/backup.ts',
+    file: 'packages/replica/src/snapshot/backup-file.ts',
     find: 'secrets: [], ',
     replace: '',
     harm: 'Whoever finds a backup can connect to the peers.',

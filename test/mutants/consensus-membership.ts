@@ -90,7 +90,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   },
   {
     id: 'c-voucher-is-in-backups',
-    file: `${replica}/recovery/backup.ts`,
+    file: `${replica}/snapshot/backup-file.ts`,
     find: ', vouchers: [] }',
     replace: ' }',
     harm: 'The reader of a backup can pose as a member.',

@@ -94,7 +94,7 @@ export const consensusMutants: readonly Mutant[] = [
   {
     id: 'c-p36-snapshot-is-not-verified',
     breaks: 'P36',
-    file: `${replica}/snapshot/chunks.ts`,
+    file: `${replica}/snapshot/verifier.ts`,
     find: 'if (!bytesEqual(digest, meta.digest)) {',
     replace: 'if (this.#offered === null) {',
     harm: 'A state with missing or changed rows replaces the state of the peer.',
@@ -102,7 +102,7 @@ export const consensusMutants: readonly Mutant[] = [
   {
     id: 'c-p33-membership-of-a-snapshot-is-not-compared',
     breaks: 'P33',
-    file: `${replica}/snapshot/chunks.ts`,
+    file: `${replica}/snapshot/verifier.ts`,
     find: 'if (meta.membershipIndex !== membershipIndex || !bytesEqual(meta.membership, membership)) {',
     replace: 'if (this.#offered === null) {',
     harm: 'The state and the log of a peer contain different memberships at the same index.',
@@ -118,8 +118,8 @@ export const consensusMutants: readonly Mutant[] = [
   {
     id: 'c-received-snapshot-is-deleted',
     file: `${replica}/snapshot/receive.ts`,
-    find: "if (found.progress === 'complete') {",
-    replace: "if (found.progress === 'complete' && this.#stopped) {",
+    find: "if (earlier?.progress === 'complete') {",
+    replace: "if (earlier?.progress === 'complete' && this.#stopped) {",
     harm: 'A second stream deletes the received state that the log is about to switch to: the peer halts.',
   },
   {

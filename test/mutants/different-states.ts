@@ -96,8 +96,8 @@ export const differentStateMutants: readonly Mutant[] = [
   },
   {
     id: 'c-states-backups-are-replaced',
-    file: 'packages/peer/src/backups/backups.ts',
-    find: 'if (consensus.isDiverged())',
+    file: 'packages/replica/src/replica.ts',
+    find: 'if (this.isDiverged())',
     replace: 'if (false)',
     harm: 'Backups of a wrong state replace the good ones.',
     test: { file: 'packages/peer/test/backups.test.ts', name: 'differs' },

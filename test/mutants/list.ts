@@ -13,6 +13,7 @@ import { reconciliationMutants } from './content-reconciliation.ts'
 import { releaseMutants } from './content-release.ts'
 import { uncertaintyMutants } from './content-uncertainty.ts'
 import { differentStateMutants } from './different-states.ts'
+import { historyMutants } from './history.ts'
 import { mistakeMutants } from './mistakes.ts'
 import type { Mutant } from './mutant.ts'
 import { pinMutants } from './pins.ts'
@@ -56,4 +57,5 @@ export const mutants: readonly Mutant[] = [
   ...denialMutants,
   ...followMutants,
   ...backupMutants,
+  ...historyMutants,
 ]

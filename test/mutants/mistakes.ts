@@ -29,7 +29,7 @@ export const mistakeMutants: readonly Mutant[] = [
   {
     id: 'c-mistake-readers-share-values',
     file: 'packages/replica/src/state/applied-state.ts',
-    find: 'this.#sharesValues = unchecked === true',
+    find: 'this.#sharesValues = machine.unchecked === true',
     replace: 'this.#sharesValues = true',
     harm: 'A reader changes the state of one node.',
     test: { file: 'test/library/mistakes.test.ts', name: 'a changed value' },

@@ -220,6 +220,8 @@ describe('commands/cluster.ts', () => {
       lost: ['bob', 'carol'],
       responding: ['bob'],
       newer: ['bob'],
+      isDiverged: false,
+      isRebuilt: false,
       isDamaged: false,
       replication: { min: 2, max: 3 },
     }

@@ -9,10 +9,10 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
 import { cidOf, cidText } from '../../api/test/fake-cluster.ts'
 import { createPinsetMachine, readStoredPinset } from '../../consensus/src/index.ts'
-import { writeBackupFile } from '../../peer/src/backups/backup-file.ts'
 import { EXTENSIONS } from '../../peer/src/extensions.ts'
 import { openStoppedPeer } from '../../peer/src/offline/stopped-peer.ts'
 import { startOwnersPeer } from '../../peer/test/owners-fixture.ts'
+import { writeBackupFile } from '../../replica/src/internal.ts'
 import { runCommand, type RunOptions } from './cli-fixture.ts'
 
 const pinset = (directory: string, argv: readonly string[], options?: RunOptions) =>
@@ -74,6 +74,20 @@ describe('a backup @long', { timeout: 60_000 }, () => {
 
     const damaged = { ...snapshot, meta: snapshot.meta, rows: () => snapshot.rows({ table: 'pin' }) }
     await expect(Array.fromAsync(writeBackupFile(damaged))).rejects.toThrow('digest')
+  })
+
+  it('comes with a warning from a stopped peer whose state differs or is damaged', async () => {
+    const directory = join(parent, 'marked')
+    await pinset(directory, ['state', 'import', file])
+    const exportState = () => pinset(directory, ['state', 'export', join(parent, 'marked.backup')])
+    expect((await exportState()).stderr).not.toContain('Warning')
+
+    {
+      await using stopped = await openStoppedPeer(directory)
+      await stopped.storage.markDiverged(true)
+      await stopped.storage.markStateDamaged()
+    }
+    expect(await exportState()).toMatchObject({ code: 0, stderr: expect.stringMatching(/differed.*found damage/su) })
   })
 
   it('is only for administrators, and lacks the secret of the cluster', async () => {

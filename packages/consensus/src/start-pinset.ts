@@ -14,10 +14,21 @@ import {
   type WriteOptions,
 } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
-import type { PeerIdInput, StartOptions } from '@pinset/replica'
+import {
+  type AppliedCommands,
+  type PeerIdInput,
+  type Recovered,
+  type RecoverOptions,
+  recoverReplica,
+  type RestoreOptions,
+  restoreReplica,
+  type StartOptions,
+  type WatchOptions,
+} from '@pinset/replica'
 import { ClusterNode, type StartedNode, startNode, toPeerId } from '@pinset/replica/internal'
 import { CID } from 'multiformats/cid'
 
+import type { PinsetCommand } from './codec/command-codec.ts'
 import { createPinsetMachine } from './machine/machine.ts'
 import { PinsetConsensus, type PinsetConsensusComponents } from './pinset-consensus.ts'
 
@@ -32,6 +43,12 @@ export interface PinInput extends Partial<Omit<PinOptions, 'userAllocations'>> {
   /** Peers that the user prefers for the allocation. */
   readonly userAllocations?: readonly PeerIdInput[]
 }
+
+/** A write that `watch` reports. */
+export type PinCommand =
+  | { readonly kind: 'pin'; readonly pin: PinRequest }
+  /** With `requestId`, only this request has expired, and other requests may still keep the CID. */
+  | { readonly kind: 'unpin'; readonly cid: CID; readonly requestId?: string | undefined }
 
 /**
  * Starts one node of a replicated pinset. Its promises and errors are those of `startReplica`.
@@ -48,6 +65,16 @@ export async function startPinset(options: StartPinsetOptions): Promise<PinsetNo
     create: (components, init) => new PinsetConsensus({ ...components, admit, allocate }, init),
   })
   return new PinsetNode(started)
+}
+
+/** Creates the directory of a new cluster with the pins of a backup. See `restoreReplica`. */
+export async function restorePinset(options: Omit<RestoreOptions, 'machine'>): Promise<void> {
+  await restoreReplica({ ...options, machine: createPinsetMachine() })
+}
+
+/** Makes a stopped node the only member, because the majority is lost for good. See `recoverReplica`. */
+export async function recoverPinset(options: Omit<RecoverOptions, 'machine'>): Promise<Recovered> {
+  return await recoverReplica({ ...options, machine: createPinsetMachine() })
 }
 
 /** A running node of a replicated pinset. Every node takes writes, and forwards them to the leader. */
@@ -102,6 +129,32 @@ export class PinsetNode extends ClusterNode {
     await using view = await this.#consensus.state(options)
     for await (const { pin } of view.pins({ signal: options.signal })) yield pin
   }
+
+  /**
+   * The pins and unpins that have succeeded, in order and each once. See `ReplicaNode.watch`.
+   *
+   * @throws {CompactedError} when this node no longer has the next revision, or that revision is a rollback.
+   * @throws {StoppedError} when this node stops or halts.
+   */
+  watch(options?: WatchOptions): AsyncIterable<AppliedCommands<PinCommand>> {
+    return selectPinCommands(this.#consensus.watch(options))
+  }
+}
+
+async function* selectPinCommands(
+  revisions: AsyncIterable<AppliedCommands<PinsetCommand>>,
+): AsyncGenerator<AppliedCommands<PinCommand>> {
+  for await (const applied of revisions) {
+    const commands = applied.commands.flatMap((command) => toPinCommand(command) ?? [])
+    if (commands.length > 0) yield { ...applied, commands }
+  }
+}
+
+/** A `PinsetNode` writes no other kind of request. */
+function toPinCommand({ request }: PinsetCommand): PinCommand | undefined {
+  if (request.kind === 'pin') return { kind: 'pin', pin: request.pin }
+  if (request.kind === 'unpin') return { kind: 'unpin', cid: request.removal.cid, requestId: request.removal.requestId }
+  return undefined
 }
 
 function toPinRequest({ cid, userAllocations = [], ...options }: PinInput): PinRequest {

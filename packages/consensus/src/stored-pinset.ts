@@ -1,6 +1,6 @@
 /** Reads the pinset of a peer that does not run, or of a backup. */
 import type { PeerId, PinDefaults, PinRecord, Row } from '@pinset/interface'
-import { readWholeLog, type ReplicaStorage } from '@pinset/replica/internal'
+import { previewStoredLog, type ReplicaStorage } from '@pinset/replica/internal'
 
 import { DEFAULTS, rowToDefaults } from './machine/defaults-table.ts'
 import type { Extension } from './machine/extension.ts'
@@ -24,8 +24,8 @@ export async function readStoredPinset(
   storage: ReplicaStorage,
   extensions: readonly Extension[],
 ): Promise<StoredPinset> {
-  const { rows, unwritten } = await readWholeLog(storage, createPinsetMachine({ extensions }))
-  const { meta } = unwritten
+  const rows = await previewStoredLog(storage, createPinsetMachine({ extensions }))
+  const meta = rows.position
   const totals = rows.get(TOTALS, '') ?? NO_TOTALS
   return {
     revision: meta.appliedIndex,

@@ -2,7 +2,7 @@
 import { openStorage } from '@pinset/storage'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { newestMembership, recoverCluster } from '../../replica/src/recovery/recovery.ts'
+import { newestMembership, recoverCluster } from '../../replica/src/internal.ts'
 import { readStoredPinset } from '../src/stored-pinset.ts'
 import { invitationOf, ticketOf } from './fakes/samples.ts'
 import { namesIn, requestOf, TestCluster, type TestPeer, until } from './support/test-cluster.ts'

@@ -7,7 +7,6 @@ import { type Clock, openDirectory, type OpenedDirectory, type Owned } from '@pi
 import type { LevelEnvironment } from '@pinset/storage'
 import { createTransport, type Transport } from '@pinset/transport'
 
-import { saveOutvoted } from './backups/backups.ts'
 import { EXTENSIONS } from './extensions.ts'
 import { planJoining } from './joining.ts'
 import type { PeerOptions } from './peer-options.ts'
@@ -57,7 +56,7 @@ export async function createCore(
 
   const machine = createPinsetMachine({ extensions: EXTENSIONS })
   const opened = await openDirectory({ environment, logger, machine }, owned)
-  const { storage, addressBook, clock, steadyMs, random } = opened
+  const { storage, addressBook, clock, steadyMs, random, saveOutvoted } = opened
   const joining = await planJoining(storage, options)
 
   const transport = await createTransport(
@@ -92,7 +91,7 @@ export async function createCore(
       admit,
       allocate,
       extensions: EXTENSIONS,
-      saveOutvoted: (snapshot, abort) => saveOutvoted({ consensus, logger }, directory.backups, snapshot, abort),
+      saveOutvoted,
     },
     {
       peerId: identity.peerId,

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 import { cidOf } from '../../cluster/test/fakes/samples.ts'
-import { readBackupPins } from '../src/backups/backup-file.ts'
+import { readBackupPins } from '../src/backups/backup-pins.ts'
 import { type Backups, type BackupsInit, startBackups } from '../src/backups/backups.ts'
 
 const DAY_MS = 86_400_000

@@ -3,6 +3,7 @@
  *
  * @module `@pinset/replica`
  */
+export { recoverReplica, restoreReplica } from './library/offline.ts'
 export { type ReplicaNode, startReplica, type StartReplicaOptions } from './library/replica-node.ts'
 
 // State machines, options and results.
@@ -24,13 +25,18 @@ export type {
   VoteSetting,
   Written,
 } from '@pinset/interface'
+export type { KeyValueEnvironment } from '@pinset/storage'
 export type { ClusterNode, NodeEvents } from './library/cluster-node.ts'
+export type { OfflineOptions, Recovered, RecoverOptions, RestoreOptions } from './library/offline.ts'
 export type { FoundRows } from './reads.ts'
+export type { BackupBytes } from './snapshot/byte-reader.ts'
 export type { ReplicaLimits } from './settings.ts'
 export type { Address, PeerIdInput } from './start/inputs.ts'
 export type { StartMode, StartNetwork, StartOptions, StartSettings } from './start/start-node.ts'
 export type * from './state-machine.ts'
 export type { RangeOptions, RangePage, RangeRow } from './state/ranges.ts'
+export type { StoredMachine } from './state/replica-tables.ts'
+export type { AppliedCommands, WatchOptions } from './watch.ts'
 
 // Errors.
 export {
@@ -50,3 +56,4 @@ export {
 } from '@pinset/interface'
 export { UpgradeRequiredError } from './codec/limits.ts'
 export { StateMachineError } from './state/apply-entry.ts'
+export { CompactedError } from './watch.ts'

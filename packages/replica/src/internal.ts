@@ -3,7 +3,6 @@
  *
  * @module `@pinset/replica/internal`
  */
-export { encodeBackup, restoreBackup } from './recovery/backup.ts'
 export * as logField from './codec/fields.ts'
 export { LOG_LIMITS } from './codec/limits.ts'
 export {
@@ -17,11 +16,14 @@ export { CONSENSUS_METHODS } from './codec/rpc-codec.ts'
 export { foundCluster } from './membership/next-membership.ts'
 export type * from './ports.ts'
 export { ClusterNode } from './library/cluster-node.ts'
-export { newestMembership, readWholeLog, recoverCluster } from './recovery/recovery.ts'
+export { readBackupFile, writeBackupFile } from './snapshot/backup-file.ts'
+export { assessLoss, hasFailed, recoverCluster, type RecoveryObstacle } from './recovery/recovery.ts'
+export { restoreBackup } from './recovery/restore.ts'
+export { saveBackup } from './recovery/save.ts'
+export { applyStoredLog, newestMembership, previewStoredLog } from './recovery/stored-log.ts'
 export { Replica } from './replica.ts'
 export { DEFAULT_LIMITS } from './settings.ts'
 export type { JoinInit, ReplicaInit } from './settings.ts'
-export { SnapshotVerifier } from './snapshot/chunks.ts'
 export { type Founder, foundIfEmpty, isEmpty } from './start/found.ts'
 export { checkDirectoryVersion, lockForVersion, raiseDirectoryVersion } from './start/directory-version.ts'
 export { openDirectory, type OpenedDirectory } from './start/open-directory.ts'

@@ -24,6 +24,7 @@ import {
 import { haltedText } from '@pinset/model'
 import {
   createRaft,
+  type Entry,
   type InstallSnapshot,
   type Message,
   type NodeId,
@@ -61,6 +62,7 @@ interface RuntimeHandler<Outcome> {
   changed(): void
   applied(entries: readonly AppliedEntry<Outcome>[]): void
   restored(): void
+  rolledBack(): void
   /** This leader is about to open a snapshot for another member. */
   beforeSnapshot(receiver: PeerId): Promise<void>
   halted(cause: Error): void
@@ -194,6 +196,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
           changed: () => handler.changed(),
           applied: (entries) => this.#applied(entries),
           restored: () => this.#restored(),
+          rolledBack: () => handler.rolledBack(),
           failed: (cause) => this.driver.halt(cause),
         },
       },
@@ -291,6 +294,16 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
 
   status(): RaftStatus {
     return this.#core.status()
+  }
+
+  /** About `maxBytes` of the log, from an applied index on. Empty: the log begins after this index. */
+  async readApplied(from: number, maxBytes: number): Promise<readonly Entry[]> {
+    const isInLog = (): boolean => from > this.status().base.index
+    if (!isInLog()) return []
+
+    // Before the start of the log, the disk may still have entries that were never committed.
+    const entries = await this.storage.log.read(from, this.appliedIndex, maxBytes)
+    return isInLog() ? entries : []
   }
 
   describe(): string {

@@ -5,6 +5,7 @@ import {
   type Admission,
   type ReplicaStatus,
   type Committed,
+  DivergedError,
   type Emitter,
   type KnownCluster,
   type LeaderTask,
@@ -46,14 +47,18 @@ import { haltedError, RaftRuntime } from './raft-runtime.ts'
 import { type FoundRows, Reader } from './reads.ts'
 import { serve } from './rpc-service.ts'
 import type { ReplicaInit } from './settings.ts'
+import { writeBackupFile } from './snapshot/backup-file.ts'
+import type { BackupBytes } from './snapshot/byte-reader.ts'
 import type { Key, Table } from './state-machine.ts'
 import type { AppliedEntry } from './state/apply-entry.ts'
 import { type RangeOptions, type RangePage } from './state/ranges.ts'
 import { StatusWatch } from './status.ts'
 import { type UnappliedCommands, visitUnapplied } from './unapplied.ts'
+import { type AppliedCommands, watch, type WatchOptions } from './watch.ts'
 import { Forwarder } from './writes/forwarder.ts'
 import { Proposer } from './writes/proposer.ts'
 import { Requests } from './writes/requests.ts'
+import { Rollbacks } from './writes/rollbacks.ts'
 import { resumeSerials, Serials } from './writes/serials.ts'
 
 /**
@@ -75,6 +80,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   readonly #forwarder: Forwarder<Command>
   readonly #proposer: Proposer<Command>
   readonly #changes: MembershipChanges
+  readonly #rollbacks: Rollbacks
   readonly #reader: Reader
   readonly #joiner: Joiner
   readonly #members: ClusterMembers
@@ -111,6 +117,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
       changed: () => this.emitter.emit('entries:apply', { revision: runtime.appliedIndex }),
       applied: (entries) => this.#applied(entries),
       restored: () => this.#restored(),
+      rolledBack: () => this.emitter.emit('snapshot:install', { revision: runtime.appliedIndex }),
       beforeSnapshot: (receiver) => this.#comparison.compareNow(receiver, this.#stopping.signal),
       halted: (cause) => this.#halted(cause),
       stateDamaged: ({ message }) => this.emitter.emit('state:damage', { reason: message }),
@@ -128,6 +135,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     const own = { peerId: init.peerId, proposer: this.#proposer, codec, peerset, changes: this.#changes }
     this.#forwarder = new Forwarder(rpc, scheduler, own)
     this.#requests = new Requests(runtime, this.#serials, (...sent) => this.#forwarder.send(...sent))
+    this.#rollbacks = new Rollbacks(runtime, clocks, this.#stopping.signal)
     this.#reader = new Reader(runtime, rpc)
     this.#joiner = new Joiner(runtime, rpc, self, (record) => this.#bound(record))
     this.#members = new ClusterMembers(runtime, this.#joiner, components, (index) => this.#membersTold(index))
@@ -232,6 +240,27 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
    */
   all<Value>(table: Table<Value>): ReadonlyMap<string, Value> {
     return this.#runtime.applier.state.all(table)
+  }
+
+  /** See `ReplicaNode.watch`. */
+  watch(options: WatchOptions = {}): AsyncIterable<AppliedCommands<Command>> {
+    this.#checkRunning()
+    return watch(this.#runtime, options, this.#stopping.signal)
+  }
+
+  /** See `ClusterNode.backup`. */
+  async *backup(options: ReadOptions = {}): AsyncGenerator<Uint8Array> {
+    await using snapshot = await this.view(options)
+    if (this.isDiverged()) {
+      throw new DivergedError('this peer has a different state, so it writes no backup; use another member')
+    }
+    yield* writeBackupFile(snapshot, options.signal)
+  }
+
+  /** See `ClusterNode.rollback`. */
+  async rollback(backup: BackupBytes, { signal }: AbortOptions = {}): Promise<Written> {
+    this.#checkWritable()
+    return await this.#rollbacks.run(backup, signal)
   }
 
   async addPeer(address: MultiaddrText, options: AddPeerOptions = {}): Promise<Written & { readonly peerId: PeerId }> {
@@ -374,6 +403,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
       this.#progressReports.check(nowMs, this.#stopping.signal)
       this.#statusWatch.check()
       this.#selfRecord.check(nowMs, this.#stopping.signal)
+      this.#rollbacks.cleanUp()
     }
   }
 

@@ -89,6 +89,8 @@ export const DEFAULT_LIMITS = Object.freeze({
   trailingEntries: 10_000,
   /** The leader keeps up to about so many bytes of the log for members that are catching up. */
   maxRetainedBytes: 512 * 1024 * 1024,
+  /** The largest backup file for a rollback. Each member stores it until the switch. */
+  maxRollbackBytes: 1024 * 1024 * 1024,
   /** How long a broken snapshot transfer can be resumed. */
   snapshotHoldMs: 600_000,
   /** How long the leader waits before it moves a vote from a voter that does not work, or to another site. */

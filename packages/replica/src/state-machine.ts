@@ -13,7 +13,7 @@ export type TableIndex<Value> = { keysOf(value: Value): Key | readonly Key[] | u
 
 /** A sorted map on disk. Each read returns a new copy of the value, and only `Rows.set` changes a row. */
 export interface Table<Value> {
-  /** Up to 32 small letters, digits and hyphens. `origin` is reserved. */
+  /** Up to 32 small letters, digits and hyphens. `origin` and `replica-…` are reserved. */
   readonly name: string
   /**
    * Returns a new buffer. Equal values must give equal bytes on every peer and in every release, because peers compare
@@ -48,6 +48,12 @@ export interface Table<Value> {
    * @default false
    */
   readonly sync?: boolean
+  /**
+   * A rollback leaves this table as it is. Use this for rows that must never go back, such as the ids of requests.
+   *
+   * @default false
+   */
+  readonly survivesRollback?: boolean
   /**
    * For an `unchecked` machine: keep the value of `Rows.set`, and encode it only when it is written. But
    * `decode(encode(value))` must equal `value`, or the peers read different values. And if `encode` throws, the peers
@@ -160,6 +166,13 @@ export interface StateMachine<Command, Outcome> {
    * a command of the leader's own caller has not passed `decode` yet.
    */
   prepare?(command: Command, context: PrepareContext): Command | Promise<Command>
+  /**
+   * Return false for an outcome with which `apply` refuses a command. Then `watch` leaves the command out. The result
+   * is stored in the state, so it must be the same in every release.
+   *
+   * @default true for every outcome
+   */
+  tookEffect?(outcome: Outcome): boolean
   /**
    * Changes the rows, and returns the outcome for the caller. It must use only its arguments: no clock, randomness, I/O
    * or other variables. To refuse a command here, return an outcome that says so.

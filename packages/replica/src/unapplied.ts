@@ -7,6 +7,7 @@
 import { DamagedStateError, DataLossError } from '@pinset/interface'
 
 import type { RaftRuntime } from './raft-runtime.ts'
+import { isRollback } from './state/staged-backup.ts'
 
 const READ_BYTES = 256 << 10
 
@@ -14,7 +15,7 @@ const READ_BYTES = 256 << 10
 export interface UnappliedCommands {
   /** The index of the last entry that the log had. */
   readonly lastIndex: number
-  /** False if an entry could not be read. */
+  /** False if an entry could not be read, or is a rollback. */
   readonly isComplete: boolean
   /** Whether a leader has committed or replaced all of them by now. */
   isDecided(): boolean
@@ -42,7 +43,9 @@ export async function visitUnapplied<Command>(
     }
     next = from + entries.length
     const isCompacted = runtime.appliedIndex >= from
-    isComplete = stopped === null && (entries.length > 0 || isCompacted)
+    // A rollback may bring back any row, and no command names these rows.
+    const isUnderstood = stopped === null && !decoded.some(isRollback)
+    isComplete = isUnderstood && (entries.length > 0 || isCompacted)
   }
   return {
     lastIndex: last.index,

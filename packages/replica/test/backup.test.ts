@@ -1,10 +1,10 @@
 import { openStorage } from '@pinset/storage'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { assert, describe, expect, it, onTestFinished } from 'vitest'
 
-import { decodeMembershipEntry, encodeBackup, SnapshotVerifier } from '../src/internal.ts'
+import { decodeMembershipEntry, readBackupFile, writeBackupFile } from '../src/internal.ts'
 import { TestReplica } from './support/test-replicas.ts'
 
-describe('encodeBackup', () => {
+describe('writeBackupFile', () => {
   it('leaves out everything that lets a machine in', async () => {
     const peer = await TestReplica.found()
     await peer.invite('b')
@@ -15,10 +15,10 @@ describe('encodeBackup', () => {
     onTestFinished(() => snapshot.close())
     expect(decodeMembershipEntry(snapshot.meta.membership).vouchers).toHaveLength(1)
 
-    const verifier = new SnapshotVerifier()
-    for await (const chunk of encodeBackup(snapshot)) verifier.accept(chunk)
+    const last = (await Array.fromAsync(readBackupFile(writeBackupFile(snapshot)))).at(-1)
+    assert(last?.kind === 'meta')
 
-    const entry = decodeMembershipEntry(verifier.finish().membership)
+    const entry = decodeMembershipEntry(last.meta.membership)
     expect(entry).toMatchObject({ vouchers: [], next: { secrets: [], invitations: [] } })
   })
 })

@@ -23,6 +23,8 @@ import type { StorageInit } from './types.ts'
 
 const FIRST_STATE = 1
 
+type WriteRows = (state: Pick<StateReceiver, 'write'>) => Promise<StateMeta>
+
 /**
  * Create the databases of a peer. They are created in a temporary directory, which is then renamed. So after a crash,
  * there are all or none.
@@ -48,27 +50,39 @@ export async function createStorage(environment: KeyValueEnvironment, init: Stor
 }
 
 /**
- * Creates databases with a given state, and an empty log after it. Use a temporary directory, and delete it after a
- * failure.
+ * Creates databases with a given state, and an empty log after it. After a failure or a crash, there are none.
  *
  * @param writeRows - writes all rows, and returns the meta data of the state.
  */
 export async function restoreStorage(
   environment: KeyValueEnvironment,
   ids: { readonly storageId: string; readonly clusterId: string; readonly epoch: number },
-  writeRows: (state: Pick<StateReceiver, 'write'>) => Promise<StateMeta>,
+  writeRows: WriteRows,
 ): Promise<void> {
-  const path = databasePath(stateName(FIRST_STATE))
+  await environment.remove(CREATING_DIRECTORY)
+  try {
+    const meta = await fillState(environment, databasePath(stateName(FIRST_STATE), CREATING_DIRECTORY), writeRows)
+
+    const { appliedIndex: index, appliedTerm: term, membership, membershipIndex } = meta
+    const roots = { identity: { ...ids, admission: EMPTY }, base: { index, term, membership, membershipIndex } }
+    const head = { hardState: { term, vote: null }, commitIndex: index, stateNumber: FIRST_STATE }
+    await fill(environment, databasePath(LOG_NAME, CREATING_DIRECTORY), newLog({ ...roots, ...head, entry: null }))
+
+    await environment.rename(CREATING_DIRECTORY, DIRECTORY)
+  } catch (err) {
+    await environment.remove(CREATING_DIRECTORY).catch(() => {})
+    throw err
+  }
+}
+
+async function fillState(environment: KeyValueEnvironment, path: string, writeRows: WriteRows): Promise<StateMeta> {
   const store = await environment.open(path, { create: true })
   try {
     await store.batch([formatOperation('pinset-state')], { sync: false })
     const state = new ReceivedState(FIRST_STATE, store, () => environment.remove(path))
     const meta = await writeRows(state)
     await state.finish(meta)
-    const { appliedIndex: index, appliedTerm: term, membership, membershipIndex } = meta
-    const roots = { identity: { ...ids, admission: EMPTY }, base: { index, term, membership, membershipIndex } }
-    const head = { hardState: { term, vote: null }, commitIndex: index, stateNumber: FIRST_STATE }
-    await fill(environment, databasePath(LOG_NAME), newLog({ ...roots, ...head, entry: null }))
+    return meta
   } finally {
     await store.close()
   }

@@ -1,8 +1,7 @@
 /**
  * Everything that a peer keeps on disk: the log, and the state.
  *
- * A state from another peer is first stored next to the state in use, with the next number. The log says which number
- * is in use.
+ * A new state is first stored next to the state in use, with a higher number. The log says which number is in use.
  */
 import {
   CorruptError,
@@ -66,6 +65,8 @@ export class PeerStorage implements Storage {
   readonly #hasLog: boolean
   #state: StateDatabase
   #received: ReceivedState | null = null
+  /** The number that `replaceState` has used last. */
+  #replacementNumber = 0
   /** Old states that still have open snapshots. */
   readonly #retired = new Map<StateDatabase, Promise<void>>()
   /** Keeps the order of the calls of `markDiverged`. */
@@ -198,7 +199,7 @@ export class PeerStorage implements Storage {
   async receiveState(): Promise<StateReceiver> {
     this.#failStop.check()
     this.#assertOpen()
-    const stateNumber = this.#state.stateNumber + 1
+    const stateNumber = this.#highestNumber() + 1
     invariant(
       this.#numberInUse() === this.#state.stateNumber && this.#received?.isClaimed !== true,
       'a new state can be received only after the last received state is in use',
@@ -206,18 +207,10 @@ export class PeerStorage implements Storage {
     const earlier = this.#received
     this.#received = null
     await earlier?.abort()
-    const path = databasePath(stateName(stateNumber))
-    await this.#environment.remove(path)
-    const store = await this.#environment.open(path, { create: true })
-    const received = new ReceivedState(stateNumber, store, () => this.#environment.remove(path))
-    try {
-      await store.batch([formatOperation('pinset-state')], { sync: false })
-      this.#assertOpen()
-      invariant(this.#received === null, 'only one state can be received at a time')
-    } catch (err) {
-      await received.abort()
-      throw err
-    }
+
+    const received = await this.#createState(stateNumber)
+    if (this.#received !== null) await received.abort()
+    invariant(this.#received === null, 'only one state can be received at a time')
     this.#received = received
     return received
   }
@@ -229,15 +222,86 @@ export class PeerStorage implements Storage {
       received !== null && received.stateNumber === this.#numberInUse() && old.stateNumber !== received.stateNumber,
       () => `the log must have switched to the received state, but it uses state ${this.#numberInUse()}`,
     )
-    const { store, meta } = received.adopt()
     this.#received = null
-    this.#state = new StateDatabase(received.stateNumber, store, this.#failStop, meta, () => this.#numberInUse())
-    this.#deleteOnceUnused(old)
+    this.#use(received)
+  }
+
+  async replaceState(writeRows: Parameters<Storage['replaceState']>[0]): Promise<boolean> {
+    this.#failStop.check()
+    this.#assertOpen()
+
+    // A snapshot that is being received has the number in between.
+    this.#replacementNumber = this.#highestNumber() + 2
+    const next = await this.#orFail(this.#createState(this.#replacementNumber))
+
+    try {
+      const meta = await writeRows({ write: (rows, index) => this.#orFail(next.write(rows, index)) })
+      await this.#orFail(next.finish(meta))
+      await this.#switchLogTo(next)
+    } catch (err) {
+      // A failed switch may have reached the disk. Then `abort` keeps the state, and the next start decides.
+      await next.abort().catch(() => {})
+      await next.close().catch(() => {})
+      throw err
+    }
+
+    if (!next.isClaimed) {
+      await next.abort()
+      return false
+    }
+    this.#use(next)
+    return true
   }
 
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
+  }
+
+  async #createState(stateNumber: number): Promise<ReceivedState> {
+    const path = databasePath(stateName(stateNumber))
+    await this.#environment.remove(path)
+    const store = await this.#environment.open(path, { create: true })
+
+    const state = new ReceivedState(stateNumber, store, () => this.#environment.remove(path))
+    try {
+      await store.batch([formatOperation('pinset-state')], { sync: false })
+      this.#assertOpen()
+    } catch (err) {
+      await state.abort()
+      throw err
+    }
+    return state
+  }
+
+  /** Changes nothing if the log has switched to a snapshot meanwhile: its entries begin after that newer state. */
+  #switchLogTo(next: ReceivedState): Promise<void> {
+    const oldNumber = this.#state.stateNumber
+    return this.log.commit((state) => {
+      if (state.head.stateNumber !== oldNumber) return { operations: [], state }
+
+      next.finished?.claim()
+      return { operations: [], state: { ...state, head: { ...state.head, stateNumber: next.stateNumber } } }
+    })
+  }
+
+  #use(next: ReceivedState): void {
+    const old = this.#state
+    const { store, meta } = next.adopt()
+    this.#state = new StateDatabase(next.stateNumber, store, this.#failStop, meta, () => this.#numberInUse())
+    this.#deleteOnceUnused(old)
+  }
+
+  async #orFail<Value>(writing: Promise<Value>): Promise<Value> {
+    try {
+      return await writing
+    } catch (err) {
+      throw this.#failStop.writeFailed('the state', err)
+    }
+  }
+
+  #highestNumber(): number {
+    return Math.max(this.#state.stateNumber, this.#replacementNumber)
   }
 
   #continueLog(entry: Entry, hardState: HardState, identity: DatabaseIdentity): Promise<void> {

@@ -28,6 +28,7 @@ import { EntryCodec } from '../../../packages/replica/src/codec/entry-codec.ts'
 import { whyTooOld } from '../../../packages/replica/src/membership/quorum.ts'
 import { AppliedState } from '../../../packages/replica/src/state/applied-state.ts'
 import { applyEntry } from '../../../packages/replica/src/state/apply-entry.ts'
+import { SKIPPED } from '../../../packages/replica/src/state/skipped-commands.ts'
 import type { Interpreter } from '../golden.ts'
 import { Command } from '../scenario-file.ts'
 import { describeEntry, describeMeta, describeRow } from './describe-machine.ts'
@@ -161,6 +162,8 @@ class MachineInterpreter implements Interpreter {
     const snapshot = await this.#storage.state.snapshot()
     for await (const chunk of snapshot.rows()) {
       for (const row of chunk) {
+        // These rows only repeat the outcomes that the scenario has shown.
+        if (row.table === SKIPPED.name) continue
         if (table === undefined || row.table === table) lines.push(describeRow(row))
       }
     }

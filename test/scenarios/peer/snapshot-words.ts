@@ -9,12 +9,8 @@
 import type { Row, StateStore } from '@pinset/interface'
 import type { SnapshotMeta } from '@pinset/raft'
 
-import {
-  decodeChunk,
-  encodeChunk,
-  encodeSnapshot,
-  SnapshotVerifier,
-} from '../../../packages/replica/src/snapshot/chunks.ts'
+import { decodeChunk, encodeChunk, encodeSnapshot } from '../../../packages/replica/src/snapshot/chunks.ts'
+import { SnapshotVerifier } from '../../../packages/replica/src/snapshot/verifier.ts'
 import type { Command } from '../scenario-file.ts'
 import { describeMeta, describeRow } from './describe-machine.ts'
 import { membershipEntry, readMember } from './machine-entries.ts'

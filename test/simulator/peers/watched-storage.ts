@@ -64,6 +64,10 @@ export class WatchedStorage implements ReplicaStorage {
     this.#look(() => this.#peer.states.adopted(this.#storage.state.meta))
   }
 
+  replaceState(): Promise<boolean> {
+    throw new Error('the simulator has no rollbacks')
+  }
+
   get rejoin(): KnownCluster | null {
     return this.#storage.rejoin
   }

@@ -58,6 +58,9 @@ function planSentences(plan: RecoveryPlan): string[] {
     pinsElsewhere > 0 &&
       `The content of ${countText(pinsElsewhere, 'pin')} was kept on other peers only. The pins stay, and ${name} looks for the content.`,
     isDamaged && `Warning: the log of ${name} is damaged, so its last changes may be missing.`,
+    plan.isDiverged && `Warning: the state of ${name} differed from that of other voters, so it may be wrong.`,
+    plan.isRebuilt &&
+      `Warning: the state of ${name} was damaged, and is now computed again from its log. Check the disk.`,
     responding.length === 0
       ? `Do not go on if only the connection to ${others} is broken: there would be two clusters, and this one has to be given up again.`
       : `Warning: ${list.format(responding)} still ${responding.length === 1 ? 'answers' : 'answer'}, and can then only come back as a new peer.`,

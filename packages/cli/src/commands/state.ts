@@ -51,7 +51,8 @@ async function exportState(context: Context, path: string | undefined, { pinsOnl
     throw new CommandError('name a file for the backup, or add --pins-only to print the pins')
   }
   const directory = stoppedPeer(context.options, io.env)
-  const salvaged = directory === null ? null : (await io.loadPeer()).salvageBackup({ directory, signal })
+  const warn = (warning: string): void => context.note(warning)
+  const salvaged = directory === null ? null : (await io.loadPeer()).salvageBackup({ directory, signal, warn })
   let amount = countText(0, 'pin')
   const report: Report = (text) => {
     amount = text

@@ -55,9 +55,10 @@ export async function stoppedSource(context: Context, { directory, blocks }: Sto
   const peer = await context.io.loadPeer()
   const store = await peer.salvageBlocks({ directory: blocks, signal })
   context.note(`no peer is running in ${directory}, so this reads only its disk`)
+  const warn = (warning: string): void => context.note(warning)
   let loading: Promise<readonly ListedRequest[] | null> | undefined
   const allRequests = (): Promise<readonly ListedRequest[] | null> => {
-    loading ??= peer.salvagePins({ directory, signal }).then((found) => {
+    loading ??= peer.salvagePins({ directory, signal, warn }).then((found) => {
       if (found?.backup !== undefined) context.note(`the names come from the backup ${found.backup}`)
       return found === null ? null : numbered(found.pins)
     })

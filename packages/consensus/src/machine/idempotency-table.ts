@@ -31,11 +31,21 @@ const keyRow = createCodec(
   pb.IdempotencyRow,
   z.object({ fingerprint: field.hash, revision: field.int({ min: 1 }), outcome, dueMs: timeMs }),
 )
-export const IDEMPOTENCY_KEYS: Table<ValueOf<typeof keyRow>> = { name: 'idempotency', encodeLater: true, ...keyRow }
+export const IDEMPOTENCY_KEYS: Table<ValueOf<typeof keyRow>> = {
+  name: 'idempotency',
+  encodeLater: true,
+  survivesRollback: true,
+  ...keyRow,
+}
 
 const expiryRow = createCodec('expiry row', pb.ExpiryRow, z.object({ dueMs: timeMs, key: idempotencyKey }))
 /** The keys in the order in which they expire, by a running number. */
-export const EXPIRIES: Table<ValueOf<typeof expiryRow>> = { name: 'expiry', encodeLater: true, ...expiryRow }
+export const EXPIRIES: Table<ValueOf<typeof expiryRow>> = {
+  name: 'expiry',
+  encodeLater: true,
+  survivesRollback: true,
+  ...expiryRow,
+}
 
 const skippedMs = field.int({ min: -(2 ** 52), max: 2 ** 52 })
 const queueRow = createCodec(
@@ -47,7 +57,13 @@ const queueRow = createCodec(
 )
 type ExpiryQueue = ValueOf<typeof queueRow>
 /** Has one row, with an empty key: both ends of `EXPIRIES`, and committed time. */
-export const EXPIRY_QUEUE: Table<ExpiryQueue> = { name: 'expiry-queue', encodeLater: true, inMemory: true, ...queueRow }
+export const EXPIRY_QUEUE: Table<ExpiryQueue> = {
+  name: 'expiry-queue',
+  encodeLater: true,
+  survivesRollback: true,
+  inMemory: true,
+  ...queueRow,
+}
 
 export function readQueue(row: ExpiryQueue | undefined): ExpiryQueue {
   return row ?? { head: 0, tail: 0, headDueMs: 0, skippedMs: 0, timeMs: 0 }

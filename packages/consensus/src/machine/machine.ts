@@ -24,6 +24,8 @@ import { TOTALS } from './totals.ts'
  */
 export type Admit = (request: PinRequest) => string | undefined
 
+const WITHOUT_EFFECT = new Set<CommandOutcome['kind']>(['refused', 'conflict', 'expired', 'not-pinned'])
+
 interface PinsetMachineOptions {
   readonly extensions?: readonly Extension[] | undefined
   readonly allocate?: Allocate | undefined
@@ -63,6 +65,8 @@ export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMa
     keys: ({ request }) =>
       request.kind === 'defaults' ? [[DEFAULTS, '']] : listCids(request).map((cid) => [PINS, cid.bytes]),
     prepare: (command, context) => prepareCommand(command, context, options),
+    // An outcome with a revision is that of an earlier request with the same idempotency key.
+    tookEffect: ({ kind, revision }) => revision === undefined && !WITHOUT_EFFECT.has(kind),
     apply(command, context) {
       if (command.request.kind === 'update-many') {
         for (const { cid } of command.request.updates) options.onSize?.(cid)

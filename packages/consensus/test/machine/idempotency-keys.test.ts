@@ -164,7 +164,13 @@ describe('idempotency keys', () => {
         ),
       )
     }
-    expect(tables(machine)).toEqual({ origin: 1, idempotency: total, expiry: total, 'expiry-queue': 1 })
+    expect(tables(machine)).toEqual({
+      origin: 1,
+      idempotency: total,
+      expiry: total,
+      'expiry-queue': 1,
+      'replica-skipped': 3,
+    })
     passUntil(machine, 19.5)
     const later = START_MS + 20 * MINUTE
     let writes = 0
@@ -179,7 +185,7 @@ describe('idempotency keys', () => {
       writes += 1
     }
     expect(writes).toBe(Math.ceil(total / IDEMPOTENCY_LIMITS.expiredPerCommand))
-    expect(tables(machine)).toEqual({ origin: 2, 'expiry-queue': 1 })
+    expect(tables(machine)).toEqual({ origin: 2, 'expiry-queue': 1, 'replica-skipped': expect.any(Number) })
   })
 
   it('reads nothing of the queue while nothing is due', () => {

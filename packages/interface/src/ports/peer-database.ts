@@ -1,6 +1,6 @@
 /** The database of a peer, without the Raft log. `consensus` uses it, and `storage` implements it. */
 import type { StreamIdentity } from './admission.ts'
-import type { StateReceiver, StateStore } from './state-store.ts'
+import type { StateMeta, StateReceiver, StateStore } from './state-store.ts'
 
 /** The ids of a database and of its cluster. The cluster never changes once the peer has joined it. */
 export interface DatabaseIdentity extends StreamIdentity {
@@ -23,7 +23,7 @@ export interface KnownCluster {
 /** The open database of one peer, without the Raft log. `openStorage` of `@pinset/storage` returns one. */
 export interface PeerDatabase {
   readonly identity: DatabaseIdentity
-  /** The state in use. `adoptState` replaces this object. */
+  /** The state in use. `adoptState` and `replaceState` replace this object. */
   readonly state: StateStore
   /** The cluster that this peer must join again, because its old database is not used any more. Null: none. */
   readonly rejoin: KnownCluster | null
@@ -46,6 +46,14 @@ export interface PeerDatabase {
    * the switch.
    */
   adoptState(): Promise<void>
+  /**
+   * Build a new state beside the present one, and switch to it. The entries of the log stay. After a failure or a
+   * crash, one of the two states is in use. Do not write to the present state meanwhile.
+   *
+   * @param writeRows - writes all rows, and returns the meta data of the new state.
+   * @returns false if the log has switched to a received state first.
+   */
+  replaceState(writeRows: (state: Pick<StateReceiver, 'write'>) => Promise<StateMeta>): Promise<boolean>
   /** The next start replaces the present state by an empty one, and keeps the log. Works also after a failure. */
   markStateDamaged(): Promise<void>
   /** Whether the last run knew that the present state differs from that of other voters. */

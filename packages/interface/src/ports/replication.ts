@@ -78,7 +78,7 @@ export interface ReplicaEvents {
   'settings:change': Omit<Membership, 'members'>
   /** The entries up to this revision are applied. No read shows them before this event. */
   'entries:apply': { readonly revision: number }
-  /** A snapshot at this revision has replaced the whole state. */
+  /** A snapshot or a rollback at this revision has replaced the whole state. */
   'snapshot:install': { readonly revision: number }
   'status:change': ReplicaStatus
   /**

@@ -4,25 +4,11 @@
  * An empty pinset is not written: after somebody has removed all pins, the old files are worth more.
  */
 import type { PinsetConsensus } from '@pinset/consensus'
-import { renamePath, syncDirectory } from '@pinset/disk'
-import {
-  type AbortOptions,
-  type BackupStatus,
-  type Cluster,
-  CorruptError,
-  DivergedError,
-  type Logger,
-  messageOf,
-  NoSpaceError,
-  type StateSnapshot,
-} from '@pinset/interface'
+import { type BackupStatus, type Cluster, type Logger, messageOf } from '@pinset/interface'
+import { saveBackup } from '@pinset/replica/internal'
 import { Worker } from '@pinset/resources'
-import { existsSync } from 'node:fs'
-import { mkdir, readdir, rm, statfs, writeFile } from 'node:fs/promises'
+import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-
-import { atEnd } from '../at-end.ts'
-import { writeBackupFile } from './backup-file.ts'
 
 /**
  * The pause after the start, after a failure, and while there are no pins. People often import a long list right after
@@ -30,11 +16,6 @@ import { writeBackupFile } from './backup-file.ts'
  */
 const RETRY_MS = 600_000
 const MAX_PAUSE_MS = 86_400_000
-/** The peer needs this space for its log. */
-const RESERVED_BYTES = 256 << 20
-const MAX_BYTES_PER_PIN = 256
-const FIRST_OUTVOTED = 'outvoted-first.backup'
-const LAST_OUTVOTED = 'outvoted-last.backup'
 const FILE = /^pinset-(\d{4}-\d\d-\d\dT)(\d\d)-(\d\d)-(\d\d)Z\.backup$/u
 
 interface BackupsComponents {
@@ -63,13 +44,6 @@ export function startBackups(
   { directory, everyMs, keep, firstAfterMs = RETRY_MS }: BackupsInit,
 ): Backups {
   let status: BackupStatus = { lastMs: null, failure: null }
-  const create: Backups['create'] = async function* (options) {
-    if (consensus.isDiverged()) {
-      throw new DivergedError('this peer has a different state, so it writes no backup; see "pinset cluster status"')
-    }
-    await using snapshot = await consensus.view(options)
-    yield* writeBackupFile(snapshot, options?.signal)
-  }
 
   /** @returns how long to wait for the next attempt. */
   const writeIfDue = async (signal: AbortSignal): Promise<number> => {
@@ -80,12 +54,15 @@ export function startBackups(
     status = { ...status, lastMs }
     const waitMs = lastMs === null ? 0 : lastMs + everyMs - Date.now()
     if (waitMs > 0) return waitMs
+
     if (consensus.status().relation !== 'member') return RETRY_MS
     await using view = await consensus.state()
     if (view.count === 0) return Math.min(RETRY_MS, everyMs)
+
     const timeMs = Date.now()
-    await write(directory, nameAt(timeMs), create({ signal }), view.count)
+    await saveBackup(join(directory, nameAt(timeMs)), join(directory, 'new'), consensus.backup({ signal }))
     status = { lastMs: timeMs, failure: null }
+
     const written = (await backupsIn(directory)).filter((backup) => backup.timeMs <= timeMs)
     for (const { name } of written.slice(0, -keep)) await rm(join(directory, name))
     return everyMs
@@ -104,56 +81,19 @@ export function startBackups(
     }
   })
   if (keep > 0) void worker.start()
+
   return {
     get status() {
       return keep > 0 ? status : undefined
     },
-    create,
+    create: (options) => consensus.backup(options),
     stop: () => worker.stop(),
-  }
-}
-
-/**
- * Saves a state that the majority has outvoted. A faulty release differs again and again, so only the first and the
- * last of these states are kept.
- */
-export async function saveOutvoted(
-  { consensus, logger }: BackupsComponents,
-  directory: string,
-  snapshot: StateSnapshot,
-  { signal }: AbortOptions,
-): Promise<void> {
-  const name = existsSync(join(directory, FIRST_OUTVOTED)) ? LAST_OUTVOTED : FIRST_OUTVOTED
-  try {
-    await using view = await consensus.state({ signal })
-    await write(directory, name, writeBackupFile(snapshot, signal), view.count)
-    logger.warn('This peer has saved its different state. Check whether the cluster lacks any of its pins', {
-      file: join(directory, name),
-    })
-  } catch (error) {
-    if (!(error instanceof CorruptError)) throw error
-    logger.warn('This peer does not save its different state, because the state is damaged', { err: error })
   }
 }
 
 function nameAt(timeMs: number): string {
   const time = new Date(timeMs).toISOString().replace(/\.\d+Z$/u, 'Z')
   return `pinset-${time.replaceAll(':', '-')}.backup`
-}
-
-async function write(directory: string, name: string, file: AsyncIterable<Uint8Array>, pins: number): Promise<void> {
-  await mkdir(directory, { recursive: true, mode: 0o700 })
-  const { bavail, bsize } = await statfs(directory)
-  if (bavail * bsize < RESERVED_BYTES + pins * MAX_BYTES_PER_PIN) {
-    throw new NoSpaceError(
-      'the disk is nearly full; free some space, or keep fewer backups with the setting backups.keep',
-    )
-  }
-  const temporary = join(directory, FILE.test(name) ? 'new' : `${name}.new`)
-  await using _ = atEnd(() => rm(temporary, { force: true }))
-  await writeFile(temporary, file, { mode: 0o600, flush: true })
-  await renamePath(temporary, join(directory, name))
-  await syncDirectory(directory)
 }
 
 /** The oldest first. */

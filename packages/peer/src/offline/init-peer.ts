@@ -37,7 +37,6 @@ import { basename, join } from 'node:path'
 
 import { atEnd } from '../at-end.ts'
 import { type InvitationText, invitationToToken, tokenToInvitation } from '../auth/invitation-text.ts'
-import { readBackupFile } from '../backups/backup-file.ts'
 import { type BootstrapOptions, parseBootstrap } from '../bootstrap/bootstrap.ts'
 import { EXTENSIONS } from '../extensions.ts'
 import { hasPeer, type InitSettings, newSettings, withInitSettings } from '../repo/config.ts'
@@ -307,15 +306,15 @@ async function build(
   const member = { ...describeFounder(peerId, config), storageId, addresses: [] }
   const environment = new LevelEnvironment(building.path)
   const founding = { member, secret, timeMs: Date.now() }
-  if (mode.kind !== 'found') await createStorage(environment, { storageId, cluster: null })
-  else if (mode.backup)
-    await restoreBackup(
-      environment,
-      createPinsetMachine({ extensions: EXTENSIONS }),
-      founding,
-      readBackupFile(mode.backup),
-    )
-  else await createStorage(environment, { storageId, cluster: { ...foundCluster(founding), epoch: 1 } })
+
+  if (mode.kind !== 'found') {
+    await createStorage(environment, { storageId, cluster: null })
+  } else if (mode.backup) {
+    const machine = createPinsetMachine({ extensions: EXTENSIONS })
+    await restoreBackup(environment, { machine, cluster: founding, backup: mode.backup })
+  } else {
+    await createStorage(environment, { storageId, cluster: { ...foundCluster(founding), epoch: 1 } })
+  }
   return peerId
 }
 

@@ -1,29 +1,21 @@
 /** Lets a peer that does not run go on alone, because the majority of its cluster is lost for good. */
 import type { Environment } from '@pinset/config'
 import { OPERATION_VERSION, readStoredPinset } from '@pinset/consensus'
-import {
-  type Member,
-  NotFoundError,
-  type PeerId,
-  RefusedError,
-  type ReplicationFactors,
-  silentLogger,
-  type StreamIdentity,
-} from '@pinset/interface'
+import { NotFoundError, type PeerId, RefusedError, type ReplicationFactors } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
-import { CONSENSUS_METHODS, newestMembership, recoverCluster as beginAlone } from '@pinset/replica/internal'
-import { createTransport, NOBODY } from '@pinset/transport'
+import {
+  assessLoss,
+  newestMembership,
+  recoverCluster as beginAlone,
+  type RecoveryObstacle,
+} from '@pinset/replica/internal'
 
-import { atEnd } from '../at-end.ts'
 import { EXTENSIONS } from '../extensions.ts'
 import { checkIdentity, readConfig } from '../repo/config.ts'
 import { dataDirectory } from '../repo/data-directory.ts'
-import { type Identity, readIdentity } from '../repo/keys.ts'
+import { readIdentity } from '../repo/keys.ts'
 import { VERSION } from '../version.ts'
 import { openStoppedPeer } from './stopped-peer.ts'
-
-/** The time for the other members to respond. Busy machines sometimes need more than 3 seconds. */
-const RESPONSE_TIMEOUT_MS = 10_000
 
 /** What `recoverCluster` keeps and what it gives up. */
 export interface RecoveryPlan {
@@ -42,6 +34,10 @@ export interface RecoveryPlan {
   readonly newer: readonly string[]
   /** The log of this peer is damaged, so its last changes may be missing. */
   readonly isDamaged: boolean
+  /** The state of this peer differed from that of other voters, so it may be wrong. */
+  readonly isDiverged: boolean
+  /** The state of this peer was damaged, and is computed again from the log. */
+  readonly isRebuilt: boolean
   /** For pins without factors of their own. */
   readonly replication: ReplicationFactors
 }
@@ -68,35 +64,34 @@ export async function recoverCluster(options: RecoverClusterOptions): Promise<Re
   const { file, config } = await readConfig(directory, options.env ?? {})
   const identity = await readIdentity(directory)
   checkIdentity(identity.peerId, file, directory)
+
   await using stopped = await openStoppedPeer(directory.path)
   const { storage } = stopped
-  let isDamaged = false
-  storage.onFailure(() => {
-    isDamaged = true
-  })
-  const { peerId } = identity
-  const { members, secrets } = newestMembership(storage)
-  if (storage.identity.clusterId === null || members.length === 0) throw emptyPeer(directory.consensus)
-  const others = members.filter((member) => member.peerId !== peerId)
+  const { peerId, privateKey } = identity
+  const { secrets } = newestMembership(storage)
   const pinset = await readStoredPinset(storage, EXTENSIONS)
-  const responses = await askOthers(others, identity, secrets, storage.identity)
-  checkNeeded(members, isDamaged ? null : peerId, responses, storage.identity.epoch)
+
+  const network = { privateKey, secrets, listen: [], electionTimeoutMs: 1_000, release: VERSION }
+  const loss = await assessLoss(storage, peerId, network)
+  if (loss === undefined) throw emptyPeer(directory.consensus)
+  if (loss.obstacle !== undefined) throw new RefusedError(explainObstacle(loss.obstacle))
+
   const plan: RecoveryPlan = {
     peerId,
     name: config.name,
     pins: pinset.count,
     pinsElsewhere: pinset.countElsewhere(peerId),
     lastChangeMs: pinset.lastChangeMs,
-    lost: others.map(nameOf).sort(),
-    responding: responses.map(({ member }) => nameOf(member)).sort(),
-    newer: responses
-      .filter(({ appliedIndex }) => appliedIndex > pinset.revision)
-      .sort((a, b) => b.appliedIndex - a.appliedIndex)
-      .map(({ member }) => nameOf(member)),
-    isDamaged,
+    lost: loss.lost.map(nameOf).sort(),
+    responding: loss.responding.map(nameOf).sort(),
+    newer: loss.newer.map(nameOf),
+    isDamaged: loss.isDamaged,
+    isDiverged: loss.isDiverged,
+    isRebuilt: loss.isRebuilt,
     replication: pinset.defaults.replication,
   }
   await options.confirm(plan)
+
   await beginAlone(storage, { peerId, name: config.name, timeMs: Date.now(), version: OPERATION_VERSION })
   return plan
 }
@@ -108,65 +103,22 @@ function emptyPeer(consensus: string): NotFoundError {
   )
 }
 
-interface Reply {
-  readonly member: Member
-  readonly epoch: number
-  readonly appliedIndex: number
-}
-
-/** Asks the other members, in case they are not lost. */
-async function askOthers(
-  members: readonly Member[],
-  { privateKey }: Identity,
-  secrets: readonly Uint8Array[],
-  stream: StreamIdentity,
-): Promise<readonly Reply[]> {
-  const init = { privateKey, secrets, listen: [], electionTimeoutMs: 1_000, release: VERSION }
-  const transport = await createTransport({ logger: silentLogger }, init)
-  await using _ = atEnd(() => transport.stop())
-  await transport.start({ ...NOBODY, identity: () => stream, refusal: () => 'this peer does not run' })
-  const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS)
-  const responses = members.map(async (member): Promise<Reply> => {
-    const asked = member.addresses.map((address) =>
-      transport.callAddress(address, CONSENSUS_METHODS.membership, null, { signal }),
-    )
-    const { clusterId, epoch, appliedIndex } = await Promise.any(asked)
-    if (clusterId !== stream.clusterId) throw new Error('a peer of another cluster has this address now')
-    return { member, epoch, appliedIndex }
-  })
-  return (await Promise.allSettled(responses)).flatMap((each) => (each.status === 'fulfilled' ? each.value : []))
-}
-
-/**
- * @param self - null if this peer cannot take part as it is.
- * @throws {RefusedError} when there would be two clusters.
- */
-function checkNeeded(
-  members: readonly Member[],
-  self: PeerId | null,
-  responses: readonly Reply[],
-  epoch: number,
-): void {
-  const later = responses.find((response) => response.epoch > epoch)
-  if (later !== undefined) {
-    throw new RefusedError(
-      `the cluster was recovered on ${nameOf(later.member)} already, without this peer. To bring this machine back, ` +
-        'run `pinset invite` there, and then `pinset up --force INVITATION` here. ' +
-        `If that recovery was a mistake, stop ${nameOf(later.member)}, and run this command again`,
+function explainObstacle(obstacle: RecoveryObstacle): string {
+  if (obstacle.kind === 'recovered-elsewhere') {
+    const name = nameOf(obstacle.member)
+    return (
+      `the cluster was recovered on ${name} already, without this peer. To bring this machine back, ` +
+      'run `pinset invite` there, and then `pinset up --force INVITATION` here. ' +
+      `If that recovery was a mistake, stop ${name}, and run this command again`
     )
   }
-  const voters = members.filter(({ suffrage }) => suffrage === 'voter')
-  const alive = voters.filter(
-    ({ peerId }) => peerId === self || responses.some(({ member }) => member.peerId === peerId),
-  )
-  if (alive.length <= voters.length / 2) return
-  const names = alive.filter(({ peerId }) => peerId !== self).map(nameOf)
-  if (names.length === 0) {
-    throw new RefusedError('nothing has changed, because this peer needs no other one. Start it with `pinset up`')
-  }
+
+  const names = obstacle.voters.map(nameOf)
+  if (names.length === 0) return 'nothing has changed, because this peer needs no other one. Start it with `pinset up`'
+
   const [verb, those] = names.length === 1 ? ['answers', 'that peer'] : ['answer', 'those peers']
-  throw new RefusedError(
+  return (
     `nothing has changed, because the cluster is not lost: ${names.join(' and ')} still ${verb}. ` +
-      `Start this peer with \`pinset up\`. To give up ${names.join(' and ')} anyway, stop ${those} first`,
+    `Start this peer with \`pinset up\`. To give up ${names.join(' and ')} anyway, stop ${those} first`
   )
 }

@@ -4,8 +4,8 @@
  * Every field is checked when it is decoded, because other peers may send damaged or newer data. An entry of a newer
  * version is an `UpgradeRequiredError`. It is never skipped.
  */
-import { CorruptError, InvalidRequestError, messageOf } from '@pinset/interface'
-import { createCodec, field, pb, skipUnknownFields } from '@pinset/protocol'
+import { CorruptError, InvalidRequestError, MAX_ROW_BYTES, messageOf } from '@pinset/interface'
+import { createCodec, field, pb, skipUnknownFields, type ValueOf } from '@pinset/protocol'
 import type { Entry } from '@pinset/raft'
 import * as z from 'zod'
 
@@ -25,6 +25,7 @@ export interface Batch<Command> {
   readonly version: number
   readonly timeMs: number
   readonly groups: readonly CommandGroup<Command>[]
+  readonly rollback?: RollbackStep | undefined
 }
 
 type EntryContent<Command> =
@@ -54,13 +55,20 @@ export const commandGroup = origin
     }
   })
 
+const rollbackStep = field.oneof({
+  stage: ['piece', field.bytes({ min: 1, max: MAX_ROW_BYTES })],
+  discard: field.empty,
+  switch: ['term', field.int({ min: 1 })],
+})
+export type RollbackStep = ValueOf<typeof rollbackStep>
+
 const maxBatch = { maxBytes: maxBatchBytes }
 const header = z.object({ version: field.int({ min: 1 }) })
 const versionOnly = createCodec('batch', skipUnknownFields(pb.BatchHeader), header, maxBatch)
 export const batch = createCodec(
   'batch',
   pb.Batch,
-  header.extend({ timeMs, groups: field.list(commandGroup, maxBatchCommands) }),
+  header.extend({ timeMs, groups: field.list(commandGroup, maxBatchCommands), rollback: rollbackStep.nullish() }),
   maxBatch,
 )
 
@@ -182,7 +190,9 @@ export class EntryCodec<Command> {
         `version ${version} is unknown here (known up to version ${this.version}); upgrade this peer, nothing after it is applied`,
       )
     }
-    const { timeMs, groups } = batch.decode(data)
+    const { timeMs, groups, rollback } = batch.decode(data)
+    if (rollback) return { kind, version, timeMs, groups: [], rollback }
+
     const decode = (bytes: Uint8Array): Command => this.#machine.decode(this.#isolate(bytes))
     return { kind, version, timeMs, groups: groups.map((each) => ({ ...each, commands: each.commands.map(decode) })) }
   }

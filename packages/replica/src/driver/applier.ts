@@ -1,6 +1,8 @@
 /**
  * Applies committed entries to the state, in the order of the log. It is the only writer of the state.
  *
+ * It works in steps, one at a time. A step applies some entries, applies a rollback, or switches to a snapshot.
+ *
  * Listeners learn about an index as soon as the state at that index can be read. The state reaches the disk a moment
  * later; after a crash, the peer applies the log again.
  */
@@ -10,9 +12,11 @@ import { type Entry, type Index, type Input, invariant, type SnapshotMeta } from
 import type { DecodedEntry, EntryCodec } from '../codec/entry-codec.ts'
 import type { Clock, ReplicaStorage, Scheduler } from '../ports.ts'
 import type { ReplicaLimits } from '../settings.ts'
+import { applyRollback } from '../snapshot/apply-rollback.ts'
 import type { RowName, StateMachine } from '../state-machine.ts'
 import { AppliedState } from '../state/applied-state.ts'
 import { type AppliedEntry, applyEntry, StateMachineError } from '../state/apply-entry.ts'
+import { isRollback } from '../state/staged-backup.ts'
 import { beginsPeriod, type Checkpoint, CHECKPOINT_ENTRIES, Checkpoints, entriesToCheckpoint } from './checkpoints.ts'
 import { type CompactInput, Compaction, type CompactionLimits } from './compaction.ts'
 
@@ -25,12 +29,14 @@ interface ApplierHandler<Outcome> {
   applied(entries: readonly AppliedEntry<Outcome>[]): void
   /** A snapshot has replaced the state. */
   restored(): void
+  /** A rollback has replaced the rows. `changed` and `applied` follow for its entry. */
+  rolledBack(): void
   /** An entry cannot be applied, or the state cannot be read or written: the peer must halt. */
   failed(cause: Error): void
 }
 
 interface ApplierComponents<Command, Outcome> {
-  readonly storage: Pick<ReplicaStorage, 'state' | 'adoptState'>
+  readonly storage: Pick<ReplicaStorage, 'state' | 'adoptState' | 'replaceState'>
   readonly machine: StateMachine<Command, Outcome>
   readonly codec: EntryCodec<Command>
   readonly clock: Clock
@@ -56,28 +62,35 @@ const MAX_WRITES = 4
 export class Applier<Command, Outcome> {
   readonly #components: ApplierComponents<Command, Outcome>
   readonly #init: ApplierInit
-  #checkpoints = new Checkpoints()
+
   #state: AppliedState
-  #loading: Promise<void> | null = null
+  #checkpoints = new Checkpoints()
+  #compaction: Compaction
+  /** The index that callers and the core have learned of. */
+  #reportedIndex: Index
+
   /** Committed entries that wait. */
   #entries: Entry[] = []
   /** The received state that the peer has to switch to. */
   #snapshot: SnapshotMeta | null = null
   /** The log switches to a received state, so the present state is not needed any more. */
   #isSuperseded = false
+
+  #loading: Promise<void> | null = null
   #isRunning = false
   #running: Promise<void> = Promise.resolve()
   /** The step that is under way, until callers have learned of it. */
   #step: Promise<void> = Promise.resolve()
+  /** The time that the state machine has taken since the last pause. */
+  #busyMs = 0
+
   /** The newest write of the state. Never rejects. */
   #writing: Promise<void> = Promise.resolve()
   #cancelWrite: (() => void) | null = null
-  /** The index that callers and the core have learned of. */
-  #reportedIndex: Index
-  #compaction: Compaction
-  /** The time that the state machine has taken since the last pause. */
-  #busyMs = 0
+
   #closed = false
+  /** Ends a rollback, which may take long. */
+  readonly #stopping = new AbortController()
 
   constructor(components: ApplierComponents<Command, Outcome>, init: ApplierInit) {
     this.#components = components
@@ -87,7 +100,7 @@ export class Applier<Command, Outcome> {
     this.#compaction = new Compaction(init, init.baseIndex)
   }
 
-  /** A snapshot replaces this object. */
+  /** A snapshot or a rollback replaces this object. */
   get state(): AppliedState {
     return this.#state
   }
@@ -135,14 +148,17 @@ export class Applier<Command, Outcome> {
     this.#start()
   }
 
-  /** Read from the present state. When a snapshot replaces the state meanwhile, read from the new one. */
+  /** Read from the present state. When the state is replaced meanwhile, read from the new one. */
   async read<Value>(read: (state: AppliedState) => Promise<Value>): Promise<Value> {
     for (;;) {
       const state = this.#state
       try {
         return await read(state)
       } catch (err) {
-        if (!(err instanceof StoppedError) || this.#components.storage.state === state.store) throw err
+        const isReplaced = err instanceof StoppedError && this.#components.storage.state !== state.store
+        if (!isReplaced) throw err
+
+        // The storage closes the old state before the running step has loaded the new one.
         await this.#step.catch(() => {})
         if (this.#state === state) throw err
       }
@@ -152,10 +168,11 @@ export class Applier<Command, Outcome> {
   /**
    * Open the present state.
    *
-   * @throws {StoppedError} the state machine cannot encode it.
+   * @throws {StoppedError} when the state machine cannot encode it.
    */
   async openSnapshot(): Promise<StateSnapshot> {
     return await this.read(({ store, position }) => {
+      // The store knows only the changes whose write has begun.
       this.#writeChanges()
       if (store.meta.appliedIndex < position.appliedIndex) {
         throw new StoppedError('this peer has halted, because its state cannot be encoded; ask another peer')
@@ -167,13 +184,15 @@ export class Applier<Command, Outcome> {
   /**
    * As `openSnapshot`, once the core knows that the index is applied.
    *
-   * @throws {StoppedError} a sync has failed.
+   * @throws {StoppedError} when a sync has failed.
    */
   async openReportedSnapshot(): Promise<StateSnapshot> {
     const snapshot = await this.openSnapshot()
+
     const isReported = (): boolean => snapshot.meta.appliedIndex <= this.#reportedIndex
     if (!isReported()) await this.#step.catch(() => {})
     if (isReported()) return snapshot
+
     await snapshot.close()
     throw new StoppedError(`the state at ${snapshot.meta.appliedIndex} is not applied: its write has failed`)
   }
@@ -181,13 +200,16 @@ export class Applier<Command, Outcome> {
   /** Resolves once everything that was applied is written, or its write has failed. */
   async stop(): Promise<void> {
     this.#closed = true
+    this.#stopping.abort()
     await this.#running
+
     this.#writeChanges()
     await this.#writing
   }
 
   #start(): void {
     if (this.#isRunning || this.#closed) return
+
     this.#isRunning = true
     this.#busyMs = 0
     this.#running = this.#run()
@@ -197,11 +219,12 @@ export class Applier<Command, Outcome> {
     try {
       // This also leaves the turn of the driver: listeners may call it.
       await this.load()
+
       while (!this.#closed && (this.#snapshot !== null || this.#entries.length > 0)) {
-        const snapshot = this.#snapshot
-        this.#snapshot = null
-        this.#step = snapshot === null ? this.#applyEntries(this.#take()) : this.#restore(snapshot)
+        this.#step = this.#beginStep()
         await this.#step
+
+        // Unwritten rows must not fill the memory, and a long burst must not hold up the heartbeats.
         if (this.#state.writes > MAX_WRITES) await this.#writing
         if (this.#busyMs >= this.#init.maxBusyMs) await this.#pause()
       }
@@ -212,11 +235,18 @@ export class Applier<Command, Outcome> {
     }
   }
 
-  /** The entries of the next step. */
-  #take(): readonly Entry[] {
+  #beginStep(): Promise<void> {
+    const snapshot = this.#snapshot
+    this.#snapshot = null
+    return snapshot === null ? this.#applyEntries(this.#takeEntries()) : this.#restore(snapshot)
+  }
+
+  /** A step ends at a checkpoint, because the peers compare their digests there. */
+  #takeEntries(): readonly Entry[] {
     const maxEntries = entriesToCheckpoint(this.#entries[0]?.index ?? 1)
     let bytes = 0
     let count = 0
+
     for (const { data } of this.#entries) {
       bytes += data.length
       if (count > 0 && (count >= maxEntries || bytes > MAX_STEP_BYTES)) break
@@ -226,30 +256,71 @@ export class Applier<Command, Outcome> {
   }
 
   async #applyEntries(entries: readonly Entry[]): Promise<void> {
-    const { clock, codec, machine, logger } = this.#components
-    const state = this.#state
+    const { codec, machine, logger } = this.#components
     const { decoded, stopped } = codec.decodeEntries(entries)
-    await state.prefetch(listKeys(machine, decoded))?.catch((err: unknown) => {
+
+    // `apply` is synchronous, so a row that is not in memory by then blocks the thread.
+    await this.#state.prefetch(listKeys(machine, decoded))?.catch((err: unknown) => {
       if (!this.#isSuperseded) throw err
       logger.warn('a state that is being replaced could not be read', { err })
     })
     if (this.#isSuperseded || this.#closed) return
 
+    const [first] = decoded
+    if (first !== undefined && isRollback(first)) {
+      this.#entries.unshift(...entries.slice(1))
+      return await this.#rollBack(first)
+    }
+
     const applied: AppliedEntry<Outcome>[] = []
     try {
-      for (const each of decoded) {
-        const startMs = clock.nowMs()
-        if (beginsPeriod(each, state.position.committedTimeMs)) this.#checkpoints.add(this.meta())
-        applied.push(state.transaction(() => applyEntry(machine, state, each)))
-        this.#busyMs += clock.nowMs() - startMs
+      for (const entry of decoded) {
+        if (isRollback(entry)) break
+        applied.push(this.#applyEntry(entry))
         if (this.#busyMs >= this.#init.maxBusyMs) break
       }
       this.#entries.unshift(...entries.slice(applied.length))
     } finally {
-      for (const entry of entries.slice(0, applied.length)) this.#compaction.applied(entry)
+      // The entries before a failed one have taken effect, so their callers get their responses.
       if (applied.length > 0) await this.#report(applied)
     }
-    if (stopped !== null && applied.length === decoded.length && !this.#isSuperseded) throw stopped
+
+    // No entry is ever skipped: the peer halts before one that it cannot decode.
+    const isUnreadableNext = stopped !== null && applied.length === decoded.length
+    if (isUnreadableNext && !this.#isSuperseded) throw stopped
+  }
+
+  #applyEntry(decoded: DecodedEntry<Command>): AppliedEntry<Outcome> {
+    const { clock, machine } = this.#components
+    const state = this.#state
+    const startMs = clock.nowMs()
+
+    if (beginsPeriod(decoded, state.position.committedTimeMs)) this.#checkpoints.add(this.meta())
+    const applied = state.transaction(() => applyEntry(machine, state, decoded))
+
+    this.#compaction.applied(decoded.entry)
+    this.#busyMs += clock.nowMs() - startMs
+    return applied
+  }
+
+  async #rollBack(decoded: DecodedEntry<Command>): Promise<void> {
+    const { storage, machine, handler, logger } = this.#components
+    const { index } = decoded.entry
+
+    // The new state is built from the store, so the store needs the changes that are still in memory.
+    await this.#write({ sync: false })
+    const isReplaced = await applyRollback(storage, machine, decoded, this.#stopping.signal)
+    if (!isReplaced) return
+
+    const state = new AppliedState(storage.state)
+    await state.loadTables(machine)
+    this.#state = state
+    this.#compaction.applied(decoded.entry)
+    logger.info('the state was rolled back to a backup', { index })
+    if (this.#closed || this.#isSuperseded) return
+
+    handler.rolledBack()
+    await this.#report([{ index, groups: [], membership: null }])
   }
 
   /** Lets the event loop run. Promises alone would not. */
@@ -258,12 +329,14 @@ export class Applier<Command, Outcome> {
     await new Promise<void>((resolve) => this.#components.scheduler.schedule(resolve))
   }
 
+  /** Tells the listeners at once, and the callers and the core after a sync, if one is needed. */
   async #report(applied: readonly AppliedEntry<Outcome>[]): Promise<void> {
     const { handler, input } = this.#components
     const state = this.#state
     const { appliedIndex } = state.position
     if (appliedIndex % CHECKPOINT_ENTRIES === 0) this.#checkpoints.add(this.meta())
     if (!this.#closed) handler.changed()
+
     const compact = this.#compaction.take()
     // A peer that has lost its log needs the newest members to find its cluster.
     const isAwaited = state.needsSync || applied.some(({ membership }) => membership !== null)
@@ -272,13 +345,16 @@ export class Applier<Command, Outcome> {
     const syncing = isAwaited || compact !== undefined ? this.#write({ sync: true }) : null
     if (isAwaited) await syncing
     else if (syncing === null) this.#writeSoon()
+
     this.#reportedIndex = appliedIndex
     if (this.#closed) return
+
     handler.applied(applied)
     input({ kind: 'applied', index: appliedIndex })
     if (compact !== undefined) this.#compact(compact, syncing).catch(() => {}) // A failed write has halted the peer.
   }
 
+  /** The pause lets a row that changes often be encoded and written only once. */
   #writeSoon(): void {
     if (this.#state.size >= MAX_UNWRITTEN_ROWS) this.#writeChanges()
     else this.#cancelWrite ??= this.#components.clock.setTimer(this.#init.writeBehindMs, () => this.#writeChanges())
@@ -294,12 +370,14 @@ export class Applier<Command, Outcome> {
   #write(options: { readonly sync: boolean }): Promise<void> {
     this.#cancelWrite?.()
     this.#cancelWrite = null
+
     let writing: Promise<void>
     try {
       writing = this.#state.write(options)
     } catch (err) {
       writing = Promise.reject(new StateMachineError('to encode a row', err))
     }
+
     const ended = writing.catch((err: unknown) => this.#fail(toError(err)))
     this.#writing = this.#writing.then(() => ended)
     return writing
@@ -307,6 +385,7 @@ export class Applier<Command, Outcome> {
 
   #fail(cause: Error): void {
     if (this.#closed) return
+
     this.#closed = true
     this.#components.handler.failed(cause)
   }
@@ -315,6 +394,7 @@ export class Applier<Command, Outcome> {
     const state = this.#state
     await syncing
     if (this.#closed || this.#state !== state) return
+
     this.#components.logger.debug('compacting the log', { index: compact.index })
     this.#components.input(compact)
   }
@@ -324,21 +404,23 @@ export class Applier<Command, Outcome> {
     await storage.adoptState()
     const state = new AppliedState(storage.state)
     await state.loadTables(this.#components.machine)
+
     const { appliedIndex, appliedTerm } = state.position
     invariant(
       appliedIndex === index && appliedTerm === term && index >= this.#reportedIndex,
       () => `the received state is at ${appliedIndex}, the log at ${index}, the old state at ${this.#reportedIndex}`,
     )
+
     this.#state = state
     this.#checkpoints = new Checkpoints()
     this.#isSuperseded = false
     this.#reportedIndex = index
     this.#compaction = new Compaction(this.#init, index)
     logger.info('the state was replaced by a snapshot', { index })
-    if (!this.#closed) {
-      handler.restored()
-      input({ kind: 'applied', index })
-    }
+    if (this.#closed) return
+
+    handler.restored()
+    input({ kind: 'applied', index })
   }
 }
 

@@ -6,6 +6,7 @@ import type {
   Emitter,
   LeaderTask,
   MemberSettingsChange,
+  ReadOptions,
   ReplicaMemberStatus,
   RemoveOptions,
   ReplicaEvents,
@@ -13,6 +14,7 @@ import type {
 } from '@pinset/interface'
 
 import type { AnyReplica } from '../replica.ts'
+import type { BackupBytes } from '../snapshot/byte-reader.ts'
 import { type Address, checkVote, type PeerIdInput, toPeerId } from '../start/inputs.ts'
 import type { StartedNode } from '../start/start-node.ts'
 
@@ -114,6 +116,38 @@ export class ClusterNode implements AsyncDisposable {
    */
   whileLeading(task: LeaderTask): void {
     this.#replica.whileLeading(task)
+  }
+
+  /**
+   * The bytes of a backup file: all tables at one revision, without the secret. Writes go on meanwhile. It needs no
+   * leader, unless the options ask for one. Keep the file only if the end comes without an error.
+   *
+   * @example
+   *   await writeFile('monday.backup', node.backup({ consistency: 'linearizable' }))
+   *
+   * @throws {DivergedError} when this node knows that its state differs.
+   * @throws {RefusedError} when this node has not joined a cluster yet.
+   * @throws {CorruptError} when the stored rows do not match their digest.
+   */
+  backup(options?: ReadOptions): AsyncIterable<Uint8Array> {
+    return this.#replica.backup(options)
+  }
+
+  /**
+   * Replaces the tables of all members by those of a backup, at one new revision. The members stay. All writes before
+   * that revision are undone, also those during this call. Call this on the leader.
+   *
+   * @param options.signal - after an abort, the rollback may still take effect.
+   * @throws {NoLeaderError} when this node does not lead, or not to the end. Nothing has changed.
+   * @throws {CorruptError} when the backup is damaged. Nothing has changed.
+   * @throws {InvalidRequestError} when the backup is too large, belongs to another state machine, or has a higher
+   *   revision than this cluster. Nothing has changed.
+   * @throws {UpgradeRequiredError} when a newer release has written the backup. Nothing has changed.
+   * @throws {RefusedError} when another rollback runs, or a member is too old for the backup. Nothing has changed.
+   * @throws {CommitOutcomeUnknownError} when the rollback was not confirmed. It may have taken effect.
+   */
+  async rollback(backup: BackupBytes, options?: AbortOptions): Promise<Written> {
+    return await this.#replica.rollback(backup, options)
   }
 
   /** Lets another node lead, stops all parts, and unlocks the directory. It is safe to repeat the call. */

@@ -5,6 +5,7 @@ import { Replica } from '../replica.ts'
 import { type StartedNode, startNode, type StartOptions } from '../start/start-node.ts'
 import type { Key, StateMachine, Table } from '../state-machine.ts'
 import { type RangeOptions, type RangePage } from '../state/ranges.ts'
+import type { AppliedCommands, WatchOptions } from '../watch.ts'
 import { ClusterNode } from './cluster-node.ts'
 
 /** The options of `startReplica`. */
@@ -62,6 +63,23 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    */
   async propose(command: Command, options?: AbortOptions): Promise<Committed<Outcome>> {
     return await this.#replica.propose(command, options)
+  }
+
+  /**
+   * The commands that took effect, in order and each once. The loop waits for new commands, and reads them from the log
+   * of this node at its own pace. It can be resumed after a restart, or on another member.
+   *
+   * @example
+   *   for await (const { revision, commands } of node.watch({ fromRevision: saved + 1, signal })) {
+   *     await handle(commands)
+   *     saved = revision
+   *   }
+   *
+   * @throws {CompactedError} when this node no longer has the next revision, or that revision is a rollback.
+   * @throws {StoppedError} when this node stops or halts.
+   */
+  watch(options?: WatchOptions): AsyncIterable<AppliedCommands<Command>> {
+    return this.#replica.watch(options)
   }
 
   /**

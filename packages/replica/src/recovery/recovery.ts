@@ -1,71 +1,91 @@
-/** Reads the database of a peer that does not run, and lets this peer go on alone when the other members are lost. */
-import { type Member, type Membership, type PeerId, PREPARED_INVITATION, type StateWrite } from '@pinset/interface'
-import type { NodeId } from '@pinset/raft'
+/** Lets a peer that does not run go on alone, because the majority of its cluster is lost for good. */
+import { type Member, type PeerId, PREPARED_INVITATION, silentLogger } from '@pinset/interface'
+import type { Storage } from '@pinset/storage'
+import { createTransport, NOBODY } from '@pinset/transport'
 
-import { EntryCodec } from '../codec/entry-codec.ts'
-import { encodeMembershipEntry, membershipOrNone } from '../codec/membership-codec.ts'
-import type { ReplicaStorage } from '../ports.ts'
-import type { Rows, StateMachine } from '../state-machine.ts'
-import { AppliedState } from '../state/applied-state.ts'
-import { applyEntry } from '../state/apply-entry.ts'
+import { encodeMembershipEntry } from '../codec/membership-codec.ts'
+import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
+import { votersOf } from '../membership/voters.ts'
+import { newestMembership } from './stored-log.ts'
 
-const CHUNK_BYTES = 64 * 1024
+/** The time for the other members to respond. Busy machines sometimes need more than 3 seconds. */
+const RESPONSE_TIMEOUT_MS = 10_000
 
-/** A database that can begin a new epoch. */
-interface RecoverableStorage extends ReplicaStorage {
-  beginEpoch(next: { readonly epoch: number; readonly membership: Uint8Array; readonly voter: NodeId }): Promise<void>
+type NetworkInit = Parameters<typeof createTransport>[1]
+
+/** Why a recovery would leave two clusters. */
+export type RecoveryObstacle =
+  /** This member has gone on alone already. */
+  | { readonly kind: 'recovered-elsewhere'; readonly member: Member }
+  /** These other voters respond, and are enough for a quorum. There are none if this peer is the only voter. */
+  | { readonly kind: 'not-lost'; readonly voters: readonly Member[] }
+
+/** What a recovery on one peer would give up. */
+export interface Loss {
+  /** All other members. */
+  readonly lost: readonly Member[]
+  /** Those that still respond. */
+  readonly responding: readonly Member[]
+  /** Those that respond and have newer changes than this peer, the newest first. */
+  readonly newer: readonly Member[]
+  /** The log of this peer is damaged, so its last changes may be missing. */
+  readonly isDamaged: boolean
+  /** The state of this peer differed from that of other voters, so it may be wrong. */
+  readonly isDiverged: boolean
+  /** The state of this peer was damaged, and is computed again from the log. */
+  readonly isRebuilt: boolean
+  readonly obstacle: RecoveryObstacle | undefined
+}
+
+interface Reply {
+  readonly member: Member
+  readonly epoch: number
+  readonly appliedIndex: number
 }
 
 /**
- * Apply the committed entries of the log, as each start does. Later entries may not be committed, so they are not
- * written.
+ * Asks the other members, in case they are not lost. Changes nothing.
  *
- * @returns the rows after all entries, and what the later entries would change.
- * @throws {UpgradeRequiredError} a newer version has written the log.
+ * @returns undefined if this peer has no data of a cluster.
  */
-export async function readWholeLog<Command>(
-  { log, state: store }: ReplicaStorage,
-  machine: StateMachine<Command, unknown>,
-): Promise<{ readonly rows: Pick<Rows, 'get'>; readonly unwritten: StateWrite }> {
-  const codec = new EntryCodec(machine)
-  const state = new AppliedState(store)
-  const applyNext = async (to: number): Promise<void> => {
-    const { decoded, stopped } = codec.decodeEntries(await log.read(state.position.appliedIndex + 1, to, CHUNK_BYTES))
-    if (stopped !== null) throw stopped
-    for (const entry of decoded) state.transaction(() => applyEntry(machine, state, entry))
-  }
-  const { commitIndex, lastIndex } = log.boot
-  while (state.position.appliedIndex < commitIndex) {
-    await applyNext(commitIndex)
-    await state.write({ sync: false })
-  }
-  while (state.position.appliedIndex < lastIndex) await applyNext(lastIndex)
-  return { rows: state, unwritten: state.changes() }
+export async function assessLoss(storage: Storage, peerId: PeerId, network: NetworkInit): Promise<Loss | undefined> {
+  const { members } = newestMembership(storage)
+  if (storage.identity.clusterId === null || members.length === 0) return undefined
+
+  const lost = members.filter((member) => member.peerId !== peerId)
+  const replies = await askMembers(lost, storage, network)
+  const responding = replies.map(({ member }) => member)
+  const newer = replies
+    .filter(({ appliedIndex }) => appliedIndex > storage.log.boot.lastIndex)
+    .sort((a, b) => b.appliedIndex - a.appliedIndex)
+    .map(({ member }) => member)
+
+  // A peer with a damaged log never votes again, so it does not count for the old quorum.
+  const isDamaged = hasFailed(storage)
+  const obstacle = findLaterEpoch(replies, storage) ?? findQuorum(members, responding, isDamaged ? undefined : peerId)
+  const isRebuilt = storage.stateDamage !== undefined
+  return { lost, responding, newer, isDamaged, isRebuilt, isDiverged: storage.wasDiverged, obstacle }
 }
 
-/** The newest membership in the log. It may not be committed. */
-export function newestMembership({ log }: Pick<ReplicaStorage, 'log'>): Membership {
-  const { base, memberships } = log.boot
-  return membershipOrNone(memberships.at(-1)?.data ?? base.membership)
+interface Survivor {
+  readonly peerId: PeerId
+  /** Counts only if the log does not have this peer as a member. */
+  readonly name: string
+  readonly timeMs: number
+  /** See `StateMachine.version`. */
+  readonly version?: number
 }
 
 /**
- * Make this peer the only member of its cluster, in a new epoch. Everything in its log counts as committed. The state,
- * the secrets and the settings stay.
+ * Makes this peer the only member of its cluster, in a new epoch. Everything in its log counts as committed. The state
+ * and the secrets stay. After a crash, this has happened completely or not at all.
  *
- * The other members must be lost for good: if they still run, there are two clusters.
+ * Call `assessLoss` first: if the other members still run, there are two clusters.
  */
-export async function recoverCluster(
-  storage: RecoverableStorage,
-  {
-    peerId,
-    name,
-    timeMs,
-    version = 1,
-  }: { readonly peerId: PeerId; readonly name: string; readonly timeMs: number; readonly version?: number },
-): Promise<void> {
+export async function recoverCluster(storage: Storage, { peerId, name, timeMs, version = 1 }: Survivor): Promise<void> {
   const { storageId } = storage.identity
   const membership = newestMembership(storage)
+
   const known = membership.members.find((member) => member.peerId === peerId)
   const self: Member = {
     peerId,
@@ -78,6 +98,7 @@ export async function recoverCluster(
     mayBeAway: false,
     supportedVersion: version,
   }
+
   // A peer that was given up may have an invitation. Only the prepared secret goes on working, for the machines with
   // empty volumes.
   const invitations = membership.invitations.filter((each) => each.name === PREPARED_INVITATION)
@@ -86,7 +107,57 @@ export async function recoverCluster(
     next: { ...membership, members: [self], invitations, returning: [] },
     cause: { op: 'recover', requestId: { peerId, storageId, startedMs: timeMs, serial: 1, lowWater: 0 }, timeMs },
   })
-  // With the time, two peers that both go on alone are in different epochs. Their logs contradict each other.
+
+  // Peers refuse other epochs. With the time, this also separates two peers that both go on alone.
   const epoch = Math.max(storage.identity.epoch + 1, timeMs)
   await storage.beginEpoch({ epoch, membership: data, voter: peerId })
+
+  // This state is now that of the cluster, whatever the lost voters had.
+  if (storage.wasDiverged) await storage.markDiverged(false)
+}
+
+/** Whether the storage has found damage so far. */
+export function hasFailed(storage: Storage): boolean {
+  const failures: Error[] = []
+  storage.onFailure((failure) => failures.push(failure))
+  return failures.length > 0
+}
+
+/** The replies of those members that respond in time. */
+async function askMembers(members: readonly Member[], { identity }: Storage, network: NetworkInit): Promise<Reply[]> {
+  const transport = await createTransport({ logger: silentLogger }, network)
+
+  const ask = async (member: Member): Promise<Reply> => {
+    const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS)
+    const calls = member.addresses.map((address) =>
+      transport.callAddress(address, CONSENSUS_METHODS.membership, null, { signal }),
+    )
+
+    const { clusterId, epoch, appliedIndex } = await Promise.any(calls)
+    if (clusterId !== identity.clusterId) throw new Error('a peer of another cluster has this address now')
+    return { member, epoch, appliedIndex }
+  }
+
+  try {
+    await transport.start({ ...NOBODY, identity: () => identity, refusal: () => 'this peer does not run' })
+    const results = await Promise.allSettled(members.map(ask))
+    return results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []))
+  } finally {
+    await transport.stop()
+  }
+}
+
+function findLaterEpoch(replies: readonly Reply[], { identity }: Storage): RecoveryObstacle | undefined {
+  const later = replies.find(({ epoch }) => epoch > identity.epoch)
+  return later && { kind: 'recovered-elsewhere', member: later.member }
+}
+
+function findQuorum(
+  members: readonly Member[],
+  responding: readonly Member[],
+  self: PeerId | undefined,
+): RecoveryObstacle | undefined {
+  const voters = votersOf(members)
+  const alive = voters.filter((voter) => voter.peerId === self || responding.includes(voter))
+  return alive.length > voters.length / 2 ? { kind: 'not-lost', voters: votersOf(responding) } : undefined
 }

@@ -11,7 +11,7 @@ import type { Clock, ReplicaStorage } from '../ports.ts'
 import type { StateMachine } from '../state-machine.ts'
 import { checkStateVersion } from '../state/apply-entry.ts'
 import { listIndexKeys } from '../state/index-entries.ts'
-import { SnapshotVerifier } from './chunks.ts'
+import { SnapshotVerifier } from './verifier.ts'
 
 interface SnapshotReceptionComponents {
   readonly storage: Pick<ReplicaStorage, 'receiveState'>
@@ -52,7 +52,7 @@ export class SnapshotReception {
    * The response to the latest offer. The next offer waits for it, so this peer never prepares for two snapshots at
    * once.
    */
-  #last: Promise<unknown> = Promise.resolve()
+  #lastResponse: Promise<unknown> = Promise.resolve()
   #stopped = false
 
   constructor(components: SnapshotReceptionComponents) {
@@ -61,8 +61,8 @@ export class SnapshotReception {
 
   /** A peer wants to send a snapshot. Ask the core whether to accept it. */
   offer(message: InstallSnapshot): Promise<SnapshotResponse> {
-    const response = this.#last.then(() => this.#offer(message))
-    this.#last = response
+    const response = this.#lastResponse.then(() => this.#respond(message))
+    this.#lastResponse = response
     return response
   }
 
@@ -83,20 +83,23 @@ export class SnapshotReception {
     this.#stopped = true
     const reception = this.#reception
     this.clear()
+
     if (reception !== null) {
       reception.stream = null
       await reception.writing.catch(() => {})
     }
-    await this.#last
+    await this.#lastResponse
   }
 
   /** Never rejects. */
-  async #offer(message: InstallSnapshot): Promise<SnapshotResponse> {
+  async #respond(message: InstallSnapshot): Promise<SnapshotResponse> {
     if (this.#stopped) return { kind: 'refused', reason: 'this peer is stopping' }
+
     const isAccepted = await new Promise<boolean>((resolve) => this.#components.offer(message, resolve))
     if (!isAccepted) return { kind: 'refused', reason: 'this peer needs no snapshot from this sender now' }
+
     try {
-      return await this.#begin(message.snapshot)
+      return await this.#accept(message.snapshot)
     } catch (err) {
       this.#components.logger.warn('a snapshot could not be received', { from: message.from, err })
       this.#components.onFailure(toError(err))
@@ -105,32 +108,43 @@ export class SnapshotReception {
     }
   }
 
-  async #begin(snapshot: SnapshotMeta): Promise<SnapshotResponse> {
-    const found = this.#reception
-    if (found !== null) {
-      // From now on, ignore the older stream. If its failure were reported, the core would forget the snapshot that it
-      // has just accepted.
-      found.stream = null
-      found.cancelExpiry()
-      // From now on, do not report the old snapshot: its state is deleted.
-      if (found.snapshot.id !== snapshot.id) this.#reception = null
-      await found.writing.catch(() => {})
+  /** Resumes the transfer of the same snapshot if possible. */
+  async #accept(snapshot: SnapshotMeta): Promise<SnapshotResponse> {
+    if (this.#reception !== null) await this.#endOlderStream(this.#reception, snapshot)
+
+    const earlier = this.#reception
+    if (earlier?.progress === 'receiving') {
+      return { kind: 'accepted', resumeAfter: earlier.verifier.cursor(), sink: this.#createSink(earlier) }
     }
-    if (found !== null && this.#reception === found) {
-      if (found.progress === 'receiving') {
-        return { kind: 'accepted', resumeAfter: found.verifier.cursor(), sink: this.#sink(found) }
-      }
-      if (found.progress === 'complete') {
-        // Report the snapshot again: the core ignores a report that comes before it has accepted the offer.
-        this.#components.input({ kind: 'snapshotReceived', snapshot })
-        return { kind: 'refused', reason: 'this peer has the whole snapshot from an earlier stream' }
-      }
+
+    if (earlier?.progress === 'complete') {
+      // Report the snapshot again: the core ignores a report that comes before it has accepted the offer.
+      this.#components.input({ kind: 'snapshotReceived', snapshot })
+      return { kind: 'refused', reason: 'this peer has the whole snapshot from an earlier stream' }
     }
-    const receiver = await this.#watch(this.#components.storage.receiveState())
+
+    return await this.#beginAnew(snapshot)
+  }
+
+  /** Resolves when the older stream writes no more. Its reception stays only if it has the offered snapshot. */
+  #endOlderStream(reception: Reception, offered: SnapshotMeta): Promise<void> {
+    // If the failure of this stream were reported, the core would forget the snapshot that it has just accepted.
+    reception.stream = null
+    reception.cancelExpiry()
+
+    // The rows of another snapshot are about to be deleted, so its last write must not report it as received.
+    if (reception.snapshot.id !== offered.id) this.#reception = null
+    return reception.writing.catch(() => {})
+  }
+
+  /** The storage deletes the rows of an earlier reception. */
+  async #beginAnew(snapshot: SnapshotMeta): Promise<SnapshotResponse> {
+    const receiver = await this.#reportStall(this.#components.storage.receiveState())
     if (this.#stopped) {
       await receiver.abort()
       throw new StoppedError('this peer is stopping')
     }
+
     const reception: Reception = {
       snapshot,
       receiver,
@@ -141,23 +155,27 @@ export class SnapshotReception {
       cancelExpiry: () => {},
     }
     this.#reception = reception
-    return { kind: 'accepted', resumeAfter: new Uint8Array(0), sink: this.#sink(reception) }
+    return { kind: 'accepted', resumeAfter: new Uint8Array(0), sink: this.#createSink(reception) }
   }
 
-  #sink(reception: Reception): SnapshotSink {
+  /** Only the newest sink of a reception may write, because a sender can reconnect before its old stream has ended. */
+  #createSink(reception: Reception): SnapshotSink {
     const stream = {}
     reception.stream = stream
+
     const run = (step: () => Promise<void>): Promise<void> => {
       if (reception.stream !== stream) {
         return Promise.reject(new StoppedError('this stream was replaced by a newer one'))
       }
-      reception.writing = this.#watch(step()).catch((err: unknown) => {
+
+      reception.writing = this.#reportStall(step()).catch((err: unknown) => {
         reception.progress = 'damaged'
         this.#components.onFailure(toError(err))
         throw err
       })
       return reception.writing
     }
+
     return {
       write: (chunk) => run(() => this.#write(reception, chunk)),
       end: () => run(() => this.#finish(reception)),
@@ -167,7 +185,7 @@ export class SnapshotReception {
     }
   }
 
-  async #watch<Value>(writing: Promise<Value>): Promise<Value> {
+  async #reportStall<Value>(writing: Promise<Value>): Promise<Value> {
     const { clock, onStall, stallMs } = this.#components
     const write = { isStalled: false }
     const cancel = clock.setTimer(stallMs, () => {
@@ -193,7 +211,10 @@ export class SnapshotReception {
     const { receiver, snapshot, verifier } = reception
     const meta = verifier.finish()
     checkStateVersion(meta, this.#components.machine)
+
+    // The log may switch to this state as soon as the core knows of it. So the sync comes first.
     await receiver.finish(meta)
+
     reception.progress = 'complete'
     reception.stream = null
     reception.cancelExpiry()
@@ -206,9 +227,9 @@ export class SnapshotReception {
     reception.stream = null
     logger.warn('the reception of a snapshot broke off', { index: reception.snapshot.index, err: reason })
     input({ kind: 'snapshotReceiveFailed', snapshot: reception.snapshot })
-    reception.cancelExpiry = clock.setTimer(reception.progress === 'damaged' ? 0 : holdMs, () =>
-      this.#discard(reception),
-    )
+
+    const keepMs = reception.progress === 'damaged' ? 0 : holdMs
+    reception.cancelExpiry = clock.setTimer(keepMs, () => this.#discard(reception))
   }
 
   #discard(reception: Reception): void {

@@ -2,8 +2,12 @@
  * Sends snapshots to followers that need entries from before the start of the log.
  *
  * The sender keeps one snapshot of the state open for each such follower, so that a broken transfer can be resumed.
- * After each `needed`, the core gets `snapshotOpened`, or
- * `snapshotSent` with `received: false`.
+ *
+ * 1. The core calls `needed`. The sender opens a snapshot, and offers it with `snapshotOpened`.
+ * 2. The core calls `send` if its log still continues this snapshot, or else `needed` again.
+ * 3. The sender streams the chunks, and reports the end with `snapshotSent`.
+ *
+ * The core waits for each response. So a failure in any step ends in `snapshotSent` with `received: false`.
  */
 import type { Logger, StateMeta, StateSnapshot } from '@pinset/interface'
 import type { Input, InstallSnapshot, NodeId, RaftTransport, SnapshotMeta } from '@pinset/raft'
@@ -52,13 +56,17 @@ export class SnapshotSender {
   /** The core needs a snapshot for this follower. */
   needed(to: NodeId): void {
     const open = this.#open.get(to)
-    if (this.#stopped || this.#opening.has(to) || (open !== undefined && open.sending !== null)) return
+    const isSending = open !== undefined && open.sending !== null
+    if (this.#stopped || this.#opening.has(to) || isSending) return
+
+    // A transfer has broken off. With the same snapshot, the follower can keep the rows that it has.
     if (open !== undefined && !open.offered) {
       open.offered = true
       this.#components.input({ kind: 'snapshotOpened', to, snapshot: open.meta })
       return
     }
-    // The core has not sent the snapshot that it was offered. It needs a newer one.
+
+    // If the core was offered a snapshot and has not sent it, it needs a newer one.
     this.#release(to)
     this.#opening.add(to)
     this.#run(this.#openFor(to, this.#opening))
@@ -67,10 +75,12 @@ export class SnapshotSender {
   /** The core sends the snapshot that it was offered. */
   send(message: InstallSnapshot): void {
     const open = this.#open.get(message.to)
-    if (this.#stopped || open === undefined || open.meta.id !== message.snapshot.id || open.sending !== null) {
+    const isReady = open?.meta.id === message.snapshot.id && open.sending === null
+    if (this.#stopped || !isReady) {
       this.#components.input({ kind: 'snapshotSent', to: message.to, received: false })
       return
     }
+
     open.offered = false
     open.sending = new AbortController()
     this.#run(this.#transfer(message, open, open.sending.signal))
@@ -89,28 +99,19 @@ export class SnapshotSender {
   }
 
   async #openFor(to: NodeId, opening: Set<NodeId>): Promise<void> {
-    const { input, logger, id, random, openSnapshot } = this.#components
+    const { input, logger, openSnapshot } = this.#components
     try {
       const snapshot = await openSnapshot(to)
       opening.delete(to)
-      if (this.#opening !== opening) {
+
+      const isReleased = this.#opening !== opening
+      if (isReleased) {
         await snapshot.close()
         this.#reportFailure(to)
         return
       }
-      const { appliedTerm, appliedIndex } = snapshot.meta
-      const nonce = Math.floor(random() * 2 ** 48).toString(36)
-      const meta = toSnapshotMeta(snapshot.meta, `${id}-${appliedTerm}-${appliedIndex}-${nonce}`)
-      const open: OpenSnapshot = {
-        snapshot,
-        meta,
-        sending: null,
-        offered: true,
-        highestSent: -1,
-        cancelExpiry: () => {},
-      }
-      this.#open.set(to, open)
-      this.#closeLater(to, open)
+
+      const { meta } = this.#keepOpen(to, snapshot)
       input({ kind: 'snapshotOpened', to, snapshot: meta })
     } catch (err) {
       opening.delete(to)
@@ -119,14 +120,30 @@ export class SnapshotSender {
     }
   }
 
+  #keepOpen(to: NodeId, snapshot: StateSnapshot): OpenSnapshot {
+    const { id, random } = this.#components
+    const { appliedTerm, appliedIndex } = snapshot.meta
+
+    // A follower resumes by this id. The random part keeps it from mixing the rows of two states at the same index.
+    const nonce = Math.floor(random() * 2 ** 48).toString(36)
+    const meta = toSnapshotMeta(snapshot.meta, `${id}-${appliedTerm}-${appliedIndex}-${nonce}`)
+
+    const open: OpenSnapshot = { snapshot, meta, sending: null, offered: true, highestSent: -1, cancelExpiry: () => {} }
+    this.#open.set(to, open)
+    this.#closeLater(to, open)
+    return open
+  }
+
   async #transfer(message: InstallSnapshot, open: OpenSnapshot, signal: AbortSignal): Promise<void> {
     const { to, snapshot } = message
     const { input, logger, raftTransport } = this.#components
     logger.info('sending a snapshot', { to, index: snapshot.index, id: snapshot.id })
+
     try {
       const chunks = (resumeAfter: Uint8Array): AsyncGenerator<Uint8Array> => this.#chunks(to, open, resumeAfter)
       const result = await raftTransport.sendSnapshot(message, chunks, { signal })
       open.sending = null
+
       if (result.kind === 'received') {
         this.#release(to, open)
         input({ kind: 'snapshotSent', to, received: true })
@@ -137,6 +154,8 @@ export class SnapshotSender {
       open.sending = null
       logger.warn('a snapshot was not sent completely; the rest is sent when the follower is back', { to, err })
     }
+
+    // The snapshot stays open for the next attempt.
     this.#reportFailure(to)
   }
 
@@ -148,6 +167,7 @@ export class SnapshotSender {
         open.highestSent = sequence
         this.#closeLater(to, open)
       }
+
       sequence += 1
       yield chunk
     }
@@ -165,23 +185,25 @@ export class SnapshotSender {
   /** Close the snapshot if no new chunk is sent for `holdMs`. */
   #closeLater(to: NodeId, open: OpenSnapshot): void {
     if (this.#open.get(to) !== open) return
+
     const { clock, holdMs } = this.#components
     open.cancelExpiry()
     open.cancelExpiry = clock.setTimer(holdMs, () => this.#release(to, open))
   }
 
+  /** A late caller passes its own snapshot, so that it does not close a newer one. */
   #release(to: NodeId, open = this.#open.get(to)): void {
     if (open === undefined || this.#open.get(to) !== open) return
+
     this.#open.delete(to)
     open.cancelExpiry()
     open.sending?.abort(new DOMException('the snapshot was closed', 'AbortError'))
-    this.#run(
-      open.snapshot
-        .close()
-        .catch((err: unknown) => this.#components.logger.warn('a snapshot could not be closed', { err })),
-    )
+
+    const { logger } = this.#components
+    this.#run(open.snapshot.close().catch((err: unknown) => logger.warn('a snapshot could not be closed', { err })))
   }
 
+  /** `stop` waits for this work, so that nothing reads the storage afterwards. */
   #run(work: Promise<void>): void {
     this.#running.add(work)
     void work.finally(() => this.#running.delete(work))

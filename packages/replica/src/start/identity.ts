@@ -3,7 +3,7 @@
  * file is not ours.
  */
 import { InvalidRequestError } from '@pinset/interface'
-import { hasStorage, type LevelEnvironment } from '@pinset/storage'
+import { hasStorage, type KeyValueEnvironment } from '@pinset/storage'
 import {
   generatePrivateKey,
   parseGroup,
@@ -15,7 +15,7 @@ import {
 import { join } from 'node:path'
 import * as z from 'zod'
 
-const FILE = 'replica.json'
+export const IDENTITY_FILE = 'replica.json'
 const START_ANEW = 'start with an empty directory, and join the cluster again'
 
 /** A program that brings its own libp2p node keeps the key by itself, and names a group. */
@@ -27,7 +27,7 @@ type StoredIdentity = z.output<typeof storedIdentity>
  *
  * @throws {InvalidRequestError}
  */
-export async function openKey(environment: LevelEnvironment): Promise<PrivateKey> {
+export async function openKey(environment: KeyValueEnvironment): Promise<PrivateKey> {
   const fresh = await generatePrivateKey()
   const { peerId, privateKey } = await readOrWrite(environment, {
     peerId: peerIdOf(fresh),
@@ -48,7 +48,7 @@ export async function openKey(environment: LevelEnvironment): Promise<PrivateKey
  *
  * @throws {InvalidRequestError} when it belongs to another node or group.
  */
-export async function claimDirectory(environment: LevelEnvironment, peerId: string, group: string): Promise<void> {
+export async function claimDirectory(environment: KeyValueEnvironment, peerId: string, group: string): Promise<void> {
   const owner = await readOrWrite(environment, { peerId, group })
 
   if (owner.peerId !== peerId) {
@@ -65,8 +65,8 @@ export async function claimDirectory(environment: LevelEnvironment, peerId: stri
   }
 }
 
-async function readOrWrite(environment: LevelEnvironment, fresh: StoredIdentity): Promise<StoredIdentity> {
-  const content = await environment.readFile(FILE)
+async function readOrWrite(environment: KeyValueEnvironment, fresh: StoredIdentity): Promise<StoredIdentity> {
+  const content = await environment.readFile(IDENTITY_FILE)
   if (content !== null) {
     try {
       return storedIdentity.parse(JSON.parse(new TextDecoder().decode(content)))
@@ -77,13 +77,15 @@ async function readOrWrite(environment: LevelEnvironment, fresh: StoredIdentity)
   }
   if (await hasStorage(environment)) {
     throw new InvalidRequestError(
-      `${environment.location} has a database, but no ${FILE}. If it belongs to another program, choose another directory; otherwise ${START_ANEW}`,
+      `${environment.location} has a database, but no ${IDENTITY_FILE}. If it belongs to another program, choose another directory; otherwise ${START_ANEW}`,
     )
   }
-  await environment.writeFile(FILE, new TextEncoder().encode(`${JSON.stringify(fresh, null, 2)}\n`))
+  await environment.writeFile(IDENTITY_FILE, new TextEncoder().encode(`${JSON.stringify(fresh, null, 2)}\n`))
   return fresh
 }
 
-function damaged({ location }: LevelEnvironment, problem: string): InvalidRequestError {
-  return new InvalidRequestError(`${join(location, FILE)} is damaged: ${problem}; restore this file, or ${START_ANEW}`)
+function damaged({ location }: KeyValueEnvironment, problem: string): InvalidRequestError {
+  return new InvalidRequestError(
+    `${join(location, IDENTITY_FILE)} is damaged: ${problem}; restore this file, or ${START_ANEW}`,
+  )
 }

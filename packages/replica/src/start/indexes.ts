@@ -7,13 +7,10 @@ import { DamagedStateError, DataLossError, type Logger, type StateStore } from '
 import { type KeyValueEnvironment, StateFile } from '@pinset/storage'
 import { hash } from 'node:crypto'
 
-import type { StateMachine } from '../state-machine.ts'
 import { isIndexed, listIndexKeys } from '../state/index-entries.ts'
+import type { StoredMachine } from '../state/replica-tables.ts'
 
 const FILE = 'indexes.json'
-
-/** The parts of a state machine that decide what is in its directory. */
-export type StoredMachine = Pick<StateMachine<unknown, unknown>, 'tables' | 'version' | 'unchecked'>
 
 export interface DirectoryComponents {
   readonly environment: KeyValueEnvironment

@@ -5,7 +5,8 @@ import type { AddressBook } from '@pinset/transport'
 import { randomInt } from 'node:crypto'
 import { join } from 'node:path'
 
-import type { Clock } from '../ports.ts'
+import type { Clock, ReplicaComponents } from '../ports.ts'
+import { saveOutvoted } from '../recovery/save.ts'
 import { repeat } from '../waiting.ts'
 import { openAddressBook } from './address-book.ts'
 import { type DirectoryComponents, updateIndexes } from './indexes.ts'
@@ -33,6 +34,8 @@ export interface OpenedDirectory {
   readonly steadyMs: () => number
   readonly random: () => number
   readonly addressBook: AddressBook
+  /** Writes into the folder `backups`. */
+  readonly saveOutvoted: NonNullable<ReplicaComponents['saveOutvoted']>
 }
 
 /** @param owned - gets each opened part. The caller stops them, also if a later part fails. */
@@ -64,7 +67,16 @@ export async function openDirectory(
   owned.push(steadyClock.stop)
   const addressBook = await openAddressBook(new StateFile({ environment, logger }, 'addresses.json'))
   owned.push(() => addressBook.close())
-  return { storage, clock, steadyMs: steadyClock.nowMs, random: () => randomInt(2 ** 48 - 1) / 2 ** 48, addressBook }
+
+  const folder = join(environment.location, 'backups')
+  return {
+    storage,
+    clock,
+    steadyMs: steadyClock.nowMs,
+    random: () => randomInt(2 ** 48 - 1) / 2 ** 48,
+    addressBook,
+    saveOutvoted: (snapshot, options) => saveOutvoted({ folder, logger }, snapshot, options),
+  }
 }
 
 /** Compares the files of the database with their checksums, because LevelDB does not check them. */

@@ -9,7 +9,7 @@ import {
   silentLogger,
   type VoteSetting,
 } from '@pinset/interface'
-import { createStorage, hasStorage, LevelEnvironment, readClusterFile } from '@pinset/storage'
+import { createStorage, hasStorage, type KeyValueEnvironment, LevelEnvironment, readClusterFile } from '@pinset/storage'
 import {
   createTransport,
   parseGroup,
@@ -26,10 +26,10 @@ import { retryAfterDamage } from '../peers/first-state.ts'
 import type { ReplicaComponents } from '../ports.ts'
 import type { AnyReplica } from '../replica.ts'
 import { type JoinInit, type ReplicaInit, timingOf } from '../settings.ts'
+import type { StoredMachine } from '../state/replica-tables.ts'
 import { lockForVersion } from './directory-version.ts'
 import { foundIfEmpty } from './found.ts'
 import { claimDirectory, openKey } from './identity.ts'
-import type { StoredMachine } from './indexes.ts'
 import { type Address, checkVote } from './inputs.ts'
 import { openDirectory } from './open-directory.ts'
 import { parsePreparedSecret } from './prepared-secret.ts'
@@ -84,6 +84,12 @@ export interface StartSettings extends Pick<ReplicaInit, 'site' | 'electionTimeo
    * @default none
    */
   readonly name?: string
+  /**
+   * Keeps the databases. Its `location` must be the given directory, which also has the lock.
+   *
+   * @default LevelDB
+   */
+  readonly storage?: (directory: string) => KeyValueEnvironment
   /** @default warnings and errors go to the console */
   readonly logger?: Logger
   /** Aborts the start. A node that has lost its state waits for a snapshot of the leader. */
@@ -140,7 +146,7 @@ async function startParts<Node extends AnyReplica>(
   try {
     const lock = await lockForVersion(directory, version)
     owned.push(() => lock.release())
-    const environment = new LevelEnvironment(directory, { logger })
+    const environment = options.storage?.(directory) ?? new LevelEnvironment(directory, { logger })
     const { peerId, ...network } = await openIdentity(environment, options)
     if (!(await hasStorage(environment))) await createStorage(environment, { storageId: randomUUID(), cluster: null })
     // A node that knows its cluster need not open its database twice.
@@ -204,8 +210,8 @@ function checkSecret(membership: Membership, ticket: Uint8Array): void {
   }
 }
 
-async function openIdentity(
-  environment: LevelEnvironment,
+export async function openIdentity(
+  environment: KeyValueEnvironment,
   network: StartNetwork,
 ): Promise<{ readonly peerId: PeerId } & NodeOptions> {
   if ('libp2p' in network) {

@@ -7,10 +7,10 @@
 import type { IndexKey, Row, RowKey, StateMeta, StateStore, StateWrite } from '@pinset/interface'
 import { bytesKey } from '@pinset/model'
 
-import type { Key, RowName, Rows, StateMachine, Table } from '../state-machine.ts'
+import type { Key, RowName, Rows, Table } from '../state-machine.ts'
 import { StateDigest } from './digests.ts'
 import { indexEntriesOf, isIndexed } from './index-entries.ts'
-import { ORIGINS } from './origins.ts'
+import { allTables, type StoredMachine } from './replica-tables.ts'
 import { decodeCopy, encodeRow, isSameRow, toId, toRowKey } from './tables.ts'
 
 /** The meta data without the digest, which is computed on demand. */
@@ -84,9 +84,10 @@ export class AppliedState implements Rows {
   }
 
   /** Call this before the first transaction. */
-  async loadTables({ tables, unchecked }: Pick<StateMachine<unknown, unknown>, 'tables' | 'unchecked'>): Promise<void> {
-    this.#tables = new Set([ORIGINS, ...tables])
-    this.#sharesValues = unchecked === true
+  async loadTables(machine: StoredMachine): Promise<void> {
+    const tables = allTables(machine)
+    this.#tables = new Set(tables)
+    this.#sharesValues = machine.unchecked === true
 
     await using snapshot = await this.store.snapshot()
     for (const table of tables.filter(({ inMemory }) => inMemory === true)) {

@@ -14,6 +14,8 @@ import type { AppliedState, Position } from './applied-state.ts'
 import { applyChecked, NOT_ASYNC } from './apply-checked.ts'
 import { extendChain } from './digests.ts'
 import { claimSerials } from './origins.ts'
+import { SKIPPED, skippedKey } from './skipped-commands.ts'
+import { changeStagedBackup } from './staged-backup.ts'
 import { checkTableNames, InvalidRowError } from './tables.ts'
 
 /** What has become of a command. */
@@ -80,10 +82,12 @@ export function applyEntry<Command, Outcome>(
 ): AppliedEntry<Outcome> {
   const { entry, content } = decoded
   const { index } = entry
-  state.position = advance(state.position, decoded)
+  state.position = positionAfter(state.position, decoded)
   if (content.kind !== 'operations') {
     return { index, groups: [], membership: content.kind === 'membership' ? content : null }
   }
+
+  if (content.rollback !== undefined) changeStagedBackup(state, content.rollback)
 
   const { timeMs, version } = content
   const context = { rows: state, index, timeMs, version, membership: membershipOrNone(state.position.membership) }
@@ -96,11 +100,14 @@ export function applyEntry<Command, Outcome>(
     )
     return [group, results] as const
   })
+
+  const positions = listSkipped(machine, groups)
+  if (positions.length > 0) state.set(SKIPPED, skippedKey(index), { index, positions })
   return { index, groups, membership: null }
 }
 
 /** The position of the state after this entry. */
-function advance(before: Position, { entry, content }: DecodedEntry<unknown>): Position {
+export function positionAfter(before: Position, { entry, content }: DecodedEntry<unknown>): Position {
   const { term, index } = entry
   invariant(
     index === before.appliedIndex + 1 && term >= before.appliedTerm,
@@ -154,4 +161,21 @@ function applyCommand<Command, Outcome>(
     // Any other error may happen only on this peer, which would get another state if it skipped the command.
     throw cause instanceof CorruptError ? cause : new StateMachineError(`at entry ${context.index}`, cause)
   }
+}
+
+/** The positions of the commands that had no effect, counted through all groups. */
+function listSkipped<Outcome>(
+  machine: StateMachine<unknown, Outcome>,
+  groups: AppliedEntry<Outcome>['groups'],
+): number[] {
+  const positions: number[] = []
+  let position = 0
+
+  for (const [, results] of groups) {
+    for (const result of results) {
+      if (result.kind !== 'applied' || machine.tookEffect?.(result.outcome) === false) positions.push(position)
+      position += 1
+    }
+  }
+  return positions
 }

@@ -26,7 +26,7 @@ const originRow = createCodec(
 )
 type OriginRow = ValueOf<typeof originRow>
 
-export const ORIGINS: Table<OriginRow> = { name: 'origin', encodeLater: true, ...originRow }
+export const ORIGINS: Table<OriginRow> = { name: 'origin', encodeLater: true, survivesRollback: true, ...originRow }
 
 export function originKey({ peerId, storageId }: Pick<CommandGroup<unknown>, 'peerId' | 'storageId'>): string {
   return `${peerId}\0${storageId}`

@@ -4,7 +4,7 @@ import { bytesKey } from '@pinset/model'
 import { isUtf8 } from 'node:buffer'
 
 import type { Key, Table } from '../state-machine.ts'
-import { ORIGINS } from './origins.ts'
+import { REPLICA_TABLES } from './replica-tables.ts'
 
 /** A message shows only the beginning of a longer key. */
 const MAX_SHOWN_KEY_LENGTH = 64
@@ -29,7 +29,9 @@ export function checkTableNames(tables: readonly Table<unknown>[]): void {
         `"${name}" cannot name a table; use up to 32 small letters, digits and hyphens, with a letter first`,
       )
     }
-    if (name === ORIGINS.name) throw new TypeError(`the table name "${name}" is reserved; choose another one`)
+
+    const isReserved = REPLICA_TABLES.some((table) => table.name === name)
+    if (isReserved) throw new TypeError(`the table name "${name}" is reserved; choose another one`)
     if (names.indexOf(name) < at) throw new TypeError(`the table name "${name}" is used twice; choose another one`)
   }
 }

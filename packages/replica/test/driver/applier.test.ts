@@ -43,6 +43,7 @@ function setUp(init: Partial<ApplierInit> = {}, store = new RecordingStore()) {
   received.meta = { ...received.meta, appliedIndex: SNAPSHOT.index, appliedTerm: SNAPSHOT.term }
   const storage = {
     state: store,
+    replaceState: () => Promise.reject(new Error('these tests have no rollback')),
     adoptState: async () => {
       storage.state = received
     },
@@ -59,6 +60,7 @@ function setUp(init: Partial<ApplierInit> = {}, store = new RecordingStore()) {
       handler: {
         changed: () => {},
         applied: (entries) => told.push(`applied ${entries.map(({ index }) => index).join(' ')}`),
+        rolledBack: () => told.push('rolled back'),
         restored: () => told.push('restored'),
         failed: (cause) => told.push(`failed ${cause.name}`),
       },

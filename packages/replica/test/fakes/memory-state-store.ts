@@ -44,7 +44,9 @@ export class MemoryStateStore implements StateStore {
     for (const key of index?.deletes ?? []) this.index.delete(textOfKey(key))
     for (const key of index?.puts ?? []) this.index.set(textOfKey(key), key)
     for (const key of deletes) this.rows.delete(rowId(key))
-    for (const row of puts) this.rows.set(rowId(row), { ...row, key: Uint8Array.from(row.key) })
+    for (const row of puts) {
+      this.rows.set(rowId(row), { ...row, key: Uint8Array.from(row.key), value: Uint8Array.from(row.value) })
+    }
     this.meta = meta
   }
 

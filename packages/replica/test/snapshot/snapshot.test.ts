@@ -5,13 +5,8 @@ import { describe, expect, it } from 'vitest'
 
 import { toHex } from '../../src/codec/fields.ts'
 import { UpgradeRequiredError } from '../../src/codec/limits.ts'
-import {
-  decodeChunk,
-  encodeChunk,
-  encodeSnapshot,
-  SNAPSHOT_LIMITS,
-  SnapshotVerifier,
-} from '../../src/snapshot/chunks.ts'
+import { decodeChunk, encodeChunk, encodeSnapshot, SNAPSHOT_LIMITS } from '../../src/snapshot/chunks.ts'
+import { SnapshotVerifier } from '../../src/snapshot/verifier.ts'
 import { MemoryStateStore } from '../fakes/memory-state-store.ts'
 import { NotesBench, writeEntry } from '../support/notes-machine.ts'
 import { member } from '../support/samples.ts'

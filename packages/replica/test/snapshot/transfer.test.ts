@@ -2,9 +2,10 @@ import { CorruptError, PeerUnreachableError, type Row, silentLogger, type StateR
 import type { Input, InstallSnapshot, SnapshotMeta, SnapshotSink } from '@pinset/raft'
 import { describe, expect, it } from 'vitest'
 
-import { encodeSnapshot, SnapshotVerifier } from '../../src/snapshot/chunks.ts'
+import { encodeSnapshot } from '../../src/snapshot/chunks.ts'
 import { SnapshotReception } from '../../src/snapshot/receive.ts'
 import { SnapshotSender, toSnapshotMeta } from '../../src/snapshot/send.ts'
+import { SnapshotVerifier } from '../../src/snapshot/verifier.ts'
 import { microtasks } from '../support/manual-scheduler.ts'
 import { notes, NotesBench } from '../support/notes-machine.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'

@@ -1,0 +1,86 @@
+/** Reads the log of a peer that does not run. */
+import type { Membership } from '@pinset/interface'
+
+import { type DecodedEntry, EntryCodec } from '../codec/entry-codec.ts'
+import { membershipOrNone } from '../codec/membership-codec.ts'
+import type { ReplicaStorage } from '../ports.ts'
+import { applyRollback } from '../snapshot/apply-rollback.ts'
+import type { Rows, StateMachine } from '../state-machine.ts'
+import { AppliedState, type Position } from '../state/applied-state.ts'
+import { applyEntry } from '../state/apply-entry.ts'
+import { isRollback } from '../state/staged-backup.ts'
+
+const READ_BYTES = 64 * 1024
+
+/** The newest membership in the log. It may not be committed. */
+export function newestMembership({ log }: Pick<ReplicaStorage, 'log'>): Membership {
+  const { base, memberships } = log.boot
+  return membershipOrNone(memberships.at(-1)?.data ?? base.membership)
+}
+
+/**
+ * Applies the log to the stored state, as each start does.
+ *
+ * @param lastIndex - go beyond the commit index only in a copy of the database.
+ * @throws {UpgradeRequiredError} when a newer version has written the log.
+ */
+export async function applyStoredLog<Command>(
+  storage: ReplicaStorage,
+  machine: StateMachine<Command, unknown>,
+  lastIndex: number,
+): Promise<void> {
+  let state = new AppliedState(storage.state)
+
+  for await (const entries of readUnapplied(storage, machine, lastIndex)) {
+    for (const entry of entries) {
+      if (isRollback(entry)) {
+        await state.write({ sync: false })
+        await applyRollback(storage, machine, entry)
+        state = new AppliedState(storage.state)
+      } else {
+        state.transaction(() => applyEntry(machine, state, entry))
+      }
+    }
+    await state.write({ sync: false })
+  }
+}
+
+/**
+ * Shows the state after the whole log. Entries that may not be committed are applied only in memory. A rollback does
+ * not fit there, so the preview ends before such an entry.
+ *
+ * @throws {UpgradeRequiredError} when a newer version has written the log.
+ */
+export async function previewStoredLog<Command>(
+  storage: ReplicaStorage,
+  machine: StateMachine<Command, unknown>,
+): Promise<Pick<Rows, 'get'> & { readonly position: Position }> {
+  const { commitIndex, lastIndex } = storage.log.boot
+  await applyStoredLog(storage, machine, commitIndex)
+
+  const state = new AppliedState(storage.state)
+  for await (const entries of readUnapplied(storage, machine, lastIndex)) {
+    for (const entry of entries) {
+      if (isRollback(entry)) return state
+      state.transaction(() => applyEntry(machine, state, entry))
+    }
+  }
+  return state
+}
+
+async function* readUnapplied<Command>(
+  { log, state }: ReplicaStorage,
+  machine: StateMachine<Command, unknown>,
+  lastIndex: number,
+): AsyncGenerator<readonly DecodedEntry<Command>[]> {
+  const codec = new EntryCodec(machine)
+  let next = state.meta.appliedIndex + 1
+
+  while (next <= lastIndex) {
+    const { decoded, stopped } = codec.decodeEntries(await log.read(next, lastIndex, READ_BYTES))
+    if (stopped !== null) throw stopped
+
+    yield decoded
+    next += decoded.length
+  }
+}
