@@ -4,6 +4,7 @@
  * - A package imports only packages of a lower level in the table of ARCHITECTURE.md, and only their entry points.
  * - No files import each other in a cycle, not even their types.
  * - No folders import each other in a cycle. A file beside these folders counts as a folder.
+ * - The libraries name no command, flag or setting of the program, and the Raft library names no pins.
  * - A package has few files outside of folders.
  * - Only the parsers, which have the limits, use the libraries that read CIDs, peer ids, multiaddrs and blocks.
  * - Only a few packages name a feature, in code, `.proto` files or comments.
@@ -16,6 +17,21 @@ const MAX_LOOSE_FILES = 15
  * These packages must not import `node:` modules, because they run in any JavaScript engine or must be deterministic.
  */
 const WITHOUT_NODE = new Set(['interface', 'model', 'raft', 'endpoints', 'client', 'dashboard'])
+const RAFT_LIBRARY = ['raft', 'disk', 'libp2p', 'storage', 'transport', 'replica']
+/** Words that some packages must not have, not even in comments. */
+const FOREIGN_WORDS = [
+  {
+    packages: [...RAFT_LIBRARY, 'consensus'],
+    words:
+      /(?:[`"'(]|\b[Rr]un )pinset [a-z]+|\bPinset\b|\bPINSET_\w+|[ `"]--[a-z]+(?![\w.[])|\bcluster\.(?:listen|announce|key)\b/u,
+    remedy: 'state the fact with a `Diagnosis`, and put the advice into packages/endpoints/src/advice/advise.ts',
+  },
+  {
+    packages: RAFT_LIBRARY,
+    words: /\b(?:un)?pin(?:s|ned|ning)?\b|\bthe pinset\b|replication ?factor|visibility|allocatedPins/iu,
+    remedy: 'pins belong to packages/consensus',
+  },
+]
 /** Code that only one file may have. */
 const PARSERS = [
   {
@@ -112,7 +128,16 @@ process.stdout.write(
   `imports: ${packages.length} packages, all imports point down, no cycles, no feature in the core\n`,
 )
 
+function checkWords(name: string, file: string): void {
+  for (const { words, remedy } of FOREIGN_WORDS.filter((rule) => rule.packages.includes(name))) {
+    const found = words.exec(readFileSync(file, 'utf8'))?.[0]
+    if (found !== undefined) problems.push(`${file}: names ${found.trim()}; ${remedy}`)
+  }
+}
+
 function checkFile(name: string, file: string): void {
+  checkWords(name, file)
+
   const code = readFileSync(file, 'utf8').replaceAll(/^\s*\/\*[^]*?\*\/|^\s*\/\/.*/gmu, '')
   const targets = Array.from(code.matchAll(/(?:from|import)\s*\(?\s*'([^']+)'/gu), ([, target = '']) => target)
   const files = targets.filter((target) => target.startsWith('.')).map((target) => join(dirname(file), target))

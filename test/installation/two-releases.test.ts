@@ -30,7 +30,7 @@ const NEW_COMMANDS = [
 ]
 
 async function expectRefusals(peer: TestPeer, oldPeers: string): Promise<void> {
-  const refusal = `needs a newer release of Pinset on ${oldPeers}; upgrade it there`
+  const refusal = `needs a newer release on ${oldPeers}; upgrade it there`
   for (const command of NEW_COMMANDS) {
     // The members learn of an upgrade a moment after the start.
     const { stderr } = await until(`${command.join(' ')} names ${oldPeers}`, async () => {
@@ -100,7 +100,7 @@ describe('two releases in one cluster', () => {
     // An old peer cannot join any more.
     cluster.program = PINSET
     const late = await cluster.add()
-    await until('the old peer says why', async () => late.log.includes('newer release of Pinset than peer-5 runs'))
+    await until('the old peer says why', async () => late.log.includes('newer release than peer-5 runs'))
     expect((await late.cli('status')).stderr).toContain('not in a cluster yet')
 
     // Nobody can go back to the old release.

@@ -12,12 +12,13 @@ import {
 } from '@pinset/interface'
 import { absenceText } from '@pinset/model'
 import { CONSENSUS_METHODS } from '@pinset/replica/internal'
-import { parseMultiaddr, parsePeerId, PROTOCOLS } from '@pinset/transport'
+import { parseMultiaddr, PROTOCOLS } from '@pinset/transport'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { movePinsAway } from './allocator/move-pins-away.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { describePeer } from './member-requests.ts'
+import { parseGivenPeerId } from './pins/given-peer-id.ts'
 import { REBALANCE, TRANSFER } from './rpc/methods.ts'
 
 const NEWCOMER_WAIT_MS = 5_000
@@ -53,18 +54,18 @@ export function clusterPeers(components: ClusterComponents, init: ClusterInit): 
       return await askNewcomer(components, member, init.newcomerWaitMs ?? NEWCOMER_WAIT_MS, options)
     },
     async *rmPeer(peerId, options = {}) {
-      const id = parsePeerId(peerId)
+      const id = parseGivenPeerId(peerId)
       if (options.force !== true) yield* movePinsAway(components, id, options)
       await consensus.rmPeer(id, options)
     },
-    changeMember: (peerId, settings, options) => consensus.changeMember(parsePeerId(peerId), settings, options),
-    rebalance: async ({ dryRun, signal }) => await rpc.call(leaderOf(consensus), REBALANCE, { dryRun }, { signal }),
-    transferLeadership: async (to, options) => await rpc.call(leaderOf(consensus), TRANSFER, to, options),
+    changeMember: (peerId, settings, options) => consensus.changeMember(parseGivenPeerId(peerId), settings, options),
+    rebalance: async ({ dryRun, signal }) => await rpc.call(leaderOf(components), REBALANCE, { dryRun }, { signal }),
+    transferLeadership: async (to, options) => await rpc.call(leaderOf(components), TRANSFER, to, options),
   }
 }
 
-function leaderOf(consensus: Consensus): PeerId {
-  const absence = absenceText(consensus.status())
+function leaderOf({ consensus, advise }: ClusterComponents): PeerId {
+  const absence = absenceText(consensus.status(), advise)
   if (absence !== null) throw new RefusedError(absence)
   const leader = consensus.leader()
   if (leader === null) throw new NoLeaderError('there is no leader now; try again in a moment')

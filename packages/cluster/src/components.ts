@@ -2,6 +2,7 @@
 import type { ExtensionHost } from '@pinset/consensus'
 import type {
   AbortOptions,
+  Advise,
   BackupStatus,
   Cluster,
   Committed,
@@ -29,6 +30,8 @@ import type { VersionComponents } from './versions/request-store.ts'
 
 export interface ClusterComponents extends Pick<VersionComponents, 'isGenerated'> {
   readonly consensus: Consensus & ExtensionHost
+  /** The same as consensus has. */
+  readonly advise?: Advise
   readonly backups: { readonly status: BackupStatus | undefined; readonly create: Cluster['backup'] }
   readonly users: Users
   readonly invitations: Invitations

@@ -169,7 +169,7 @@ describe('a peer that the others cannot replace', () => {
         for (let round = 0; round < 2; round += 1) {
           await peer.start()
           expect(peer.status).toMatchObject({ relation: 'member', role: 'halted' })
-          expect(peer.status.haltedReason).toMatch(/entry \d+ .* damaged.*read-only.*pinset init/)
+          expect(peer.status.haltedReason).toMatch(/entry \d+ .* damaged.*read-only.*only-copy-damaged/)
           expect(await namesIn(await peer.consensus.state())).toEqual(['a'])
           expect((await peer.consensus.unapplied()).pins(), 'so no content is deleted').toBeNull()
           await peer.stop()
@@ -186,6 +186,6 @@ describe('a peer that the others cannot replace', () => {
     const peer = await cluster.leader()
     await peer.stop()
     for (const database of [LOG, stateOf(peer)]) peer.disk.setDamage(database, 'a bad sector')
-    await expect(peer.start()).rejects.toThrow(/a bad sector.*Restore a copy of the data directory.*pinset init/)
+    await expect(peer.start()).rejects.toThrow(/a bad sector.*only-copy-damaged/)
   })
 })

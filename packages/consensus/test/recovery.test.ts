@@ -45,7 +45,7 @@ describe('recoverCluster()', () => {
     await lost.start()
     await until(() => lost.status.isLeftBehind)
     await expect(lost.consensus.logPin(await requestOf('too late'))).rejects.toThrow(/recovered without this peer/)
-    await expect(survivor.consensus.addPeer(lost.address)).rejects.toThrow(/pinset up --force INVITATION/)
+    await expect(survivor.consensus.addPeer(lost.address)).rejects.toHaveProperty('diagnosis.code', 'other-epoch')
     expect(survivor.status.members).toHaveLength(2)
   })
 
@@ -99,8 +99,8 @@ describe('recoverCluster()', () => {
       await peer.consensus.logPin(await requestOf(`only on ${peer.peerId}`))
     }
     expect(two.status.epoch).toBeGreaterThan(one.status.epoch)
-    await expect(one.consensus.addPeer(two.address)).rejects.toThrow(/pinset up --force INVITATION/)
-    await expect(two.consensus.addPeer(one.address)).rejects.toThrow(/pinset up --force INVITATION/)
+    await expect(one.consensus.addPeer(two.address)).rejects.toHaveProperty('diagnosis.code', 'other-epoch')
+    await expect(two.consensus.addPeer(one.address)).rejects.toHaveProperty('diagnosis.code', 'other-epoch')
   })
 
   it('works on a peer without a vote', async () => {

@@ -3,6 +3,7 @@
  * declarations.
  */
 export { chosenUnixfsOptions, UNIXFS_OPTIONS } from './options/add-options.ts'
+export { advise } from './advice/advise.ts'
 export * from './declare.ts'
 export { type CamelCase, type Format, type Json, message } from './format.ts'
 export * from './formats.ts'

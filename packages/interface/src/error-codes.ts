@@ -9,7 +9,7 @@ export function isErrorCode(code: unknown): code is string {
 }
 
 /** Creates the error for a code. Undefined if no error has this code. */
-export function tryErrorOfCode(code: string, message: string): Error | undefined {
-  const found = CLASSES.get(code) as (new (message: string) => Error) | undefined
-  return found && new found(message)
+export function tryErrorOfCode(code: string, message: string, options?: errors.PinsetErrorOptions): Error | undefined {
+  const found = CLASSES.get(code) as ReturnType<typeof errors.errorClass> | undefined
+  return found && new found(message, options)
 }

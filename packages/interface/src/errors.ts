@@ -2,17 +2,37 @@
  * Errors that several packages use. Peers and clients send `code` over the network, so it never changes. The message
  * says what is wrong and what to do.
  */
+import type { Diagnosis } from './advice.ts'
+
+/** The options of all errors in this file. */
+export interface PinsetErrorOptions extends ErrorOptions {
+  /** @default that of the cause */
+  readonly diagnosis?: Diagnosis | undefined
+}
 
 /** An error whose message says everything. Its stack trace would only help to find bugs. */
 export abstract class PinsetError extends Error {
   abstract readonly code: `ERR_${string}`
+  /** Only for failures whose remedy depends on the program. */
+  declare readonly diagnosis?: Diagnosis
+
+  constructor(message: string, options?: PinsetErrorOptions) {
+    super(message, options)
+    const diagnosis = options?.diagnosis ?? diagnosisOf(options?.cause)
+    if (diagnosis !== undefined) this.diagnosis = diagnosis
+  }
+}
+
+/** The diagnosis of any thrown value, if it has one. */
+export function diagnosisOf(thrown: unknown): Diagnosis | undefined {
+  return thrown instanceof PinsetError ? thrown.diagnosis : undefined
 }
 
 /** Creates the base class of the error with this name and code. */
 export function errorClass<Name extends string, Code extends PinsetError['code']>(
   name: Name,
   code: Code,
-): new (message: string, options?: ErrorOptions) => PinsetError & { readonly name: Name; readonly code: Code } {
+): new (message: string, options?: PinsetErrorOptions) => PinsetError & { readonly name: Name; readonly code: Code } {
   return class extends PinsetError {
     static readonly code = code
     override readonly name = name

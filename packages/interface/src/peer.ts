@@ -83,6 +83,12 @@ export interface ReplicaMemberStatus extends MemberSettings, Progress {
   readonly addresses: readonly MultiaddrText[]
 }
 
+/** A member of a pinset, as this peer sees it now. */
+export interface MemberStatus extends ReplicaMemberStatus {
+  /** The number of pins whose allocations name this member. Pins for all peers do not count. */
+  readonly allocatedPins: number
+}
+
 /** How far a member is, and why it does not advance. */
 export interface Progress {
   /**

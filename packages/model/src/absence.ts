@@ -1,34 +1,27 @@
-import type { ClusterStatus, MemberStatus } from '@pinset/interface'
+import { type Advise, explain, type MemberStatus, type ReplicaStatus } from '@pinset/interface'
 
 import { nameOf } from './members.ts'
 
 /** Explains why a peer takes no part in its cluster, and what to do. Null: it takes part, or waits to be added. */
-export function absenceText({
-  haltedReason,
-  isLeftBehind,
-  relation,
-}: Pick<ClusterStatus, 'haltedReason' | 'isLeftBehind' | 'relation'>): string | null {
+export function absenceText(
+  { haltedReason, isLeftBehind, relation }: Pick<ReplicaStatus, 'haltedReason' | 'isLeftBehind' | 'relation'>,
+  advise: Advise | undefined,
+): string | null {
   if (isLeftBehind) {
-    return (
-      'the cluster was recovered without this peer. Use another peer. To bring this machine back, save its pins with ' +
-      '`pinset state export FILE`, run `pinset invite` on a member, and then `pinset up --force INVITATION` here'
-    )
+    return explain('the cluster was recovered without this peer. Use another peer', { code: 'left-behind' }, advise)
   }
   if (relation === 'removed') {
-    return (
-      'this peer was removed from the cluster. Use another peer. To bring this one back, run `pinset peers add ADDRESS` on a member; ' +
-      '`pinset id` shows the address here'
-    )
+    return explain('this peer was removed from the cluster. Use another peer', { code: 'removed' }, advise)
   }
-  return haltedReason === null ? null : haltedText(haltedReason)
+  return haltedReason === null ? null : haltedText(haltedReason, advise)
 }
 
 /** Explains what to do with a peer that has halted for this reason. */
-export function haltedText(reason: string): string {
-  return (
-    'this peer has halted and only answers local reads. Solve the problem. If the peer does not go on by itself then, restart it. If it halts ' +
-    `again, run \`pinset invite\` on another peer, and then \`pinset up --force INVITATION\` here. The problem: ${reason}`
-  )
+export function haltedText(reason: string, advise: Advise | undefined): string {
+  const fact =
+    'this peer has halted and only answers local reads. Solve the problem. ' +
+    'If the peer does not go on by itself then, restart it'
+  return `${explain(fact, { code: 'halted' }, advise)}. The problem: ${reason}`
 }
 
 /**

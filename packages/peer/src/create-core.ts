@@ -1,6 +1,7 @@
 /** Wires the core of a peer: the transport, consensus on top of it, and the RPC client. */
 import { mdns } from '@libp2p/mdns'
 import { type Allocate, createPinsetMachine, PinsetConsensus } from '@pinset/consensus'
+import { advise } from '@pinset/endpoints'
 import type { Rpc } from '@pinset/interface'
 import { parseDuration } from '@pinset/model'
 import { type Clock, openDirectory, type OpenedDirectory, type Owned } from '@pinset/replica/internal'
@@ -55,7 +56,7 @@ export async function createCore(
   const electionTimeoutMs = parseDuration(config.cluster.electionTimeout)
 
   const machine = createPinsetMachine({ extensions: EXTENSIONS })
-  const opened = await openDirectory({ environment, logger, machine }, owned)
+  const opened = await openDirectory({ environment, logger, machine, advise }, owned)
   const { storage, addressBook, clock, steadyMs, random, saveOutvoted } = opened
   const joining = await planJoining(storage, options)
 
@@ -71,6 +72,7 @@ export async function createCore(
       limits: { tunnelBytesPerSecond: config.cluster.uploadBytesPerSecond ?? Infinity },
       electionTimeoutMs,
       release: VERSION,
+      advise,
     },
   )
   owned.push(() => transport.stop())
@@ -102,6 +104,7 @@ export async function createCore(
       random,
       join: joining.findMembers(transport, onFound),
       limits: config.log,
+      advise,
     },
   )
   joining.cleanUpWhenJoined(consensus)

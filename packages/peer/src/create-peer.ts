@@ -10,6 +10,7 @@ import {
   watchLastSeen,
   watchMembers,
 } from '@pinset/cluster'
+import { advise } from '@pinset/endpoints'
 import type { Cluster, IpfsRpc, LeaderTask, PeerId, Startable } from '@pinset/interface'
 import { KuboConnector } from '@pinset/ipfs-connector'
 import { parseDuration } from '@pinset/model'
@@ -176,6 +177,7 @@ async function startCluster(
   const cluster = createCluster(
     {
       consensus,
+      advise,
       rpc,
       dialer: transport,
       ipfs,

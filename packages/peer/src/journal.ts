@@ -1,4 +1,5 @@
 /** Logs changes of leader and membership, so that an operator can later see what happened. */
+import { advise } from '@pinset/endpoints'
 import type { Consensus, Logger, PeerId } from '@pinset/interface'
 import { absenceText } from '@pinset/model'
 
@@ -54,7 +55,7 @@ export function journalLeaders(consensus: Observed, self: PeerId, logger: Logger
 export function journalRemoval({ events }: Pick<Consensus, 'events'>, logger: Logger): void {
   let told = ''
   events.on('status:change', (status) => {
-    const text = status.relation === 'removed' || status.isLeftBehind ? (absenceText(status) ?? '') : ''
+    const text = status.relation === 'removed' || status.isLeftBehind ? (absenceText(status, advise) ?? '') : ''
     if (text !== '' && text !== told) logger.warn(text)
     told = text
   })

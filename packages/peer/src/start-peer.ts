@@ -1,6 +1,7 @@
 /** Runs the peer of a data directory: takes the lock, starts the parts and the HTTP API, and writes `run.json`. */
 import { type Environment, settingVariables, unknownVariables } from '@pinset/config'
 import { type Admit, OPERATION_VERSION } from '@pinset/consensus'
+import { advise } from '@pinset/endpoints'
 import type { Cluster, LeaderTask, Logger, PeerId } from '@pinset/interface'
 import { foundIfEmpty, lockForVersion, type Owned, retryAfterDamage, stopAll } from '@pinset/replica/internal'
 import { LevelEnvironment } from '@pinset/storage'
@@ -148,7 +149,7 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
         await stopAll(parts.owned, logger)
         if (reason === 'founds' && bootstrap !== undefined) {
           const founder = describeFounder(identity.peerId, config)
-          const isFounded = await foundIfEmpty(new LevelEnvironment(directory.path), founder, bootstrap)
+          const isFounded = await foundIfEmpty(new LevelEnvironment(directory.path), founder, bootstrap, advise)
           if (isFounded) logger.info('All listed peers were empty, so this peer has created a new cluster')
         }
         parts = await restartParts(init, stopping.signal)

@@ -10,8 +10,11 @@ export { type ReplicaNode, startReplica, type StartReplicaOptions } from './libr
 export type {
   AbortOptions,
   AddPeerOptions,
+  Advise,
   ReplicaStatus,
   Committed,
+  Diagnosis,
+  DiagnosisCode,
   Emitter,
   IndexKey,
   LeaderTask,

@@ -6,16 +6,19 @@
  * (`leader-search.ts`).
  */
 import {
-  type ReplicaStatus,
+  type Advise,
+  type ConnectionReport,
   DamagedStateError,
   DataLossError,
+  diagnosedError,
+  diagnosisOf,
   type Dialer,
   DivergedError,
   type KnownCluster,
-  type ConnectionReport,
   type Logger,
   type PeerId,
   RefusedError,
+  type ReplicaStatus,
   type Signer,
   type StateSnapshot,
   StoppedError,
@@ -73,9 +76,12 @@ interface RuntimeHandler<Outcome> {
 }
 
 /** For callers of a peer that has halted. */
-export function haltedError(cause: Error): StoppedError {
+export function haltedError(cause: Error, advise: Advise | undefined): StoppedError {
   const hasOwnAdvice = cause instanceof RefusedError || cause instanceof StateMachineError
-  return new StoppedError(hasOwnAdvice ? cause.message : haltedText(cause.message), { cause })
+  if (hasOwnAdvice) return new StoppedError(cause.message, { cause })
+
+  const diagnosis = diagnosisOf(cause) ?? { code: 'halted' }
+  return new StoppedError(haltedText(cause.message, advise), { cause, diagnosis })
 }
 
 export class RaftRuntime<Command = unknown, Outcome = unknown> {
@@ -87,6 +93,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
   readonly signer: Signer
   readonly clock: Clock
   readonly logger: Logger
+  readonly advise: Advise | undefined
   /** Uniform in [0, 1). */
   readonly random: () => number
   readonly limits: ReplicaLimits
@@ -125,6 +132,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
     this.signer = components.signer
     this.clock = clock
     this.logger = logger
+    this.advise = init.advise
     this.random = random
     this.limits = { ...DEFAULT_LIMITS, ...init.limits }
     this.timing = timingOf(init)
@@ -289,7 +297,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
 
   /** Explains why a call finds no leader or gets no response. */
   describeQuorum(): string {
-    return describeQuorum(clusterStatus(this))
+    return describeQuorum(clusterStatus(this), this.advise)
   }
 
   status(): RaftStatus {
@@ -359,12 +367,10 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
   /** The member `by` has seen that another process runs with a copy of this data directory. */
   duplicated(by: PeerId): void {
     this.#isDuplicated = true
-    this.driver.halt(
-      new RefusedError(
-        `another process runs with a copy of the data directory of this peer (${by} is connected to both). Stop both processes. ` +
-          'Start only the one on the right machine again; on the other machine, run "pinset up --force INVITATION"',
-      ),
-    )
+    const fact =
+      `another process runs with a copy of the data directory of this peer (${by} is connected to both). ` +
+      'Stop both processes. Start only the one on the right machine again'
+    this.driver.halt(diagnosedError(RefusedError, fact, { code: 'copied-directory', peerId: this.peerId }, this.advise))
   }
 
   /**
@@ -464,7 +470,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
   }
 
   #halted(cause: Error): void {
-    const stopped = haltedError(cause)
+    const stopped = haltedError(cause, this.advise)
     this.conditions.close(stopped)
     this.#sender.releaseAll()
     if (cause instanceof DamagedStateError) {

@@ -266,7 +266,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   async addPeer(address: MultiaddrText, options: AddPeerOptions = {}): Promise<Written & { readonly peerId: PeerId }> {
     this.#checkWritable()
     const { storage, rpc } = this.#components
-    const newcomer = await newcomerAt(address, storage.identity, rpc, options)
+    const newcomer = await newcomerAt(address, storage.identity, rpc, { ...options, advise: this.#runtime.advise })
     const { revision } = await this.#change(
       { kind: 'add-peer', newcomer, mayBeAway: false, ticket: null, vote: options.vote },
       options.signal,
@@ -446,7 +446,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   #halted(cause: Error): void {
     this.#joiner.halted(cause)
     this.#proposer.close(cause.message)
-    this.#requests.close(haltedError(cause))
+    this.#requests.close(haltedError(cause, this.#runtime.advise))
     this.#components.dialer.setPeers([]) // Close the connections, so that the others do not count on this peer.
     this.#statusWatch.check()
   }
@@ -484,7 +484,9 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   #checkWritable(): void {
     this.#checkRunning()
     if (this.#runtime.peerset.relation === 'removed') {
-      throw new RefusedError(`nothing was changed: ${this.#runtime.describeQuorum()}`)
+      throw new RefusedError(`nothing was changed: ${this.#runtime.describeQuorum()}`, {
+        diagnosis: { code: 'removed' },
+      })
     }
   }
 }

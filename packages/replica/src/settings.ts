@@ -1,5 +1,5 @@
 /** Settings of a replica, each with its unit and its default. */
-import type { MultiaddrText, PeerId, VoteSetting } from '@pinset/interface'
+import type { Advise, MultiaddrText, PeerId, VoteSetting } from '@pinset/interface'
 
 /** Where a new peer asks to be added. */
 export interface JoinInit {
@@ -58,6 +58,12 @@ export interface ReplicaInit {
   /** How a new peer joins a cluster. Null: wait until a member adds it. */
   readonly join?: JoinInit | null
   readonly limits?: Partial<ReplicaLimits>
+  /**
+   * Adds your program's advice to errors, log lines and the status. Give the same function to every node.
+   *
+   * @default messages have the code of their diagnosis in brackets
+   */
+  readonly advise?: Advise | undefined
 }
 
 /** Time limits and memory limits. Above a limit for waiting calls, new calls throw `OverloadedError`. */

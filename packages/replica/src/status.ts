@@ -1,9 +1,11 @@
 /** The status of the cluster, as this peer sees it. */
 import {
-  type ReplicaStatus,
+  type Advise,
+  explain,
+  type PeerId,
   type ReplicaEvents,
   type ReplicaMemberStatus,
-  type PeerId,
+  type ReplicaStatus,
   type StateMeta,
 } from '@pinset/interface'
 import { absenceText, nameOf, obstacleTexts } from '@pinset/model'
@@ -62,12 +64,13 @@ export function clusterStatus(runtime: StatusSource): ReplicaStatus {
 }
 
 /** Explains why a call finds no leader or gets no response: which voters are missing, and their addresses. */
-export function describeQuorum(status: ReplicaStatus): string {
+export function describeQuorum(status: ReplicaStatus, advise?: Advise): string {
   const { relation, leader, members, quorum } = status
-  const absence = absenceText(status)
+  const absence = absenceText(status, advise)
   if (absence !== null) return absence
   if (relation === 'joining') {
-    return 'this peer is not a member of a cluster yet, and its log says what it waits for. Otherwise add it with "pinset peers add", or make it again with an invitation'
+    const fact = 'this peer is not a member of a cluster yet, and its log says what it waits for'
+    return explain(fact, { code: 'not-joined' }, advise)
   }
   const voters = members.filter((member) => member.suffrage === 'voter')
   const reachable = `${quorum.reachable} of ${voters.length} voters reachable`

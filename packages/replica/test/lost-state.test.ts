@@ -48,6 +48,6 @@ describe('a replica with a damaged state', () => {
   it('does not wait as the only voter, and says what to do', async () => {
     const [voter] = await stoppedPair()
     voter.disk.setDamage(findState(voter), 'a bad sector')
-    await expect(voter.start()).rejects.toThrow('pinset cluster recover')
+    await expect(voter.start()).rejects.toHaveProperty('diagnosis.code', 'no-snapshot')
   })
 })

@@ -30,7 +30,7 @@ describe('an upgrade', () => {
   it('the leader refuses a new command until all members know it, and names the old members', async () => {
     const [a, b] = await startMixed(next)
     const [refused, taken] = [a.replica.propose(NEW), a.replica.propose(OLD)]
-    await expect(refused).rejects.toThrow(`newer release of Pinset on ${b.peerId};`)
+    await expect(refused).rejects.toThrow(`newer release on ${b.peerId};`)
     await taken
 
     await upgrade(b, next)
@@ -61,7 +61,7 @@ describe('an upgrade', () => {
       used: null,
     }
     const change = { kind: 'add-invitation', invitation } as const
-    await expect(a.replica.changeSettings(change)).rejects.toThrow(`newer release of Pinset on ${b.peerId};`)
+    await expect(a.replica.changeSettings(change)).rejects.toThrow(`newer release on ${b.peerId};`)
 
     await upgrade(b, next)
     await a.replica.changeSettings(change)
@@ -75,7 +75,7 @@ describe('an upgrade', () => {
   it('an old leader never gets a new command', async () => {
     const a = await TestReplica.found()
     const b = await a.invite('b', next)
-    await expect(b.replica.propose(NEW)).rejects.toThrow(`newer release of Pinset on ${a.peerId};`)
+    await expect(b.replica.propose(NEW)).rejects.toThrow(`newer release on ${a.peerId};`)
   })
 
   it('apply gets the version of the entry', async () => {

@@ -4,8 +4,7 @@
  *
  * It is written before a database is replaced. So after a crash, the next start knows what to do.
  *
- * A peer that joins again also needs the secret of the cluster. The package `peer` keeps it in `cluster.key`, because
- * people copy that file.
+ * A peer that joins again also needs the secret of the cluster. The program keeps that.
  */
 import type { KnownCluster } from '@pinset/interface'
 import { isDeepStrictEqual } from 'node:util'

@@ -1,5 +1,5 @@
 /**
- * What a Pinset peer keeps on disk.
+ * What a peer keeps on disk.
  *
  * @module `@pinset/storage`
  */

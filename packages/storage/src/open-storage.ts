@@ -8,10 +8,13 @@
  * storage id.
  */
 import {
+  type Advise,
   CorruptError,
   DamagedStateError,
   DataLossError,
+  diagnosedError,
   EMPTY_STATE_META,
+  explain,
   NotFoundError,
   type StateMeta,
 } from '@pinset/interface'
@@ -54,6 +57,8 @@ interface OpenStorageInit {
    * @default true
    */
   readonly mayReplace?: boolean
+  /** Adds the program's advice to messages. */
+  readonly advise?: Advise | undefined
 }
 
 interface OpenContext {
@@ -61,6 +66,7 @@ interface OpenContext {
   readonly clusterFile: ClusterFile
   /** The peer is about to run, and may have other members. */
   readonly mayGetSnapshot: boolean
+  readonly advise: Advise | undefined
 }
 
 interface OpenState {
@@ -70,20 +76,14 @@ interface OpenState {
 }
 
 const MAY_HAVE_LOST = 'it may have lost data that this peer had confirmed'
-const WAITS_FOR_LEADER =
-  'It gets a new database as soon as the other peers have a leader. If most voters have lost data, stop all peers, and run "pinset cluster recover" on the healthiest one'
-const NO_STATE_ADVICE =
-  'If the cluster has other peers, use one of them. Otherwise restore the newest file of the folder "backups" in a new data directory, with "pinset state import FILE"'
-const ONLY_COPY =
-  'No other peer has all of its data. Restore a copy of the data directory; or run "pinset init" in another directory and pin the content there'
 
 /**
  * Open the databases that `createStorage` has made. If the log is damaged, only the state can be read. New ones replace
  * them after `allowReplacement`, or if nothing can be read.
  *
- * @throws {NotFoundError} there are none: run "pinset init".
+ * @throws {NotFoundError} there are none.
  * @throws {StorageFormatError} another program or a newer version has made them.
- * @throws {CorruptError} they are damaged, and this peer cannot get the data again. The message says what to do.
+ * @throws {CorruptError} they are damaged, and this peer cannot get the data again.
  * @throws {DamagedStateError} the state is damaged, and neither the log nor another peer can replace it.
  * @throws {LockedError} another process uses them.
  */
@@ -91,37 +91,56 @@ export async function openStorage(environment: KeyValueEnvironment, init: OpenSt
   const clusterFile = await ClusterFile.read(environment)
   const file = clusterFile.record
   const mayGetSnapshot = init.mayReplace !== false && file?.addresses.length !== 0
-  const context = { environment, clusterFile, mayGetSnapshot }
+  const context = { environment, clusterFile, mayGetSnapshot, advise: init.advise }
   const isThere = (await environment.list(DIRECTORY)) !== null
+
   if (file?.canRejoin === true && init.mayReplace !== false) {
     if (!isThere) return await replace(context, file, 'it is missing', init)
-    if (clusterFile.status === 'replaceable') return await replace(context, file, MAY_HAVE_LOST, init)
-    const found = await tryOpen(context, file)
-    if (typeof found !== 'string') return found
-    const failure = `the database cannot be used: ${found}. This peer is read-only. ${WAITS_FOR_LEADER}`
-    return (
-      (await openReadOnly(context, new DataLossError(failure), init)) ?? (await replace(context, file, found, init))
-    )
+    return await openReplaceable(context, file, init)
   }
+
   if (!isThere) {
-    throw new NotFoundError(
-      `no peer in ${environment.location}: run "pinset init" first, or name the right data directory`,
-    )
+    const directory = environment.location
+    throw diagnosedError(NotFoundError, `no peer in ${directory}`, { code: 'no-database', directory }, init.advise)
   }
-  try {
-    return await openDatabases(context, null)
-  } catch (err) {
-    if (!isDamage(err)) throw err
-    const failure = new DataLossError(`${err.message}. This peer is read-only. ${ONLY_COPY}`, { cause: err })
-    const storage = await openReadOnly(context, failure, init)
-    if (storage === null) throw new CorruptError(`${err.message}. ${ONLY_COPY}`, { cause: err })
-    return storage
-  }
+  return await openOnlyCopy(context, init)
 }
 
 /** Whether this directory has databases, or has lost them. If not, `createStorage` comes first. */
 export async function hasStorage(environment: KeyValueEnvironment): Promise<boolean> {
   return (await environment.list(DIRECTORY)) !== null || (await ClusterFile.read(environment)).record !== null
+}
+
+/** The other members can send the data again. But they may be damaged too, so readable data stays until one leads. */
+async function openReplaceable(context: OpenContext, file: ClusterRecord, init: OpenStorageInit): Promise<Storage> {
+  const { environment, clusterFile, advise } = context
+  if (clusterFile.status === 'replaceable') return await replace(context, file, MAY_HAVE_LOST, init)
+
+  const found = await tryOpen(context, file)
+  if (typeof found !== 'string') return found
+
+  const fact =
+    `the database cannot be used: ${found}. This peer is read-only. ` +
+    'It gets a new database as soon as the other peers have a leader'
+  const failure = diagnosedError(DataLossError, fact, { code: 'log-damaged', directory: environment.location }, advise)
+  return (await openReadOnly(context, failure, init)) ?? (await replace(context, file, found, init))
+}
+
+/** Nobody can send the data again, so damaged databases are never replaced. */
+async function openOnlyCopy(context: OpenContext, init: OpenStorageInit): Promise<Storage> {
+  try {
+    return await openDatabases(context, null)
+  } catch (cause) {
+    if (!isDamage(cause)) throw cause
+
+    const diagnosis = { code: 'only-copy-damaged', directory: context.environment.location } as const
+    const onlyCopy = explain('No other peer has all of its data', diagnosis, context.advise)
+    const failure = new DataLossError(`${cause.message}. This peer is read-only. ${onlyCopy}`, { cause, diagnosis })
+
+    const storage = await openReadOnly(context, failure, init)
+    if (storage === null) throw new CorruptError(`${cause.message}. ${onlyCopy}`, { cause, diagnosis })
+    return storage
+  }
 }
 
 /** The storage, or the reason why it must not be used. */
@@ -180,7 +199,7 @@ async function openDatabases(context: OpenContext, setAside: string | null): Pro
     const meta = state?.meta ?? EMPTY_STATE_META
     const log = await bootLog(logStore, roots, meta)
     const needsSnapshot = meta.appliedIndex < roots.base.index
-    if (needsSnapshot && !context.mayGetSnapshot) throw noStateError(stateDamage)
+    if (needsSnapshot && !context.mayGetSnapshot) throw noStateError(context, stateDamage)
 
     if (state === undefined) {
       await resetState(environment, stateNumber)
@@ -244,10 +263,9 @@ async function openState(
 }
 
 /** The log is compacted, and no leader can send a snapshot. */
-function noStateError(damage = 'this peer has lost its state'): DamagedStateError {
-  return new DamagedStateError(
-    `${damage}. The log does not reach back far enough to compute the state again. ${NO_STATE_ADVICE}`,
-  )
+function noStateError({ environment, advise }: OpenContext, damage = 'this peer has lost its state'): Error {
+  const fact = `${damage}. The log does not reach back far enough to compute the state again`
+  return diagnosedError(DamagedStateError, fact, { code: 'state-damaged', directory: environment.location }, advise)
 }
 
 /** Delete what a crash has left. Call this only after log and state were checked. */

@@ -113,7 +113,7 @@ describe.each(['MemoryDisk', 'LevelEnvironment'])('createStorage on %s', (adapte
 
   it('createStorage() refuses if there is a database, and openStorage() if there is none', async () => {
     const where = await environment()
-    await expect(openStorage(where)).rejects.toThrow(/run "pinset init"/)
+    await expect(openStorage(where)).rejects.toHaveProperty('diagnosis.code', 'no-database')
     await expect(openStorage(where)).rejects.toBeInstanceOf(NotFoundError)
     await createStorage(where, FOUNDING)
     await expect(createStorage(where, WAITING)).rejects.toBeInstanceOf(InvalidRequestError)
@@ -177,7 +177,7 @@ describe('openStorage', () => {
   ])('openStorage() refuses when %s is missing and says what to do', async (_, key, name) => {
     const error = await damaged((disk) => disk.removeRecord(name, key))
     expect(error).toBeInstanceOf(CorruptError)
-    expect(error.message).toMatch(/is missing in memory\/.* run "pinset init" in another directory/)
+    expect(error.message).toMatch(/is missing in memory\/.*only-copy-damaged/)
   })
 
   it('openStorage() refuses an identity that is older than the head', async () => {

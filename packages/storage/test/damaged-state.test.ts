@@ -71,7 +71,7 @@ describe('a damaged state', () => {
     const before = disk.databases()
     disk.setDamage(STATE, 'a bad sector')
 
-    await expect(openStorage(disk.mount())).rejects.toThrow(/a bad sector.*pinset state import/)
+    await expect(openStorage(disk.mount())).rejects.toThrow(/a bad sector.*state-damaged/)
     expect(disk.databases()).toEqual(before)
   })
 

@@ -83,9 +83,9 @@ export async function createTransport(
     return new Transport({ network, logger }, init)
   }
 
-  const { privateKey, mdns } = init
+  const { privateKey, mdns, advise } = init
   const listen = init.listen.map((address) => parseMultiaddr(address).address)
   const announce = (init.announce ?? []).map((address) => parseMultiaddr(address).address)
-  const network = await createLibp2pNetwork({ privateKey, secrets, listen, announce, limits, mdns }, logger)
+  const network = await createLibp2pNetwork({ privateKey, secrets, listen, announce, limits, mdns, advise }, logger)
   return new Transport({ network, logger }, init)
 }

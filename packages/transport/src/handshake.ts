@@ -2,7 +2,7 @@
  * The handshake of every stream. Each side sends a first frame that says who it is, and either side can refuse the
  * other.
  */
-import { NotAdmittedError, type PeerId } from '@pinset/interface'
+import { type Advise, explain, NotAdmittedError, type PeerId } from '@pinset/interface'
 
 import { type Hello, helloResponseFrame, helloFrame } from './codec/hello-codec.ts'
 import type { FrameStream } from './network/frame-stream.ts'
@@ -30,14 +30,14 @@ function versionMismatch(a: Side, b: Side): string | null {
 
   const [older, newer] = a.hello.protocolVersion < b.hello.protocolVersion ? [a, b] : [b, a]
   const { peer } = older
-  return `the release ${older.hello.release} of Pinset on ${peer} is too old to talk to ${newer.peer}, which has release ${newer.hello.release}; upgrade ${peer}`
+  return `the release ${older.hello.release} on ${peer} is too old to talk to ${newer.peer}, which has release ${newer.hello.release}; upgrade ${peer}`
 }
 
 /**
  * @returns a message if the peers do not belong to the same cluster; otherwise null. A peer without a cluster matches
  *   no other peer.
  */
-export function clusterMismatch(a: Side, b: Side): string | null {
+export function clusterMismatch(a: Side, b: Side, advise: Advise | undefined): string | null {
   const cluster = ({ peer, hello }: Side): string =>
     `${peer} ${hello.clusterId === null ? 'belongs to no cluster yet' : `belongs to ${hello.clusterId}`}`
   if (a.hello.clusterId === null || a.hello.clusterId !== b.hello.clusterId) {
@@ -46,10 +46,8 @@ export function clusterMismatch(a: Side, b: Side): string | null {
 
   if (a.hello.epoch === b.hello.epoch) return null
   const [old, recovered] = a.hello.epoch < b.hello.epoch ? [a, b] : [b, a]
-  return (
-    `${recovered.peer} has gone on with \`pinset cluster recover\` without ${old.peer}, so there are two clusters now. Keep one of ` +
-    'them: run `pinset invite` there, and then `pinset up --force INVITATION` on the peers of the other one'
-  )
+  const fact = `${recovered.peer} has recovered the cluster without ${old.peer}, so there are two clusters now`
+  return explain(fact, { code: 'split-cluster', recoveredPeerId: recovered.peer, oldPeerId: old.peer }, advise)
 }
 
 /**
@@ -86,7 +84,7 @@ export async function greet(
     const reason =
       versionMismatch(own, other) ??
       processes.refusal(peer, other.hello) ??
-      (protocol === 'rpc' ? null : clusterMismatch(own, other))
+      (protocol === 'rpc' ? null : clusterMismatch(own, other, context.advise))
     if (reason !== null) throw new NotAdmittedError(reason)
     return { own, other }
   } catch (err) {
@@ -133,7 +131,7 @@ async function closeAfterRefusal(frames: FrameStream, signal: AbortSignal): Prom
 }
 
 /** @returns why the other peer may not open Raft and snapshot streams, for people; null if it may. */
-function refuseMember({ admission, processes }: ProtocolContext, own: Side, other: Side): string | null {
+function refuseMember({ admission, advise, processes }: ProtocolContext, own: Side, other: Side): string | null {
   const { clusterId, storageId } = other.hello
 
   // A peer that waits to be added learns of its cluster in this way.
@@ -141,7 +139,7 @@ function refuseMember({ admission, processes }: ProtocolContext, own: Side, othe
 
   return (
     versionMismatch(own, other) ??
-    clusterMismatch(own, other) ??
+    clusterMismatch(own, other, advise) ??
     processes.refusal(other.peer, other.hello) ??
     admission.refusal(other.peer, storageId)
   )

@@ -51,10 +51,7 @@ export function parsePeerId(text: string): PeerId {
   try {
     return textToPeerId(text.trim()).toString() as PeerId
   } catch (err) {
-    throw new InvalidRequestError(
-      `"${shown(text)}" is not a peer id; one looks like 12D3KooW… and is shown by "pinset id"`,
-      { cause: err },
-    )
+    throw new InvalidRequestError(`"${shown(text)}" is not a peer id; one looks like 12D3KooW…`, { cause: err })
   }
 }
 
@@ -109,7 +106,7 @@ export function parseSecret(text: string): Uint8Array {
 
 function swarmKeyError(what: string): InvalidRequestError {
   return new InvalidRequestError(
-    `the secret is not a swarm key: ${what}; copy the whole cluster.key of a peer of the cluster`,
+    `the secret is not a swarm key: ${what}; copy the whole key file of a peer of the cluster`,
   )
 }
 

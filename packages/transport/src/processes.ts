@@ -1,12 +1,12 @@
 /**
  * Detects two processes that run with copies of one data directory, for example after a machine was cloned. Both would
- * vote as the same voter, and acknowledged pins could be lost.
+ * vote as the same voter, and acknowledged writes could be lost.
  *
  * Each process has a random id. A process that responds again after another process has responded is not an old one
  * that was restarted: both are running. Then both are refused, until a third process responds. Only responses count,
  * because a message of a dead process can arrive late.
  */
-import type { PeerId } from '@pinset/interface'
+import { type Advise, explain, type PeerId } from '@pinset/interface'
 
 import type { Hello } from './codec/hello-codec.ts'
 
@@ -28,7 +28,12 @@ const MAX_PROCESSES = 16
 /** Detects two processes that run as the same peer, with copies of one data directory. Remembers up to 1,000 peers. */
 export class Processes {
   readonly #peers = new Map<PeerId, Known>()
+  readonly #advise: Advise | undefined
   #step = 0
+
+  constructor(advise?: Advise) {
+    this.#advise = advise
+  }
 
   /** Call this before a stream sends its first frame, and pass the result to `responded`. */
   ask(): number {
@@ -61,9 +66,9 @@ export class Processes {
   refusal(peer: PeerId, { storageId, processId }: ProcessIdentity): string | null {
     const known = this.#peers.get(peer)
     if (known?.areTwo !== true || known.storageId !== storageId || !known.processIds.includes(processId)) return null
-    return (
-      `two processes run as ${peer}, with copies of one data directory. Stop both. Start only the one on the right machine again; ` +
-      'on the other machine, run "pinset up --force INVITATION"'
-    )
+    const fact =
+      `two processes run as ${peer}, with copies of one data directory. ` +
+      'Stop both. Start only the one on the right machine again'
+    return explain(fact, { code: 'copied-directory', peerId: peer }, this.#advise)
   }
 }

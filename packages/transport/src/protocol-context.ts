@@ -1,5 +1,7 @@
 /** What the Raft, snapshot and RPC protocols share. */
 
+import { type Advise } from '@pinset/interface'
+
 import type { ConnectionManager } from './connections/connection-manager.ts'
 import type { TransportContext } from './connections/direct-dialer.ts'
 import type { Mesh } from './connections/mesh.ts'
@@ -16,6 +18,7 @@ export interface ProtocolContext extends TransportContext {
   /** A new random text at each start. */
   readonly processId: string
   readonly processes: Processes
+  readonly advise: Advise | undefined
 }
 
 /** Until `allowFrames` is called after the handshake, the stream accepts only short frames. */

@@ -9,8 +9,9 @@
  */
 import {
   type Admission,
-  type Dialer,
+  type Advise,
   type ConnectionReport,
+  type Dialer,
   type Logger,
   type MultiaddrText,
   type PeerAddresses,
@@ -52,6 +53,8 @@ export interface NetworkTransportInit {
   readonly release?: string
   readonly limits?: Partial<TransportLimits>
   readonly addressBook?: AddressBook
+  /** Adds the program's advice to messages. */
+  readonly advise?: Advise | undefined
 }
 
 /** Before the start, nobody may connect. */
@@ -111,7 +114,8 @@ export class Transport implements RaftTransport, Rpc, Dialer {
       traffic: new TrafficMeters(),
       release,
       processId: randomUUID(),
-      processes: new Processes(),
+      processes: new Processes(init.advise),
+      advise: init.advise,
     })
 
     this.#server = new RpcServer(this.#context)

@@ -188,8 +188,11 @@ describe('the libp2p transport', () => {
       'cannot listen on /ip4/203.0.113.1/tcp/0: this machine does not have this address; use 0.0.0.0 for all its addresses',
     )
     await transport.stop()
-    const port80 = listenFailure(new Error('\n  /ip4/0.0.0.0/tcp/80: listen EACCES: permission denied 0.0.0.0:80\n'))
-    expect(port80.message).toMatch(/^cannot listen on \/ip4\/0\.0\.0\.0\/tcp\/80: .* choose a port above 1023 with/)
+    const port80 = listenFailure(
+      new Error('\n  /ip4/0.0.0.0/tcp/80: listen EACCES: permission denied 0.0.0.0:80\n'),
+      undefined,
+    )
+    expect(port80.message).toMatch(/^cannot listen on \/ip4\/0\.0\.0\.0\/tcp\/80: .* \[port-forbidden\]$/)
   })
 
   it('listenAddresses() are those announced, when there are any', async () => {

@@ -28,7 +28,7 @@ describe('Processes', () => {
     const [one, two] = [helloOf('1'), helloOf('2')]
     const processes = heard(one, two, one)
     expect(processes.refusal(peer, one)).toContain('Stop both')
-    expect(processes.refusal(peer, two)).toContain('pinset up --force')
+    expect(processes.refusal(peer, two)).toContain('[copied-directory]')
   })
 
   it('lets in a third process, and refuses it when one of the others still answers', () => {

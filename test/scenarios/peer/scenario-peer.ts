@@ -3,6 +3,7 @@
  * crash it.
  */
 import { OPERATION_VERSION, PinsetConsensus } from '@pinset/consensus'
+import { advise } from '@pinset/endpoints'
 import type { ClusterStatus, Logger, PeerId } from '@pinset/interface'
 import type { ReplicaLimits } from '@pinset/replica'
 import { type Clock, encodeAdmissionRecord, foundCluster, recoverCluster } from '@pinset/replica/internal'
@@ -150,7 +151,10 @@ export class ScenarioPeer implements Owner {
       }
     })
     this.#gates = []
-    const storage = await openStorage(environment, { newStorageId: () => `${peerId}-new-${++this.#newDatabases}` })
+    const storage = await openStorage(environment, {
+      advise,
+      newStorageId: () => `${peerId}-new-${++this.#newDatabases}`,
+    })
     if (storage.setAside !== null) world.note(`${peerId} makes a new database: ${storage.setAside}`)
     const network = new PeerNetwork(world, this, this.#find)
     const life = { isAlive: true }
@@ -181,6 +185,7 @@ export class ScenarioPeer implements Owner {
         peerId,
         name: peerId,
         addresses: [this.address],
+        advise,
         random: () => this.#random(),
         join:
           options.join === undefined || options.join === null

@@ -1,4 +1,5 @@
 /** Explains why a peer is not ready, and which peers to start. */
+import { advise } from '@pinset/endpoints'
 import { type Cluster, type ClusterStatus } from '@pinset/interface'
 import { absenceText, obstacleTexts, silentNames } from '@pinset/model'
 
@@ -17,7 +18,7 @@ const pendingChecks = new WeakMap<Cluster, Promise<string | null>>()
  *   upload ends.
  */
 export function checkCanPinFiles(cluster: Pick<Cluster, 'clusterStatus'>): void {
-  const reason = absenceText(cluster.clusterStatus())
+  const reason = absenceText(cluster.clusterStatus(), advise)
   if (reason !== null) throw new NotReadyError(`nothing was added: ${reason}`)
 }
 
@@ -46,7 +47,7 @@ async function checkReadiness(cluster: Cluster): Promise<string | null> {
 
 /** @returns null when the peer is ready. */
 function whyNotReady(status: ClusterStatus): string | null {
-  const reason = absenceText(status)
+  const reason = absenceText(status, advise)
   if (reason !== null) return reason
   if (status.relation === 'joining') {
     return 'this peer is not a member yet. Its log says what it waits for. It needs a valid invitation, or `pinset peers add` on a member'

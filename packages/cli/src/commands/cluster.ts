@@ -1,5 +1,5 @@
 /** `pinset cluster`. */
-import { CLUSTER_STATUS } from '@pinset/endpoints'
+import { advise, CLUSTER_STATUS } from '@pinset/endpoints'
 import type { ClusterStatus, MemberStatus, ReplicationFactors, Visibility } from '@pinset/interface'
 import { absenceText, connectionSentences, obstacleTexts, silentNames } from '@pinset/model'
 import { setTimeout } from 'node:timers/promises'
@@ -138,7 +138,7 @@ function memberColumns({ leader }: ClusterStatus): readonly Column<MemberStatus>
 /** Explains the table in sentences. */
 function sentencesOf(status: ClusterStatus): string[] {
   const { relation, isLeftBehind, quorum, leader, replication } = status
-  const absence = absenceText(status)
+  const absence = absenceText(status, advise)
   if ((relation === 'removed' || isLeftBehind) && absence !== null) return [absence]
   if (relation === 'joining') return [NOT_JOINED]
   const hasQuorum = quorum.reachable >= quorum.size

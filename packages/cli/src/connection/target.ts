@@ -11,6 +11,7 @@
 import type { ClientInit, Fetch, PinsetClient } from '@pinset/client'
 import { type Environment, tryReadFileSync } from '@pinset/config'
 import { isLockedBy, isUnlocked } from '@pinset/disk'
+import { advise } from '@pinset/endpoints'
 import type { ClusterStatus } from '@pinset/interface'
 import { absenceText, attempt } from '@pinset/model'
 import type { RunFile } from '@pinset/peer'
@@ -130,7 +131,7 @@ export async function checkMember(client: PinsetClient): Promise<ClusterStatus> 
   const status = await client.cluster()
   if (status.relation === 'member') return status
   if (status.relation === 'joining') throw new CommandError(NOT_JOINED)
-  throw new CommandError(`${absenceText(status)}. \`pinset pin ls\` shows what was pinned before`)
+  throw new CommandError(`${absenceText(status, advise)}. \`pinset pin ls\` shows what was pinned before`)
 }
 
 /** Accepts a URL, `HOST:PORT`, or a multiaddr as in `ipfs-cluster-ctl --host`. */

@@ -10,8 +10,10 @@ import {
 } from '@pinset/interface'
 import { attempt, TEXT_LIMITS } from '@pinset/model'
 import { originToMultiaddr, parseGateway } from '@pinset/sources'
-import { parseAnyMultiaddr, parsePeerId } from '@pinset/transport'
+import { parseAnyMultiaddr } from '@pinset/transport'
 import type { CID } from 'multiformats/cid'
+
+import { parseGivenPeerId } from './given-peer-id.ts'
 
 /**
  * @returns the request, with multiaddrs for its URLs.
@@ -53,7 +55,7 @@ export function checkPinOptions(request: PinOptions): void {
   if (request.userAllocations.length > PIN_LIMITS.maxUserAllocations) {
     refuse(`there are more than ${PIN_LIMITS.maxUserAllocations} allocations`)
   }
-  for (const peerId of request.userAllocations) parsePeerId(peerId)
+  for (const peerId of request.userAllocations) parseGivenPeerId(peerId)
   if (request.expireAtMs !== null) checkExpiry('the pin', request.expireAtMs, Date.now())
   if (request.pinUpdate !== null) checkCid(request.pinUpdate)
 }

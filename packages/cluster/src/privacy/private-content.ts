@@ -158,7 +158,7 @@ export class PrivateContent implements Startable {
 
     const leadership = this.#leadership
     if (leadership.hasCaughtUp) return true
-    if (absenceText(consensus.status()) !== null) return false
+    if (absenceText(consensus.status(), undefined) !== null) return false
     await consensus.find([], { consistency: 'linearizable', signal })
     leadership.hasCaughtUp = true
     return leadership.hasCaughtUp

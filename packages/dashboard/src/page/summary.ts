@@ -1,4 +1,5 @@
 /** The sentence at the top of the page: is everything safe, and if not, what should the person do? */
+import { advise } from '@pinset/endpoints'
 import type { ClusterStatus, CopyCounts, IpfsStorage, MemberStatus, PeerId, PeerInfo } from '@pinset/interface'
 import {
   absenceText,
@@ -80,7 +81,7 @@ export function blocked(status: ClusterStatus): Summary | null {
     return problem('This machine is not in a cluster yet', 'The log of its peer says what it waits for.')
   }
   if (relation === 'removed' || isLeftBehind) {
-    return problem('This machine is not in the cluster any more', fullSentence(absenceText(status) ?? ''))
+    return problem('This machine is not in the cluster any more', fullSentence(absenceText(status, advise) ?? ''))
   }
   if (haltedReason !== null) return problem('This machine has stopped taking part', haltedReason)
   if (quorum.reachable >= quorum.size) return null

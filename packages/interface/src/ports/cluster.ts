@@ -1,7 +1,6 @@
 /** A running peer, for the HTTP API and other programs. */
 import type { CID } from 'multiformats/cid'
 
-import type { ClusterStatus } from '../cluster-status.ts'
 import type { ClusterEvent, WatchOptions } from '../events.ts'
 import type { Invitations } from '../invitation.ts'
 import type { AbortOptions, ReadOptions, RemoveOptions, WriteOptions, Written } from '../options.ts'
@@ -14,6 +13,7 @@ import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.
 import type { Users } from '../user.ts'
 import type { ClusterVisibility, Visibility } from '../visibility.ts'
 import type { AddSource } from './add-source.ts'
+import type { ClusterStatus } from './cluster-status.ts'
 import type { Consensus, PinOutcome, UnpinOutcome } from './consensus.ts'
 import type {
   AddedEntry,

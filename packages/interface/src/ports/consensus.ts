@@ -1,7 +1,6 @@
 /** The replicated pinset, for the other parts of a peer. */
 import type { CID } from 'multiformats/cid'
 
-import type { ClusterStatus } from '../cluster-status.ts'
 import type { PinsetChange } from '../events.ts'
 import type { AbortOptions, PinManyOptions, ReadOptions, Written } from '../options.ts'
 import type { PeerId } from '../peer.ts'
@@ -21,6 +20,7 @@ import type { Pin, PinUpdate } from '../pins/pin.ts'
 import type { SizeSum } from '../pins/usage.ts'
 import type { QuotaChange } from '../user.ts'
 import type { Visibility } from '../visibility.ts'
+import type { ClusterStatus } from './cluster-status.ts'
 import type { Committed, Emitter, ReplicaEvents, Replication } from './replication.ts'
 import type { UnappliedEntries } from './unapplied.ts'
 

@@ -2,14 +2,14 @@
 
 const warned = new Set<string>()
 
-/** The installed version of a library lacks a private part that Pinset needs. */
+/** The installed version of a library lacks a private part that a patch needs. */
 export class PatchMismatchError extends Error {
   override readonly name = 'PatchMismatchError'
   readonly code = 'ERR_PATCH_MISMATCH'
 
   constructor(library: string, consequence: string) {
     super(
-      `Pinset does not fit this version of ${library}, so ${consequence}. Update Pinset, ` +
+      `@pinset/libp2p does not fit this version of ${library}, so ${consequence}. Update the program, ` +
         'or choose the version from the README of @pinset/libp2p with "overrides" in your package.json.',
     )
   }

@@ -8,7 +8,7 @@ import { type AbstractMessageStream, multiaddrConnectionPair } from '@libp2p/uti
 
 import { PatchMismatchError, warnOnce } from './mismatch.ts'
 
-/** Pinset and Kubo need less than 100 bytes to agree on a protocol. */
+/** Our nodes and Kubo need less than 100 bytes to agree on a protocol. */
 const MAX_NEGOTIATION_BYTES = 256
 
 /** The private members that pass received data on to the listeners. */

@@ -2,6 +2,7 @@
  * The unattended start: a peer without data asks the listed addresses until it can join their cluster, or may create
  * it.
  */
+import { advise } from '@pinset/endpoints'
 import { type Logger, messageOf, type MultiaddrText, RefusedError } from '@pinset/interface'
 import { declareCall, field } from '@pinset/protocol'
 import {
@@ -89,7 +90,7 @@ async function ask(
 ): Promise<Finding> {
   const unknown = (problem: string): Finding => ({ kind: 'unknown', address, problem })
   try {
-    const peerId = await peerAt(address, secret, { signal })
+    const peerId = await peerAt(address, secret, { signal, advise })
     const target = `${address}/p2p/${peerId}`
     const { clusterId } = await transport.callAddress(target, CONSENSUS_METHODS.identify, null, { signal })
     if (clusterId !== null) return { kind: 'in-cluster', address, peerId }

@@ -1,4 +1,5 @@
 import { OPERATION_VERSION } from '@pinset/consensus'
+import { advise } from '@pinset/endpoints'
 import { lockForVersion } from '@pinset/replica/internal'
 import { LevelEnvironment, openStorage, type Storage } from '@pinset/storage'
 
@@ -12,7 +13,7 @@ import { atEnd } from '../at-end.ts'
 export async function openStoppedPeer(directory: string): Promise<{ readonly storage: Storage } & AsyncDisposable> {
   const lock = await lockForVersion(directory, OPERATION_VERSION)
   try {
-    const storage = await openStorage(new LevelEnvironment(directory), { mayReplace: false })
+    const storage = await openStorage(new LevelEnvironment(directory), { mayReplace: false, advise })
     const close = async (): Promise<void> => {
       await using _ = atEnd(() => lock.release())
       await storage.close()

@@ -1,5 +1,6 @@
 /** Requests to the leader and its responses. */
 import {
+  diagnosisOf,
   InvalidRequestError,
   isErrorCode,
   NoLeaderError,
@@ -9,7 +10,7 @@ import {
   RefusedError,
   tryErrorOfCode,
 } from '@pinset/interface'
-import { field, type ValueOf } from '@pinset/protocol'
+import { field, sentDiagnosis, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
 
 import { index, requestId, type RequestId } from './fields.ts'
@@ -25,12 +26,15 @@ export const changeRequest = z.object({ change, requestId })
 export type ChangeMembershipRequest = ValueOf<typeof changeRequest>
 
 const detail = field.note(4096)
-const refusal = field.mapped(z.object({ code: field.text({ max: 64 }), message: detail }), {
-  encode: ({ code, message }: Error & { readonly code?: unknown }) => ({
-    code: isErrorCode(code) ? code : '',
-    message,
+
+/** The caller gets an error of the same class. Every unknown class becomes a `RefusedError`. */
+const refusal = field.mapped(z.object({ code: field.text({ max: 64 }), message: detail, diagnosis: sentDiagnosis }), {
+  encode: (error: Error & { readonly code?: unknown }) => ({
+    code: isErrorCode(error.code) ? error.code : '',
+    message: error.message,
+    diagnosis: diagnosisOf(error),
   }),
-  decode: ({ code, message }) => tryErrorOfCode(code, message) ?? new RefusedError(message),
+  decode: ({ code, message, diagnosis }) => tryErrorOfCode(code, message, { diagnosis }) ?? new RefusedError(message),
 })
 
 /** What the leader has done with a request. The outcome of the request comes later, from the log. */

@@ -12,12 +12,11 @@ import { hash } from 'node:crypto'
 
 import { bytesEqual } from '../codec/fields.ts'
 import type { AddPeer } from '../codec/membership-change.ts'
-
-const ADVICE = 'run `pinset invite` on a member to get a new one'
+import { type Refusal, refused } from './refusal.ts'
 
 export type Admission =
   | { readonly kind: 'admitted'; readonly next: Membership; readonly settings: MemberSettings }
-  | { readonly kind: 'refused'; readonly reason: string }
+  | Refusal
 
 /**
  * Let a peer in that is not a member.
@@ -38,21 +37,24 @@ export function admit(current: Membership, { newcomer, mayBeAway, ticket }: AddP
 
 /** An invitation with a name does not work a second time. */
 function useInvitation(current: Membership, ticket: Uint8Array, by: string, nowMs: number): Admission {
-  const refused = (reason: string): Admission => ({ kind: 'refused', reason })
   if (ticket.length === 0) {
-    return refused(
-      `${by} is not a member of the cluster and has no invitation; ${ADVICE}, or add this peer there with \`pinset peers add\``,
-    )
+    const reason = `${by} is not a member of the cluster and has no invitation`
+    return refused('not-invited', reason, { code: 'not-invited', name: by })
   }
+
+  const { invitations } = current
   const ticketHash = hash('sha256', ticket, 'buffer')
-  const invitations = current.invitations
   const found = invitations.find((each) => bytesEqual(each.ticketHash, ticketHash))
-  if (found === undefined) return refused(`this invitation does not work any more; ${ADVICE}`)
+  if (found === undefined) return ended('does not work any more')
+
   const { name, used, expireAtMs, mayBeAway } = found
+  if (used !== null) return ended(`was used on ${timeText(used.atMs)} by ${used.by}`)
+  if (expireAtMs <= nowMs) return ended(`ended on ${timeText(expireAtMs)}`)
+
   const settings = { vote: 'auto', mayBeAway } as const
-  if (used !== null) return refused(`this invitation was used on ${timeText(used.atMs)} by ${used.by}; ${ADVICE}`)
-  if (expireAtMs <= nowMs) return refused(`this invitation ended on ${timeText(expireAtMs)}; ${ADVICE}`)
   if (name === '' || name === PREPARED_INVITATION) return { kind: 'admitted', next: current, settings }
+
+  // The used invitation stays, so that a second user learns who was first.
   const spent = { ...found, used: { by, atMs: nowMs } }
   const next = { ...current, invitations: invitations.map((each) => (each === found ? spent : each)) }
   return { kind: 'admitted', next, settings }
@@ -90,6 +92,10 @@ export function removeInvitation(current: Membership, invited: string): Membersh
 /** A removed peer may have the invitations that work for everybody. */
 export function endCommonInvitations(current: Membership): Membership {
   return { ...current, invitations: current.invitations.filter(({ name }) => name !== '') }
+}
+
+function ended(how: string): Refusal {
+  return refused('not-invited', `this invitation ${how}`, { code: 'invitation-ended' })
 }
 
 function timeText(milliseconds: number): string {

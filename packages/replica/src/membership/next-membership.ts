@@ -34,22 +34,9 @@ import { clusterIdOf } from '../state/digests.ts'
 import { admit, endCommonInvitations, withoutReturning } from './invitations.ts'
 import { nextSettings } from './next-settings.ts'
 import { agreedVersion } from './quorum.ts'
+import { type Refusal, refused } from './refusal.ts'
 import { predecessorOf, withSuccessor } from './replacement.ts'
 import { canDemote, canPromote, mayVote } from './voters.ts'
-
-type Refused = {
-  readonly kind: 'refused'
-  readonly why:
-    | 'unknown-peer'
-    | 'unknown-invitation'
-    | 'not-invited'
-    | 'unfinished'
-    | 'last-voter'
-    | 'full'
-    | 'other-database'
-    | 'invalid'
-  readonly reason: string
-}
 
 export type MembershipDecision =
   | {
@@ -62,7 +49,7 @@ export type MembershipDecision =
       readonly goesOn: boolean
     }
   | { readonly kind: 'unchanged' }
-  | Refused
+  | Refusal
 
 type IsRunning = (peer: PeerId) => boolean
 
@@ -153,13 +140,13 @@ function addPeer(current: Membership, change: AddPeer, nowMs: number, isRunning:
   if (known === undefined) {
     const former = predecessorOf(current, change, isRunning)
     if (former === undefined && current.members.length >= LOG_LIMITS.maxMembers) {
-      return refused(
-        'full',
-        `a cluster can have at most ${LOG_LIMITS.maxMembers} members, and this one is full; see \`pinset peers rm --help\` to make room for ${nameOf(newcomer)}`,
-      )
+      return refused('full', `a cluster can have at most ${LOG_LIMITS.maxMembers} members, and this one is full`, {
+        code: 'cluster-full',
+        name: nameOf(newcomer),
+      })
     }
     const admission = admit(current, change, nowMs)
-    if (admission.kind === 'refused') return refused('not-invited', admission.reason)
+    if (admission.kind === 'refused') return admission
     if (former !== undefined) {
       if (isLastVoter(current, former)) return lastVoter(former, 'be replaced')
       const next = withSuccessor(admission.next, former, newcomer)
@@ -247,8 +234,8 @@ function removed(current: Membership, member: Member, { goesOn }: { readonly goe
 function checkNewcomer(
   current: Membership,
   { peerId, storageId, name, addresses, supportedVersion }: Newcomer,
-): Refused | null {
-  const invalid = (reason: string): Refused => refused('invalid', reason)
+): Refusal | null {
+  const invalid = (reason: string): Refusal => refused('invalid', reason)
   if (storageId.length === 0) return invalid(`${peerId} named no database`)
   if (Buffer.byteLength(name) > LOG_LIMITS.maxMemberNameBytes) {
     return invalid(`the name of ${peerId} is longer than ${LOG_LIMITS.maxMemberNameBytes} bytes`)
@@ -263,7 +250,7 @@ function checkNewcomer(
   const version = agreedVersion(current.members)
   if (supportedVersion < version) {
     return invalid(
-      `the cluster needs a newer release of Pinset than ${name || peerId} runs; install the release of the other peers there, and start it again`,
+      `the cluster needs a newer release than ${name || peerId} runs; install the release of the other peers there, and start it again`,
     )
   }
   return null
@@ -306,19 +293,15 @@ export function isLastVoter(membership: Membership, member: Member): boolean {
   )
 }
 
-function refused(why: Refused['why'], reason: string): Refused {
-  return { kind: 'refused', why, reason }
-}
-
 function unknownPeer(peerId: PeerId): MembershipDecision {
   return refused('unknown-peer', `${peerId} is not a member of this cluster`)
 }
 
 function lastVoter(member: Member, verb: 'be removed' | 'lose it' | 'be replaced'): MembershipDecision {
-  return refused(
-    'last-voter',
-    `${nameOf(member)} has the only vote, so it cannot ${verb}. Give another peer a vote first: \`pinset invite\`, or \`pinset peers vote PEER on\``,
-  )
+  return refused('last-voter', `${nameOf(member)} has the only vote, so it cannot ${verb}`, {
+    code: 'last-voter',
+    peerId: member.peerId,
+  })
 }
 
 function otherDatabase(known: Member, storageId: string, advice: string): MembershipDecision {

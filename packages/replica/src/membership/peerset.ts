@@ -62,7 +62,7 @@ export class Peerset {
   #introduced: readonly { readonly member: Member; readonly index: number }[] = []
   #vouchers: readonly Voucher[] = []
   #known: readonly Member[] = []
-  /** This peer has no leader, and a member has gone on alone with `pinset cluster recover`. */
+  /** This peer has no leader, and a member has recovered the cluster without it. */
   isLeftBehind = false
 
   constructor({ peerId, identity, boot, lastTerm }: PeersetInit) {

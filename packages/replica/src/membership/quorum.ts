@@ -42,7 +42,7 @@ export function whyTooOld(members: readonly Member[], version: number): string |
     .map(nameOf)
     .sort()
   if (old.length === 0) return null
-  return `nothing was changed: this request needs a newer release of Pinset on ${old.join(' and ')}; upgrade it there, or remove that peer`
+  return `nothing was changed: this request needs a newer release on ${old.join(' and ')}; upgrade it there, or remove that peer`
 }
 
 /** @throws {RefusedError} when a member lacks this operation version. The message names the peers to upgrade. */

@@ -27,7 +27,7 @@ export function predecessorOf(
 /** The first of two steps: the member is removed, and the new peer is expected with the settings of that member. */
 export function withSuccessor(current: Membership, former: Member, newcomer: Newcomer): Membership {
   const successor = newcomer.peerId
-  // Pins may still name a peer that `former` has replaced.
+  // Rows may still name a peer that `former` has replaced.
   const earlier = current.replaced.map((each) => (each.successor === former.peerId ? { ...each, successor } : each))
   return {
     ...current,

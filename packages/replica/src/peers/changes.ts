@@ -1,6 +1,9 @@
 /** Changes the membership, on the leader: one change at a time, based on the newest committed membership. */
 import {
   type AbortOptions,
+  type Advise,
+  diagnosedError,
+  explain,
   InvalidRequestError,
   type Member,
   type MembershipAt,
@@ -24,6 +27,7 @@ import { errorToResponse, type LeaderResponse } from '../codec/rpc-messages.ts'
 import type { Dropped } from '../driver/inbox.ts'
 import { encodeChange, type MembershipDecision, nextMembership } from '../membership/next-membership.ts'
 import { agreedVersion, checkMembersKnow, whyNeeded } from '../membership/quorum.ts'
+import { type Refusal } from '../membership/refusal.ts'
 import { votersOf } from '../membership/voters.ts'
 import { nextVouchers, voucherText } from '../membership/vouchers.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
@@ -109,7 +113,7 @@ export class MembershipChanges {
     const times = { nowMs: this.#clocks.nowMs(), passedMs: this.#clocks.passedMs() }
     const decision = nextMembership(newest.membership, change, times, (peer) => this.#isRunning(peer))
     if (decision.kind === 'unchanged') return { kind: 'unchanged', revision: newest.index }
-    if (decision.kind === 'refused') throw refusalError(decision)
+    if (decision.kind === 'refused') throw refusalError(decision, this.#runtime.advise)
     if (decision.goesOn && this.#databaseOf(change) !== replaces) {
       // The request is older than the present database, and may name one that is lost.
       throw new RefusedError(`nothing was changed: ${decision.loses} was added with another database in the meantime`)
@@ -148,9 +152,8 @@ export class MembershipChanges {
   async #checkSilent(member: PeerId, name: string, signal: AbortSignal | undefined): Promise<void> {
     await this.#listenUntil(() => this.#isRunning(member), signal)
     if (!this.#isRunning(member)) return
-    throw new RefusedError(
-      `nothing was changed: the member ${member} has the same name, ${name}, and still runs. Stop that member, or give the new peer another name with PINSET_NAME`,
-    )
+    const fact = `nothing was changed: the member ${member} has the same name, ${name}, and still runs`
+    throw diagnosedError(RefusedError, fact, { code: 'name-in-use', peerId: member, name }, this.#runtime.advise)
   }
 
   /** The present database of the peer that this change adds. */
@@ -178,8 +181,11 @@ export class MembershipChanges {
     }
     const why = whyNeeded(members, loses, progressOf)
     if (why === null) return
-    const advice = change.kind === 'rm-peer' ? `. \`--force\` (HTTP: \`?force=true\`) removes ${loses} anyway` : ''
-    throw new RefusedError(`nothing was changed: ${why}${advice}`)
+
+    // Only a removal can be forced.
+    const fact = `nothing was changed: ${why}`
+    if (change.kind !== 'rm-peer') throw new RefusedError(fact)
+    throw diagnosedError(RefusedError, fact, { code: 'voter-needed', peerId: loses }, this.#runtime.advise)
   }
 
   /** The vouchers for the entry that replaces this membership. */
@@ -215,9 +221,10 @@ export class MembershipChanges {
   }
 }
 
-function refusalError({ why, reason }: MembershipDecision & { readonly kind: 'refused' }): Error {
-  if (why === 'unknown-peer' || why === 'unknown-invitation') return new NotFoundError(reason)
-  return why === 'invalid' ? new InvalidRequestError(reason) : new RefusedError(reason)
+function refusalError({ why, reason, diagnosis }: Refusal, advise: Advise | undefined): Error {
+  const message = diagnosis === undefined ? reason : explain(reason, diagnosis, advise)
+  if (why === 'unknown-peer' || why === 'unknown-invitation') return new NotFoundError(message, { diagnosis })
+  return why === 'invalid' ? new InvalidRequestError(message, { diagnosis }) : new RefusedError(message, { diagnosis })
 }
 
 /**
@@ -230,7 +237,7 @@ export async function newcomerAt(
   given: MultiaddrText,
   own: Pick<StreamIdentity, 'clusterId' | 'epoch'>,
   rpc: Rpc,
-  options: AbortOptions,
+  { advise, ...options }: AbortOptions & { readonly advise: Advise | undefined },
 ): Promise<Newcomer> {
   if (own.clusterId === null) {
     throw new NotAdmittedError('this peer belongs to no cluster yet, so it cannot add another one')
@@ -242,15 +249,12 @@ export async function newcomerAt(
     throw new InvalidRequestError(`the peer at ${address} says that it is ${self.peerId}`)
   }
   if (clusterId !== null && clusterId !== own.clusterId) {
-    throw new RefusedError(
-      `${self.peerId} belongs to the cluster ${clusterId} for good; only a new peer (pinset init) can be added to this one, ${own.clusterId}`,
-    )
+    const fact = `${self.peerId} belongs to the cluster ${clusterId} for good, not to ${own.clusterId}`
+    throw diagnosedError(RefusedError, fact, { code: 'other-cluster', peerId: self.peerId, clusterId }, advise)
   }
   if (clusterId !== null && epoch !== own.epoch) {
-    throw new RefusedError(
-      `the cluster was recovered without ${self.peerId}, so this peer cannot be added as it is. ` +
-        'Run `pinset invite` here, and then `pinset up --force INVITATION` on its machine',
-    )
+    const fact = `the cluster was recovered without ${self.peerId}, so this peer cannot be added as it is`
+    throw diagnosedError(RefusedError, fact, { code: 'other-epoch', peerId: self.peerId }, advise)
   }
   return self.addresses.length > 0 ? self : { ...self, addresses: [address] }
 }

@@ -5,7 +5,7 @@
  * new members, or shows that this peer was removed. The peer asks and believes only members, because a non-member may
  * know the secret. A member that this peer does not know proves itself first (`introductions.ts`).
  */
-import { type Admission, type Dialer, type PeerId, type Rpc, type StreamIdentity } from '@pinset/interface'
+import { type Admission, type Dialer, explain, type PeerId, type Rpc, type StreamIdentity } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
 
 import { CONSENSUS_METHODS, type Introduction } from '../codec/rpc-codec.ts'
@@ -62,7 +62,8 @@ export class ClusterMembers implements Admission {
     const [known] = records
     if (known === undefined) return `${peer} is not a member here`
     if (records.some((record) => record.storageId === storageId)) return null
-    return `${peer} has lost its data, or uses an old copy: its database is ${storageId}, not ${known.storageId}. Remove it with "pinset peers rm" on a member, and then invite it again`
+    const fact = `${peer} has lost its data, or uses an old copy: its database is ${storageId}, not ${known.storageId}`
+    return explain(fact, { code: 'other-database', peerId: peer }, this.#runtime.advise)
   }
 
   contacted(by: PeerId): void {
@@ -154,11 +155,11 @@ export class ClusterMembers implements Admission {
 
     this.#silentRounds = epochs.some((epoch) => epoch !== null) || others.size === 0 ? 0 : this.#silentRounds + 1
     if (this.#silentRounds === MAX_SILENT_ROUNDS && this.#runtime.peerset.relation !== 'removed') {
-      this.#runtime.logger.warn(
-        'No other member answers. If all of them were replaced, and the new members cannot reach this peer, ' +
-          `remove ${this.#runtime.peerId} on a member, and run "pinset up --force INVITATION" here. Otherwise, start them`,
-        { members: [...others].map(([peerId, name]) => (name === peerId ? name : `${name} ${peerId}`)) },
-      )
+      const diagnosis = { code: 'members-silent', peerId: this.#runtime.peerId } as const
+      this.#runtime.logger.warn(explain('No other member answers', diagnosis, this.#runtime.advise), {
+        diagnosis,
+        members: [...others].map(([peerId, name]) => (name === peerId ? name : `${name} ${peerId}`)),
+      })
     }
   }
 

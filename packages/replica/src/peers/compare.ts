@@ -3,7 +3,7 @@
  *
  * The responses also contain the time of the other peers (`member-clocks.ts`).
  */
-import { DataLossError, type Member, messageOf, type PeerId, type Rpc } from '@pinset/interface'
+import { DataLossError, explain, type Member, messageOf, type PeerId, type Rpc } from '@pinset/interface'
 import { isWorking, nameOf } from '@pinset/model'
 
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
@@ -181,8 +181,11 @@ export class StateComparison {
         return
       case 'disputed':
         runtime.setDifference(
-          `${fact}, and no majority decides. Start all voters, with the same release. If that does not help, ` +
-            'choose the state to keep, and run "pinset peers vote NAME off" for the other voters',
+          explain(
+            `${fact}, and no majority decides. Start all voters, with the same release`,
+            { code: 'states-disputed' },
+            runtime.advise,
+          ),
         )
         return
       case 'outvoted':

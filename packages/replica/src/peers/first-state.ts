@@ -1,11 +1,9 @@
 /** Ends the start of a replica only when it has a state, so that nobody serves an empty one or acts on it. */
-import { type AbortOptions, CorruptError, DamagedStateError } from '@pinset/interface'
+import { type AbortOptions, CorruptError, DamagedStateError, diagnosedError, explain } from '@pinset/interface'
 
 import type { RaftRuntime } from '../raft-runtime.ts'
 
 const WARNING_PAUSE_MS = 60_000
-const ADVICE =
-  'run "pinset cluster recover" on a peer with a sound state, or restore a backup with "pinset state import FILE"'
 
 /**
  * Resolves when the state has all entries up to `commitIndex`, or when the replica stops. A peer that halts before has
@@ -43,19 +41,21 @@ export async function retryAfterDamage<Started>(start: () => Promise<Started>): 
 }
 
 async function waitForSnapshot(runtime: RaftRuntime, { signal }: AbortOptions): Promise<void> {
-  const { clock, conditions, logger } = runtime
+  const { advise, clock, conditions, logger } = runtime
   if (runtime.peerset.relation === 'removed') {
-    throw new CorruptError(
-      'this peer has lost its state, and was removed; run "pinset up --force INVITATION" to join again',
-    )
+    const fact = 'this peer has lost its state, and was removed'
+    throw diagnosedError(CorruptError, fact, { code: 'removed-without-state' }, advise)
   }
   if (!runtime.mayGetSnapshot) {
-    throw new CorruptError(`this peer has lost its state, and no leader can send a snapshot; ${ADVICE}`)
+    const fact = 'this peer has lost its state, and no leader can send a snapshot'
+    throw diagnosedError(CorruptError, fact, { code: 'no-snapshot' }, advise)
   }
 
-  logger.warn(
-    `This peer has no state, and waits for a snapshot. It votes, but serves nothing yet. Start the other peers. If they elect no leader, ${ADVICE}`,
-  )
+  const fact =
+    'This peer has no state, and waits for a snapshot. It votes, but serves nothing yet. Start the other peers'
+  const diagnosis = { code: 'waiting-for-snapshot' } as const
+  logger.warn(explain(fact, diagnosis, advise), { diagnosis })
+
   const deadlineMs = clock.nowMs() + WARNING_PAUSE_MS
   await conditions.until(() => runtime.hasState || !runtime.mayGetSnapshot, { deadlineMs, signal })
 }

@@ -2,7 +2,7 @@
  * Decides when an abandoned database is given up: only after a leader has confirmed that it has a quorum without this
  * peer.
  *
- * If a majority has lost data, no leader can send the pinset again. Then the damaged databases are all that is left, so
+ * If a majority has lost data, no leader can send the state again. Then the damaged databases are all that is left, so
  * they stay readable.
  */
 import type { KnownCluster, Rpc } from '@pinset/interface'

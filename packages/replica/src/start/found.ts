@@ -1,5 +1,5 @@
 /** Creates a new cluster in an empty database. */
-import type { PeerId } from '@pinset/interface'
+import type { Advise, PeerId } from '@pinset/interface'
 import { type KeyValueEnvironment, openStorage, type Storage } from '@pinset/storage'
 
 import { foundCluster } from '../membership/next-membership.ts'
@@ -24,8 +24,9 @@ export async function foundIfEmpty(
   environment: KeyValueEnvironment,
   founder: Founder,
   prepared: PreparedSecret,
+  advise?: Advise,
 ): Promise<boolean> {
-  const storage = await openStorage(environment)
+  const storage = await openStorage(environment, { advise })
   try {
     if (!isEmpty(storage)) return false
     const member = { ...founder, storageId: storage.identity.storageId, addresses: [] }

@@ -1,5 +1,5 @@
 /** Opens what a replica keeps in its directory. The caller has locked the directory. */
-import type { Logger } from '@pinset/interface'
+import type { Advise, Logger } from '@pinset/interface'
 import { openStorage, StateFile, type Storage } from '@pinset/storage'
 import type { AddressBook } from '@pinset/transport'
 import { randomInt } from 'node:crypto'
@@ -40,11 +40,11 @@ export interface OpenedDirectory {
 
 /** @param owned - gets each opened part. The caller stops them, also if a later part fails. */
 export async function openDirectory(
-  { environment, logger, machine }: DirectoryComponents,
+  { environment, logger, machine, advise }: DirectoryComponents & { readonly advise?: Advise | undefined },
   owned: Owned,
 ): Promise<OpenedDirectory> {
   await recordTables({ environment, logger, machine })
-  const storage = await openStorage(environment)
+  const storage = await openStorage(environment, { advise })
   owned.push(() => storage.close())
   if (storage.setAside !== null) {
     logger.error(

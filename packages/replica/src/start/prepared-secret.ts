@@ -4,7 +4,7 @@ import { parseSecret } from '@pinset/transport'
 import { hash, hkdfSync } from 'node:crypto'
 
 /**
- * Neither part can be computed from the other. So a copy of `cluster.key` or of an ordinary invitation does not contain
+ * Neither part can be computed from the other. So a copy of the secret or of an ordinary invitation does not contain
  * the ticket.
  */
 export interface PreparedSecret {

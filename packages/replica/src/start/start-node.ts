@@ -67,7 +67,10 @@ export type StartNetwork =
   | Pick<SharedNodeTransportInit, 'libp2p' | 'group'>
 
 /** The settings that all kinds of node have. */
-export interface StartSettings extends Pick<ReplicaInit, 'site' | 'electionTimeoutMs' | 'heartbeatMs' | 'limits'> {
+export interface StartSettings extends Pick<
+  ReplicaInit,
+  'site' | 'electionTimeoutMs' | 'heartbeatMs' | 'limits' | 'advise'
+> {
   /**
    * For the key and the database of this node. It is created if it is missing. Never copy it, and never put an old copy
    * back.
@@ -109,7 +112,7 @@ export interface StartedNode<Node> {
   readonly stop: () => Promise<void>
 }
 
-/** Makes a kind of replica, such as `PinsetConsensus`. */
+/** Makes a kind of replica: a `Replica` or a subclass. */
 export interface NodeFactory<Node> {
   /** The tables and the version of the node's state machine. */
   readonly machine: StoredMachine
@@ -136,7 +139,7 @@ async function startParts<Node extends AnyReplica>(
   options: StartOptions,
   factory: NodeFactory<Node>,
 ): Promise<StartedNode<Node>> {
-  const { directory, mode, name = '', site = '', logger = CONSOLE } = options
+  const { directory, mode, name = '', site = '', logger = CONSOLE, advise } = options
   const prepared = parsePreparedSecret(options.secret)
   const join = mode.kind === 'join' ? parseJoin(mode, prepared.ticket, options) : null
   const { electionTimeoutMs } = timingOf(options)
@@ -151,14 +154,14 @@ async function startParts<Node extends AnyReplica>(
     if (!(await hasStorage(environment))) await createStorage(environment, { storageId: randomUUID(), cluster: null })
     // A node that knows its cluster need not open its database twice.
     if (mode.kind === 'found' && (await readClusterFile(environment)) === null) {
-      await foundIfEmpty(environment, { peerId, name, site, supportedVersion: version }, prepared)
+      await foundIfEmpty(environment, { peerId, name, site, supportedVersion: version }, prepared, advise)
     }
 
-    const { addressBook, random, ...parts } = await openDirectory({ environment, logger, machine }, owned)
+    const { addressBook, random, ...parts } = await openDirectory({ environment, logger, machine, advise }, owned)
     const secrets = [prepared.secret]
     // The address book has only TCP addresses.
     const known = 'libp2p' in network ? {} : { addressBook }
-    const transport = await createTransport({ logger }, { ...network, ...known, secrets, electionTimeoutMs })
+    const transport = await createTransport({ logger }, { ...network, ...known, secrets, electionTimeoutMs, advise })
     owned.push(() => transport.stop())
     const replica = factory.create(
       { ...parts, raftTransport: transport, rpc: transport, dialer: transport, signer: transport.signer, logger },

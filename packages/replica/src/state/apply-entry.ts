@@ -57,7 +57,7 @@ export function checkStateVersion(
 ): void {
   if (operationVersion > version) {
     throw new UpgradeRequiredError(
-      'a newer release of Pinset has written this data directory; install that release or a newer one, and start the peer again',
+      'a newer release has written this data directory; install that release or a newer one, and start the peer again',
     )
   }
 }

@@ -159,7 +159,10 @@ export class Requests<Command> {
         this.#done(open, { outcome: null, revision: index })
       } else {
         const why = this.#runtime.describeQuorum()
-        this.#fail(open, open.doubts === 0 ? new RefusedError(why) : mayHaveTakenEffect(open, why))
+        this.#fail(
+          open,
+          open.doubts === 0 ? new RefusedError(why, { diagnosis: { code: 'removed' } }) : mayHaveTakenEffect(open, why),
+        )
       }
     }
   }

@@ -63,7 +63,7 @@ describe('ClusterMembers', () => {
   it('refusal() lets members in with their database only, and asks nobody', () => {
     const { cluster, rpc } = setUp()
     expect(cluster.refusal(peer('b'), 's1')).toBeNull()
-    expect(cluster.refusal(peer('b'), 's2')).toMatch(/s2, not s1.*peers rm/)
+    expect(cluster.refusal(peer('b'), 's2')).toMatch(/s2, not s1.*other-database/)
     expect(cluster.refusal(peer('x'), 's1')).toBe('x is not a member here')
     expect(rpc.asked).toEqual([])
   })
@@ -190,7 +190,7 @@ describe('ClusterMembers', () => {
     await clock.advance(50_000)
     expect(warnings).toEqual([])
     await clock.advance(100_000)
-    expect(warnings).toEqual([expect.stringMatching(/remove a on a member.*start them/)])
+    expect(warnings).toEqual(['No other member answers [members-silent]'])
     await stop()
   })
 

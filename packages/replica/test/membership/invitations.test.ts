@@ -55,7 +55,8 @@ describe('invitations', () => {
     expect(decide(three, join('c', 'carol'))).toEqual({ kind: 'unchanged' })
     expect(decide(three, join('d', 'carol'))).toMatchObject({
       why: 'not-invited',
-      reason: expect.stringMatching(/^this invitation was used on 2023-11-14 22:13 UTC by c; run `pinset invite`/u),
+      reason: expect.stringMatching(/^this invitation was used on 2023-11-14 22:13 UTC by c$/u),
+      diagnosis: { code: 'invitation-ended' },
     })
   })
 
@@ -81,7 +82,7 @@ describe('invitations', () => {
   })
 
   it('refuses a peer without an invitation, with an unknown one, and with one that has ended', () => {
-    expect(decide(open, join('c'))).toMatchObject({ why: 'not-invited', reason: expect.stringContaining('peers add') })
+    expect(decide(open, join('c'))).toMatchObject({ why: 'not-invited', diagnosis: { code: 'not-invited' } })
     expect(decide(open, join('c', 'other'))).toMatchObject({
       reason: expect.stringContaining('does not work any more'),
     })

@@ -35,7 +35,7 @@ describe('versions', () => {
   it('whyTooOld() names the members that cannot apply a version', () => {
     const members = [member('a', { name: 'zoe' }), member('b', { name: 'bob' }), member('c', { supportedVersion: 2 })]
     expect(whyTooOld(members, 1)).toBeNull()
-    expect(whyTooOld(members, 2)).toMatch(/newer release of Pinset on bob and zoe;/)
+    expect(whyTooOld(members, 2)).toMatch(/newer release on bob and zoe;/)
     expect(agreedVersion(members)).toBe(1)
   })
 })

@@ -32,7 +32,7 @@ const OPEN_FILE = 'OPEN'
 const MAX_UNCHECKED = 2
 /**
  * LevelDB writes a table when this buffer is full. With the default of 4 MB, it merges tables twice as much while many
- * pins are added.
+ * rows are added.
  */
 const WRITE_BUFFER_BYTES = 16 * 1024 * 1024
 /** Other users of the machine may be able to read the data directory. */

@@ -6,7 +6,7 @@ import type { BatchOperation, KeyValueReader } from '../key-value.ts'
 import { readUint32, writeUint32 } from './bytes.ts'
 import { CHECKSUM_BYTES, addChecksum, newRecord, payloadOf } from './record.ts'
 
-/** Increase this when an older version of Pinset cannot read the new format. */
+/** Increase this when an older release cannot read the new format. */
 const FORMAT_VERSION = 1
 
 const FORMAT_KEY = Uint8Array.of(0x00)

@@ -58,13 +58,13 @@ export function mustReadPayload(
 /**
  * Decode the payload of a record whose checksum is right.
  *
- * @throws {StorageFormatError} another version of Pinset has written it. This is not damage, so the database must not
+ * @throws {StorageFormatError} another release has written it. This is not damage, so the database must not
  *   be replaced.
  */
 export function decodePayload<Value>(message: MessageCodec<Value>, payload: Uint8Array, path: string): Value {
   try {
     return message.decode(payload)
   } catch (err) {
-    throw new StorageFormatError(`${path}: ${messageOf(err)}; another version of Pinset has written it`, { cause: err })
+    throw new StorageFormatError(`${path}: ${messageOf(err)}; another release has written it`, { cause: err })
   }
 }

@@ -1,5 +1,5 @@
 /** The frames of an RPC stream after the handshake. Each method has its own codec for the body. */
-import { createCodec, field, pb, skipUnknownFields, type ValueOf } from '@pinset/protocol'
+import { createCodec, field, pb, sentDiagnosis, skipUnknownFields, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
 
 const uint32 = field.int({ max: 0xffff_ffff })
@@ -11,7 +11,7 @@ export const rpcFrame = createCodec(
   field.oneof({
     request: z.object({ id: uint32, method: name, timeoutMs: uint32, body: field.bytes() }),
     response: z.object({ id: uint32, body: field.bytes() }),
-    failure: z.object({ id: uint32, code: name, message: field.note(8192) }),
+    failure: z.object({ id: uint32, code: name, message: field.note(8192), diagnosis: sentDiagnosis }),
     cancel: z.object({ id: uint32 }),
   }),
 )

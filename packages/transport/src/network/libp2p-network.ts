@@ -6,7 +6,7 @@
 import type { Connection as RawConnection, PrivateKey } from '@libp2p/interface'
 import { isLoopback } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import type { Logger, MultiaddrText, PeerId, Signer } from '@pinset/interface'
+import type { Advise, Logger, MultiaddrText, PeerId, Signer } from '@pinset/interface'
 import { createNode, type Node, textToMultiaddr } from '@pinset/libp2p'
 
 import { peerIdOf } from '../keys.ts'
@@ -39,6 +39,7 @@ export interface Libp2pNetworkInit {
   readonly limits: TransportLimits
   /** Without it, this peer does not search the local network. */
   readonly mdns?: Mdns | undefined
+  readonly advise?: Advise | undefined
 }
 
 /** `ConnectionManager` limits the connections. libp2p cannot tell members from non-members. */
@@ -136,7 +137,7 @@ class Libp2pNetwork implements Network {
       await this.#node.start()
     } catch (err) {
       await this.#node.stop()
-      throw listenFailure(err)
+      throw listenFailure(err, this.#init.advise)
     }
   }
 
@@ -148,7 +149,7 @@ class Libp2pNetwork implements Network {
 
   async dial(peer: PeerId | null, addresses: readonly MultiaddrText[], signal: AbortSignal): Promise<Connection> {
     const raw = await dialInParallel(
-      { peer, addresses: addresses.map(withoutPeerId) },
+      { peer, addresses: addresses.map(withoutPeerId), advise: this.#init.advise },
       (address, stop, onResponse) => this.#dialOne(peer, address, stop, onResponse),
       signal,
     )

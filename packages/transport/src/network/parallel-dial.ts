@@ -3,7 +3,7 @@
  *
  * @see https://www.rfc-editor.org/rfc/rfc8305 (Happy Eyeballs), section 5
  */
-import type { MultiaddrText, PeerId } from '@pinset/interface'
+import type { Advise, MultiaddrText, PeerId } from '@pinset/interface'
 
 import { dialFailure, type FailedAddress } from './dial-failure.ts'
 
@@ -12,6 +12,13 @@ const ATTEMPT_DELAY_MS = 250
  * An address that has accepted the TCP connection gets more time, because a second connection would be closed again.
  */
 const HANDSHAKE_DELAY_MS = 2_000
+
+interface ParallelDial {
+  /** Null: any peer. */
+  readonly peer: PeerId | null
+  readonly addresses: readonly MultiaddrText[]
+  readonly advise: Advise | undefined
+}
 
 /** Dials one address. Calls `onResponse` when the TCP connection is made. */
 type DialOne<Connection> = (address: MultiaddrText, signal: AbortSignal, onResponse: () => void) => Promise<Connection>
@@ -39,7 +46,7 @@ export async function limitDial<Result>(
 
 /** @throws {Error} when all addresses have failed. The message says what happened at each address. */
 export async function dialInParallel<Connection>(
-  { peer, addresses }: { readonly peer: PeerId | null; readonly addresses: readonly MultiaddrText[] },
+  { peer, addresses, advise }: ParallelDial,
   dialOne: DialOne<Connection>,
   signal: AbortSignal,
 ): Promise<Connection> {
@@ -94,7 +101,7 @@ export async function dialInParallel<Connection>(
 
     // The same order each time, so that the log has the message only once.
     failed.sort((a, b) => addresses.indexOf(a.address) - addresses.indexOf(b.address))
-    result.reject(dialFailure(peer, failed))
+    result.reject(dialFailure(peer, failed, advise))
   }
 
   dialNext()

@@ -1,5 +1,5 @@
 /** Finds out which peer listens at an address. */
-import type { AbortOptions, MultiaddrText, PeerId } from '@pinset/interface'
+import type { AbortOptions, Advise, MultiaddrText, PeerId } from '@pinset/interface'
 import { createNode, textToMultiaddr } from '@pinset/libp2p'
 
 import { dialFailure } from './dial-failure.ts'
@@ -13,7 +13,11 @@ const DIAL_TIMEOUT_MS = 6_000
  * @param secret - of the cluster.
  * @throws {Error} when no peer with this secret has responded within six seconds.
  */
-export async function peerAt(address: MultiaddrText, secret: Uint8Array, options: AbortOptions = {}): Promise<PeerId> {
+export async function peerAt(
+  address: MultiaddrText,
+  secret: Uint8Array,
+  options: AbortOptions & { readonly advise?: Advise } = {},
+): Promise<PeerId> {
   let responded = false
   const node = await createNode({
     listen: [],
@@ -30,7 +34,7 @@ export async function peerAt(address: MultiaddrText, secret: Uint8Array, options
     return (await node.dial(textToMultiaddr(address), { signal })).remotePeer.toString() as PeerId
   } catch (error) {
     options.signal?.throwIfAborted()
-    throw dialFailure(null, [{ address, error: timeout.aborted ? timeout.reason : error, responded }])
+    throw dialFailure(null, [{ address, error: timeout.aborted ? timeout.reason : error, responded }], options.advise)
   } finally {
     await node.stop()
   }

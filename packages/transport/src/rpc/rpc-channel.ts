@@ -38,7 +38,7 @@ export class RpcChannel {
     const frames = channel.#frames
 
     const { own, other } = await greet(context, { protocol: 'rpc', frames, peer: connection.remotePeer }, signal)
-    channel.#mismatch = clusterMismatch(own, other)
+    channel.#mismatch = clusterMismatch(own, other, context.advise)
 
     frames.allowFrames(context.limits.maxBodyBytes + ENVELOPE_BYTES)
     frames.receive(

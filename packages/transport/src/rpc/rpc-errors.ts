@@ -1,5 +1,5 @@
 /** Sends errors of RPC handlers to the caller, which gets an error of the same class. */
-import { isErrorCode, messageOf, tryErrorOfCode } from '@pinset/interface'
+import { type Diagnosis, diagnosisOf, isErrorCode, messageOf, tryErrorOfCode } from '@pinset/interface'
 
 /** The handler failed with an unexpected error. The call may have taken effect. */
 export class RemoteError extends Error {
@@ -15,16 +15,20 @@ export const UNKNOWN_METHOD = 'ERR_UNKNOWN_METHOD'
 const HANDLER_FAILED = 'ERR_HANDLER_FAILED'
 
 /** An error as it is sent. */
-type RpcFailure = Readonly<Record<'code' | 'message', string>>
+interface RpcFailure {
+  readonly code: string
+  readonly message: string
+  readonly diagnosis?: Diagnosis | undefined
+}
 
 /** Keeps the code only if the caller knows this class of errors. */
 export function errorToFailure(err: unknown): RpcFailure {
   const message = messageOf(err)
   if (err instanceof RemoteError) return { code: err.code, message }
   const code = err instanceof Error && 'code' in err ? err.code : null
-  return { code: isErrorCode(code) ? code : HANDLER_FAILED, message }
+  return { code: isErrorCode(code) ? code : HANDLER_FAILED, message, diagnosis: diagnosisOf(err) }
 }
 
-export function failureToError({ code, message }: RpcFailure): Error {
-  return tryErrorOfCode(code, message) ?? new RemoteError(message, code)
+export function failureToError({ code, message, diagnosis }: RpcFailure): Error {
+  return tryErrorOfCode(code, message, { diagnosis }) ?? new RemoteError(message, code)
 }

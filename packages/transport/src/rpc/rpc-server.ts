@@ -183,13 +183,13 @@ export class RpcServer {
   #method(name: string): Served {
     const method = this.#methods.get(name)
     if (method !== undefined) return method
-    throw new RemoteError(`the peer is still starting, or its version of Pinset does not know ${name}`, UNKNOWN_METHOD)
+    throw new RemoteError(`the peer is still starting, or its release does not know ${name}`, UNKNOWN_METHOD)
   }
 
   /** @throws {NotAdmittedError} when the caller is not a member of this cluster. */
   #checkMember(other: Side): void {
-    const { admission, localPeer, processes } = this.#context
-    const refusal = clusterMismatch(ownSide(this.#context), other) ?? processes.refusal(other.peer, other.hello)
+    const { admission, advise, localPeer, processes } = this.#context
+    const refusal = clusterMismatch(ownSide(this.#context), other, advise) ?? processes.refusal(other.peer, other.hello)
     if (refusal !== null) throw new NotAdmittedError(refusal)
 
     if (!admission.isMember(other.peer)) {

@@ -1,13 +1,7 @@
 /** What Pinset adds to the status of a replica. */
-import type { PeerId, ReplicaMemberStatus } from './peer.ts'
-import type { PinDefaults } from './pins/defaults.ts'
-import type { ReplicaStatus } from './ports/replication.ts'
-
-/** A member of a pinset, as this peer sees it now. */
-export interface MemberStatus extends ReplicaMemberStatus {
-  /** The number of pins whose allocations name this member. Pins for all peers do not count. */
-  readonly allocatedPins: number
-}
+import type { MemberStatus, PeerId } from '../peer.ts'
+import type { PinDefaults } from '../pins/defaults.ts'
+import type { ReplicaStatus } from './replication.ts'
 
 /**
  * The cluster as this peer sees it. In the status of `Cluster`, `quorum.tolerates` also counts members that relay for

@@ -1,0 +1,66 @@
+/** What users of the program `pinset` should do about each diagnosis of the Raft library. */
+import type { Diagnosis, DiagnosisCode } from '@pinset/interface'
+
+const NEW_INVITATION = 'run `pinset invite` on a member to get a new one'
+const RECOVER_OR_RESTORE =
+  'run "pinset cluster recover" on a peer with a sound state, or restore a backup with "pinset state import FILE"'
+
+const ADVICE: { readonly [Code in DiagnosisCode]: (facts: Diagnosis<Code>) => string } = {
+  // Addresses and connections.
+  'port-in-use': () =>
+    'stop the program that uses it, or choose another port with `pinset config cluster.listen ADDRESS`',
+  'port-forbidden': () => 'choose a port above 1023 with `pinset config cluster.listen ADDRESS`',
+  'private-address': ({ port }) =>
+    `From another network, forward TCP port ${port} on the router there, ` +
+    'and put the address of that router into `cluster.announce` of that peer',
+  'other-secret': () => 'Then you need a new invitation. With --peers, give all machines the same secret',
+  'split-cluster': () =>
+    'Keep one of them: run `pinset invite` there, and then `pinset up --force INVITATION` on the peers of the other one',
+  'copied-directory': () => 'on the other machine, run "pinset up --force INVITATION"',
+  'other-database': () => 'Remove it with "pinset peers rm" on a member, and then invite it again',
+
+  // Changes of the membership.
+  'not-invited': () => `${NEW_INVITATION}, or add this peer there with \`pinset peers add\``,
+  'invitation-ended': () => NEW_INVITATION,
+  'unknown-invitation': () => '`pinset invitations` lists them',
+  'too-many-invitations': () => 'take one back with `pinset invitations rm`',
+  'secret-is-changing': () => 'If they are gone for good, see `pinset peers rm --help`',
+  'cluster-full': ({ name }) => `see \`pinset peers rm --help\` to make room for ${name}`,
+  'name-in-use': () => 'Stop that member, or give the new peer another name with PINSET_NAME',
+  'other-cluster': () => 'only a new peer (pinset init) can be added to this one',
+  'other-epoch': () => 'Run `pinset invite` here, and then `pinset up --force INVITATION` on its machine',
+  'last-voter': () => 'Give another peer a vote first: `pinset invite`, or `pinset peers vote PEER on`',
+  'voter-needed': ({ peerId }) => `\`--force\` (HTTP: \`?force=true\`) removes ${peerId} anyway`,
+
+  // This peer takes no part.
+  'not-joined': () => 'Otherwise add it with "pinset peers add", or make it again with an invitation',
+  removed: () =>
+    'To bring this one back, run `pinset peers add ADDRESS` on a member; `pinset id` shows the address here',
+  'left-behind': () =>
+    'To bring this machine back, save its pins with `pinset state export FILE`, ' +
+    'run `pinset invite` on a member, and then `pinset up --force INVITATION` here',
+  'members-silent': ({ peerId }) =>
+    'If all of them were replaced, and the new members cannot reach this peer, ' +
+    `remove ${peerId} on a member, and run "pinset up --force INVITATION" here. Otherwise, start them`,
+  halted: () => 'If it halts again, run `pinset invite` on another peer, and then `pinset up --force INVITATION` here',
+  'states-disputed': () =>
+    'If that does not help, choose the state to keep, and run "pinset peers vote NAME off" for the other voters',
+
+  // Lost data.
+  'no-database': () => 'run "pinset init" first, or name the right data directory',
+  'log-damaged': () =>
+    'If most voters have lost data, stop all peers, and run "pinset cluster recover" on the healthiest one',
+  'only-copy-damaged': () =>
+    'Restore a copy of the data directory; or run "pinset init" in another directory and pin the content there',
+  'state-damaged': () =>
+    'If the cluster has other peers, use one of them. Otherwise restore the newest file of the folder "backups" ' +
+    'in a new data directory, with "pinset state import FILE"',
+  'waiting-for-snapshot': () => `If they elect no leader, ${RECOVER_OR_RESTORE}`,
+  'no-snapshot': () => RECOVER_OR_RESTORE,
+  'removed-without-state': () => 'run "pinset up --force INVITATION" to join again',
+}
+
+/** Pinset's `Advise`. The peer gives it to the library; the command and the web page use it to explain a status. */
+export function advise<Code extends DiagnosisCode>(diagnosis: Diagnosis<Code>): string {
+  return ADVICE[diagnosis.code](diagnosis)
+}
