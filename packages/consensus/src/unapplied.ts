@@ -58,6 +58,7 @@ class Affected {
         if (key !== undefined) this.#change({ kind: 'extension', name: extension.name, key })
         return
       }
+      case 'defaults':
       case 'set-quota':
         return
     }

@@ -21,11 +21,11 @@ export interface Feature {
   /** Its replicated tables, and the command that changes them. */
   readonly extension?: Extension
   /** Runs at each start of a peer. It must start nothing itself, but return `workers`. */
-  create(core: Core): FeatureParts
+  create(peer: PeerParts): FeatureParts
 }
 
 /** The parts of a peer that features may use. They have the data of all owners. */
-export interface Core {
+export interface PeerParts {
   readonly peerId: PeerId
   readonly consensus: Consensus & ExtensionHost
   readonly cluster: Cluster

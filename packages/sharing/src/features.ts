@@ -4,7 +4,7 @@ import type { Extension } from '@pinset/consensus'
 import type { FeatureProblem, Startable, StoredRequest } from '@pinset/interface'
 
 import { DOMAIN_FEATURE } from './domains/feature.ts'
-import type { Core, Feature, FeatureParts } from './feature.ts'
+import type { PeerParts, Feature, FeatureParts } from './feature.ts'
 import { FOLLOW_FEATURE } from './follows/feature.ts'
 import { IPNS_FEATURE } from './ipns/feature.ts'
 import { PUBLIC_LIST_FEATURE } from './public-list/feature.ts'
@@ -24,13 +24,13 @@ export class Features {
   readonly routing: PublicRouting
   readonly #parts: readonly FeatureParts[]
 
-  constructor(components: Omit<Core, 'served'>) {
-    const core = { ...components, served: new ServedVersions(components) }
-    this.#parts = FEATURES.map((feature) => feature.create(core))
+  constructor(components: Omit<PeerParts, 'served'>) {
+    const peer = { ...components, served: new ServedVersions(components) }
+    this.#parts = FEATURES.map((feature) => feature.create(peer))
 
     this.routes = this.#parts.flatMap(({ routes }) => routes ?? [])
-    this.workers = [core.served, ...this.#parts.flatMap(({ workers }) => workers ?? [])]
-    this.routing = createPublicRouting(core, this.#parts)
+    this.workers = [peer.served, ...this.#parts.flatMap(({ workers }) => workers ?? [])]
+    this.routing = createPublicRouting(peer, this.#parts)
   }
 
   problems(): readonly FeatureProblem[] {

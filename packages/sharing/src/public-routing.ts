@@ -1,13 +1,13 @@
-/** What the public gateway serves under `/ipns/`. The features find names and records; this file decides what leaves. */
+/** What the public gateway serves under `/ipns/`. Features find names and records, and this file checks them. */
 import type { PublicRouting } from '@pinset/api'
 import { readDenylist } from '@pinset/cluster'
 import { raceSignal } from 'race-signal'
 
-import type { Core, FeatureParts } from './feature.ts'
+import type { PeerParts, FeatureParts } from './feature.ts'
 import { versionToContent } from './public-list/list-paths.ts'
 
 export function createPublicRouting(
-  { consensus, reports, served }: Core,
+  { consensus, reports, served }: PeerParts,
   parts: readonly FeatureParts[],
 ): PublicRouting {
   return {

@@ -14,7 +14,7 @@ import {
 import { countText } from '@pinset/model'
 import { raceSignal } from 'race-signal'
 
-import type { Core } from '../feature.ts'
+import type { PeerParts } from '../feature.ts'
 import { makePublic, versionsToPublish } from '../versions/make-public.ts'
 import { DOMAIN_EXTENSION, DOMAIN_LIMITS, DOMAINS } from './domain-table.ts'
 import { hostToDomain, parseDomain } from './host-name.ts'
@@ -26,10 +26,10 @@ interface NewDomain extends Domain {
 }
 
 export class Domains {
-  readonly #core: Core
+  readonly #peer: PeerParts
 
-  constructor(core: Core) {
-    this.#core = core
+  constructor(peer: PeerParts) {
+    this.#peer = peer
   }
 
   /** Sorted by domain, each with the version that this peer serves. */
@@ -37,7 +37,7 @@ export class Domains {
     { owner, name }: { readonly owner: string | undefined; readonly name: string | undefined },
     options: AbortOptions,
   ): AsyncGenerator<DomainStatus> {
-    const all = [...this.#core.consensus.all(DOMAINS).values()].sort((a, b) => (a.domain < b.domain ? -1 : 1))
+    const all = [...this.#peer.consensus.all(DOMAINS).values()].sort((a, b) => (a.domain < b.domain ? -1 : 1))
     for (const each of all) {
       const isSelected = (owner ?? each.owner) === each.owner && (name ?? each.name) === each.name
       if (isSelected) yield await this.#describe(each, options)
@@ -47,7 +47,7 @@ export class Domains {
   /** @param host - the header `Host` of a request: case, a port and a dot at the end are ignored. */
   findSite(host: string): Site | undefined {
     const name = hostToDomain(host)
-    if (!this.#core.consensus.all(DOMAINS).has(name)) return undefined
+    if (!this.#peer.consensus.all(DOMAINS).has(name)) return undefined
     return { name, resolve: (options) => this.#resolve(name, options) }
   }
 
@@ -64,7 +64,7 @@ export class Domains {
     { owner, name, replace = false, ...given }: NewDomain,
     options: Pick<WriteOptions, 'actor' | 'signal'>,
   ): Promise<DomainResult> {
-    const { consensus } = this.#core
+    const { consensus } = this.#peer
     const domain = { domain: parseDomain(given.domain), owner, name }
     if (name === '') throw new InvalidRequestError('only a name can be published; give the option name')
     await versionsToPublish(consensus, domain, options)
@@ -78,7 +78,7 @@ export class Domains {
     const written = await consensus.logChange(DOMAIN_EXTENSION, { kind: 'publish', domain, replace }, options)
     if (written.outcome.kind === 'refused') throw inUse(domain.domain, consensus.all(DOMAINS).get(domain.domain))
 
-    const revision = (await makePublic(this.#core, domain, options)) ?? written.revision
+    const revision = (await makePublic(this.#peer, domain, options)) ?? written.revision
     return { domain: await this.#describe(domain), revision }
   }
 
@@ -88,7 +88,7 @@ export class Domains {
    * @throws {NotFoundError} when the domain is not published.
    */
   async unpublish(text: string, options: AbortOptions): Promise<DomainResult> {
-    const { consensus } = this.#core
+    const { consensus } = this.#peer
     const host = parseDomain(text)
     await consensus.find([], { consistency: 'linearizable', signal: options.signal })
     const found = consensus.all(DOMAINS).get(host)
@@ -106,7 +106,7 @@ export class Domains {
    * @throws {NoLeaderError} when an entry that this peer has not applied yet may take the site down.
    */
   async #resolve(host: string, options: AbortOptions): Promise<ServedVersion | undefined> {
-    const { consensus, served } = this.#core
+    const { consensus, served } = this.#peer
     await served.started
     const domain = consensus.all(DOMAINS).get(host)
     const version = domain && (await this.#describe(domain, options)).served
@@ -123,7 +123,7 @@ export class Domains {
   }
 
   async #describe(domain: Domain, { signal }: AbortOptions = {}): Promise<DomainStatus> {
-    return { ...domain, ...(await raceSignal(this.#core.served.choose(domain), signal)) }
+    return { ...domain, ...(await raceSignal(this.#peer.served.choose(domain), signal)) }
   }
 }
 

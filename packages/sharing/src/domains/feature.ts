@@ -8,12 +8,12 @@ import { Domains } from './domains.ts'
 
 export const DOMAIN_FEATURE: Feature = {
   extension: DOMAIN_EXTENSION,
-  create(core) {
-    const domains = new Domains(core)
+  create(peer) {
+    const domains = new Domains(peer)
     return {
       routes: createRoutes(DOMAIN_ROUTES, createHandlers(domains), { openToOwners: ['domains'] }),
       findSite: (host) => domains.findSite(host),
-      findName: (root) => core.consensus.all(DOMAINS).get(root),
+      findName: (root) => peer.consensus.all(DOMAINS).get(root),
     }
   },
 }

@@ -10,8 +10,8 @@ import { Follows } from './follows.ts'
 
 export const FOLLOW_FEATURE: Feature = {
   extension: FOLLOW_EXTENSION,
-  create(core) {
-    const follows = new Follows(core, core.peerId)
+  create(peer) {
+    const follows = new Follows(peer, peer.peerId)
     return {
       routes: createRoutes(FOLLOW_ROUTES, createHandlers(follows)),
       workers: [follows],

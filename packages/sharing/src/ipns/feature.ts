@@ -12,12 +12,12 @@ import { Publisher } from './publisher.ts'
 
 export const IPNS_FEATURE: Feature = {
   extension: PUBLICATION_EXTENSION,
-  create(core) {
-    const { consensus, peerId } = core
+  create(peer) {
+    const { consensus, peerId } = peer
     const hasList = (): boolean => [...consensus.all(PUBLICATIONS).values()].some(({ isList }) => isList)
-    const list = new ListBuilder(core, hasList)
-    const publisher = new Publisher({ ...core, list }, peerId)
-    const publications = new Publications(core, publisher)
+    const list = new ListBuilder(peer, hasList)
+    const publisher = new Publisher({ ...peer, list }, peerId)
+    const publications = new Publications(peer, publisher)
 
     return {
       routes: createRoutes(PUBLICATION_ROUTES, createHandlers(publications)),

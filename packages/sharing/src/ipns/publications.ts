@@ -11,7 +11,7 @@ import {
 } from '@pinset/interface'
 import { listRequests, parseKey } from '@pinset/model'
 
-import type { Core, KnownRecord } from '../feature.ts'
+import type { PeerParts, KnownRecord } from '../feature.ts'
 import { LIST_ROOT_KEY } from '../public-list/list-paths.ts'
 import { makePublic, versionsToPublish } from '../versions/make-public.ts'
 import { createKey, keyToName } from './keys.ts'
@@ -20,17 +20,17 @@ import type { Publisher } from './publisher.ts'
 
 /** The writes throw the same errors as `Consensus.logPin`. */
 export class Publications {
-  readonly #core: Core
+  readonly #peer: PeerParts
   readonly #publisher: Publisher
 
-  constructor(core: Core, publisher: Publisher) {
-    this.#core = core
+  constructor(peer: PeerParts, publisher: Publisher) {
+    this.#peer = peer
     this.#publisher = publisher
   }
 
   /** Sorted by name. Reads only memory. */
   list(): readonly PublicationStatus[] {
-    const all = [...this.#core.consensus.all(PUBLICATIONS).values()].sort((a, b) => (a.name < b.name ? -1 : 1))
+    const all = [...this.#peer.consensus.all(PUBLICATIONS).values()].sort((a, b) => (a.name < b.name ? -1 : 1))
     return all.map((each) => this.#publisher.describe(each))
   }
 
@@ -40,7 +40,7 @@ export class Publications {
    * @throws {NotFoundError} when the IPNS name is not published.
    */
   async find(ipnsName: string, { signal }: AbortOptions): Promise<StoredPublication> {
-    const { consensus } = this.#core
+    const { consensus } = this.#peer
     await consensus.find([], { consistency: 'linearizable', signal })
 
     const found = consensus.all(PUBLICATIONS).get(parseKey(ipnsName) ?? '')
@@ -49,7 +49,7 @@ export class Publications {
   }
 
   findRecords(ipnsName: string): readonly KnownRecord[] {
-    const found = this.#core.consensus.all(PUBLICATIONS).get(ipnsName)
+    const found = this.#peer.consensus.all(PUBLICATIONS).get(ipnsName)
     return found ? [{ owner: found.owner, name: found.name, bytes: found.record, expiresMs: found.expiresMs }] : []
   }
 
@@ -61,7 +61,7 @@ export class Publications {
    * @throws {RefusedError} when the key publishes another name, or there are too many publications.
    */
   async add(given: NewPublication, options: Pick<WriteOptions, 'actor' | 'signal'>): Promise<PublicationResult> {
-    const { consensus } = this.#core
+    const { consensus } = this.#peer
     const { isList = false, owner = '', name = isList ? LIST_NAME : '' } = given
     if (name === '' || isList !== (owner === '' && name === LIST_NAME)) {
       throw new InvalidRequestError(`publish either a name other than ${LIST_NAME}, or the list of pins with --pinset`)
@@ -82,7 +82,7 @@ export class Publications {
     const { outcome } = await consensus.logChange(PUBLICATION_EXTENSION, change, options)
     if (outcome.kind === 'refused') throw new RefusedError(outcome.reason)
 
-    if (!isList) await makePublic(this.#core, { owner, name }, options)
+    if (!isList) await makePublic(this.#peer, { owner, name }, options)
     const signed = (await this.#publisher.sign(ipnsName, options)) ?? (await this.find(ipnsName, options))
     return { publication: this.#publisher.describe(signed), revision: consensus.status().appliedIndex }
   }
@@ -98,7 +98,7 @@ export class Publications {
     if (options.deleteKey !== true) {
       throw new RefusedError('this deletes the key of the name for ever; add --export-key FILE, or --delete-key')
     }
-    return await this.#core.consensus.logChange(PUBLICATION_EXTENSION, { kind: 'remove', ipnsName }, options)
+    return await this.#peer.consensus.logChange(PUBLICATION_EXTENSION, { kind: 'remove', ipnsName }, options)
   }
 }
 

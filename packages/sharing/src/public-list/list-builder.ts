@@ -11,7 +11,7 @@ import { cidText, inBatches, parseCid, visibilityOf } from '@pinset/model'
 import { pause, Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
-import type { Core } from '../feature.ts'
+import type { PeerParts } from '../feature.ts'
 import { checkSize, type ListChanges } from './list-dag.ts'
 import { LIST_ROOT_KEY } from './list-paths.ts'
 import { type ListVersion, ListVersions } from './list-versions.ts'
@@ -37,7 +37,7 @@ const ROUND_MS = 500
 export class ListBuilder implements Startable {
   /** Why the list is not current. Empty: there is no problem. */
   problem = ''
-  readonly #core: Core
+  readonly #peer: PeerParts
   readonly #worker: Worker
   /** The CIDs that may have changed since `#version`. Undefined: all. */
   #changed: Set<string> | undefined
@@ -45,9 +45,9 @@ export class ListBuilder implements Startable {
   #dueMs = performance.now()
 
   /** @param isPublished - the builder works only while this is true. */
-  constructor(core: Core, isPublished: () => boolean) {
-    this.#core = core
-    const { consensus, logger, peerId } = core
+  constructor(peer: PeerParts, isPublished: () => boolean) {
+    this.#peer = peer
+    const { consensus, logger, peerId } = peer
     const subscribe = (): (() => void)[] => [
       consensus.events.on('size:apply', ({ cids }) => cids.forEach((cid) => this.#note(cid))),
       consensus.events.on('pin:apply', ({ changes }) => this.#noteChanges(changes)),
@@ -100,13 +100,13 @@ export class ListBuilder implements Startable {
 
   /** Adds a version if one is due. */
   async #update(signal: AbortSignal): Promise<void> {
-    const { pace } = this.#core.tracker
+    const { pace } = this.#peer.tracker
     const beginMs = performance.now()
     const isStream = pace.gatherMs() > 0 || pace.putOffMs() > 0
     if (this.#changed?.size === 0) this.#dueMs = Math.max(this.#dueMs, beginMs)
     if (this.#changed?.size === 0 || beginMs < this.#dueMs + (isStream ? STREAM_PAUSE_MS : 0)) return
 
-    const versions = new ListVersions(this.#core, LIST_NAME, signal)
+    const versions = new ListVersions(this.#peer, LIST_NAME, signal)
     const base = this.#version && (await versions.isStored(this.#version)) ? this.#version : undefined
     const changed = base && this.#changed
     this.#changed = new Set()
@@ -130,7 +130,7 @@ export class ListBuilder implements Startable {
     const changes: ListChanges = new Map()
     for await (const names of inBatches(changed, MAX_CIDS_ASKED)) {
       const cids = names.map((name) => parseCid(name))
-      const { records } = await this.#core.consensus.find(cids, { signal })
+      const { records } = await this.#peer.consensus.find(cids, { signal })
       for (const [at, name] of names.entries()) changes.set(name, this.#listedBytes(records[at]))
       await pause()
     }
@@ -139,7 +139,7 @@ export class ListBuilder implements Startable {
 
   async #readAll(signal: AbortSignal): Promise<ListChanges> {
     const changes: ListChanges = new Map()
-    await using view = await this.#core.consensus.state({ consistency: 'linearizable', signal })
+    await using view = await this.#peer.consensus.state({ consistency: 'linearizable', signal })
     for await (const page of view.pages({ signal })) {
       for (const record of page) {
         const bytes = this.#listedBytes(record)
@@ -156,7 +156,7 @@ export class ListBuilder implements Startable {
    */
   #listedBytes({ pin, requests = [] }: Partial<PinRecord> = {}): number | null {
     if (pin?.bytes === undefined || visibilityOf(pin) !== 'public' || pin.mode !== 'recursive') return null
-    if (readDenylist(this.#core.consensus).denies(pin.cid)) return null
+    if (readDenylist(this.#peer.consensus).denies(pin.cid)) return null
     return requests.some(({ owner, metadata }) => !isFollowOwner(owner) && !(LIST_ROOT_KEY in metadata))
       ? pin.bytes
       : null
