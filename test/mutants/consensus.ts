@@ -250,7 +250,7 @@ export const consensusMutants: readonly Mutant[] = [
     id: 'c-p40-wiped-member-is-taken-for-the-old-one',
     breaks: 'P40',
     file: `${replica}/membership/next-membership.ts`,
-    find: 'if (isAnother) return removed(current, known, { goesOn: true })',
+    find: 'if (hasNewDatabase) return removed(current, known, { goesOn: true })',
     replace: '',
     and: [
       {

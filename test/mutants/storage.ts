@@ -300,7 +300,7 @@ export const storageMutants: readonly Mutant[] = [
   {
     id: 's-unsynced-write-ahead-log-stays-behind',
     file: `${src}/level/level-store.ts`,
-    find: 'if (logs.length > 1) await this.db.compactRange(BEYOND_ALL_KEYS, BEYOND_ALL_KEYS, BINARY)\n',
+    find: 'await this.db.compactRange(BEYOND_ALL_KEYS, BEYOND_ALL_KEYS, BINARY)\n',
     replace: '',
     harm: 'A synced write succeeds although earlier writes are not on disk.',
   },

@@ -34,7 +34,7 @@ type WriteRows = (state: Pick<StateReceiver, 'write'>) => Promise<StateMeta>
  *   await createStorage(environment, { storageId: randomUUID(), cluster: null }) // only once
  *   const storage = await openStorage(environment)
  *
- * @throws {InvalidRequestError} the peer already has databases. They were not changed.
+ * @throws {InvalidRequestError} when the peer already has databases. They were not changed.
  */
 export async function createStorage(environment: KeyValueEnvironment, init: StorageInit): Promise<void> {
   checkInit(init)
@@ -43,6 +43,7 @@ export async function createStorage(environment: KeyValueEnvironment, init: Stor
       `there is already a peer in ${environment.location}. Start this peer, or choose another data directory`,
     )
   }
+
   await environment.remove(CREATING_DIRECTORY)
   await fill(environment, databasePath(stateName(FIRST_STATE), CREATING_DIRECTORY), emptyState())
   await fill(environment, databasePath(LOG_NAME, CREATING_DIRECTORY), logOperations(init))
@@ -91,6 +92,7 @@ async function fillState(environment: KeyValueEnvironment, path: string, writeRo
 function checkInit(init: StorageInit): void {
   invariant(init.storageId !== '', 'a storage id must not be empty')
   if (init.cluster === null) return
+
   const { clusterId, epoch, entry } = init.cluster
   invariant(
     clusterId !== '' && Number.isSafeInteger(epoch) && epoch >= 1,
@@ -131,6 +133,8 @@ export function newLog({
   const baseRecord = encodeBase(base)
   const identityRecord = encodeIdentity(identity)
   const first = entry === null ? null : encodeEntry(entry, 1, 0)
+
+  // The head has the checksums of the other records, so that a start notices if one of them is old.
   const headRecord = encodeHead({
     ...head,
     seq: 1,
@@ -140,6 +144,7 @@ export function newLog({
     baseChecksum: baseRecord.checksum,
     identityChecksum: identityRecord.checksum,
   })
+
   return [
     formatOperation('pinset-log'),
     { kind: 'put', key: BASE_KEY, value: baseRecord.value },

@@ -80,7 +80,7 @@ export interface KeyValueStore extends KeyValueReader {
   /**
    * Compare the files with their checksums, which normal reads do not do. Files that were checked before are skipped.
    *
-   * @throws {CorruptError} a file is damaged.
+   * @throws {CorruptError} when a file is damaged.
    */
   check(options: CheckOptions): Promise<void>
   /** Waits for batches that are being written, and closes all snapshots. Further calls do nothing. */
@@ -127,9 +127,9 @@ export interface KeyValueEnvironment {
   /**
    * Open `<directory>/<name>`. Everything in the open database is on disk, also a batch whose sync has failed before.
    *
-   * @throws {DatabaseMissingError} it does not exist.
-   * @throws {LockedError} another process uses it.
-   * @throws {CorruptError} it is damaged. Nothing was changed.
+   * @throws {DatabaseMissingError} when it does not exist.
+   * @throws {LockedError} when another process uses it.
+   * @throws {CorruptError} when it is damaged. Nothing was changed.
    */
   open(name: string, options: OpenOptions): Promise<KeyValueStore>
   /** The content of a small file; null if it does not exist. */

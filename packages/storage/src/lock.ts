@@ -20,13 +20,14 @@ interface DirectoryLock {
  * even after a crash. Other code of this process must not open that file, because closing it would release the lock,
  * too.
  *
- * @throws {LockedError} another process uses the directory. The message says which one.
+ * @throws {LockedError} when another process uses the directory. The message says which one.
  */
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   await mkdir(directory, { recursive: true })
   const path = join(directory, 'lock')
   // Unlike SQLite, this call says why a directory refuses writes.
   const owner = (await readFile(path, { encoding: 'utf8', flag: 'a+' })).trim()
+
   const database = openLockFile(directory)
   try {
     // This write is never committed. It waits briefly, because `isUnlocked` may read the file.
@@ -38,6 +39,12 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     const asProcess = /^\d+$/.test(owner) ? ` as process ${owner}` : ''
     throw new LockedError(`the peer in ${directory} is already running${asProcess}; stop it first`)
   }
+
   locks.add(database)
-  return { path, release: async () => void (locks.delete(database) && database.close()) }
+  return {
+    path,
+    async release() {
+      if (locks.delete(database)) database.close()
+    },
+  }
 }

@@ -81,11 +81,11 @@ const MAY_HAVE_LOST = 'it may have lost data that this peer had confirmed'
  * Open the databases that `createStorage` has made. If the log is damaged, only the state can be read. New ones replace
  * them after `allowReplacement`, or if nothing can be read.
  *
- * @throws {NotFoundError} there are none.
- * @throws {StorageFormatError} another program or a newer version has made them.
- * @throws {CorruptError} they are damaged, and this peer cannot get the data again.
- * @throws {DamagedStateError} the state is damaged, and neither the log nor another peer can replace it.
- * @throws {LockedError} another process uses them.
+ * @throws {NotFoundError} when there are none.
+ * @throws {StorageFormatError} when another program or a newer version has made them.
+ * @throws {CorruptError} when they are damaged, and this peer cannot get the data again.
+ * @throws {DamagedStateError} when the state is damaged, and neither the log nor another peer can replace it.
+ * @throws {LockedError} when another process uses them.
  */
 export async function openStorage(environment: KeyValueEnvironment, init: OpenStorageInit = {}): Promise<Storage> {
   const clusterFile = await ClusterFile.read(environment)
@@ -157,6 +157,7 @@ async function tryOpen(context: OpenContext, file: ClusterRecord): Promise<Stora
   }
 }
 
+/** Sets the present databases aside, and opens empty ones with a new storage id. */
 async function replace(
   context: OpenContext,
   file: ClusterRecord,
@@ -165,12 +166,15 @@ async function replace(
 ): Promise<Storage> {
   const { environment, clusterFile } = context
   const next = { ...file, storageId: newStorageId() }
+
   // After this, the old database is never used again, even after a crash.
   await clusterFile.write(next)
+
   if ((await environment.list(DIRECTORY)) !== null) {
     await environment.remove(SET_ASIDE_DIRECTORY)
     await environment.rename(DIRECTORY, SET_ASIDE_DIRECTORY)
   }
+
   await createStorage(environment, { storageId: next.storageId, cluster: null })
   return await openDatabases(context, why)
 }
@@ -188,6 +192,8 @@ async function openDatabases(context: OpenContext, setAside: string | null): Pro
     await checkFormat(logStore, 'pinset-log', logStore.path)
     const roots = await readRoots(logStore)
     const { stateNumber } = roots.head
+
+    // A damaged state is reset only after the log has proved sound. Until then, it may be the best copy.
     let stateDamage: string | undefined
     try {
       state = await openStateOfLog(environment, roots)
@@ -227,9 +233,8 @@ async function openStateOfLog(
   environment: KeyValueEnvironment,
   { head, base, identity }: LogRoots,
 ): Promise<OpenState> {
-  if (
-    await hasMarker(environment, { file: DAMAGE_MARKER, storageId: identity.storageId, stateNumber: head.stateNumber })
-  ) {
+  const marker = { file: DAMAGE_MARKER, storageId: identity.storageId, stateNumber: head.stateNumber }
+  if (await hasMarker(environment, marker)) {
     throw new CorruptError('the last run of this peer has found damage in its state')
   }
 
@@ -284,8 +289,10 @@ async function openReadOnly(
 ): Promise<Storage | null> {
   const file = clusterFile.record
   if (file === null) return null
+
   const newest = await openNewestState(environment)
   if (newest === null) return null
+
   const { number, store, meta } = newest
   // This empty state only takes the place of a damaged one, so it must not be shown.
   if (meta.appliedIndex === 0) {
@@ -311,6 +318,7 @@ async function openNewestState(environment: KeyValueEnvironment): Promise<OpenSt
       const state = await tryOpenState(environment, number)
       if (state !== null) states.push(state)
     }
+
     states.sort((a, b) => a.meta.appliedIndex - b.meta.appliedIndex)
     return states.pop() ?? null // Only this state stays open.
   } finally {

@@ -82,6 +82,7 @@ export class PeerStorage implements Storage {
     this.setAside = setAside
     this.stateDamage = init.stateDamage
     this.wasDiverged = init.wasDiverged ?? false
+
     this.log = new LogDatabase(logStore, failStop, log, () => this.#stateView())
     this.#state = new StateDatabase(this.#numberInUse(), stateStore, failStop, meta, () => this.#numberInUse())
   }
@@ -103,6 +104,7 @@ export class PeerStorage implements Storage {
       clusterId !== '' && Number.isSafeInteger(epoch) && epoch >= 1,
       () => `a cluster must have an id, and an epoch of at least 1: ${epoch}`,
     )
+
     return this.log.commit((state) => {
       const { identity } = state
       if (identity.clusterId !== null && (identity.clusterId !== clusterId || identity.epoch !== epoch)) {
@@ -111,6 +113,7 @@ export class PeerStorage implements Storage {
             'create a new peer in another data directory',
         )
       }
+
       const next = { storageId: identity.storageId, clusterId, epoch, admission: admission.slice() }
       return withIdentity({ operations: [], state }, next)
     })
@@ -126,13 +129,16 @@ export class PeerStorage implements Storage {
     const { head, identity: before } = this.log.state
     const { clusterId } = before
     invariant(clusterId !== null && next > before.epoch, 'a later epoch begins, on a peer that belongs to a cluster')
+
     const hardState = { term: head.hardState.term + 1, vote: voter }
     const entry: Entry = { term: hardState.term, index: head.lastIndex + 1, kind: 'membership', data }
     const identity = { ...before, epoch: next, admission: EMPTY }
     if (this.#hasLog) await this.#continueLog(entry, hardState, identity)
+
     const { epoch, storageId } = this.identity
     await this.#clusterFile.write({ clusterId, epoch, addresses: [], canRejoin: false, storageId })
-    // Not before the file: it would say that the new log is not the last one of this peer.
+
+    // The file comes first. After a crash, the old file would make the next start refuse the new log.
     if (!this.#hasLog) await this.#replaceLog(entry, hardState, identity)
   }
 
@@ -186,6 +192,7 @@ export class PeerStorage implements Storage {
       Number.isSafeInteger(count) && count > 0 && Number.isSafeInteger(above) && above >= 0,
       () => `a reservation must have a count and a lower limit: ${count} above ${above}`,
     )
+
     let first = 0
     await this.log.commit((state) => {
       first = Math.max(state.head.serialFloor, above + 1)
@@ -204,6 +211,8 @@ export class PeerStorage implements Storage {
       this.#numberInUse() === this.#state.stateNumber && this.#received?.isClaimed !== true,
       'a new state can be received only after the last received state is in use',
     )
+
+    // An unfinished transfer has the same number, and so the same directory.
     const earlier = this.#received
     this.#received = null
     await earlier?.abort()
@@ -266,6 +275,8 @@ export class PeerStorage implements Storage {
     const state = new ReceivedState(stateNumber, store, () => this.#environment.remove(path))
     try {
       await store.batch([formatOperation('pinset-state')], { sync: false })
+
+      // The storage may have been closed meanwhile.
       this.#assertOpen()
     } catch (err) {
       await state.abort()
@@ -320,8 +331,10 @@ export class PeerStorage implements Storage {
     const { base, head } = this.log.state
     const environment = this.#environment
     const content = { identity, base, entry, hardState, commitIndex: entry.index, stateNumber: head.stateNumber }
+
     await environment.remove(CREATING_DIRECTORY)
     await fill(environment, databasePath(LOG_NAME, CREATING_DIRECTORY), newLog(content))
+
     if ((await environment.list(DIRECTORY))?.includes(LOG_NAME) === true) {
       await environment.remove(DAMAGED_LOG)
       await environment.rename(databasePath(LOG_NAME), DAMAGED_LOG)
@@ -330,22 +343,27 @@ export class PeerStorage implements Storage {
   }
 
   #deleteOnceUnused(old: StateDatabase): void {
-    const deleted = (async () => {
-      await old.unused()
-      if (this.#closing !== null) return
-      await old.close()
-      await this.#environment.remove(databasePath(stateName(old.stateNumber)))
-      await removeDamagedState(this.#environment)
-    })()
-      // The next start deletes it.
+    const deleted = this.#delete(old)
+      // After a failure, the next start deletes the old state.
       .catch(() => {})
       .finally(() => this.#retired.delete(old))
     this.#retired.set(old, deleted)
   }
 
+  /** Readers may still have snapshots of a replaced state. */
+  async #delete(old: StateDatabase): Promise<void> {
+    await old.unused()
+    if (this.#closing !== null) return
+
+    await old.close()
+    await this.#environment.remove(databasePath(stateName(old.stateNumber)))
+    await removeDamagedState(this.#environment)
+  }
+
   async #close(): Promise<void> {
     await Promise.all([...this.#retired.keys()].map((old) => old.close()))
     await Promise.all(this.#retired.values())
+
     await this.#received?.close()
     await this.#state.close()
     await this.log.close()

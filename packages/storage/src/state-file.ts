@@ -43,6 +43,8 @@ export class StateFile {
       await environment.writeFile(this.#name, content)
     }
     const onError = (err: unknown): void => logger.debug(`The file ${this.#name} cannot be written`, { err })
+
+    // If a write waits already, it takes this newer value.
     if (this.#next === null) this.#writing = this.#writing.then(writeNext).catch(onError)
     this.#next = JSON.stringify(value)
     return this.#writing

@@ -87,7 +87,7 @@ export class EntryCodec<Command> {
     this.version = machine.version ?? 1
   }
 
-  /** @throws {InvalidRequestError} */
+  /** @throws {InvalidRequestError} when the state machine throws, or the command is too large. */
   encodeCommand(command: Command): Uint8Array {
     let bytes: Uint8Array
     try {
@@ -95,11 +95,12 @@ export class EntryCodec<Command> {
     } catch (cause) {
       throw new InvalidRequestError(messageOf(cause), { cause })
     }
+
     if (bytes.length <= maxCommandBytes) return bytes
     throw new InvalidRequestError(`the command has ${bytes.length} bytes, at most ${maxCommandBytes} are allowed`)
   }
 
-  /** @throws {InvalidRequestError} */
+  /** @throws {InvalidRequestError} when the state machine refuses the bytes. */
   decodeCommand(bytes: Uint8Array): Command {
     try {
       return this.#machine.decode(this.#isolate(bytes))
@@ -129,6 +130,7 @@ export class EntryCodec<Command> {
     } catch (cause) {
       throw new InvalidRequestError(messageOf(cause), { cause })
     }
+
     if (needed <= this.version) return needed
     throw new InvalidRequestError(`the command needs version ${needed}; increase the version of the state machine`)
   }
@@ -184,12 +186,15 @@ export class EntryCodec<Command> {
   #decodeContent({ kind, data }: Entry): EntryContent<Command> {
     if (kind === 'noop') return { kind }
     if (kind === 'membership') return { kind, ...decodeMembershipEntry(data, this.version) }
+
+    // Read the version first. Otherwise the new fields of a newer release would look like damage.
     const { version } = versionOnly.decode(data)
     if (version > this.version) {
       throw new UpgradeRequiredError(
         `version ${version} is unknown here (known up to version ${this.version}); upgrade this peer, nothing after it is applied`,
       )
     }
+
     const { timeMs, groups, rollback } = batch.decode(data)
     if (rollback) return { kind, version, timeMs, groups: [], rollback }
 

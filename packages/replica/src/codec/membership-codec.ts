@@ -76,6 +76,8 @@ const encodedEntry = createCodec(
   pb.MembershipEntry,
   content.safeExtend({ version, cause, vouchers: voucherList }),
 )
+
+// These three read a part of an entry that a newer version may have written.
 const vouchersOnly = createCodec(
   'membership',
   skipUnknownFields(pb.MembershipEntry),
@@ -105,6 +107,7 @@ export function decodeMembershipEntry(data: Uint8Array, maxVersion = Infinity): 
       `membership operation ${op} of version ${known.version} is unknown here (known up to version ${maxVersion}); upgrade this peer, nothing after it is applied`,
     )
   }
+
   const { version, cause, vouchers, ...next } = encodedEntry.decode(data)
   return { version, cause, next, vouchers }
 }
@@ -123,7 +126,7 @@ const decoded = new WeakMap<Uint8Array, Membership>()
 /**
  * The members in an entry of any version. Decodes the same array only once.
  *
- * @throws {CorruptError}
+ * @throws {CorruptError} when the data is no membership entry.
  */
 export function membershipOf(data: Uint8Array): Membership {
   const membership = decoded.get(data) ?? membershipOnly.decode(data)
@@ -139,7 +142,7 @@ export function membershipOrNone(data: Uint8Array): Membership {
 /**
  * As `membershipOf`, for the Raft core.
  *
- * @throws {CorruptError}
+ * @throws {CorruptError} when the data is no membership entry.
  */
 export function toRaftMembership(data: Uint8Array): RaftMembership {
   const { members } = membershipOf(data)

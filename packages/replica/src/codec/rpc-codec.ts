@@ -71,24 +71,29 @@ export const CONSENSUS_METHODS = Object.freeze({
   identify: declareCall('consensus.identify', z.null(), identification, open(15_000)),
   /** Ask any member to add the caller to the cluster. */
   join: declareCall('consensus.join', joinRequest, admission, open(30_000)),
+
   /** Ask for the newest committed membership. */
   membership: declareCall('consensus.membership', z.null(), committedMembership, open(2_000)),
   /** The same, but the member responds only after a quorum has confirmed its leader. */
   confirmLeader: declareCall('consensus.confirmLeader', z.null(), committedMembership, open(5_000)),
+
   /** Ask which vouchers a peer accepts. Null: it has a leader, or knows the caller with this database. */
   trust: declareCall('consensus.trust', storageId, trust.nullable(), open(2_000)),
   /** Prove that the caller is a member. */
   introduce: declareCall('consensus.introduce', introduction, z.null(), open(5_000)),
+
   /**
    * Ask the leader to append commands to its log. It responds before they are committed, in the order of the commands.
    */
   propose,
   /** Ask the leader for the index that a linearizable read must wait for. */
   readIndex: declareCall('consensus.readIndex', z.null(), index, { timeoutMs: 5_000 }),
+
   /** Tell a member who does not advance, and why. */
   reportProgress: declareCall('consensus.reportProgress', progressReport, z.null(), { timeoutMs: 2_000 }),
   /** Ask a member for its latest checkpoints and for its clock. */
   checkpoints: declareCall('consensus.checkpoints', z.null(), checkpoints, { timeoutMs: 3_000 }),
+
   /**
    * Ask the leader to add, remove, demote or update a peer, or to change the settings of the cluster. It answers before
    * the change is committed.

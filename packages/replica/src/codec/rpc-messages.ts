@@ -60,5 +60,7 @@ export function errorToResponse(error: Error): LeaderResponse {
   if (error instanceof InvalidRequestError || error instanceof RefusedError || error instanceof NotFoundError) {
     return { kind: 'refused', error }
   }
+
+  // Any other error may have come after the leader appended the request.
   return { kind: 'lost', detail: error.message }
 }

@@ -24,13 +24,17 @@ export type Admission =
  * @param nowMs - Unix milliseconds.
  */
 export function admit(current: Membership, { newcomer, mayBeAway, ticket }: AddPeer, nowMs: number): Admission {
+  // A member that comes back with a new database needs no invitation, and keeps its settings.
   const former = current.returning.find(({ peerId }) => peerId === newcomer.peerId)
   if (former !== undefined) {
     const { vote, mayBeAway: wasAway } = former
     return { kind: 'admitted', next: withoutReturning(current, former), settings: { vote, mayBeAway: wasAway } }
   }
+
+  // Without a ticket, a member adds the peer.
   const settings = { vote: 'auto', mayBeAway } as const
   if (ticket === null) return { kind: 'admitted', next: current, settings }
+
   const invited = useInvitation(current, ticket, nameOf(newcomer), nowMs)
   return invited.kind === 'admitted' && mayBeAway ? { ...invited, settings } : invited
 }
@@ -76,6 +80,8 @@ export function withoutReturning(current: Membership, former: Member): Membershi
 export function addInvitation(current: Membership, invitation: StoredInvitation, passedMs: number): Membership | null {
   const { maxInvitations } = INVITATION_LIMITS
   const valid = current.invitations.filter(({ expireAtMs }) => expireAtMs > passedMs)
+
+  // Used invitations only explain a refusal, so they make room.
   const kept = valid.length < maxInvitations ? valid : valid.filter(({ used }) => used === null)
   return kept.length < maxInvitations ? { ...current, invitations: [...kept, invitation] } : null
 }

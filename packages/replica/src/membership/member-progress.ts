@@ -73,6 +73,8 @@ export class MemberProgress {
     const isSelf = peerId === this.#own.peerId
     const reachable = this.#isReachable(peerId)
     const obstacle = reachable ? this.#findObstacle(peerId, raft) : undefined
+
+    // Only the leader knows how far each log is.
     const log = isSelf
       ? { matchIndex: raft.durableIndex, waitedTicks: raft.waitedTicks }
       : raft.progress.find(({ id }) => id === peerId)
@@ -186,6 +188,7 @@ export class MemberProgress {
     const { difference, hasState } = this.#own
     const [reported] = this.#reported.values()
     if (reported !== undefined) return reported
+
     if (raft.overdue === 'write') return { kind: 'disk' }
     if (raft.overdue === 'apply' && hasState) return { kind: 'disk', detail: 'it cannot apply its log' }
     if (difference !== undefined) return { kind: 'diverged', detail: difference }

@@ -81,7 +81,7 @@ export function nextMembership(
  * The data of the entry that carries out a decided change.
  *
  * @param version - must be known to all members before the change: a peer that is removed applies the entry, too.
- * @throws {InvalidRequestError} the entry could not be decoded. In the log, it would stop every peer.
+ * @throws {InvalidRequestError} when the entry could not be decoded. In the log, it would stop every peer.
  */
 export function encodeChange(
   decision: MembershipDecision & { readonly kind: 'changed' },
@@ -91,6 +91,7 @@ export function encodeChange(
 ): Uint8Array {
   const { op, next } = decision
   const data = encodeMembershipEntry({ version, next, vouchers, cause: { ...cause, op } })
+
   try {
     decodeMembershipEntry(data)
   } catch (err) {
@@ -131,32 +132,16 @@ function decide(
 
 function addPeer(current: Membership, change: AddPeer, nowMs: number, isRunning: IsRunning): MembershipDecision {
   const { newcomer } = change
-  const { peerId, storageId } = newcomer
-  const known = memberOf(current, peerId)
-  const isAnother = known !== undefined && known.storageId !== storageId
+  const known = memberOf(current, newcomer.peerId)
+  const hasNewDatabase = known !== undefined && known.storageId !== newcomer.storageId
+
   // Check the second step first, so that it cannot be refused after the first one.
-  const invalid = checkNewcomer(isAnother ? without(current, known) : current, newcomer)
+  const invalid = checkNewcomer(hasNewDatabase ? without(current, known) : current, newcomer)
   if (invalid !== null) return invalid
-  if (known === undefined) {
-    const former = predecessorOf(current, change, isRunning)
-    if (former === undefined && current.members.length >= LOG_LIMITS.maxMembers) {
-      return refused('full', `a cluster can have at most ${LOG_LIMITS.maxMembers} members, and this one is full`, {
-        code: 'cluster-full',
-        name: nameOf(newcomer),
-      })
-    }
-    const admission = admit(current, change, nowMs)
-    if (admission.kind === 'refused') return admission
-    if (former !== undefined) {
-      if (isLastVoter(current, former)) return lastVoter(former, 'be replaced')
-      const next = withSuccessor(admission.next, former, newcomer)
-      return { kind: 'changed', op: 'rm-peer', next, loses: former.peerId, goesOn: true }
-    }
-    const vote = change.vote ?? admission.settings.vote
-    return changed('add-peer', admission.next, { ...newcomer, suffrage: 'learner', ...admission.settings, vote })
-  }
-  if (isAnother && isLastVoter(current, known)) return lastVoter(known, 'be replaced')
-  if (isAnother) return removed(current, known, { goesOn: true })
+
+  if (known === undefined) return addNewPeer(current, change, nowMs, isRunning)
+  if (hasNewDatabase && isLastVoter(current, known)) return lastVoter(known, 'be replaced')
+  if (hasNewDatabase) return removed(current, known, { goesOn: true })
 
   // A peer that asks for itself is not refused: an operator may have changed its vote while it repeats its request.
   if (change.ticket === null && (change.vote ?? known.vote) !== known.vote) {
@@ -165,14 +150,39 @@ function addPeer(current: Membership, change: AddPeer, nowMs: number, isRunning:
   return changed('add-peer', current, { ...known, ...newcomer })
 }
 
+/** Adds a peer whose id is not among the members. It may take the place of a member that has lost its key. */
+function addNewPeer(current: Membership, change: AddPeer, nowMs: number, isRunning: IsRunning): MembershipDecision {
+  const { newcomer } = change
+  const former = predecessorOf(current, change, isRunning)
+  if (former === undefined && current.members.length >= LOG_LIMITS.maxMembers) {
+    const reason = `a cluster can have at most ${LOG_LIMITS.maxMembers} members, and this one is full`
+    return refused('full', reason, { code: 'cluster-full', name: nameOf(newcomer) })
+  }
+
+  const admission = admit(current, change, nowMs)
+  if (admission.kind === 'refused') return admission
+
+  if (former !== undefined) {
+    if (isLastVoter(current, former)) return lastVoter(former, 'be replaced')
+    const next = withSuccessor(admission.next, former, newcomer)
+    return { kind: 'changed', op: 'rm-peer', next, loses: former.peerId, goesOn: true }
+  }
+
+  // A voter with an empty log would enlarge the quorum before it can confirm anything.
+  const vote = change.vote ?? admission.settings.vote
+  return changed('add-peer', admission.next, { ...newcomer, suffrage: 'learner', ...admission.settings, vote })
+}
+
 function removePeer(current: Membership, peerId: PeerId): MembershipDecision {
   const member = memberOf(current, peerId)
   if (member === undefined) {
+    // The peer may be between the two steps of a replacement. Then it must not come back.
     const former = current.returning.find((each) => each.peerId === peerId)
     if (former === undefined) return unknownPeer(peerId)
     const next = endCommonInvitations(withoutReturning(current, former))
     return { kind: 'changed', op: 'rm-peer', next, loses: null, goesOn: false }
   }
+
   if (isLastVoter(current, member)) return lastVoter(member, 'be removed')
   return removed(current, member, { goesOn: false })
 }
@@ -181,6 +191,7 @@ function promotePeer(current: Membership, peerId: PeerId, storageId: string): Me
   const member = memberOf(current, peerId)
   if (member === undefined) return unknownPeer(peerId)
   if (member.storageId !== storageId) return otherDatabase(member, storageId, 'it has to catch up first')
+
   // An operator may have changed the members since the leader asked.
   if (!canPromote(current.members, member)) return { kind: 'unchanged' }
   return changed('promote-peer', current, { ...member, suffrage: 'voter' })
@@ -197,9 +208,11 @@ function demotePeer(current: Membership, peerId: PeerId): MembershipDecision {
 function changeMember(current: Membership, { peerId, vote, mayBeAway }: ChangeMember): MembershipDecision {
   const known = memberOf(current, peerId)
   if (known === undefined) return unknownPeer(peerId)
+
   const member = { ...known, vote: vote ?? known.vote, mayBeAway: mayBeAway ?? known.mayBeAway }
   const isSurplus = known.vote === 'on' && canDemote(current.members, member)
   if (mayVote(member) && !isSurplus) return changed('change-member', current, member)
+
   if (isLastVoter(current, known)) return lastVoter(known, 'lose it')
   return changed('change-member', current, { ...member, suffrage: 'learner' })
 }
@@ -207,6 +220,7 @@ function changeMember(current: Membership, { peerId, vote, mayBeAway }: ChangeMe
 function updatePeer(current: Membership, newcomer: Newcomer): MembershipDecision {
   const invalid = checkNewcomer(current, newcomer)
   if (invalid !== null) return invalid
+
   const known = memberOf(current, newcomer.peerId)
   if (known === undefined) return unknownPeer(newcomer.peerId)
   if (known.storageId !== newcomer.storageId) return otherDatabase(known, newcomer.storageId, 'it must be added again')
@@ -218,6 +232,7 @@ function changed(op: MembershipOperation, current: Membership, member: Member): 
   const { peerId, suffrage } = member
   const known = memberOf(current, peerId)
   if (known !== undefined && isDeepStrictEqual(known, member)) return { kind: 'unchanged' }
+
   const others = current.members.filter((other) => other.peerId !== peerId)
   const members = [...others, member].sort((a, b) => (a.peerId < b.peerId ? -1 : 1))
   const loses = known?.suffrage === 'voter' && suffrage === 'learner' ? peerId : null
@@ -231,6 +246,7 @@ function removed(current: Membership, member: Member, { goesOn }: { readonly goe
   return { kind: 'changed', op: 'rm-peer', next, loses: member.peerId, goesOn }
 }
 
+/** Refuses a record that does not fit into an entry, and a peer that could not apply the log. */
 function checkNewcomer(
   current: Membership,
   { peerId, storageId, name, addresses, supportedVersion }: Newcomer,
@@ -240,6 +256,7 @@ function checkNewcomer(
   if (Buffer.byteLength(name) > LOG_LIMITS.maxMemberNameBytes) {
     return invalid(`the name of ${peerId} is longer than ${LOG_LIMITS.maxMemberNameBytes} bytes`)
   }
+
   if (addresses.length > LOG_LIMITS.maxAddressesPerMember) {
     return invalid(`${peerId} has ${addresses.length} addresses, more than ${LOG_LIMITS.maxAddressesPerMember}`)
   }
@@ -247,6 +264,7 @@ function checkNewcomer(
     (address) => !address.endsWith(`/p2p/${peerId}`) || Buffer.byteLength(address) > LOG_LIMITS.maxAddressBytes,
   )
   if (wrong !== undefined) return invalid(`the address ${wrong} does not end in /p2p/${peerId}, or is too long`)
+
   const version = agreedVersion(current.members)
   if (supportedVersion < version) {
     return invalid(
@@ -256,13 +274,15 @@ function checkNewcomer(
   return null
 }
 
+/** If only one voter changes, every old majority overlaps every new one. So two leaders cannot be elected. */
 function checkStep(current: Membership, next: Membership): void {
-  const before = votersOf(current)
-  const after = votersOf(next)
+  const before = voterIdsOf(current)
+  const after = voterIdsOf(next)
   const differences =
     before.filter((voter) => !after.includes(voter)).length + after.filter((voter) => !before.includes(voter)).length
   invariant(differences <= 1, () => `voters change from ${before.join(', ')} to ${after.join(', ')} in one step`)
   invariant(after.length > 0, 'a membership has a voter')
+
   for (const { peerId, storageId } of next.members) {
     const known = memberOf(current, peerId)
     invariant(
@@ -273,7 +293,7 @@ function checkStep(current: Membership, next: Membership): void {
 }
 
 /** A peer with another database counts as another voter. */
-function votersOf(membership: Membership): readonly string[] {
+function voterIdsOf(membership: Membership): readonly string[] {
   return membership.members
     .filter((member) => member.suffrage === 'voter')
     .map((member) => `${member.peerId} (${member.storageId})`)
@@ -328,6 +348,7 @@ export function foundCluster({ member, secret, timeMs, invitations = [] }: NewCl
   const { peerId, storageId, site = '', supportedVersion: version } = member
   const founder: Member = { ...member, site, suffrage: 'voter', vote: 'auto', mayBeAway: false }
   const next = { ...NO_MEMBERS, members: [founder], secrets: [secret], invitations }
+
   const requestId = { peerId, storageId, startedMs: timeMs, serial: 1, lowWater: 0 }
   const data = encodeMembershipEntry({ version, next, cause: { op: 'add-peer', requestId, timeMs } })
   const entry: Entry = { term: 1, index: 1, kind: 'membership', data }

@@ -69,7 +69,9 @@ export class Peerset {
     this.#peerId = peerId
     this.#storageId = identity.storageId
     this.#lastTerm = lastTerm
+
     if (identity.admission.length > 0) this.admitted(decodeAdmissionRecord(identity.admission))
+
     const { membershipIndex: index, membership: data } = boot.base
     const memberships = [...(index > 0 ? [{ index, data }] : []), ...boot.memberships]
     const newest = memberships.pop()
@@ -119,6 +121,7 @@ export class Peerset {
   get trust(): Trust {
     const index = Math.max(this.#committedIndex, this.#told?.index ?? 0)
     const told = this.#told?.index === index ? this.#told.members : []
+
     // A leader makes one change at a time, so the last but one membership is committed, and earlier ones are replaced.
     const logged = this.#memberships.slice(-2).filter((each) => each.index >= index)
     const members = [...told, ...logged.flatMap(({ membership }) => membership.members)]
@@ -148,14 +151,17 @@ export class Peerset {
   get relation(): PeerRelation {
     const { index } = this.newest
     const told = this.#told
+
     // Ask this first: an old log still lists a peer that was removed meanwhile.
     if (told !== null && !told.members.some((each) => this.#isSelf(each)) && this.#isNewerThanLog(told)) {
       return 'removed'
     }
     if (this.self !== undefined) return 'member'
+
     // The log has not reached the membership that admitted this peer. Memberships before it do not list this peer, but
     // have not removed it.
     if (index <= (told?.index ?? 0)) return 'joining'
+
     // The newest membership in the log removes this peer, but only once it is committed.
     return index <= this.#committedIndex ? 'removed' : 'member'
   }
@@ -188,6 +194,7 @@ export class Peerset {
     const before = { index: this.#told?.index, relation: this.relation }
     // An earlier response was newer.
     if (told.appliedIndex < (this.#told?.appliedIndex ?? 0)) return false
+
     this.#told = told
     this.#refresh()
     return before.index !== told.index || before.relation !== this.relation
@@ -223,6 +230,7 @@ export class Peerset {
   #refresh(): void {
     const inForce = this.#memberships.findLastIndex(({ index }) => index <= this.#committedIndex)
     this.#memberships = this.#memberships.slice(Math.max(0, inForce))
+
     const told = this.#told !== null && this.#told.index > this.#committedIndex ? this.#told.members : []
     // The snapshot of a new peer may list members that were removed before it joined.
     const present = this.#memberships.filter(({ index }) => index >= this.#admittedIndex)

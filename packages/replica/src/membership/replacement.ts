@@ -18,9 +18,11 @@ export function predecessorOf(
   isRunning: (peer: PeerId) => boolean,
 ): Member | undefined {
   if (newcomer.name === '' || current.returning.some(({ peerId }) => peerId === newcomer.peerId)) return undefined
+
   const namesakes = current.members.filter(({ name }) => name === newcomer.name)
   const [only] = namesakes.length === 1 ? namesakes : []
   if (only !== undefined && !isRunning(only.peerId) && isPrepared(current, ticket)) return only
+
   return namesakes.find((member) => member.addresses.length > 0 && placeOf(member) === placeOf(newcomer))
 }
 

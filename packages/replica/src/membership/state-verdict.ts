@@ -66,7 +66,9 @@ export class StateVerdict {
   }
 
   #findDispute(mine: Checkpoint, told: VoterCheckpoints): Verdict | undefined {
+    // Only another majority can change the verdict of a majority.
     if (this.#verdict?.kind === 'outvoted' || this.#verdict?.kind === 'other-log') return undefined
+
     const voters = splitVoters(told, mine).different.filter((peer) => !this.#outvoted.has(peer))
     return voters.length === 0 ? undefined : { kind: 'disputed', index: mine.index, voters }
   }

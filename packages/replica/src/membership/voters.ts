@@ -35,49 +35,80 @@ export type VoterChange = MembershipChange & { readonly kind: 'promote-peer' | '
 
 /** The next change of the voters. Null: none is due. */
 export function nextVoterChange(view: VoterView): VoterChange | null {
-  const { members, leader, healthOf, isDirect, promoteAfterMs, moveAfterMs } = view
-  const hasFailed = (member: Member): boolean => healthOf(member).kind === 'failed'
-  const isDead = (member: Member): boolean => hasFailed(member) && healthOf(member).forMs >= moveAfterMs
-  const voters = votersOf(members)
-  const votesAt = ({ site }: Member): number => voters.filter((each) => each.site === site && !isDead(each)).length
-
-  const surplus = minBy(
-    voters.filter((voter) => canDemote(members, voter)),
-    (voter) => [hasFailed(voter) ? -1 - healthOf(voter).forMs : 0, -votesAt(voter), voter.peerId === leader ? 1 : 0],
-  )
+  const surplus = findSurplusVoter(view)
   if (surplus !== undefined) return { kind: 'demote-peer', peerId: surplus.peerId }
 
-  const automatic = voters.filter(({ vote }) => vote === 'auto')
-  const isNeeded = voters.length < MAX_VOTERS || automatic.some(isDead)
-  // While a voter has failed, the second step would demote that voter, which may only be restarting.
-  const mostVotes = automatic.some(hasFailed) ? 0 : Math.max(0, ...automatic.map(votesAt))
-  const live = members.filter((member) => !hasFailed(member))
-  /** Whether the failure of one other member can separate this learner from a voter. */
-  const isFragile = (learner: Member): boolean =>
-    votersOf(live).some(
-      (voter) =>
-        !isDirect(learner, voter) &&
-        live.filter((relay) => isDirect(learner, relay) && isDirect(relay, voter)).length < 2,
-    )
-  const isDue = (learner: Member): boolean => {
-    const { kind, forMs } = healthOf(learner)
-    if (kind !== 'caught-up' || forMs < promoteAfterMs) return false
-    return (
-      learner.vote === 'on' ||
-      isNeeded ||
-      (forMs >= moveAfterMs && votesAt(learner) + 1 < mostVotes && !isFragile(learner))
-    )
-  }
-  const best = minBy(
-    members.filter((member) => member.suffrage === 'learner' && isDue(member) && canPromote(members, member)),
-    (learner) => [
-      learner.vote === 'on' ? 0 : 1,
-      isFragile(learner) ? 1 : 0,
-      votesAt(learner),
-      -healthOf(learner).forMs,
-    ],
-  )
+  const best = findBestLearner(view)
   return best === undefined ? null : { kind: 'promote-peer', peerId: best.peerId, storageId: best.storageId }
+}
+
+/** Prefers the voter that has failed for longest, and then the site with most votes. The leader comes last. */
+function findSurplusVoter(view: VoterView): Member | undefined {
+  const { members, leader, healthOf } = view
+  const candidates = votersOf(members).filter((voter) => canDemote(members, voter))
+
+  return minBy(candidates, (voter) => [
+    hasFailed(view, voter) ? -1 - healthOf(voter).forMs : 0,
+    -votesAtSiteOf(view, voter),
+    voter.peerId === leader ? 1 : 0,
+  ])
+}
+
+/** Prefers the operator's choice, then good connections, then the site with fewest votes, then the longest health. */
+function findBestLearner(view: VoterView): Member | undefined {
+  const { members, healthOf } = view
+  const learners = members.filter(({ suffrage }) => suffrage === 'learner')
+  const candidates = learners.filter((learner) => isDue(view, learner) && canPromote(members, learner))
+
+  return minBy(candidates, (learner) => [
+    learner.vote === 'on' ? 0 : 1,
+    isFragile(view, learner) ? 1 : 0,
+    votesAtSiteOf(view, learner),
+    -healthOf(learner).forMs,
+  ])
+}
+
+/** Whether this learner should get a vote now. */
+function isDue(view: VoterView, learner: Member): boolean {
+  const { members, healthOf, promoteAfterMs, moveAfterMs } = view
+  const { kind, forMs } = healthOf(learner)
+  if (kind !== 'caught-up' || forMs < promoteAfterMs) return false
+
+  const voters = votersOf(members)
+  const automatic = voters.filter(({ vote }) => vote === 'auto')
+  const isNeeded = voters.length < MAX_VOTERS || automatic.some((voter) => isDead(view, voter))
+  if (learner.vote === 'on' || isNeeded) return true
+
+  // While a voter has failed, the second step would demote that voter, which may only be restarting.
+  if (automatic.some((voter) => hasFailed(view, voter))) return false
+
+  const mostVotes = Math.max(0, ...automatic.map((voter) => votesAtSiteOf(view, voter)))
+  const spreadsVotes = votesAtSiteOf(view, learner) + 1 < mostVotes
+  return forMs >= moveAfterMs && spreadsVotes && !isFragile(view, learner)
+}
+
+/** Whether the failure of one other member can separate this learner from a voter. */
+function isFragile(view: VoterView, learner: Member): boolean {
+  const { members, isDirect } = view
+  const live = members.filter((member) => !hasFailed(view, member))
+  const relaysTo = (voter: Member): number =>
+    live.filter((relay) => isDirect(learner, relay) && isDirect(relay, voter)).length
+
+  return votersOf(live).some((voter) => !isDirect(learner, voter) && relaysTo(voter) < 2)
+}
+
+/** Dead voters do not count, because their votes are about to move. */
+function votesAtSiteOf(view: VoterView, { site }: Member): number {
+  return votersOf(view.members).filter((voter) => voter.site === site && !isDead(view, voter)).length
+}
+
+function hasFailed({ healthOf }: VoterView, member: Member): boolean {
+  return healthOf(member).kind === 'failed'
+}
+
+/** The member has failed for so long that its vote should move. */
+function isDead(view: VoterView, member: Member): boolean {
+  return hasFailed(view, member) && view.healthOf(member).forMs >= view.moveAfterMs
 }
 
 /** Whether the settings of this member allow a vote. */

@@ -64,13 +64,11 @@ export class LevelEnvironment implements KeyValueEnvironment {
   async open(name: string, options: OpenOptions): Promise<KeyValueStore> {
     const path = join(this.location, name)
     const openFile = join(path, OPEN_FILE)
+
     let unchecked = 0
     let sequence = 0
     if (options.create) {
-      await mkdir(dirname(path), { recursive: true, mode: OWNER_ONLY.directory })
-      await mkdir(path, { mode: OWNER_ONLY.directory })
-      await syncDirectory(dirname(path))
-      await syncDirectory(dirname(dirname(path)))
+      await createDirectory(path)
     } else {
       if (!(await exists(join(path, 'CURRENT')))) throw new DatabaseMissingError(path)
       unchecked = Number(await readFile(openFile, 'utf8').catch(() => 0))
@@ -78,25 +76,10 @@ export class LevelEnvironment implements KeyValueEnvironment {
       sequence = await cutTornWrites(path, options, this.#logger)
       if (options.checkData !== true) await dropWritesAfterGap(path)
     }
+
+    // Count this attempt first, because it may end the process.
     await writeFile(openFile, String(unchecked + 1))
-    const settings = {
-      createIfMissing: options.create,
-      errorIfExists: options.create,
-      compression: false,
-      writeBufferSize: WRITE_BUFFER_BYTES,
-    }
-    // The methods of a datastore never sync, and it has no snapshots. So use its LevelDB database, which is a
-    // ClassicLevel on Node.js.
-    const db = new LevelDatastore(path, settings).db as unknown as ClassicLevel<string, Uint8Array>
-    try {
-      await db.open(settings)
-      // LevelDB has copied the write-ahead log and the manifest to new, synced files. So nothing that a failed sync has
-      // left only in the page cache is used.
-      await syncDirectory(path)
-    } catch (err) {
-      await db.close().catch(() => {})
-      throw openError(err, path)
-    }
+    const db = await openLevel(path, options)
     const syncRecord = options.batches === 'synced' ? new SyncRecord(path, sequence) : undefined
     return new LevelStore(db, path, () => rm(openFile, { force: true }), this.#onSync, syncRecord)
   }
@@ -118,11 +101,43 @@ export class LevelEnvironment implements KeyValueEnvironment {
   async rename(from: string, to: string): Promise<void> {
     const target = join(this.location, to)
     if (await exists(target)) throw new Error(`${target} exists already`)
+
     const source = join(this.location, from)
     await syncDirectory(source)
     await renamePath(source, target)
     await syncDirectory(dirname(target))
   }
+}
+
+/** A new directory survives a power cut only if its parent is synced. The parent may be new too. */
+async function createDirectory(path: string): Promise<void> {
+  await mkdir(dirname(path), { recursive: true, mode: OWNER_ONLY.directory })
+  await mkdir(path, { mode: OWNER_ONLY.directory })
+  await syncDirectory(dirname(path))
+  await syncDirectory(dirname(dirname(path)))
+}
+
+async function openLevel(path: string, options: OpenOptions): Promise<ClassicLevel<string, Uint8Array>> {
+  const settings = {
+    createIfMissing: options.create,
+    errorIfExists: options.create,
+    compression: false,
+    writeBufferSize: WRITE_BUFFER_BYTES,
+  }
+
+  // The methods of a datastore never sync, and it has no snapshots. So use its LevelDB database, which is a
+  // ClassicLevel on Node.js.
+  const db = new LevelDatastore(path, settings).db as unknown as ClassicLevel<string, Uint8Array>
+  try {
+    await db.open(settings)
+    // LevelDB has copied the write-ahead log and the manifest to new, synced files. So nothing that a failed sync has
+    // left only in the page cache is used.
+    await syncDirectory(path)
+  } catch (err) {
+    await db.close().catch(() => {})
+    throw openError(err, path)
+  }
+  return db
 }
 
 function openError(err: unknown, path: string): Error {

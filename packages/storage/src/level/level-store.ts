@@ -89,6 +89,7 @@ class LevelReader implements KeyValueReader {
   }
 
   #getAtOnce(keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
+    // Another thread may write meanwhile, and all keys must come from the same moment.
     const snapshot = this.#snapshot ?? this.db.snapshot()
     const options = { ...BINARY, snapshot }
     try {
@@ -101,6 +102,7 @@ class LevelReader implements KeyValueReader {
   async *range(range: KeyRange = {}): AsyncGenerator<readonly KeyValue[], void, void> {
     range.signal?.throwIfAborted()
     this.#assertOpen()
+
     const { gte, gt, lt, limit, chunkBytes = DEFAULT_CHUNK_BYTES, chunkEntries = DEFAULT_CHUNK_ENTRIES } = range
     const iterator = this.db.iterator<Uint8Array, Uint8Array>({
       ...this.#options(),
@@ -112,6 +114,7 @@ class LevelReader implements KeyValueReader {
       highWaterMarkBytes: chunkBytes,
       fillCache: false,
     })
+
     this.#iterators.add(iterator)
     try {
       for (;;) {
@@ -217,12 +220,15 @@ export class LevelStore extends LevelReader implements KeyValueStore {
 
   async check({ all = false, signal }: CheckOptions): Promise<void> {
     const tables = await this.#tables()
+
+    // A table never changes, so only `all` checks it again.
     const checked = new Set(tables.map(({ number }) => number).filter((number) => !all && this.#checked.has(number)))
     for (const table of tables) {
       if (checked.has(table.number)) continue
       await checkTable(this.path, table, { data: true, isInBackground: true, signal })
       checked.add(table.number)
     }
+
     this.#checked = checked
     await this.#onSafe()
   }
@@ -250,24 +256,34 @@ export class LevelStore extends LevelReader implements KeyValueStore {
       if (operation.kind === 'put') batch.put<Uint8Array, Uint8Array>(operation.key, operation.value, BINARY)
       else batch.del<Uint8Array>(operation.key, BINARY)
     }
+
     const startMs = performance.now()
     await batch.write({ sync })
     if (!sync) {
       this.#hasUnsynced = true
-    } else if (this.#hasUnsynced) {
-      // LevelDB syncs only the newest write-ahead log, but earlier batches may be in an older one. To compact a range,
-      // even an empty one, LevelDB
-      // first moves all logs to tables and syncs them.
-      const logs = await this.#logs()
-      if (logs.length > 1) await this.db.compactRange(BEYOND_ALL_KEYS, BEYOND_ALL_KEYS, BINARY)
-      if (logs.length > 1) await this.#assertWritten(logs)
-      this.#hasUnsynced = false
+      return
     }
+
+    if (this.#hasUnsynced) await this.#syncOlderLogs()
     // On macOS, LevelDB's sync only hands the data to the drive. A sync of Node.js then makes the drive write its whole
     // cache.
-    if (sync && process.platform === 'darwin') await syncDirectory(this.path)
-    if (sync) this.#syncRecord?.synced(operations.length)
-    if (sync) this.#onSync(performance.now() - startMs)
+    if (process.platform === 'darwin') await syncDirectory(this.path)
+
+    this.#syncRecord?.synced(operations.length)
+    this.#onSync(performance.now() - startMs)
+  }
+
+  /**
+   * LevelDB syncs only the newest write-ahead log, but earlier batches may be in an older one. To compact a range, even
+   * an empty one, LevelDB first moves all logs to tables and syncs them.
+   */
+  async #syncOlderLogs(): Promise<void> {
+    const logs = await this.#logs()
+    if (logs.length > 1) {
+      await this.db.compactRange(BEYOND_ALL_KEYS, BEYOND_ALL_KEYS, BINARY)
+      await this.#assertWritten(logs)
+    }
+    this.#hasUnsynced = false
   }
 
   /**
@@ -277,6 +293,7 @@ export class LevelStore extends LevelReader implements KeyValueStore {
   async #assertWritten(logs: readonly string[]): Promise<void> {
     const left = async (): Promise<readonly string[]> => (await this.#logs()).filter((name) => logs.includes(name))
     if ((await left()).length === 0) return
+
     await this.db.batch<Uint8Array, Uint8Array>([{ type: 'del', key: BEYOND_ALL_KEYS }], { ...BINARY, sync: false })
     // There was no error. Perhaps LevelDB has deleted the old logs only now.
     const still = await left()
@@ -302,6 +319,7 @@ export class LevelStore extends LevelReader implements KeyValueStore {
     await this.#tail
     await Promise.all([...this.#snapshots].map((snapshot) => snapshot.close()))
     await this.closeIterators()
+
     await this.#syncRecord?.close()
     await this.db.close()
     await this.#onSafe()

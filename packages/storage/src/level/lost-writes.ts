@@ -17,8 +17,11 @@ export async function dropWritesAfterGap(directory: string): Promise<void> {
   const numberOf = (name: string): number => Number.parseInt(name, 10)
   const logs = (await readdir(directory)).filter((name) => name.endsWith('.log'))
   if (logs.length < 2) return
+
   const { firstLog } = await readManifest(directory)
   const live = logs.filter((name) => numberOf(name) >= firstLog).toSorted((a, b) => numberOf(a) - numberOf(b))
+
+  // Operations have consecutive numbers, so each log must begin where the log before it ends.
   let next: number | null = null
   for (const [at, name] of live.entries()) {
     const batches = [...readLogRecords(await readFile(join(directory, name)))].map(sequenceOf)

@@ -26,21 +26,24 @@ export interface Manifest {
 
 type Counters = { firstLog: number; lastSequence: number }
 
-/** @throws {CorruptError} one of the two files is damaged. */
+/** @throws {CorruptError} when one of the two files is damaged. */
 export async function readManifest(directory: string): Promise<Manifest> {
   const currentPath = join(directory, 'CURRENT')
   const current = await readFile(currentPath, 'latin1')
   const name = /^(MANIFEST-\d{6,})\n$/.exec(current)?.[1]
   if (name === undefined) throw new CorruptError(`${currentPath} is damaged: it names no manifest of LevelDB's`)
+
   const path = join(directory, name)
   const file = await readFile(path).catch((err: unknown) => {
     if (!isErrno(err, 'ENOENT')) throw err
     throw new CorruptError(`${path}, which CURRENT names, is missing`, { cause: err })
   })
+
   const offset = findDamageOffset(file)
   if (offset !== null) {
     throw new CorruptError(`LevelDB's manifest ${path} is damaged: a wrong checksum at byte ${offset}`)
   }
+
   try {
     return parseManifest(readLogRecords(file))
   } catch (err) {
@@ -52,19 +55,23 @@ export async function readManifest(directory: string): Promise<Manifest> {
 /**
  * The manifest is a list of changes. Returns the result of all changes.
  *
- * @throws {MalformedError}
+ * @throws {MalformedError} when a change is cut off, or has an unknown field.
  */
 export function parseManifest(edits: Iterable<Uint8Array>): Manifest {
   const tables = new Map<string, LiveTable>()
   const counters = { firstLog: 0, lastSequence: 0 }
   for (const edit of edits) applyEdit(edit, tables, counters)
-  return { tables: [...new Map([...tables.values()].map((table) => [table.number, table])).values()], ...counters }
+
+  const byNumber = new Map([...tables.values()].map((table) => [table.number, table]))
+  return { tables: [...byNumber.values()], ...counters }
 }
 
+/** @param tables - by level and number. */
 function applyEdit(edit: Uint8Array, tables: Map<string, LiveTable>, counters: Counters): void {
   const cursor = new Cursor(edit)
   const added: (readonly [string, LiveTable])[] = []
   const bytes = (): Uint8Array => cursor.take(cursor.varint())
+
   while (!cursor.isAtEnd) {
     const tag = cursor.varint()
     switch (tag) {
@@ -100,5 +107,6 @@ function applyEdit(edit: Uint8Array, tables: Map<string, LiveTable>, counters: C
         throw new MalformedError(`unknown field ${tag}`)
     }
   }
+
   for (const [key, table] of added) tables.set(key, table)
 }

@@ -35,7 +35,7 @@ interface TableOptions extends AbortOptions {
 /**
  * Check all tables of a closed database.
  *
- * @throws {CorruptError} a table is damaged.
+ * @throws {CorruptError} when a table is damaged.
  */
 export async function checkTables(directory: string, options: TableOptions): Promise<void> {
   const { tables } = await readManifest(directory)
@@ -45,7 +45,7 @@ export async function checkTables(directory: string, options: TableOptions): Pro
 /**
  * A missing table is no error here, because LevelDB may have deleted it.
  *
- * @throws {CorruptError} the table is damaged.
+ * @throws {CorruptError} when the table is damaged.
  */
 export async function checkTable(directory: string, { number, size }: LiveTable, options: TableOptions): Promise<void> {
   const path = join(directory, `${String(number).padStart(6, '0')}.ldb`)
@@ -54,6 +54,7 @@ export async function checkTable(directory: string, { number, size }: LiveTable,
     throw err
   })
   if (file === null) return
+
   const reader = new BlockReader(file, path, size, options)
   const { metaIndex, index } = await readFooter(reader)
   const data = await readSpans(reader, index, 'index')
@@ -71,10 +72,12 @@ interface Span {
 async function readFooter(reader: BlockReader): Promise<{ readonly metaIndex: Span; readonly index: Span }> {
   const offset = reader.size - FOOTER_BYTES
   if (offset < 0) throw damaged(reader.path, 0, 'too short for a table')
+
   const footer = await reader.read(offset, FOOTER_BYTES)
   if (Buffer.from(footer.buffer, footer.byteOffset, FOOTER_BYTES).readBigUInt64LE(FOOTER_BYTES - 8) !== MAGIC) {
     throw damaged(reader.path, offset, 'no footer of a table')
   }
+
   return readable(reader, offset, 'footer', () => {
     const cursor = new Cursor(footer, 0, FOOTER_BYTES - 8)
     return { metaIndex: readSpan(cursor), index: readSpan(cursor) }
@@ -85,8 +88,10 @@ async function readFooter(reader: BlockReader): Promise<{ readonly metaIndex: Sp
 async function readSpans(reader: BlockReader, span: Span, what: string): Promise<readonly Span[]> {
   const block = await reader.block(span, what)
   return readable(reader, span.offset, what, () => {
+    // The block ends with a list of offsets and their count, with 4 bytes each.
     const restarts = new DataView(block.buffer, block.byteOffset).getUint32(span.length - 4, true)
     const cursor = new Cursor(block, 0, span.length - 4 * (restarts + 1))
+
     const spans: Span[] = []
     while (!cursor.isAtEnd) {
       cursor.varint() // How many bytes the key shares with the key before it.
@@ -136,13 +141,14 @@ class BlockReader {
   /**
    * A block with its trailer.
    *
-   * @throws {CorruptError} the checksum is wrong.
+   * @throws {CorruptError} when the checksum is wrong.
    */
   async block({ offset, length }: Span, what: string): Promise<Uint8Array> {
     const end = length + BLOCK_TRAILER_BYTES
     if (offset + end > this.size - FOOTER_BYTES) {
       throw damaged(this.path, this.size - FOOTER_BYTES, `a block of ${length} bytes at byte ${offset} beyond the end`)
     }
+
     const block = await this.read(offset, end)
     const stored = new DataView(block.buffer, block.byteOffset).getUint32(end - 4, true)
     if (storedChecksumOf(block, 0, end - 4) !== stored) {
@@ -154,6 +160,7 @@ class BlockReader {
   async read(offset: number, length: number): Promise<Uint8Array> {
     const from = offset - this.#windowAt
     if (from >= 0 && from + length <= this.#window.length) return this.#window.subarray(from, from + length)
+
     await this.#rest()
     const wanted = Math.min(Math.max(length, WINDOW_BYTES), this.size - offset)
     const window = new Uint8Array(wanted)
@@ -163,6 +170,7 @@ class BlockReader {
       if (bytesRead === 0) throw damaged(this.path, offset + filled, `the end, ${this.size} bytes are expected,`)
       filled += bytesRead
     }
+
     this.#window = window
     this.#windowAt = offset
     return window.subarray(0, length)

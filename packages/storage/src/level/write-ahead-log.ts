@@ -74,6 +74,7 @@ function* locateRecords(file: Uint8Array): Generator<{ at: number; end: number |
       at = nextBlock
       continue
     }
+
     const blockEnd = Math.min(file.length, nextBlock)
     const end: number | null = recordEnd(file, at, blockEnd)
     yield { at, end, blockEnd }
@@ -92,6 +93,7 @@ function isRecord(file: Uint8Array, at: number, length: number, blockEnd: number
   const type = file[at + 6] ?? 0
   const end = at + HEADER_BYTES + length
   if (type < 1 || type > MAX_TYPE || end > blockEnd) return false
+
   const stored =
     ((file[at] ?? 0) | ((file[at + 1] ?? 0) << 8) | ((file[at + 2] ?? 0) << 16) | ((file[at + 3] ?? 0) << 24)) >>> 0
   return storedChecksumOf(file, at + 6, end) === stored
@@ -99,10 +101,12 @@ function isRecord(file: Uint8Array, at: number, length: number, blockEnd: number
 
 /** Whether this is the end of a file after a crash. */
 function isTornTail(file: Uint8Array, at: number, blockEnd: number): boolean {
+  // A crash leaves no valid record after the torn one.
   if (blockEnd < file.length && hasRecordAfter(file, blockEnd)) return false
   for (let next = at + 1; next + HEADER_BYTES < blockEnd; next++) {
     if (recordEnd(file, next, blockEnd) !== null) return false
   }
+
   const length = lengthAt(file, at)
   const isShort = at + HEADER_BYTES + length > file.length || at + HEADER_BYTES > file.length
   // This is not the end of a crash, but a complete last record with a damaged length.

@@ -56,6 +56,7 @@ export class LogBatch {
     this.#readRecord = readRecord
   }
 
+  /** The order matters: entries need their term and a free index, and the commit index needs its entries. */
   async add(op: PersistOp): Promise<void> {
     if (op.hardState !== undefined) this.#setHardState(op.hardState)
     if (op.installSnapshot !== undefined) this.#install(op.installSnapshot.snapshot, op.installSnapshot.keepEntries)
@@ -86,6 +87,7 @@ export class LogBatch {
       () => `the vote of term ${now.term} must not change: ${now.vote} to ${next.vote}`,
     )
     invariant(next.vote !== '', 'a vote must be for a node')
+
     this.#setHead({ hardState: { term: next.term, vote: next.vote } })
   }
 
@@ -93,18 +95,21 @@ export class LogBatch {
     const { term } = this.#state.head.hardState
     let { lastTerm } = this.#state
     let { lastIndex, lastChecksum } = this.#state.head
+
     for (const entry of entries) {
       invariant(entry.index === lastIndex + 1, () => `entry ${entry.index} must follow entry ${lastIndex}`)
       invariant(
         Number.isSafeInteger(entry.term) && entry.term >= Math.max(1, lastTerm) && entry.term <= term,
         () => `the term of entry ${entry.index} must be from ${lastTerm} to ${term}, not ${entry.term}`,
       )
+
       const { key, value, checksum } = encodeEntry(entry, this.#seq, lastChecksum)
       this.#entries.set(entry.index, { entry, key, value, checksum })
       lastIndex = entry.index
       lastTerm = entry.term
       lastChecksum = checksum
     }
+
     this.#setHead({ lastIndex, lastChecksum }, lastTerm)
   }
 
@@ -116,8 +121,11 @@ export class LogBatch {
       from > kept,
       () => `entries up to ${kept} are committed or applied and must not be deleted, but ${from} was`,
     )
+
     if (from > head.lastIndex) return
     for (let index = from; index <= head.lastIndex; index++) this.#entries.set(index, null)
+
+    // The head needs the term and the checksum of the entry that is now the last one.
     if (from - 1 === base.index) {
       this.#setHead({ lastIndex: base.index, lastChecksum: 0 }, base.term)
       return
@@ -138,6 +146,7 @@ export class LogBatch {
       () => `the state is on disk only up to ${durable}, so the log must not be compacted to ${base.index}`,
     )
     invariant(base.term <= lastTerm, () => `the term of the base must be at most ${lastTerm}, not ${base.term}`)
+
     this.#setBase(base)
     // There is no last entry any more.
     if (base.index === head.lastIndex) this.#setHead({ lastChecksum: 0 })
@@ -153,9 +162,31 @@ export class LogBatch {
   }
 
   #install(snapshot: SnapshotMeta, keepEntries: boolean): void {
-    const { base, head } = this.#state
+    const { head } = this.#state
     const { received } = this.#states
     invariant(received !== null, () => `the state of snapshot ${snapshot.index} must be complete`)
+    this.#checkSnapshot(snapshot, received)
+
+    // One batch switches both the base and the state, so a crash cannot separate them.
+    received.claim()
+    this.#setBase(snapshot)
+    this.#setHead({ stateNumber: received.stateNumber })
+
+    if (keepEntries) {
+      invariant(
+        head.lastIndex >= snapshot.index,
+        () => `the log must reach snapshot ${snapshot.index} to keep entries, but it ends at ${head.lastIndex}`,
+      )
+      if (head.lastIndex === snapshot.index) this.#setHead({ lastChecksum: 0 }, snapshot.term)
+      return
+    }
+
+    for (let index = snapshot.index + 1; index <= head.lastIndex; index++) this.#entries.set(index, null)
+    this.#setHead({ lastIndex: snapshot.index, lastChecksum: 0 }, snapshot.term)
+  }
+
+  #checkSnapshot(snapshot: SnapshotMeta, received: FinishedState): void {
+    const { base } = this.#state
     invariant(
       received.appliedIndex === snapshot.index && received.appliedTerm === snapshot.term,
       () =>
@@ -171,19 +202,6 @@ export class LogBatch {
       snapshot.index >= appliedIndex,
       () => `snapshot ${snapshot.index} must not be before the applied index ${appliedIndex}`,
     )
-    received.claim()
-    this.#setBase(snapshot)
-    this.#setHead({ stateNumber: received.stateNumber })
-    if (keepEntries) {
-      invariant(
-        head.lastIndex >= snapshot.index,
-        () => `the log must reach snapshot ${snapshot.index} to keep entries, but it ends at ${head.lastIndex}`,
-      )
-      if (head.lastIndex === snapshot.index) this.#setHead({ lastChecksum: 0 }, snapshot.term)
-      return
-    }
-    for (let index = snapshot.index + 1; index <= head.lastIndex; index++) this.#entries.set(index, null)
-    this.#setHead({ lastIndex: snapshot.index, lastChecksum: 0 }, snapshot.term)
   }
 
   #setBase(base: LogBase): void {

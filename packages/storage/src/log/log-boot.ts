@@ -36,13 +36,15 @@ export interface BootedLog {
   readonly lowestStored: Index
 }
 
-/** @throws {CorruptError} one of these records is damaged or missing. */
+/** @throws {CorruptError} when one of these records is damaged or missing. */
 export async function readRoots(store: KeyValueStore): Promise<LogRoots> {
   const { path } = store
   const [headValue, baseValue, identityValue] = await store.getMany([HEAD_KEY, BASE_KEY, IDENTITY_KEY])
   const head = decodeHead(mustReadPayload(HEAD_KEY, headValue, 'the head of the log with term and vote', path), path)
   const base = decodeBase(mustReadPayload(BASE_KEY, baseValue, 'the base of the log', path), path)
   const identity = decodeIdentity(mustReadPayload(IDENTITY_KEY, identityValue, 'the identity', path), path)
+
+  // A record with a valid checksum may still be an old one.
   if (checksumOf(baseValue as Uint8Array) !== head.baseChecksum) {
     throw new CorruptError(`the base of the log in ${path} (index ${base.index}) does not match the head of the log`)
   }
@@ -60,11 +62,13 @@ export async function readRoots(store: KeyValueStore): Promise<LogRoots> {
 /**
  * Check the whole log, and compare it with the state.
  *
- * @throws {CorruptError} the log is damaged.
+ * @throws {CorruptError} when the log is damaged.
  */
 export async function bootLog(store: KeyValueStore, roots: LogRoots, meta: StateMeta): Promise<BootedLog> {
   const { head, base, identity } = roots
   const { lastTerm, termRuns, memberships, lowestStored } = await scanLog(store, head, base)
+
+  // A log that has lost whole batches looks sound. The state may show that there was more.
   if (head.lastIndex < meta.appliedIndex) {
     throw new CorruptError(
       `the log in ${store.path} ends with entry ${head.lastIndex}, but entries up to ${meta.appliedIndex} were applied: its end is lost`,
@@ -76,6 +80,7 @@ export async function bootLog(store: KeyValueStore, roots: LogRoots, meta: State
       `the hard state in ${store.path} is at term ${head.hardState.term}, the log at term ${term}: a vote is lost`,
     )
   }
+
   const { hardState, lastIndex, commitIndex } = head
   return {
     state: { head, base, identity, lastTerm },
@@ -91,7 +96,7 @@ interface LogScan {
   readonly lowestStored: Index
 }
 
-/** @throws {CorruptError} an entry is damaged or missing. */
+/** @throws {CorruptError} when an entry is damaged or missing. */
 async function scanLog(store: KeyValueStore, head: LogHead, base: EntryId): Promise<LogScan> {
   const termRuns: EntryId[] = []
   const memberships: { readonly index: Index; readonly data: Uint8Array }[] = []
@@ -99,18 +104,22 @@ async function scanLog(store: KeyValueStore, head: LogHead, base: EntryId): Prom
   let lastTerm = base.term
   let expected = base.index + 1
   let previous: EntryRecord | null = null
+
   for await (const chunk of store.range({ ...ENTRY_RANGE, chunkBytes: 1024 * 1024, chunkEntries: 4096 })) {
     for (const { key, value } of chunk) {
+      // Compacted entries are deleted in the background, so some may be left.
       const index = indexOfEntryKey(key)
       if (index !== null && index <= base.index) {
         lowestStored = Math.min(lowestStored, index)
         continue
       }
+
       const record = index === expected ? decodeEntry(index, value) : 'missing'
       const damage = typeof record === 'string' ? record : findDamage(record, previous, head)
       if (typeof record === 'string' || damage !== null) {
         throw new CorruptError(`entry ${expected} in ${store.path} is damaged: ${damage}`)
       }
+
       const { entry } = record
       if (entry.term !== lastTerm || previous === null) termRuns.push({ term: entry.term, index: entry.index })
       if (entry.kind === 'membership') memberships.push({ index: entry.index, data: entry.data })
@@ -119,6 +128,7 @@ async function scanLog(store: KeyValueStore, head: LogHead, base: EntryId): Prom
       expected += 1
     }
   }
+
   if (expected <= head.lastIndex) {
     throw new CorruptError(
       `entry ${expected} in ${store.path} is missing; the log must end with entry ${head.lastIndex}`,
@@ -127,6 +137,7 @@ async function scanLog(store: KeyValueStore, head: LogHead, base: EntryId): Prom
   return { lastTerm, termRuns, memberships, lowestStored }
 }
 
+/** Why an entry with a valid checksum does not fit the head or the entry before it. Null: it fits. */
 function findDamage(
   { entry, seq, previousChecksum, checksum }: EntryRecord,
   previous: EntryRecord | null,
@@ -137,12 +148,14 @@ function findDamage(
   }
   if (seq > head.seq) return `it was written by batch ${seq}, but the newest batch is ${head.seq}`
   if (entry.index === head.lastIndex && checksum !== head.lastChecksum) return 'it does not match the head of the log'
+
   if (previous === null) return null
   if (previousChecksum !== previous.checksum) {
     return 'it does not follow the entry before it: a batch is lost'
   }
   if (seq < previous.seq) return `it was written earlier than the entry before it`
-  return entry.term < previous.entry.term
-    ? `it has term ${entry.term}, but the entry before it has term ${previous.entry.term}`
-    : null
+  if (entry.term < previous.entry.term) {
+    return `it has term ${entry.term}, but the entry before it has term ${previous.entry.term}`
+  }
+  return null
 }

@@ -57,6 +57,7 @@ export class LogDatabase implements RaftLogStore {
   async write(ops: readonly PersistOp[]): Promise<void> {
     invariant(!this.#isWriting, 'only one write to the log may run at a time')
     if (ops.length === 0) return
+
     this.#isWriting = true
     try {
       await this.commit(async (state) => {
@@ -79,6 +80,7 @@ export class LogDatabase implements RaftLogStore {
   commit(build: (state: LogState) => BuiltBatch | Promise<BuiltBatch>): Promise<void> {
     // Do not try to write: a failed write would mean that data is lost.
     if (this.#isClosing) return Promise.reject(new StoppedError(`the log in ${this.#store.path} is closed`))
+
     const done = this.#tail.then(() => this.#commit(build))
     this.#tail = done.catch(() => {})
     return done
@@ -89,9 +91,9 @@ export class LogDatabase implements RaftLogStore {
   }
 
   /**
-   * There are fewer entries, or none, if they are removed from the log at the same time.
+   * Reads entries up to `maxBytes`, but at least one. It returns fewer, or none, if they are removed meanwhile.
    *
-   * @throws {DataLossError} an entry is damaged or missing.
+   * @throws {DataLossError} when an entry is damaged or missing.
    */
   async read(from: Index, to: Index, maxBytes: number): Promise<readonly Entry[]> {
     invariant(from >= 1 && to >= from, () => `a range of entries must not be empty: from ${from} to ${to}`)
@@ -116,6 +118,8 @@ export class LogDatabase implements RaftLogStore {
     if (to > this.#state.head.lastIndex) await this.#tail
     const { entries, isComplete } = await this.#readStored(from, to, maxBytes)
     if (isComplete) return entries
+
+    // A running write may have removed the next entry. It is damage only if the log still lists it afterwards.
     await this.#tail
     const next = from + entries.length
     const { base, head } = this.#state
@@ -137,17 +141,17 @@ export class LogDatabase implements RaftLogStore {
       lt: entryKey(to + 1),
       chunkBytes: Math.min(maxBytes + 1, MAX_READ_CHUNK_BYTES),
     }
+
     for await (const chunk of this.#store.range(range)) {
       for (const { key, value } of chunk) {
         const index = from + entries.length
         if (!bytesEqual(key, entryKey(index))) return { entries, isComplete: false }
+
         const record = mustDecode(index, value, this.#store.path)
-        if (
-          previous !== null &&
-          (record.previousChecksum !== previous.checksum || record.entry.term < previous.entry.term)
-        ) {
+        if (previous !== null && !isSuccessor(record, previous)) {
           throw new CorruptError(`entry ${index} in ${this.#store.path} does not follow the entry before it`)
         }
+
         bytes += record.entry.data.length
         if (entries.length > 0 && bytes > maxBytes) return { entries, isComplete: true }
         entries.push(record.entry)
@@ -162,11 +166,13 @@ export class LogDatabase implements RaftLogStore {
     const { operations, state } = await build(this.#state)
     const head = { ...state.head, seq: this.#state.head.seq + 1 }
     const headOperation = { kind: 'put', key: HEAD_KEY, value: encodeHead(head) } as const
+
     try {
       await this.#store.batch([...operations, headOperation], { sync: true })
     } catch (err) {
       throw this.#failStop.writeFailed('the log', err)
     }
+
     // This batch is on disk, even if another database has failed meanwhile.
     this.#state = { ...state, head }
     this.#prune()
@@ -191,6 +197,7 @@ export class LogDatabase implements RaftLogStore {
         for (let index = this.#lowestStored; index < end; index++) {
           operations.push({ kind: 'delete', key: entryKey(index) })
         }
+
         this.#failStop.check()
         await this.#store.batch(operations, { sync: true })
         this.#lowestStored = end
@@ -199,6 +206,10 @@ export class LogDatabase implements RaftLogStore {
       this.#failStop.writeFailed('the log', err)
     }
   }
+}
+
+function isSuccessor(record: EntryRecord, previous: EntryRecord): boolean {
+  return record.previousChecksum === previous.checksum && record.entry.term >= previous.entry.term
 }
 
 function mustDecode(index: Index, value: Uint8Array | undefined, path: string): EntryRecord {

@@ -46,8 +46,13 @@ export function indexOfEntryKey(key: Uint8Array): Index | null {
 /** The position of each kind is on disk. Never change it. */
 const KINDS: readonly (EntryKind | undefined)[] = [undefined, 'noop', 'operations', 'membership']
 
+// Where the fields of an entry begin.
+const TERM_AT = CHECKSUM_BYTES
+const KIND_AT = TERM_AT + 8
+const SEQ_AT = KIND_AT + 1
+const PREVIOUS_CHECKSUM_AT = SEQ_AT + 8
 /** Bytes before the data. */
-const HEADER_BYTES = CHECKSUM_BYTES + 8 + 1 + 8 + 4
+const HEADER_BYTES = PREVIOUS_CHECKSUM_AT + 4
 
 export interface EntryRecord {
   readonly entry: Entry
@@ -63,11 +68,12 @@ export function encodeEntry(
   previousChecksum: number,
 ): { readonly key: Uint8Array; readonly value: Uint8Array; readonly checksum: number } {
   const value = newRecord(HEADER_BYTES - CHECKSUM_BYTES + entry.data.length)
-  writeUint64(value, 4, entry.term)
-  value[12] = KINDS.indexOf(entry.kind)
-  writeUint64(value, 13, seq)
-  writeUint32(value, 21, previousChecksum)
+  writeUint64(value, TERM_AT, entry.term)
+  value[KIND_AT] = KINDS.indexOf(entry.kind)
+  writeUint64(value, SEQ_AT, seq)
+  writeUint32(value, PREVIOUS_CHECKSUM_AT, previousChecksum)
   value.set(entry.data, HEADER_BYTES)
+
   const key = entryKey(entry.index)
   return { key, value, checksum: addChecksum(key, value) }
 }
@@ -75,14 +81,16 @@ export function encodeEntry(
 /** The entry, or what is wrong with it. */
 export function decodeEntry(index: Index, value: Uint8Array): EntryRecord | string {
   if (payloadOf(entryKey(index), value) === null || value.length < HEADER_BYTES) return 'wrong checksum'
-  const term = readUint64(value, 4)
-  const kind = KINDS[value[12] ?? 0]
-  const seq = readUint64(value, 13)
+
+  const term = readUint64(value, TERM_AT)
+  const kind = KINDS[value[KIND_AT] ?? 0]
+  const seq = readUint64(value, SEQ_AT)
   if (!Number.isSafeInteger(term) || term < 1) return `impossible term ${term}`
   if (!Number.isSafeInteger(seq) || seq < 1) return `impossible batch number ${seq}`
-  if (kind === undefined) return `unknown kind ${value[12]}`
+  if (kind === undefined) return `unknown kind ${value[KIND_AT]}`
+
   const entry = { term, index, kind, data: value.slice(HEADER_BYTES) }
-  return { entry, seq, previousChecksum: readUint32(value, 21), checksum: checksumOf(value) }
+  return { entry, seq, previousChecksum: readUint32(value, PREVIOUS_CHECKSUM_AT), checksum: checksumOf(value) }
 }
 
 // ---- head, base, identity ----

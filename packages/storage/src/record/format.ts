@@ -23,8 +23,8 @@ export function formatOperation(kind: DatabaseKind, version = FORMAT_VERSION): B
 }
 
 /**
- * @throws {StorageFormatError} the database has another kind, or a newer version.
- * @throws {CorruptError} the record is damaged.
+ * @throws {StorageFormatError} when the database has another kind, or a newer version.
+ * @throws {CorruptError} when the record is damaged.
  */
 export async function checkFormat(reader: KeyValueReader, kind: DatabaseKind, path: string): Promise<void> {
   const value = await reader.get(FORMAT_KEY)
@@ -33,10 +33,12 @@ export async function checkFormat(reader: KeyValueReader, kind: DatabaseKind, pa
       `${path} is not a ${kind} database, or is damaged: its format record is missing; nothing was changed`,
     )
   }
+
   const payload = payloadOf(FORMAT_KEY, value)
   if (payload === null || payload.length < 4) {
     throw new CorruptError(`format record of ${path} has a wrong checksum`)
   }
+
   const found = new TextDecoder().decode(payload.subarray(4))
   const version = readUint32(payload, 0)
   if (found !== kind) throw new StorageFormatError(`${path} holds a ${found} database where a ${kind} database belongs`)

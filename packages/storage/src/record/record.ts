@@ -41,7 +41,7 @@ export function checksumOf(record: Uint8Array): number {
 /**
  * The payload.
  *
- * @throws {CorruptError} the record is missing or damaged.
+ * @throws {CorruptError} when the record is missing or damaged.
  */
 export function mustReadPayload(
   key: Uint8Array,
@@ -58,7 +58,7 @@ export function mustReadPayload(
 /**
  * Decode the payload of a record whose checksum is right.
  *
- * @throws {StorageFormatError} another release has written it. This is not damage, so the database must not
+ * @throws {StorageFormatError} when another release has written it. This is not damage, so the database must not
  *   be replaced.
  */
 export function decodePayload<Value>(message: MessageCodec<Value>, payload: Uint8Array, path: string): Value {

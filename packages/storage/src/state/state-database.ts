@@ -28,7 +28,7 @@ import {
 } from './state-records.ts'
 import { UnwrittenBatch, withUnwritten } from './unwritten.ts'
 
-/** @throws {CorruptError} the state is damaged or not complete. */
+/** @throws {CorruptError} when the state is damaged or not complete. */
 export async function readStateMeta(store: KeyValueStore): Promise<StateMeta> {
   const { path } = store
   await checkFormat(store, 'pinset-state', path)
@@ -97,21 +97,20 @@ export class StateDatabase implements StateStore {
       meta.appliedIndex >= this.#meta.appliedIndex,
       () => `the applied index must not go back: ${this.#meta.appliedIndex} to ${meta.appliedIndex}`,
     )
-    const operations: BatchOperation[] = write.puts.map(rowToPut)
-    for (const rowKey of write.deletes) operations.push({ kind: 'delete', key: rowKeyToKey(rowKey) })
-    if (write.index !== undefined) {
-      for (const each of indexToOperations(write.index)) operations.push(each)
-    }
-    operations.push(metaToPut(meta))
+
+    // Snapshots show the write from now on, even if the disk is slow or refuses it.
+    const operations = writeToOperations(write)
     this.#meta = meta
     const batch = new UnwrittenBatch(operations)
     this.#unwritten.add(batch)
+
     this.#failStop.check()
     try {
       await this.#store.batch(operations, options)
     } catch (err) {
       throw this.#failStop.writeFailed('the state', err)
     }
+
     this.#unwritten.delete(batch)
     if (options.sync) this.#durableAppliedIndex = Math.max(this.#durableAppliedIndex, meta.appliedIndex)
   }
@@ -133,11 +132,13 @@ export class StateDatabase implements StateStore {
     this.#handles.add(handle)
     const reader = withUnwritten(handle, [...this.#unwritten])
     const { path } = this.#store
+
     let closing: Promise<void> | undefined
     const close = (): Promise<void> => {
       closing ??= handle.close().finally(() => this.#release(handle))
       return closing
     }
+
     return {
       meta: this.#meta,
       rows: (range = {}) =>
@@ -193,6 +194,17 @@ export class StateDatabase implements StateStore {
   #release(handle: KeyValueSnapshot): void {
     if (this.#handles.delete(handle) && this.#handles.size === 0) this.#onUnused?.()
   }
+}
+
+/** Rows, indexes and the applied index go into one batch, so that they fit each other after a crash. */
+function writeToOperations(write: StateWrite): readonly BatchOperation[] {
+  const operations: BatchOperation[] = write.puts.map(rowToPut)
+  for (const rowKey of write.deletes) operations.push({ kind: 'delete', key: rowKeyToKey(rowKey) })
+  if (write.index !== undefined) {
+    for (const each of indexToOperations(write.index)) operations.push(each)
+  }
+  operations.push(metaToPut(write.meta))
+  return operations
 }
 
 async function readMany(

@@ -35,6 +35,7 @@ export class ReceivedState implements StateReceiver {
   /** Null until the state is complete. */
   get finished(): FinishedState | null {
     if (this.#phase.kind !== 'finished') return null
+
     const { meta } = this.#phase
     const { appliedIndex, appliedTerm } = meta
     const claim = (): void => {
@@ -59,12 +60,14 @@ export class ReceivedState implements StateReceiver {
     const put = metaToPut(meta)
     this.#phase = { kind: 'finishing' }
     await this.#store.batch([put], { sync: true })
+
     // `abort` may have been called meanwhile.
     if (this.#phase.kind === 'finishing') this.#phase = { kind: 'finished', meta }
   }
 
   abort(): Promise<void> {
     if (this.#phase.kind === 'claimed' || this.#phase.kind === 'adopted') return Promise.resolve()
+
     this.#phase = { kind: 'aborted' }
     this.#aborting ??= this.#store.close().then(this.#remove)
     return this.#aborting
@@ -76,6 +79,7 @@ export class ReceivedState implements StateReceiver {
       this.#phase.kind === 'claimed',
       () => `the log can only switch to a complete state, not to one that is ${this.#phase.kind}`,
     )
+
     const { meta } = this.#phase
     this.#phase = { kind: 'adopted' }
     return { store: this.#store, meta }

@@ -42,6 +42,7 @@ function joinKey(prefix: number, name: string, rest: Uint8Array): Uint8Array {
     invariant(TABLE_NAME.test(name), () => `the name of a table or index must match ${TABLE_NAME.source}: ${name}`)
     names.add(name)
   }
+
   const key = Buffer.allocUnsafe(name.length + 2 + rest.length)
   key[0] = prefix
   for (let at = 0; at < name.length; at++) key[at + 1] = name.charCodeAt(at)
@@ -101,7 +102,7 @@ export function rowToPut(row: Row): BatchOperation {
   return { kind: 'put', key, value: toRecord(key, row.value) }
 }
 
-/** @throws {CorruptError} the row is damaged. */
+/** @throws {CorruptError} when the row is damaged. */
 export function decodeRowValue(key: Uint8Array, value: Uint8Array, path: string): Uint8Array {
   const payload = payloadOf(key, value)
   if (payload === null) throw new CorruptError(`row ${describeKey(key)} in ${path} has a wrong checksum`)
@@ -135,7 +136,7 @@ export function metaToPut(meta: StateMeta): BatchOperation {
   return { kind: 'put', key: META_KEY, value: toRecord(META_KEY, stateMeta.encode(meta)) }
 }
 
-/** @throws {CorruptError} the metadata is missing or damaged. */
+/** @throws {CorruptError} when the metadata is missing or damaged. */
 export function decodeMeta(value: Uint8Array | undefined, path: string): StateMeta {
   return decodePayload(stateMeta, mustReadPayload(META_KEY, value, 'the metadata of the state', path), path)
 }

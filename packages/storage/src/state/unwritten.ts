@@ -31,12 +31,14 @@ export class UnwrittenBatch {
 /** @param batches - the oldest first. The snapshot may contain some of them already. */
 export function withUnwritten(snapshot: KeyValueSnapshot, batches: readonly UnwrittenBatch[]): SnapshotReader {
   if (batches.length === 0) return snapshot
+
   return {
     getMany: async (keys) => {
       const stored = await snapshot.getMany(keys)
       return keys.map(toText).map((key, at) => {
         const newer = batches.findLast(({ byKey }) => byKey.has(key))?.byKey.get(key)
-        return newer === undefined ? stored[at] : newer.kind === 'put' ? copy(newer).value : undefined
+        if (newer === undefined) return stored[at]
+        return newer.kind === 'put' ? copy(newer).value : undefined
       })
     },
     range: (range = {}) => readRange(snapshot, range, selectOperations(batches, range)),
@@ -48,6 +50,7 @@ function selectOperations(batches: readonly UnwrittenBatch[], range: KeyRange): 
   const [gte = '', gt, lt] = [range.gte, range.gt, range.lt].map((key) => key && toText(key))
   const isInRange = (key: string): boolean =>
     (gt === undefined ? key >= gte : key > gt) && (lt === undefined || key < lt)
+
   const selected = new Map<string, BatchOperation>()
   for (const { byKey } of batches) {
     for (const [key, each] of byKey) {
@@ -57,6 +60,7 @@ function selectOperations(batches: readonly UnwrittenBatch[], range: KeyRange): 
   return selected
 }
 
+/** Merges the stored entries with the newer operations, in the order of the range. */
 async function* readRange(
   snapshot: KeyValueSnapshot,
   range: KeyRange,
@@ -69,12 +73,14 @@ async function* readRange(
     .filter((each) => each.kind === 'put')
     .map(copy)
     .sort(compareKeys)
+
   let left = limit
   const toChunks = function* (entries: readonly KeyValue[]): Generator<readonly KeyValue[]> {
     const wanted = entries.slice(0, left)
     left -= wanted.length
     for (let at = 0; at < wanted.length; at += chunkEntries) yield wanted.slice(at, at + chunkEntries)
   }
+
   // Each deletion may hide one stored entry.
   const stored = limit === Infinity ? range : { ...range, limit: limit + newer.size - puts.length }
   for await (const chunk of snapshot.range(stored)) {
@@ -83,6 +89,7 @@ async function* readRange(
     yield* toChunks([...chunk.filter(({ key }) => !newer.has(toText(key))), ...earlier].sort(compareKeys))
     if (left === 0) return
   }
+
   yield* toChunks(puts)
 }
 
