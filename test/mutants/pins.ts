@@ -78,4 +78,12 @@ export const pinMutants: readonly Mutant[] = [
     replace: 'if (before !== undefined)',
     harm: 'In a list of pins, a pin expires at the time of another one.',
   },
+  {
+    id: 'a-new-leader-uses-old-factors',
+    file: 'packages/consensus/src/machine/complete-pin.ts',
+    find: 'if (context.isAllCurrent) {',
+    replace: 'if (true) {',
+    harm: 'After an election, a pin gets replication factors that were already changed.',
+    test: { file: 'packages/consensus/test/defaults.test.ts' },
+  },
 ]
