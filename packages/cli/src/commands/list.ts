@@ -31,7 +31,13 @@ interface Named extends ListedRequest {
   readonly versions: number
 }
 
-type Row = Named | Pin
+/** A name or a pin, with the same fields for both. */
+type Row = (Named | Pin) & {
+  readonly ownerName: string
+  readonly versionsText: string
+  readonly addedMs: number
+  readonly isPartial: boolean
+}
 
 export const LIST_PINS: Command = {
   summary: 'List all CIDs, or show one pin',
@@ -52,7 +58,7 @@ export const LIST_PINS: Command = {
 /** Other programs get the owner, the name, the CID, the versions, the bytes and the date, with tabs between them. */
 export async function listNames(context: Context): Promise<void> {
   const names = newestVersions(context.client.requests({ owner: context.options.owner }))
-  if (context.isTerminal) return await printTable(context, names)
+  if (context.isTerminal) return await printTable(context, await namesToRows(names))
   await context.printAll(
     names,
     ({ versions, ...request }) => ({ ...(LISTED_REQUEST.write(request) as object), versions }),
@@ -83,33 +89,47 @@ async function listPins(context: Context, what: string | undefined, { filter = [
   }
   const { client } = context
   if (context.json) await context.printJsonLines(client.jsonLines.pins())
-  else if (context.isTerminal) await printTable(context, client.pins())
+  else if (context.isTerminal) await printTable(context, await pinsToRows(client.pins()))
   else await context.printAll(client.pins(), PIN.write, pinText)
 }
 
-async function printTable(context: Context, all: AsyncIterable<Row>): Promise<void> {
-  const rows = await Array.fromAsync(all)
+async function namesToRows(names: AsyncIterable<Named>): Promise<Row[]> {
+  const rows = await Array.fromAsync(names, (named) => ({
+    ...named,
+    ownerName: ownerToName(named.owner),
+    versionsText: named.name === '' ? '' : `${named.versions}`,
+    addedMs: named.createdMs,
+  }))
+  return rows.sort(byName)
+}
+
+async function pinsToRows(pins: AsyncIterable<Pin>): Promise<Row[]> {
+  const rows = await Array.fromAsync(pins, (pin) => ({
+    ...pin,
+    ownerName: '',
+    versionsText: '',
+    addedMs: pin.timestampMs,
+    isPartial: false,
+  }))
+  return rows.sort((a, b) => byName(a, b) || a.addedMs - b.addedMs)
+}
+
+async function printTable(context: Context, rows: readonly Row[]): Promise<void> {
   const [first] = rows
   if (first === undefined) return context.note(NOTHING_PINNED)
+
   const peers = await peerNames(context.client)
   const nowMs = Date.now()
-  const ownerOf = (row: Row): string => ('id' in row ? ownerToName(row.owner) : '')
-  const addedMs = (row: Row): number => ('id' in row ? row.createdMs : row.timestampMs)
   const columns: readonly Column<Row>[] = [
     { title: 'NAME', least: 12, cell: ({ name }) => name },
-    { title: 'OWNER', least: 8, cell: ownerOf, usual: ownerOf(first) },
-    {
-      title: 'VERSIONS',
-      least: 8,
-      cell: (row) => ('id' in row && row.name !== '' ? `${row.versions}` : ''),
-      usual: '',
-    },
+    { title: 'OWNER', least: 8, cell: ({ ownerName }) => ownerName, usual: first.ownerName },
+    { title: 'VERSIONS', least: 8, cell: ({ versionsText }) => versionsText, usual: '' },
     { title: 'SIZE', least: 8, cell: ({ bytes }) => sizeText(bytes) },
     { title: 'CID', least: 16, cell: ({ cid }) => cid.toString() },
     { title: 'PEERS', least: 8, cell: (row) => allocationsText(row, peers) },
-    { title: 'ADDED', least: 19, cell: (row) => dateText(addedMs(row)) },
+    { title: 'ADDED', least: 19, cell: ({ addedMs }) => dateText(addedMs) },
     { title: 'PUBLIC', least: 9, cell: publicText, usual: 'no' },
-    { title: 'PARTIAL', least: 7, cell: (row) => ('id' in row && row.isPartial ? 'yes' : 'no'), usual: 'no' },
+    { title: 'PARTIAL', least: 7, cell: ({ isPartial }) => (isPartial ? 'yes' : 'no'), usual: 'no' },
     {
       title: 'EXPIRES',
       least: 13,
@@ -117,8 +137,7 @@ async function printTable(context: Context, all: AsyncIterable<Row>): Promise<vo
       usual: 'never',
     },
   ]
-  const sorted = rows.toSorted((a, b) => byName(a, b) || ('id' in a ? 0 : addedMs(a) - addedMs(b)))
-  await context.printTable(columns, sorted)
+  await context.printTable(columns, rows)
 }
 
 function allocationsText({ allocations }: Row, peers: ReadonlyMap<PeerId, string>): string {
