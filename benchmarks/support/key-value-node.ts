@@ -32,7 +32,8 @@ await node.ready()
 serveRuns<Put>(async ({ requests, first }) => {
   while (node.members().filter(({ suffrage }) => suffrage === 'voter').length < 3) await delay(50)
 
-  const value = 'x'.repeat(100)
+  // As long as the values that etcd gets.
+  const value = 'v'.repeat(200)
   return {
     prepared: Array.from({ length: requests }, (_, number) => ({ key: cidOfNumber(first + number).toString(), value })),
     send: (_caller, put, responded) =>
