@@ -20,6 +20,7 @@ export function expiry(
     for await (const record of view.pins({ select: { by: 'due', beforeMs }, limit, signal })) due.push(record)
     return due
   }
+
   return async ({ signal }) => {
     for (let wasWaiting = false; ;) {
       const agreedMs = clocks.agreedMs()

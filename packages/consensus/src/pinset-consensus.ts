@@ -52,24 +52,7 @@ export interface PinsetConsensusComponents extends Omit<ReplicaComponents, 'mach
 
 /**
  * One peer of a replicated pinset: a `Replica` whose commands are LogPin and LogUnpin. AddPeer and RmPeer change its
- * members.
- *
- * @example
- *   const consensus = new PinsetConsensus(
- *     {
- *       storage,
- *       raftTransport: transport,
- *       rpc: transport,
- *       dialer: transport,
- *       signer: transport.signer,
- *       clock,
- *       logger,
- *     },
- *     { peerId, name: 'alice', random: Math.random },
- *   )
- *   await transport.start(consensus.admission)
- *   await consensus.start()
- *   await consensus.logPin({ ...DEFAULT_PIN_OPTIONS, cid })
+ * members. `Consensus` in `@pinset/interface` describes the methods.
  */
 export class PinsetConsensus
   extends Replica<PinsetCommand, CommandOutcome, ConsensusEvents>
@@ -79,6 +62,7 @@ export class PinsetConsensus
   #unapplied: Promise<UnappliedEntries> | undefined
 
   constructor({ allocate, admit, extensions = [], ...components }: PinsetConsensusComponents, init: ReplicaInit) {
+    // The machine reports changes while it applies an entry. Listeners get them later, when they can be read.
     const changes: PinsetChange[] = []
     const sized: CID[] = []
     const machine = createPinsetMachine({
@@ -89,17 +73,10 @@ export class PinsetConsensus
       onSize: (cid) => sized.push(cid),
     })
     super({ ...components, machine }, init)
+
     this.#extensions = extensions
     this.whileLeading(expiry(this, this.clocks, components))
-    this.events.on('entries:apply', ({ revision }) => {
-      // Drop the changes of an entry that was rolled back.
-      const applied = changes.splice(0).filter((change) => change.revision <= revision)
-      for (const [at, change] of applied.entries()) {
-        if (applied[at + 1]?.revision === change.revision) Object.assign(change, { more: true })
-      }
-      if (applied.length > 0) this.emitter.emit('pin:apply', { revision, changes: applied })
-      if (sized.length > 0) this.emitter.emit('size:apply', { cids: sized.splice(0) })
-    })
+    this.events.on('entries:apply', ({ revision }) => this.#emitChanges(revision, changes.splice(0), sized.splice(0)))
   }
 
   async logPin(request: PinRequest, options: PinWriteOptions = {}): Promise<Committed<PinOutcome>> {
@@ -149,6 +126,7 @@ export class PinsetConsensus
     const applied = this.all(DEFAULTS).get('')?.visibility
     if (applied !== 'public') return applied
 
+    // An old "public" could publish content, so the leader has to confirm it.
     const { values } = await this.get(DEFAULTS, [''], { consistency: 'linearizable', signal })
     return values[0]?.visibility
   }
@@ -178,6 +156,17 @@ export class PinsetConsensus
     return { ...status, members, ...rowToDefaults(this.all(DEFAULTS).get('')) }
   }
 
+  #emitChanges(revision: number, changes: readonly PinsetChange[], sized: readonly CID[]): void {
+    // If an entry has failed, its changes were undone.
+    const applied = changes.filter((change) => change.revision <= revision)
+    for (const [at, change] of applied.entries()) {
+      if (applied[at + 1]?.revision === change.revision) Object.assign(change, { more: true })
+    }
+
+    if (applied.length > 0) this.emitter.emit('pin:apply', { revision, changes: applied })
+    if (sized.length > 0) this.emitter.emit('size:apply', { cids: sized })
+  }
+
   /** The outcome fits the request, because requests of different kinds have different fingerprints. */
   async #write<Outcome>(
     request: PinsetRequest,
@@ -185,6 +174,8 @@ export class PinsetConsensus
   ): Promise<Committed<Outcome>> {
     const committed = await this.propose(toCommand(request, options), { signal: options.signal })
     if (committed.outcome.revision === undefined) return committed as Committed<Outcome>
+
+    // The request is a repetition, so it gets the revision of its first attempt.
     const { revision, ...outcome } = committed.outcome
     return { outcome: outcome as Outcome, revision }
   }

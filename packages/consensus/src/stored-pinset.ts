@@ -39,7 +39,7 @@ export async function readStoredPinset(
 /**
  * The pins among rows of any tables.
  *
- * @throws {CorruptError}
+ * @throws {CorruptError} when the row of a pin is damaged.
  */
 export function rowsToPins(rows: readonly Row[]): readonly PinRecord[] {
   return rows.filter(({ table }) => table === PINS.name).map(({ value }) => decodePinRecord(value))

@@ -31,17 +31,20 @@ export function journalLeaders(consensus: Observed, self: PeerId, logger: Logger
       logger.warn('There is no leader, so nothing can be pinned or removed; `pinset cluster status` shows why')
     }
   }
+
   const end = consensus.events.on('leader:change', ({ leader, term }) => {
     if (leader === null) {
       timer ??= setTimeout(warn, LEADERLESS_MS).unref()
       return
     }
+
     clearTimeout(timer)
     timer = undefined
     const name = consensus.status().members.find(({ peerId }) => peerId === leader)?.name
     const message = leader === self ? 'This peer leads' : 'Another peer leads'
     logger.info(message, { leader: name || leader, peer: leader, term })
   })
+
   return () => {
     end()
     clearTimeout(timer)

@@ -48,6 +48,7 @@ export async function startApis(options: StartOptions): Promise<{ readonly api: 
     corsOrigins: cors.origins,
     linkUrl: () => config.api.linkUrl?.replace(/\/+$/u, '') ?? peer.gateway.url ?? '',
   }
+
   const create = (name: keyof typeof CREATE, init: ApiInit): Api => {
     const onResponse: ApiComponents['onResponse'] = (request) => peer.counters.responded(name, request)
     const page = name === 'api' && { page: pageDirectory }
@@ -57,6 +58,7 @@ export async function startApis(options: StartOptions): Promise<{ readonly api: 
       { ...common, ...page, ...init },
     )
   }
+
   const start = async (name: keyof typeof CREATE, address: string): Promise<string> => {
     const { host, port: wanted } = apiAddress(address)
     const tls = findTlsFiles(options, host)
@@ -69,6 +71,7 @@ export async function startApis(options: StartOptions): Promise<{ readonly api: 
     }
     return url
   }
+
   const api = await start('api', listen)
   return {
     api,
@@ -115,6 +118,7 @@ async function startGateway(options: StartOptions): Promise<string> {
   const { peer, config, logger } = options
   const { gateway: address, gatewayHosts: hosts } = config.api
   const { host, port: wanted } = apiAddress(address)
+
   const onResponse: ApiComponents['onResponse'] = (request) => peer.counters.responded('gateway', request)
   const { features } = peer
   const components = {
@@ -127,6 +131,7 @@ async function startGateway(options: StartOptions): Promise<string> {
   }
   const create = (port: number): Api =>
     createGateway({ ...components, denylist: () => peer.cluster.denylist() }, { host, port, hosts })
+
   const url = await listenOn(options, 'gateway', wanted, create).catch(async (error: unknown) => {
     // Nobody has asked for the default port, so it must not stop a second peer on this machine.
     if (!(error instanceof ApiListenError) || address !== DEFAULT_GATEWAY) throw error
@@ -137,6 +142,7 @@ async function startGateway(options: StartOptions): Promise<string> {
     )
     return other
   })
+
   peer.gateway.url = ['0.0.0.0', '::'].includes(host) ? `http://${ownAddress()}:${new URL(url).port || 80}` : url
   return url
 }

@@ -109,12 +109,15 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
     if (options.bootstrap !== undefined) {
       await initPeer({ directory: directory.path, env, ifMissing: true, mode: { kind: 'list', ...options.bootstrap } })
     }
+
     const { file, config } = await readConfig(directory, env)
     for (const problem of unknownVariables(env)) logger.warn(problem)
+
     const lock = await lockForVersion(directory.path, OPERATION_VERSION)
     owned.push(() => lock.release())
     // After a crash, the old file may have the id of this process, and a port that another program has taken.
     await rm(directory.run, { force: true })
+
     const identity = await readIdentity(directory)
     checkIdentity(identity.peerId, file, directory)
     const init = {
@@ -128,6 +131,7 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
       environment: settingVariables(env),
     }
     let parts = await retryAfterDamage(() => startParts(init, options.signal))
+
     const leaderTasks: LeaderTask[] = []
     const stopping = new AbortController()
     const stopped = once(stopping.signal, 'abort')
@@ -156,15 +160,18 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
         for (const leaderTask of leaderTasks) parts.peer.whileLeading(leaderTask)
       }
     }
+
     const restarted = keepRunning()
     const failed = restarted.then(() => new Promise<never>(() => {}))
     failed.catch(() => {}) // Avoid an unhandled rejection if no caller uses `failed`.
+
     const stop = async (): Promise<void> => {
       stopping.abort()
       await restarted.catch(() => {})
       await stopAll([...owned, ...parts.owned], logger)
     }
     let stoppingAll: Promise<void> | undefined
+
     return {
       peerId: identity.peerId,
       get cluster() {

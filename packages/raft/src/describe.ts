@@ -78,22 +78,26 @@ export function describeReady(ready: Ready): string {
   if (ready.membership) {
     lines.push(`membership @${ready.membership.index} ${describeMembership(ready.membership.membership)}`)
   }
+
   for (const op of ready.persist) lines.push(`persist ${describePersistOp(op)}`)
   for (const message of ready.send) lines.push(`send ${describeMessage(message)}`)
   for (const { seq, message } of ready.sendAfter) lines.push(`send after #${seq} ${describeMessage(message)}`)
   if (ready.apply.length > 0) lines.push(`apply ${describeEntries(ready.apply)}`)
   if (ready.restore) lines.push(`restore ${describeSnapshot(ready.restore)}`)
+
   for (const { context, id } of ready.accepted) lines.push(`accepted ${context} at ${describeId(id)}`)
   for (const { context, reason, leader, detail } of ready.dropped) {
     lines.push(`dropped ${context} ${reason} leader=${leader ?? '-'} (${detail})`)
   }
   for (const { context, index } of ready.reads) lines.push(`read ${context} at ${index}`)
   for (const { context, leader } of ready.transferred) lines.push(`transferred ${context} leader=${leader ?? '-'}`)
+
   for (const { request, from, to, maxBytes } of ready.loads) {
     lines.push(`load ${request} [${from}, ${to}] maxBytes=${maxBytes}`)
   }
   for (const { to } of ready.snapshotsNeeded) lines.push(`snapshot needed by ${to}`)
   if (ready.receive) lines.push(`receive ${describeSnapshot(ready.receive.snapshot)} from ${ready.receive.from}`)
+
   return lines.length === 0 ? '(nothing)' : lines.join('\n')
 }
 
@@ -105,11 +109,13 @@ export function describeCore(core: Core): string {
     `commit=${core.commitIndex} durable=${persistence.durableIndex} applied=${apply.appliedIndex} handedOut=${apply.handedOutIndex} outstandingBytes=${apply.outstandingBytes}`,
     `persist last=#${persistence.lastSeq} handedOut=#${persistence.handedOutSeq} durable=#${persistence.durableSeq}`,
   ]
+
   for (const { index, membership } of log.memberships.items) {
     lines.push(
       `membership @${index}${index > core.commitIndex ? ' uncommitted' : ''} ${describeMembership(membership)}`,
     )
   }
+
   if (receipt) lines.push(`snapshot ${receipt.kind} ${describeSnapshot(receipt.snapshot)}`)
   for (const [request, load] of core.loads) {
     lines.push(`loading ${request} [${load.from}, ${load.to}] for ${load.node ?? 'apply'}`)
@@ -119,6 +125,7 @@ export function describeCore(core: Core): string {
   if (lostLeader) {
     lines.push(`lost leader=${lostLeader.id} term=${lostLeader.term} elapsed=${core.now - lostLeader.tick}`)
   }
+
   for (const progress of statusOf(core).progress) lines.push(describeProgress(progress))
   return lines.join('\n')
 }

@@ -34,6 +34,7 @@ function isDiskBehind(core: Core): boolean {
 /** Slow: for tests and the simulator. */
 export function checkEverything(core: Core): void {
   checkAlways(core)
+
   const { log, persistence } = core
   invariant(
     log.cachedFrom > log.base.index && log.cachedFrom <= log.lastIndex + 1,
@@ -49,6 +50,7 @@ export function checkEverything(core: Core): void {
     persistence.durableSeq <= persistence.handedOutSeq && persistence.handedOutSeq <= persistence.lastSeq,
     'durable ≤ handed out ≤ last write',
   )
+
   let bytes = 0
   for (let index = log.cachedFrom; index <= log.lastIndex; index += 1) {
     const entry = log.slice(index, 1, Infinity)[0]
@@ -65,6 +67,7 @@ export function checkEverything(core: Core): void {
     }
   }
   invariant(bytes <= log.cachedBytes, 'the bytes in memory must be counted')
+
   checkTerms(core)
   checkMemberships(core)
   if (core.role.role === 'leader') checkLeader(core, core.role)
@@ -111,6 +114,7 @@ function checkLeader(core: Core, leader: LeaderState): void {
     log.termAt(leader.firstOwnIndex <= log.base.index ? log.base.index : leader.firstOwnIndex) === core.term,
     'the first entry of a leader must have its term',
   )
+
   const members = new Set(nodesOf(current.membership))
   members.delete(core.id)
   const known = [...leader.progress.keys()]
@@ -119,6 +123,7 @@ function checkLeader(core: Core, leader: LeaderState): void {
       (known.length === members.size || leader.dirty || current.index > core.commitIndex),
     'a leader must track all members, and removed nodes until their removal is committed',
   )
+
   for (const progress of leader.progress.values()) {
     invariant(
       progress.matchIndex < progress.nextIndex,
@@ -138,6 +143,7 @@ function checkLeader(core: Core, leader: LeaderState): void {
     )
     invariant(progress.ackedRound <= leader.reads.round, 'no round of reads can be confirmed before it is sent')
   }
+
   const counted = leader.uncommitted.reduce((sum, bytes) => sum + bytes, 0)
   invariant(counted === leader.uncommittedBytes, 'the uncommitted bytes must be counted')
 }

@@ -62,6 +62,7 @@ export function statusOf(core: Core): RaftStatus {
   const { role, log, receipt } = core
   const leader = role.role === 'leader' ? role : null
   const current = log.memberships.current
+
   return {
     id: core.id,
     role: role.role,

@@ -125,6 +125,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
     const { machine, storage, clock, logger, scheduler = turnScheduler, createCore = createRaft } = components
     const { peerId, random } = init
     const { boot } = storage.log
+
     this.machine = machine
     this.codec = new EntryCodec(machine)
     this.peerId = peerId
@@ -138,10 +139,12 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
     this.timing = timingOf(init)
     this.#dialer = components.dialer
     this.#handler = handler
+
     this.#hasState = storage.state.meta.appliedIndex >= boot.base.index
     if (storage.wasDiverged) this.#difference = 'it disagreed with other voters before its restart; start all voters'
     checkMachine(machine)
     checkStateVersion(storage.state.meta, machine)
+
     this.conditions = new Conditions(clock, this.limits.maxWaiters)
     this.#soft = { role: 'follower', term: boot.hardState.term, leader: null }
     const { electionTicks, heartbeatTicks } = this.timing
@@ -156,12 +159,14 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
       },
       { ...boot, appliedIndex: storage.state.meta.appliedIndex },
     )
+
     const lastTerm = (): number => this.#core.status().lastId.term
     this.peerset = new Peerset({ peerId, identity: storage.identity, boot, lastTerm })
     this.#appliedMembershipIndex = storage.state.meta.membershipIndex
     this.peerset.committed(this.#appliedMembershipIndex)
     // If the state is lost or behind, the log still shows which members were removed.
     this.peerset.committed(boot.memberships.findLast(({ index }) => index <= boot.commitIndex)?.index ?? 0)
+
     this.driver = new Driver({
       ...components,
       scheduler,
@@ -170,6 +175,8 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
       handler: this.#effects(),
     })
     this.progress = new MemberProgress(this, components.dialer)
+
+    // Snapshots and the applier run outside of the driver's turn. So they report back through its queue of inputs.
     const input = this.driver.input.bind(this.driver)
     const { snapshotHoldMs: holdMs } = this.limits
     const { raftTransport } = components
@@ -191,6 +198,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
       offer: this.driver.offer.bind(this.driver),
       holdMs,
     })
+
     this.applier = new Applier(
       {
         storage,
@@ -210,6 +218,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
       },
       { ...this.limits, maxBusyMs: this.timing.heartbeatMs / 4, baseIndex: boot.base.index },
     )
+
     this.#startByMs = clock.nowMs() + PATIENCE * this.timing.electionTimeoutMs
     components.raftTransport.setHandler({
       onMessage: (message: Message) => {

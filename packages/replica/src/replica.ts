@@ -109,6 +109,8 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
       logger.error('a listener of consensus has thrown', { err }),
     ) as typeof this.emitter
     this.#statusWatch = new StatusWatch(this.emitter, () => this.status())
+
+    // The runtime has Raft, the log and the state. It reports here, because it does not know the parts that use it.
     const runtime: RaftRuntime<Command, Outcome> = new RaftRuntime(components, init, {
       ticked: () => this.#ticked(),
       softStateChanged: (isLeaderOrTermNew) => this.#softStateChanged(isLeaderOrTermNew),
@@ -128,6 +130,9 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     const clocks = new MemberClocks(runtime, components.steadyMs)
     this.clocks = clocks
     this.#runtime = runtime
+
+    // A write waits in `Requests` until it is applied. `Forwarder` takes it to the leader, where `Proposer` or
+    // `MembershipChanges` puts it into the log.
     this.#serials = new Serials((reservation) => runtime.orHalt(storage.reserveSerials(reservation)))
     this.#proposer = new Proposer(runtime, clocks)
     this.#changes = new MembershipChanges(runtime, clocks)
@@ -137,14 +142,18 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     this.#requests = new Requests(runtime, this.#serials, (...sent) => this.#forwarder.send(...sent))
     this.#rollbacks = new Rollbacks(runtime, clocks, this.#stopping.signal)
     this.#reader = new Reader(runtime, rpc)
+
+    // These parts find out who the members are, and whether they agree.
     this.#joiner = new Joiner(runtime, rpc, self, (record) => this.#bound(record))
     this.#members = new ClusterMembers(runtime, this.#joiner, components, (index) => this.#membersTold(index))
     this.#comparison = new StateComparison(runtime, clocks, components)
+
     this.#leaderTasks = new LeaderTasks(components.clock, logger, runtime.timing.electionTimeoutMs)
     // This task reads no rows, and progress may depend on it. So it starts with the election, unlike other tasks.
     this.#leaderTasks.add(promotions(runtime, this.#changes, this.#requests, this.#comparison))
     this.#selfRecord = new SelfRecord(runtime, self, this.#requests)
     this.#progressReports = new ProgressReports(runtime, rpc)
+
     runtime.haltOnFailure()
   }
 
@@ -165,10 +174,13 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   async start(options: AbortOptions = {}): Promise<void> {
     options.signal?.throwIfAborted()
     if (this.#isStarted || this.#stopping.signal.aborted) throw new StoppedError('consensus starts only once')
+
     const { storage, rpc } = this.#components
     const runtime = this.#runtime
     await resumeSerials(runtime, this.#serials)
     if (this.#stopping.signal.aborted) return
+
+    // Handle calls before the state is loaded, which may take long. The other members may need this peer meanwhile.
     this.#isStarted = true
     this.#endService = serve(rpc, {
       runtime,
@@ -181,9 +193,11 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     })
     this.#online.resolve()
     this.#members.updateConnections()
+
     const atStart = runtime.status()
     await runtime.start()
     if (this.#stopping.signal.aborted) return
+
     this.#loops.push(this.#members.watch(), this.#comparison.watch(), keepIntroducing(runtime, rpc))
     const join = storage.rejoin ?? this.#init.join
     if (join) this.#joiner.start(join)
@@ -199,10 +213,8 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   /** Resolves when the command is applied on this peer. `ReplicaNode.propose` lists the errors. */
   async propose(command: Command, { signal }: AbortOptions = {}): Promise<Committed<Outcome>> {
     this.#checkWritable()
-    return (await this.#requests.ask(
-      { command: this.#runtime.codec.copyCommand(command) },
-      signal,
-    )) as Committed<Outcome>
+    const copy = this.#runtime.codec.copyCommand(command)
+    return (await this.#requests.ask({ command: copy }, signal)) as Committed<Outcome>
   }
 
   /**
@@ -267,6 +279,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     this.#checkWritable()
     const { storage, rpc } = this.#components
     const newcomer = await newcomerAt(address, storage.identity, rpc, { ...options, advise: this.#runtime.advise })
+
     const { revision } = await this.#change(
       { kind: 'add-peer', newcomer, mayBeAway: false, ticket: null, vote: options.vote },
       options.signal,
@@ -360,20 +373,25 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   }
 
   async #stop(): Promise<void> {
-    const cause = new StoppedError('this peer has stopped')
+    // The handover needs all parts, so it comes first.
     if (this.#isStarted) await handOver(this.#runtime, this.#requests)
+
+    const cause = new StoppedError('this peer has stopped')
     this.#stopping.abort(cause)
     this.#online.resolve()
     this.#endService()
     this.#requests.close(cause)
     this.#forwarder.close()
     this.#proposer.close(cause.message)
+
     await Promise.all([
       this.#joiner.stop(),
       this.#replacing,
       ...this.#loops.map((stop) => stop()),
       this.#leaderTasks.stop(),
     ])
+
+    // The parts above use the runtime, so it stops after them.
     await this.#reader.close(cause)
     await this.#runtime.stop()
     await this.#selfRecord.settled()
@@ -383,6 +401,8 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     this.#checkWritable()
     const wait = this.#wait(signal)
     const { revision } = await this.#requests.ask({ change }, signal)
+
+    // The caller should see its change in `status`. But the change is committed, so a failed wait is no error.
     await this.#runtime.conditions.until(() => this.#runtime.appliedIndex >= revision, wait).catch(() => false)
     return { revision }
   }
@@ -397,6 +417,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     const { clock, timing } = this.#runtime
     this.#requests.tick()
     this.#reader.tick()
+
     const nowMs = clock.nowMs()
     if (nowMs >= this.#nextCheckMs) {
       this.#nextCheckMs = nowMs + timing.heartbeatMs
@@ -410,12 +431,14 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   #softStateChanged(isLeaderOrTermNew: boolean): void {
     // First end the leader tasks. Otherwise their requests would go to the next leader.
     this.#leaderTasks.changed(this.#runtime.isLeader ? this.#runtime.term : null)
+
     if (isLeaderOrTermNew) {
       const { leader, term } = this.#runtime
       this.#requests.sendAll()
       this.#reader.leaderChanged()
       this.emitter.emit('leader:change', { leader, term })
     }
+
     this.#statusWatch.check()
   }
 
@@ -455,6 +478,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     const { signal } = this.#stopping
     const { logger, rpc } = this.#components
     await this.#online.promise
+
     try {
       await replaceWhenLed(this.#runtime, rpc, cluster, signal)
       this.emitter.emit('database:abandon', { reason })

@@ -39,38 +39,43 @@ interface Served {
 /** Begin to handle calls. Returns a function that ends this. */
 export function serve(rpc: Rpc, served: Served): () => void {
   const { runtime, self } = served
-  const m = CONSENSUS_METHODS
   const handlers = [
-    rpc.handle(m.identify, async () => {
+    // For peers that want to join, or have to find their cluster again.
+    rpc.handle(CONSENSUS_METHODS.identify, async () => {
       const { clusterId, epoch } = runtime.storage.identity
       return { self: self(), clusterId, epoch }
     }),
-    rpc.handle(m.join, (request, context) => join(served, request, context)),
-    rpc.handle(m.membership, async () => committedMembership(runtime)),
-    rpc.handle(m.confirmLeader, async (_, { signal }) => {
+    rpc.handle(CONSENSUS_METHODS.join, (request, context) => join(served, request, context)),
+    rpc.handle(CONSENSUS_METHODS.membership, async () => committedMembership(runtime)),
+    rpc.handle(CONSENSUS_METHODS.confirmLeader, async (_, { signal }) => {
       if (runtime.leader === null || runtime.driver.haltCause !== null) throw new NoLeaderError('there is no leader')
       await served.reader.reach({ consistency: 'linearizable', signal })
       return committedMembership(runtime)
     }),
-    rpc.handle(m.trust, async (storageId, { from }) =>
+    rpc.handle(CONSENSUS_METHODS.trust, async (storageId, { from }) =>
       served.members.needsIntroduction(from, storageId) ? runtime.peerset.trust : null,
     ),
-    rpc.handle(m.introduce, async (introduction, { from, signal }) => {
+    rpc.handle(CONSENSUS_METHODS.introduce, async (introduction, { from, signal }) => {
       await served.members.introduced(from, introduction, signal)
       return null
     }),
-    rpc.handle(m.propose, (group, { from }) => propose(served, group, from)),
-    rpc.handle(m.readIndex, () => confirmCommitIndex(runtime)),
-    rpc.handle(m.reportProgress, async (report, { from }) => {
+
+    // For members.
+    rpc.handle(CONSENSUS_METHODS.propose, (group, { from }) => propose(served, group, from)),
+    rpc.handle(CONSENSUS_METHODS.readIndex, () => confirmCommitIndex(runtime)),
+    rpc.handle(CONSENSUS_METHODS.reportProgress, async (report, { from }) => {
       runtime.progress.received(from, report)
       return null
     }),
-    rpc.handle(m.checkpoints, async () => ({
+    rpc.handle(CONSENSUS_METHODS.checkpoints, async () => ({
       checkpoints: runtime.applier.checkpoints(),
       timeMs: runtime.clock.wallMs(),
     })),
-    rpc.handle(m.changeMembership, (request, context) => changeMembership(served.changes, request, context)),
+    rpc.handle(CONSENSUS_METHODS.changeMembership, (request, context) =>
+      changeMembership(served.changes, request, context),
+    ),
   ]
+
   return () => {
     for (const takeAway of handlers) takeAway()
   }

@@ -35,12 +35,14 @@ export function clusterStatus(runtime: StatusSource): ReplicaStatus {
   const { peerId, storage, driver, peerset } = runtime
   const meta = runtime.applier.meta()
   const { clusterId, epoch } = storage.identity
+
   // A halted peer sends nothing, so the role in its core has no meaning any more.
   const raft: RaftStatus =
     driver.haltCause === null ? runtime.status() : { ...runtime.status(), role: 'halted', leader: null }
   const { secrets } = peerset.newest.membership
   const isLearner = raft.role === 'follower' && peerset.self?.suffrage === 'learner'
   const members = memberStatuses(runtime, raft)
+
   return {
     clusterId,
     epoch,
@@ -72,6 +74,7 @@ export function describeQuorum(status: ReplicaStatus, advise?: Advise): string {
     const fact = 'this peer is not a member of a cluster yet, and its log says what it waits for'
     return explain(fact, { code: 'not-joined' }, advise)
   }
+
   const voters = members.filter((member) => member.suffrage === 'voter')
   const reachable = `${quorum.reachable} of ${voters.length} voters reachable`
   const missing = voters.filter((member) => !member.reachable)
@@ -79,6 +82,7 @@ export function describeQuorum(status: ReplicaStatus, advise?: Advise): string {
   const obstacles = obstacleTexts(
     members.filter((member) => voters.includes(member) || member.peerId === status.peerId),
   )
+
   if (quorum.reachable >= quorum.size) {
     const leaderName = nameOf(members.find(({ peerId }) => peerId === leader) ?? { peerId: leader ?? '', name: '' })
     const whoLeads =

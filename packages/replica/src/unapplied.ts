@@ -31,6 +31,7 @@ export async function visitUnapplied<Command>(
   const last = { index: log.boot.lastIndex, term: log.boot.termRuns.at(-1)?.term ?? 0 }
   // Terms never decrease in a log. So after an entry of a newer term, no entry of the old log can be committed.
   const isDecided = (): boolean => runtime.appliedIndex >= last.index || runtime.meta.appliedTerm > last.term
+
   let isComplete = true
   for (let next = 0; isComplete && !isDecided() && next <= last.index;) {
     const from = Math.max(next, runtime.appliedIndex + 1)
@@ -41,12 +42,14 @@ export async function visitUnapplied<Command>(
         for (const { commands } of content.groups) commands.forEach(visit)
       }
     }
+
     next = from + entries.length
     const isCompacted = runtime.appliedIndex >= from
     // A rollback may bring back any row, and no command names these rows.
     const isUnderstood = stopped === null && !decoded.some(isRollback)
     isComplete = isUnderstood && (entries.length > 0 || isCompacted)
   }
+
   return {
     lastIndex: last.index,
     isComplete,

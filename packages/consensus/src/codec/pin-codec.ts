@@ -202,7 +202,7 @@ const removal = z.object({
 export type Removal = ValueOf<typeof removal>
 const removals = field.list(removal, maxPins)
 
-/** @throws {InvalidRequestError} */
+/** @throws {InvalidRequestError} when the text is no request id. */
 export function toRemoval(removed: CID | PinRequestId, { owner }: Pick<Removal, 'owner'>): Removal {
   if (typeof removed !== 'string') return { cid: removed, owner }
   const cid = cidOfRequestId(removed)

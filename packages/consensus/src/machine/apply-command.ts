@@ -44,25 +44,33 @@ export function applyCommand(
 ): CommandOutcome {
   const { request, idempotency } = command
   const { rows, index, timeMs } = context
+
+  // A client that got no response repeats its request. It gets the first outcome, and nothing changes.
   passTime(rows, timeMs)
   const known = idempotency && lookUpKey(rows, idempotency)
   if (known !== null) return known
-  if (request.kind === 'defaults') return changeDefaults(rows, request.defaults)
 
-  if (request.kind === 'extension') {
-    const { extension, command: change } = readExtensionRequest(extensions, request)
-    return extension.apply(change, context)
+  switch (request.kind) {
+    case 'pin':
+    case 'unpin': {
+      const outcome = changeOne(new PinWriter(command, context, onChange), request, command, context)
+      if (idempotency !== null) rememberKey(rows, idempotency, index, outcome)
+      return outcome
+    }
+    case 'pin-many':
+    case 'unpin-many':
+    case 'update-many':
+      return changeMany(new PinWriter(command, context, onChange), request, command.ifModifiedIndex)
+    case 'defaults':
+      return changeDefaults(rows, request.defaults)
+    case 'set-quota':
+      setQuota(rows, request.owner, request.quota)
+      return { kind: 'done' }
+    case 'extension': {
+      const { extension, command: change } = readExtensionRequest(extensions, request)
+      return extension.apply(change, context)
+    }
   }
-  if (request.kind === 'set-quota') {
-    setQuota(rows, request.owner, request.quota)
-    return { kind: 'done' }
-  }
-
-  const pins = new PinWriter(command, context, onChange)
-  if (request.kind !== 'pin' && request.kind !== 'unpin') return changeMany(pins, request, command.ifModifiedIndex)
-  const outcome = changeOne(pins, request, command, context)
-  if (idempotency !== null) rememberKey(rows, idempotency, index, outcome)
-  return outcome
 }
 
 function changeOne(
@@ -75,17 +83,25 @@ function changeOne(
     const modifiedIndex = pins.get(listCids(request)[0] as CID)?.modifiedIndex ?? 0
     if (modifiedIndex !== ifModifiedIndex) return { kind: 'conflict', modifiedIndex }
   }
+
   if (request.kind === 'unpin') return pins.remove(request.removal)
   if (request.pin.name === '') return pins.put(request.pin)
+
+  // A caller has chosen the next version of a name from what it has read. Two callers must not both succeed.
   const key = nameKey(request.pin)
   const modifiedIndex = rows.get(NAMES, key) ?? 0
   if (ifNameUnchangedSince !== null && modifiedIndex > ifNameUnchangedSince) return { kind: 'conflict', modifiedIndex }
+
   const outcome = pins.put(request.pin)
   if (outcome.kind === 'pinned' && outcome.changed) rows.set(NAMES, key, index)
   return outcome
 }
 
-/** @param since - see `PinManyOptions.ifUnchangedSince`. */
+/**
+ * Changes many pins. A refused pin does not stop the others.
+ *
+ * @param since - see `PinManyOptions.ifUnchangedSince`.
+ */
 function changeMany(
   pins: PinWriter,
   request: Extract<PinsetRequest, { readonly kind: `${string}-many` }>,
@@ -94,11 +110,13 @@ function changeMany(
   const refusals: { cid: CID; reason: string }[] = []
   const mayChange = ({ cid }: { readonly cid: CID }): boolean => {
     if (since === null) return true
+
     const row = pins.get(cid)
     const isAllowed = row === undefined ? since === 0 || request.kind !== 'pin-many' : row.modifiedIndex <= since
     if (!isAllowed) refusals.push({ cid, reason: REFUSALS.changedMeanwhile })
     return isAllowed
   }
+
   if (request.kind === 'pin-many') {
     for (const pin of request.pins.filter(mayChange)) {
       const outcome = pins.put(pin)

@@ -105,13 +105,17 @@ export function completePin(request: LoggedRequest, context: CompletionContext):
     throw new NotFoundError(`${pinUpdate.toString()} is not pinned, so it cannot be updated; pin the new CID instead`)
   }
   checkExpiry(request, find(request.cid), nowMs)
+
   const factors = factorsOf(request, defaults)
   const { min: replicationFactorMin, max: replicationFactorMax } = factors
   if (isEverywhere(factors)) return { ...request, replicationFactorMin, replicationFactorMax, allocations: [] }
+
+  // Peers that have the pin or its predecessor keep it, so that no content moves without need.
   const allocated = [find(request.cid)?.pin, updated].flatMap((known) => known?.allocations ?? [])
   // See `PinRequest.holders`.
   const related = request.bytes === undefined ? undefined : request.allocations
   const present = allocated.length > 0 || related !== undefined ? allocated : request.allocations
+
   const { cid, userAllocations, bytes = find(cid)?.pin.bytes } = request
   return {
     ...request,

@@ -73,7 +73,7 @@ export function readQueue(row: ExpiryQueue | undefined): ExpiryQueue {
  * Only commands move committed time and delete keys. So a full table accepts a key when an old one is due, or when time
  * has stood still.
  *
- * @throws {OverloadedError}
+ * @throws {OverloadedError} when the table has no room for another key.
  */
 export function checkRoomForKey(context: PrepareContext): void {
   const queue = readQueue(context.all(EXPIRY_QUEUE).get(''))

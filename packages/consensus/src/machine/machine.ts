@@ -81,6 +81,7 @@ function checkUnique(what: string, parts: readonly { readonly name: string }[]):
   if (twice !== undefined) throw new TypeError(`two ${what} have the name "${twice}"; rename the new one`)
 }
 
+/** Decides on the leader what `apply` could not decide in the same way on every peer, such as the allocations. */
 function prepareCommand(
   command: PinsetCommand,
   context: PrepareContext,

@@ -40,7 +40,7 @@ export const OWNERS: Table<OwnerRow> = { name: 'owner', encodeLater: true, ...ow
 
 /**
  * @param value - undefined: there is no row.
- * @throws {CorruptError}
+ * @throws {CorruptError} when the bytes are no row of an owner.
  */
 export function decodeUsage(key: Uint8Array, value: Uint8Array | undefined): OwnerUsage {
   const { pins, bytes, unknownSizes, maxPins, maxBytes } = value === undefined ? UNUSED : ownerRow.decode(value)

@@ -40,10 +40,12 @@ export function requestToStore(
   // A doubt never changes a pin that exists.
   const asked = row === undefined ? given.visibility : decidedVisibilityOf(given)
   const visibility = asked ?? (replaced ? replaced.visibility : row && visibilityFor(given.owner, row))
+
   // A client of IPFS Cluster that changes the options of a pin knows nothing of its version.
   const kept = given.createdMs === 0 && replaced !== undefined ? replaced : given
   const { cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs } = given
   const { metadata, pinUpdate, origins, owner, successor } = given
+
   // A rest pattern would take as long as encoding the row.
   // oxfmt-ignore
   return {

@@ -46,7 +46,7 @@ function encodePinRow(row: PinRow): Uint8Array {
   return pinRow.encode({ cid, requests, allocations, bytes, modifiedIndex, createdIndex })
 }
 
-/** @throws {CorruptError} */
+/** @throws {CorruptError} when the bytes are no row of a pin. */
 function decodePinRow(value: Uint8Array): PinRow {
   const { cid, requests, allocations, bytes, modifiedIndex, createdIndex } = pinRow.decode(value)
   const row = { requests: requests.map((request) => ({ ...request, cid })), allocations, bytes, modifiedIndex }
@@ -62,7 +62,7 @@ export const PINS: Table<PinRow> = {
   encodeLater: true,
 }
 
-/** @throws {CorruptError} */
+/** @throws {CorruptError} when the bytes are no row of a pin. */
 export function decodePinRecord(value: Uint8Array): PinRecord {
   return recordOfRow(decodePinRow(value))
 }
@@ -87,18 +87,23 @@ export class PinWriter {
     return this.#context.rows.get(PINS, cid.bytes)
   }
 
+  /** LogPin: adds a request to the row of its CID, or replaces one. A refusal changes nothing. */
   put(given: LoggedRequest): PinOutcome {
     const { isNew, isUpload } = this.#command
     const row = this.get(given.cid)
     const replaced = isNew ? undefined : replacedBy(given, row)
     if (replaced === undefined && isDenied(this.#command, given)) return refused(REFUSALS.denied)
     if (given.mode === 'direct' && replaced?.mode === 'recursive') return refused(REFUSALS.recursiveToDirect)
+
     const request = requestToStore(given, replaced?.createdMs ?? this.#creationTime(given, row), row, replaced)
     const before = row && recordOfRow(row)
     const next = this.#withIndexes(row, withRequest(row, request, replaced, given))
+
+    // An equal request changes nothing. An upload always counts, because it may bring content that was missing.
     if (row !== undefined && !isUpload && isSame(replaced, request) && isSamePlace(row, next)) {
       return pinned(before as PinRecord, request, false)
     }
+
     const after = recordOfRow(next)
     // One request alone always fits, because it has fitted into a command.
     const reason =
@@ -106,27 +111,33 @@ export class PinWriter {
         ? REFUSALS.tooManyRequests
         : findQuotaRefusal(this.#context.rows, request.owner, before, after)
     if (reason !== null) return refused(reason)
+
     this.#write(given.cid, next, before, after, [request.owner])
     return pinned(after, request, true)
   }
 
+  /** LogUnpin: removes the selected requests. The row goes with its last request. */
   remove(removal: Removal): UnpinOutcome {
     const row = this.get(removal.cid)
     const removed = selectedBy(removal, row)
     if (row === undefined || removed.length === 0) return { kind: 'not-pinned' }
+
     const rest = withoutRequests(row, removed)
     const next = rest && this.#withIndexes(row, rest)
     if (!this.#stays(removal, next)) return { kind: 'conflict', modifiedIndex: row.modifiedIndex }
+
     const before = recordOfRow(row)
     this.#write(removal.cid, next, before, next && recordOfRow(next), [...new Set(removed.map(({ owner }) => owner))])
     return { kind: 'unpinned', pin: mergeRequests(removed, before.pin) }
   }
 
+  /** Records what the cluster itself has found out or decided about a pin. */
   update(update: LoggedUpdate): void {
     if (update.decision !== undefined) this.#decide(update.cid, update.decision)
 
     const row = this.get(update.cid)
     if (row === undefined) return
+
     const updated = withUpdate(row, update, this.#context.membership)
     const isMoved = row.allocations.join() !== updated.allocations.join()
     const next = isMoved ? this.#withIndexes(row, updated) : { ...row, bytes: updated.bytes }
@@ -145,9 +156,11 @@ export class PinWriter {
   /** Owner, name and time identify a request, so a new one must differ from all others in the row. */
   #creationTime(given: LoggedRequest, row: PinRow | undefined): number {
     if (given.createdMs !== 0 && !this.#command.isNew) return given.createdMs
+
     const { rows, timeMs } = this.#context
     const ownMs = this.#createdMs.get(given.owner) ?? nextCreatedMs(rows, given.owner, timeMs)
     this.#createdMs.set(given.owner, ownMs)
+
     let createdMs = Math.max(given.createdMs, ownMs, 1)
     if (row === undefined) return createdMs
     while (replacedBy({ ...given, createdMs }, row) !== undefined) createdMs += 1
@@ -182,10 +195,13 @@ export class PinWriter {
   ): void {
     const { rows, index: revision } = this.#context
     rows.set(PINS, cid.bytes, next)
+
+    // The sums change together with the row, so that quotas and status never have to read the whole pinset.
     countUsage(rows, before, after, owners ?? [])
     if (before !== undefined) countPin(rows, before.pin, -1)
     if (after !== undefined) countPin(rows, after.pin, 1)
     if (owners === null) return
+
     const { actor, isUpload, request } = this.#command
     const change: Mutable<PinsetChange> =
       after === undefined
@@ -216,6 +232,7 @@ function isTooLarge(before: PinRow, after: PinRow, { owner }: StoredRequest): bo
   const { maxBytesPerCid, maxBytesPerCidAndOwner } = REQUEST_LIMITS
   const { length } = encodePinRow(after)
   if (length <= maxBytesPerCidAndOwner || length <= encodePinRow(before).length) return false
+
   const owned = owner === '' ? [] : after.requests.filter((request) => request.owner === owner)
   const ownedBytes = owned.reduce((sum, request) => sum + encodeRequest(request).length, 0)
   return length > maxBytesPerCid || ownedBytes > maxBytesPerCidAndOwner

@@ -72,11 +72,13 @@ export function tokenToInvitation(token: string): InvitationText {
       `this is not an invitation: an invitation begins with "${PREFIX}". Run \`pinset invite\` on a peer of the cluster to print one`,
     )
   }
+
   const all = Buffer.from(text.slice(PREFIX.length), 'base64url')
   const bytes = all.subarray(0, Math.max(0, all.length - CHECK_BYTES))
   if (all.length <= CHECK_BYTES || !all.subarray(-CHECK_BYTES).equals(check(bytes))) {
     throw new InvalidRequestError('the invitation is damaged; copy the whole line again')
   }
+
   let message: ValueOf<typeof content>
   try {
     message = content.decode(new Uint8Array(bytes))
@@ -86,6 +88,7 @@ export function tokenToInvitation(token: string): InvitationText {
       { cause: error },
     )
   }
+
   if (message.addresses.length === 0) {
     throw new InvalidRequestError('the invitation is incomplete; make a new one with `pinset invite`')
   }

@@ -33,19 +33,22 @@ export class PasswordChecker {
 
   /**
    * @returns the token, or null if the user has another password or none.
-   * @throws {OverloadedError}
+   * @throws {OverloadedError} when too many checks wait.
    */
   async check(user: StoredUser, password: string, address: string): Promise<string | null> {
     const { passwordSalt, tokenHash } = user
     if (passwordSalt === null) return null
+
     const checks = this.#checks.get(user) ?? new Map<string, Promise<string | null>>()
     this.#checks.set(user, checks)
     const key = hash('sha256', Buffer.concat([passwordSalt, Buffer.from(password)]))
     const known = checks.get(key)
     if (known !== undefined) return await known
+
     if (!this.#pending.allows([address])) {
       throw new OverloadedError('too many passwords wait for their check; repeat the request later, or use a token')
     }
+
     const check = this.#queue.then(async () => {
       const token = await deriveToken(password, passwordSalt)
       return timingSafeEqual(hashOf(token), tokenHash) ? token : null
@@ -54,6 +57,7 @@ export class PasswordChecker {
     checks.set(key, check)
     this.#pending.take([address])
     this.#queue = settled
+
     if ((await settled) === null) checks.delete(key)
     this.#pending.release([address])
     return await check

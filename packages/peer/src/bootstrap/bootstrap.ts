@@ -45,7 +45,7 @@ const list = field.list(field.text({ min: 1, max: 1024 }), MAX_LISTED_PEERS)
 /** Both sides send their list. Fails if the other peer has ever belonged to a cluster. */
 const CONFIRM_EMPTY = declareCall('bootstrap.confirm-empty', list, list, { policy: 'open', timeoutMs: 10_000 })
 
-/** @throws {InvalidRequestError} */
+/** @throws {InvalidRequestError} when the list or the secret is malformed. */
 export function parseBootstrap({ peers, secret }: BootstrapOptions): Bootstrap {
   return { peers: parsePeerList(peers), ...parsePreparedSecret(secret) }
 }
@@ -61,15 +61,18 @@ export function joinByList(components: Components, bootstrap: Bootstrap, onFound
     if (!isEmpty(storage)) throw new RefusedError('it has just joined a cluster')
     return bootstrap.peers
   })
+
   let before: readonly Finding[] = []
   let logged = { text: '', atMs: 0 }
   const discover = async (signal: AbortSignal): Promise<readonly MultiaddrText[]> => {
     const round = await Promise.all(bootstrap.peers.map((address) => ask(address, transport, bootstrap, signal)))
     signal.throwIfAborted()
+
     const step = nextStep(transport.peerId, round, before)
     before = round
     if (step.kind === 'found') onFound()
     if (step.kind !== 'wait') return step.kind === 'join' ? step.addresses : []
+
     const text = JSON.stringify(step)
     const isReminder = text === logged.text
     if (!isReminder || performance.now() - logged.atMs >= REMINDER_MS) {
@@ -79,6 +82,7 @@ export function joinByList(components: Components, bootstrap: Bootstrap, onFound
     }
     return []
   }
+
   return { addresses: [], discover, ticket: bootstrap.ticket }
 }
 
@@ -94,6 +98,7 @@ async function ask(
     const target = `${address}/p2p/${peerId}`
     const { clusterId } = await transport.callAddress(target, CONSENSUS_METHODS.identify, null, { signal })
     if (clusterId !== null) return { kind: 'in-cluster', address, peerId }
+
     const theirs = await transport.callAddress(target, CONFIRM_EMPTY, peers, { signal }).catch(() => null)
     if (theirs === null) {
       return unknown('it does not confirm that it is empty: it runs without --peers, or looks for its former cluster')

@@ -25,6 +25,7 @@ export type Step =
 export function nextStep(self: PeerId, round: readonly Finding[], before: readonly Finding[]): Step {
   const addresses = round.flatMap((each) => (each.kind === 'in-cluster' ? `${each.address}/p2p/${each.peerId}` : []))
   if (addresses.length > 0) return { kind: 'join', addresses }
+
   const problems = round.flatMap((each) => {
     if (each.kind !== 'unknown') return []
     return each.problem.includes(each.address) ? each.problem : `${each.address}: ${each.problem}`
@@ -36,6 +37,7 @@ export function nextStep(self: PeerId, round: readonly Finding[], before: readon
       problems,
     )
   }
+
   const all = round.map(({ address }) => address)
   const peers = emptyPeers(round)
   if (peers.length < 2) {
@@ -53,6 +55,7 @@ export function nextStep(self: PeerId, round: readonly Finding[], before: readon
       all.slice(0, 1),
     )
   }
+
   // The responses of one round come at different times. A peer that has joined is never empty again, unless it has a
   // new volume and so a new id.
   // So equal rounds show that all peers were empty between the two.

@@ -9,7 +9,7 @@ const DEFAULT_PORT = '9096'
 /**
  * @param entries - each is a multiaddr, `HOST`, `HOST:PORT` or `[IPV6]:PORT`.
  * @returns multiaddrs without peer ids, sorted. So the order of the entries does not matter.
- * @throws {InvalidRequestError}
+ * @throws {InvalidRequestError} when an entry is no address, or the list cannot be used.
  */
 export function parsePeerList(entries: readonly string[]): readonly MultiaddrText[] {
   const peers = [...new Set(entries.map((entry) => parseEntry(entry.trim())))].sort()

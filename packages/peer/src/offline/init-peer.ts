@@ -134,6 +134,7 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
   if (options.ifMissing === true && options.force === true) {
     throw new InvalidRequestError('use force or ifMissing, not both')
   }
+
   const exists = await hasPeer(directory.path)
   if (options.ifMissing === true && exists) {
     await checkDirectoryVersion(directory.path, OPERATION_VERSION)
@@ -142,6 +143,7 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
     const nothing = { movedAside: null, keepsContent: false, replacedPeerId: null, ipfsHint: null }
     return { peerId, directory: directory.path, isNew: false, ...nothing }
   }
+
   // Check all options before writing anything.
   const mode = options.mode ?? { kind: 'found' }
   // A backup has no settings of machines, so a restored peer takes those of the peer that it replaces.
@@ -150,6 +152,7 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
     mode,
     exists && !('backup' in mode) ? undefined : await readConfigFile(directory.config),
   )
+
   await makeDirectory(directory.path)
   try {
     // Check this before taking the lock. A running peer has the lock, and nobody should stop that peer because of a
@@ -161,16 +164,19 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
       await undoInterrupted(directory)
     })
     await undoInterrupted(directory)
+
     const replacedPeerId = await tryReadPeerId(directory)
     const { invitation } = made
     const keepsContent = invitation !== null && (await formerCluster(directory)) === invitation.clusterId
     const old = await listOldFiles(directory)
     if (old.length > 0 && options.force !== true) throw occupied(directory, old)
+
     restrictToOwner(directory.path)
     const peerId = await build(dataDirectory(directory.building), made, mode)
     const movedAside = old.length === 0 ? null : await clear(directory, old, keepsContent)
     await install(directory, { ...made, isInPlace: made.isInPlace && !exists }, peerId)
     await raiseDirectoryVersion(directory.path, OPERATION_VERSION)
+
     const advice = { ipfsHint: await ipfsHint(directory, made.config) }
     return { peerId, directory: directory.path, isNew: true, movedAside, keepsContent, replacedPeerId, ...advice }
   } catch (error) {

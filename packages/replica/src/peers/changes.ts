@@ -100,28 +100,32 @@ export class MembershipChanges {
     }
   }
 
+  /**
+   * One attempt to append one membership.
+   *
+   * @returns `goes on` after the first of two steps, and `again` if the attempt has to be repeated.
+   */
   async #step(request: ChangeRequest, deadlineMs: number): Promise<LeaderResponse | 'goes on' | 'again'> {
-    const { change, requestId, replaces, signal } = request
+    const { change, requestId, signal } = request
     const { clock, conditions, peerId, peerset, retryDelayMs } = this.#runtime
     signal?.throwIfAborted()
     if (!this.#runtime.isLeader) return NOT_LEADER
+
+    // Raft allows one change at a time. So wait for the last one, and then decide on its result.
     const { newest } = peerset
     if (!(await conditions.until(() => this.#runtime.appliedIndex >= newest.index, { deadlineMs, signal }))) {
       return { kind: 'not-now', detail: `the membership at ${newest.index} is not committed` }
     }
     if (peerset.newest.index !== newest.index) return 'again'
+
     const times = { nowMs: this.#clocks.nowMs(), passedMs: this.#clocks.passedMs() }
     const decision = nextMembership(newest.membership, change, times, (peer) => this.#isRunning(peer))
     if (decision.kind === 'unchanged') return { kind: 'unchanged', revision: newest.index }
     if (decision.kind === 'refused') throw refusalError(decision, this.#runtime.advise)
-    if (decision.goesOn && this.#databaseOf(change) !== replaces) {
-      // The request is older than the present database, and may name one that is lost.
-      throw new RefusedError(`nothing was changed: ${decision.loses} was added with another database in the meantime`)
-    }
-    if (decision.goesOn && change.kind === 'add-peer' && decision.loses !== change.newcomer.peerId) {
-      await this.#checkSilent(decision.loses as PeerId, change.newcomer.name, signal)
-    }
-    await this.#checkNotNeeded(request, decision, newest.membership.members)
+
+    await this.#checkLoss(request, decision, newest.membership.members)
+
+    // The checks may have taken seconds.
     if (!this.#runtime.isLeader) return NOT_LEADER
     if (decision.loses === peerId && this.#handedOverAt !== newest.index) {
       // First try to hand over leadership. The new leader then makes the change.
@@ -129,12 +133,32 @@ export class MembershipChanges {
       await transfer(this.#runtime, null, { deadlineMs, signal })
       if (this.#runtime.leader !== peerId) return NOT_LEADER
     }
+
     const dropped = await this.#propose(decision, newest, requestId, await this.#vouch(newest))
     if (dropped === null) return decision.goesOn ? 'goes on' : { kind: 'taken' }
     if (dropped.reason === 'not-leader' || dropped.reason === 'halted') return NOT_LEADER
+
     if (clock.nowMs() >= deadlineMs) return { kind: 'not-now', detail: dropped.detail }
     await delay(clock, retryDelayMs, signal)
     return 'again'
+  }
+
+  /** @throws {RefusedError} when the change takes away a member or a vote that has to stay. */
+  async #checkLoss(
+    request: ChangeRequest,
+    decision: MembershipDecision & { readonly kind: 'changed' },
+    members: readonly Member[],
+  ): Promise<void> {
+    const { change, replaces, signal } = request
+    if (decision.goesOn && this.#databaseOf(change) !== replaces) {
+      // The request is older than the present database, and may name one that is lost.
+      throw new RefusedError(`nothing was changed: ${decision.loses} was added with another database in the meantime`)
+    }
+
+    if (decision.goesOn && change.kind === 'add-peer' && decision.loses !== change.newcomer.peerId) {
+      await this.#checkSilent(decision.loses as PeerId, change.newcomer.name, signal)
+    }
+    await this.#checkNotNeeded(request, decision, members)
   }
 
   #isRunning(peer: PeerId): boolean {

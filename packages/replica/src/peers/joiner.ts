@@ -102,7 +102,7 @@ export class Joiner {
   /**
    * Resolves once the cluster is recorded on disk.
    *
-   * @throws {NotAdmittedError}
+   * @throws {NotAdmittedError} when the record is of another cluster, or does not list this database.
    */
   async #admitted(record: AdmissionRecord): Promise<void> {
     const binding = this.#binding.then(() => this.#bind(record))
@@ -160,6 +160,7 @@ export class Joiner {
       const clusterId =
         join.clusterId ?? (await this.#rpc.callAddress(member, CONSENSUS_METHODS.identify, null, { signal })).clusterId
       if (clusterId === null) throw new InvalidRequestError(`the peer at ${address} belongs to no cluster itself`)
+
       const granted = await this.#rpc.callAddress(
         member,
         CONSENSUS_METHODS.join,
@@ -169,6 +170,7 @@ export class Joiner {
       if (granted.clusterId !== clusterId) {
         throw new NotAdmittedError(`the peer at ${address} admits to ${granted.clusterId}, not to ${clusterId}`)
       }
+
       await this.#admitted(granted)
       return true
     } catch (err) {

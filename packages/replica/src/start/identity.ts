@@ -25,7 +25,7 @@ type StoredIdentity = z.output<typeof storedIdentity>
 /**
  * The key in the directory. The first call creates it.
  *
- * @throws {InvalidRequestError}
+ * @throws {InvalidRequestError} when the key belongs to the libp2p node of a program.
  */
 export async function openKey(environment: KeyValueEnvironment): Promise<PrivateKey> {
   const fresh = await generatePrivateKey()

@@ -19,7 +19,7 @@ const NO_END_MS = Date.UTC(9999, 0)
 
 /**
  * @param text - 64 hex digits, or a swarm key file.
- * @throws {InvalidRequestError}
+ * @throws {InvalidRequestError} when the text is not 64 hex digits.
  */
 export function parsePreparedSecret(text: string): PreparedSecret {
   const prepared = bytesOf(text)

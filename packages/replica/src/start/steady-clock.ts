@@ -47,16 +47,19 @@ export async function startSteadyClock(
     waitMs: 0,
   }
   let readAtMs = clock.nowMs()
+
   const nowMs = (): number => {
     const beforeMs = readAtMs
     readAtMs = clock.nowMs()
     reading = advance(reading, readAtMs - beforeMs, clock.wallMs())
     return Math.floor(reading.timeMs)
   }
+
   const save = async (): Promise<void> => {
     nowMs()
     await file.write(reading)
   }
+
   void save()
   const stopSaving = repeat(clock, SAVE_PAUSE_MS, save)
   return { nowMs, stop: () => stopSaving().then(save) }

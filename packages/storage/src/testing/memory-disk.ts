@@ -108,6 +108,7 @@ export class MemoryDisk {
     const assertAlive = (): void => {
       if (generation !== this.#generation) throw new StoppedError(`the disk ${this.location} has crashed`)
     }
+
     return {
       location: this.location,
       list: async (directory) => {
@@ -219,16 +220,19 @@ export class MemoryDisk {
   #open(name: string, { create, batches }: OpenOptions, assertAlive: () => void): KeyValueStore {
     const path = `${this.location}/${name}`
     if (create) this.#make(name)
+
     const database = this.#databases.get(name)
     if (database === undefined) throw new DatabaseMissingError(path)
     if (database.isOpen) throw new LockedError(`the database ${path} is in use`)
     if (database.damage !== null) throw database.damage
     if (database.tornFile !== undefined) findCut(database.tornFile, batches, path)
+
     database.tornFile = undefined
     database.isOpen = true
     database.failure = null
     // LevelDB syncs everything when it opens a database.
     makeDurable(database)
+
     return new MemoryStore(path, {
       damage: () => database.damage,
       table: () => database.table,
@@ -260,6 +264,7 @@ export class MemoryDisk {
     assertAlive: () => void,
   ): Promise<void> {
     if (database.failure !== null) throw database.failure
+
     try {
       const bytes = operations.reduce(
         (sum, each) => sum + each.key.length + (each.kind === 'put' ? each.value.length : 0),
@@ -273,6 +278,7 @@ export class MemoryDisk {
       database.table.apply(operations)
       database.unsynced.push(operations)
       if (!sync) return
+
       this.#syncs++
       await this.intercept?.({ ...event, phase: 'sync', number: this.#syncs })
       assertAlive()

@@ -87,6 +87,7 @@ export class MemoryTransports {
 
   #createNetwork(localPeer: PeerId, timeoutMs: number): Network {
     let own: NetworkHandler | undefined
+
     return {
       localPeer,
       signer: createPlainSigner(localPeer),
