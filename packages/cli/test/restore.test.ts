@@ -8,7 +8,7 @@ import { gunzipSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
 import { cidOf, cidText } from '../../api/test/fake-cluster.ts'
-import { createPinsetMachine, readStoredPinset } from '../../consensus/src/index.ts'
+import { createPinsetMachine, readStoredPinset } from '../../consensus/src/internal.ts'
 import { EXTENSIONS } from '../../peer/src/extensions.ts'
 import { openStoppedPeer } from '../../peer/src/offline/stopped-peer.ts'
 import { startOwnersPeer } from '../../peer/test/owners-fixture.ts'

@@ -1,5 +1,5 @@
 /** The parts that the `Cluster` of a peer needs. */
-import type { ExtensionHost } from '@pinset/consensus'
+import type { ExtensionHost } from '@pinset/consensus/internal'
 import type {
   AbortOptions,
   Advise,

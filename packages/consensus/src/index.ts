@@ -6,7 +6,6 @@
 export {
   CommitOutcomeUnknownError,
   CorruptError,
-  DEFAULT_PIN_OPTIONS,
   DivergedError,
   InvalidRequestError,
   LockedError,
@@ -18,20 +17,56 @@ export {
   StoppedError,
 } from '@pinset/interface'
 export { parseCid } from '@pinset/model'
-export { CompactedError } from '@pinset/replica'
+export { CompactedError, PeerUnreachableError, UpgradeRequiredError } from '@pinset/replica'
 export type {
+  AbortOptions,
+  AddPeerOptions,
+  Address,
   AppliedCommands,
   BackupBytes,
-  Recovered,
+  ClusterNode,
+  Committed,
+  ConsensusRole,
+  Emitter,
+  Invitation,
+  KeyValueEnvironment,
+  LeaderTask,
+  LogFields,
+  Logger,
+  Member,
+  MemberSettings,
+  MemberSettingsChange,
+  Membership,
+  MembershipAt,
+  MultiaddrText,
+  NodeEvents,
+  Obstacle,
+  OfflineOptions,
+  PeerId,
+  PeerIdInput,
+  PeerRelation,
+  Progress,
+  ReadOptions,
   RecoverOptions,
+  Recovered,
+  RemoveOptions,
+  ReplicaEvents,
+  ReplicaMemberStatus,
+  ReplicaStatus,
   RestoreOptions,
+  StartMode,
+  StartNetwork,
+  StartOptions,
+  StartSettings,
+  StoredInvitation,
+  StoredMachine,
+  Suffrage,
+  VoteSetting,
   WatchOptions,
+  Written,
 } from '@pinset/replica'
-export { IDEMPOTENCY_LIMITS, OPERATION_VERSION } from './codec/limits.ts'
 export type { Allocate, AllocationRequest } from './machine/complete-pin.ts'
-export { type Admit, createPinsetMachine } from './machine/machine.ts'
-export { PinsetConsensus, type PinsetConsensusComponents } from './pinset-consensus.ts'
-export { type PinsetPage, pinsetPages } from './pinset-pages.ts'
+export type { Admit } from './machine/machine.ts'
 export {
   type PinCommand,
   type PinInput,
@@ -41,10 +76,22 @@ export {
   startPinset,
   type StartPinsetOptions,
 } from './start-pinset.ts'
-export { readStoredPinset, rowsToPins } from './stored-pinset.ts'
-
-// For extensions.
-export { optionalVisibility, quotaChange } from './codec/fields.ts'
-export type { Extension, ExtensionHost } from './machine/extension.ts'
-export { setQuota } from './machine/owner-table.ts'
-export { refused } from './machine/refusals.ts'
+export type {
+  ConflictOutcome,
+  ExpiredOutcome,
+  FoundPins,
+  Pin,
+  PinMode,
+  PinOptions,
+  PinOutcome,
+  PinRecord,
+  PinRequest,
+  PinRequestId,
+  PinVisibility,
+  RefusedOutcome,
+  ReplicationFactors,
+  StoredRequest,
+  UnpinOutcome,
+  Visibility,
+  WriteOptions,
+} from '@pinset/interface'

@@ -3,7 +3,7 @@ import { type Table, UpgradeRequiredError } from '@pinset/replica'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
 import { toCommand } from '../src/codec/command-codec.ts'
-import { createPinsetMachine, type Extension } from '../src/index.ts'
+import { createPinsetMachine, type Extension } from '../src/internal.ts'
 import { toExtensionRequest } from '../src/machine/extension.ts'
 import { requestOf, TestCluster } from './support/test-cluster.ts'
 

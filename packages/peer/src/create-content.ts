@@ -10,7 +10,7 @@ import {
   watchSiblings,
 } from '@pinset/cluster'
 import { OFF } from '@pinset/config'
-import type { PinsetConsensus } from '@pinset/consensus'
+import type { PinsetConsensus } from '@pinset/consensus/internal'
 import type { Rpc, Startable } from '@pinset/interface'
 import { BuiltInConnector, KuboConnector } from '@pinset/ipfs-connector'
 import { isAllocatedTo, parseDuration } from '@pinset/model'

@@ -1,6 +1,7 @@
 /** Wires the core of a peer: the transport, consensus on top of it, and the RPC client. */
 import { mdns } from '@libp2p/mdns'
-import { type Allocate, createPinsetMachine, PinsetConsensus } from '@pinset/consensus'
+import type { Allocate } from '@pinset/consensus'
+import { createPinsetMachine, PinsetConsensus } from '@pinset/consensus/internal'
 import { advise } from '@pinset/endpoints'
 import type { Rpc } from '@pinset/interface'
 import { parseDuration } from '@pinset/model'

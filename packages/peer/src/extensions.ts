@@ -1,5 +1,5 @@
 import { DENY_EXTENSION } from '@pinset/cluster'
-import type { Extension } from '@pinset/consensus'
+import type { Extension } from '@pinset/consensus/internal'
 import { FEATURE_EXTENSIONS } from '@pinset/sharing'
 
 import { USER_EXTENSION } from './auth/user-table.ts'

@@ -1,5 +1,5 @@
 /** A peer gets into its cluster with an invitation, with a list of peers, or by waiting until a member adds it. */
-import type { PinsetConsensus } from '@pinset/consensus'
+import type { PinsetConsensus } from '@pinset/consensus/internal'
 import { isEmpty, type JoinInit, type OpenedDirectory } from '@pinset/replica/internal'
 import type { Transport } from '@pinset/transport'
 

@@ -1,6 +1,7 @@
 /** Runs the peer of a data directory: takes the lock, starts the parts and the HTTP API, and writes `run.json`. */
 import { type Environment, settingVariables, unknownVariables } from '@pinset/config'
-import { type Admit, OPERATION_VERSION } from '@pinset/consensus'
+import type { Admit } from '@pinset/consensus'
+import { OPERATION_VERSION } from '@pinset/consensus/internal'
 import { advise } from '@pinset/endpoints'
 import type { Cluster, LeaderTask, Logger, PeerId } from '@pinset/interface'
 import { foundIfEmpty, lockForVersion, type Owned, retryAfterDamage, stopAll } from '@pinset/replica/internal'

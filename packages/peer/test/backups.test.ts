@@ -1,4 +1,4 @@
-import { createPinsetMachine, PinsetConsensus } from '@pinset/consensus'
+import { createPinsetMachine, PinsetConsensus } from '@pinset/consensus/internal'
 import { DEFAULT_PIN_OPTIONS, silentLogger } from '@pinset/interface'
 import { type StartedNode, startNode } from '@pinset/replica/internal'
 import { randomBytes } from 'node:crypto'

@@ -11,20 +11,33 @@ export type {
   AbortOptions,
   AddPeerOptions,
   Advise,
-  ReplicaStatus,
   Committed,
+  ConsensusRole,
   Diagnosis,
   DiagnosisCode,
   Emitter,
   IndexKey,
+  Invitation,
   LeaderTask,
+  LogFields,
   Logger,
   Member,
+  MemberSettings,
   MemberSettingsChange,
   Membership,
-  ReplicaMemberStatus,
+  MembershipAt,
+  MultiaddrText,
+  Obstacle,
+  PeerId,
+  PeerRelation,
+  Progress,
   ReadOptions,
   RemoveOptions,
+  ReplicaEvents,
+  ReplicaMemberStatus,
+  ReplicaStatus,
+  StoredInvitation,
+  Suffrage,
   VoteSetting,
   Written,
 } from '@pinset/interface'
@@ -36,7 +49,17 @@ export type { BackupBytes } from './snapshot/byte-reader.ts'
 export type { ReplicaLimits } from './settings.ts'
 export type { Address, PeerIdInput } from './start/inputs.ts'
 export type { StartMode, StartNetwork, StartOptions, StartSettings } from './start/start-node.ts'
-export type * from './state-machine.ts'
+export type {
+  ApplyContext,
+  Key,
+  PrepareContext,
+  RowName,
+  Rows,
+  StateMachine,
+  Synchronous,
+  Table,
+  TableIndex,
+} from './state-machine.ts'
 export type { RangeOptions, RangePage, RangeRow } from './state/ranges.ts'
 export type { StoredMachine } from './state/replica-tables.ts'
 export type { AppliedCommands, WatchOptions } from './watch.ts'

@@ -1,7 +1,7 @@
 /** What a feature gets from a peer, and what it adds. "Add a feature" in ARCHITECTURE.md has an example. */
 import type { FeatureRoutes, Site } from '@pinset/api'
 import type { MemberReports, PinTracker, PrivateContent } from '@pinset/cluster'
-import type { Extension, ExtensionHost } from '@pinset/consensus'
+import type { Extension, ExtensionHost } from '@pinset/consensus/internal'
 import type {
   Cluster,
   Consensus,

@@ -1,6 +1,6 @@
 /** The list of features. It is fixed at build time, because every peer must apply the same commands. */
 import type { FeatureRoutes, PublicRouting, Site } from '@pinset/api'
-import type { Extension } from '@pinset/consensus'
+import type { Extension } from '@pinset/consensus/internal'
 import type { FeatureProblem, Startable, StoredRequest } from '@pinset/interface'
 
 import { DOMAIN_FEATURE } from './domains/feature.ts'

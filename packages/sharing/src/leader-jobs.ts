@@ -3,7 +3,7 @@
  *
  * The results are not in the log. The other members copy them from the leader, so they outlast a change of the leader.
  */
-import type { ExtensionHost } from '@pinset/consensus'
+import type { ExtensionHost } from '@pinset/consensus/internal'
 import type { Consensus, Logger, PeerId, Rpc, RpcMethod, Startable } from '@pinset/interface'
 import { field } from '@pinset/protocol'
 import type { Table } from '@pinset/replica'

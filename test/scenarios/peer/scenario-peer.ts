@@ -2,7 +2,7 @@
  * One peer of a scenario: the production code of consensus and storage, with a disk in memory. Commands start, stop and
  * crash it.
  */
-import { OPERATION_VERSION, PinsetConsensus } from '@pinset/consensus'
+import { OPERATION_VERSION, PinsetConsensus } from '@pinset/consensus/internal'
 import { advise } from '@pinset/endpoints'
 import type { ClusterStatus, Logger, PeerId } from '@pinset/interface'
 import type { ReplicaLimits } from '@pinset/replica'

@@ -4,7 +4,7 @@
  * A view must show exactly the pins of its revision, with their indexes and the usage of their owners. It must show the
  * same pins again later, even if new entries or a snapshot were applied, or the log was compacted.
  */
-import type { PinsetConsensus } from '@pinset/consensus'
+import type { PinsetConsensus } from '@pinset/consensus/internal'
 import type { IndexedRequest, OwnerUsage, PinsetView, RequestSelection } from '@pinset/interface'
 import { isDeepStrictEqual } from 'node:util'
 

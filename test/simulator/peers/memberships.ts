@@ -2,7 +2,7 @@
  * Decodes membership entries of the production code. Keeps the results, because the invariants read the same entries
  * very often.
  */
-import { OPERATION_VERSION } from '@pinset/consensus'
+import { OPERATION_VERSION } from '@pinset/consensus/internal'
 import { type Member, type Membership, NO_MEMBERS } from '@pinset/interface'
 import type { Entry, NodeId, RaftMembership } from '@pinset/raft'
 import {

@@ -9,7 +9,7 @@
  * - A peer that has lost a part of its log comes back by itself, as a new member with another database. No other peer
  *   gives up its database.
  */
-import type { PinsetConsensus } from '@pinset/consensus'
+import type { PinsetConsensus } from '@pinset/consensus/internal'
 import { CorruptError, type LogFields, type PeerId, type StateStore } from '@pinset/interface'
 import type { Index, NodeId, RaftStatus, Role, Term } from '@pinset/raft'
 import { createStorage, openStorage, type Storage } from '@pinset/storage'

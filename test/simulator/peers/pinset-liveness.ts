@@ -6,7 +6,7 @@
  * - Every pin has enough allocated peers, and no pin is left whose time has passed (`finished-pins.ts`).
  * - Committed time agrees with the clocks of the voters, although some of these clocks are wrong.
  */
-import type { PinsetConsensus } from '@pinset/consensus'
+import type { PinsetConsensus } from '@pinset/consensus/internal'
 
 import { listIndexKeys } from '../../../packages/consensus/src/machine/pin-index.ts'
 import { decodePinRecord } from '../../../packages/consensus/src/machine/pin-table.ts'

@@ -2,7 +2,7 @@
  * Reports updates and unpins. Those of leader tasks, such as expiry and repinning, use the signal of the leadership,
  * and no others do.
  */
-import { PinsetConsensus } from '@pinset/consensus'
+import { PinsetConsensus } from '@pinset/consensus/internal'
 import type { Consensus, PinManyOptions, PinUpdate, UnpinWriteOptions, WriteOptions } from '@pinset/interface'
 import type { Term } from '@pinset/raft'
 import type { CID } from 'multiformats/cid'

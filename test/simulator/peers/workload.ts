@@ -1,5 +1,5 @@
 /** The requests of operators. Each request may fail, but all must end. */
-import { PinsetConsensus } from '@pinset/consensus'
+import { PinsetConsensus } from '@pinset/consensus/internal'
 import type { MemberSettingsChange, PeerId } from '@pinset/interface'
 
 import { LEAVE } from '../../../packages/cluster/src/rpc/methods.ts'

@@ -4,7 +4,8 @@
  * The former peers keep the content until the new ones have it (see `hand-over.ts`), so a change of the allocations
  * never costs a copy.
  */
-import { type AllocationRequest, pinsetPages } from '@pinset/consensus'
+import type { AllocationRequest } from '@pinset/consensus'
+import { pinsetPages } from '@pinset/consensus/internal'
 import {
   CommitOutcomeUnknownError,
   type Consensus,

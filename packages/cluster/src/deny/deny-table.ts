@@ -1,5 +1,5 @@
 /** The rules that block content. Only the leader matches pins against them, before the log. */
-import { type Extension, type ExtensionHost, refused } from '@pinset/consensus'
+import { type Extension, type ExtensionHost, refused } from '@pinset/consensus/internal'
 import { batchDenyRules, DenyRows, type DenyRule, listHashKinds, parseDenyRule, splitDenyLine } from '@pinset/dag'
 import {
   type AbortOptions,

@@ -6,7 +6,7 @@
  * a limited walk of the public pins adds the links for clients that begin inside of a pin. A result only says that the
  * pin contains the block. The caller checks that the pin is still public.
  */
-import type { ExtensionHost } from '@pinset/consensus'
+import type { ExtensionHost } from '@pinset/consensus/internal'
 import { dagKey, LinkCache, RAW, readableLinks } from '@pinset/dag'
 import type { Consensus, IpfsContent, Pin } from '@pinset/interface'
 import { take, versionsIn, visibilityOf } from '@pinset/model'

@@ -4,7 +4,7 @@
  * The pinset of this peer decides. The IPFS node and other members only name the pins that contain a block. A refusal
  * does not read the block, and asks nobody outside of the cluster.
  */
-import type { ExtensionHost } from '@pinset/consensus'
+import type { ExtensionHost } from '@pinset/consensus/internal'
 import { IDENTITY, MAX_INLINE_BYTES, RAW } from '@pinset/dag'
 import {
   type AbortOptions,

@@ -7,7 +7,7 @@
  * A public pin that the node learns late is only private for longer. So new public pins follow the `WritePace`, and do
  * not slow down writes.
  */
-import { type ExtensionHost, type PinsetPage, pinsetPages } from '@pinset/consensus'
+import { type ExtensionHost, type PinsetPage, pinsetPages } from '@pinset/consensus/internal'
 import type { Consensus, IpfsAccess, IpfsRoot, Logger, Pin, PinMode, PinsetChange, Startable } from '@pinset/interface'
 import { cidFromBytes, cidKey, visibilityOf } from '@pinset/model'
 import { waitBriefly, Worker } from '@pinset/resources'

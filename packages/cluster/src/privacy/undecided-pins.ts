@@ -1,5 +1,5 @@
 /** The leader asks the members again about undecided pins, and records each visibility once it is certain. */
-import { pinsetPages } from '@pinset/consensus'
+import { pinsetPages } from '@pinset/consensus/internal'
 import {
   type ClusterVisibility,
   type Consensus,

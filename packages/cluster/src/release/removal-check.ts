@@ -2,7 +2,7 @@
  * Before a peer is removed: walks through the pins that are still allocated to it, and waits for verified copies on
  * other peers.
  */
-import { pinsetPages } from '@pinset/consensus'
+import { pinsetPages } from '@pinset/consensus/internal'
 import type { Consensus, PeerId, Pin, PinRecord } from '@pinset/interface'
 import { cidKey, FETCHING_STATUSES, hasCopy, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'

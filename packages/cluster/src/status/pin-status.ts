@@ -8,7 +8,7 @@
  * - A member that does not answer gets the status `cluster_error`. The same listing does not ask this member again. A
  *   member that may be away is listed in `away` instead, and in both places if the allocations name it.
  */
-import { pinsetPages } from '@pinset/consensus'
+import { pinsetPages } from '@pinset/consensus/internal'
 import type {
   Consensus,
   GlobalPinInfo,

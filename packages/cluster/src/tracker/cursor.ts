@@ -3,7 +3,7 @@
  *
  * Changes come as events. After a crash, a snapshot or too many events, the cursor searches the pinset for them.
  */
-import { pinsetPages } from '@pinset/consensus'
+import { pinsetPages } from '@pinset/consensus/internal'
 import type { ConsensusEvents, PinRecord, PinsetChange } from '@pinset/interface'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'

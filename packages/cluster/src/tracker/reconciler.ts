@@ -6,7 +6,7 @@
  * without pauses, pins the stored content again, also that of unapplied entries, and finally allows garbage collection.
  * Other comparisons work at most a tenth of the time.
  */
-import { pinsetPages } from '@pinset/consensus'
+import { pinsetPages } from '@pinset/consensus/internal'
 import { IpfsError, MAX_DAMAGED_LISTED, type PinRecord } from '@pinset/interface'
 import { countText } from '@pinset/model'
 import { Worker } from '@pinset/resources'

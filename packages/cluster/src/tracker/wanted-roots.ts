@@ -5,7 +5,7 @@
  * - another peer has a complete copy, and the pin is not allocated here or does not fit here, or
  * - it does not fit here, and no peer has ever had all of it.
  */
-import { pinsetPages } from '@pinset/consensus'
+import { pinsetPages } from '@pinset/consensus/internal'
 import {
   DivergedError,
   type PeerId,

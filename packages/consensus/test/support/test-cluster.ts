@@ -23,7 +23,7 @@ import { foundCluster } from '../../../replica/src/membership/next-membership.ts
 import type { Clock } from '../../../replica/src/ports.ts'
 import { type ReplicaLimits, type JoinInit } from '../../../replica/src/settings.ts'
 import { OPERATION_VERSION } from '../../src/codec/limits.ts'
-import type { Extension } from '../../src/index.ts'
+import type { Extension } from '../../src/internal.ts'
 import type { Admit } from '../../src/machine/machine.ts'
 import { PinsetConsensus } from '../../src/pinset-consensus.ts'
 import { invitationOf, ticketOf } from '../fakes/samples.ts'

@@ -6,7 +6,7 @@ import {
   quotaChange,
   refused,
   setQuota,
-} from '@pinset/consensus'
+} from '@pinset/consensus/internal'
 import { type ChangeOutcome, type StoredUser, TOKEN_ID_BYTES, USER_LIMITS } from '@pinset/interface'
 import { bytesKey } from '@pinset/model'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'

@@ -3,7 +3,7 @@
  * read.
  */
 import { ANY_DENY_RULE, checkExpiry, checkText } from '@pinset/cluster'
-import type { ExtensionHost } from '@pinset/consensus'
+import type { ExtensionHost } from '@pinset/consensus/internal'
 import { decryptSignedUrl } from '@pinset/endpoints'
 import {
   type AbortOptions,

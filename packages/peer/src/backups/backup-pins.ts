@@ -1,4 +1,4 @@
-import { rowsToPins } from '@pinset/consensus'
+import { rowsToPins } from '@pinset/consensus/internal'
 import { exportedRequests } from '@pinset/endpoints'
 import type { ExportedRequest } from '@pinset/interface'
 import { readBackupFile } from '@pinset/replica/internal'

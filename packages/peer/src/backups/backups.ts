@@ -3,7 +3,7 @@
  *
  * An empty pinset is not written: after somebody has removed all pins, the old files are worth more.
  */
-import type { PinsetConsensus } from '@pinset/consensus'
+import type { PinsetConsensus } from '@pinset/consensus/internal'
 import { type BackupStatus, type Cluster, type Logger, messageOf } from '@pinset/interface'
 import { saveBackup } from '@pinset/replica/internal'
 import { Worker } from '@pinset/resources'

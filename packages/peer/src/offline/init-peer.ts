@@ -17,7 +17,7 @@ import {
   withSetting,
   writeConfigFile,
 } from '@pinset/config'
-import { createPinsetMachine, OPERATION_VERSION } from '@pinset/consensus'
+import { createPinsetMachine, OPERATION_VERSION } from '@pinset/consensus/internal'
 import { renamePath, restrictToOwner } from '@pinset/disk'
 import { InvalidRequestError, isErrno, type PeerId } from '@pinset/interface'
 import {

@@ -1,6 +1,6 @@
 /** Lets a peer that does not run go on alone, because the majority of its cluster is lost for good. */
 import type { Environment } from '@pinset/config'
-import { OPERATION_VERSION, readStoredPinset } from '@pinset/consensus'
+import { OPERATION_VERSION, readStoredPinset } from '@pinset/consensus/internal'
 import { NotFoundError, type PeerId, RefusedError, type ReplicationFactors } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
 import {

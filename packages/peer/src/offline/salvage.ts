@@ -1,7 +1,7 @@
 /**
  * Reads the content and the state of a peer that does not run. Writes nothing to its directory, which may be read-only.
  */
-import { createPinsetMachine } from '@pinset/consensus'
+import { createPinsetMachine } from '@pinset/consensus/internal'
 import type { AbortOptions, ExportedRequest } from '@pinset/interface'
 import { openReadOnlyStore } from '@pinset/ipfs-node'
 import { applyStoredLog, hasFailed, writeBackupFile } from '@pinset/replica/internal'

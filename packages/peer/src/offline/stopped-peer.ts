@@ -1,4 +1,4 @@
-import { OPERATION_VERSION } from '@pinset/consensus'
+import { OPERATION_VERSION } from '@pinset/consensus/internal'
 import { advise } from '@pinset/endpoints'
 import { lockForVersion } from '@pinset/replica/internal'
 import { LevelEnvironment, openStorage, type Storage } from '@pinset/storage'

@@ -58,7 +58,7 @@ export class ClusterSecret implements Startable {
   /**
    * Gives the cluster the prepared secret of this peer, or a random secret if this peer has none.
    *
-   * @throws {RefusedError} when the last change of the secret is not finished.
+   * @throws {RefusedError} when the cluster has this secret already, or its last change is not finished.
    */
   async renew(options?: AbortOptions): Promise<{ readonly revision: number }> {
     const { consensus } = this.#components

@@ -1,5 +1,5 @@
 /** The domains under which names are published. */
-import { type Extension, refused } from '@pinset/consensus'
+import { type Extension, refused } from '@pinset/consensus/internal'
 import type { Domain } from '@pinset/endpoints'
 import { type ChangeOutcome, PIN_LIMITS, USER_LIMITS } from '@pinset/interface'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'

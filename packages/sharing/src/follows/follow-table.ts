@@ -1,5 +1,5 @@
 /** The sources that the leader keeps reading. */
-import { type Extension, refused, setQuota } from '@pinset/consensus'
+import { type Extension, refused, setQuota } from '@pinset/consensus/internal'
 import { type Follow, followOwner } from '@pinset/endpoints'
 import { type ChangeOutcome, REQUEST_LIMITS } from '@pinset/interface'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'

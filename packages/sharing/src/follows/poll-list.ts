@@ -4,7 +4,7 @@
  * A source chooses no option that could cost content: no expiry, retention, successor or number of copies.
  */
 import { isOrigin } from '@pinset/cluster'
-import type { ExtensionHost } from '@pinset/consensus'
+import type { ExtensionHost } from '@pinset/consensus/internal'
 import { followOwner, isFollowOwner, type ListedPath, listedPinReader } from '@pinset/endpoints'
 import {
   type AbortOptions,

@@ -3,7 +3,7 @@
  * verified.
  */
 import { isHidden, type PrivateContent } from '@pinset/cluster'
-import type { ExtensionHost } from '@pinset/consensus'
+import type { ExtensionHost } from '@pinset/consensus/internal'
 import { isEmptyContent } from '@pinset/dag'
 import {
   type Cluster,

@@ -1,5 +1,5 @@
 /** The IPNS names that the cluster signs. A record replaces only the record that its signer has seen. */
-import { type Extension, refused } from '@pinset/consensus'
+import { type Extension, refused } from '@pinset/consensus/internal'
 import type { Publication } from '@pinset/endpoints'
 import { type ChangeOutcome, PIN_LIMITS, USER_LIMITS } from '@pinset/interface'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'

@@ -1,0 +1,16 @@
+/**
+ * The inner parts, for programs that connect storage and transport themselves. They may change in any release.
+ *
+ * @module `@pinset/consensus/internal`
+ */
+export { IDEMPOTENCY_LIMITS, OPERATION_VERSION } from './codec/limits.ts'
+export { createPinsetMachine } from './machine/machine.ts'
+export { PinsetConsensus, type PinsetConsensusComponents } from './pinset-consensus.ts'
+export { type PinsetPage, pinsetPages } from './pinset-pages.ts'
+export { readStoredPinset, rowsToPins } from './stored-pinset.ts'
+
+// For extensions.
+export { optionalVisibility, quotaChange } from './codec/fields.ts'
+export type { Extension, ExtensionHost } from './machine/extension.ts'
+export { setQuota } from './machine/owner-table.ts'
+export { refused } from './machine/refusals.ts'
