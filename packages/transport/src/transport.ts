@@ -206,7 +206,7 @@ export class Transport implements RaftTransport, Rpc, Dialer {
 
   // The port `Dialer`.
 
-  /** Keeps connections to these peers from now on. A peer that is left out stays connected, but is not dialled again. */
+  /** Keeps connections to these peers from now on. Other peers stay connected, but are not dialled again. */
   setPeers(peers: readonly PeerAddresses[]): void {
     this.#connections.setPeers(peers)
     this.#context.mesh.peersChanged()
