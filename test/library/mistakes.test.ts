@@ -68,12 +68,16 @@ describe('an apply that is not deterministic', () => {
   })
 
   it('fails if only the outcome differs', async () => {
-    const node = await createCluster()('a', { ...bank, apply: () => randomUUID() })
+    const node = await createCluster()('a', { ...bank, tookEffect: () => true, apply: () => randomUUID() })
     await expect(node.propose(ONE)).rejects.toThrow('differ in the outcome')
   })
 
   it('is not suspected for a date from the context', async () => {
-    const node = await createCluster()('a', { ...bank, apply: (_deposit, { timeMs }) => new Date(timeMs) })
+    const node = await createCluster()('a', {
+      ...bank,
+      tookEffect: () => true,
+      apply: (_deposit, { timeMs }) => new Date(timeMs),
+    })
     expect((await node.propose(ONE)).outcome).toBeInstanceOf(Date)
   })
 })
