@@ -178,7 +178,10 @@ async function startWithKubo(limits: Partial<WalkLimits> = {}) {
     [Symbol.dispose]() {},
   })
   const consensus = new FakeConsensus()
-  const content = new PublicContent({ consensus, rpc: new FakeRpc(), access: undefined, content: { open } }, limits)
+  const content = new PublicContent(
+    { consensus, rpc: new FakeRpc(), access: undefined, content: { open }, generatedNames: () => ['pinset-list'] },
+    limits,
+  )
   await content.start()
   onTestFinished(() => content.stop())
   await turn()
