@@ -25,14 +25,40 @@ import {
   type StartOptions,
   type WatchOptions,
 } from '@pinset/replica'
-import { ClusterNode, type StartedNode, startNode, toPeerId } from '@pinset/replica/internal'
+import {
+  ABORT_OPTIONS,
+  ARRAY,
+  checkNames,
+  checkOptions,
+  checkStartOptions,
+  checkValue,
+  ClusterNode,
+  FUNCTION,
+  NUMBER,
+  OBJECT,
+  optional,
+  READ_OPTIONS,
+  type Rules,
+  type StartedNode,
+  startNode,
+  TEXT,
+  toPeerId,
+  WATCH_OPTIONS,
+} from '@pinset/replica/internal'
 import { CID } from 'multiformats/cid'
 
 import type { PinsetCommand } from './codec/command-codec.ts'
 import { createPinsetMachine } from './machine/machine.ts'
 import { PinsetConsensus, type PinsetConsensusComponents } from './pinset-consensus.ts'
 
-const PIN_OPTION_NAMES = [...Object.keys(DEFAULT_PIN_OPTIONS), 'visibility']
+const PIN_FIELDS = ['cid', ...Object.keys(DEFAULT_PIN_OPTIONS), 'visibility']
+
+const WRITE_OPTIONS: Rules<WriteOptions> = {
+  ...ABORT_OPTIONS,
+  ifModifiedIndex: optional(NUMBER),
+  idempotencyKey: optional(TEXT),
+  actor: optional(TEXT),
+}
 
 /** The options of `startPinset`. */
 export type StartPinsetOptions = StartOptions & Pick<PinsetConsensusComponents, 'admit' | 'allocate'>
@@ -59,6 +85,8 @@ export type PinCommand =
  *   await node.stop()
  */
 export async function startPinset(options: StartPinsetOptions): Promise<PinsetNode> {
+  checkStartOptions(options, { admit: optional(FUNCTION), allocate: optional(FUNCTION) })
+
   const { admit, allocate } = options
   const started = await startNode(options, {
     machine: createPinsetMachine(),
@@ -69,12 +97,12 @@ export async function startPinset(options: StartPinsetOptions): Promise<PinsetNo
 
 /** Creates the directory of a new cluster with the pins of a backup. See `restoreReplica`. */
 export async function restorePinset(options: Omit<RestoreOptions, 'machine'>): Promise<void> {
-  await restoreReplica({ ...options, machine: createPinsetMachine() })
+  await restoreReplica({ ...withoutHooks(options), machine: createPinsetMachine() })
 }
 
 /** Makes a stopped node the only member, because the majority is lost for good. See `recoverReplica`. */
 export async function recoverPinset(options: Omit<RecoverOptions, 'machine'>): Promise<Recovered> {
-  return await recoverReplica({ ...options, machine: createPinsetMachine() })
+  return await recoverReplica({ ...withoutHooks(options), machine: createPinsetMachine() })
 }
 
 /** A running node of a replicated pinset. Every node takes writes, and forwards them to the leader. */
@@ -97,6 +125,7 @@ export class PinsetNode extends ClusterNode {
    * @throws {CommitOutcomeUnknownError} when the pin was proposed, but the result is unknown.
    */
   async logPin(pin: PinInput, options?: WriteOptions): Promise<Committed<PinOutcome>> {
+    checkOptions(options, WRITE_OPTIONS)
     return await this.#consensus.logPin(toPinRequest(pin), options)
   }
 
@@ -106,6 +135,7 @@ export class PinsetNode extends ClusterNode {
    * @throws the same errors as `logPin`.
    */
   async logUnpin(cid: CID | string, options?: WriteOptions): Promise<Committed<UnpinOutcome>> {
+    checkOptions(options, WRITE_OPTIONS)
     return await this.#consensus.logUnpin(toCid(cid), options)
   }
 
@@ -117,6 +147,8 @@ export class PinsetNode extends ClusterNode {
    * @throws {DivergedError} when the read is `linearizable`, and this node knows that its state differs.
    */
   async find(cids: readonly (CID | string)[], options?: ReadOptions): Promise<FoundPins> {
+    checkValue('cids', cids, ARRAY)
+    checkOptions(options, READ_OPTIONS)
     return await this.#consensus.find(cids.map(toCid), options)
   }
 
@@ -126,6 +158,8 @@ export class PinsetNode extends ClusterNode {
    * @throws the same errors as `find`.
    */
   async *pins(options: ReadOptions = {}): AsyncIterable<Pin> {
+    checkOptions(options, READ_OPTIONS)
+
     await using view = await this.#consensus.state(options)
     for await (const { pin } of view.pins({ signal: options.signal })) yield pin
   }
@@ -137,8 +171,19 @@ export class PinsetNode extends ClusterNode {
    * @throws {StoppedError} when this node stops or halts.
    */
   watch(options?: WatchOptions): AsyncIterable<AppliedCommands<PinCommand>> {
+    checkOptions(options, WATCH_OPTIONS)
     return selectPinCommands(this.#consensus.watch(options))
   }
+}
+
+/** A program may pass all its start options, but a replica does not know those of a pinset. */
+function withoutHooks<Options>(
+  options: Options & { readonly admit?: unknown; readonly allocate?: unknown },
+): Omit<Options, 'admit' | 'allocate'> {
+  checkValue('options', options, OBJECT)
+
+  const { admit: _admit, allocate: _allocate, ...others } = options
+  return others
 }
 
 async function* selectPinCommands(
@@ -157,13 +202,10 @@ function toPinCommand({ request }: PinsetCommand): PinCommand | undefined {
   return undefined
 }
 
-function toPinRequest({ cid, userAllocations = [], ...options }: PinInput): PinRequest {
-  const unknown = Object.keys(options).find((name) => !PIN_OPTION_NAMES.includes(name))
-  if (unknown !== undefined) {
-    throw new InvalidRequestError(
-      `a pin has no option "${unknown}"; give an object with cid, and any of ${PIN_OPTION_NAMES.join(', ')}`,
-    )
-  }
+function toPinRequest(pin: PinInput): PinRequest {
+  checkNames('pin', pin, PIN_FIELDS)
+  const { cid, userAllocations = [], ...options } = pin
+  checkValue('userAllocations', userAllocations, ARRAY)
 
   // JavaScript callers pass `undefined` for "the default".
   const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined))

@@ -15,6 +15,22 @@ export {
 export { CONSENSUS_METHODS } from './codec/rpc-codec.ts'
 export { foundCluster } from './membership/next-membership.ts'
 export type * from './ports.ts'
+export {
+  ABORT_OPTIONS,
+  ARRAY,
+  checkNames,
+  checkOptions,
+  checkValue,
+  FUNCTION,
+  NUMBER,
+  OBJECT,
+  optional,
+  READ_OPTIONS,
+  type Rules,
+  TEXT,
+  WATCH_OPTIONS,
+} from './library/arguments.ts'
+export { checkStartOptions } from './library/start-arguments.ts'
 export { ClusterNode } from './library/cluster-node.ts'
 export { readBackupFile, writeBackupFile } from './snapshot/backup-file.ts'
 export { assessLoss, hasFailed, recoverCluster, type RecoveryObstacle } from './recovery/recovery.ts'

@@ -15,8 +15,20 @@ import type {
 
 import type { AnyReplica } from '../replica.ts'
 import type { BackupBytes } from '../snapshot/byte-reader.ts'
-import { type Address, checkVote, type PeerIdInput, toPeerId } from '../start/inputs.ts'
+import { type Address, type PeerIdInput, toPeerId } from '../start/inputs.ts'
 import type { StartedNode } from '../start/start-node.ts'
+import {
+  ABORT_OPTIONS,
+  BACKUP,
+  BOOLEAN,
+  checkObject,
+  checkOptions,
+  checkValue,
+  FUNCTION,
+  optional,
+  READ_OPTIONS,
+  VOTE,
+} from './arguments.ts'
 
 /** The events of a node, by name. */
 export type NodeEvents = Omit<ReplicaEvents, 'membership:change' | 'settings:change'>
@@ -44,6 +56,7 @@ export class ClusterNode implements AsyncDisposable {
    * Only the signal limits the wait.
    */
   async ready(options?: AbortOptions): Promise<void> {
+    checkOptions(options, ABORT_OPTIONS)
     await this.#replica.ready(options)
   }
 
@@ -73,7 +86,7 @@ export class ClusterNode implements AsyncDisposable {
    * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
    */
   async addPeer(address: Address, options?: AddPeerOptions): Promise<Written & { readonly peerId: string }> {
-    checkVote(options?.vote)
+    checkOptions(options, { ...ABORT_OPTIONS, vote: VOTE })
     return await this.#replica.addPeer(String(address), options)
   }
 
@@ -87,6 +100,7 @@ export class ClusterNode implements AsyncDisposable {
    * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
    */
   async rmPeer(peerId: PeerIdInput, options?: RemoveOptions): Promise<Written> {
+    checkOptions(options, { ...ABORT_OPTIONS, force: optional(BOOLEAN) })
     return await this.#replica.rmPeer(toPeerId(peerId), options)
   }
 
@@ -96,7 +110,8 @@ export class ClusterNode implements AsyncDisposable {
    * @throws the same errors as `rmPeer`.
    */
   async changeMember(peerId: PeerIdInput, change: MemberSettingsChange, options?: AbortOptions): Promise<Written> {
-    checkVote(change.vote)
+    checkObject('change', change, { vote: VOTE, mayBeAway: optional(BOOLEAN) })
+    checkOptions(options, ABORT_OPTIONS)
     return await this.#replica.changeMember(toPeerId(peerId), change, options)
   }
 
@@ -115,6 +130,7 @@ export class ClusterNode implements AsyncDisposable {
    * Pass the task's signal to its writes, so that they end with the term.
    */
   whileLeading(task: LeaderTask): void {
+    checkValue('task', task, FUNCTION)
     this.#replica.whileLeading(task)
   }
 
@@ -130,12 +146,15 @@ export class ClusterNode implements AsyncDisposable {
    * @throws {CorruptError} when the stored rows do not match their digest.
    */
   backup(options?: ReadOptions): AsyncIterable<Uint8Array> {
+    checkOptions(options, READ_OPTIONS)
     return this.#replica.backup(options)
   }
 
   /**
    * Replaces the tables of all members by those of a backup, at one new revision. The members stay. All writes before
    * that revision are undone, also those during this call. Call this on the leader.
+   *
+   * A backup does not name its cluster. So the backup of another cluster or group with the same tables is accepted too.
    *
    * @param options.signal - after an abort, the rollback may still take effect.
    * @throws {NoLeaderError} when this node does not lead, or not to the end. Nothing has changed.
@@ -147,6 +166,8 @@ export class ClusterNode implements AsyncDisposable {
    * @throws {CommitOutcomeUnknownError} when the rollback was not confirmed. It may have taken effect.
    */
   async rollback(backup: BackupBytes, options?: AbortOptions): Promise<Written> {
+    checkValue('backup', backup, BACKUP)
+    checkOptions(options, ABORT_OPTIONS)
     return await this.#replica.rollback(backup, options)
   }
 

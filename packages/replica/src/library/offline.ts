@@ -30,6 +30,8 @@ import { parsePreparedSecret, preparedInvitation } from '../start/prepared-secre
 import { openIdentity, type StartNetwork, type StartSettings } from '../start/start-node.ts'
 import { type Owned, stopAll } from '../start/stop-all.ts'
 import type { StoredMachine } from '../state/replica-tables.ts'
+import { BACKUP, BOOLEAN, optional, TEXT } from './arguments.ts'
+import { checkOfflineOptions } from './start-arguments.ts'
 
 /** Give these options the same values as at the start of the node. */
 export interface OfflineOptions
@@ -87,6 +89,8 @@ const LEFTOVERS = new Set([
  * @throws {UpgradeRequiredError} when a newer release has written the backup.
  */
 export async function restoreReplica(options: RestoreOptions): Promise<void> {
+  checkOfflineOptions(options, { backup: BACKUP, secret: TEXT })
+
   const { directory, machine, signal } = options
   const environment = toEnvironment(options)
 
@@ -120,6 +124,8 @@ export async function restoreReplica(options: RestoreOptions): Promise<void> {
  * @throws {DamagedStateError} when the state is damaged, and the log cannot rebuild it. Restore a backup.
  */
 export async function recoverReplica(options: RecoverOptions): Promise<Recovered> {
+  checkOfflineOptions(options, { force: optional(BOOLEAN) })
+
   const { directory, machine, force = false } = options
   const { version = 1 } = machine
   const environment = toEnvironment(options)

@@ -6,7 +6,40 @@ import { type StartedNode, startNode, type StartOptions } from '../start/start-n
 import type { Key, StateMachine, Table } from '../state-machine.ts'
 import { type RangeOptions, type RangePage } from '../state/ranges.ts'
 import type { AppliedCommands, WatchOptions } from '../watch.ts'
+import {
+  ABORT_OPTIONS,
+  arrayOf,
+  BOOLEAN,
+  checkOptions,
+  checkValue,
+  KEY,
+  NUMBER,
+  OBJECT,
+  omittable,
+  optional,
+  READ_OPTIONS,
+  type Rules,
+  TABLE,
+  TEXT,
+  WATCH_OPTIONS,
+} from './arguments.ts'
 import { ClusterNode } from './cluster-node.ts'
+import { checkMachineFields, checkStartOptions } from './start-arguments.ts'
+
+const KEYS = arrayOf(KEY)
+
+const RANGE_OPTIONS: Rules<RangeOptions> = {
+  index: optional(TEXT),
+  // A variable that is undefined by mistake must not select all rows.
+  equals: omittable(KEY),
+  prefix: omittable(KEY),
+  gte: optional(KEY),
+  lt: optional(KEY),
+  reverse: optional(BOOLEAN),
+  limit: optional(NUMBER),
+  cursor: optional(TEXT),
+  ...READ_OPTIONS,
+}
 
 /** The options of `startReplica`. */
 export type StartReplicaOptions<Command, Outcome> = StartOptions & { readonly machine: StateMachine<Command, Outcome> }
@@ -31,6 +64,9 @@ export type StartReplicaOptions<Command, Outcome> = StartOptions & { readonly ma
 export async function startReplica<Command, Outcome>(
   options: StartReplicaOptions<Command, Outcome>,
 ): Promise<ReplicaNode<Command, Outcome>> {
+  checkStartOptions(options, { machine: OBJECT })
+  checkMachineFields(options.machine)
+
   const { machine } = options
   const started = await startNode(options, {
     machine,
@@ -62,6 +98,7 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    * @throws {CommitOutcomeUnknownError} when the command was proposed, but its outcome is unknown.
    */
   async propose(command: Command, options?: AbortOptions): Promise<Committed<Outcome>> {
+    checkOptions(options, ABORT_OPTIONS)
     return await this.#replica.propose(command, options)
   }
 
@@ -79,6 +116,7 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    * @throws {StoppedError} when this node stops or halts.
    */
   watch(options?: WatchOptions): AsyncIterable<AppliedCommands<Command>> {
+    checkOptions(options, WATCH_OPTIONS)
     return this.#replica.watch(options)
   }
 
@@ -90,6 +128,9 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    * @throws {DivergedError} when the read is `linearizable`, and this node knows that its state differs.
    */
   async get<Value>(table: Table<Value>, keys: readonly Key[], options?: ReadOptions): Promise<FoundRows<Value>> {
+    checkValue('table', table, TABLE)
+    checkValue('keys', keys, KEYS)
+    checkOptions(options, READ_OPTIONS)
     return await this.#replica.get(table, keys, options)
   }
 
@@ -103,11 +144,14 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    * @throws the same errors as `get`.
    */
   async range<Value>(table: Table<Value>, options?: RangeOptions): Promise<RangePage<Value>> {
+    checkValue('table', table, TABLE)
+    checkOptions(options, RANGE_OPTIONS)
     return await this.#replica.range(table, options)
   }
 
   /** A copy of the applied rows of a table with `inMemory`, by key. Works without a quorum. */
   all<Value>(table: Table<Value>): ReadonlyMap<string, Value> {
+    checkValue('table', table, TABLE)
     return this.#replica.all(table)
   }
 }

@@ -1,7 +1,7 @@
 /** The library takes addresses and peer ids as objects of libp2p, or as text. Inside, they are always text. */
 import type { PeerId as Libp2pPeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { InvalidRequestError, type PeerId, VOTE_SETTINGS, type VoteSetting } from '@pinset/interface'
+import type { PeerId } from '@pinset/interface'
 import { parsePeerId } from '@pinset/transport'
 
 /** A multiaddr, such as `/ip4/10.0.0.2/tcp/9096/p2p/12D3Koo…`. */
@@ -13,11 +13,4 @@ export type PeerIdInput = Libp2pPeerId | string
 /** @throws {InvalidRequestError} when the input is no peer id. */
 export function toPeerId(input: PeerIdInput): PeerId {
   return parsePeerId(String(input))
-}
-
-/** @throws {InvalidRequestError} when a program without types passes another value, such as `false`. */
-export function checkVote(vote: VoteSetting | undefined): void {
-  if (vote !== undefined && !VOTE_SETTINGS.includes(vote)) {
-    throw new InvalidRequestError('`vote` must be "auto", "on" or "off"')
-  }
 }

@@ -6,7 +6,6 @@ import {
   PREPARED_INVITATION,
   type MultiaddrText,
   type PeerId,
-  silentLogger,
   type VoteSetting,
 } from '@pinset/interface'
 import { createStorage, hasStorage, type KeyValueEnvironment, LevelEnvironment, readClusterFile } from '@pinset/storage'
@@ -27,10 +26,11 @@ import type { ReplicaComponents } from '../ports.ts'
 import type { AnyReplica } from '../replica.ts'
 import { type JoinInit, type ReplicaInit, timingOf } from '../settings.ts'
 import type { StoredMachine } from '../state/replica-tables.ts'
+import { consoleLogger } from './console-logger.ts'
 import { lockForVersion } from './directory-version.ts'
 import { foundIfEmpty } from './found.ts'
 import { claimDirectory, openKey } from './identity.ts'
-import { type Address, checkVote } from './inputs.ts'
+import type { Address } from './inputs.ts'
 import { openDirectory } from './open-directory.ts'
 import { parsePreparedSecret } from './prepared-secret.ts'
 import { type Owned, stopAll } from './stop-all.ts'
@@ -124,9 +124,6 @@ type NodeOptions =
   | Pick<TransportInit, 'privateKey' | 'listen' | 'announce'>
   | Pick<SharedNodeTransportInit, 'libp2p' | 'group'>
 
-// oxlint-disable-next-line no-console -- Without a logger, nobody would learn why a node cannot join.
-const CONSOLE: Logger = { ...silentLogger, warn: console.warn, error: console.error }
-
 /** Opens the directory, listens, and starts the replica that the factory makes. See `startReplica`. */
 export async function startNode<Node extends AnyReplica>(
   options: StartOptions,
@@ -139,7 +136,7 @@ async function startParts<Node extends AnyReplica>(
   options: StartOptions,
   factory: NodeFactory<Node>,
 ): Promise<StartedNode<Node>> {
-  const { directory, mode, name = '', site = '', logger = CONSOLE, advise } = options
+  const { directory, mode, name = '', site = '', logger = consoleLogger, advise } = options
   const prepared = parsePreparedSecret(options.secret)
   const join = mode.kind === 'join' ? parseJoin(mode, prepared.ticket, options) : null
   const { electionTimeoutMs } = timingOf(options)
@@ -194,7 +191,6 @@ function parseJoin(
   network: StartNetwork,
 ): JoinInit {
   if (addresses.length === 0) throw new InvalidRequestError('the mode "join" needs the address of at least one member')
-  checkVote(vote)
 
   const parse = (text: string): MultiaddrText =>
     'libp2p' in network ? parseNodeAddress(text).address : parseMultiaddr(text).text

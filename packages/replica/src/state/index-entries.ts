@@ -8,7 +8,7 @@
 import { type IndexKey, type Row } from '@pinset/interface'
 
 import type { Key, StateMachine, Table } from '../state-machine.ts'
-import { decodeCopy, toId } from './tables.ts'
+import { decodeCopy, indexKeysOf, toId } from './tables.ts'
 
 const END = '\0\0'
 
@@ -24,8 +24,8 @@ export function indexEntriesOf(table: Table<unknown>, key: Key, value: unknown):
   if (table.indexes === undefined) return raw
 
   const ending = Buffer.from(END + toId(key), 'latin1')
-  const entries = Object.entries(table.indexes).flatMap(([name, index]) =>
-    toList(index(value)).map((indexKey) => Buffer.concat([toEntryPrefix(name, indexKey), ending])),
+  const entries = indexKeysOf(table, key, value).map(([name, indexKey]) =>
+    Buffer.concat([toEntryPrefix(name, indexKey), ending]),
   )
   return [...raw, ...entries.map((entry) => ({ index: table.name, key: entry }))]
 }
@@ -50,10 +50,6 @@ export function entryToRowKey(entry: Uint8Array): Uint8Array {
   const bytes = Buffer.from(entry)
   const indexKeyAt = bytes.indexOf(END) + END.length
   return entry.subarray(bytes.indexOf(END, indexKeyAt) + END.length)
-}
-
-function toList(keys: Key | readonly Key[] | undefined): readonly Key[] {
-  return [keys ?? []].flat()
 }
 
 function escapeZeros(key: Key): string {

@@ -1,6 +1,7 @@
 /** Reads the rows of a table in the order of their keys, or in the order of an index. */
 import { InvalidRequestError, type KeyBounds, type ReadOptions, type StateSnapshot } from '@pinset/interface'
 import { invariant } from '@pinset/raft'
+import { hash } from 'node:crypto'
 
 import type { Key, Table } from '../state-machine.ts'
 import { entryToRowKey, toEntryPrefix } from './index-entries.ts'
@@ -11,9 +12,9 @@ export interface RangeOptions extends ReadOptions {
   /** One of the table's `indexes`. Then the conditions and the order are about the keys of this index. */
   readonly index?: string | undefined
   /** Only this key. In an index, many rows can have it. */
-  readonly equals?: Key | undefined
+  readonly equals?: Key
   /** Only keys that begin with this. */
-  readonly prefix?: Key | undefined
+  readonly prefix?: Key
   /** Only this key and greater ones. */
   readonly gte?: Key | undefined
   /** Only keys that are less than this one. */
@@ -53,6 +54,7 @@ interface StoredRow {
   readonly value: Uint8Array
 }
 
+const TAG_LENGTH = 8
 const MAX_PAGE_ROWS = 10_000
 const MAX_PAGE_BYTES = 16 * 1024 * 1024
 
@@ -70,14 +72,14 @@ export async function readRange<Value>(
   const rows: RangeRow<Value>[] = []
   let bytes = 0
   // One more row shows whether there is a next page, and where it begins.
-  const range = { ...toBounds(options), limit: limit + 1, signal }
+  const range = { ...toBounds(table.name, options), limit: limit + 1, signal }
   for await (const { position, key, value } of scan(snapshot, table.name, range)) {
     if (rows.length === limit || bytes >= MAX_PAGE_BYTES) {
       // A caller that expects all rows would not look at the cursor.
       if (options.limit === undefined) {
         throw new InvalidRequestError(`the range has more than ${rows.length} rows; read it with "limit" and "cursor"`)
       }
-      return { revision, rows, cursor: toCursor(position, options) }
+      return { revision, rows, cursor: toCursor(table.name, position, options) }
     }
 
     rows.push({ key: Buffer.from(key).toString(), keyBytes: new Uint8Array(key), value: decodeCopy(table, key, value) })
@@ -96,7 +98,8 @@ function checkOptions({ name, indexes = {} }: Table<unknown>, { index, limit = 1
 }
 
 /** Each condition gives a lower bound, an upper bound, or both. The narrowest ones count. */
-function toBounds({ index, equals, prefix = '', gte, lt, cursor, reverse = false }: RangeOptions): KeyBounds {
+function toBounds(table: string, options: RangeOptions): KeyBounds {
+  const { index, equals, prefix = '', gte, lt, cursor, reverse = false } = options
   const toPosition = (key: Key): Uint8Array => (index === undefined ? Buffer.from(key) : toEntryPrefix(index, key))
   const lower = [toPosition(prefix)]
   const upper = [afterPrefix(toPosition(prefix))]
@@ -107,14 +110,30 @@ function toBounds({ index, equals, prefix = '', gte, lt, cursor, reverse = false
     lower.push(toPosition(equals))
     upper.push(toPosition(nextKey(equals)))
   }
-  if (cursor !== undefined) (reverse ? upper : lower).push(Buffer.from(cursor, 'base64url'))
+  if (cursor !== undefined) (reverse ? upper : lower).push(parseCursor(table, cursor, options))
 
   return { from: sortKeys(lower).at(-1), before: sortKeys(upper).at(0), reverse }
 }
 
 /** A cursor is the bound that lets a page begin at this position. An upper bound excludes its own key. */
-function toCursor(position: Uint8Array, { reverse }: RangeOptions): string {
-  return Buffer.from(reverse === true ? nextKey(position) : position).toString('base64url')
+function toCursor(table: string, position: Uint8Array, options: RangeOptions): string {
+  const bound = Buffer.from(options.reverse === true ? nextKey(position) : position).toString('base64url')
+  return toTag(table, bound, options) + bound
+}
+
+function parseCursor(table: string, cursor: string, options: RangeOptions): Uint8Array {
+  const bound = cursor.slice(TAG_LENGTH)
+  if (!cursor.startsWith(toTag(table, bound, options))) {
+    throw new InvalidRequestError(
+      '`cursor` must come from a page with the same table, `index` and `reverse`; leave it out for the first page',
+    )
+  }
+  return Buffer.from(bound, 'base64url')
+}
+
+/** A checksum against mistakes. It needs no secret, because a cursor can only narrow a range. */
+function toTag(table: string, bound: string, { index, reverse = false }: RangeOptions): string {
+  return hash('sha256', JSON.stringify([table, index, reverse, bound]), 'base64url').slice(0, TAG_LENGTH)
 }
 
 /** The smallest key after this one. */

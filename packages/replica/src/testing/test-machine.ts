@@ -1,6 +1,8 @@
 import { messageOf, RefusedError } from '@pinset/interface'
 import { inspect } from 'node:util'
 
+import { ABORT_OPTIONS, ARRAY, checkObject, OBJECT, optional } from '../library/arguments.ts'
+import { checkMachineFields } from '../library/start-arguments.ts'
 import type { StateMachine } from '../state-machine.ts'
 import { InvalidRowError } from '../state/tables.ts'
 import { MemoryCluster } from './memory-cluster.ts'
@@ -39,11 +41,14 @@ const UPGRADE_ADVICE =
  *   await testMachine({ machine, commands, previous: { machine: oldMachine, commands: oldCommands } })
  *
  * @returns the outcomes of the commands.
+ * @throws {InvalidRequestError} when an option is missing, unknown or wrong.
  * @throws {MachineTestError} at the first mistake, or when the signal is aborted.
  */
 export async function testMachine<Command, Outcome, OldCommand = never>(
   test: MachineTest<Command, Outcome, OldCommand>,
 ): Promise<Outcome[]> {
+  checkTest(test)
+
   const { previous, signal = AbortSignal.timeout(TIMEOUT_MS) } = test
   const release = withChecks(test)
   const outcomes = await testRelease(release, signal)
@@ -56,6 +61,17 @@ export async function testMachine<Command, Outcome, OldCommand = never>(
     })
   }
   return outcomes as Outcome[]
+}
+
+function checkTest(test: Release & { readonly previous?: Release }): void {
+  const release = { machine: OBJECT, commands: ARRAY }
+  checkObject('options', test, { ...release, previous: optional(OBJECT), ...ABORT_OPTIONS })
+  checkMachineFields(test.machine)
+
+  if (test.previous !== undefined) {
+    checkObject('previous', test.previous, release)
+    checkMachineFields(test.previous.machine)
+  }
 }
 
 async function testRelease(release: Release, signal: AbortSignal): Promise<unknown[]> {

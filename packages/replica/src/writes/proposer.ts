@@ -7,7 +7,7 @@
  *
  * A command is first _submitted_, then _preparing_ if `prepare` returns a promise, and then _waiting_ for its entry.
  */
-import { messageOf, NoLeaderError, RefusedError, toError } from '@pinset/interface'
+import { InvalidRequestError, messageOf, NoLeaderError, RefusedError, toError } from '@pinset/interface'
 
 import type { CommandGroup } from '../codec/entry-codec.ts'
 import type { RequestId } from '../codec/fields.ts'
@@ -186,6 +186,10 @@ export class Proposer<Command> {
   /** A command that the followers cannot decode would stop the log for ever. So the leader decodes it first. */
   #take(requestId: RequestId, prepared: Command, respond: Respond): void {
     const { applier, codec, machine } = this.#runtime
+    if (prepared === undefined && machine.prepare !== undefined) {
+      throw new InvalidRequestError('`prepare` has returned nothing; let it return the command')
+    }
+
     const bytes = codec.encodeCommand(prepared)
     const command = codec.decodeCommand(bytes)
     const rows = machine.keys?.(command) ?? []
