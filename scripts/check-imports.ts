@@ -31,6 +31,7 @@ const FOREIGN_WORDS = [
     words: /\b(?:un)?pin(?:s|ned|ning)?\b|\bthe pinset\b|replication ?factor|visibility|allocatedPins/iu,
     remedy: 'pins belong to packages/consensus',
   },
+  { packages: [...RAFT_LIBRARY, 'consensus'], words: /ipns/iu, remedy: 'IPNS names belong to packages/sharing' },
 ]
 /** Code that only one file may have. */
 const PARSERS = [
@@ -55,8 +56,9 @@ const MAY_NAME_FEATURES = new Set(['sharing', 'endpoints', 'client', 'cli', 'das
 /**
  * The words of each feature. Lower packages have general mechanisms that features use, and these are allowed:
  *
- * - They read `/ipns/` paths, resolve them, and send a signed record to the DHT. So the word IPNS alone is no feature.
- * - The public gateway serves a _site_ for a host name, `/ipns/` and `/routing/v1`, from its `ports.ts`.
+ * - They read `/ipns/` paths, resolve them, and send a signed record to the DHT. So the word IPNS alone is no feature
+ *   above `consensus`.
+ * - The public gateway serves a _website_ for a host name, `/ipns/` and `/routing/v1`, from its `ports.ts`.
  * - `cluster` asks which versions are _generated_. Today, only those of public lists are.
  * - The verb _follow_ and the _follower_ of Raft are other things than a follow.
  */
@@ -85,7 +87,7 @@ const FEATURES = [
   {
     feature: 'follows',
     words:
-      /\b(?:[Aa]|[Tt]he|each|of|pinset) follows?\b|unfollow|followed (?:list|name|source|key)|['`/.]follows?\b(?! the)|_follow(?!er)|FOLLOW(?!ER)|[a-z]Follows?\b|Follows?[A-Z]|\bfollow(?::|s\?:|Owner|sName)|(?:message|type|interface|class) Follows?\b|[Pp]inset-[Pp]oll/u,
+      /\b(?:[Aa]|[Tt]he|each|of|pinset) follows?\b|unfollow|followed (?:list|name|source|key)|['`/.]follows?\b(?! the)|_follow(?!er)|FOLLOW(?!ER)|[a-z]Follows?\b|Follows?[A-Z]|(?<!tick )\bfollows?\??:|\bfollow(?:Owner|sName)|(?:message|type|interface|class) Follows?\b|[Pp]inset-[Pp]oll/u,
   },
   { feature: 'the public list', words: /public[ _-]?list(?!en)|pinset-list|LIST_(?:NAME|ROOT|FOLDER)|volunteer/iu },
 ]

@@ -91,8 +91,10 @@ describe('pinset follow', () => {
       lastSuccessMs,
     })
     const peer = await cluster.follower(running())
-    expect(await peer.must('cluster', 'status')).toMatch(/site has a problem \(last success: 20.*is older than/u)
-    expect(await (await peer.fetch('/metrics')).text()).toMatch(
+    expect(await peer.must('cluster', 'status')).toMatch(/site has a problem: .*is older than.*\(last success: 20/u)
+    const metrics = await (await peer.fetch('/metrics')).text()
+    expect(metrics).toMatch(/pinset_follow_success_time_seconds\{follow="site"\} [1-9]/u)
+    expect(metrics).toMatch(
       /pinset_problem\{feature="follow",subject="site",reason=".*older.*\} 1/u,
     )
     await until('an alert', async () =>

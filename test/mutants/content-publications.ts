@@ -1,7 +1,7 @@
 /** Mutants of "an IPNS name never goes back, and shows nothing private". */
 import type { Mutant } from './mutant.ts'
 
-const test = { file: 'packages/sharing/test/features.test.ts', name: 'neither goes back nor forward' }
+const test = { file: 'packages/sharing/src/versions/served-versions.test.ts', name: 'neither goes back nor forward' }
 
 export const publicationMutants: readonly Mutant[] = [
   {
@@ -10,7 +10,7 @@ export const publicationMutants: readonly Mutant[] = [
     find: 'present?.sequence === change.ifSequence',
     replace: 'present !== undefined',
     harm: 'A former leader replaces the newest record with an older one.',
-    test: { file: 'packages/sharing/test/features.test.ts', name: 'against a late signer' },
+    test: { file: 'packages/sharing/src/ipns/publication-table.test.ts', name: 'against a late signer' },
   },
   {
     id: 'content-ipns-goes-back',

@@ -1,5 +1,5 @@
 /** The REST API. Its endpoints are declared in `@pinset/endpoints`. */
-import { CORE_REST } from '@pinset/endpoints'
+import { checkRouteNames, CORE_REST } from '@pinset/endpoints'
 
 import type { ApiInit } from './api-init.ts'
 import { endpointsOf, type ApiDefinition } from './endpoint.ts'
@@ -38,9 +38,12 @@ interface RestComponents extends ApiComponents {
 }
 
 export function createApi({ featureRoutes = [], ...components }: RestComponents, init?: ApiInit): Api {
+  const tables = [CORE_REST, ...featureRoutes.map(({ table }) => table)]
+  checkRouteNames(tables)
+
   const definition: ApiDefinition = {
     endpoints: [...CORE_ENDPOINTS, ...featureRoutes.flatMap(({ endpoints }) => endpoints)],
-    routes: Object.fromEntries([CORE_REST, ...featureRoutes.map(({ table }) => table)].flatMap(Object.entries)),
+    routes: Object.fromEntries(tables.flatMap(Object.entries)),
     setting: 'api.listen',
     rewriteUrl: rewriteSiteUrl,
     failure: ({ status, message }) => ({ status, json: { code: status, message } }),

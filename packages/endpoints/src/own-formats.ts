@@ -1,7 +1,7 @@
 /** Formats that IPFS Cluster does not have. */
 import {
   type ClusterEvent,
-  type ClusterStatus,
+  type ClusterStatus, type FeatureProblem,
   type ContentVisibility,
   type CopyCounts,
   type CreatedInvitation,
@@ -102,6 +102,15 @@ const MEMBER_CONNECTION = z.object({
   problem: optional(text),
 })
 
+const FEATURE_PROBLEM: Json<FeatureProblem> = message('FeatureProblem', {
+  feature: text,
+  subject: text,
+  title: text,
+  lastSuccessMs: z.nullable(integer),
+  reason: text,
+  message: text,
+})
+
 /** The cluster as one peer sees it. Times are Unix milliseconds. */
 export const CLUSTER_STATUS: Json<ClusterStatus> = message('ClusterStatus', {
   clusterId: z.nullable(text),
@@ -126,7 +135,7 @@ export const CLUSTER_STATUS: Json<ClusterStatus> = message('ClusterStatus', {
   secretIsChanging: z.boolean(),
   haltedReason: omitEmpty(z.nullable(text), null),
   backup: optional(z.object({ lastMs: z.nullable(integer), failure: z.nullable(text) })),
-  problems: optional(z.array(z.object({ feature: text, subject: text, reason: text, message: text }))),
+  problems: optional(z.array(FEATURE_PROBLEM.schema)),
   ipfsDisconnections: optional(z.array(z.object({ peerIds, message: text }))),
   ipfsProblems: optional(z.array(z.object({ peerId, message: text }))),
 })

@@ -21,7 +21,7 @@ interface CoreComponents {
   /** Chooses the peers for a pin, on the leader. */
   readonly allocate: Allocate
   /** Called when this peer may create the cluster. */
-  readonly onFound: () => void
+  readonly onMayCreateCluster: () => void
 }
 
 export interface Core {
@@ -49,7 +49,7 @@ export interface CoreStartOptions {
  * @param owned - gets each part that has to be stopped.
  */
 export async function createCore(
-  { environment, allocate, onFound }: CoreComponents,
+  { environment, allocate, onMayCreateCluster }: CoreComponents,
   options: PeerOptions,
   owned: Owned,
 ): Promise<Core> {
@@ -103,7 +103,7 @@ export async function createCore(
       electionTimeoutMs,
       heartbeatMs: parseDuration(config.cluster.heartbeat),
       random,
-      join: joining.findMembers(transport, onFound),
+      join: joining.findMembers(transport, onMayCreateCluster),
       limits: config.log,
       advise,
     },

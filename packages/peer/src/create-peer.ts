@@ -76,7 +76,7 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
   // The IPFS node is another process, so it can start at the same time as the core.
   const startingIpfs = startIpfsNode(options, owned)
   const core: Core = await createCore(
-    { environment, allocate: (pin) => allocator.allocate(pin), onFound: () => ended.resolve('founds') },
+    { environment, allocate: (pin) => allocator.allocate(pin), onMayCreateCluster: () => ended.resolve('founds') },
     options,
     owned,
   )
@@ -100,12 +100,20 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
     options,
     owned,
   )
-  const { cluster, features, gateway, pageToken } = await startCluster(
+  const { cluster, features, gateway, pageToken, parts } = await createClusterParts(
     { core, content, environment, reports, allocator, removal, counters },
     options,
     owned,
   )
+
+  // The parts call each other, so none of them starts before all exist.
+  await startInOrder(parts, owned)
   owned.push(async () => endJournal())
+
+  // The leader asks all peers, also itself. So this peer must respond first.
+  consensus.whileLeading(allocator.leaderTask)
+  consensus.whileLeading(releaseOldVersions({ consensus, rpc, logger }))
+  consensus.whileLeading(decideUndecidedPins({ consensus, cluster, privateContent: content.privateContent, logger }))
 
   const diskCheck = waitForWritableDisk([storage, content.tracker], [directory.consensus, directory.path], {
     report: () => ended.resolve('is-writable'),
@@ -128,7 +136,7 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
   }
 }
 
-interface ClusterParts {
+interface ClusterComponents {
   readonly core: Core
   readonly content: Content
   readonly environment: LevelEnvironment
@@ -138,12 +146,16 @@ interface ClusterParts {
   readonly counters: Counters
 }
 
-/** Creates the `Cluster`, and starts all parts above the core. */
-async function startCluster(
-  { core, content, environment, reports, allocator, removal, counters }: ClusterParts,
+interface ClusterParts extends Pick<Peer, 'cluster' | 'features' | 'gateway' | 'pageToken'> {
+  /** All parts above the core, in the order in which the caller must start them. */
+  readonly parts: readonly Startable[]
+}
+
+async function createClusterParts(
+  { core, content, environment, reports, allocator, removal, counters }: ClusterComponents,
   { directory, config, identity: { peerId }, logger, bootstrap }: PeerOptions,
   owned: Owned,
-): Promise<Pick<Peer, 'cluster' | 'features' | 'gateway' | 'pageToken'>> {
+): Promise<ClusterParts> {
   const { transport, consensus, rpc } = core
   const { ipfs, watch, ipfsConnections, siblings, tracker, privateContent, publicContent, roots } = content
   const self = { peerId, name: config.name, tags: config.tags, version: VERSION, gateway: {} }
@@ -167,9 +179,8 @@ async function startCluster(
   )
 
   const metrics: Cluster['metrics'] = (options) => {
-    const problems = features.problems()
     return metricsText(
-      { consensus, connections: transport, tracker, allocator, watch, ipfsConnections, counters, backups, problems },
+      { consensus, connections: transport, tracker, allocator, watch, ipfsConnections, counters, backups, features },
       { ...self, directory: directory.path },
       options,
     )
@@ -215,17 +226,9 @@ async function startCluster(
   })
 
   // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
-  await startInOrder([lastSeen, awayCopies, removal, secret], owned)
-  await startInOrder([watch, siblings, tracker, privateContent, publicContent, cluster, members], owned)
-  if (roots !== undefined) await startInOrder([roots], owned)
-  await startInOrder(features.workers, owned)
+  const parts = [lastSeen, awayCopies, removal, secret, watch, siblings, tracker, privateContent, publicContent, cluster, members, ...(roots ? [roots] : []), ...features.workers]
 
-  // The leader asks all peers, also itself. So this peer must respond first.
-  consensus.whileLeading(allocator.leaderTask)
-  consensus.whileLeading(releaseOldVersions({ consensus, rpc, logger }))
-  consensus.whileLeading(decideUndecidedPins({ consensus, cluster, privateContent, logger }))
-
-  return { cluster, features, gateway: self.gateway, pageToken: users.pageToken }
+  return { cluster, features, gateway: self.gateway, pageToken: users.pageToken, parts }
 }
 
 async function startInOrder(parts: readonly Startable[], owned: Owned): Promise<void> {

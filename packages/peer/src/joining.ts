@@ -22,9 +22,9 @@ interface Joining {
   /**
    * Says which members this peer asks to add it. Null: it is a member, or it waits.
    *
-   * @param onFound - called when the listed peers have no cluster, and this peer may create it.
+   * @param onMayCreateCluster - called when the listed peers have no cluster, and this peer may create it.
    */
-  findMembers(transport: Transport, onFound: () => void): JoinInit | null
+  findMembers(transport: Transport, onMayCreateCluster: () => void): JoinInit | null
   /** Deletes the invitation once it has been used. */
   cleanUpWhenJoined(consensus: PinsetConsensus): void
 }
@@ -48,8 +48,8 @@ export async function planJoining(
   return {
     secret: await readClusterKey(directory),
     announce: announce.length > 0 ? announce : ownListedAddress(bootstrap?.peers ?? [], config.name),
-    findMembers(transport, onFound) {
-      return list === undefined ? invitation : joinByList({ transport, storage, logger }, list, onFound)
+    findMembers(transport, onMayCreateCluster) {
+      return list === undefined ? invitation : joinByList({ transport, storage, logger }, list, onMayCreateCluster)
     },
     cleanUpWhenJoined(consensus) {
       if (invitation !== null) deleteWhenJoined(consensus, directory, logger)

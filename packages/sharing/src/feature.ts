@@ -38,15 +38,17 @@ export interface PeerParts {
   readonly logger: Logger
 }
 
-/** All functions read only memory. */
+/** `problems` and the functions after it must read only memory. */
 export interface FeatureParts {
   readonly routes?: FeatureRoutes
   /** The peer starts them after the core, and stops them before it. */
   readonly workers?: readonly Startable[]
   /** For status, alerts and metrics. A user who sees only one owner does not get them. */
   problems?(): readonly FeatureProblem[]
+  /** For `GET /metrics`. */
+  gauges?(): readonly FeatureGauge[]
 
-  /** For the public gateway: the site for the header `Host` of a request. */
+  /** For the public gateway: the website for the header `Host` of a request. */
   findSite?(host: string): Site | undefined
   /** For the public gateway: the name whose versions `/ipns/ROOT` shows. */
   findName?(root: string): OwnedName | undefined
@@ -57,6 +59,14 @@ export interface FeatureParts {
   isGenerated?(version: StoredRequest): boolean
   /** The names of such versions, if visitors ask for their blocks without reading the root first. */
   generatedNames?(): readonly string[]
+}
+
+/** A metric for Prometheus. */
+export interface FeatureGauge {
+  readonly name: `pinset_${string}`
+  readonly help: string
+  /** One number, or one for each set of labels. */
+  readonly value: number | readonly (readonly [labels: Readonly<Record<string, string>>, number])[]
 }
 
 /** An IPNS record, and the name that has its content. */

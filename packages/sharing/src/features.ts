@@ -4,7 +4,7 @@ import type { Extension } from '@pinset/consensus/internal'
 import type { FeatureProblem, Startable, StoredRequest } from '@pinset/interface'
 
 import { DOMAIN_FEATURE } from './domains/feature.ts'
-import type { PeerParts, Feature, FeatureParts } from './feature.ts'
+import type { PeerParts, Feature, FeatureGauge, FeatureParts } from './feature.ts'
 import { FOLLOW_FEATURE } from './follows/feature.ts'
 import { IPNS_FEATURE } from './ipns/feature.ts'
 import { PUBLIC_LIST_FEATURE } from './public-list/feature.ts'
@@ -35,6 +35,10 @@ export class Features {
 
   problems(): readonly FeatureProblem[] {
     return this.#parts.flatMap((each) => each.problems?.() ?? [])
+  }
+
+  gauges(): readonly FeatureGauge[] {
+    return this.#parts.flatMap((each) => each.gauges?.() ?? [])
   }
 
   findSite(host: string): Site | undefined {

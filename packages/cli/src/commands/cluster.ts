@@ -19,8 +19,7 @@ import {
   stateText,
   visible,
   voteText,
-  withoutPeerId,
-} from '../output/format.ts'
+  withoutPeerId, featureProblemText } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { RECOVER } from './cluster-recover.ts'
 
@@ -159,7 +158,7 @@ function sentencesOf(status: ClusterStatus): string[] {
     status.visibility === 'public' && PUBLIC_BY_DEFAULT,
     status.secretIsChanging && secretText(status),
     ...[...(status.ipfsDisconnections ?? []), ...(status.ipfsProblems ?? [])].map(({ message }) => message),
-    ...(status.problems ?? []).map(({ message }) => message),
+    ...(status.problems ?? []).map(featureProblemText),
     ...backupText(status),
     leader === null && hasQuorum && 'there is no leader yet; wait a few seconds',
   ].filter((sentence) => typeof sentence === 'string')

@@ -1,6 +1,6 @@
 /** Text for people, in the formats of `ipfs-cluster-ctl`. */
 import type {
-  ClusterStatus,
+  ClusterStatus, FeatureProblem,
   GlobalPinInfo,
   ListedRequest,
   MemberStatus,
@@ -185,7 +185,7 @@ export function clusterText(status: ClusterStatus): string {
     ...[...(status.ipfsDisconnections ?? []), ...(status.ipfsProblems ?? [])].map(
       ({ message }) => `ipfs    ${message}`,
     ),
-    ...(status.problems ?? []).map(({ feature, message }) => `${feature.padEnd(7)} ${message}`),
+    ...(status.problems ?? []).map((problem) => `${problem.feature.padEnd(7)} ${featureProblemText(problem)}`),
     'members',
     ...status.members.map((member) => {
       const match = member.matchIndex === null ? '' : ` | match ${member.matchIndex}`
@@ -312,4 +312,8 @@ export function dateText(milliseconds: number): string {
 
 function short(hex: string): string {
   return hex.length > 16 ? `${hex.slice(0, 16)}…` : hex
+}
+
+export function featureProblemText({ message, lastSuccessMs }: FeatureProblem): string {
+  return lastSuccessMs === null ? message : `${message} (last success: ${dateText(lastSuccessMs)})`
 }

@@ -18,7 +18,10 @@ import { readDenylist } from '../deny/deny-table.ts'
 export interface PublicBlocksComponents {
   readonly consensus: Pick<Consensus & ExtensionHost, 'all' | 'find' | 'state'>
   readonly content: Pick<IpfsContent, 'open'>
-  /** Names of the administrators that nobody reads from the root of their pin. So each whole walk begins with them. */
+  /**
+   * Names whose blocks visitors request without reading the root. Only a walk finds these blocks, so it begins with
+   * them.
+   */
   readonly generatedNames?: () => readonly string[]
 }
 

@@ -77,7 +77,8 @@ export function fullSentence(text: string): string {
   return `${sentence(text)}${text.endsWith('?') ? '' : '.'}`
 }
 
-/** Begins with a capital letter. */
+/** Begins with a capital letter, unless it begins with a URL. */
 export function sentence(text: string): string {
+  if (/^\w+:\/\//u.test(text)) return text
   return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}`
 }

@@ -335,3 +335,12 @@ export const CORE_REST = {
 
 /** All endpoints that the client knows, by name. */
 export const REST = { ...CORE_REST, ...DOMAIN_ROUTES, ...PUBLICATION_ROUTES, ...FOLLOW_ROUTES }
+
+checkRouteNames(Object.values(SECTIONS))
+
+/** @throws {Error} when two tables have a route of the same name, because one would replace the other. */
+export function checkRouteNames(tables: readonly object[]): void {
+  const names = tables.flatMap((table) => Object.keys(table))
+  const repeated = names.find((name, at) => names.indexOf(name) !== at)
+  if (repeated !== undefined) throw new Error(`two routes have the name ${repeated}; rename one of them`)
+}

@@ -63,6 +63,10 @@ export interface FeatureProblem {
   readonly feature: string
   /** What has the problem, such as the key of a row. Each subject causes one alert, however its texts change. */
   readonly subject: string
+  /** A heading for people, which names the subject. */
+  readonly title: string
+  /** When it has last worked, in Unix milliseconds. Null: not known. */
+  readonly lastSuccessMs: number | null
   /** The cause, without times, because it becomes the label of a metric. */
   readonly reason: string
   /** A whole sentence for people, with the subject and the reason. */

@@ -53,9 +53,9 @@ export function parseBootstrap({ peers, secret }: BootstrapOptions): Bootstrap {
 /**
  * How an empty peer joins.
  *
- * @param onFound - is called when this peer may create the cluster.
+ * @param onMayCreateCluster - is called when this peer may create the cluster.
  */
-export function joinByList(components: Components, bootstrap: Bootstrap, onFound: () => void): JoinInit {
+export function joinByList(components: Components, bootstrap: Bootstrap, onMayCreateCluster: () => void): JoinInit {
   const { transport, storage, logger } = components
   transport.handle(CONFIRM_EMPTY, async () => {
     if (!isEmpty(storage)) throw new RefusedError('it has just joined a cluster')
@@ -70,7 +70,7 @@ export function joinByList(components: Components, bootstrap: Bootstrap, onFound
 
     const step = nextStep(transport.peerId, round, before)
     before = round
-    if (step.kind === 'found') onFound()
+    if (step.kind === 'found') onMayCreateCluster()
     if (step.kind !== 'wait') return step.kind === 'join' ? step.addresses : []
 
     const text = JSON.stringify(step)

@@ -12,8 +12,9 @@ import {
   type PinTracker,
   withConnections,
 } from '@pinset/cluster'
-import type { Cluster, ClusterStatus, Consensus, FeatureProblem, PeerId, PinCounts, PinStatus } from '@pinset/interface'
+import type { Cluster, ClusterStatus, Consensus, PeerId, PinCounts, PinStatus } from '@pinset/interface'
 import { countByState, isSpare, nameToOwner, take, UNFINISHED_STATUSES, versionsIn } from '@pinset/model'
+import type { Features } from '@pinset/sharing'
 import type { StatsFs } from 'node:fs'
 import { statfs } from 'node:fs/promises'
 import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client'
@@ -31,7 +32,7 @@ export interface MetricsComponents {
   readonly ipfsConnections: Pick<IpfsConnections, 'own'>
   readonly counters: Counters
   readonly backups: Pick<Backups, 'status'>
-  readonly problems?: readonly FeatureProblem[] | undefined
+  readonly features?: Pick<Features, 'problems' | 'gauges'>
 }
 
 export interface MetricsInit {
@@ -157,7 +158,7 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
   ],
   pinset_problem: [
     '1 for each present problem of a feature. `pinset cluster status` lists the same problems.',
-    ({ problems }) => problems?.map(({ feature, subject, reason }) => [{ feature, subject, reason }, 1]),
+    ({ features }) => features?.problems().map(({ feature, subject, reason }) => [{ feature, subject, reason }, 1]),
   ],
   pinset_name_revision: [
     'The last write of the newest complete version, for each name in the option `names`. Each `add` raises it, also without a change. 0: no such version.',
@@ -202,8 +203,8 @@ async function readRevisions({ consensus }: MetricsComponents, { names = [], sig
 /** A new registry each time, so that a member that has left is not in the text any more. */
 function gaugesText(reading: Reading): Promise<string> {
   const registry = new Registry()
-  for (const [name, [help, readValue]] of Object.entries(GAUGES)) {
-    const value = readValue(reading)
+  const ofCore = Object.entries(GAUGES).map(([name, [help, read]]) => ({ name, help, value: read(reading) }))
+  for (const { name, help, value } of [...ofCore, ...(reading.features?.gauges() ?? [])]) {
     if (value === null || value === undefined) continue
     const values = Array.isArray(value) ? value : [[{}, value] as const]
     const labelNames = Object.keys(values[0]?.[0] ?? {})

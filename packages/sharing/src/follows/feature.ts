@@ -4,7 +4,7 @@ import { FOLLOW_ROUTES, type FollowStatus } from '@pinset/endpoints'
 import type { FeatureProblem } from '@pinset/interface'
 import { Readable } from 'node:stream'
 
-import type { Feature } from '../feature.ts'
+import type { Feature, FeatureGauge } from '../feature.ts'
 import { FOLLOW_EXTENSION } from './follow-table.ts'
 import { Follows } from './follows.ts'
 
@@ -16,6 +16,7 @@ export const FOLLOW_FEATURE: Feature = {
       routes: createRoutes(FOLLOW_ROUTES, createHandlers(follows)),
       workers: [follows],
       problems: () => follows.list().flatMap(listProblems),
+      gauges: () => [createSuccessGauge(follows.list())],
       findName: (root) => follows.findName(root),
       findRecords: (ipnsName) => follows.findRecords(ipnsName),
       generatedNames: () => follows.list().flatMap(({ name, isPublicList }) => (isPublicList ? name : [])),
@@ -35,7 +36,14 @@ function createHandlers(follows: Follows): Handlers<typeof FOLLOW_ROUTES> {
 function listProblems({ name, lastSuccessMs, problem }: FollowStatus): readonly FeatureProblem[] {
   if (problem === '') return []
 
-  const success = lastSuccessMs === null ? 'no success yet' : `last success: ${new Date(lastSuccessMs).toISOString()}`
-  const message = `the follow ${name} has a problem (${success}): ${problem}`
-  return [{ feature: 'follow', subject: name, reason: problem, message }]
+  const message = `the follow ${name} has a problem: ${problem}`
+  return [{ feature: 'follow', subject: name, title: `Follow ${name}`, lastSuccessMs, reason: problem, message }]
+}
+
+function createSuccessGauge(follows: readonly FollowStatus[]): FeatureGauge {
+  return {
+    name: 'pinset_follow_success_time_seconds',
+    help: 'When the source of this follow was last read, in Unix time. 0: not since the start of the cluster.',
+    value: follows.map(({ name, lastSuccessMs }) => [{ follow: name }, (lastSuccessMs ?? 0) / 1000]),
+  }
 }

@@ -50,6 +50,9 @@ function createHandlers(publications: Publications): Handlers<typeof PUBLICATION
 }
 
 function listProblems(status: PublicationStatus): readonly FeatureProblem[] {
-  if (status.problem === '') return []
-  return [{ feature: 'ipns', subject: status.ipnsName, reason: status.problem, message: publicationText(status) }]
+  const { name, ipnsName, lastSuccessMs, problem } = status
+  if (problem === '') return []
+
+  const message = publicationText(status)
+  return [{ feature: 'ipns', subject: ipnsName, title: `IPNS name of ${name}`, lastSuccessMs, reason: problem, message }]
 }

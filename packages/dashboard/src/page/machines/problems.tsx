@@ -3,6 +3,7 @@ import type { FeatureProblem } from '@pinset/interface'
 import type { JSX } from 'preact'
 
 import { withCode } from '../parts/elements.tsx'
+import { fullSentence, timeText } from '../text.ts'
 
 export function Problems({ problems }: { readonly problems: readonly FeatureProblem[] }): JSX.Element | null {
   if (problems.length === 0) return null
@@ -10,9 +11,11 @@ export function Problems({ problems }: { readonly problems: readonly FeatureProb
     <section class="feature" aria-label="Problems">
       <h2>Problems</h2>
       <ul class="rows card">
-        {problems.map(({ feature, subject, message }) => (
+        {problems.map(({ feature, subject, title, lastSuccessMs, reason }) => (
           <li key={`${feature} ${subject}`} class="machine level-warning">
-            <p class="machine-advice">{withCode(message)}</p>
+            <h3 dir="auto">{title}</h3>
+{lastSuccessMs !== null && <p class="machine-state">Last success: {timeText(lastSuccessMs)}</p>}
+<p class="machine-advice small">{withCode(fullSentence(reason))}</p>
           </li>
         ))}
       </ul>
