@@ -73,7 +73,11 @@ class LongestFirst extends BaseSequencer {
 }
 
 const IN_PROCESS = [
-  ...readdirSync(join(root, 'packages')).map((name) => ({ name, folder: `packages/${name}/{src,test}`, timeoutMs: 20_000 })),
+  ...readdirSync(join(root, 'packages')).map((name) => ({
+    name,
+    folder: `packages/${name}/{src,test}`,
+    timeoutMs: 20_000,
+  })),
   ...['library', 'scenarios', 'linearizability', 'mutants'].map((name) => ({
     name,
     folder: `test/${name}`,

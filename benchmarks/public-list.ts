@@ -2,9 +2,9 @@
  * The list of public pins, with real peers.
  *
  * ```
- * npm run bench -- public-list change --pins 1000000    the bytes of one change, for a cluster and a follower
+ * npm run bench -- public-list change --pins 1000000    the bytes of one change, for a cluster and a volunteer
  * npm run bench -- public-list rate --runs 3            pins/s of three peers, with and without the list
- * npm run bench -- public-list chain --every 20         how long a change needs through ten followers in a chain
+ * npm run bench -- public-list chain --every 20         how long a change needs through ten volunteers in a chain
  * ```
  *
  * The pins are identity CIDs that are as long as usual CIDs. Needs Linux.
@@ -18,8 +18,8 @@ import { pipeline } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { addText, publishList, startFollower } from '../test/end-to-end/followers.ts'
 import { inlineCidOf, TestCluster, type TestPeer, until } from '../test/end-to-end/harness.ts'
+import { addText, publishList, startVolunteer } from '../test/end-to-end/volunteers.ts'
 import { count, figureText, spreadText } from './support/comparison.ts'
 import { LoadProcess } from './support/load-process.ts'
 import { writeList } from './support/pin-list.ts'
@@ -65,22 +65,22 @@ async function measureChange(): Promise<void> {
     pipeline(visitor, gateway, visitor, () => {})
   })
   await once(proxy.listen(0, '127.0.0.1').unref(), 'listening')
-  const follower = await cluster.add([])
+  const volunteer = await cluster.add([])
   const source = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}/ipns/${key}`
-  await follower.must('follow', source, '--name', 'maps', '--every', `${values.every}s`)
-  await timed('the follower has recorded the list', follower, () => hasRecord(follower, key))
+  await volunteer.must('follow', source, '--name', 'maps', '--every', `${values.every}s`)
+  await timed('the volunteer has recorded the list', volunteer, () => hasRecord(volunteer, key))
   const listBytes = packBytes(member)
   say(`the list of ${figureText(pins)} pins has ${figureText(listBytes)} bytes`)
-  const read = (): number[] => [packBytes(member), wireBytes, packBytes(follower)]
+  const read = (): number[] => [packBytes(member), wireBytes, packBytes(volunteer)]
   for (let run = 0; run < runs; run += 1) {
     const before = read()
     const cid = await addText(member, `change ${run}`)
-    await timed('the follower has the change', follower, () => isPinned(follower, cid))
+    await timed('the volunteer has the change', volunteer, () => isPinned(volunteer, cid))
     const [stored, sent, copied] = read().map((after, at) => {
       const bytes = after - (before[at] ?? 0)
       return `${figureText(bytes)} bytes (1/${Math.floor(listBytes / bytes)})`
     })
-    say(`  the cluster stores ${stored}; HTTP in both directions ${sent}; the follower stores ${copied}`)
+    say(`  the cluster stores ${stored}; HTTP in both directions ${sent}; the volunteer stores ${copied}`)
   }
 }
 
@@ -116,18 +116,18 @@ async function measureChain(): Promise<void> {
   const member = cluster.peer(1)
   const cids = [await addText(member, 'change 0')]
   const key = await publishList(member)
-  for (let n = 1; n <= 10; n += 1) await startFollower(cluster, cluster.peer(n), key, '--every', `${values.every}s`)
-  const followers = cluster.peers.slice(1)
+  for (let n = 1; n <= 10; n += 1) await startVolunteer(cluster, cluster.peer(n), key, '--every', `${values.every}s`)
+  const volunteers = cluster.peers.slice(1)
   for (let run = 1; run <= runs; run += 1) {
     // Each change comes at another point of the interval.
     await delay((everyMs * run) / runs)
     const beginMs = performance.now()
     const cid = await addText(member, `change ${run}`)
-    for (const peer of followers) await until('the change arrives', () => isPinned(peer, cid), PATIENCE)
-    say(`ten followers have a change after ${figureText((performance.now() - beginMs) / everyMs)} intervals`)
+    for (const peer of volunteers) await until('the change arrives', () => isPinned(peer, cid), PATIENCE)
+    say(`ten volunteers have a change after ${figureText((performance.now() - beginMs) / everyMs)} intervals`)
     cids.push(cid)
   }
-  for (const [at, { runFile, name }] of followers.entries()) {
+  for (const [at, { runFile, name }] of volunteers.entries()) {
     await cluster.peer(at + 1).stop()
     for (const [n, cid] of cids.entries()) {
       if ((await (await fetch(`${runFile.gateway}/ipns/${key}/${cid}`)).text()) !== `change ${n}`) {
@@ -135,7 +135,7 @@ async function measureChain(): Promise<void> {
       }
     }
   }
-  say('each follower serves all changes after the cluster and the followers before it have stopped')
+  say('each volunteer serves all changes after the cluster and the volunteers before it have stopped')
 }
 
 async function timed(title: string, peer: TestPeer, isReached: () => Promise<boolean>): Promise<void> {

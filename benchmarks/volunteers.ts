@@ -1,13 +1,13 @@
 /**
- * Simulates many followers with budgets and churn. The choice of the shares is the real code; there is no network.
+ * Simulates many volunteers with budgets and churn. The choice of the shares is the real code; there is no network.
  *
  * ```
- * npm run bench -- volunteers --followers 10000 --pins 2000 --days 5
+ * npm run bench -- volunteers --volunteers 10000 --pins 2000 --days 5
  * ```
  *
- * Pins have 1 MB to 1 GB, and budgets 0.1 to 10 GB, evenly on a logarithmic scale. One follower in a hundred is a
- * mirror without a budget. The cluster and each mirror feed four mirrors, and each other follower reads a random
- * mirror. Each day, a tenth of the followers and a hundredth of the pins are replaced.
+ * Pins have 1 MB to 1 GB, and budgets 0.1 to 10 GB, evenly on a logarithmic scale. One volunteer in a hundred is a
+ * mirror without a budget. The cluster and each mirror feed four mirrors, and each other volunteer reads a random
+ * mirror. Each day, a tenth of the volunteers and a hundredth of the pins are replaced.
  */
 import { hash } from 'node:crypto'
 import { parseArgs } from 'node:util'
@@ -20,15 +20,15 @@ const GB = 1e9
 const FANOUT = 4
 const { values } = parseArgs({
   options: {
-    followers: { type: 'string', default: '10000' },
+    volunteers: { type: 'string', default: '10000' },
     pins: { type: 'string', default: '2000' },
     days: { type: 'string', default: '5' },
   },
 })
-const followerCount = count('--followers', values.followers, 100_000)
-const mirrorCount = Math.ceil(followerCount / 100)
+const volunteerCount = count('--volunteers', values.volunteers, 100_000)
+const mirrorCount = Math.ceil(volunteerCount / 100)
 
-interface Follower {
+interface Volunteer {
   readonly id: string
   readonly budget: number
   /** 0 is the cluster. The mirrors count from 1. */
@@ -44,20 +44,21 @@ const createPin = (): [string, number] => [`pin-${serial}`, between(GB / 1000, G
 const sum = (numbers: Iterable<number>): number => [...numbers].reduce((total, each) => total + each, 0)
 
 const list = new Map(Array.from({ length: count('--pins', values.pins, 100_000) }, createPin))
-let followers = Array.from({ length: followerCount }, (_, at) => createFollower(at))
+let volunteers = Array.from({ length: volunteerCount }, (_, at) => createVolunteer(at))
 let changes = new Map<string, number | null>()
 say(`${list.size} pins with ${figureText(sum(list.values()) / GB)} GB; the copies leave out the ${mirrorCount} mirrors`)
 for (let day = 0; day <= count('--days', values.days, 100); day += 1) {
   const sent = new Float64Array(mirrorCount + 1)
-  for (const follower of followers) sent[follower.source] = (sent[follower.source] ?? 0) + (await update(follower)) / GB
+  for (const volunteer of volunteers)
+    sent[volunteer.source] = (sent[volunteer.source] ?? 0) + (await update(volunteer)) / GB
   const [cluster, mirror, all] = [sent[0] ?? 0, Math.max(...sent.slice(1)), sum(sent)].map(figureText)
   say(
-    `day ${day}: ${coverageText(followerCount)}; GB sent by the cluster ${cluster}, the busiest mirror ${mirror}, all ${all}`,
+    `day ${day}: ${coverageText(volunteerCount)}; GB sent by the cluster ${cluster}, the busiest mirror ${mirror}, all ${all}`,
   )
   if (day === 0) {
     for (const some of [100, 300, 1000]) say(`  with ${some} of them: ${coverageText(some)}`)
   }
-  followers = followers.map((follower, at) => (random() < 0.1 ? createFollower(at) : follower))
+  volunteers = volunteers.map((volunteer, at) => (random() < 0.1 ? createVolunteer(at) : volunteer))
   changes = new Map()
   for (const old of [...list.keys()].filter(() => random() < 0.01)) {
     const pin = createPin()
@@ -66,21 +67,21 @@ for (let day = 0; day <= count('--days', values.days, 100); day += 1) {
   }
 }
 
-function createFollower(at: number): Follower {
-  const common = { id: `follower-${serial++}`, kept: new Set<string>() }
+function createVolunteer(at: number): Volunteer {
+  const common = { id: `volunteer-${serial++}`, kept: new Set<string>() }
   if (at < mirrorCount) return { ...common, budget: Infinity, source: Math.floor(at / FANOUT) }
   return { ...common, budget: between(GB / 10, 10 * GB), source: 1 + Math.floor(random() * mirrorCount) }
 }
 
-/** @returns the bytes that the follower fetches. */
-async function update(follower: Follower): Promise<number> {
-  const { id, budget, kept } = follower
+/** @returns the bytes that the volunteer fetches. */
+async function update(volunteer: Volunteer): Promise<number> {
+  const { id, budget, kept } = volunteer
   const before = new Set(kept)
-  let wanted = await follower.share?.update(changes)
+  let wanted = await volunteer.share?.update(changes)
   if (wanted === undefined) {
     kept.clear()
-    follower.share = new Share(id, budget)
-    wanted = await follower.share.update(list)
+    volunteer.share = new Share(id, budget)
+    wanted = await volunteer.share.update(list)
   }
   for (const [cid, bytes] of wanted ?? []) kept[bytes === null ? 'delete' : 'add'](cid)
   if (sum([...kept].map((cid) => list.get(cid) ?? Infinity)) > budget) throw new Error(`${id} is over its budget`)
@@ -89,7 +90,7 @@ async function update(follower: Follower): Promise<number> {
 
 function coverageText(some: number): string {
   const copies = new Map([...list.keys()].map((cid) => [cid, 0]))
-  for (const { kept } of followers.slice(mirrorCount, mirrorCount + some)) {
+  for (const { kept } of volunteers.slice(mirrorCount, mirrorCount + some)) {
     for (const cid of kept) copies.set(cid, (copies.get(cid) ?? 0) + 1)
   }
   const sorted = [...copies.values()].sort((one, other) => one - other)

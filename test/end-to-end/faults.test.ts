@@ -10,7 +10,7 @@ import { explain } from '../linearizability/explain.ts'
 import { type Operation, partitionByKey, Recorder } from '../linearizability/history.ts'
 import { findRevisionOutOfOrder } from '../linearizability/revision-order.ts'
 import { expectAllHold, streamOfPins } from './acknowledged-pins.ts'
-import { Follower } from './follower.ts'
+import { EventWatcher } from './event-watcher.ts'
 import { cidOf, PinsetCluster, TestPeer, until } from './harness.ts'
 import { Register } from './registers.ts'
 
@@ -69,9 +69,9 @@ describe('fault: repeated kill -9 (N=3, one or two peers at a time)', () => {
     const recorder = new Recorder()
     const registers = Array.from({ length: 8 }, (_, n) => new Register(n, recorder))
     const writers = registers.map((register) => register.write(cluster, stop.signal))
-    const follower = new Follower()
+    const watcher = new EventWatcher()
     const following = new AbortController()
-    const followed = follower.follow(cluster, following.signal)
+    const followed = watcher.follow(cluster, following.signal)
     for (let kill = 0; kill < 4; kill += 1) {
       const before = registers.map(({ acknowledged }) => acknowledged)
       await until('every register has a new value', async () => {
@@ -97,12 +97,12 @@ describe('fault: repeated kill -9 (N=3, one or two peers at a time)', () => {
     }
     expectLinearizable(recorder.operations)
 
-    await until('the follower has the same pins', async () =>
-      isDeepStrictEqual(follower.names, await namesOn(cluster.peer(1))),
+    await until('the watcher has the same pins', async () =>
+      isDeepStrictEqual(watcher.names, await namesOn(cluster.peer(1))),
     )
     following.abort()
     await followed
-    expectEachOnce(follower, recorder.operations)
+    expectEachOnce(watcher, recorder.operations)
   })
 })
 
@@ -112,8 +112,8 @@ async function namesOn(peer: TestPeer): Promise<ReadonlyMap<string, string>> {
   return names
 }
 
-/** The follower has got every change since its list, in order, and none twice. */
-function expectEachOnce({ changes, listed, breaks }: Follower, operations: readonly Operation[]): void {
+/** The watcher has got every change since its list, in order, and none twice. */
+function expectEachOnce({ changes, listed, breaks }: EventWatcher, operations: readonly Operation[]): void {
   const revisions = changes.map((change) => Number.parseInt(change, 10))
   expect(revisions).toEqual(revisions.toSorted((a, b) => a - b))
   expect(new Set(changes).size).toBe(changes.length)

@@ -94,9 +94,7 @@ describe('pinset follow', () => {
     expect(await peer.must('cluster', 'status')).toMatch(/site has a problem: .*is older than.*\(last success: 20/u)
     const metrics = await (await peer.fetch('/metrics')).text()
     expect(metrics).toMatch(/pinset_follow_success_time_seconds\{follow="site"\} [1-9]/u)
-    expect(metrics).toMatch(
-      /pinset_problem\{feature="follow",subject="site",reason=".*older.*\} 1/u,
-    )
+    expect(metrics).toMatch(/pinset_problem\{feature="follow",subject="site",reason=".*older.*\} 1/u)
     await until('an alert', async () =>
       (await (await peer.fetch('/health/alerts')).text()).includes('site has a problem'),
     )

@@ -65,7 +65,7 @@ describe('pinset publish --ipns', () => {
     await peer.stop()
     await peer.start({ PINSET_IPFS_ROUTING: cluster.peer(1).runFile.gateway ?? '' })
     await until('the follow begins', () => client(peer).addFollow({ name: 'copy', source: `/ipns/${key}` }))
-    await until('the follower serves', async () => (await visit(`/ipns/${key}/`, {}, peer)).text === 'read me')
+    await until('the following peer serves', async () => (await visit(`/ipns/${key}/`, {}, peer)).text === 'read me')
     const { text } = await visit(`/routing/v1/ipns/${key}`)
     expect(await visit(`/ipns/${key}?format=ipns-record`, {}, peer)).toMatchObject({ status: 200, text })
 

@@ -200,7 +200,7 @@ export const privacyMutants: readonly Mutant[] = [
     file: 'packages/sharing/src/follows/poll-list.ts',
     find: "request.visibility === 'undecided' && ",
     replace: 'false && ',
-    harm: 'A follower publishes a pin that may be private at its source.',
+    harm: 'A following cluster publishes a pin that may be private at its source.',
     test: { file: undecidedPins, name: 'decision of the source' },
   },
   {

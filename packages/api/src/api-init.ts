@@ -42,7 +42,7 @@ export const API_DEFAULTS = {
   /** Uploads that are received at the same time. */
   maxConcurrentUploads: 256,
   /** Clients that follow the cluster at the same time. They do not count as requests. */
-  maxConcurrentFollowers: 1000,
+  maxConcurrentEventStreams: 1000,
   /** At this limit, the server closes a silent connection. */
   maxConnections: 2048,
   /** Time to send the headers of a request. The connection is closed after at most twice this time. */

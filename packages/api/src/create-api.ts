@@ -4,7 +4,7 @@ import { checkRouteNames, CORE_REST } from '@pinset/endpoints'
 import type { ApiInit } from './api-init.ts'
 import { endpointsOf, type ApiDefinition } from './endpoint.ts'
 import type { FeatureRoutes } from './feature-routes.ts'
-import { rewriteSiteUrl } from './gateway/addresses.ts'
+import { rewriteWebsiteUrl } from './gateway/addresses.ts'
 import { CLUSTER_HANDLERS } from './rest/cluster.ts'
 import { CONTENT_HANDLERS } from './rest/content.ts'
 import { DENYLIST_HANDLERS } from './rest/denylist.ts'
@@ -45,7 +45,7 @@ export function createApi({ featureRoutes = [], ...components }: RestComponents,
     endpoints: [...CORE_ENDPOINTS, ...featureRoutes.flatMap(({ endpoints }) => endpoints)],
     routes: Object.fromEntries(tables.flatMap(Object.entries)),
     setting: 'api.listen',
-    rewriteUrl: rewriteSiteUrl,
+    rewriteUrl: rewriteWebsiteUrl,
     failure: ({ status, message }) => ({ status, json: { code: status, message } }),
   }
   return createServer(definition, components, init)

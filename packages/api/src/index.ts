@@ -14,5 +14,5 @@ export { ApiListenError } from './server/listen-error.ts'
 // For features.
 export { done as doneResponse, type Handlers, json as jsonResponse, lines as linesResponse } from './endpoint.ts'
 export { createRoutes, type FeatureRoutes } from './feature-routes.ts'
-export type { NamedContent, PublicRouting, Site } from './public-gateway/ports.ts'
+export type { NamedContent, PublicRouting, Website } from './public-gateway/ports.ts'
 export { selectedOwner } from './rest/requests.ts'

@@ -1,5 +1,5 @@
 /** Who may use the API: tokens, scopes, limits and the pages of other origins. */
-import { type RouteDefinition, CORE_REST } from '@pinset/endpoints'
+import { type RouteDefinition, CORE_REST, REST } from '@pinset/endpoints'
 import { LOCAL_USER, type LogFields, PIN_MANY_LIMITS, SCOPES, silentLogger } from '@pinset/interface'
 import { request as httpRequest, type IncomingMessage } from 'node:http'
 import { afterAll, describe, expect, it } from 'vitest'
@@ -24,7 +24,7 @@ async function addUsers(cluster: FakeCluster): Promise<void> {
 describe('the scope of each endpoint', async () => {
   const cluster = new FakeCluster()
   await addUsers(cluster)
-  const endpoints = Object.values<RouteDefinition>(CORE_REST).map((route) => ({
+  const endpoints = Object.values<RouteDefinition>(REST).map((route) => ({
     route,
     handle: () => ({ kind: 'empty' }) as const,
   }))
@@ -47,7 +47,7 @@ describe('the scope of each endpoint', async () => {
       const refusals = responses.map(({ status }) => ([401, 403].includes(status) ? status : null))
       const expected: Record<RouteDefinition['scope'], readonly (number | null)[]> = {
         open: [null, null, null, null, null],
-        link: [403, 403, 403, 403, 403],
+        'signed-url': [403, 403, 403, 403, 403],
         list: [401, null, null, null, null],
         read: [401, null, 403, null, null],
         add: [401, 403, null, null, null],

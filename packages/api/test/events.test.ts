@@ -123,7 +123,7 @@ describe('GET /events', () => {
   })
 
   it('does not take the places of other requests, and has a limit of its own', async () => {
-    await using fixture = await startApi({ maxConcurrentRequests: 1, maxConcurrentFollowers: 2 })
+    await using fixture = await startApi({ maxConcurrentRequests: 1, maxConcurrentEventStreams: 2 })
     const readers = [await watch(fixture.url), await watch(fixture.url)]
     expect((await send(`${fixture.url}/id`)).status).toBe(200)
     expect((await send(`${fixture.url}/events`)).status).toBe(503)

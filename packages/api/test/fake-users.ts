@@ -72,8 +72,8 @@ export class FakeUsers implements Users {
 
   openSignedUrl(signature: Uint8Array, name: string): ReturnType<Users['openSignedUrl']> {
     for (const [token, signer] of this.byToken) {
-      const link = decryptSignedUrl(hash('sha256', token, 'buffer'), signature, name)
-      if (link !== undefined) return { ...link, signer }
+      const signedUrl = decryptSignedUrl(hash('sha256', token, 'buffer'), signature, name)
+      if (signedUrl !== undefined) return { ...signedUrl, signer }
     }
     return null
   }

@@ -148,7 +148,7 @@ describe.skipIf(!hasKubo)('the gateway beside the gateway of Kubo', () => {
       resources.defer(() => content.stop())
       if (kind !== 'Kubo') await collect(content.add(streamOf([file('all.car', car)]), { format: 'car' }))
       const gateway = createGateway(
-        { content, links: new FakeCluster(), logger: silentLogger },
+        { content, signedUrls: new FakeCluster(), logger: silentLogger },
         { port: 0, stopGraceMs: 50 },
       )
       resources.defer(() => gateway.stop())

@@ -47,7 +47,7 @@ const INSERTS = [
 type Random = (limit: number) => number
 
 /** The same seed gives the same requests. */
-function randomFrom(seed: number): Random {
+export function randomFrom(seed: number): Random {
   let state = seed
   return (limit) => {
     state = (state + 0x6d2b79f5) | 0
@@ -57,13 +57,13 @@ function randomFrom(seed: number): Random {
   }
 }
 
-function bytesOf({ method, path, headers = {}, body = '' }: SampleRequest): Buffer {
+export function bytesOf({ method, path, headers = {}, body = '' }: SampleRequest): Buffer {
   const all = { host: '127.0.0.1', connection: 'close', 'content-length': Buffer.byteLength(body), ...headers }
   const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}`)
   return Buffer.concat([Buffer.from(`${method} ${path} HTTP/1.1\r\n${lines.join('\r\n')}\r\n\r\n`), Buffer.from(body)])
 }
 
-function mutate(request: Buffer, random: Random): Buffer {
+export function mutate(request: Buffer, random: Random): Buffer {
   let bytes = Buffer.from(request)
   for (let count = 1 + random(2); count > 0; count--) {
     const at = random(bytes.length)
@@ -91,7 +91,7 @@ function mutate(request: Buffer, random: Random): Buffer {
  *
  * @returns everything that the API answers.
  */
-async function exchange(port: number, bytes: Buffer): Promise<string> {
+export async function exchange(port: number, bytes: Buffer): Promise<string> {
   const socket = connect(port, '127.0.0.1')
   const chunks: Uint8Array[] = []
   socket.on('data', (chunk: Buffer) => {

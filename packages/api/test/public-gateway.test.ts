@@ -19,9 +19,9 @@ async function startGateway(init: Parameters<typeof createGateway>[1] = {}) {
   const cluster = new FakeCluster()
   const { content } = cluster
   const sites = new Map<string, { readonly cid: CID }>()
-  const findSite = (name: string) => (sites.has(name) ? { name, resolve: async () => sites.get(name) } : undefined)
+  const findWebsite = (name: string) => (sites.has(name) ? { name, resolve: async () => sites.get(name) } : undefined)
   const gateway = createGateway(
-    { content, findSite, links: cluster, logger: silentLogger },
+    { content, findWebsite, signedUrls: cluster, logger: silentLogger },
     { port: 0, stopGraceMs: 50, hosts: ['Files.example'], ...init },
   )
   const { url } = await gateway.start()

@@ -120,7 +120,7 @@ describe('the limits of the API', () => {
   })
 
   it('leave event streams for a third user', async () => {
-    await using fixture = await start({ maxConcurrentFollowers: 4 })
+    await using fixture = await start({ maxConcurrentEventStreams: 4 })
     const held: number[] = []
     for (const name of ['alice', 'bob', 'carol']) held.push(await hoard(`${fixture.url}/events`, as(name)))
     expect(held).toEqual([2, 1, 1])
@@ -203,7 +203,7 @@ describe('the limits of the public gateway', () => {
     const cluster = new FakeCluster()
     const { content } = cluster
     const gateway = createGateway(
-      { content, links: cluster, logger: silentLogger },
+      { content, signedUrls: cluster, logger: silentLogger },
       { port: 0, stopGraceMs: 50, ...init },
     )
     onTestFinished(() => gateway.stop())

@@ -94,7 +94,7 @@ describe('PublicContent', () => {
     consensus.status = () => ({ ...status, relation: 'removed' })
     consensus.put(PUBLIC)
     const { content } = await start(consensus)
-    await expect(content.open(ROOT, { isSite: true })).rejects.toMatchObject(UNAVAILABLE)
+    await expect(content.open(ROOT, { isWebsite: true })).rejects.toMatchObject(UNAVAILABLE)
   })
 
   it('serves nothing before the peer has caught up, and nothing after its removal', async () => {

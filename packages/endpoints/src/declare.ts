@@ -82,9 +82,9 @@ export interface Policy {
    *
    * - `admin` always needs a token, also on the machine of the peer. Use it for all that gives secrets or rights.
    * - `open`: everybody may use the endpoint, without credentials.
-   * - `link`: the path itself has a signature.
+   * - `signed-url`: the path itself has a signature.
    */
-  readonly scope: Permission | 'open' | 'link'
+  readonly scope: Permission | 'open' | 'signed-url'
   /**
    * `none`: no time limit. `content`: no limit, but the IPFS node must find the first bytes in time.
    *

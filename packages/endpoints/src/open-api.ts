@@ -13,7 +13,7 @@ type Content = (type: string, format: Json<unknown>) => object
 
 const SCOPES_TEXT = {
   open: 'Needs no credentials.',
-  link: 'Needs no credentials. The path has a signature.',
+  'signed-url': 'Needs no credentials. The path has a signature.',
   list: 'Every scope.',
   read: 'Scope: read.',
   add: 'Scope: add.',
@@ -89,7 +89,7 @@ function operation(operationId: string, endpoint: RouteDefinition, content: Cont
     operationId,
     summary,
     description: SCOPES_TEXT[scope],
-    security: scope === 'open' || scope === 'link' ? [] : [{ token: [] }, { password: [] }],
+    security: scope === 'open' || scope === 'signed-url' ? [] : [{ token: [] }, { password: [] }],
     parameters: [
       ...pathParameters(endpoint),
       ...Object.entries(query).map(([name, option]) => {

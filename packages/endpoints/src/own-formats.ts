@@ -1,7 +1,8 @@
 /** Formats that IPFS Cluster does not have. */
 import {
   type ClusterEvent,
-  type ClusterStatus, type FeatureProblem,
+  type ClusterStatus,
+  type FeatureProblem,
   type ContentVisibility,
   type CopyCounts,
   type CreatedInvitation,

@@ -2,9 +2,9 @@
  * Paths that work without a token: `/signed/SIGNATURE/NAME`. The signature is a part of the path, so relative links in
  * a web site keep it.
  *
- * The signature is the encrypted link, so it shows neither the pin nor the folders above the shared one. Its key is the
- * SHA-256 hash of a token. So the web page can make links without a request, every peer can read them, and they end
- * with the token. AES-SIV (RFC 5297) needs no nonce.
+ * The signature is the encrypted `SignedUrl`, so it shows neither the pin nor the folders above the shared one. Its key
+ * is the SHA-256 hash of a token. So the web page can make signed URLs without a request, every peer can read them, and
+ * they end with the token. AES-SIV (RFC 5297) needs no nonce.
  */
 import { aessiv } from '@noble/ciphers/aes.js'
 import { sha256 } from '@noble/hashes/sha2.js'

@@ -87,11 +87,11 @@ export interface StoredUser extends User {
 /** The first bytes of the hash of a token identify the token. They are not secret. */
 export const TOKEN_ID_BYTES = 9
 
-/** A link that works without a token. It is signed with the token of a user. */
+/** A URL that works without a token. It is signed with the token of a user. */
 export interface SignedUrl {
-  /** The link ends when this pin request is removed. */
+  /** The signed URL ends when this pin request is removed. */
   readonly requestId: string
-  /** The link opens only this file or folder in the pin, such as `album/one.jpg`. Empty: the whole pin. */
+  /** The signed URL opens only this file or folder in the pin, such as `album/one.jpg`. Empty: the whole pin. */
   readonly path: string
   readonly expireAtMs: number
 }
@@ -149,7 +149,10 @@ export interface Users {
    * pin.
    */
   openSignedUrl(signature: Uint8Array, name: string): (SignedUrl & { readonly signer: User }) | null
-  /** The key for the links of `LOCAL_USER`, whose token only one peer knows. The first call in a cluster is a write. */
+  /**
+   * The key for the signed URLs of `LOCAL_USER`, whose token only one peer knows. The first call in a cluster is a
+   * write.
+   */
   localSigningKey(options?: AbortOptions): Promise<Uint8Array>
 }
 

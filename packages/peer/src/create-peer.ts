@@ -226,7 +226,21 @@ async function createClusterParts(
   })
 
   // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
-  const parts = [lastSeen, awayCopies, removal, secret, watch, siblings, tracker, privateContent, publicContent, cluster, members, ...(roots ? [roots] : []), ...features.workers]
+  const parts = [
+    lastSeen,
+    awayCopies,
+    removal,
+    secret,
+    watch,
+    siblings,
+    tracker,
+    privateContent,
+    publicContent,
+    cluster,
+    members,
+    ...(roots ? [roots] : []),
+    ...features.workers,
+  ]
 
   return { cluster, features, gateway: self.gateway, pageToken: users.pageToken, parts }
 }

@@ -123,8 +123,8 @@ async function startGateway(options: StartOptions): Promise<string> {
   const { features } = peer
   const components = {
     content: peer.publicContent,
-    links: peer.cluster,
-    findSite: (header: string) => features.findSite(header),
+    signedUrls: peer.cluster,
+    findWebsite: (header: string) => features.findWebsite(header),
     routing: features.routing,
     logger,
     onResponse,

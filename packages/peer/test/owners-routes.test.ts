@@ -164,10 +164,11 @@ describe('the routes for users who see only their own pins', () => {
         }
         const shared = await respond(file)
         expect(shared.text).not.toMatch(new RegExp(`hush|bob|${folder}`, 'u'))
-        const isAllowed = user === 'alice' || (route.scope !== 'link' && includesScope('add', route.scope as 'add'))
+        const isAllowed =
+          user === 'alice' || (route.scope !== 'signed-url' && includesScope('add', route.scope as 'add'))
         const isRefused = decision === 'refuses' || !isAllowed
         // A link to a CID that its signer does not pin has ended.
-        expect(shared.status === 403, shared.text).toBe(isRefused || route.scope === 'link')
+        expect(shared.status === 403, shared.text).toBe(isRefused || route.scope === 'signed-url')
         const other = decision === 'hides' ? await respond(unknown) : shared
         expect(comparable(shared, name)).toEqual(comparable(other, name))
       }

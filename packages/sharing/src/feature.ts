@@ -1,5 +1,5 @@
 /** What a feature gets from a peer, and what it adds. "Add a feature" in ARCHITECTURE.md has an example. */
-import type { FeatureRoutes, Site } from '@pinset/api'
+import type { FeatureRoutes, Website } from '@pinset/api'
 import type { MemberReports, PinTracker, PrivateContent } from '@pinset/cluster'
 import type { Extension, ExtensionHost } from '@pinset/consensus/internal'
 import type {
@@ -49,7 +49,7 @@ export interface FeatureParts {
   gauges?(): readonly FeatureGauge[]
 
   /** For the public gateway: the website for the header `Host` of a request. */
-  findSite?(host: string): Site | undefined
+  findWebsite?(host: string): Website | undefined
   /** For the public gateway: the name whose versions `/ipns/ROOT` shows. */
   findName?(root: string): OwnedName | undefined
   /** For the public gateway: the signed records of a key, the best one first. */

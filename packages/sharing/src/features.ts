@@ -1,5 +1,5 @@
 /** The list of features. It is fixed at build time, because every peer must apply the same commands. */
-import type { FeatureRoutes, PublicRouting, Site } from '@pinset/api'
+import type { FeatureRoutes, PublicRouting, Website } from '@pinset/api'
 import type { Extension } from '@pinset/consensus/internal'
 import type { FeatureProblem, Startable, StoredRequest } from '@pinset/interface'
 
@@ -41,8 +41,8 @@ export class Features {
     return this.#parts.flatMap((each) => each.gauges?.() ?? [])
   }
 
-  findSite(host: string): Site | undefined {
-    return this.#parts.map((each) => each.findSite?.(host)).find((site) => site !== undefined)
+  findWebsite(host: string): Website | undefined {
+    return this.#parts.map((each) => each.findWebsite?.(host)).find((website) => website !== undefined)
   }
 
   isGenerated(version: StoredRequest): boolean {

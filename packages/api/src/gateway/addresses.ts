@@ -1,8 +1,8 @@
 /**
  * Finds the content that the address of a request names: `HOST/ipfs/CID/path`, `CID.ipfs.HOST/path`, or a path of a
- * site.
+ * website.
  *
- * Browsers keep the data of each host name apart, so only the last two can run a web site without a sandbox.
+ * Browsers keep the data of each host name apart, so only the last two can run a website without a sandbox.
  *
  * @see https://specs.ipfs.tech/http-gateways/subdomain-gateway/
  */
@@ -22,10 +22,10 @@ export interface Target extends Pick<ContentPath, 'cid' | 'names'> {
   /** `/ipfs/CID/path` or `/ipns/NAME/path`, with the path as it is written in the URL. */
   readonly url: string
   /**
-   * `site`: a host name of its own, whose CID changes. `signed`: a link to the CID, whose `url` is
+   * `website`: a host name of its own, whose CID changes. `signed`: a link to the CID, whose `url` is
    * `/signed/TITLE/path`.
    */
-  readonly origin: 'path' | 'subdomain' | 'site' | 'signed'
+  readonly origin: 'path' | 'subdomain' | 'website' | 'signed'
   /** The host name or IPNS name that has led to the CID. */
   readonly name?: string
   /** The name of the shared file or folder. */
@@ -43,13 +43,13 @@ const MAX_URI_PATH = 1024
 const TOO_LONG = `CID incompatible with DNS label length limit of ${MAX_LABEL_CHARACTERS}; use a gateway without subdomains`
 
 /**
- * The target of a request to a site whose current version is `cid`.
+ * The target of a request to a website whose current version is `cid`.
  *
  * @throws {InvalidRequestError} for a malformed path.
  */
 export function siteTarget(cid: CID, requestUrl = '/'): Target {
   const [path = ''] = requestUrl.split('?', 1)
-  return { cid, names: namesFrom(path.split('/')), url: `/ipfs/${cid.toString()}${path}`, origin: 'site' }
+  return { cid, names: namesFrom(path.split('/')), url: `/ipfs/${cid.toString()}${path}`, origin: 'website' }
 }
 
 /**
@@ -64,7 +64,7 @@ export function siteTarget(cid: CID, requestUrl = '/'): Target {
 export function locate(
   { url = '/', headers }: RequestHead,
   subdomainHosts: readonly string[],
-): Target | ApiResponse<never> | 'link' {
+): Target | ApiResponse<never> | 'signed-url' {
   const hasSubdomains = (host: string): boolean => subdomainHosts.includes(host.replace(/:\d+$/u, ''))
   const [, label, parent = ''] = /^([^.]+)\.ipfs\.(.+)$/u.exec(headers.host?.toLowerCase() ?? '') ?? []
   if (label !== undefined && hasSubdomains(parent)) {
@@ -72,7 +72,7 @@ export function locate(
       ? refusal(400, TOO_LONG)
       : { ...siteTarget(rootFrom(label), url), origin: 'subdomain' }
   }
-  if (url.startsWith('/signed/')) return 'link'
+  if (url.startsWith('/signed/')) return 'signed-url'
   if (!url.startsWith('/ipfs/')) throw new NotFoundError('nothing is published at this address')
 
   const query = new URLSearchParams(searchOf(url))
@@ -101,27 +101,30 @@ export function visitedOrigin(headers: IncomingHttpHeaders): { readonly scheme: 
   return { scheme: firstOf(headers['x-forwarded-proto']) === 'https' ? 'https' : 'http', host }
 }
 
-/** Whether the address gets other content with each version: that of a site, or of an IPNS name. */
+/** Whether the address gets other content with each version: that of a website, or of an IPNS name. */
 export function isMutable({ origin, url }: Target): boolean {
-  return origin === 'site' || url.startsWith('/ipns/')
+  return origin === 'website' || url.startsWith('/ipns/')
 }
 
 /** Whether this is a subdomain of the API listener, such as `CID.ipfs.localhost:9094`. */
-export function isSite(host: string | undefined): boolean {
+export function isWebsite(host: string | undefined): boolean {
   return LOCAL_SITE.test(host ?? '')
 }
 
-/** At the address of a site, every path belongs to the site. The API is not reachable there. */
-export function rewriteSiteUrl({ url = '/', headers }: IncomingMessage): string {
+/** At the address of a website, every path belongs to the website. The API is not reachable there. */
+export function rewriteWebsiteUrl({ url = '/', headers }: IncomingMessage): string {
   const cid = LOCAL_SITE.exec(headers.host ?? '')?.[1]
   return cid === undefined ? url : `/ipfs/${cid}${url}`
 }
 
 /**
- * The address of this content as a site of the API listener, if a browser has used the name `localhost`. Undefined for
- * other clients.
+ * The address of this content as a website of the API listener, if a browser has used the name `localhost`. Undefined
+ * for other clients.
  */
-export function siteAddressOf({ host = '', accept = '' }: IncomingHttpHeaders, path: ContentPath): string | undefined {
+export function websiteAddressOf(
+  { host = '', accept = '' }: IncomingHttpHeaders,
+  path: ContentPath,
+): string | undefined {
   if (!/^localhost(?::\d+)?$/u.test(host) || !accept.includes('text/html')) return undefined
   const label = path.cid.toV1().toString()
   return label.length > MAX_LABEL_CHARACTERS ? undefined : `//${label}.ipfs.${host}/${belowRoot(path)}`
@@ -140,7 +143,7 @@ export function belowRoot({ url }: { readonly url: string }): string {
 
 /** The header `Ipfs-Uri` of IPIP-548: the root in its canonical form, and the path with only unreserved characters. */
 export function uriHeader({ cid, name, names, url }: Target): ResponseHeaders {
-  // A site may have no DNSLink, so it gets its CID.
+  // A website may have no DNSLink, so it gets its CID.
   const root = url.startsWith('/ipns/') ? `ipns://${name}` : `ipfs://${cid.toV1().toString()}`
   const escape = (character: string): string => `%${character.charCodeAt(0).toString(16).toUpperCase()}`
   const path = names.map((each) => `/${encodeURIComponent(each).replaceAll(/[!'()*]/gu, escape)}`).join('')

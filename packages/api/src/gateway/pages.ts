@@ -45,7 +45,7 @@ export async function* directoryPage(
   const [first, end] = [(page - 1) * MAX_ROWS, page * MAX_ROWS]
   const named = name === '' ? {} : { filename: name }
   const archive = name === '' ? {} : { filename: `${name}.tar` }
-  const download = target.origin === 'site' ? '' : queryAnchor('Download everything', { format: 'tar', ...archive })
+  const download = target.origin === 'website' ? '' : queryAnchor('Download everything', { format: 'tar', ...archive })
   // The beginning is sent with the first rows, so that an early error has its status.
   let html =
     `${heading(target.title === undefined ? `Index of ${name || '/'}` : name, target)}<p>${download}</p><table class="files"><tr><th>Name<th>Size\n` +
@@ -56,7 +56,7 @@ export async function* directoryPage(
       return entryRow(link, await describe(link))
     } catch (error) {
       if (error instanceof DeniedError) return ''
-      // A follower with a budget has the whole list, but only some of its pins.
+      // A peer may have a whole folder listing, but only some of its entries.
       if (!(error instanceof NotFoundError && target.url.startsWith('/ipns/'))) throw error
       return entryRow(link, { name: link.name.toString(), cid: link.cid, kind: 'unknown', contentBytes: 0 })
     }

@@ -47,7 +47,7 @@ const CACHING = {
   // A link may end at any time.
   link: { content: 'private, no-cache', page: 'private, no-cache' },
   // Clients ask again each time, so they see a new version or a rollback at once.
-  site: { content: 'no-cache', page: 'no-cache' },
+  website: { content: 'no-cache', page: 'no-cache' },
 }
 /** An error in this first part of a tar archive has an HTTP status. A later one closes the connection. */
 const TAR_START_BYTES = 65_536
@@ -75,14 +75,14 @@ interface Exchange extends Policy {
   readonly raw: IncomingMessage
   readonly target: Target
   readonly getBlock: GetBlock
-  /** Empty for a site, because there the query belongs to its pages. */
+  /** Empty for a website, because there the query belongs to its pages. */
   readonly query: URLSearchParams
   readonly format: Format | undefined
 }
 
 type FileOrSymlink = Exclude<UnixfsNode, DirectoryNode>
 
-/** The end of a path. `status` is not 200 for an error page of a site. */
+/** The end of a path. `status` is not 200 for an error page of a website. */
 interface Found extends Pick<WalkedPath, 'cid' | 'cids'> {
   readonly name: string
   readonly status: number
@@ -101,10 +101,10 @@ export async function serve(
   content: Pick<IpfsContent, 'open'>,
   { isPublic, maxHeapBytes, denylist }: Policy,
 ): Promise<ApiResponse<never>> {
-  const isSite = target.origin === 'site'
-  const offline = !isSite && /\bonly-if-cached\b/iu.test(raw.headers['cache-control'] ?? '')
-  const query = new URLSearchParams(isSite ? '' : searchOf(raw.url))
-  const format = isSite ? undefined : formatOf(query, raw.headers.accept)
+  const isWebsite = target.origin === 'website'
+  const offline = !isWebsite && /\bonly-if-cached\b/iu.test(raw.headers['cache-control'] ?? '')
+  const query = new URLSearchParams(isWebsite ? '' : searchOf(raw.url))
+  const format = isWebsite ? undefined : formatOf(query, raw.headers.accept)
   // The scope of such a service worker would be the content of all CIDs.
   if (raw.headers['service-worker'] === 'script' && !hasOwnOrigin(target) && target.names.length === 0) {
     throw new InvalidRequestError('a service worker must be in a folder; add the folder that contains it')
@@ -153,7 +153,7 @@ async function respond(exchange: Exchange): Promise<ApiResponse<never>> {
   return format === 'raw' ? await block(exchange, found, format) : await entry(exchange, found)
 }
 
-/** The response for a path that does not exist. Only a site with a host name of its own can change it. */
+/** The response for a path that does not exist. Only a website with a host name of its own can change it. */
 async function missing(exchange: Exchange, name: string): Promise<ApiResponse<never>> {
   const { raw, target, getBlock, format } = exchange
   const isForPage = hasOwnOrigin(target) && (format === undefined || format === 'json')
@@ -175,7 +175,7 @@ async function missing(exchange: Exchange, name: string): Promise<ApiResponse<ne
     if (index !== undefined) return await file(exchange, { ...found, name: 'index.html' }, index)
   }
   const error = noSuchName(name)
-  if (target.origin === 'site' && outcome === undefined && target.names.at(-1)?.includes('.') === false) {
+  if (target.origin === 'website' && outcome === undefined && target.names.at(-1)?.includes('.') === false) {
     error.message += '; for such addresses, a single-page app needs the line "/* /index.html 200" in a file _redirects'
   }
   throw error
@@ -199,7 +199,7 @@ async function entry(exchange: Exchange, found: Found): Promise<ApiResponse<neve
     )
   }
   const isBrowser = format === undefined && raw.headers.accept?.includes('text/html') === true
-  if (!isBrowser || formats.length === 1 || target.origin === 'site' || isDownload(query)) {
+  if (!isBrowser || formats.length === 1 || target.origin === 'website' || isDownload(query)) {
     return await block(exchange, found, format ?? formats[0])
   }
   if (!target.url.endsWith('/')) return addSlash(exchange)
@@ -241,7 +241,7 @@ async function file(exchange: Exchange, found: Found, node: FileOrSymlink): Prom
   if (isDownload(query) || query.has('filename')) {
     Object.assign(headers, disposition(isDownload(query) ? 'attachment' : 'inline', name))
   }
-  // A rollback of a site makes the date older, so caches must not compare dates.
+  // A rollback of a website makes the date older, so caches must not compare dates.
   const date = node.mtimeSeconds === undefined || isMutable(target) ? undefined : new Date(node.mtimeSeconds * 1000)
   if (date !== undefined && date.getTime() > 0) headers['last-modified'] = date.toUTCString()
   const body = node.kind === 'symlink' ? node.target : node.parts.length === 0 ? node.data : node
@@ -301,7 +301,7 @@ function headersOf(
 ): Record<string, string> & { etag: string } {
   const { origin, url } = target
   const caching =
-    origin === 'signed' ? CACHING.link : CACHING[isMutable(target) ? 'site' : isPublic ? 'public' : 'private']
+    origin === 'signed' ? CACHING.link : CACHING[isMutable(target) ? 'website' : isPublic ? 'public' : 'private']
   const headers: Record<string, string> & { etag: string } = {
     etag,
     'cache-control': caching[kind],
@@ -309,7 +309,7 @@ function headersOf(
     'x-ipfs-path': origin === 'signed' ? `/ipfs/${target.cid.toString()}/${belowRoot(target)}` : url,
     ...uriHeader(target),
   }
-  if (origin !== 'site') headers['vary'] = 'accept'
+  if (origin !== 'website') headers['vary'] = 'accept'
   // Proxies refuse long headers.
   if (cids.length > 0 && cids.length <= MAX_ROOTS) headers['x-ipfs-roots'] = cids.join(',')
   return headers
@@ -352,7 +352,7 @@ function ownPath({ target, isPublic }: Exchange): string {
 }
 
 function hasOwnOrigin({ origin }: Target): boolean {
-  return origin === 'subdomain' || origin === 'site'
+  return origin === 'subdomain' || origin === 'website'
 }
 
 function isDownload(query: URLSearchParams): boolean {

@@ -1,5 +1,5 @@
 /**
- * Makes and serves signed links, for the API and for the public gateway.
+ * Makes and serves signed URLs, for the API and for the public gateway.
  *
  * `serve` gets the shared folder as its root. So no header, page or archive can tell anything about the folders above
  * it.
@@ -29,7 +29,7 @@ import { type Policy, serve } from './serve.ts'
 export type SignedUrlCluster = Pick<Cluster, 'catchUp' | 'content' | 'denylist' | 'find' | 'users'>
 
 const DEFAULT_LIFETIME_MS = 7 * 24 * 3_600_000
-/** A running download checks its link again after this time. */
+/** A running download checks its signed URL again after this time. */
 const RECHECK_MS = 1000
 const HEADERS = {
   // A page in a sandbox has the origin `null`, so it needs this for its own modules and fonts.
@@ -74,18 +74,18 @@ export function checkSignature(
   if (users.isLocalOnly) {
     throw new ForbiddenError('this peer was removed from its cluster; ask for a link to another peer')
   }
-  const link = users.openSignedUrl(Buffer.from(signature, 'base64url'), readAddress(raw).title)
-  if (link === null || link.signer.scope === 'add') {
+  const signedUrl = users.openSignedUrl(Buffer.from(signature, 'base64url'), readAddress(raw).title)
+  if (signedUrl === null || signedUrl.signer.scope === 'add') {
     throw ended('is not complete, or its user may not share it any more')
   }
-  if (link.expireAtMs <= Date.now()) throw ended(`was valid until ${new Date(link.expireAtMs).toUTCString()}`)
-  return link
+  if (signedUrl.expireAtMs <= Date.now()) throw ended(`was valid until ${new Date(signedUrl.expireAtMs).toUTCString()}`)
+  return signedUrl
 }
 
 /**
  * Like `serve`, always in a sandbox. Call `takeSignature` first.
  *
- * @throws {ForbiddenError} when the link is wrong or has ended.
+ * @throws {ForbiddenError} when the signed URL is wrong or has ended.
  */
 export async function serveSignedUrl(
   { raw, signal }: Pick<Call, 'raw' | 'signal'>,

@@ -23,7 +23,7 @@ export function strangerCaller(request: RequestHead): Caller {
   return ['group: strangers', `address: ${clientAddress(request)}`]
 }
 
-/** The visitors of a user's links together have one share. They do not use up the share of this user. */
+/** The visitors of a user's signed URLs together have one share. They do not use up the share of this user. */
 export function signedUrlCaller(request: RequestHead, signer: User): Caller {
   return [`links: ${signer.name}`, `address: ${clientAddress(request)}, links: ${signer.name}`]
 }

@@ -7,7 +7,7 @@
  * Without `requireLogin`, programs on this machine have `SCOPE_WITHOUT_TOKEN`. If they send a wrong token, it is
  * ignored, because clients of the Pinning Service API always send one.
  *
- * A link has a signature in its path instead. It must always be right.
+ * A signed URL has a signature in its path instead. It must always be right.
  *
  * A removed peer does not learn which users were removed later. So it accepts only its local token.
  */
@@ -83,7 +83,7 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
       request.isAnonymous = isShutOut(user, options) || (user === null && mustLogIn(request, options))
       request.caller = request.isAnonymous ? strangerCaller(request.raw) : userCaller(user)
       done()
-    } else if (scope === 'link') {
+    } else if (scope === 'signed-url') {
       admitSignedUrl(request, options).then(admitted, done)
     } else {
       const given = credentialsOf(request.headers)
@@ -163,10 +163,10 @@ async function withToken(
   return token === null ? given : { ...given, token }
 }
 
-/** Only applies the limits. `serveSignedUrl` decides what the link opens, and for how long. */
+/** Only applies the limits. `serveSignedUrl` decides what the signed URL opens, and for how long. */
 async function admitSignedUrl(request: FastifyRequest, { cluster }: Options): Promise<undefined> {
   const signature = takeSignature(request.raw)
-  // The link counts as wrong until the check is done.
+  // The signed URL counts as wrong until the check is done.
   await request.server.limitWrongTokens(request)
   request.caller = signedUrlCaller(request.raw, checkSignature(cluster, signature, request.raw).signer)
   await request.server.limitWrongTokens(request, { refund: true })

@@ -18,7 +18,7 @@ export const concurrencyLimits = fastifyPlugin<ApiSettings>(async (app, settings
     list: createLimit(settings.maxConcurrentLists, 'already sending', 'lists'),
     file: createLimit(settings.maxConcurrentFiles, 'already sending', 'files'),
     upload: createLimit(settings.maxConcurrentUploads, 'already receiving', 'uploads'),
-    'event-stream': createLimit(settings.maxConcurrentFollowers, 'already sending', 'event-streams'),
+    'event-stream': createLimit(settings.maxConcurrentEventStreams, 'already sending', 'event-streams'),
   }
   app.addHook('preHandler', ({ route }, reply, done) => {
     const isProbe = route?.scope === 'open' && PROBES.has(route.path)

@@ -6,7 +6,7 @@ import fastifyCors from '@fastify/cors'
 import { fastifyPlugin } from 'fastify-plugin'
 
 import type { ApiSettings } from '../api-init.ts'
-import { isSite } from '../gateway/addresses.ts'
+import { isWebsite } from '../gateway/addresses.ts'
 
 /** Responds to preflight requests of `corsOrigins`, and allows their pages to read responses. */
 export const cors = fastifyPlugin<ApiSettings>(async (app, { corsOrigins }) => {
@@ -23,5 +23,5 @@ export const cors = fastifyPlugin<ApiSettings>(async (app, { corsOrigins }) => {
 export function isAllowedOrigin(origin: string | undefined, origins: readonly string[]): boolean {
   if (origin === undefined || !origins.includes(origin)) return false
   const [, host] = /^https?:\/\/(.+)$/u.exec(origin) ?? []
-  return host !== undefined && !isSite(host)
+  return host !== undefined && !isWebsite(host)
 }

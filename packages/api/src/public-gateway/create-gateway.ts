@@ -1,6 +1,6 @@
 /**
  * The public gateway: a port for strangers. It has no API, and reads no tokens. It serves public names, public content
- * and signed links.
+ * and signed URLs.
  *
  * Its connections and requests have their own limits, so visitors cannot use up those of the API.
  */
@@ -37,23 +37,23 @@ import { sendResponse } from '../server/send-response.ts'
 import { withAdmission } from './admission.ts'
 import { DownloadLimit, isDownload } from './download-limit.ts'
 import { locateName } from './name-addresses.ts'
-import type { Content, PublicRouting, Site } from './ports.ts'
+import type { Content, PublicRouting, Website } from './ports.ts'
 import { recordResponse, routingResponse } from './routing.ts'
 
 export interface GatewayComponents extends Omit<ApiComponents, 'cluster'>, Pick<Policy, 'denylist'> {
   /**
-   * Must refuse all content that is not public, always with the same `NotFoundError`. `isSite`: the root is from
-   * `Site.resolve`.
+   * Must refuse all content that is not public, always with the same `NotFoundError`. `isWebsite`: the root is from
+   * `Website.resolve`.
    */
   readonly content: {
-    open(root: CID, options?: OpenOptions & { readonly isSite?: boolean }): Promise<DagReader>
+    open(root: CID, options?: OpenOptions & { readonly isWebsite?: boolean }): Promise<DagReader>
   }
   /** Gets the header `Host` of each request. */
-  readonly findSite?: (host: string) => Site | undefined
+  readonly findWebsite?: (host: string) => Website | undefined
   /** Without it, the gateway has neither `/ipns/` nor `/routing/v1`. */
   readonly routing?: PublicRouting
-  /** Read its content only for signed links, because it has private content too. */
-  readonly links: SignedUrlCluster
+  /** Read its content only for signed URLs, because it has private content too. */
+  readonly signedUrls: SignedUrlCluster
 }
 
 export interface GatewayInit extends Omit<ApiInit, 'tls'>, Pick<Policy, 'maxHeapBytes'> {
@@ -124,12 +124,12 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
 }
 
 /**
- * Only the header `Host` chooses a site, because caches do not know other headers. Every path at this host belongs
- * to the site.
+ * Only the header `Host` chooses a website, because caches do not know other headers. Every path at this host belongs
+ * to the website.
  */
 async function respond(
   request: Parameters<typeof serve>[0],
-  { content, findSite, routing, links }: GatewayComponents,
+  { content, findWebsite, routing, signedUrls }: GatewayComponents,
   subdomainHosts: readonly string[],
   policy: Policy,
 ): Promise<ApiResponse<never>> {
@@ -137,19 +137,19 @@ async function respond(
   const { host = '' } = raw.headers
   if (raw.url?.startsWith('/') !== true) throw new InvalidRequestError('the address must begin with a slash')
 
-  const site = findSite?.(host)
-  if (site !== undefined) {
-    const files: Content = { open: (root, options) => content.open(root, { ...options, isSite: true }) }
+  const website = findWebsite?.(host)
+  if (website !== undefined) {
+    const files: Content = { open: (root, options) => content.open(root, { ...options, isWebsite: true }) }
     return await serveNewest(
-      () => site.resolve({ signal }),
-      ({ cid }) => serve(request, { ...siteTarget(cid, raw.url), name: site.name }, files, policy),
+      () => website.resolve({ signal }),
+      ({ cid }) => serve(request, { ...siteTarget(cid, raw.url), name: website.name }, files, policy),
     )
   }
 
   const address = locateName(raw, subdomainHosts)
   if (routing === undefined || address === undefined) {
     const target = locate(raw, subdomainHosts)
-    if (target === 'link') return await serveSignedUrl(request, takeSignature(raw), links, policy)
+    if (target === 'signed-url') return await serveSignedUrl(request, takeSignature(raw), signedUrls, policy)
     return 'origin' in target ? await serve(request, target, content, policy) : target
   }
   if (address.kind === 'routing') return await routingResponse(request, content, routing)
@@ -170,8 +170,8 @@ async function respond(
 }
 
 /** Only a peer that is up to date knows that something does not exist. After a 503, a balancer asks the next peer. */
-async function refuse(error: unknown, { links }: GatewayComponents, signal: AbortSignal): Promise<never> {
-  const isUncertain = error instanceof NotFoundError && !(await links.catchUp({ signal }))
+async function refuse(error: unknown, { signedUrls }: GatewayComponents, signal: AbortSignal): Promise<never> {
+  const isUncertain = error instanceof NotFoundError && !(await signedUrls.catchUp({ signal }))
   throw isUncertain ? new NoLeaderError('this peer is not up to date; use another peer') : error
 }
 

@@ -7,7 +7,7 @@ import type { ResponseHeaders } from '../endpoint.ts'
 export type Content = Pick<IpfsContent, 'open'>
 
 /** Content that has a host name of its own. */
-export interface Site {
+export interface Website {
   /** The host name, as deny rules have it. */
   readonly name: string
   /**

@@ -6,7 +6,7 @@ import { freeAfterUse } from '@pinset/resources'
 import { buildTree, resolveOptions } from '@pinset/unixfs'
 
 import { type Call, type Handlers, lines, slowLine } from '../endpoint.ts'
-import { isSite, searchOf, siteAddressOf } from '../gateway/addresses.ts'
+import { isWebsite, searchOf, websiteAddressOf } from '../gateway/addresses.ts'
 import { contentPathFrom } from '../gateway/content-path.ts'
 import { entriesAt } from '../gateway/entries.ts'
 import { formatOf } from '../gateway/formats.ts'
@@ -68,11 +68,11 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
   async file(call) {
     const { cluster, headers, raw } = call
     const path = contentPathFrom(raw.url ?? '')
-    const site = siteAddressOf(headers, path)
+    const site = websiteAddressOf(headers, path)
     if (site !== undefined && formatOf(new URLSearchParams(searchOf(raw.url)), headers.accept) === undefined) {
       return redirect(301, `${site}${searchOf(raw.url)}`)
     }
-    const target = { ...path, origin: isSite(headers.host) ? 'subdomain' : 'path' } as const
+    const target = { ...path, origin: isWebsite(headers.host) ? 'subdomain' : 'path' } as const
     return await serve(call, target, cluster.content, { isPublic: false, denylist: () => cluster.denylist() })
   },
 

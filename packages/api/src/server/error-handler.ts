@@ -30,7 +30,7 @@ export function errorHandler(
     }
     if (!request.raw.complete) discardRest(reply, lingerMs)
 
-    const shown = request.route?.scope === 'link' ? hideDetails(failure) : failure
+    const shown = request.route?.scope === 'signed-url' ? hideDetails(failure) : failure
     const { status, json } = definition.failure(shown)
     reply.code(status).headers(DEFAULT_HEADERS).header('x-pinset-error', code)
     if (status === 401) reply.header('www-authenticate', challengesFor(request))

@@ -19,7 +19,9 @@ import {
   stateText,
   visible,
   voteText,
-  withoutPeerId, featureProblemText } from '../output/format.ts'
+  withoutPeerId,
+  featureProblemText,
+} from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { RECOVER } from './cluster-recover.ts'
 

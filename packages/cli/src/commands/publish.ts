@@ -1,7 +1,7 @@
 /** `pinset publish` and `pinset unpublish`. */
 import type { DomainStatus, PeerInfo } from '@pinset/client'
 import { DOMAIN, LIST_NAME, PUBLICATION, publicationText } from '@pinset/endpoints'
-import { checkSite, isLoopback, ownerToName, visibilityOf } from '@pinset/model'
+import { checkWebsite, isLoopback, ownerToName, visibilityOf } from '@pinset/model'
 
 import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
@@ -120,7 +120,7 @@ async function publish(context: Context, text: string, flags: PublishFlags): Pro
     )
   }
   const entries = client.list(cid, { signal: AbortSignal.timeout(CHECK_WAIT_MS) })
-  const { secrets, warning } = await checkSite(cid, entries)
+  const { secrets, warning } = await checkWebsite(cid, entries)
   // Nobody can take back what a visitor has read.
   if (secrets.length > 0 && force !== true) {
     throw new CommandError(

@@ -1,6 +1,7 @@
 /** Text for people, in the formats of `ipfs-cluster-ctl`. */
 import type {
-  ClusterStatus, FeatureProblem,
+  ClusterStatus,
+  FeatureProblem,
   GlobalPinInfo,
   ListedRequest,
   MemberStatus,

@@ -53,7 +53,7 @@ export interface PublicContentComponents
 /** The public pin that allows a read. */
 type Grant = Pick<Pin, 'cid' | 'mode'>
 
-type PublicOpenOptions = OpenOptions & { readonly isSite?: boolean }
+type PublicOpenOptions = OpenOptions & { readonly isWebsite?: boolean }
 
 /** With `max`, each new cache would reserve all its memory. */
 const CACHE_LIMIT = { maxSize: 10_000, sizeCalculation: () => 1 }
@@ -138,7 +138,7 @@ export class PublicContent implements Startable {
   /**
    * Like `IpfsContent.open`. The reader fails as soon as `root` is no longer public.
    *
-   * @param options.isSite - also open `root` before this peer has caught up, because `Site.resolve` has already
+   * @param options.isWebsite - also open `root` before this peer has caught up, because `Website.resolve` has already
    *   waited for that.
    * @throws {NotFoundError} the same error for private, removed and unknown CIDs.
    * @throws {NoLeaderError} for every CID, until this peer has caught up after its start, and after its removal. A pin
@@ -206,8 +206,8 @@ export class PublicContent implements Startable {
 
   /** @param before - the grant of a running read. Its links may have left the cache of `PublicBlocks`. */
   async #grantOf(cid: CID, options: PublicOpenOptions, before?: Grant): Promise<Grant> {
-    const { signal, isSite, isOneBlock = false } = options
-    if (!(this.#hasCaughtUp || isSite === true) || this.#isAbsent || this.#components.removal?.isRemoved === true) {
+    const { signal, isWebsite, isOneBlock = false } = options
+    if (!(this.#hasCaughtUp || isWebsite === true) || this.#isAbsent || this.#components.removal?.isRemoved === true) {
       throw notUpToDate()
     }
     // The state of the others may have a deny rule or a private pin that this state lacks.

@@ -253,7 +253,7 @@ export const CONTENT = {
   signedFile: get('/signed/:signature/*', {
     ...FILE,
     summary: 'The same for whoever has the link, without a token',
-    scope: 'link',
+    scope: 'signed-url',
   }),
   link: post('/requests/:id/link', {
     summary: 'Make a link that opens a file or folder of this request without a token',

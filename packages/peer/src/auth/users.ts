@@ -34,8 +34,8 @@ import { createPageToken, createToken, hashOf, TOKEN } from './tokens.ts'
 import { findByTokenId, USER_EXTENSION, USERS } from './user-table.ts'
 
 /**
- * Nobody has the token of this user. The secret of the cluster cannot be the key for links, because invitations contain
- * it.
+ * Nobody has the token of this user. The secret of the cluster cannot be the key for signed URLs, because invitations
+ * contain it.
  */
 const URL_SIGNER = { name: 'local-links', scope: 'read', expireAtMs: null } as const
 
@@ -142,14 +142,14 @@ export class ClusterUsers implements Users {
 
   openSignedUrl(signature: Uint8Array, name: string): ReturnType<Users['openSignedUrl']> {
     const { tokenHash } = this.#withTokenId(signature)
-    const link = decryptSignedUrl(tokenHash, signature, name)
-    const signer = this.#find(signature, () => link !== undefined)
-    const cid = cidOfRequestId(link?.requestId ?? '')
-    if (link === undefined || signer === null || cid === null) return null
+    const signedUrl = decryptSignedUrl(tokenHash, signature, name)
+    const signer = this.#find(signature, () => signedUrl !== undefined)
+    const cid = cidOfRequestId(signedUrl?.requestId ?? '')
+    if (signedUrl === undefined || signer === null || cid === null) return null
     if (this.#unapplied.mayChange({ kind: 'pin', cid }) || this.#unapplied.mayChange(ANY_DENY_RULE)) {
       throw new NoLeaderError('this peer is not up to date; try again later')
     }
-    return { ...link, signer }
+    return { ...signedUrl, signer }
   }
 
   async localSigningKey(options?: AbortOptions): Promise<Uint8Array> {
@@ -170,7 +170,7 @@ export class ClusterUsers implements Users {
     const mayBeRemoved = user.name !== LOCAL_USER && this.#unapplied.mayChange(removal)
     if (!isRight(user) || hasExpired(user, Date.now()) || mayBeRemoved) return null
 
-    // The other voters may have removed this user, or the content of this link.
+    // The other voters may have removed this user, or the content of this signed URL.
     if (user.name !== LOCAL_USER && this.#consensus.isDiverged()) {
       throw new DivergedError('this peer has a different state, so it cannot check tokens and links; use another peer')
     }

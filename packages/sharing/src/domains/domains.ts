@@ -1,5 +1,5 @@
 /** Publishes names under domains. The reads need no quorum. The writes throw the same errors as `Consensus.logPin`. */
-import type { Site } from '@pinset/api'
+import type { Website } from '@pinset/api'
 import { ANY_DENY_RULE } from '@pinset/cluster'
 import type { Domain, DomainResult, DomainStatus, ServedVersion } from '@pinset/endpoints'
 import {
@@ -45,7 +45,7 @@ export class Domains {
   }
 
   /** @param host - the header `Host` of a request: case, a port and a dot at the end are ignored. */
-  findSite(host: string): Site | undefined {
+  findWebsite(host: string): Website | undefined {
     const name = hostToDomain(host)
     if (!this.#peer.consensus.all(DOMAINS).has(name)) return undefined
     return { name, resolve: (options) => this.#resolve(name, options) }
@@ -103,7 +103,7 @@ export class Domains {
   /**
    * The version that this peer serves. After the start of the peer, it waits up to five seconds to catch up.
    *
-   * @throws {NoLeaderError} when an entry that this peer has not applied yet may take the site down.
+   * @throws {NoLeaderError} when an entry that this peer has not applied yet may take the website down.
    */
   async #resolve(host: string, options: AbortOptions): Promise<ServedVersion | undefined> {
     const { consensus, served } = this.#peer

@@ -12,7 +12,7 @@ export const DOMAIN_FEATURE: Feature = {
     const domains = new Domains(peer)
     return {
       routes: createRoutes(DOMAIN_ROUTES, createHandlers(domains), { openToOwners: ['domains'] }),
-      findSite: (host) => domains.findSite(host),
+      findWebsite: (host) => domains.findWebsite(host),
       findName: (root) => peer.consensus.all(DOMAINS).get(root),
     }
   },

@@ -24,8 +24,8 @@ import { jobResults, LeaderJobs, type LeaderJobsComponents, MAX_PROBLEM_CHARACTE
 import { FOLLOW_EXTENSION, FOLLOW_LIMITS, FOLLOWS, type StoredFollow } from './follow-table.ts'
 import { cancelExpiries, ListPoll, removePins } from './poll-list.ts'
 import { findNewest, pollName, resolveSource, withoutQuery } from './poll-name.ts'
-import { type PublicListComponents, PublicListFollower } from './public-list-follower.ts'
 import { SCHEDULE_HEADER, scheduleText } from './schedule.ts'
+import { type PublicListComponents, Volunteer } from './volunteer.ts'
 
 const DEFAULTS = { everyMs: 600_000, keep: 1, keepRemovedMs: 30 * 86_400_000, maxBytes: 0 }
 const MIN_MS = 1_000
@@ -46,9 +46,9 @@ export class Follows implements Startable {
   readonly #jobs: LeaderJobs
   /**
    * A job has the same signal in all its rounds. So a new job, after a change of the follow or the leader, gets a new
-   * follower.
+   * volunteer.
    */
-  readonly #followers = new WeakMap<AbortSignal, PublicListFollower>()
+  readonly #volunteers = new WeakMap<AbortSignal, Volunteer>()
 
   constructor(components: FollowsComponents, self: PeerId) {
     this.#components = components
@@ -86,7 +86,7 @@ export class Follows implements Startable {
   }
 
   /**
-   * The accepted records of a key, the newest first. Each has the schedule from the same moment, so the next follower
+   * The accepted records of a key, the newest first. Each has the schedule from the same moment, so the next volunteer
    * misses no poll.
    */
   findRecords(ipnsName: string): readonly KnownRecord[] {
@@ -211,10 +211,10 @@ export class Follows implements Startable {
     let pauseMs = follow.everyMs
     try {
       if (follow.isPublicList) {
-        const follower = this.#followers.get(signal) ?? new PublicListFollower(this.#components, follow, signal)
-        this.#followers.set(signal, follower)
-        problem = await follower.poll(follow)
-        pauseMs = follower.pauseMs
+        const volunteer = this.#volunteers.get(signal) ?? new Volunteer(this.#components, follow, signal)
+        this.#volunteers.set(signal, volunteer)
+        problem = await volunteer.poll(follow)
+        pauseMs = volunteer.pauseMs
       } else if (followsName(follow)) {
         problem = await pollName(this.#components, follow, signal)
       } else {

@@ -1,9 +1,9 @@
 /**
- * A follower polls shortly after the follower that it reads. Otherwise, each step in a chain would add up to one
+ * A volunteer polls shortly after the volunteer that it reads. Otherwise, each step in a chain would add up to one
  * interval.
  *
- * With each record, a follower sends the header `Pinset-Poll: next=MS, every=MS`: the time until its next poll, and its
- * interval.
+ * With each record, a volunteer sends the header `Pinset-Poll: next=MS, every=MS`: the time until its next poll, and
+ * its interval.
  */
 
 export const SCHEDULE_HEADER = 'pinset-poll'

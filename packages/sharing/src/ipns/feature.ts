@@ -54,5 +54,7 @@ function listProblems(status: PublicationStatus): readonly FeatureProblem[] {
   if (problem === '') return []
 
   const message = publicationText(status)
-  return [{ feature: 'ipns', subject: ipnsName, title: `IPNS name of ${name}`, lastSuccessMs, reason: problem, message }]
+  return [
+    { feature: 'ipns', subject: ipnsName, title: `IPNS name of ${name}`, lastSuccessMs, reason: problem, message },
+  ]
 }

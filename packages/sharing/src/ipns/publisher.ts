@@ -24,7 +24,7 @@ import { signRecord } from './keys.ts'
 import { PUBLICATION_EXTENSION, PUBLICATIONS, type StoredPublication } from './publication-table.ts'
 
 const RENEW_MS = 86_400_000
-/** Followers pass a record on after the cluster is gone. */
+/** Volunteers pass a record on after the cluster is gone. */
 const LIFETIME_MS = 365 * 86_400_000
 /** The nodes of the DHT forget a record after 48 hours. */
 const RESEND_MS = 4 * 3_600_000

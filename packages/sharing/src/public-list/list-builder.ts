@@ -27,7 +27,7 @@ const PAUSE_MS_PER_VERSION = 1_000
 const REST_FACTOR = 10
 const MAX_REST_MS = 120_000
 /**
- * An extra pause during a stream of pins, because each new version slows the stream down. Followers poll half as often
+ * An extra pause during a stream of pins, because each new version slows the stream down. Volunteers poll half as often
  * by default.
  */
 const STREAM_PAUSE_MS = 300_000

@@ -6,7 +6,7 @@ import { attempt, parseCid } from '@pinset/model'
 import { walkPath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 
-/** The record of a list points to `/ipfs/ROOT/pinset-list-v1`. A follower recognizes a list by this path. */
+/** The record of a list points to `/ipfs/ROOT/pinset-list-v1`. A volunteer recognizes a list by this path. */
 export const LIST_FOLDER = 'pinset-list-v1'
 /** In the metadata of a version of a list, this key has the CID of the list's root. */
 export const LIST_ROOT_KEY = 'pinset-list-root'

@@ -1,6 +1,6 @@
 /**
- * Keeps a public list as the versions of a name, for its cluster and for each follower. A version pins the index of the
- * list.
+ * Keeps a public list as the versions of a name, for its cluster and for each volunteer. A version pins the index of
+ * the list.
  *
  * Old versions expire. Retention would hash the whole list at each change, and take it away from those who still read
  * it.
@@ -42,7 +42,7 @@ interface NextVersion {
   /** This peer must store it. Undefined: `changes` is the whole list. */
   readonly base: ListVersion | undefined
   readonly changes: ListChanges
-  /** For a follower: the signed root, the limit for the blocks, and the followed name. */
+  /** For a volunteer: the signed root, the limit for the blocks, and the followed name. */
   readonly root?: CID
   readonly maxBytes?: number
   readonly source?: string

@@ -114,7 +114,7 @@ describe('Share', () => {
     await fc.assert(property, { numRuns: 50 })
   })
 
-  it('covers a list evenly with many followers', async () => {
+  it('covers a list evenly with many volunteers', async () => {
     const shares = await Promise.all(CIDS.slice(0, 200).map((id) => new Share(id, 250).update(range(0, 100, 10))))
     const copies = CIDS.slice(0, 100).map((cid) => shares.filter((share) => share?.has(cid)).length)
     expect(Math.min(...copies)).toBeGreaterThan(30)

@@ -1,8 +1,8 @@
 /**
- * The part of a list that fits into the budget of one follower.
+ * The part of a list that fits into the budget of one volunteer.
  *
- * Rendezvous hashing (Thaler and Ravishankar, 1998) gives each follower its own random order of the pins. In this
- * order, the follower takes each pin that still fits. So followers cover the list evenly, and a change of the list
+ * Rendezvous hashing (Thaler and Ravishankar, 1998) gives each volunteer its own random order of the pins. In this
+ * order, the volunteer takes each pin that still fits. So volunteers cover the list evenly, and a change of the list
  * moves few pins.
  */
 import { isSliceOver, pause } from '@pinset/resources'
@@ -17,14 +17,14 @@ const CONSIDERED = 2
 const REMEMBERED = 4
 
 export class Share {
-  readonly #followerId: string
+  readonly #volunteerId: string
   readonly #maxBytes: number
   /** The pins by the first byte of their rank. */
   readonly #buckets = Array.from({ length: BUCKETS }, () => new Map<string, { rank: number; bytes: number }>())
   #chosen: ListChanges = new Map()
 
-  constructor(followerId: string, maxBytes: number) {
-    this.#followerId = followerId
+  constructor(volunteerId: string, maxBytes: number) {
+    this.#volunteerId = volunteerId
     this.#maxBytes = maxBytes
   }
 
@@ -35,7 +35,7 @@ export class Share {
    */
   async update(changes: ListChanges): Promise<ListChanges | undefined> {
     for (const [cid, bytes] of changes) {
-      const digest = hash('sha256', this.#followerId + cid, 'buffer')
+      const digest = hash('sha256', this.#volunteerId + cid, 'buffer')
       const bucket = this.#buckets[digest.readUint8(0)]
       if (bytes === null || bytes > this.#maxBytes) bucket?.delete(cid)
       else bucket?.set(cid, { rank: digest.readUintBE(1, 6), bytes })

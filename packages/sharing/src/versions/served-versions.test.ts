@@ -14,7 +14,7 @@ import { ServedVersions } from './served-versions.ts'
 const idOf = (name: string): PeerId => memberOf(name).peerId
 
 /** The name `site` on the peer `a` of the cluster `a b c`. The content of version N is `vN`. */
-class Site {
+class Website {
   readonly consensus = new FakeConsensus()
   /** Such as `b v2`: the peer has verified this content. */
   readonly copies = new Set<string>()
@@ -96,7 +96,7 @@ describe('the version that a peer serves', () => {
     ['bc', 'c'],
     ['abc', 'c'],
   ])('is the old one while only the uploader has the new one, allocated to %s', async (allocated, second) => {
-    const site = new Site()
+    const site = new Website()
     site.add(1, allocated, allocated)
     site.add(2, allocated, 'b')
     expect(await site.visit()).toBe(WAITS)
@@ -105,7 +105,7 @@ describe('the version that a peer serves', () => {
   })
 
   it('is the new one with a single copy if retention has removed the old one', async () => {
-    const site = new Site()
+    const site = new Website()
     site.add(2, 'ab', '')
     expect(await site.visit()).toMatch(/^0 version 2 does not have/u)
     site.copies.add('b v2')
@@ -113,7 +113,7 @@ describe('the version that a peer serves', () => {
   })
 
   it('stays while a holder is slow, lost or replaced, and goes back when no holder is left', async () => {
-    const site = new Site()
+    const site = new Website()
     site.add(1, 'ab', 'ab')
     site.add(2, 'bc', 'bc')
     expect(await site.visit()).toBe('2')
@@ -129,7 +129,7 @@ describe('the version that a peer serves', () => {
   })
 
   it('is never partial, direct or expired, and no older version replaces a private one', async () => {
-    const site = new Site()
+    const site = new Website()
     site.add(1, 'a', 'a')
     site.add(2, 'a', 'a', { expireAtMs: Date.now() + 10 })
     expect(await site.visit(9)).toBe('2')
@@ -146,7 +146,7 @@ describe('the version that a peer serves', () => {
   })
 
   it('is chosen once for many visitors, and again after a change during the choice, or a snapshot', async () => {
-    const site = new Site()
+    const site = new Website()
     site.add(1, 'a', 'a')
     await Promise.all(Array.from({ length: 50 }, () => site.visit()))
     site.consensus.put(pinOf('other', { name: 'other' }))
@@ -166,7 +166,7 @@ describe('the version that a peer serves', () => {
 
 describe('the version in an IPNS record', () => {
   it('neither goes back nor forward for a lack of copies, and is never private', async () => {
-    const site = new Site()
+    const site = new Website()
     site.add(1, 'a', 'a')
     site.add(2, 'bc', 'b')
     site.add(3, 'bc', '')

@@ -14,8 +14,8 @@ export function Problems({ problems }: { readonly problems: readonly FeatureProb
         {problems.map(({ feature, subject, title, lastSuccessMs, reason }) => (
           <li key={`${feature} ${subject}`} class="machine level-warning">
             <h3 dir="auto">{title}</h3>
-{lastSuccessMs !== null && <p class="machine-state">Last success: {timeText(lastSuccessMs)}</p>}
-<p class="machine-advice small">{withCode(fullSentence(reason))}</p>
+            {lastSuccessMs !== null && <p class="machine-state">Last success: {timeText(lastSuccessMs)}</p>}
+            <p class="machine-advice small">{withCode(fullSentence(reason))}</p>
           </li>
         ))}
       </ul>

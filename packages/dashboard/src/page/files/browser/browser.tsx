@@ -70,7 +70,7 @@ function Tree({ place, pin, copies }: Props): JSX.Element {
   const isFolder = !isFilePin && place.file === '' && (entries.length > 0 || state === 'complete')
   const isWrongPath = error instanceof NotFoundError && (place.path !== '' || place.file !== '')
   const isUnreadable = (state === 'failed' && !isWrongPath) || (state === 'reading' && !isFolder)
-  const isSite = isFolder && entries.some(({ name }) => name === 'index.html')
+  const isWebsite = isFolder && entries.some(({ name }) => name === 'index.html')
   const siteUrl = siteUrlOf(folder)
   return (
     <>
@@ -78,7 +78,7 @@ function Tree({ place, pin, copies }: Props): JSX.Element {
         <Breadcrumbs place={isFilePin ? { ...place, file: '' } : place} title={titleOf(pin)} />
         {file !== undefined && <span class="soft">{bytesText(file.contentBytes)}</span>}
         <div class="actions row wraps">
-          {isSite && (
+          {isWebsite && (
             <a class="button small" href={siteUrl ?? pageUrlOf(folder)} target="_blank" rel="noopener noreferrer">
               <Icon name="open" /> Open the site
             </a>
@@ -87,7 +87,7 @@ function Tree({ place, pin, copies }: Props): JSX.Element {
           {!isFolder && file !== undefined && <DownloadButton content={content} />}
         </div>
       </div>
-      {isSite && siteUrl === undefined && (
+      {isWebsite && siteUrl === undefined && (
         <p class="soft">A site with absolute paths, such as a Vite build, works only at a published domain.</p>
       )}
       {file !== undefined && !isFilePin && <Neighbours place={place} entries={entries} />}

@@ -1,7 +1,7 @@
 /** The domains of a name, and the dialog that adds one. */
 import type { DomainStatus } from '@pinset/endpoints'
 import type { OwnedName } from '@pinset/interface'
-import { checkSite } from '@pinset/model'
+import { checkWebsite } from '@pinset/model'
 import type { JSX } from 'preact'
 
 import { client, cluster, notices, pins, session } from '../../app.ts'
@@ -57,7 +57,7 @@ export function Publish({ name, owner }: OwnedName): JSX.Element {
   // A new version may arrive while the dialog is open.
   const { value: check } = useReading(async (signal) => {
     const [newest] = await Array.fromAsync(client.requests({ name, owner, limit: 1, signal }))
-    return newest && (await checkSite(newest.cid, client.list(newest.cid, { signal })))
+    return newest && (await checkWebsite(newest.cid, client.list(newest.cid, { signal })))
   })
   const { secrets = [], warning = '' } = check ?? {}
   const run = async (field: Field): Promise<void> => {

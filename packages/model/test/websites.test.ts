@@ -1,7 +1,7 @@
 import type { IpfsLink } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { checkSite, parseCid } from '../src/index.ts'
+import { checkWebsite, parseCid } from '../src/index.ts'
 
 const ROOT = parseCid('bafkqaaa')
 const OTHER = parseCid('bafkqac3imvwgy3zao5xxe3de')
@@ -13,19 +13,19 @@ async function* listing(names: readonly string[], cid = OTHER): AsyncGenerator<I
   }
 }
 
-describe('checkSite()', () => {
+describe('checkWebsite()', () => {
   it.each([
     [['.well-known', 'index.html'], [], /^$/u],
     [['.env.local', '.git', '.gitignore', 'index.html', 'package.json'], ['.env.local', '.git'], /the source/u],
     [['cat.jpg'], [], /no index\.html/u],
     [['.env', ''], ['.env'], /^$/u],
   ])('finds the mistakes in %j', async (names, secrets, warning) => {
-    const found = await checkSite(ROOT, listing(names))
+    const found = await checkWebsite(ROOT, listing(names))
     expect(found.secrets).toEqual(secrets)
     expect(found.warning).toMatch(warning)
   })
 
   it('notices a single file', async () => {
-    expect((await checkSite(ROOT, listing(['a'], ROOT))).warning).toContain('single file')
+    expect((await checkWebsite(ROOT, listing(['a'], ROOT))).warning).toContain('single file')
   })
 })

@@ -7,7 +7,7 @@
  * 1. Store the list as a version. The next leader records its pins, even if the source is down.
  * 2. Accept its sequence number, but keep passing the old record on. Now no older list can remove pins.
  * 3. Record its pins.
- * 4. Pass its record on. So the next follower finds all pins of a record here.
+ * 4. Pass its record on. So the next volunteer finds all pins of a record here.
  */
 import { readDenylist } from '@pinset/cluster'
 import type { GetBlock } from '@pinset/dag'
@@ -50,7 +50,7 @@ const BLOCK_MS = 60_000
 
 export type PublicListComponents = NameComponents & ListComponents & ListVersionsComponents
 
-/** What this follower knows about its pins. `unknown`: it is new, or step 3 has not finished. */
+/** What this volunteer knows about its pins. `unknown`: it is new, or step 3 has not finished. */
 type PinState = { readonly kind: 'unknown' } | Recorded
 
 /** The pins are those of this list, within this share, under these deny rules. */
@@ -80,7 +80,7 @@ interface Plan {
 }
 
 /** For one revision of a follow, on one leader. */
-export class PublicListFollower {
+export class Volunteer {
   readonly #components: PublicListComponents
   readonly #follow: Omit<StoredFollow, 'records'>
   readonly #signal: AbortSignal

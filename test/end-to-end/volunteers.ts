@@ -26,7 +26,7 @@ export async function publishList(peer: TestPeer): Promise<string> {
 }
 
 /** Starts a peer that is a cluster of its own. Its follow has the name `maps`, and polls each second by default. */
-export async function startFollower(
+export async function startVolunteer(
   owner: TestCluster,
   source: TestPeer,
   key: string,

@@ -1,4 +1,4 @@
-/** A cluster publishes its public pins. Real followers and a Kubo copy them, without any other server. */
+/** A cluster publishes its public pins. Real volunteers and a Kubo copy them, without any other server. */
 import type { PinsetClient } from '@pinset/client'
 import { CID } from 'multiformats/cid'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -11,9 +11,9 @@ import { createNameKey } from '../../packages/sources/test/name-servers.ts'
 import { serve } from '../../packages/sources/test/web-server.ts'
 import { createBuilder } from '../../packages/unixfs/src/index.ts'
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
-import { addText, publishList, startFollower } from './followers.ts'
 import { cidOf, inlineCidOf, TestCluster, type TestPeer, until } from './harness.ts'
 import { blocksOf, Machines } from './pages.ts'
+import { addText, publishList, startVolunteer } from './volunteers.ts'
 
 const client = (peer: TestPeer): PinsetClient => peer.client
 const visit = (peer: TestPeer, path: string): Promise<Response> => fetch(`${peer.runFile.gateway}${path}`)
@@ -42,7 +42,7 @@ async function untilProblem(peer: TestPeer, text: string): Promise<void> {
 
 describe('pinset publish --pinset', () => {
   it.skipIf(!hasKubo)(
-    'gives a chain of followers and a Kubo all public pins and nothing else, also after its end',
+    'gives a chain of volunteers and a Kubo all public pins and nothing else, also after its end',
     async () => {
       await using cluster = await TestCluster.of(3)
       await using volunteers = new TestCluster()
@@ -53,8 +53,8 @@ describe('pinset publish --pinset', () => {
       for (const cid of [inlineCidOf('small'), cidOf('never verified')]) await member.must('pin', 'add', cid)
       await member.must('pin', 'add', '--mode', 'direct', inlineCidOf('direct'))
       const key = await publishList(member)
-      const first = await startFollower(volunteers, member, key)
-      const second = await startFollower(volunteers, first, key)
+      const first = await startVolunteer(volunteers, member, key)
+      const second = await startVolunteer(volunteers, first, key)
       await untilKept(second, cids)
 
       await member.must('pin', 'rm', cids.shift() ?? '')
@@ -116,15 +116,15 @@ describe('pinset publish --pinset', () => {
     expect(await Array.fromAsync(client(box).requests())).toEqual([])
   })
 
-  it('lets a follower keep a share, change its budget, and fetch what another follower lacks from an origin', async () => {
+  it('lets a volunteer keep a share, change its budget, and fetch what another volunteer lacks from an origin', async () => {
     await using cluster = await TestCluster.of(1)
     const member = cluster.peer(1)
     const key = await publishList(member)
-    const small = await startFollower(cluster, member, key, '--max-bytes', '5500B')
+    const small = await startVolunteer(cluster, member, key, '--max-bytes', '5500B')
     const cids = await Promise.all(Array.from({ length: 20 }, (_, n) => addText(member, `${n}`.padEnd(1000))))
     const tooLarge = await addText(member, 'x'.repeat(6000), 'cid-version=0')
     cids.push(tooLarge)
-    const full = await startFollower(cluster, small, key, '--origin', member.runFile.gateway ?? '')
+    const full = await startVolunteer(cluster, small, key, '--origin', member.runFile.gateway ?? '')
     await untilKept(full, cids)
     await until('the page also lists a pin outside of the share', async () => {
       expect(await (await visit(small, `/ipns/${key}/`)).text()).toContain(tooLarge)
@@ -223,7 +223,7 @@ describe('pinset publish --pinset', () => {
     const member = cluster.peer(1)
     const page = await addText(member, '<html>a page</html>')
     const key = await publishList(member)
-    const peer = await startFollower(cluster, member, key)
+    const peer = await startVolunteer(cluster, member, key)
     await untilKept(peer, [page])
     const entry = await send(`${member.runFile.gateway}/${page}`, { headers: { host: `${key}.ipns.localhost` } })
     expect

@@ -22,7 +22,7 @@ let published: CID
 let openReaders = 0
 
 const components: Parameters<typeof createGateway>[0] = {
-  links: new FakeCluster(),
+  signedUrls: new FakeCluster(),
   logger: silentLogger,
   content: {
     async open() {
@@ -40,7 +40,7 @@ const components: Parameters<typeof createGateway>[0] = {
       }
     },
   },
-  findSite: (name) => (name === 'shop.example' ? { name, resolve: async () => ({ cid: published }) } : undefined),
+  findWebsite: (name) => (name === 'shop.example' ? { name, resolve: async () => ({ cid: published }) } : undefined),
 }
 const gateway = createGateway(components, { port: 0, stopGraceMs: 50 })
 const { url } = await gateway.start()

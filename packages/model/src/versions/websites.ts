@@ -6,7 +6,7 @@ const MAX_CHECKED_ENTRIES = 2000
 /** People do not see these files in their folders, and they often have secrets. */
 const SECRET_NAME = /^\.(?:git|env(?:\..+)?|ssh|npmrc|htpasswd)$/u
 
-export interface SiteCheck {
+export interface WebsiteCheck {
   /** The names of files and folders that may have secrets. */
   readonly secrets: readonly string[]
   /** Why the site may not work, without its subject, such as `has no index.html …`. Empty: no reason. */
@@ -18,9 +18,12 @@ export interface SiteCheck {
  *
  * @param entries - the listing of `root`. A file is its own only entry.
  */
-export async function checkSite(root: Pin['cid'], entries: AsyncIterable<IpfsLink>): Promise<SiteCheck> {
+export async function checkWebsite(root: Pin['cid'], entries: AsyncIterable<IpfsLink>): Promise<WebsiteCheck> {
   const names: string[] = []
-  const result = (warning: string): SiteCheck => ({ secrets: names.filter((name) => SECRET_NAME.test(name)), warning })
+  const result = (warning: string): WebsiteCheck => ({
+    secrets: names.filter((name) => SECRET_NAME.test(name)),
+    warning,
+  })
   try {
     for await (const { cid, name } of entries) {
       if (cid.equals(root)) return result('is a single file, so the site has no other pages, pictures or styles')

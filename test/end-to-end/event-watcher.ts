@@ -9,7 +9,7 @@ import type { TestCluster } from './harness.ts'
 
 const PAUSE_MS = 20
 
-export class Follower {
+export class EventWatcher {
   /** The names of all pins, by CID. */
   names = new Map<string, string>()
   /** The changes since the list, such as `17 CID NAME`. */
