@@ -1,0 +1,41 @@
+import { afterAll, describe, expect, it } from 'vitest'
+
+import { TestCluster } from '../../../consensus/test/support/test-cluster.ts'
+import { FOLLOW_EXTENSION, FOLLOWS } from './follow-table.ts'
+
+const SOURCE = { source: '/ipns/example.org', token: '', origins: [], isPublicList: false }
+const OPTIONS = { everyMs: 1_000, keep: 1, keepRemovedMs: 0, maxBytes: 0 }
+
+describe('a follow', async () => {
+  const cluster = await TestCluster.start(1, { extensions: [FOLLOW_EXTENSION] })
+  afterAll(() => cluster.stop())
+  const { consensus } = await cluster.leader()
+
+  async function add(name: string): Promise<number> {
+    await consensus.logChange(FOLLOW_EXTENSION, { kind: 'add', name, ...SOURCE, ...OPTIONS })
+    return consensus.all(FOLLOWS).get(name)?.revision ?? 0
+  }
+
+  async function accept(name: string, revision: number, sequence: string): Promise<string> {
+    const records = [{ name: 'k51', sequence, expiresMs: 1, bytes: Uint8Array.of(1) }]
+    const { outcome } = await consensus.logChange(FOLLOW_EXTENSION, { kind: 'accept', name, revision, records })
+    return outcome.kind
+  }
+
+  it('keeps its records when it changes, and refuses those of an earlier poll', async () => {
+    const revision = await add('news')
+    expect(await accept('news', revision, '7')).toBe('done')
+    await add('news')
+
+    expect(await accept('news', revision, '8')).toBe('refused')
+    expect(consensus.all(FOLLOWS).get('news')?.records).toMatchObject([{ sequence: '7' }])
+  })
+
+  it('does not come back through a late poll', async () => {
+    const revision = await add('maps')
+    await consensus.logChange(FOLLOW_EXTENSION, { kind: 'remove', name: 'maps' })
+
+    expect(await accept('maps', revision, '1')).toBe('refused')
+    expect(consensus.all(FOLLOWS).has('maps')).toBe(false)
+  })
+})
