@@ -250,7 +250,8 @@ describe('recoverReplica', { timeout: 90_000 }, () => {
     const a = await start({ directory: first })
     const b = await start({ directory, mode: joining(a) })
     await untilVoters(b, 2)
-    await a.propose(['a', 'acknowledged'])
+    const { revision } = await a.propose(['a', 'acknowledged'])
+    const { epoch } = a.status()
 
     await expect(recoverReplica({ directory: newDirectory(), machine })).rejects.toThrow(NotFoundError)
     await expect(recoverReplica({ directory, machine })).rejects.toThrow(LockedError)
@@ -260,6 +261,9 @@ describe('recoverReplica', { timeout: 90_000 }, () => {
     expect(await recoverReplica({ directory, machine })).toEqual({ lost: [a.peerId], warnings: [] })
 
     const recovered = await start({ directory, mode: joining(a) })
+    const resumed = recovered.watch({ fromRevision: revision + 1, epoch, signal: AbortSignal.timeout(10_000) })
+    await expect(resumed[Symbol.asyncIterator]().next()).rejects.toThrow(CompactedError)
+
     const old = await start({ directory: first })
     await expect(recovered.addPeer(old.addresses[0] ?? '')).rejects.toThrow(/epoch|recover/u)
     expect(await read(await start({ mode: joining(recovered) }), 'a')).toEqual(['acknowledged'])

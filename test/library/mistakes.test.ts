@@ -80,9 +80,35 @@ describe('an apply that is not deterministic', () => {
     })
     expect((await node.propose(ONE)).outcome).toBeInstanceOf(Date)
   })
+
+  it('is not suspected if it compares constructors, as libraries for deep equality do', async () => {
+    const node = await startWith(() => Number(new Date(0).constructor === Date))
+    expect((await node.propose(ONE)).outcome).toBe(1)
+  })
+
+  it('fails if it calls Date without new', async () => {
+    const node = await startWith(() => new Date(Date()).getFullYear())
+    await expect(node.propose(ONE)).rejects.toThrow('not deterministic')
+  })
 })
 
 describe('a changed value', () => {
+  it('is the same object in each read of its row', async () => {
+    const node = await startWith((deposit, context) => {
+      const [from, to] = [context.rows.get(ACCOUNTS, deposit.name), context.rows.get(ACCOUNTS, deposit.name)]
+      if (from === undefined || to === undefined) return bank.apply(deposit, context)
+
+      from.balance -= 10
+      to.balance += 10
+      for (const account of [from, to]) context.rows.set(ACCOUNTS, deposit.name, account)
+      return to.balance
+    })
+    await node.propose(ONE)
+    await node.propose(ONE)
+
+    expect(await balanceOn(node)).toBe(1)
+  })
+
   it('refuses the command if apply has read the row and has not set it', async () => {
     const node = await startWith((deposit, context) => {
       const account = context.rows.get(ACCOUNTS, deposit.name)

@@ -5,7 +5,7 @@ export const mistakeMutants: readonly Mutant[] = [
   {
     id: 'c-mistake-two-calls-are-not-compared',
     file: 'packages/replica/src/state/apply-checked.ts',
-    find: 'first.rows.findDifference(second.rows)',
+    find: 'first.rows.findDifference(rows)',
     replace: 'undefined',
     harm: 'The nodes store different rows.',
     test: { file: 'test/library/mistakes.test.ts', name: 'not deterministic' },

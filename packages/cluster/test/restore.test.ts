@@ -133,7 +133,7 @@ describe('a list of requests', () => {
     const hidden = line('a', { name: 'draft', visibility: 'private' })
     const [present, empty] = [await pinsetOf([hidden]), new FakeConsensus()]
     for (const consensus of [present, empty]) await record(consensus, [hidden, published])
-    expect(await present.all()).toMatchObject([{ visibility: 'private' }])
-    expect(await empty.all()).toMatchObject([{ visibility: 'public' }])
+    expect(await present.allPins()).toMatchObject([{ visibility: 'private' }])
+    expect(await empty.allPins()).toMatchObject([{ visibility: 'public' }])
   })
 })

@@ -167,7 +167,7 @@ export class PinsetConsensus
     if (sized.length > 0) this.emitter.emit('size:apply', { cids: sized })
   }
 
-  /** The outcome fits the request, because requests of different kinds have different fingerprints. */
+  /** The casts are safe: an idempotency key returns an earlier outcome only for the same kind of request. */
   async #write<Outcome>(
     request: PinsetRequest,
     options: PinWriteOptions & PinManyOptions,

@@ -46,6 +46,31 @@ describe('a peer without an extension', () => {
   })
 })
 
+describe('a mistake in an extension', () => {
+  async function startWith(toWord: (word: string) => string) {
+    const extension: Extension<string> = {
+      ...EXTENSION,
+      apply: (word, context) => EXTENSION.apply(toWord(word), context),
+    }
+    const cluster = await TestCluster.start(1, { extensions: [extension] })
+    onTestFinished(() => cluster.stop())
+
+    const { consensus } = await cluster.leader()
+    return (word: string) => consensus.logChange(extension, word)
+  }
+
+  it('is not acknowledged if it depends on chance', async () => {
+    const write = await startWith(() => Math.random().toFixed(5))
+    await expect(write('a')).rejects.toThrow('only its arguments')
+  })
+
+  it('stops nothing if a row grows past the limit of its codec', async () => {
+    const write = await startWith((word) => word.repeat(2))
+    await expect(write('fifth')).rejects.toThrow('of the table word')
+    expect((await write('four')).outcome.kind).toBe('done')
+  })
+})
+
 it('refuses extensions and tables whose names are in use', () => {
   expect(() => createPinsetMachine({ extensions: [EXTENSION, EXTENSION] })).toThrow('two extensions')
   const tables = [{ ...WORDS, name: 'pin' }]

@@ -11,7 +11,7 @@ export type Key = string | Uint8Array
 // The type of a method lets `tables` contain tables with different values.
 export type TableIndex<Value> = { keysOf(value: Value): Key | readonly Key[] | undefined }['keysOf']
 
-/** A sorted map on disk. Each read returns a new copy of the value, and only `Rows.set` changes a row. */
+/** A sorted map on disk. Only `Rows.set` changes a row. Readers get copies, unless the machine is `unchecked`. */
 export interface Table<Value> {
   /** Up to 32 small letters, digits and hyphens. `origin` and `replica-…` are reserved. */
   readonly name: string
@@ -147,6 +147,8 @@ export interface StateMachine<Command, Outcome> {
    * @default false
    */
   readonly unchecked?: boolean
+  /** For an `unchecked` machine: whether `apply` is checked for this command anyway. */
+  needsChecks?(command: Command): boolean
   /** Returns a new buffer of at most 32 KiB. Throw to refuse an invalid command. */
   encode(command: Command): Uint8Array
   /**
@@ -168,11 +170,11 @@ export interface StateMachine<Command, Outcome> {
   prepare?(command: Command, context: PrepareContext): Command | Promise<Command>
   /**
    * Return false for an outcome with which `apply` refuses a command. Then `watch` leaves the command out. The result
-   * is stored in the state, so it must be the same in every release.
+   * is stored in the state, so keep the old result for entries of an old `version`, as in `apply`.
    *
    * @default true for every outcome
    */
-  tookEffect?(outcome: Outcome): boolean
+  tookEffect?(outcome: Outcome, version: number): boolean
   /**
    * Changes the rows, and returns the outcome for the caller. It must use only its arguments: no clock, randomness, I/O
    * or other variables. To refuse a command here, return an outcome that says so.

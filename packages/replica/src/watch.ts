@@ -20,6 +20,13 @@ export interface WatchOptions extends AbortOptions {
    * @default the next revision that this node applies
    */
   readonly fromRevision?: number | undefined
+  /**
+   * The `status().epoch` in which you got that revision. Store both together: a recovery begins a new epoch, which uses
+   * the revisions of the lost writes again. A watch of another epoch throws a `CompactedError`.
+   *
+   * @default the present epoch
+   */
+  readonly epoch?: number | undefined
 }
 
 /** All commands that took effect at one revision. They are the same on every member. */
@@ -49,20 +56,27 @@ export class CompactedError extends Error {
 /** This is no generator, so that the default start is the time of the call, and not that of the first read. */
 export function watch<Command>(
   runtime: RaftRuntime<Command>,
-  { fromRevision = runtime.appliedIndex + 1, signal }: WatchOptions,
+  { fromRevision = runtime.appliedIndex + 1, epoch, signal }: WatchOptions,
   stopping: AbortSignal,
 ): AsyncIterable<AppliedCommands<Command>> {
   if (!Number.isSafeInteger(fromRevision) || fromRevision < 1) {
     throw new InvalidRequestError(`fromRevision must be an integer from 1, not ${fromRevision}`)
   }
-  return readFrom(runtime, fromRevision, AbortSignal.any(signal ? [signal, stopping] : [stopping]))
+  return readFrom(runtime, fromRevision, epoch, AbortSignal.any(signal ? [signal, stopping] : [stopping]))
 }
 
 async function* readFrom<Command>(
   runtime: RaftRuntime<Command>,
   fromRevision: number,
+  epoch: number | undefined,
   signal: AbortSignal,
 ): AsyncGenerator<AppliedCommands<Command>> {
+  // A node that is still joining does not know its epoch.
+  await runtime.conditions.until(() => runtime.appliedIndex > 0, { signal })
+  if (epoch !== undefined && epoch !== runtime.storage.identity.epoch) {
+    throw new CompactedError('a recovery may have changed the history up to', runtime.appliedIndex)
+  }
+
   let next = fromRevision
   const isNextApplied = (): boolean => runtime.hasState && runtime.appliedIndex >= next
 

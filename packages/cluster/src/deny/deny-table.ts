@@ -42,6 +42,8 @@ export const DENY_EXTENSION: Extension<ValueOf<typeof denyChange>> = {
   name: 'deny',
   tables: [DENY],
   codec: denyChange,
+  // A long list has a thousand commands with large rows, and each check would decode and encode them again.
+  unchecked: true,
   apply: ({ rules, remove }, { rows }) => applyRules(rows, rules, remove),
   check({ rules, remove }, context) {
     if (!remove) checkRoomForRules(readDenylist(context), rules)

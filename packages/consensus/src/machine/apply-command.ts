@@ -29,7 +29,7 @@ export const NAMES: Table<number> = {
 }
 
 /**
- * A row for each name would have to be deleted with its last version. A fixed number of shared rows needs no such care.
+ * Names share 65,536 rows, so no row ever has to be deleted. A collision only causes a needless conflict.
  */
 function nameKey({ owner, name }: Pick<StoredRequest, 'owner' | 'name'>): Uint8Array {
   const sum = crc32(`${owner}\0${name}`)

@@ -13,19 +13,27 @@ export interface Extension<Command = unknown> {
   readonly tables: readonly Table<unknown>[]
   /** From `createCodec`, so that `npm run formats` knows which version a command needs. */
   readonly codec: MessageCodec<Command>
-  /** Changes the rows, on every peer. It must use only its arguments. */
+  /** Turns off the checks for mistakes in `apply`. See `StateMachine.unchecked`. */
+  readonly unchecked?: boolean
+  /** Changes the rows, on every peer. It must use only its arguments, and is called twice to check that. */
   apply(command: Command, context: ApplyContext): ChangeOutcome
   /** Runs on the leader, before the log. Throw to refuse the command. */
-  check?(command: Command, context: PrepareContext): void
+  check?(command: Command, context: Pick<PrepareContext, 'all' | 'timeMs' | 'membership'>): undefined
   /** Runs on the leader for each pin. True: the pinset accepts no new request for this CID. */
   denies?(cid: CID, context: PrepareContext): boolean
-  /** The key of the thing to which this command may end access, for `UnappliedEntries.mayChange`. */
+  /**
+   * Returns a key if this command may take access away, such as the name of a removed user. After a restart,
+   * `UnappliedEntries.mayChange` reports the key until the command is applied or dropped.
+   */
   restricts?(command: Command): string | undefined
 }
 
 /** What the code of an extension uses of a running pinset. */
 export interface ExtensionHost {
-  /** The applied rows of a table with `inMemory`. Needs no quorum. A change of a row replaces the map. */
+  /**
+   * The applied rows of a table with `inMemory`. Needs no quorum. Never change these values. A change of a row replaces
+   * the map.
+   */
   all<Value>(table: Table<Value>): ReadonlyMap<string, Value>
   /** Records a command, and resolves when it is applied on this peer. Throws the same errors as `logPin`. */
   logChange<Command>(

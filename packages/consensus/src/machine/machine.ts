@@ -52,8 +52,10 @@ export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMa
   }
 
   return {
-    // `apply` calls listeners, so it must run once. The tests of this package run it with the checks too.
+    // A change of pins calls listeners, so it must run once. The tests of this package run it with the checks too.
     unchecked: true,
+    needsChecks: ({ request }) =>
+      request.kind === 'extension' && readExtensionRequest(extensions, request).extension.unchecked !== true,
     version: OPERATION_VERSION,
     versionOf({ request }, bytes) {
       const inner = request.kind === 'extension' ? neededExtensionVersion(request.name, request.bytes) : 1

@@ -51,7 +51,11 @@ export const READ_OPTIONS: Rules<ReadOptions> = {
   consistency: optional(oneOf(['local', 'linearizable'])),
 }
 
-export const WATCH_OPTIONS: Rules<WatchOptions> = { ...ABORT_OPTIONS, fromRevision: optional(NUMBER) }
+export const WATCH_OPTIONS: Rules<WatchOptions> = {
+  ...ABORT_OPTIONS,
+  fromRevision: optional(NUMBER),
+  epoch: optional(NUMBER),
+}
 
 /** The field may be missing or undefined. */
 export function optional({ expected, accepts }: Rule): Rule {

@@ -96,6 +96,7 @@ export function checkMachineFields(machine: object): void {
     tookEffect: optional(FUNCTION),
     versionOf: optional(FUNCTION),
     unchecked: optional(BOOLEAN),
+    needsChecks: optional(FUNCTION),
   })
 }
 

@@ -4,6 +4,7 @@
  * The comparison of the peers' digests is not enough: it comes seconds after the response, and needs several peers. So
  * each peer calls `apply` twice, and stores the changes only if both calls agree.
  */
+import { messageOf } from '@pinset/interface'
 import { isDeepStrictEqual } from 'node:util'
 
 import type { ApplyContext, StateMachine } from '../state-machine.ts'
@@ -17,44 +18,70 @@ const ONLY_ARGUMENTS =
 /** About 30 years. It is no round number, so that the month, the day and the time of day change too. */
 const CLOCK_SHIFT_MS = 959_876_543_210
 
+/** What the running call of `apply` has used besides its arguments. */
+const used = { clock: false, random: false }
+
+function shiftedNow(RealDate: DateConstructor): number {
+  used.clock = true
+  return RealDate.now() + CLOCK_SHIFT_MS
+}
+
 const ShiftedDate = new Proxy(Date, {
-  get: (RealDate, name) => (name === 'now' ? () => RealDate.now() + CLOCK_SHIFT_MS : Reflect.get(RealDate, name)),
+  get: (RealDate, name) => (name === 'now' ? () => shiftedNow(RealDate) : Reflect.get(RealDate, name)),
+  apply: (RealDate) => new RealDate(shiftedNow(RealDate)).toString(),
   construct: (RealDate, given, Class) =>
-    Reflect.construct(RealDate, given.length === 0 ? [RealDate.now() + CLOCK_SHIFT_MS] : given, Class),
+    Reflect.construct(RealDate, given.length === 0 ? [shiftedNow(RealDate)] : given, Class),
 })
 
+interface Draft<Outcome> {
+  readonly rows: DraftRows
+  readonly outcome: Outcome
+}
+
 /**
- * @param commands - two copies of the command, because `apply` may change its argument.
+ * @param copyCommand - returns the command as it was, because `apply` may change its argument.
  * @throws {InvalidRowError} when the command must be refused. Nothing was changed.
  * @throws {TypeError} when `apply` is async or not deterministic. Errors of `apply` itself pass through.
  */
 export function applyChecked<Command, Outcome>(
   machine: StateMachine<Command, Outcome>,
-  commands: readonly [Command, Command],
+  command: Command,
+  copyCommand: () => Command,
   context: ApplyContext & { readonly rows: AppliedState },
 ): Outcome {
-  const first = applyToDraft(machine, commands[0], context)
-  const { result: second, hasUsedRandom } = withOtherGlobals(() => applyToDraft(machine, commands[1], context))
+  const first = applyToDraft(machine, command, context)
+  const repeat = (): string | undefined => findDifference(first, () => applyToDraft(machine, copyCommand(), context))
 
-  const differentRow = first.rows.findDifference(second.rows)
-  if (differentRow !== undefined || !isDeepStrictEqual(first.outcome, second.outcome)) {
-    throw new TypeError(
-      `\`apply\` is not deterministic: two calls differ in ${differentRow ?? 'the outcome'}. ${ONLY_ARGUMENTS}`,
-    )
+  let difference = withObservedGlobals(repeat)
+  // Correct code can notice the other `Date` too, for example with `date.constructor === Date`.
+  if (difference !== undefined && !used.clock) difference = repeat()
+
+  if (difference !== undefined) {
+    throw new TypeError(`\`apply\` is not deterministic: two calls differ in ${difference}. ${ONLY_ARGUMENTS}`)
   }
   // Two tosses of a coin often agree.
-  if (hasUsedRandom) throw new TypeError(`\`apply\` has called Math.random(). ${ONLY_ARGUMENTS}`)
+  if (used.random) throw new TypeError(`\`apply\` has called Math.random(). ${ONLY_ARGUMENTS}`)
 
   first.rows.checkNothingIsLost()
   first.rows.commit()
   return first.outcome
 }
 
+/** Names something in which another call of `apply` differs from the first one. */
+function findDifference<Outcome>(first: Draft<Outcome>, applyAgain: () => Draft<Outcome>): string | undefined {
+  try {
+    const { rows, outcome } = applyAgain()
+    return first.rows.findDifference(rows) ?? (isDeepStrictEqual(first.outcome, outcome) ? undefined : 'the outcome')
+  } catch (error) {
+    return `an error (${messageOf(error)})`
+  }
+}
+
 function applyToDraft<Command, Outcome>(
   machine: StateMachine<Command, Outcome>,
   command: Command,
   context: ApplyContext & { readonly rows: AppliedState },
-): { readonly rows: DraftRows; readonly outcome: Outcome } {
+): Draft<Outcome> {
   const rows = new DraftRows(context.rows)
   try {
     const outcome: Outcome = machine.apply(command, { ...context, rows })
@@ -72,19 +99,19 @@ function applyToDraft<Command, Outcome>(
  * Shifts `Date`, because two calls usually fall into the same millisecond, and observes `Math.random`. The call is
  * synchronous, so no other code sees these globals. `Reflect.set` does nothing if the program has frozen them.
  */
-function withOtherGlobals<Result>(call: () => Result): { readonly result: Result; readonly hasUsedRandom: boolean } {
+function withObservedGlobals<Result>(call: () => Result): Result {
   const real = { Date, random: Math.random }
-  let hasUsedRandom = false
   const observedRandom = (): number => {
-    hasUsedRandom = true
+    used.random = true
     return real.random()
   }
 
+  used.clock = false
+  used.random = false
   Reflect.set(globalThis, 'Date', ShiftedDate)
   Reflect.set(Math, 'random', observedRandom)
   try {
-    const result = call()
-    return { result, hasUsedRandom }
+    return call()
   } finally {
     Reflect.set(globalThis, 'Date', real.Date)
     Reflect.set(Math, 'random', real.random)

@@ -92,16 +92,20 @@ export function applyEntry<Command, Outcome>(
   const { timeMs, version } = content
   const context = { rows: state, index, timeMs, version, membership: membershipOrNone(state.position.membership) }
   // The checks decode each command a second time.
-  const encoded = machine.unchecked === true ? undefined : batch.decode(entry.data).groups
+  let encoded: readonly CommandGroup<Uint8Array>[] | undefined
+  const decodeAgain = (groupAt: number, at: number): Command => {
+    encoded ??= batch.decode(entry.data).groups
+    return machine.decode(Buffer.from(encoded[groupAt]?.commands[at] as Uint8Array))
+  }
 
   const groups = content.groups.map((group, groupAt) => {
     const results = applyGroup(group, context, (command, at) =>
-      applyCommand(machine, command, encoded?.[groupAt]?.commands[at], context),
+      applyCommand(machine, command, () => decodeAgain(groupAt, at), context),
     )
     return [group, results] as const
   })
 
-  const positions = listSkipped(machine, groups)
+  const positions = listSkipped(machine, groups, version)
   if (positions.length > 0) state.set(SKIPPED, skippedKey(index), { index, positions })
   return { index, groups, membership: null }
 }
@@ -141,18 +145,15 @@ function applyGroup<Command, Outcome>(
   return commands.map((command, at) => (areNew[at] ? apply(command, at) : { kind: 'repeated' }))
 }
 
-/** @param bytes - the encoded command. Undefined: the machine is `unchecked`. */
 function applyCommand<Command, Outcome>(
   machine: StateMachine<Command, Outcome>,
   command: Command,
-  bytes: Uint8Array | undefined,
+  copyCommand: () => Command,
   context: ApplyContext & { readonly rows: AppliedState },
 ): CommandResult<Outcome> {
-  const isChecked = bytes !== undefined
+  const isChecked = machine.unchecked !== true || machine.needsChecks?.(command) === true
   try {
-    const outcome = isChecked
-      ? applyChecked(machine, [command, machine.decode(Buffer.from(bytes))], context)
-      : machine.apply(command, context)
+    const outcome = isChecked ? applyChecked(machine, command, copyCommand, context) : machine.apply(command, context)
     return { kind: 'applied', outcome }
   } catch (cause) {
     // Without the checks, the command may have changed other rows already.
@@ -167,13 +168,16 @@ function applyCommand<Command, Outcome>(
 function listSkipped<Outcome>(
   machine: StateMachine<unknown, Outcome>,
   groups: AppliedEntry<Outcome>['groups'],
+  version: number,
 ): number[] {
   const positions: number[] = []
   let position = 0
 
   for (const [, results] of groups) {
     for (const result of results) {
-      if (result.kind !== 'applied' || machine.tookEffect?.(result.outcome) === false) positions.push(position)
+      if (result.kind !== 'applied' || machine.tookEffect?.(result.outcome, version) === false) {
+        positions.push(position)
+      }
       position += 1
     }
   }

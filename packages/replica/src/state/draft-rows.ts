@@ -1,3 +1,5 @@
+import { InvalidRequestError } from '@pinset/interface'
+
 import type { Key, Rows, Table } from '../state-machine.ts'
 import type { AppliedState } from './applied-state.ts'
 import { decodeCopy, describeRow, encodeRow, InvalidRowError, isSameRow, toRowId } from './tables.ts'
@@ -22,6 +24,8 @@ export class DraftRows implements Rows {
   readonly #writes = new Map<string, Access>()
   /** The objects that `apply` has got or set, each with its last use. */
   readonly #objects = new Map<unknown, Access>()
+  /** Two reads of a row give the same object, as a `Map` does. Otherwise a change of the first would be lost. */
+  readonly #lastRead = new Map<string, unknown>()
   #isClosed = false
 
   constructor(state: AppliedState) {
@@ -30,20 +34,24 @@ export class DraftRows implements Rows {
 
   get<Value>(table: Table<Value>, key: Key): Value | undefined {
     const id = this.#identify(table, key)
+    if (this.#lastRead.has(id)) return this.#lastRead.get(id) as Value
+
     const read = this.#writes.get(id) ?? { id, table, key: copyKey(key), bytes: this.#state.getBytes(table, key) }
     if (read.bytes === undefined) return undefined
 
     const value = decodeCopy(table, key, read.bytes)
+    this.#lastRead.set(id, value)
     if (typeof value === 'object') this.#objects.set(value, read)
     return value
   }
 
   set<Value>(table: Table<Value>, key: Key, value: Value | undefined): void {
     const id = this.#identify(table, key)
-    const bytes = value === undefined ? undefined : Buffer.from(encodeRow(table, key, value))
+    const bytes = value === undefined ? undefined : encodeOrRefuse(table, key, value)
     const write = { id, table, key: copyKey(key), bytes }
 
     this.#writes.set(id, write)
+    this.#lastRead.delete(id)
     if (typeof value === 'object') this.#objects.set(value, write)
   }
 
@@ -86,6 +94,16 @@ export class DraftRows implements Rows {
       if (theirs === undefined || !isSameRow(bytes, theirs.bytes)) return describeRow(table.name, key)
     }
     return undefined
+  }
+}
+
+/** A table can have limits of its own. They refuse the command, as the general limit does. */
+function encodeOrRefuse<Value>(table: Table<Value>, key: Key, value: Value): Uint8Array {
+  try {
+    return Buffer.from(encodeRow(table, key, value))
+  } catch (error) {
+    const isRefusalOfTable = error instanceof InvalidRequestError && !(error instanceof InvalidRowError)
+    throw isRefusalOfTable ? new InvalidRowError(table, key, `is not valid: ${error.message}`) : error
   }
 }
 
