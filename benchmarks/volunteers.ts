@@ -49,8 +49,9 @@ let changes = new Map<string, number | null>()
 say(`${list.size} pins with ${figureText(sum(list.values()) / GB)} GB; the copies leave out the ${mirrorCount} mirrors`)
 for (let day = 0; day <= count('--days', values.days, 100); day += 1) {
   const sent = new Float64Array(mirrorCount + 1)
-  for (const volunteer of volunteers)
+  for (const volunteer of volunteers) {
     sent[volunteer.source] = (sent[volunteer.source] ?? 0) + (await update(volunteer)) / GB
+  }
   const [cluster, mirror, all] = [sent[0] ?? 0, Math.max(...sent.slice(1)), sum(sent)].map(figureText)
   say(
     `day ${day}: ${coverageText(volunteerCount)}; GB sent by the cluster ${cluster}, the busiest mirror ${mirror}, all ${all}`,

@@ -114,8 +114,9 @@ export async function createCore(
     // Consensus knows the members, so it decides who may connect.
     await transport.start(consensus.admission)
     // An announced address may have the port of a router.
-    if (joining.announce.length === 0)
+    if (joining.announce.length === 0) {
       await rememberPorts(directory, config.cluster.listen, transport.listenAddresses())
+    }
 
     owned.push(() => consensus.stop())
     if (!consensus.hasState()) await onWaiting(transport.listenAddresses())
