@@ -87,7 +87,7 @@ const FEATURES = [
   {
     feature: 'follows',
     words:
-      /\b(?:[Aa]|[Tt]he|each|of|pinset) follows?\b|unfollow|followed (?:list|name|source|key)|['`/.]follows?\b(?! the)|_follow(?!er)|FOLLOW(?!ER)|[a-z]Follows?\b|Follows?[A-Z]|(?<!tick )\bfollows?\??:|\bfollow(?:Owner|sName)|(?:message|type|interface|class) Follows?\b|[Pp]inset-[Pp]oll/u,
+      /\b(?:[Aa]|[Tt]he|each|of|pinset) follows?\b|unfollow|followed (?:list|name|source|key)|['`/.]follows?\b(?! the)|_follow(?!er)|FOLLOW(?!ER)|[a-z]Follows?\b|Follows?[A-Z]|\bfollows?\??:|\bfollow(?:Owner|sName)|(?:message|type|interface|class) Follows?\b|[Pp]inset-[Pp]oll/u,
   },
   { feature: 'the public list', words: /public[ _-]?list(?!en)|pinset-list|LIST_(?:NAME|ROOT|FOLDER)|volunteer/iu },
 ]

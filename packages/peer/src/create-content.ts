@@ -120,8 +120,9 @@ async function connectToIpfs(
     return knownId
   }
 
-  if (node !== undefined)
+  if (node !== undefined) {
     return new BuiltInConnector({ api, clusterId, maxBytes, dns, routing, hasDht: dht.length > 0, node })
+  }
 
   const authSecret = await readIpfsSecret(directory, config)
   return new KuboConnector({ api, clusterId, maxBytes, dns, authSecret, directory: environment, logger, onDamage })
