@@ -86,6 +86,12 @@ describe('an apply that is not deterministic', () => {
     expect((await node.propose(ONE)).outcome).toBe(1)
   })
 
+  it('fails if it takes turns with a variable of the program', async () => {
+    const calls: unknown[] = []
+    const node = await startWith((deposit) => calls.push(deposit) % 2)
+    await expect(node.propose(ONE)).rejects.toThrow('not deterministic')
+  })
+
   it('fails if it calls Date without new', async () => {
     const node = await startWith(() => new Date(Date()).getFullYear())
     await expect(node.propose(ONE)).rejects.toThrow('not deterministic')

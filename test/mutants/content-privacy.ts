@@ -11,6 +11,14 @@ const gateway = { file: 'packages/cluster/test/public-content.test.ts' }
 
 export const privacyMutants: readonly Mutant[] = [
   {
+    id: 'content-privacy-upload-relies-on-its-old-pin',
+    file: `${cluster}/cluster-pins.ts`,
+    find: "isPublic ? 'undecided' : 'private'",
+    replace: "own === undefined ? 'private' : undefined",
+    harm: 'Private files become public if they are added again while their pin is removed.',
+    test: { file: 'packages/peer/test/upload-visibility.test.ts' },
+  },
+  {
     id: 'content-privacy-bitswap-serves-everybody',
     file: `${node}/bitswap/remote-peer.ts`,
     find: 'access.isMember(this.id.toString()) || access.isPublic(cid)',

@@ -15,7 +15,15 @@ import {
   RefusedError,
   type RpcMethod,
 } from '@pinset/interface'
-import { bytesText, decidedVisibilityOf, entriesFromSource, ownedBy, parseCid, usageText } from '@pinset/model'
+import {
+  bytesText,
+  decidedVisibilityOf,
+  entriesFromSource,
+  ownedBy,
+  parseCid,
+  usageText,
+  visibilityOf,
+} from '@pinset/model'
 import { raceSignal } from 'race-signal'
 
 import type { ClusterComponents, ClusterInit } from './components.ts'
@@ -243,25 +251,35 @@ async function logPin(
   return await logPinAgain(consensus, withVerdict(given, verdict), writing, verdict === 'foreign')
 }
 
-/** A new upload without a visibility has that of the cluster. */
 async function logUpload(
   { consensus, tracker }: ClusterComponents,
   given: PinRequest,
   { signal, ...rest }: PinWriteOptions = {},
 ): Promise<Committed<PinOutcome>> {
-  const hasOwnVisibility = async (): Promise<boolean> => {
-    const own = ownedBy((await consensus.find([given.cid], { signal })).records[0], given.owner ?? '')
-    return own !== undefined && own.pin.visibility !== 'undecided'
-  }
-  const isPrivate =
-    decidedVisibilityOf(given) === undefined &&
-    (await consensus.defaultVisibility({ signal })) !== 'public' &&
-    !(await hasOwnVisibility())
+  const request = await withUploadVisibility(consensus, given, { signal })
   signal?.throwIfAborted()
+
   // The upload needs the outcome, also if its client has left.
-  const writing = consensus.logPin(isPrivate ? makePrivate(given) : given, rest)
+  const writing = consensus.logPin(request, rest)
   tracker.uploads.addWrite(given.cid, writing)
   return await raceSignal(writing, signal)
+}
+
+/** An upload without a visibility keeps that of its owner's pin. If it is new, it has that of the cluster. */
+async function withUploadVisibility(
+  consensus: Consensus,
+  given: PinRequest,
+  options: AbortOptions,
+): Promise<PinRequest> {
+  if (decidedVisibilityOf(given) !== undefined) return given
+  if ((await consensus.defaultVisibility(options)) === 'public') return given
+
+  const own = ownedBy((await consensus.find([given.cid], options)).records[0], given.owner ?? '')
+  const isPublic = own !== undefined && visibilityOf(own.pin) === 'public'
+
+  // The pin may be gone when the request is applied, and a request without a visibility would then be public.
+  // `undecided` leaves an existing pin as it is, and hides a new one.
+  return { ...given, visibility: isPublic ? 'undecided' : 'private' }
 }
 
 /** Does the same for a list as `logPin` does for one request. */
@@ -279,10 +297,6 @@ async function withVisibility(
 
 function withVerdict(request: PinRequest, verdict: Verdict = 'undecided'): PinRequest {
   return isHidden(verdict) ? { ...request, visibility: verdict } : request
-}
-
-function makePrivate(request: PinRequest): PinRequest {
-  return { ...request, visibility: 'private' }
 }
 
 function checkEnoughPeers(

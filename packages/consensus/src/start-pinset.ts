@@ -64,8 +64,10 @@ const WRITE_OPTIONS: Rules<WriteOptions> = {
 export type StartPinsetOptions = StartOptions & Pick<PinsetConsensusComponents, 'admit' | 'allocate'>
 
 /** A CID with any of its options. By default, the pin is recursive, has no name, and never expires. */
-export interface PinInput extends Partial<Omit<PinOptions, 'userAllocations'>> {
+export interface PinInput extends Partial<Omit<PinOptions, 'pinUpdate' | 'userAllocations'>> {
   readonly cid: CID | string
+  /** An older version that is pinned. The new pin gets its allocated peers. */
+  readonly pinUpdate?: CID | string | null
   /** Peers that the user prefers for the allocation. */
   readonly userAllocations?: readonly PeerIdInput[]
 }
@@ -204,12 +206,18 @@ function toPinCommand({ request }: PinsetCommand): PinCommand | undefined {
 
 function toPinRequest(pin: PinInput): PinRequest {
   checkNames('pin', pin, PIN_FIELDS)
-  const { cid, userAllocations = [], ...options } = pin
+  const { cid, userAllocations = [], pinUpdate = null, ...options } = pin
   checkValue('userAllocations', userAllocations, ARRAY)
 
   // JavaScript callers pass `undefined` for "the default".
   const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined))
-  return { ...DEFAULT_PIN_OPTIONS, ...given, cid: toCid(cid), userAllocations: userAllocations.map(toPeerId) }
+  return {
+    ...DEFAULT_PIN_OPTIONS,
+    ...given,
+    cid: toCid(cid),
+    pinUpdate: pinUpdate === null ? null : toCid(pinUpdate),
+    userAllocations: userAllocations.map(toPeerId),
+  }
 }
 
 function toCid(input: CID | string): CID {

@@ -207,6 +207,9 @@ function gaugesText(reading: Reading): Promise<string> {
   for (const { name, help, value } of [...ofCore, ...(reading.features?.gauges() ?? [])]) {
     if (value === null || value === undefined) continue
     const values = Array.isArray(value) ? value : [[{}, value] as const]
+    // A gauge without labels would appear with the value 0.
+    if (values.length === 0) continue
+
     const labelNames = Object.keys(values[0]?.[0] ?? {})
     const gauge = new Gauge({ name, help, labelNames, registers: [registry] })
     for (const [labels, number] of values) {

@@ -4,7 +4,7 @@ import type { Clock, Scheduler } from '../ports.ts'
 /**
  * Call `task` every `everyMs` milliseconds. Returns a function that stops the ticks.
  *
- * After a long pause of the process, only there is one tick: more of them would start an election.
+ * After a long pause of the process, there is only one tick: more of them would start an election.
  */
 export function startTicking(clock: Clock, everyMs: number, task: () => void): () => void {
   let cancel = (): void => {}

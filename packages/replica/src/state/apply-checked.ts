@@ -53,8 +53,9 @@ export function applyChecked<Command, Outcome>(
   const repeat = (): string | undefined => findDifference(first, () => applyToDraft(machine, copyCommand(), context))
 
   let difference = withObservedGlobals(repeat)
-  // Correct code can notice the other `Date` too, for example with `date.constructor === Date`.
-  if (difference !== undefined && !used.clock) difference = repeat()
+  // Correct code can notice the other `Date` too, for example with `date.constructor === Date`. So try again with the
+  // real one, and twice, because a result may alternate.
+  if (difference !== undefined && !used.clock) difference = repeat() ?? repeat()
 
   if (difference !== undefined) {
     throw new TypeError(`\`apply\` is not deterministic: two calls differ in ${difference}. ${ONLY_ARGUMENTS}`)
