@@ -128,6 +128,7 @@ it.runIf(canMount)('names a member whose snapshot does not fit, until it has spa
   cluster.peers[2] = full
   await full.start()
   await expectObstacle(cluster.peers, full, 'snapshot-failed', 'cannot store a snapshot')
+  expect(await (await full.fetch('/metrics')).text()).toMatch(/^pinset_member_obstacle\{.*"snapshot-failed".* 1$/mu)
 
   rmSync(`/proc/${full.runFile.pid}/root/mnt/filler`)
   await untilHealthy(cluster)

@@ -148,8 +148,8 @@ describe('missing peers', () => {
       })
       const names = await prometheus.metricNames()
       expect(METRICS_IN_USE.length).toBeGreaterThan(20)
-      // This cluster has no follow. `follow.test.ts` checks that metric.
-      expect(METRICS_IN_USE.filter((name) => !names.has(name))).toEqual(['pinset_problem'])
+      // This cluster has no obstacle and no follow. `lasting-faults.test.ts` and `follow.test.ts` check their metrics.
+      expect(METRICS_IN_USE.filter((name) => !names.has(name))).toEqual(['pinset_member_obstacle', 'pinset_problem'])
       for (const expression of BOARD_EXPRESSIONS) await prometheus.query(expression)
 
       const [leads] = await prometheus.query('pinset_peer_info and on (instance) pinset_is_leader == 1')
