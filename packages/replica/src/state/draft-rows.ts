@@ -100,7 +100,9 @@ export class DraftRows implements Rows {
 /** A table can have limits of its own. They refuse the command, as the general limit does. */
 function encodeOrRefuse<Value>(table: Table<Value>, key: Key, value: Value): Uint8Array {
   try {
-    return Buffer.from(encodeRow(table, key, value))
+    // `Buffer` copies fast. But decoded values may contain parts of these bytes, so they become a plain array again.
+    const { buffer, byteOffset, length } = Buffer.from(encodeRow(table, key, value))
+    return new Uint8Array(buffer, byteOffset, length)
   } catch (error) {
     const isRefusalOfTable = error instanceof InvalidRequestError && !(error instanceof InvalidRowError)
     throw isRefusalOfTable ? new InvalidRowError(table, key, `is not valid: ${error.message}`) : error
