@@ -53,7 +53,8 @@ export class CounterWorld extends World {
   createReplica(peer: SimulatedPeer, { components, init }: ReplicaParts): CreatedReplica {
     const { process } = peer
     const apply: typeof counterMachine.apply = (command, context) => {
-      process?.compute(peer.applyTime)
+      // The time is that of a whole command, and the checks call `apply` twice.
+      process?.compute(Math.ceil(peer.applyTime / 2))
       return this.#machine.apply(command, context)
     }
     const replica = new Replica({ ...components, machine: { ...this.#machine, apply } }, init)
