@@ -74,7 +74,7 @@ export function preCampaign(core: Core): void {
 }
 
 /**
- * Start the next term and ask for votes. The requests wait until the own vote is on disk. Otherwise, after a crash,
+ * Start the next term and ask for votes. The requests wait until this node's vote is on disk. Otherwise, after a crash,
  * this node could vote for another candidate in the same term.
  *
  * @param transfer - the leader has asked for this election, so voters respond although they still hear the leader.

@@ -46,7 +46,7 @@ export function dialFailure(
 }
 
 interface DialResult {
-  /** `%` stands for the addresses. */
+  /** The addresses replace the `%`. */
   readonly fact: string
   readonly diagnosis?: Diagnosis
 }
