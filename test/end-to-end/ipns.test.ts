@@ -4,9 +4,9 @@ import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { type RawResponse, send } from '../../packages/api/test/api-fixture.ts'
 import { createNameKey, startRecordServer } from '../../packages/sources/test/name-servers.ts'
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
+import { type RawResponse, send } from '../peers/http.ts'
 import { cidOf, inlineCidOf, TestCluster, type TestPeer, until } from './harness.ts'
 
 let cluster: TestCluster

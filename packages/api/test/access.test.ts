@@ -4,11 +4,12 @@ import { LOCAL_USER, type LogFields, PIN_MANY_LIMITS, SCOPES, silentLogger } fro
 import { request as httpRequest, type IncomingMessage } from 'node:http'
 import { afterAll, describe, expect, it } from 'vitest'
 
+import { cidText, json, send, until } from '../../../test/peers/index.ts'
 import { createApi } from '../src/create-api.ts'
 import type { Endpoint, ApiDefinition } from '../src/endpoint.ts'
 import { createServer } from '../src/server/create-server.ts'
-import { AS_ADMIN, json, send, startApi, startSharedApi, until } from './api-fixture.ts'
-import { cidText, FakeCluster, PEERS } from './fake-cluster.ts'
+import { AS_ADMIN, startApi, startSharedApi } from './api-fixture.ts'
+import { FakeCluster, PEERS } from './fake-cluster.ts'
 import { prepareForSamples, sampleRequest } from './sample-request.ts'
 
 const bearer = (token: string): Record<string, string> => ({ authorization: `Bearer ${token}` })

@@ -10,9 +10,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
+import { cidOf } from '../../../test/peers/index.ts'
 import { findBrowser } from '../../../test/tools.ts'
 import { startApi } from './api-fixture.ts'
-import { cidOf } from './fake-cluster.ts'
 import { startGateway } from './gateway-fixture.ts'
 
 const BROWSER = findBrowser()

@@ -8,9 +8,9 @@ import { join } from 'node:path'
 import type { PeerCertificate, TLSSocket } from 'node:tls'
 import { afterAll, describe, expect, it } from 'vitest'
 
+import { until } from '../../../test/peers/index.ts'
 import { hasTools } from '../../../test/tools.ts'
 import { createApi } from '../src/index.ts'
-import { until } from './api-fixture.ts'
 import { FakeCluster } from './fake-cluster.ts'
 
 const directory = await mkdtemp(join(tmpdir(), 'pinset-tls-'))

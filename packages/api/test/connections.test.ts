@@ -3,9 +3,9 @@ import type { Socket } from 'node:net'
 import { connect } from 'node:net'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
+import { cidText, json, multipart, send, until } from '../../../test/peers/index.ts'
 import { isWindows } from '../../../test/tools.ts'
-import { json, multipart, send, startApi, until } from './api-fixture.ts'
-import { cidText } from './fake-cluster.ts'
+import { startApi } from './api-fixture.ts'
 
 describe('connections.ts', () => {
   const occupants: Socket[] = []

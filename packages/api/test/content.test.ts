@@ -6,9 +6,9 @@ import { request as httpRequest } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
+import { cidText, json, lines, multipart, send, until } from '../../../test/peers/index.ts'
 import { isWindows } from '../../../test/tools.ts'
-import { json, lines, multipart, send, startApi, until } from './api-fixture.ts'
-import { cidText } from './fake-cluster.ts'
+import { startApi } from './api-fixture.ts'
 
 describe('endpoints/content.ts', () => {
   it('POST /add imports files and directories and pins only the roots', async () => {

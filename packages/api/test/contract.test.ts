@@ -2,7 +2,8 @@ import { parameterSchema, type RouteDefinition, CORE_REST } from '@pinset/endpoi
 import { NoLeaderError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { json, type RawResponse, send, startSharedApi } from './api-fixture.ts'
+import { json, type RawResponse, send } from '../../../test/peers/index.ts'
+import { startSharedApi } from './api-fixture.ts'
 import { prepareForSamples, sampleRequest, type SampleRequest } from './sample-request.ts'
 
 // The files of the web page have other names after each build.

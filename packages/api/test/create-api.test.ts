@@ -5,9 +5,10 @@ import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
+import { cidOf, cidText, json, lines, multipart, send, until } from '../../../test/peers/index.ts'
 import { type FinishedRequest, createApi } from '../src/index.ts'
-import { AS_ADMIN, json, lines, multipart, send, startApi, until } from './api-fixture.ts'
-import { cidOf, cidText, FakeCluster } from './fake-cluster.ts'
+import { AS_ADMIN, startApi } from './api-fixture.ts'
+import { FakeCluster } from './fake-cluster.ts'
 
 function signalOf(cluster: FakeCluster): AbortSignal {
   const { signal } = (cluster.calls[0]?.options ?? {}) as { signal?: AbortSignal }

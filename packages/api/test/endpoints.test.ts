@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest'
 
-import { AS_ADMIN, json, lines, send, startSharedApi } from './api-fixture.ts'
-import { cidText, PEERS } from './fake-cluster.ts'
+import { cidText, json, lines, send } from '../../../test/peers/index.ts'
+import { AS_ADMIN, startSharedApi } from './api-fixture.ts'
+import { PEERS } from './fake-cluster.ts'
 
 const { cluster, url, get, post, remove } = await startSharedApi()
 const cid = await cidText('a')

@@ -2,8 +2,9 @@ import { DEFAULT_PIN_OPTIONS, RevisionGoneError, RevisionTimeoutError } from '@p
 import { Agent, request as httpRequest, type IncomingMessage } from 'node:http'
 import { describe, expect, it } from 'vitest'
 
-import { type ApiFixture, json, send, startApi, until } from './api-fixture.ts'
-import { cidOf, PEERS } from './fake-cluster.ts'
+import { cidOf, json, send, until } from '../../../test/peers/index.ts'
+import { type ApiFixture, startApi } from './api-fixture.ts'
+import { PEERS } from './fake-cluster.ts'
 
 interface Reader {
   /** What has arrived so far. */

@@ -16,10 +16,10 @@ import {
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 
+import { cidText, json, send } from '../../../test/peers/index.ts'
 import { toFailure } from '../src/failure.ts'
 import { ERROR_STATUS } from '../src/index.ts'
-import { json, send, startApi } from './api-fixture.ts'
-import { cidText } from './fake-cluster.ts'
+import { startApi } from './api-fixture.ts'
 
 describe('failure.ts', () => {
   it.each([

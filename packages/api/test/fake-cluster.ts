@@ -36,12 +36,13 @@ import {
 import { isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
+import { cidOf } from '../../../test/peers/index.ts'
 import { FakeInvitations } from './fake-invitations.ts'
-import { cidOf, clusterStatusOf, peerInfoOf, PEERS, pinInfoOf } from './fake-peers.ts'
+import { clusterStatusOf, peerInfoOf, PEERS, pinInfoOf } from './fake-peers.ts'
 import { FakePinset } from './fake-pinset.ts'
 import { FakeUsers } from './fake-users.ts'
 
-export { cidOf, cidText, PEERS } from './fake-peers.ts'
+export { PEERS } from './fake-peers.ts'
 
 export class FakeCluster extends FakePinset implements Cluster {
   readonly users = new FakeUsers(

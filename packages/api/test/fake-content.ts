@@ -14,8 +14,8 @@ import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 import { sha256 } from 'multiformats/hashes/sha2'
 
+import { cidOf } from '../../../test/peers/index.ts'
 import { writeBlockStream } from '../../dag/src/index.ts'
-import { cidOf } from './fake-peers.ts'
 
 export class FakeContent {
   readonly files = new Map<string, Uint8Array>()

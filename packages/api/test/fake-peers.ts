@@ -1,22 +1,11 @@
 /** The peers of `FakeCluster`, and what they say about themselves and their pins. */
 import type { ClusterStatus, PeerId, PeerInfo, PinCounts, PinInfo, PinStatus } from '@pinset/interface'
-import { CID } from 'multiformats/cid'
-import * as raw from 'multiformats/codecs/raw'
-import { sha256 } from 'multiformats/hashes/sha2'
 
 export const PEERS = [
   '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN',
   '12D3KooWQYhTNQdmr3ArTeUHRYzFg94BKyTkoWBDWez9kSCVe2Xo',
   '12D3KooWSahP5pFRCEfaziPEba7urXGeif6T1y8jmodzdFUvzBHj',
 ] as unknown as readonly [PeerId, PeerId, PeerId]
-
-export async function cidOf(text: string): Promise<CID> {
-  return CID.createV1(raw.code, await sha256.digest(new TextEncoder().encode(text)))
-}
-
-export async function cidText(text: string): Promise<string> {
-  return (await cidOf(text)).toString()
-}
 
 export function clusterStatusOf(peerIds: readonly PeerId[], revision: number): ClusterStatus {
   return {

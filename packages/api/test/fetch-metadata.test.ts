@@ -4,8 +4,8 @@ import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
-import { json, send, startApi } from './api-fixture.ts'
-import { cidText } from './fake-cluster.ts'
+import { cidText, json, send } from '../../../test/peers/index.ts'
+import { startApi } from './api-fixture.ts'
 
 describe('fetch-metadata.ts', () => {
   it.each<readonly [string, Record<string, string>]>([

@@ -9,9 +9,9 @@ import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
 
+import { type RawResponse, send } from '../../../test/peers/index.ts'
 import { bytesOf, collect, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { createGateway } from '../src/index.ts'
-import { type RawResponse, send } from './api-fixture.ts'
 import { FakeCluster } from './fake-cluster.ts'
 
 const DAG_CBOR = 0x71

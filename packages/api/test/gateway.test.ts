@@ -1,10 +1,9 @@
 import { CID } from 'multiformats/cid'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
+import { json, lines, type RawResponse, send } from '../../../test/peers/index.ts'
 import { bytesOf } from '../../ipfs-connector/test/samples.ts'
 import { siteTarget, uriHeader } from '../src/gateway/addresses.ts'
-import { json, lines, send } from './api-fixture.ts'
-import type { RawResponse } from './api-fixture.ts'
 import { FakeContent } from './fake-content.ts'
 import { startGateway } from './gateway-fixture.ts'
 import type { GatewayFixture } from './gateway-fixture.ts'

@@ -10,8 +10,8 @@ import { silentLogger } from '@pinset/interface'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 
+import { send } from '../../../test/peers/index.ts'
 import { createApi } from '../src/index.ts'
-import { send } from './api-fixture.ts'
 import { FakeCluster } from './fake-cluster.ts'
 import { prepareForSamples, sampleRequest, type SampleRequest } from './sample-request.ts'
 

@@ -2,7 +2,8 @@ import { CORE_REST, type RouteDefinition } from '@pinset/endpoints'
 import { NoLeaderError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { send, startSharedApi } from './api-fixture.ts'
+import { send } from '../../../test/peers/index.ts'
+import { startSharedApi } from './api-fixture.ts'
 import { responseValidator, type SeenResponse } from './open-api-validator.ts'
 import { prepareForSamples, sampleRequest } from './sample-request.ts'
 

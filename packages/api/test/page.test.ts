@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { type ApiFixture, send, startApi } from './api-fixture.ts'
+import { send } from '../../../test/peers/index.ts'
+import { type ApiFixture, startApi } from './api-fixture.ts'
 
 const BROWSER = { accept: 'text/html,application/xhtml+xml' }
 

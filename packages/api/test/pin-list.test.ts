@@ -1,9 +1,10 @@
 import { InvalidRequestError, NoLeaderError } from '@pinset/interface'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
-import type { ApiFixture, RawResponse } from './api-fixture.ts'
-import { json, lines, send, startApi } from './api-fixture.ts'
-import { cidText, FakeCluster, PEERS } from './fake-cluster.ts'
+import { cidText, json, lines, type RawResponse, send } from '../../../test/peers/index.ts'
+import { type ApiFixture } from './api-fixture.ts'
+import { startApi } from './api-fixture.ts'
+import { FakeCluster, PEERS } from './fake-cluster.ts'
 
 let fixture: ApiFixture
 let cluster: FakeCluster

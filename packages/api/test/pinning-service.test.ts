@@ -3,9 +3,9 @@ import type { RequestResult } from '@pinset/endpoints'
 import { DEFAULT_PIN_OPTIONS, silentLogger, type StatusFilter } from '@pinset/interface'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
 
+import { cidOf, cidText, json, send } from '../../../test/peers/index.ts'
 import { createPinningService } from '../src/index.ts'
-import { json, send } from './api-fixture.ts'
-import { cidOf, cidText, FakeCluster, PEERS } from './fake-cluster.ts'
+import { FakeCluster, PEERS } from './fake-cluster.ts'
 
 const cluster = new FakeCluster()
 const api = createPinningService({ cluster, logger: silentLogger }, { port: 0, stopGraceMs: 50 })

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest'
 
-import { AS_ADMIN, json, lines, send, startApi, startSharedApi } from './api-fixture.ts'
-import { cidOf, cidText, PEERS } from './fake-cluster.ts'
+import { cidOf, cidText, json, lines, send } from '../../../test/peers/index.ts'
+import { AS_ADMIN, startApi, startSharedApi } from './api-fixture.ts'
+import { PEERS } from './fake-cluster.ts'
 
 const { cluster, url, get, post, remove } = await startSharedApi()
 const cid = await cidText('a')

@@ -11,8 +11,8 @@ import { text as readText } from 'node:stream/consumers'
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 
+import { send, until } from '../../../test/peers/index.ts'
 import { createGateway } from '../src/index.ts'
-import { send, until } from './api-fixture.ts'
 import { FakeCluster } from './fake-cluster.ts'
 
 async function startGateway(init: Parameters<typeof createGateway>[1] = {}) {

@@ -3,8 +3,9 @@ import { type RouteDefinition, bodySchema, type JsonSchema, parameterSchema, sig
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { requestIdOf } from '@pinset/model'
 
-import { AS_ADMIN, multipart, type RawRequest } from './api-fixture.ts'
-import { cidOf, cidText, type FakeCluster, PEERS } from './fake-cluster.ts'
+import { cidOf, cidText, multipart, type RawRequest } from '../../../test/peers/index.ts'
+import { AS_ADMIN } from './api-fixture.ts'
+import { type FakeCluster, PEERS } from './fake-cluster.ts'
 
 /** The content of the only file. */
 const CONTENT = 'A'

@@ -6,10 +6,10 @@ import { connect } from 'node:net'
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, it, onTestFinished } from 'vitest'
 
+import { send, until } from '../../../test/peers/index.ts'
 import { isWindows } from '../../../test/tools.ts'
 import type { ApiResponse } from '../src/endpoint.ts'
 import { createServer } from '../src/server/create-server.ts'
-import { send, until } from './api-fixture.ts'
 import { FakeCluster } from './fake-cluster.ts'
 
 /** Starts a server with the one endpoint `POST /`. */

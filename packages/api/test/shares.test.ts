@@ -11,10 +11,11 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
+import { cidOf, send, until } from '../../../test/peers/index.ts'
 import { type ApiInit, createGateway } from '../src/index.ts'
 import { clientAddress } from '../src/limits/callers.ts'
-import { send, startApi, until } from './api-fixture.ts'
-import { cidOf, FakeCluster } from './fake-cluster.ts'
+import { startApi } from './api-fixture.ts'
+import { FakeCluster } from './fake-cluster.ts'
 
 type Headers = Record<string, string>
 

@@ -6,8 +6,8 @@ import { carHeader } from '@pinset/dag'
 import { CAR_TYPE, DEFAULT_PIN_OPTIONS, NoLeaderError, type PinRequest } from '@pinset/interface'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { json, lines, multipart, type RawResponse, send, startSharedApi } from './api-fixture.ts'
-import { cidOf, cidText } from './fake-cluster.ts'
+import { cidOf, cidText, json, lines, multipart, type RawResponse, send } from '../../../test/peers/index.ts'
+import { startSharedApi } from './api-fixture.ts'
 
 const { cluster, url, get, post, remove } = await startSharedApi()
 const [A, B, C] = [await cidText('A'), await cidText('B'), await cidText('C')]

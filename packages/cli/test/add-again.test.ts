@@ -11,10 +11,10 @@ import { tmpdir } from 'node:os'
 import { dirname, join, relative } from 'node:path'
 import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
+import { type Ran, runCommand, type RunOptions } from '../../../test/peers/index.ts'
 import { read } from '../../ipfs-connector/test/reading.ts'
 import { collect } from '../../ipfs-connector/test/samples.ts'
 import { startApiWithNode } from './add-fixture.ts'
-import { type Ran, runCommand, type RunOptions } from './cli-fixture.ts'
 
 const MIB = 1 << 20
 

@@ -5,9 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
+import { type Ran } from '../../../test/peers/index.ts'
 import { checkAbility, isWindows } from '../../../test/tools.ts'
 import { startApiWithNode } from './add-fixture.ts'
-import { against, type Ran } from './cli-fixture.ts'
+import { against } from './cli-fixture.ts'
 
 const fixture = await startApiWithNode()
 const pinset = against(fixture)

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, describe, expect, it, vi } from 'vitest'
 
-import { cidOf } from '../../api/test/fake-cluster.ts'
+import { cidOf, type Ran } from '../../../test/peers/index.ts'
 import { startApiWithNode } from './add-fixture.ts'
-import { against, type Ran } from './cli-fixture.ts'
+import { against } from './cli-fixture.ts'
 
 const fixture = await startApiWithNode()
 const { cluster } = fixture

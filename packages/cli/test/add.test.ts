@@ -14,10 +14,11 @@ import { dirname, join } from 'node:path'
 import { afterAll, describe, expect, it, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { cidOf, jsonLines, type Ran } from '../../../test/peers/index.ts'
 import { isWindows } from '../../../test/tools.ts'
-import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
+import { PEERS } from '../../api/test/fake-cluster.ts'
 import { startApiWithNode } from './add-fixture.ts'
-import { against, jsonLines, type Ran, withoutRoot } from './cli-fixture.ts'
+import { against, withoutRoot } from './cli-fixture.ts'
 
 const fixture = await startApiWithNode()
 const { cluster } = fixture

@@ -7,9 +7,9 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 
+import { cidOf } from '../../../test/peers/index.ts'
 import { isWindows } from '../../../test/tools.ts'
 import { startApi } from '../../api/test/api-fixture.ts'
-import { cidOf } from '../../api/test/fake-cluster.ts'
 
 const BIN = fileURLToPath(new URL('../bin/pinset.js', import.meta.url))
 // Use the TypeScript sources instead of the build.

@@ -5,9 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 
-import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
+import { cidOf, type Ran } from '../../../test/peers/index.ts'
+import { PEERS } from '../../api/test/fake-cluster.ts'
 import { startApiWithNode } from './add-fixture.ts'
-import { against, type Ran } from './cli-fixture.ts'
+import { against } from './cli-fixture.ts'
 
 const fixture = await startApiWithNode()
 const { cluster } = fixture

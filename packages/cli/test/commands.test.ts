@@ -1,9 +1,10 @@
 import type { RecoverClusterOptions, RecoveryPlan } from '@pinset/peer'
 import { describe, expect, it } from 'vitest'
 
+import { cidOf, jsonLines, runCommand } from '../../../test/peers/index.ts'
 import { startSharedApi } from '../../api/test/api-fixture.ts'
-import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
-import { against, jsonLines, runCommand } from './cli-fixture.ts'
+import { PEERS } from '../../api/test/fake-cluster.ts'
+import { against } from './cli-fixture.ts'
 
 const fixture = await startSharedApi()
 const { cluster } = fixture

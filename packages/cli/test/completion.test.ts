@@ -8,10 +8,10 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
+import { cidOf, runCommand } from '../../../test/peers/index.ts'
 import { hasTools } from '../../../test/tools.ts'
 import { startApi } from '../../api/test/api-fixture.ts'
-import { cidOf } from '../../api/test/fake-cluster.ts'
-import { against, runCommand } from './cli-fixture.ts'
+import { against } from './cli-fixture.ts'
 
 const BIN = fileURLToPath(new URL('../bin/pinset.js', import.meta.url))
 

@@ -12,11 +12,12 @@ import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
 import { packedBlocks, rot } from '../../../test/pack-files.ts'
+import { type Ran, runCommand } from '../../../test/peers/index.ts'
 import { isLinux, isWindows } from '../../../test/tools.ts'
 import { type GatewayFixture, startGateway } from '../../api/test/gateway-fixture.ts'
 import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import { unpack, type UnpackOptions, UnreadableError } from '../src/files/unpack.ts'
-import { against, type Ran, runCommand } from './cli-fixture.ts'
+import { against } from './cli-fixture.ts'
 
 let fixture: GatewayFixture
 let directory: string

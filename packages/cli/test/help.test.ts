@@ -1,10 +1,10 @@
 import type { Command } from 'commander'
 import { describe, expect, it } from 'vitest'
 
+import { runCommand } from '../../../test/peers/index.ts'
 import { Context } from '../src/context.ts'
 import type { Io } from '../src/io.ts'
 import { createProgram } from '../src/program.ts'
-import { runCommand } from './cli-fixture.ts'
 
 const program = createProgram(new Context(process as unknown as Io), () => {})
 

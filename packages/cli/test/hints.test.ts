@@ -7,10 +7,10 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
+import { runCommand } from '../../../test/peers/index.ts'
 import { Context } from '../src/context.ts'
 import type { Io } from '../src/io.ts'
 import { createProgram } from '../src/program.ts'
-import { runCommand } from './cli-fixture.ts'
 
 const PACKAGES = join(import.meta.dirname, '..', '..')
 const CID = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'

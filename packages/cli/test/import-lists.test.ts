@@ -4,18 +4,25 @@ import { PassThrough } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
-import { cidText, PEERS } from '../../api/test/fake-cluster.ts'
-import { startOwnersPeer } from '../../peer/test/owners-fixture.ts'
+import {
+  cidText,
+  jsonLines,
+  type Ran,
+  runCommand,
+  type RunOptions,
+  startPeer,
+  type TestPeer,
+} from '../../../test/peers/index.ts'
+import { PEERS } from '../../api/test/fake-cluster.ts'
 import { Context } from '../src/context.ts'
 import { waitForList } from '../src/wait-for-list.ts'
-import { jsonLines, type Ran, runCommand, type RunOptions } from './cli-fixture.ts'
 
 describe('state import on a real peer @long', { timeout: 120_000 }, () => {
-  let peer: Awaited<ReturnType<typeof startOwnersPeer>>
+  let peer: TestPeer
   let folder: string
   let file: string
   beforeAll(async () => {
-    peer = await startOwnersPeer()
+    peer = await startPeer()
     ;({ '': folder = '', file = '' } = await peer.add('root', 'name=folder', { file: 'content' }))
   }, 120_000)
   afterAll(() => peer.stop())

@@ -5,12 +5,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
+import { runCommand } from '../../../test/peers/index.ts'
 import { reportedMode } from '../../../test/tools.ts'
 import { startApi } from '../../api/test/api-fixture.ts'
 import { FakeCluster, PEERS } from '../../api/test/fake-cluster.ts'
 import { targetOf } from '../src/connection/target.ts'
 import type { PeerModule } from '../src/index.ts'
-import { actAsPeer, runCommand } from './cli-fixture.ts'
+import { actAsPeer } from './cli-fixture.ts'
 import { TestWindow } from './terminal.ts'
 
 let directory: string

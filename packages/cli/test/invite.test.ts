@@ -3,8 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
 
+import { jsonLines, runCommand } from '../../../test/peers/index.ts'
 import { startApi } from '../../api/test/api-fixture.ts'
-import { actAsPeer, against, jsonLines, runCommand } from './cli-fixture.ts'
+import { actAsPeer, against } from './cli-fixture.ts'
 
 const fixture = await startApi()
 afterAll(() => fixture.api.stop())

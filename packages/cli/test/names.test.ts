@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
+import { cidOf, jsonLines } from '../../../test/peers/index.ts'
 import { startSharedApi } from '../../api/test/api-fixture.ts'
-import { cidOf } from '../../api/test/fake-cluster.ts'
-import { against, jsonLines } from './cli-fixture.ts'
+import { against } from './cli-fixture.ts'
 import { TestWindow } from './terminal.ts'
 
 const fixture = await startSharedApi()

@@ -10,13 +10,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 
+import { type Ran, type RunOptions } from '../../../test/peers/index.ts'
 import { isRoot, isWindows } from '../../../test/tools.ts'
 import { FakeContent } from '../../api/test/fake-content.ts'
 import { startGateway } from '../../api/test/gateway-fixture.ts'
 import type { GatewayFixture } from '../../api/test/gateway-fixture.ts'
 import { bytesOf } from '../../ipfs-connector/test/samples.ts'
 import { against } from './cli-fixture.ts'
-import type { Ran, RunOptions } from './cli-fixture.ts'
 import { hasTerminal, TestTerminal } from './terminal.ts'
 
 const ODD = `a b/ünï 100%+&#${isWindows ? '' : '?'}.txt`

@@ -7,19 +7,17 @@ import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
-import { cidOf, cidText } from '../../api/test/fake-cluster.ts'
+import { cidOf, cidText, runCommand, type RunOptions, startPeer, type TestPeer } from '../../../test/peers/index.ts'
 import { createPinsetMachine, readStoredPinset } from '../../consensus/src/internal.ts'
 import { EXTENSIONS } from '../../peer/src/extensions.ts'
 import { openStoppedPeer } from '../../peer/src/offline/stopped-peer.ts'
-import { startOwnersPeer } from '../../peer/test/owners-fixture.ts'
 import { writeBackupFile } from '../../replica/src/internal.ts'
-import { runCommand, type RunOptions } from './cli-fixture.ts'
 
 const pinset = (directory: string, argv: readonly string[], options?: RunOptions) =>
   runCommand([...argv, '--data', directory], { peer: peerModule, ...options })
 
 describe('a backup @long', { timeout: 60_000 }, () => {
-  let old: Awaited<ReturnType<typeof startOwnersPeer>>
+  let old: TestPeer
   let parent: string
   let file: string
   const must = async (...argv: string[]): Promise<void> => {
@@ -28,7 +26,7 @@ describe('a backup @long', { timeout: 60_000 }, () => {
   }
 
   beforeAll(async () => {
-    old = await startOwnersPeer()
+    old = await startPeer()
     parent = await mkdtemp(join(tmpdir(), 'pinset-restore-'))
     file = join(parent, 'pinset.backup')
     await old.add('root', 'name=site', { 'index.html': 'home' })

@@ -3,9 +3,10 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { describe, expect, it } from 'vitest'
 
+import { cidOf, jsonLines } from '../../../test/peers/index.ts'
 import { startSharedApi } from '../../api/test/api-fixture.ts'
-import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
-import { against, jsonLines } from './cli-fixture.ts'
+import { PEERS } from '../../api/test/fake-cluster.ts'
+import { against } from './cli-fixture.ts'
 
 const fixture = await startSharedApi()
 const { cluster } = fixture

@@ -6,11 +6,10 @@ import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
+import { cidOf, cidText, type Ran, type RunOptions } from '../../../test/peers/index.ts'
 import type { ApiFixture } from '../../api/test/api-fixture.ts'
 import { startApi } from '../../api/test/api-fixture.ts'
-import { cidOf, cidText } from '../../api/test/fake-cluster.ts'
 import { against } from './cli-fixture.ts'
-import type { Ran, RunOptions } from './cli-fixture.ts'
 
 let fixture: ApiFixture
 let pinset: (argv: readonly string[], options?: RunOptions) => Promise<Ran>

@@ -1,9 +1,9 @@
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { afterAll, describe, expect, it } from 'vitest'
 
+import { cidOf, jsonLines, runCommand } from '../../../test/peers/index.ts'
 import { startApi } from '../../api/test/api-fixture.ts'
-import { cidOf } from '../../api/test/fake-cluster.ts'
-import { against, jsonLines, runCommand } from './cli-fixture.ts'
+import { against } from './cli-fixture.ts'
 
 const fixture = await startApi({ requireLogin: true })
 afterAll(() => fixture.api.stop())

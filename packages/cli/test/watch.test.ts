@@ -1,10 +1,11 @@
 import { type ClusterEvent, DEFAULT_PIN_OPTIONS, RevisionGoneError, silentLogger } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
+import { cidOf, jsonLines, type Ran, runCommand } from '../../../test/peers/index.ts'
 import { createApi } from '../../api/src/index.ts'
 import { startApi } from '../../api/test/api-fixture.ts'
-import { cidOf, FakeCluster, PEERS } from '../../api/test/fake-cluster.ts'
-import { against, jsonLines, type Ran, runCommand } from './cli-fixture.ts'
+import { FakeCluster, PEERS } from '../../api/test/fake-cluster.ts'
+import { against } from './cli-fixture.ts'
 
 const [, second] = PEERS
 

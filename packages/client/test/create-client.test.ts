@@ -9,8 +9,9 @@ import {
 import type { CID } from 'multiformats/cid'
 import { describe, expect, it, vi } from 'vitest'
 
+import { cidOf } from '../../../test/peers/index.ts'
 import { startApi } from '../../api/test/api-fixture.ts'
-import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
+import { PEERS } from '../../api/test/fake-cluster.ts'
 import { ApiUnreachableError, createClient } from '../src/index.ts'
 import { all, toFailure, startSharedClient, withServer } from './client-fixture.ts'
 

@@ -2,7 +2,8 @@ import { PIN } from '@pinset/endpoints'
 import type { RequestListener } from 'node:http'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
+import { cidOf } from '../../../test/peers/index.ts'
+import { PEERS } from '../../api/test/fake-cluster.ts'
 import {
   ApiError,
   ApiUnreachableError,

@@ -5,6 +5,7 @@ import type { Logger } from '@pinset/interface'
 import type { Bootstrap } from './bootstrap/bootstrap.ts'
 import type { DataDirectory } from './repo/data-directory.ts'
 import type { Identity } from './repo/keys.ts'
+import type { CreateIpfsNode } from './start-ipfs.ts'
 
 /** What is known about a peer before it starts. */
 export interface PeerOptions {
@@ -12,6 +13,7 @@ export interface PeerOptions {
   readonly config: Config
   readonly identity: Identity
   readonly logger: Logger
+  readonly createIpfsNode: CreateIpfsNode
   readonly bootstrap?: Bootstrap | undefined
   readonly admit?: Admit | undefined
 }

@@ -1,7 +1,7 @@
 /** Starts the built-in IPFS node of a peer, unless the operator uses a Kubo. */
 import { type Config, OFF } from '@pinset/config'
-import type { Logger } from '@pinset/interface'
-import { IpfsNodeProcess } from '@pinset/ipfs-node'
+import type { Logger, Startable } from '@pinset/interface'
+import type { NodeSettings } from '@pinset/ipfs-node'
 import { parseBytes, parseDuration } from '@pinset/model'
 import type { Owned } from '@pinset/replica/internal'
 import { randomUUID } from 'node:crypto'
@@ -15,27 +15,42 @@ import type { DataDirectory } from './repo/data-directory.ts'
 /** macOS allows 103 bytes, Linux 107. */
 const MAX_SOCKET_PATH_BYTES = 103
 
+/** Runs the built-in IPFS node. The peer calls the node through the socket in its settings. */
+export interface BuiltInNode extends Startable {
+  /** Why the last start has failed. Undefined if it has not. */
+  readonly startError: string | undefined
+  /** Whether the socket belongs to the node now. */
+  readonly isListening: boolean
+}
+
+export type CreateIpfsNode = (components: { readonly logger: Logger }, settings: NodeSettings) => BuiltInNode
+
 export interface StartedIpfs {
   /** A URL, or a local socket. */
   readonly api: string
   /** Undefined: only the disk limits the content. */
   readonly maxBytes: number | undefined
   /** Missing if the operator uses a Kubo. */
-  readonly node?: IpfsNodeProcess
+  readonly node?: BuiltInNode
 }
 
 /** Resolves even if the node cannot start, because a peer takes part in consensus without it. */
 export async function startIpfsNode(
-  options: { readonly directory: DataDirectory; readonly config: Config; readonly logger: Logger },
+  options: {
+    readonly directory: DataDirectory
+    readonly config: Config
+    readonly logger: Logger
+    readonly createIpfsNode: CreateIpfsNode
+  },
   owned: Owned,
 ): Promise<StartedIpfs> {
-  const { directory, config, logger } = options
+  const { directory, config, logger, createIpfsNode } = options
   const { api: ownNode, listen, routing, dht, announcePins, deleteRemovedAfter, storageMax } = config.ipfs
   const maxBytes = storageMax === undefined ? undefined : parseBytes(storageMax)
   if (ownNode !== undefined) return { api: ownNode, maxBytes }
 
   const api = chooseSocket(directory.ipfs, owned)
-  const node = new IpfsNodeProcess(
+  const node = createIpfsNode(
     { logger },
     {
       directory: directory.ipfs,

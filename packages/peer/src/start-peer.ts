@@ -4,6 +4,7 @@ import type { Admit } from '@pinset/consensus'
 import { OPERATION_VERSION } from '@pinset/consensus/internal'
 import { advise } from '@pinset/endpoints'
 import type { Cluster, LeaderTask, Logger, PeerId } from '@pinset/interface'
+import { IpfsNodeProcess } from '@pinset/ipfs-node'
 import { foundIfEmpty, lockForVersion, type Owned, retryAfterDamage, stopAll } from '@pinset/replica/internal'
 import { LevelEnvironment } from '@pinset/storage'
 import { once } from 'node:events'
@@ -102,6 +103,17 @@ export interface RunFile extends ApiUrls {
  * @throws {InvalidRequestError} when the directory contains no peer, or its files are wrong.
  */
 export async function startPeer(options: StartPeerOptions): Promise<RunningPeer> {
+  return await startPeerWith(
+    { createIpfsNode: (components, settings) => new IpfsNodeProcess(components, settings) },
+    options,
+  )
+}
+
+/** As `startPeer`, but the caller decides where the built-in IPFS node runs. */
+export async function startPeerWith(
+  { createIpfsNode }: Pick<PeerOptions, 'createIpfsNode'>,
+  options: StartPeerOptions,
+): Promise<RunningPeer> {
   const directory = dataDirectory(options.directory)
   const { logger, admit, onWaiting, env = {} } = options
   const owned: Owned = []
@@ -126,6 +138,7 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
       config,
       identity,
       logger,
+      createIpfsNode,
       admit,
       bootstrap,
       onWaiting,

@@ -3,19 +3,19 @@ import { BuiltInConnector } from '@pinset/ipfs-connector'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
+import { startPeer, type TestPeer, type UserName } from '../../../test/peers/index.ts'
 import { collect, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { SyncEmitter } from '../../replica/src/emitter.ts'
 import { forgetBlocksAtRemovals } from '../src/block-cache.ts'
-import { startOwnersPeer, type UserName } from './owners-fixture.ts'
 
 const WAIT = { timeout: 15_000 }
 
 describe('the block cache of a peer', () => {
-  let peer: Awaited<ReturnType<typeof startOwnersPeer>>
+  let peer: TestPeer
   /** Changes the IPFS node without the knowledge of the peer. */
   let node: BuiltInConnector
   beforeAll(async () => {
-    peer = await startOwnersPeer()
+    peer = await startPeer()
     const api = join(peer.directory, 'ipfs', 'api')
     node = new BuiltInConnector({ api, clusterId: () => '0123456789abcdef' })
   }, 120_000)

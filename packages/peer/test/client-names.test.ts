@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, describe, expect, it } from 'vitest'
 
-import { against, jsonLines } from '../../cli/test/cli-fixture.ts'
-import { startOwnersPeer, type UserName } from './owners-fixture.ts'
+import { jsonLines, startPeer, type UserName } from '../../../test/peers/index.ts'
+import { against } from '../../cli/test/cli-fixture.ts'
 
-const peer = await startOwnersPeer({}, { settings: { linkUrl: 'https://files.example.org/' } })
+const peer = await startPeer({ settings: { 'api.linkUrl': 'https://files.example.org/' } })
 afterAll(() => peer.stop())
 const as = (user: UserName) => createClient({ url: peer.urls.api, token: peer.tokens[user] })
 const client = as('root')

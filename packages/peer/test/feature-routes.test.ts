@@ -8,12 +8,12 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
 
-import { AS_ADMIN, json, lines, send } from '../../api/test/api-fixture.ts'
+import { json, lines, send, startPeer } from '../../../test/peers/index.ts'
+import { AS_ADMIN } from '../../api/test/api-fixture.ts'
 import { FakeCluster } from '../../api/test/fake-cluster.ts'
 import { bytesOf, exchange, mutate, randomFrom } from '../../api/test/mutated-requests.ts'
 import { responseValidator } from '../../api/test/open-api-validator.ts'
 import { sampleRequest, type SampleRequest } from '../../api/test/sample-request.ts'
-import { startOwnersPeer } from './owners-fixture.ts'
 
 type RouteName = Exclude<keyof typeof REST, keyof typeof CORE_REST>
 const NAMES = Object.keys(REST).filter((name) => !(name in CORE_REST)) as RouteName[]
@@ -22,7 +22,7 @@ const list = createServer((_request, response) => response.end('bafkqaaly\n')).l
 await once(list, 'listening')
 const listUrl = `http://127.0.0.1:${(list.address() as AddressInfo).port}/pins.txt`
 
-const peer = await startOwnersPeer({ dht: [] })
+const peer = await startPeer()
 afterAll(async () => {
   await peer.stop()
   list.close()

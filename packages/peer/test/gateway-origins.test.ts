@@ -6,15 +6,13 @@ import { buffer } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
-import { lines, multipart } from '../../api/test/api-fixture.ts'
-import { cidOf } from '../../api/test/fake-cluster.ts'
+import { cidOf, lines, multipart, startPeer, type TestPeer, type UserName } from '../../../test/peers/index.ts'
 import { addTo } from '../../ipfs-node/test/kubo-providers.ts'
 import { NOBODY, startServer } from '../../ipfs-node/test/test-servers.ts'
 import { resolveToLoopback } from '../../sources/test/local-names.ts'
-import { startOwnersPeer, type UserName } from './owners-fixture.ts'
 
 const SLOW = { timeout: 90_000 }
-let peer: Awaited<ReturnType<typeof startOwnersPeer>>
+let peer: TestPeer
 
 async function expectStatus(cid: string, part: string): Promise<void> {
   await vi.waitFor(async () => expect((await peer.ask('root', `GET /pins/${cid}`)).text).toContain(part), 60_000)
@@ -26,7 +24,8 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'a Kubo'])('a gateway, with
   let source: TestKubo
   beforeAll(async () => {
     source = stack.use(await TestKubo.start({ config: { 'Gateway.NoFetch': true } }))
-    peer = await startOwnersPeer(kind === 'a Kubo' ? { api: await stack.use(await TestKubo.start()).url() } : {})
+    const settings = kind === 'a Kubo' ? { 'ipfs.api': await stack.use(await TestKubo.start()).url() } : {}
+    peer = await startPeer({ settings })
     stack.defer(peer.stop)
   }, 120_000)
   afterAll(() => stack.disposeAsync())
@@ -139,7 +138,7 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'a Kubo'])('a gateway, with
 
 describe('the right to name a gateway @long', SLOW, () => {
   beforeAll(async () => {
-    peer = await startOwnersPeer()
+    peer = await startPeer()
     return peer.stop
   }, 120_000)
 

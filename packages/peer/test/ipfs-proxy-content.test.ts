@@ -8,10 +8,10 @@ import { spawnSync } from 'node:child_process'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { startPeer } from '../../../test/peers/index.ts'
 import { isLinux } from '../../../test/tools.ts'
 import { bytesOf } from '../../ipfs-connector/test/samples.ts'
 import { type FormFile, KuboClient } from './kubo-client.ts'
-import { startOwnersPeer } from './owners-fixture.ts'
 
 /** Clients of Kubo treat all these statuses alike. */
 const FAILED = expect.toBeOneOf([400, 500, 502]) as number
@@ -23,7 +23,7 @@ describe.each(hasKubo ? ['the IPFS proxy', 'Kubo'] : ['the IPFS proxy'])('%s', (
     if (kind === 'Kubo') {
       node = new KuboClient(await stack.use(await TestKubo.start()).url())
     } else {
-      const { urls, tokens } = stack.adopt(await startOwnersPeer(), (peer) => peer.stop())
+      const { urls, tokens } = stack.adopt(await startPeer(), (peer) => peer.stop())
       node = new KuboClient(urls.ipfsProxy, tokens.root)
     }
   }, 120_000)

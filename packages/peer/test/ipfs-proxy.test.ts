@@ -12,8 +12,9 @@ import { text } from 'node:stream/consumers'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
-import { AS_ADMIN, until } from '../../api/test/api-fixture.ts'
-import { cidOf, FakeCluster } from '../../api/test/fake-cluster.ts'
+import { cidOf, until } from '../../../test/peers/index.ts'
+import { AS_ADMIN } from '../../api/test/api-fixture.ts'
+import { FakeCluster } from '../../api/test/fake-cluster.ts'
 
 describe('createIpfsProxy()', () => {
   let node: Server

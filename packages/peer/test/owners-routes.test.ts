@@ -7,10 +7,8 @@ import { includesScope, requestIdOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { afterAll, describe, expect, it } from 'vitest'
 
+import { type ApiName, cidText, multipart, type RawRequest, startPeer } from '../../../test/peers/index.ts'
 import { COMMANDS, KUBO_ROUTES, toRoute } from '../../api/src/ipfs-proxy/commands.ts'
-import { multipart, type RawRequest } from '../../api/test/api-fixture.ts'
-import { cidText } from '../../api/test/fake-peers.ts'
-import { type ApiName, startOwnersPeer } from './owners-fixture.ts'
 
 /**
  * - `hides`: the response is the same as for a CID that nobody pins, except for the CID and for times.
@@ -51,7 +49,7 @@ const ROUTES = Object.entries(TABLES).flatMap(([api, table]) =>
     .map(([name, route]) => ({ api: api as ApiName, name, route })),
 )
 
-const peer = await startOwnersPeer()
+const peer = await startPeer()
 afterAll(() => peer.stop())
 const { cluster, ask } = peer
 

@@ -5,11 +5,10 @@ import { type IncomingMessage, request } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { afterAll, describe, expect, it } from 'vitest'
 
-import { json, lines, multipart } from '../../api/test/api-fixture.ts'
+import { json, lines, multipart, startPeer, type UserName } from '../../../test/peers/index.ts'
 import { createClient } from '../../client/src/index.ts'
-import { startOwnersPeer, type UserName } from './owners-fixture.ts'
 
-const peer = await startOwnersPeer()
+const peer = await startPeer()
 afterAll(() => peer.stop())
 const { cluster, ask, add } = peer
 const clientOf = (user: UserName) => createClient({ url: peer.urls.api, token: peer.tokens[user] })

@@ -1,12 +1,11 @@
 import { CID } from 'multiformats/cid'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { lines, multipart } from '../../api/test/api-fixture.ts'
-import { startOwnersPeer } from './owners-fixture.ts'
+import { lines, multipart, startPeer } from '../../../test/peers/index.ts'
 
 describe('a user with public uploads @long', { timeout: 120_000 }, () => {
   it('publishes new content in each API, but nothing that somebody has chosen to keep private', async () => {
-    const { ask, cluster, stop, tokens } = await startOwnersPeer()
+    const { ask, cluster, stop, tokens } = await startPeer()
     onTestFinished(stop)
     const user = { name: 'deploy', scope: 'add', owner: 'alice', expireAtMs: null, visibility: 'public' } as const
     tokens.ci = (await cluster.users.add(user)).token

@@ -5,17 +5,17 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { type Settings, startPeer } from '../../../test/peers/index.ts'
 import { signRecord } from '../../sharing/src/ipns/keys.ts'
-import { startOwnersPeer } from './owners-fixture.ts'
 
 const WAIT = { timeout: 40_000, interval: 200 }
 const findStatus = async (admin: PinsetClient) => (await Array.fromAsync(admin.publications()))[0]
 
-async function startPeer(ipfs: object = {}) {
-  const peer = await startOwnersPeer(ipfs)
+async function startWithSite(settings: Settings) {
+  const peer = await startPeer({ settings })
   onTestFinished(peer.stop)
   const addVersion = async (text: string) => `/ipfs/${(await peer.add('root', 'name=site', { text }))['']}`
-  return { ...peer, addVersion, first: await addVersion('one') }
+  return { admin: peer.admin, directory: peer.directory, addVersion, first: await addVersion('one') }
 }
 
 describe.skipIf(!hasKubo)('publications, with Kubos @long', { timeout: 120_000 }, () => {
@@ -29,11 +29,11 @@ describe.skipIf(!hasKubo)('publications, with Kubos @long', { timeout: 120_000 }
   afterAll(() => stack.disposeAsync())
 
   it.each([
-    ['the DHT', 'ed25519', async () => ({ dht: [await other.address()] })],
-    ['a routing server', 'rsa', async () => ({ routing: ['http://127.0.0.1:1', await other.gateway()] })],
-    ['its Kubo', 'ed25519', async () => ({ api: await other.url() })],
+    ['the DHT', 'ed25519', async () => ({ 'ipfs.dht': [await other.address()] })],
+    ['a routing server', 'rsa', async () => ({ 'ipfs.routing': ['http://127.0.0.1:1', await other.gateway()] })],
+    ['its Kubo', 'ed25519', async () => ({ 'ipfs.api': await other.url() })],
   ])('takes a name over through %s, with an %s key', async (way, type, settings) => {
-    const { admin, directory, first, addVersion } = await startPeer(await settings())
+    const { admin, directory, first, addVersion } = await startWithSite(await settings())
     const [label, file] = [way.replaceAll(' ', '-'), join(directory, 'key')]
     const name = (await reader.run('key', 'gen', `--type=${type}`, label)).trim()
     await reader.run('key', 'export', label, '-o', file)
@@ -58,7 +58,7 @@ describe.skipIf(!hasKubo)('publications, with Kubos @long', { timeout: 120_000 }
 
 describe('publications @long', { timeout: 120_000 }, () => {
   it('reports a server that takes no record, and still renews the record after a day', async () => {
-    const { admin, first } = await startPeer({ routing: ['http://127.0.0.1:1'] })
+    const { admin, first } = await startWithSite({ 'ipfs.routing': ['http://127.0.0.1:1'] })
     await admin.addPublication({ name: 'site' })
     await expect
       .poll(async () => (await findStatus(admin))?.problem, WAIT)

@@ -6,12 +6,11 @@ import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 
-import { send } from '../../api/test/api-fixture.ts'
-import { startOwnersPeer, type UserName } from './owners-fixture.ts'
+import { send, startPeer, type UserName } from '../../../test/peers/index.ts'
 
 const logged: unknown[] = []
 const note = (...line: unknown[]): void => void logged.push(line)
-const peer = await startOwnersPeer({}, { logger: { ...silentLogger, debug: note, warn: note, error: note } })
+const peer = await startPeer({ logger: { ...silentLogger, debug: note, warn: note, error: note } })
 afterAll(() => peer.stop())
 const as = (user: UserName) => createClient({ url: peer.urls.api, token: peer.tokens[user] })
 const admin = as('root')

@@ -2,9 +2,9 @@ import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { parseCid, visibilityOf } from '@pinset/model'
 import { afterAll, describe, expect, it } from 'vitest'
 
-import { startOwnersPeer } from './owners-fixture.ts'
+import { startPeer } from '../../../test/peers/index.ts'
 
-const peer = await startOwnersPeer()
+const peer = await startPeer()
 afterAll(() => peer.stop())
 
 describe('an upload without a visibility', () => {

@@ -1,0 +1,73 @@
+/** A plain HTTP client that also shows trailers. */
+import { type IncomingHttpHeaders, request as httpRequest } from 'node:http'
+
+export interface RawResponse {
+  readonly status: number
+  readonly headers: IncomingHttpHeaders
+  readonly trailers: NodeJS.Dict<string>
+  readonly text: string
+  /** False when the connection ended before the response did. */
+  readonly complete: boolean
+}
+
+export interface RawRequest {
+  readonly method?: string
+  readonly headers?: Record<string, string>
+  readonly body?: string | Uint8Array
+}
+
+export function send(url: string, request: RawRequest = {}): Promise<RawResponse> {
+  return new Promise((resolve, reject) => {
+    const sent = httpRequest(
+      url,
+      { method: request.method ?? 'GET', headers: request.headers ?? {}, agent: false },
+      (response) => {
+        const chunks: Uint8Array[] = []
+        response.on('data', (chunk: Uint8Array) => chunks.push(chunk))
+        response.on('error', () => {})
+        // A stream of events has no end.
+        if (response.headers['content-type'] === 'text/event-stream') response.once('data', () => response.destroy())
+        response.on('close', () => {
+          resolve({
+            status: response.statusCode ?? 0,
+            headers: response.headers,
+            trailers: response.trailers,
+            text: Buffer.concat(chunks).toString('utf8'),
+            complete: response.complete,
+          })
+        })
+      },
+    )
+    sent.on('error', reject)
+    sent.end(request.body)
+  })
+}
+
+export function lines(response: RawResponse): Record<string, unknown>[] {
+  return response.text
+    .split('\n')
+    .filter((line) => line !== '')
+    .map((line) => JSON.parse(line) as Record<string, unknown>)
+}
+
+export function json(response: RawResponse): Record<string, unknown> {
+  return JSON.parse(response.text) as Record<string, unknown>
+}
+
+/** A part without content is a directory. */
+export function multipart(
+  files: readonly { path: string; content?: string | Uint8Array; type?: string }[],
+): RawRequest {
+  const boundary = 'a-boundary-of-the-test'
+  const parts = files.flatMap(({ path, content, type }) => [
+    `--${boundary}\r\nContent-Disposition: form-data; name="file"; filename="${encodeURIComponent(path)}"\r\n`,
+    `Content-Type: ${type ?? (content === undefined ? 'application/x-directory' : 'application/octet-stream')}\r\n\r\n`,
+    content ?? '',
+    '\r\n',
+  ])
+  return {
+    method: 'POST',
+    headers: { 'content-type': `multipart/form-data; boundary=${boundary}` },
+    body: Buffer.concat([...parts, `--${boundary}--\r\n`].map((part) => Buffer.from(part))),
+  }
+}

@@ -1,0 +1,40 @@
+import type { Logger } from '@pinset/interface'
+
+import type { IpfsNode } from '../../packages/ipfs-node/src/node.ts'
+import { serve } from '../../packages/ipfs-node/src/serve.ts'
+import type { NodeSettings } from '../../packages/ipfs-node/src/settings.ts'
+import type { BuiltInNode } from '../../packages/peer/src/start-ipfs.ts'
+
+/** The real IPFS node without its child process. The peer calls it through the same socket. */
+export class InProcessNode implements BuiltInNode {
+  /** `start` throws instead, so that the test fails. */
+  readonly startError = undefined
+  readonly #logger: Logger
+  readonly #settings: NodeSettings
+  #starting: Promise<IpfsNode> | undefined
+  #running: IpfsNode | undefined
+
+  constructor(components: { readonly logger: Logger }, settings: NodeSettings) {
+    this.#logger = components.logger
+    this.#settings = settings
+  }
+
+  get running(): IpfsNode | undefined {
+    return this.#running
+  }
+
+  get isListening(): boolean {
+    return this.#running !== undefined
+  }
+
+  async start(): Promise<void> {
+    this.#starting = serve({ logger: this.#logger }, this.#settings)
+    this.#running = await this.#starting
+  }
+
+  async stop(): Promise<void> {
+    const node = await this.#starting
+    this.#running = undefined
+    await node?.close()
+  }
+}

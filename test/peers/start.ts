@@ -1,0 +1,104 @@
+/** Creates peers and clusters. They use only loopback. */
+import { type Logger, type NewUser, silentLogger } from '@pinset/interface'
+import { type InitMode, initPeer } from '@pinset/peer'
+import { mkdtemp } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Readable } from 'node:stream'
+
+import { type Settings, TestPeer, type UserName } from './test-peer.ts'
+import { until } from './until.ts'
+
+const USERS: readonly (Omit<NewUser, 'expireAtMs'> & { readonly name: UserName })[] = [
+  { name: 'alice', scope: 'pin' },
+  { name: 'bob', scope: 'pin' },
+  { name: 'ci', scope: 'add', owner: 'alice' },
+  { name: 'reader', scope: 'read' },
+  { name: 'root', scope: 'admin' },
+]
+
+const SETTINGS: Settings = {
+  'cluster.listen': ['/ip4/127.0.0.1/tcp/0'],
+  'cluster.mdns': false,
+  'api.listen': '127.0.0.1:0',
+  'api.ipfsProxy': '127.0.0.1:0',
+  'api.pinningService': '127.0.0.1:0',
+  'api.gateway': '127.0.0.1:0',
+  'api.requireLogin': true,
+  'ipfs.listen': ['/ip4/127.0.0.1/tcp/0'],
+  'ipfs.routing': [],
+}
+
+const INVITATION_MS = 3_600_000
+
+export interface PeerOptions {
+  readonly settings?: Settings
+  readonly logger?: Logger
+  /** A member of the cluster to join. Without it, the peer creates a new cluster. */
+  readonly joins?: TestPeer
+  /** The new cluster gets the state of this backup. It has the old users, so pass their `tokens` too. */
+  readonly backup?: Uint8Array
+  /** The tokens of existing users. With this option, no user is added. */
+  readonly tokens?: Partial<TestPeer['tokens']>
+}
+
+export interface TestCluster extends AsyncDisposable {
+  /** Their names are `p0`, `p1` and so on. */
+  readonly peers: readonly [TestPeer, ...TestPeer[]]
+  readonly stop: () => Promise<void>
+}
+
+/** Starts a peer with all its APIs, and with a user for each scope. */
+export async function startPeer(options: PeerOptions = {}): Promise<TestPeer> {
+  const { settings, logger = silentLogger, joins, tokens = joins?.tokens } = options
+  const name = `p${joins?.cluster.clusterStatus().members.length ?? 0}`
+  const peer = new TestPeer(await mkdtemp(join(tmpdir(), 'pinset-')), logger)
+
+  try {
+    await peer.configure({ name, ...SETTINGS, ...settings })
+    await initPeer({ directory: peer.directory, mode: await chooseMode(name, options) })
+    await peer.start()
+    Object.assign(peer.tokens, tokens ?? (await addUsers(peer)))
+    return peer
+  } catch (error) {
+    await peer.stop()
+    throw error
+  }
+}
+
+/** Resolves when each peer reaches all others. */
+export async function startCluster(size: number, options: Omit<PeerOptions, 'joins'> = {}): Promise<TestCluster> {
+  await using stack = new AsyncDisposableStack()
+  const peers: [TestPeer, ...TestPeer[]] = [stack.use(await startPeer(options))]
+  while (peers.length < size) {
+    peers.push(stack.use(await startPeer({ ...options, joins: peers[0] })))
+  }
+
+  for (const { cluster } of peers) {
+    await until(() => {
+      const { members } = cluster.clusterStatus()
+      return members.length === size && members.every(({ suffrage, wanted }) => suffrage === wanted)
+    })
+    await until(async () => (await Array.fromAsync(cluster.peers())).every(({ ipfs }) => ipfs !== null))
+  }
+
+  const owned = stack.move()
+  const stop = (): Promise<void> => owned.disposeAsync()
+  return { peers, stop, [Symbol.asyncDispose]: stop }
+}
+
+async function chooseMode(name: string, { joins, backup }: PeerOptions): Promise<InitMode> {
+  if (joins === undefined) return { kind: 'found', ...(backup && { backup: Readable.from([backup]) }) }
+
+  const invitation = { name, expireAtMs: Date.now() + INVITATION_MS, mayBeAway: false }
+  const { token } = await joins.cluster.invitations.create(invitation)
+  return { kind: 'join', token }
+}
+
+async function addUsers({ cluster }: TestPeer): Promise<Partial<TestPeer['tokens']>> {
+  const tokens: Partial<TestPeer['tokens']> = {}
+  for (const user of USERS) {
+    tokens[user.name] = (await cluster.users.add({ ...user, expireAtMs: null })).token
+  }
+  return tokens
+}
