@@ -130,22 +130,6 @@ describe.each(Object.entries(BY_CID))('%s', (_api, pin) => {
   })
 })
 
-describe.each(Object.entries(UPLOADS))('%s', (api, upload) => {
-  it('refuses several files under one name, and pins none', async () => {
-    const name = randomUUID()
-    await expect(upload([`${name} html`, `${name} js`], name)).rejects.toThrow('would both be versions of')
-    expect(await versions(name)).toEqual([])
-  })
-
-  it.skipIf(api.includes('CAR'))('refuses an empty file that retention would take for the content', async () => {
-    const name = randomUUID()
-    await post(`/add?name=${name}&keep=1`, { body: form(name) })
-    await expect(upload([''], name)).rejects.toThrow('is empty')
-    expect(await versions(name)).toHaveLength(1)
-    await post(`/add?name=${name}&allow-empty=true`, { body: form('') })
-  })
-})
-
 describe('the peer', () => {
   it('refuses a version from another source, unless the upload says so', async () => {
     const add = (text: string, query: string) => post(`/add?name=photos&${query}`, { body: form(text) })

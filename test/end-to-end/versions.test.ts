@@ -93,22 +93,6 @@ describe('three peers', () => {
     expect(await cidsOf('site')).toEqual([next])
   })
 
-  it('release nothing until all roots of the newer version are verified', async () => {
-    const [old, good, bad] = [inlineCidOf('old roots'), inlineCidOf('good root'), cidOf('missing root')]
-    const line = (cid: string, year: number): string =>
-      `${JSON.stringify({ cid, name: 'roots', timestamp: `${year}-01-01T00:00:00Z` })}\n`
-    const body = line(old, 2020) + line(good, 2021) + line(bad, 2021)
-    await (await cluster.peer(1).fetch('/pins', { method: 'POST', body })).text()
-    const ids = new Map((await versions('roots')).map(({ cid, id }) => [cid.toString(), id]))
-    await client.rmRequest(String(ids.get(old)), { successor: ids.get(good) })
-    for (const text of ['first', 'second']) await deploy('after roots', inlineCidOf(text), 1)
-    await until('the other name is pruned', async () => (await versions('after roots')).length === 1)
-    expect(await cidsOf('roots')).toContain(old)
-
-    await client.rmRequest(String(ids.get(bad)))
-    await until('only the good root is left', async () => (await cidsOf('roots')).join() === good)
-  })
-
   it('keep the content of A, B, A, and one of two requests that replace each other', async () => {
     const [a, b] = [inlineCidOf('A'), inlineCidOf('B')]
     for (const cid of [a, b]) await deploy('again', cid)

@@ -112,14 +112,6 @@ export const releaseMutants: readonly Mutant[] = [
     test: oldVersions,
   },
   {
-    id: 'content-release-for-one-of-several-roots',
-    file: `${cluster}/release/old-versions.ts`,
-    find: 'await otherRoots(consensus, successor.request, signal)',
-    replace: '[]',
-    harm: 'One file of an upload replaces the old version while the other files are missing.',
-    test: { file: 'test/end-to-end/versions.test.ts', name: 'until all roots' },
-  },
-  {
     id: 'content-release-for-a-partial-version',
     file: `${cluster}/release/old-versions.ts`,
     find: 'if (verified.request.isPartial) return 0',

@@ -12,6 +12,7 @@ import { publicationMutants } from './content-publications.ts'
 import { reconciliationMutants } from './content-reconciliation.ts'
 import { releaseMutants } from './content-release.ts'
 import { uncertaintyMutants } from './content-uncertainty.ts'
+import { uploadMutants } from './content-uploads.ts'
 import { differentStateMutants } from './different-states.ts'
 import { historyMutants } from './history.ts'
 import { mistakeMutants } from './mistakes.ts'
@@ -51,6 +52,7 @@ export const mutants: readonly Mutant[] = [
   ...reconciliationMutants,
   ...uncertaintyMutants,
   ...garbageMutants,
+  ...uploadMutants,
   ...privacyMutants,
   ...publicationMutants,
   ...originMutants,

@@ -213,6 +213,7 @@ export abstract class FakePinset extends FakeContent implements ClusterVersions 
   get #versions(): ClusterVersions {
     return clusterVersions({
       isGenerated: () => false,
+      ipfs: this.content,
       consensus: this.#consensus,
       pin: (...write) => this.pin(...write),
       logger: silentLogger,

@@ -2,9 +2,8 @@
  * Names and versions over a cluster in memory. `test/end-to-end/versions.test.ts` has several peers, and the leader
  * that removes old versions.
  */
-import { carHeader } from '@pinset/dag'
-import { CAR_TYPE, DEFAULT_PIN_OPTIONS, NoLeaderError, type PinRequest } from '@pinset/interface'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { DEFAULT_PIN_OPTIONS, type PinRequest } from '@pinset/interface'
+import { describe, expect, it } from 'vitest'
 
 import { cidOf, cidText, json, lines, multipart, type RawResponse, send } from '../../../test/peers/index.ts'
 import { startSharedApi } from './api-fixture.ts'
@@ -20,10 +19,6 @@ const upload = (content: string, query: string, headers = {}): Promise<RawRespon
 }
 const add = async (content: string, query = ''): Promise<Line | undefined> =>
   lines(await upload(content, `name=site&${query}`))[0]
-const uploadRoots = async (...contents: string[]): Promise<RawResponse> => {
-  const body = carHeader(await Promise.all(contents.map((content) => cidOf(content))))
-  return await send(`${url}/add?name=site`, { method: 'POST', headers: { 'content-type': CAR_TYPE }, body })
-}
 /** The oldest first. */
 const versions = async (query = 'name=site'): Promise<Line[]> => lines(await get(`/requests?${query}`)).toReversed()
 const column = async (name: string, query?: string): Promise<unknown[]> =>
@@ -146,26 +141,6 @@ describe('retention', () => {
     expect(lines(await post('/names/prune?name=site&keep=2'))).toMatchObject([{ version: 1 }])
     await post('/names/prune?name=site')
     expect(await leaving()).toEqual([1, 2])
-  })
-
-  it('keeps all roots of one CAR file', async () => {
-    await add('old', 'keep=1')
-    await uploadRoots('A', 'B')
-    await post('/names/prune?name=site')
-    expect([await column('version'), await leaving()]).toEqual([[1, 2, 3], [1]])
-  })
-
-  it('removes nothing for an upload that fails after its first root', async () => {
-    await add('old', 'keep=1')
-    const pin = cluster.pin.bind(cluster)
-    cluster.pin = (request, options) =>
-      request.cid.toString() === B ? Promise.reject(new NoLeaderError('no quorum')) : pin(request, options)
-    onTestFinished(() => {
-      cluster.pin = pin
-    })
-    await uploadRoots('A', 'B', 'C')
-    expect(await column('cid')).toContain(A)
-    expect(await leaving()).toEqual([])
   })
 
   it.each([

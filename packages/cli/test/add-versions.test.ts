@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, describe, expect, it, vi } from 'vitest'
 
-import { cidOf, type Ran } from '../../../test/peers/index.ts'
+import type { Ran } from '../../../test/peers/index.ts'
 import { startApiWithNode } from './add-fixture.ts'
 import { against } from './cli-fixture.ts'
 
@@ -72,8 +72,8 @@ describe('add and versions', () => {
       expect(await firstNote(path, '--allow-empty')).toBe(`this is version 2 of ${path}`)
       expect(await firstNote(path)).toBe(`nothing has changed since ${path}@2`)
     }
-    await cluster.addVersion({ cid: await cidOf('empty, with another date'), name: 'mnt', bytes: 20 })
-    expect(await firstNote('mnt')).toBe('this is version 4 of mnt')
+    write('mnt/disk/empty', '')
+    expect(await firstNote('mnt')).toBe('this is version 3 of mnt')
   })
 
   it('can be repeated with the same --if-newest', async () => {

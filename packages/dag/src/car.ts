@@ -1,4 +1,5 @@
 /** Writes CAR files: https://ipld.io/specs/transport/car/. */
+import { parseCid } from '@pinset/model'
 import { varint } from 'multiformats'
 import type { CID } from 'multiformats/cid'
 
@@ -6,6 +7,9 @@ import { dagCbor } from './codecs/ipld-codecs.ts'
 
 /** The largest block that IPFS nodes exchange: https://specs.ipfs.tech/bitswap-protocol/#block-sizes. */
 export const MAX_BLOCK_BYTES = 2 << 20
+
+/** Some readers need a root in the header. So the specification suggests this placeholder for a file without one. */
+export const NO_ROOT = parseCid('bafkqaaa')
 
 /** The bytes of a block, and their CID. */
 export interface Block {

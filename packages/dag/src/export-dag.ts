@@ -4,19 +4,27 @@ import type { GetBlock } from './block-stream.ts'
 import { carHeader, carSection } from './car.ts'
 import { CidSet } from './cid-set.ts'
 import { DagWalk } from './dag-walk.ts'
+import { readRootList } from './known-blocks/root-list.ts'
 import { blockLinks } from './links.ts'
 
 /**
  * A CAR file of any DAG, without limits. Each block comes once, after a block that links to it, depth first, in the
- * order of Kubo.
+ * order of Kubo. A root list is left out, and the header names its roots.
  */
 export async function* exportDag(getBlock: GetBlock, root: CID): AsyncGenerator<Uint8Array> {
   const visited = new CidSet()
   using walk = new DagWalk(getBlock, { skip: ({ cid }) => visited.has(cid), maxPendingBytes: Infinity })
   walk.add([{ cid: root }])
+
   // Fail now if the root is missing, because an archive that has begun cannot report this.
   let next = await walk.next()
-  yield carHeader([root])
+  const listed = next && readRootList({ cid: root, bytes: next.block })
+  if (listed !== undefined) {
+    walk.add(listed.map((cid) => ({ cid })))
+    next = await walk.next()
+  }
+  yield carHeader(listed ?? [root])
+
   for (; next !== undefined; next = await walk.next()) {
     const { cid } = next.step
     visited.add(cid)

@@ -2,7 +2,7 @@
  * IPLD blocks: their hashes and links, and CAR files.
  */
 export { type BlockReaderInit, createBlockReader, type GetBlock, writeBlockStream } from './block-stream.ts'
-export { type Block, carHeader, carSection, MAX_BLOCK_BYTES } from './car.ts'
+export { type Block, carHeader, carSection, MAX_BLOCK_BYTES, NO_ROOT } from './car.ts'
 export { readCar, splitCar, type SplitCar } from './car-reader/car-reader.ts'
 export { type CheckedStore, DagCheck, type DagCheckInit } from './dag-check.ts'
 export { CidSet, dagKey, multihashKey } from './cid-set.ts'
@@ -12,6 +12,7 @@ export { DenyRows, listHashKinds } from './denylist/deny-rows.ts'
 export { batchDenyRules, type DenyRule, parseDenyRule, splitDenyLine } from './denylist/rules.ts'
 export { exportDag } from './export-dag.ts'
 export { findEmptyBlock, isEmptyContent } from './known-blocks/empty-blocks.ts'
+export { createRootList, readRootList } from './known-blocks/root-list.ts'
 export {
   checkHash,
   cidOf,

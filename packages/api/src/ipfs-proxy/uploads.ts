@@ -7,7 +7,6 @@ import { versionsIn } from '@pinset/model'
 import { addedFrom } from '../rest/content.ts'
 import { checkCanPinFiles } from '../rest/readiness.ts'
 import { entriesFromParts } from '../upload/entries.ts'
-import { asOneVersion } from '../upload/named-upload.ts'
 import { createRootPinner } from '../upload/pin-roots.ts'
 import { readAhead } from '../upload/read-ahead.ts'
 import { type CommandCall, type CommandHandlers, valuesResponse } from './options.ts'
@@ -77,6 +76,7 @@ async function* added(call: CommandCall<'add'>, onProgress: AddOptions['onProgre
   const options = {
     ...chosenUnixfsOptions({ ...query, layout }),
     onlyHash,
+    isOneVersion: Boolean(name),
     signal,
     ...(onProgress && {
       onProgress: (path: string, bytes: number) => onProgress(UNNAMED.test(path) ? '' : path, bytes),
@@ -85,15 +85,14 @@ async function* added(call: CommandCall<'add'>, onProgress: AddOptions['onProgre
   await using pinRoot = createRootPinner(call)
   const toEntries = wrapWithDirectory ? keepUnnamed : nameUnnamed
   const entries = addedFrom(call, { ...options, onProtected: pinRoot.onProtected }, toEntries)
-  for await (const { path, cid, dagBytes, isRoot, emptyBytes } of asOneVersion(entries, name)) {
+  for await (const { path, cid, dagBytes, isRoot } of entries) {
     if (pin && isRoot && !onlyHash) {
-      await pinRoot({ cid, owner: call.owner, name: name ?? (await nameFromPath(path, call)) }, emptyBytes)
+      await pinRoot({ cid, owner: call.owner, name: name ?? (await nameFromPath(path, call)) })
     }
     if (query.silent !== true) {
       yield { Name: UNNAMED.test(path) ? cid.toString() : path, Hash: call.formatCid(cid), Size: String(dagBytes) }
     }
   }
-  await pinRoot.finish()
 }
 
 /** No name if the name belongs to a known folder, or has retention: this upload may come from another folder. */

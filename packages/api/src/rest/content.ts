@@ -16,7 +16,7 @@ import { createSignedUrl, serveSignedUrl } from '../gateway/signed-urls.ts'
 import { type BodyCall, bodyChunks, bodyParts } from '../upload/body-chunks.ts'
 import { entriesFromParts } from '../upload/entries.ts'
 import { boundaryOf, type Part } from '../upload/multipart.ts'
-import { asOneVersion, type Uploaded } from '../upload/named-upload.ts'
+import { type Uploaded, withOneRoot } from '../upload/named-upload.ts'
 import { createRootPinner } from '../upload/pin-roots.ts'
 import { readAhead } from '../upload/read-ahead.ts'
 import { checkCanPinFiles } from './readiness.ts'
@@ -39,21 +39,22 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
       checkCanPinFiles(cluster)
       cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...pinOptions })
     }
+
+    // An update gets the name of the old pin.
+    const isOneVersion = !noPin && Boolean(pinOptions.name || pinOptions.pinUpdate)
     const add = async function* (): AsyncGenerator<AddedRoot> {
       await using pinRoot = createRootPinner(call)
-      const options = { ...addOptions, onProtected: pinRoot.onProtected, signal: call.signal }
-      const name = noPin ? undefined : pinOptions.name
-      const entries = asOneVersion(addedFrom(call, options), name, addOptions.format === 'car')
-      for await (const entry of entries) {
-        const emptyBytes = query.allowEmpty === true ? undefined : entry.emptyBytes
+      const options = { ...addOptions, isOneVersion, onProtected: pinRoot.onProtected, signal: call.signal }
+      for await (const entry of addedFrom(call, options)) {
         const isPinned = !noPin && entry.isRoot
-        const pinned = isPinned ? await pinRoot({ ...pinOptions, cid: entry.cid }, emptyBytes) : null
+        const root = { ...pinOptions, cid: entry.cid }
+        const pinned = isPinned ? await pinRoot(root, { allowEmpty: query.allowEmpty }) : undefined
         // For a CAR file, IPFS Cluster has the sum of its blocks in the field `bytes`.
         const contentBytes = addOptions.format === 'car' ? entry.dagBytes : entry.contentBytes
         yield { ...entry, contentBytes, allocations: [], ...pinned }
       }
-      await pinRoot.finish()
     }
+
     const headers = { 'x-chunked-output': '1' }
     const items = addOptions.format === 'car' ? readAhead(add()) : add()
     return query.streamChannels === false
@@ -90,19 +91,26 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
   verifyContent: ({ cluster, query, signal }) => slowLine(() => cluster.verifyContent(query.cids ?? [], { signal })),
 }
 
+interface UploadOptions extends ImportOptions {
+  /** Compute the CIDs, but store nothing. */
+  readonly onlyHash?: boolean
+  /** The upload must have one root. The roots of CAR files are joined, and several other files are refused. */
+  readonly isOneVersion?: boolean
+}
+
 /**
  * Adds the files of an upload.
  *
- * @param options.onlyHash - compute the CIDs, but store nothing.
  * @param entriesOf - may give names to parts without a name.
  */
 export async function* addedFrom(
   call: BodyCall & Pick<Call, 'cluster'>,
-  { onlyHash = false, ...options }: ImportOptions & { readonly onlyHash?: boolean },
+  { onlyHash = false, isOneVersion = false, ...options }: UploadOptions,
   entriesOf: (parts: AsyncIterable<Part>) => AsyncIterable<AddEntry> = entriesFromParts,
 ): AsyncGenerator<Uploaded> {
   const reading = new AbortController()
   const body = freeAfterUse(bodyChunks({ ...call, signal: AbortSignal.any([call.signal, reading.signal]) }))
+
   async function* entries(): AsyncGenerator<AddEntry> {
     if (options.format === 'car' && isBareCar(call)) return yield { path: '', content: body }
     let isEmpty = true
@@ -112,11 +120,16 @@ export async function* addedFrom(
     }
     if (isEmpty) throw new InvalidRequestError('the upload contains no file; send each file as a part with a filename')
   }
-  try {
+
+  async function* uploaded(): AsyncGenerator<Uploaded> {
     const added = onlyHash
       ? buildTree(entries(), options, () => {})
-      : call.cluster.createImportStream(entries(), options)
+      : call.cluster.createImportStream(entries(), { ...options, joinsRoots: isOneVersion })
     for await (const entry of added) yield { ...entry, isRoot: isRoot(entry, options) }
+  }
+
+  try {
+    yield* isOneVersion ? withOneRoot(uploaded()) : uploaded()
   } finally {
     reading.abort()
   }

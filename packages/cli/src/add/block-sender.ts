@@ -65,7 +65,7 @@ export class BlockSender {
     const rest = await this.#missing(this.#takeBatch())
     await this.#endRequest()
     this.signal.throwIfAborted()
-    return await pinRoot(this.#init.client, root, { ...options, signal: this.signal }, rest)
+    return await pinRoots(this.#init.client, [root], { ...options, signal: this.signal }, rest)
   }
 
   /** Ends the request if it still runs. */
@@ -136,17 +136,17 @@ export class BlockSender {
 }
 
 /**
- * Pins a DAG that the peer stores.
+ * Pins DAGs that the peer stores, as one version.
  *
- * @param sections - blocks of this DAG that the peer lacks, in the CAR format.
+ * @param sections - blocks of these DAGs that the peer lacks, in the CAR format.
  */
-export async function pinRoot(
+export async function pinRoots(
   client: PinsetClient,
-  root: CID,
+  roots: readonly CID[],
   options: ClientAddOptions,
   sections: readonly Uint8Array[] = [],
 ): Promise<AddedRoot> {
-  const [added] = await client.addCar([carHeader([root]), ...sections], options)
+  const [added] = await client.addCar([carHeader(roots), ...sections], options)
   if (added === undefined) throw endedEarly()
   // The sections are only the last part of the upload, so their counts say nothing.
   const { droppedBlocks: _dropped, uncheckedBlocks: _unchecked, ...pinned } = added

@@ -1,6 +1,8 @@
 /** `pinset add --format car`. All files go into one request, because a DAG may be spread over several of them. */
 import type { AddedRoot, ClientAddOptions } from '@pinset/client'
+import { splitCar } from '@pinset/dag'
 import { countText } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 import { closeSync, createReadStream, fstatSync, openSync } from 'node:fs'
 import { basename } from 'node:path'
 
@@ -8,12 +10,12 @@ import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { cannotRead } from '../files/read-files.ts'
 import { transferReporter } from '../views/progress.ts'
-import { pinRoot } from './block-sender.ts'
+import { pinRoots } from './block-sender.ts'
 import type { Uploaded } from './uploader.ts'
 
 const READ_BYTES = 1 << 20
 
-/** @param optionsOf - the options for the pin of a root in this file. */
+/** @param optionsOf - the options for the pin of this file. */
 export async function uploadCarFiles(
   context: Context,
   paths: readonly string[],
@@ -23,6 +25,7 @@ export async function uploadCarFiles(
   const totalBytes = paths.reduce((sum, path) => sum + sizeOf(path), 0)
   const report = transferReporter(context, 'adding')
   let bytes = 0
+
   const contentOf = async function* (path: string): AsyncGenerator<Uint8Array> {
     try {
       for await (const piece of createReadStream(path, { highWaterMark: READ_BYTES }) as AsyncIterable<Buffer>) {
@@ -34,21 +37,42 @@ export async function uploadCarFiles(
       throw cannotRead(path, error)
     }
   }
+
   const files = paths.map((path) => ({ path: basename(path), content: contentOf(path) }))
   const options = optionsOf(paths[0] ?? '')
-  // One request has one name for its pins. If the names differ, each root gets its own request afterwards.
+  // One request has one name for its pins. If the names differ, each file gets its own request afterwards.
   const pinsLater = options.noPin !== true && paths.some((path) => optionsOf(path).pin?.name !== options.pin?.name)
   const added = await client.add(files, { ...options, ...(pinsLater && { noPin: true }), format: 'car' })
   if (added.length === 0) {
     throw new CommandError('nothing was pinned, because no file names a root; add all parts with one command')
   }
   noteUnlinked(context, added[0])
-  const roots: AddedRoot[] = []
-  for (const root of added) {
-    const pinned = pinsLater ? await pinRoot(client, root.cid, optionsOf(root.path)) : root
-    roots.push({ ...root, ...pinned, path: root.path, dagBytes: root.dagBytes })
-  }
+
+  const roots = pinsLater ? await pinEachFile(context, paths, optionsOf, added[0]?.dagBytes ?? 0) : added
   return { roots, files: paths.length, bytes, unreadable: 0, changed: 0 }
+}
+
+/** Makes one version of each stored file. A file without roots, or with those of an earlier file, is only a part. */
+async function pinEachFile(
+  { client }: Context,
+  paths: readonly string[],
+  optionsOf: (path: string) => ClientAddOptions,
+  dagBytes: number,
+): Promise<AddedRoot[]> {
+  const versions = new Map<string, AddedRoot>()
+  for (const path of paths) {
+    const roots = await readRoots(path)
+    if (roots.length === 0 || versions.has(roots.join())) continue
+
+    const pinned = await pinRoots(client, roots, optionsOf(path))
+    versions.set(roots.join(), { ...pinned, path: basename(path), dagBytes })
+  }
+  return [...versions.values()]
+}
+
+async function readRoots(path: string): Promise<readonly CID[]> {
+  await using file = createReadStream(path)
+  return (await splitCar(file, (problem) => new CommandError(`${path} ${problem}`))).roots
 }
 
 function noteUnlinked(context: Context, { droppedBlocks = 0, uncheckedBlocks = 0 }: Partial<AddedRoot> = {}): void {

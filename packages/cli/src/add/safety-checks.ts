@@ -2,12 +2,9 @@
  * Refuses an upload that would become the newest version of something else. Retention would then remove the real
  * versions.
  *
- * The peer checks the source again. Here, the person gets the refusal before the upload, and also for a folder that is
- * sent as blocks.
+ * The peer checks the source again. Here, the person gets the refusal before the upload.
  */
 import type { ListedRequest } from '@pinset/client'
-import { bytesText } from '@pinset/model'
-import type { Built } from '@pinset/unixfs'
 import { createHash } from 'node:crypto'
 import { statSync } from 'node:fs'
 import { hostname } from 'node:os'
@@ -16,7 +13,7 @@ import { dirname, resolve } from 'node:path'
 import { CommandError, refusal } from '../command-error.ts'
 import type { IfNewestFlags } from '../options/if-newest.ts'
 import type { PinNames } from '../options/pin-names.ts'
-import { versionText, visible } from '../output/format.ts'
+import { visible } from '../output/format.ts'
 
 const MAX_SOURCE_BYTES = 1024
 /** A character has up to 4 bytes. */
@@ -25,15 +22,12 @@ const SHORT_SOURCE_CHARACTERS = 200
 export interface SafetyFlags extends IfNewestFlags {
   readonly name?: string
   readonly newSource?: boolean
-  readonly allowEmpty?: boolean
 }
 
 /** The paths of one future pin. */
 export interface PlannedPin {
   readonly name: string
   readonly paths: readonly string[]
-  /** If the paths have no content: their CID and size. Otherwise undefined. */
-  readonly buildEmpty?: () => Promise<Built | undefined>
 }
 
 /** `host:/absolute/path`. Several paths in one pin have the folder of the first one. */
@@ -76,7 +70,6 @@ export async function checkPlannedPins(
     const [newest] = await names.requests({ name: pin.name, owner: await names.owner(), limit: 1 })
     if (newest === undefined) continue
     if (!mayHaveNewSource(pin.paths, flags)) checkSource(pin, newest)
-    if (flags.allowEmpty !== true) await checkNotEmpty(pin, newest)
     versions.push(newest)
   }
   return versions
@@ -94,16 +87,5 @@ function checkSource({ name, paths }: PlannedPin, newest: ListedRequest): void {
   throw refusal(`nothing was added, because ${name} comes from ${newest.source}, and this is ${source}`, [
     'to keep both: choose another name with --name',
     `if this is the next version of ${name}: add --new-source`,
-  ])
-}
-
-async function checkNotEmpty({ paths, buildEmpty }: PlannedPin, newest: ListedRequest): Promise<void> {
-  const empty = await buildEmpty?.()
-  // An empty folder with a new date has another CID, but the same size.
-  if (empty === undefined || empty.cid.equals(newest.cid) || (newest.bytes ?? Infinity) <= empty.dagBytes) return
-  const size = newest.bytes === null ? 'may have content' : `has ${bytesText(newest.bytes)}`
-  throw refusal(`nothing was added, because ${paths.join(', ')} is empty, and ${versionText(newest)} ${size}`, [
-    'check that its disk is mounted, and that --exclude does not match everything',
-    'if it should be empty: add --allow-empty',
   ])
 }

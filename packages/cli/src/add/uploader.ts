@@ -2,7 +2,7 @@
 import { type AddedRoot, ApiError, ApiUnreachableError, type ClientAddOptions } from '@pinset/client'
 import { type AddedEntry, IncompleteDagError, type UnixfsOptions } from '@pinset/interface'
 import { attempt } from '@pinset/model'
-import { type Built, createBuilder, resolveOptions } from '@pinset/unixfs'
+import { createBuilder, resolveOptions } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
@@ -11,18 +11,7 @@ import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import type { Context } from '../context.ts'
 import { transferReporter } from '../views/progress.ts'
 import { BlockSender } from './block-sender.ts'
-import {
-  attributesOf,
-  findPaths,
-  type Found,
-  NOT_A_FILE,
-  type Omission,
-  type OnOmit,
-  Source,
-  type SourceOptions,
-  toText,
-  UnreadableError,
-} from './source.ts'
+import { findPaths, type Found, NOT_A_FILE, type Omission, Source, type SourceOptions, toText } from './source.ts'
 import { cacheDirectoryOf, StatCache } from './stat-cache.ts'
 import { TreeWalk, type WalkEvents } from './tree-walk.ts'
 
@@ -99,35 +88,6 @@ export class Uploader {
     this.#init = init
     this.#source = new Source({ exclude: init.exclude, ownDirectories: ownDirectories(context) })
     this.#report = transferReporter(context, 'adding')
-  }
-
-  /**
-   * Builds an empty file, or folders without a file, and sends nothing. Undefined if there is content, or something
-   * cannot be read.
-   */
-  async buildEmpty(paths: readonly Found[]): Promise<Built | undefined> {
-    const builder = createBuilder(this.#init.unixfs, () => this.#pause(this.#context.signal))
-    const onOmit: OnOmit = (why, text) => {
-      if (why === 'unreadable') throw new UnreadableError(text)
-    }
-    const build = async (children: Iterable<Found>, parent?: Found): Promise<Built | undefined> => {
-      const entries = []
-      for (const child of children) {
-        const built = child.stats.isDirectory() ? await build(this.#source.list(child, onOmit), child) : undefined
-        if (built === undefined) return undefined
-        entries.push({ name: Buffer.from(child.name, 'latin1'), ...built })
-      }
-      if (parent === undefined && !this.#init.isWrapped) return entries[0]
-      return await builder.directory(entries, parent && attributesOf(parent.stats))
-    }
-    const stats = this.#init.isWrapped ? undefined : paths[0]?.stats
-    if (stats?.isFile() === true && stats.size === 0) return await builder.file([], attributesOf(stats))
-    try {
-      return await build(paths)
-    } catch (error) {
-      if (error instanceof UnreadableError) return undefined
-      throw error
-    }
   }
 
   /** @param optionsOf - the options of the pin. They depend on what could be read. */

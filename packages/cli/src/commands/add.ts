@@ -188,13 +188,14 @@ async function* uploads(
       isPartial: (counts !== undefined && counts.unreadable + counts.changed > 0) || undefined,
     },
     noPin: !flags.pin,
+    allowEmpty: flags.allowEmpty === true,
   })
   const isWrapped = flags.wrapWithDirectory === true
   const groups = isWrapped ? [paths] : paths.map((path) => [path])
   const planned = groups.map((group) => ({ name: nameOf(group, flags), paths: group }))
   if (flags.format === 'car') {
     const { uploadCarFiles } = await import('../add/car-files.ts')
-    // With --name, several files are the parts of one DAG.
+    // With --name, several files are the parts of one version.
     const pins = flags.name === undefined ? planned : planned.slice(0, 1)
     if (flags.pin) before.push(...(await checkPlannedPins(names, pins, flags)))
     const carOptions = (path: string): ClientAddOptions => ({ ...optionsOf([path]), wrapWithDirectory: isWrapped })
@@ -213,12 +214,9 @@ async function* uploads(
     printsAll: flags.recursive === true || !isForPerson(context, flags),
     print: isHidden ? undefined : (entries) => printAdded(context, entries, flags),
   })
-  const pins = planned.map((pin, at) => {
+  if (flags.pin) before.push(...(await checkPlannedPins(names, planned, flags)))
+  for (const [at, { name, paths: group }] of planned.entries()) {
     const found = uploader.uploads[at] ?? []
-    return { ...pin, found, buildEmpty: () => uploader.buildEmpty(found) }
-  })
-  if (flags.pin) before.push(...(await checkPlannedPins(names, pins, flags)))
-  for (const { name, paths: group, found } of pins) {
     const upload = (): Promise<Uploaded> => uploader.upload(found, (counts) => optionsOf(group, counts))
     yield { ...(await explainingConflict(names, name, flags, upload)), nameOf: () => name }
   }

@@ -4,8 +4,8 @@
  *
  * A removal takes effect only if the successor still exists. So two requests never replace each other.
  */
-import type { Consensus, IndexedRequest, LeaderTask, Logger, Pin, PinRequestId } from '@pinset/interface'
-import { findRequests, type FoundRequest, requestIdOf, take } from '@pinset/model'
+import type { Consensus, IndexedRequest, LeaderTask, Logger, PinRequestId } from '@pinset/interface'
+import { type FoundRequest, requestIdOf, take } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 
 import { splitList } from '../rpc/methods.ts'
@@ -17,8 +17,6 @@ const MIN_PAUSE_MS = 100
 const MAX_PAUSE_MS = 10_000
 /** Further requests wait until some of these are removed. */
 const MAX_REQUESTS_PER_ROUND = 100_000
-/** Further roots of one version are not verified. */
-const MAX_ROOTS = 10_000
 
 export interface OldVersionsComponents extends VerifyCopiesComponents {
   readonly consensus: Pick<Consensus, 'events' | 'find' | 'logPin' | 'logUnpin' | 'peers' | 'state'>
@@ -71,11 +69,6 @@ async function releaseVerified(components: OldVersionsComponents, before: Seen, 
     const since = new Map(pins.map((pin, at) => [pin, seen.get(successors[at]?.id ?? '') ?? Date.now()]))
     const verdicts = await verifyCopies(components, pins, { sinceMs: (pin) => since.get(pin) ?? Date.now(), signal })
     for (const successor of successors.filter((_, at) => verdicts[at]?.kind === 'verified')) {
-      const sinceMs = (): number => seen.get(successor.id) ?? Date.now()
-      const others = await otherRoots(consensus, successor.request, signal)
-      if ((await verifyCopies(components, others, { sinceMs, signal })).some(({ kind }) => kind !== 'verified')) {
-        continue
-      }
       const removed = await removeReplaced(consensus, successor, waiting, signal)
       if (removed === 0) continue
       seen.delete(successor.id)
@@ -90,25 +83,6 @@ async function waitingRequests(consensus: Pick<Consensus, 'state'>, signal: Abor
   await using view = await consensus.state({ signal })
   const requests = await Array.fromAsync(take(view.requests({ by: 'successor' }, { signal }), MAX_REQUESTS_PER_ROUND))
   return Map.groupBy(requests, ({ successor = '' }) => successor)
-}
-
-/**
- * The roots of one upload have the same name and date. They are one version, so they replace an old one only together.
- */
-async function otherRoots(
-  consensus: Pick<Consensus, 'state'>,
-  { cid, owner, name, createdMs }: IndexedRequest,
-  signal: AbortSignal,
-): Promise<readonly Pin[]> {
-  if (name === '') return []
-  await using view = await consensus.state({ signal })
-  const roots: IndexedRequest[] = []
-  for await (const other of view.requests({ by: 'name', owner, name }, { signal })) {
-    if (other.createdMs < createdMs || roots.length === MAX_ROOTS) break
-    if (other.createdMs === createdMs && !other.cid.equals(cid)) roots.push(other)
-  }
-  const found = await findRequests(view, roots)
-  return found.flatMap(({ request, record }) => (request.successor === undefined ? record.pin : []))
 }
 
 /** The successor is gone, so the requests that waited for it are ordinary requests again. */

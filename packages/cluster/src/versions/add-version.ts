@@ -33,6 +33,7 @@ import {
   withOptions,
 } from '@pinset/model'
 
+import { checkNotEmpty } from './empty-version.ts'
 import { correctOneDate, isInFuture } from './future-dates.ts'
 import type { VersionComponents } from './request-store.ts'
 import { cancelRemovals, noVersion, prune } from './retention.ts'
@@ -48,7 +49,7 @@ export function rollback(
   components: VersionComponents,
   ...[{ owner, name, version, ifNewest }, options = {}]: Parameters<ClusterVersions['rollback']>
 ): Promise<Committed<VersionOutcome>> {
-  return writeVersion(components, options, async (view) => {
+  return writeVersion(components, { ...options, allowEmpty: true }, async (view) => {
     let newest: ListedRequest | undefined
     for await (const old of listRequests(view, { owner, name, signal: options.signal })) {
       newest ??= old
@@ -92,7 +93,7 @@ export async function writeVersion(
       return { outcome: { kind: 'not-newest', newest: newest?.cid ?? null }, revision }
     }
 
-    checkSameContent(read, options)
+    await checkSameContent(components, read, options)
     const { request, isNew } = decide(components, read, options)
     const followsFuture = isNew && read.name !== '' && newest !== undefined && isInFuture(components, newest)
     if (followsFuture && options.ifModifiedIndex === undefined && (await correctOneDate(components, read, options))) {
@@ -116,11 +117,7 @@ export async function writeVersion(
     const { outcome } = written
     if (outcome.kind === 'conflict') continue
     if (outcome.kind !== 'pinned') return { ...written, outcome }
-    const retain = (): Promise<void> => applyRetention(components, outcome.request, { actor, signal })
-    if (!outcome.request.isPartial && outcome.request.keep > 0) {
-      if (options.deferRetention === undefined) await retain()
-      else options.deferRetention(retain)
-    }
+    if (!outcome.request.isPartial) await applyRetention(components, outcome.request, { actor, signal })
     const version = outcome.request.version
     return { ...written, outcome: { ...outcome, version, isAdded: isNew, wasPinned: record !== undefined } }
   }
@@ -173,21 +170,21 @@ async function readName(
 }
 
 /** Refuses a version that probably belongs to something else. Retention would remove the real versions. */
-function checkSameContent({ given, name, newest, newestPin }: ReadName, { emptyBytes }: VersionWriteOptions): void {
+async function checkSameContent(
+  components: VersionComponents,
+  { given, name, newest }: ReadName,
+  options: VersionWriteOptions,
+): Promise<void> {
   if (name === '' || newest === undefined) return
-  const { source, keep } = newest
+  const { source } = newest
   if (source !== '' && given.source && given.source !== source && given.isNewSource !== true) {
     throw new RefusedError(
       `${name} comes from ${source}, and this is ${given.source}; choose another name, or add the option new-source`,
     )
   }
   // Clients of IPFS Cluster and Kubo cannot allow it. Their names have no source and no retention.
-  if (emptyBytes === undefined || (source === '' && keep === 0)) return
-  if (!given.cid.equals(newest.cid) && (newestPin?.bytes ?? Infinity) > emptyBytes) {
-    throw new RefusedError(
-      `the upload is empty, and the newest version of ${name} is not; check that its disk is mounted, or use \`pinset add --allow-empty\` or the option allow-empty of POST /add`,
-    )
-  }
+  const hasSettings = [given, newest].some((each) => each.source || each.keep)
+  if (hasSettings) await checkNotEmpty(components, { name, cid: given.cid, newest: newest.cid }, options)
 }
 
 /** The request to write: a new version, or the newest version with the given options. */

@@ -2,6 +2,7 @@
 import {
   type Committed,
   type Consensus,
+  type IpfsContent,
   type Logger,
   NotFoundError,
   type PinOutcome,
@@ -18,6 +19,7 @@ export interface VersionComponents {
     Consensus,
     'defaultVisibility' | 'find' | 'logPin' | 'logUnpin' | 'state' | 'status' | 'time'
   >
+  readonly ipfs: Pick<IpfsContent, 'open'>
   /** `Cluster.pin`, which checks the options before it writes. */
   readonly pin: (request: PinRequest, options: PinWriteOptions) => Promise<Committed<PinOutcome>>
   /** Whether a feature has made this version, content and options. The next version does not inherit from it. */

@@ -4,7 +4,7 @@ import { checkDecodedCid } from '@pinset/model'
 import { allocate, LARGE_BYTES, release } from '@pinset/resources'
 import { CID } from 'multiformats/cid'
 
-import { type Block, carSection, MAX_BLOCK_BYTES } from '../car.ts'
+import { type Block, carSection, MAX_BLOCK_BYTES, NO_ROOT } from '../car.ts'
 import { dagCbor } from '../codecs/ipld-codecs.ts'
 import { CarSource } from './car-source.ts'
 
@@ -18,6 +18,7 @@ export interface Car {
 }
 
 export interface SplitCar {
+  /** Without the placeholder `NO_ROOT`. */
   readonly roots: readonly CID[]
   /** The blocks, each with its length and CID. Each chunk has whole sections, and the caller owns it. */
   readonly sections: AsyncIterable<Uint8Array>
@@ -67,7 +68,7 @@ export async function splitCar(chunks: AsyncIterable<Uint8Array>, toError: (text
     if (pieces.length > 0) yield joinAndRelease(pieces)
   }
 
-  return { roots, sections: sections() }
+  return { roots: roots.filter((root) => !root.equals(NO_ROOT)), sections: sections() }
 }
 
 async function decodeCar(source: CarSource, errors: CarErrors): Promise<Car> {

@@ -183,6 +183,12 @@ export interface AddOptions extends UnixfsOptions, AbortOptions {
    */
   readonly format?: 'unixfs' | 'car' | undefined
   /**
+   * If the CAR files have several roots, add one block that links to them. This block is then the only root.
+   *
+   * @default false
+   */
+  readonly joinsRoots?: boolean | undefined
+  /**
    * Put everything into one new directory.
    *
    * @default false

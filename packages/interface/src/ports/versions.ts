@@ -71,16 +71,14 @@ export interface VersionWriteOptions extends Pick<
   readonly onlyAdds?: boolean | undefined
   /** See `User.visibility`. It never publishes a private pin of the owner. */
   readonly defaultVisibility?: Visibility | undefined
+  /** Add the version although it has no byte of data, and the newest version has some. */
+  readonly allowEmpty?: boolean | undefined
   /**
-   * The content has no data, and its blocks have this size. It is refused as the next version of a larger folder with a
-   * source or a retention.
+   * Reads a block of the version from its source, to find out whether the version is empty.
+   *
+   * @default reads only the blocks that this peer stores
    */
-  readonly emptyBytes?: number | undefined
-  /**
-   * For a version that may get more roots. The write removes no old versions; call `retain` when the version is whole.
-   * It never rejects.
-   */
-  readonly deferRetention?: ((retain: () => Promise<void>) => void) | undefined
+  readonly getBlock?: ((cid: CID) => Promise<Uint8Array>) | undefined
 }
 
 /** What `addVersion` did. Only `pinned` is a success. */
@@ -135,7 +133,7 @@ export interface ClusterVersions {
    *   if (outcome.kind === 'pinned') console.log(`site@${outcome.version}`)
    *
    * @throws {NotFoundError} when the owner has no request for `pinUpdate`.
-   * @throws {RefusedError} when the version may replace others by mistake: see `isNewSource` and `emptyBytes`.
+   * @throws {RefusedError} when the version may replace others by mistake: see `isNewSource` and `allowEmpty`.
    */
   addVersion(request: VersionRequest, options?: VersionWriteOptions): Promise<Committed<VersionOutcome>>
   /**

@@ -5,7 +5,7 @@
  * - Each upload has its own lease. So the end of one upload never exposes another upload with the same content to garbage
  *   collection.
  */
-import { type Block, carSection, splitCar, UnlinkedBlocks } from '@pinset/dag'
+import { type Block, carSection, createRootList, MAX_BLOCK_BYTES, splitCar, UnlinkedBlocks } from '@pinset/dag'
 import {
   type AddedEntry,
   type AddEntry,
@@ -47,6 +47,9 @@ export interface Imported extends ImportStats {
 export type ImportBlocks = (upload: Upload) => Promise<Imported>
 
 type Store = (blocks: Omit<Upload, 'signal'>) => Promise<Imported>
+
+/** A root, and the first file that names it. */
+type CarRoot = Pick<AddedEntry, 'path' | 'cid'>
 
 const MAX_CAR_ROOTS = 100_000
 /** A large block is two chunks. The stream has this buffer on both of its sides. */
@@ -110,34 +113,62 @@ export async function importAndLease(
 /** The blocks of all files are stored before any root is checked. So one DAG may be spread over several files. */
 async function* addCars(
   entries: AsyncIterable<AddEntry>,
-  { gather }: IpfsAddOptions,
+  { gather, joinsRoots = false }: IpfsAddOptions,
   store: Store,
 ): AsyncGenerator<AddedEntry> {
-  const roots = new Map<string, { readonly path: string; readonly cid: CID }>()
   using unlinked = new UnlinkedBlocks()
+  let named: readonly CarRoot[] = []
+  let roots = named
+
   async function* sections(): AsyncGenerator<Uint8Array> {
-    for await (const { path, content } of entries) {
-      if (content === undefined) throw new InvalidRequestError(`${path} is not a file; give the CAR files in it`)
-      const car = await splitCar(content, (problem) => new InvalidRequestError(`${path || 'the upload'} ${problem}`))
-      for (const cid of car.roots) roots.set(cid.toString(), roots.get(cid.toString()) ?? { path, cid })
-      if (roots.size > MAX_CAR_ROOTS) {
-        throw new InvalidRequestError(`the upload has more than ${MAX_CAR_ROOTS} roots; split it`)
-      }
-      // A file without a path is the whole upload. Without a root, it only stores blocks for a later upload.
-      yield* path === '' && roots.size === 0 ? car.sections : unlinked.read(car.sections)
-    }
+    named = yield* readCars(entries, unlinked)
+    roots = joinsRoots && named.length > 1 ? [yield* joinRoots(named)] : named
   }
-  const cids = (): CID[] => Array.from(roots.values(), ({ cid }) => cid)
+
   async function* gathered(): AsyncGenerator<Uint8Array> {
-    for (const root of cids()) yield* gather?.(root) ?? []
+    for (const { cid } of roots) yield* gather?.(cid) ?? []
   }
-  const upload = { roots: cids, isComplete: false }
+
+  const upload = { roots: () => roots.map(({ cid }) => cid), isComplete: false }
   const { blockBytes } = await store({ ...upload, sections: sections() }).catch((error: unknown) => {
     if (gather === undefined || !(error instanceof IncompleteDagError)) throw error
     return store({ ...upload, sections: gathered() })
   })
-  const counts = unlinked.count(cids())
-  for (const root of roots.values()) yield { ...root, ...counts, contentBytes: 0, dagBytes: blockBytes }
+
+  const counts = unlinked.count(named.map(({ cid }) => cid))
+  for (const root of roots) yield { ...root, ...counts, contentBytes: 0, dagBytes: blockBytes }
+}
+
+/** Yields the sections of all files, and returns their distinct roots. */
+async function* readCars(
+  entries: AsyncIterable<AddEntry>,
+  unlinked: UnlinkedBlocks,
+): AsyncGenerator<Uint8Array, CarRoot[]> {
+  const roots = new Map<string, CarRoot>()
+  for await (const { path, content } of entries) {
+    if (content === undefined) throw new InvalidRequestError(`${path} is not a file; give the CAR files in it`)
+
+    const car = await splitCar(content, (problem) => new InvalidRequestError(`${path || 'the upload'} ${problem}`))
+    for (const cid of car.roots) roots.set(cid.toString(), roots.get(cid.toString()) ?? { path, cid })
+    if (roots.size > MAX_CAR_ROOTS) {
+      throw new InvalidRequestError(`the upload has more than ${MAX_CAR_ROOTS} roots; split it`)
+    }
+
+    // A file without a path is the whole upload. Without a root, it only stores blocks for a later upload.
+    yield* path === '' && roots.size === 0 ? car.sections : unlinked.read(car.sections)
+  }
+  return [...roots.values()]
+}
+
+/** Yields the section of a block that links to all roots, and returns this block as the new root. */
+function* joinRoots(roots: readonly CarRoot[]): Generator<Uint8Array, CarRoot> {
+  const list = createRootList(roots.map(({ cid }) => cid))
+  if (list.bytes.length > MAX_BLOCK_BYTES) {
+    throw new InvalidRequestError(`${roots.length} roots are too many for one version; give each part its own name`)
+  }
+
+  yield Buffer.concat(carSection(list))
+  return { path: roots[0]?.path ?? '', cid: list.cid }
 }
 
 /** Builds while it sends. The roots come when their lease exists. */

@@ -3,9 +3,9 @@
  *
  * Only the newest pack of this process grows. Call the methods that write one at a time.
  */
-import { type Block, carHeader, carSection, IDENTITY, isBlockOf, MAX_BLOCK_BYTES } from '@pinset/dag'
+import { type Block, carHeader, carSection, IDENTITY, isBlockOf, MAX_BLOCK_BYTES, NO_ROOT } from '@pinset/dag'
 import { syncDirectory, syncFile } from '@pinset/disk'
-import { parseCid, splitCid } from '@pinset/model'
+import { splitCid } from '@pinset/model'
 import { type FileHandle, open, readdir, readFile, rm, stat, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import pLimit from 'p-limit'
@@ -35,8 +35,7 @@ interface OpenPack {
 }
 
 export const PACK_NAME = /^(\d{1,15})\.car$/
-/** Some readers need a root. The CAR specification suggests this empty one. */
-const HEADER = carHeader([parseCid('bafkqaaa')])
+const HEADER = carHeader([NO_ROOT])
 /** A read from a dying disk may never return. Node's thread pool has more threads than this. */
 const MAX_READS = 40
 const MAX_RANGE_BYTES = 2 << 20

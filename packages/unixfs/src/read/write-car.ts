@@ -2,8 +2,17 @@
  * Writes the part of a DAG that a client of a trustless gateway asks for:
  * https://specs.ipfs.tech/http-gateways/trustless-gateway/.
  */
-import { blockLinks, carHeader, carSection, CidSet, DagLimitError, DagWalk, type GetBlock, IDENTITY } from '@pinset/dag'
-import { parseCid } from '@pinset/model'
+import {
+  blockLinks,
+  carHeader,
+  carSection,
+  CidSet,
+  DagLimitError,
+  DagWalk,
+  type GetBlock,
+  IDENTITY,
+  NO_ROOT,
+} from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
 
 import { decodeNode, UnixfsError, type UnixfsNode } from './decode-node.ts'
@@ -39,9 +48,6 @@ interface ByteRange {
   readonly start: number
   readonly end: number
 }
-
-/** The root of an archive that has no target: the empty identity CID. */
-const NO_ROOT = parseCid('bafkqaaa')
 
 /**
  * A CAR file of version 1, depth first, without the blocks of identity CIDs. Reads the first block before it yields

@@ -1,0 +1,61 @@
+/** An empty version usually comes from a failed build, or from a disk that is not mounted. It must replace nothing. */
+import { RefusedError, type VersionWriteOptions } from '@pinset/interface'
+import { isEmptyDag } from '@pinset/unixfs'
+import type { CID } from 'multiformats/cid'
+
+import type { VersionComponents } from './request-store.ts'
+
+type Components = Pick<VersionComponents, 'ipfs'>
+
+/** A broken IPFS node delays a pin by CID for at most this time. */
+const READ_TIMEOUT_MS = 5000
+
+interface NextVersion {
+  readonly name: string
+  readonly cid: CID
+  /** The content of the newest version so far. */
+  readonly newest: CID
+}
+
+/**
+ * @throws {RefusedError} when the next version is empty, unless the newest version is known to be empty too.
+ * @throws {IpfsError} when an upload cannot be read. Errors of `options.getBlock` pass too.
+ */
+export async function checkNotEmpty(
+  components: Components,
+  { name, cid, newest }: NextVersion,
+  options: VersionWriteOptions,
+): Promise<void> {
+  if (options.allowEmpty === true || cid.equals(newest)) return
+  if (!(await isNextEmpty(components, cid, options))) return
+  if (await isKnownToBeEmpty(components, newest, options.signal)) return
+
+  throw new RefusedError(
+    `the new version of ${name} is empty, so it was not added; check its source, whose disk may not be mounted. If it should be empty, upload it with \`pinset add --allow-empty\` or the option allow-empty`,
+  )
+}
+
+function isNextEmpty(
+  components: Components,
+  cid: CID,
+  { getBlock, isUpload, signal }: VersionWriteOptions,
+): Promise<boolean> {
+  if (getBlock !== undefined) return isEmptyDag(getBlock, cid)
+  return isUpload === true ? isStoredDagEmpty(components, cid, signal) : isKnownToBeEmpty(components, cid, signal)
+}
+
+/** False also if this peer cannot read the content now. */
+async function isKnownToBeEmpty(components: Components, cid: CID, signal?: AbortSignal): Promise<boolean> {
+  const timeout = AbortSignal.timeout(READ_TIMEOUT_MS)
+  try {
+    return await isStoredDagEmpty(components, cid, signal ? AbortSignal.any([signal, timeout]) : timeout)
+  } catch {
+    signal?.throwIfAborted()
+    return false
+  }
+}
+
+async function isStoredDagEmpty({ ipfs }: Components, cid: CID, signal?: AbortSignal): Promise<boolean> {
+  using reader = await ipfs.open(cid, { offline: true, signal })
+  return await isEmptyDag(reader.getBlock, cid)
+}
