@@ -118,7 +118,7 @@ export const garbageMutants: readonly Mutant[] = [
   {
     id: 'content-gc-counts-from-the-upload',
     file: `${node}/pins/pin-table.ts`,
-    find: 'if (id !== undefined) index.renewLease(id)',
+    find: 'if (id !== undefined) index.renewLease(id, { hadPin: true })',
     replace: '',
     harm: 'An old file that was removed by mistake is deleted at once.',
     test: leases,
@@ -126,7 +126,7 @@ export const garbageMutants: readonly Mutant[] = [
   {
     id: 'content-gc-takes-more-than-it-needs',
     file: `${node}/blockstore/collect-garbage.ts`,
-    find: ' && stepBytes < bytes',
+    find: ' && stepBytes + sparedBytes < this.#bytesToDelete',
     replace: '',
     harm: 'A file that was just removed is deleted together with old garbage.',
     test: leases,

@@ -2,6 +2,7 @@
 import type { Mutant } from './mutant.ts'
 
 const UPLOADS = 'test/rules/uploads.test.ts'
+const FULL_STORE = 'test/rules/full-store.test.ts'
 
 export const uploadMutants: readonly Mutant[] = [
   {
@@ -27,5 +28,21 @@ export const uploadMutants: readonly Mutant[] = [
     replace: "name !== ''",
     harm: 'A failed build replaces a site, and retention removes the last good version.',
     test: { file: UPLOADS, name: 'replaces no content' },
+  },
+  {
+    id: 'content-gc-takes-removed-content-first',
+    file: 'packages/ipfs-node/src/blockstore/collect-garbage.ts',
+    find: 'id, NOT hadPin FROM',
+    replace: 'id, 0 FROM',
+    harm: 'Uploads without a pin push out the removed files of other users.',
+    test: { file: FULL_STORE, name: 'never had a pin' },
+  },
+  {
+    id: 'content-gc-evicts-for-a-refused-upload',
+    file: 'packages/ipfs-node/src/blockstore/collect-garbage.ts',
+    find: 'canFit ? 0 : Infinity',
+    replace: 'canFit ? 0 : 0',
+    harm: 'One upload that is too large deletes all removed files.',
+    test: { file: FULL_STORE, name: 'cannot fit' },
   },
 ]

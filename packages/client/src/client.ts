@@ -331,7 +331,7 @@ export interface ContentCalls {
    */
   addCar(
     car: Blob | Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
-    options?: Pick<ClientAddOptions, 'pin' | 'noPin' | 'signal'>,
+    options?: Pick<ClientAddOptions, 'allowEmpty' | 'expectedBytes' | 'pin' | 'noPin' | 'signal'>,
   ): Operation<AddedRoot>
   /**
    * For each CID, in order: whether the IPFS node of this peer stores its whole DAG, without known damage. Use it to

@@ -300,8 +300,8 @@ function chosen(options: ClientPinOptions = {}): Input<string, typeof REST.pin.q
 }
 
 function addInput(options: ClientAddOptions = {}): Input<string, typeof REST.add.query> {
-  const { pin, format, allowEmpty, noPin, signal } = options
-  return { ...chosen(pin), ...chosenUnixfsOptions(options), format, allowEmpty, noPin, signal }
+  const { pin, format, allowEmpty, expectedBytes, noPin, signal } = options
+  return { ...chosen(pin), ...chosenUnixfsOptions(options), format, allowEmpty, expectedBytes, noPin, signal }
 }
 
 function find(http: Http, what: PinInput, options?: FindOptions): Promise<FoundPin> {

@@ -88,7 +88,7 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
         garbage.blockAdded()
         bitswap.offer(cid, bytes)
       },
-      freeUpSpace: (bytes) => garbage.freeUpSpace(bytes),
+      freeUpSpace: (bytes, uploadBytes) => garbage.freeUpSpace(bytes, uploadBytes),
     })
     closers.push(() => store.close())
     const privateKey = await loadKey(join(directory, 'key'))

@@ -135,6 +135,17 @@ describe('a write that does not fit', () => {
 })
 
 describe('an almost full disk', () => {
+  it('keeps removed content while a young upload without a pin has the space', async () => {
+    await start({ maxBytes: 1000 * KB })
+    const [removed, unpinned] = [remove(await pin(createDag(100 * KB))), createDag(860 * KB)]
+    await pass(DAY_MS)
+    await upload(unpinned.blocks)
+    await pass(MINUTE_MS)
+    expect(areComplete(removed, unpinned)).toEqual([true, true])
+    await pass(10 * MINUTE_MS)
+    expect(areComplete(removed, unpinned)).toEqual([true, false])
+  })
+
   it('loses the oldest removed content, but no upload of the last minutes', async () => {
     await start({ maxBytes: 1000 * KB })
     const [old, young] = [remove(await pin(createDag(100 * KB))), remove(await pin(createDag(100 * KB)))]

@@ -44,7 +44,13 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
     const isOneVersion = !noPin && Boolean(pinOptions.name || pinOptions.pinUpdate)
     const add = async function* (): AsyncGenerator<AddedRoot> {
       await using pinRoot = createRootPinner(call)
-      const options = { ...addOptions, isOneVersion, onProtected: pinRoot.onProtected, signal: call.signal }
+      const options = {
+        ...addOptions,
+        isOneVersion,
+        expectedBytes: query.expectedBytes,
+        onProtected: pinRoot.onProtected,
+        signal: call.signal,
+      }
       for await (const entry of addedFrom(call, options)) {
         const isPinned = !noPin && entry.isRoot
         const root = { ...pinOptions, cid: entry.cid }
@@ -108,6 +114,7 @@ export async function* addedFrom(
   { onlyHash = false, isOneVersion = false, ...options }: UploadOptions,
   entriesOf: (parts: AsyncIterable<Part>) => AsyncIterable<AddEntry> = entriesFromParts,
 ): AsyncGenerator<Uploaded> {
+  const expectedBytes = options.expectedBytes ?? (Number(call.headers['content-length']) || undefined)
   const reading = new AbortController()
   const body = freeAfterUse(bodyChunks({ ...call, signal: AbortSignal.any([call.signal, reading.signal]) }))
 
@@ -124,7 +131,7 @@ export async function* addedFrom(
   async function* uploaded(): AsyncGenerator<Uploaded> {
     const added = onlyHash
       ? buildTree(entries(), options, () => {})
-      : call.cluster.createImportStream(entries(), { ...options, joinsRoots: isOneVersion })
+      : call.cluster.createImportStream(entries(), { ...options, expectedBytes, joinsRoots: isOneVersion })
     for await (const entry of added) yield { ...entry, isRoot: isRoot(entry, options) }
   }
 

@@ -24,6 +24,8 @@ export interface BlockSenderInit {
   readonly client: PinsetClient
   /** The options of the future pin. With them, the peer can refuse the upload at its beginning. */
   readonly options: ClientAddOptions
+  /** See `AddOptions.expectedBytes`. Called only for an upload with more than one batch. */
+  readonly estimateBytes: () => number
   /** For each CID: whether the peer has this block. */
   readonly hasBlocks: (cids: readonly CID[], signal: AbortSignal) => Promise<readonly boolean[]>
   /** A request ends after the batch with which it reaches this size. */
@@ -120,12 +122,12 @@ export class BlockSender {
   }
 
   #begin(): PassThrough {
-    const { client, options } = this.#init
+    const { client, options, estimateBytes } = this.#init
     const body = new PassThrough({ objectMode: true, highWaterMark: 1 })
     body.on('error', () => {}) // the request has failed, and reports the reason
     body.write(carHeader([]))
     const send = async (): Promise<void> => {
-      await client.addCar(body, { ...options, signal: this.signal })
+      await client.addCar(body, { ...options, expectedBytes: estimateBytes(), signal: this.signal })
       if (!body.writableEnded) throw endedEarly()
     }
     this.#request = { body, ended: send().catch((error: unknown) => this.#abort.abort(error)) }
@@ -146,7 +148,8 @@ export async function pinRoots(
   options: ClientAddOptions,
   sections: readonly Uint8Array[] = [],
 ): Promise<AddedRoot> {
-  const [added] = await client.addCar([carHeader(roots), ...sections], options)
+  const expectedBytes = sections.reduce((sum, { byteLength }) => sum + byteLength, 0)
+  const [added] = await client.addCar([carHeader(roots), ...sections], { ...options, expectedBytes })
   if (added === undefined) throw endedEarly()
   // The sections are only the last part of the upload, so their counts say nothing.
   const { droppedBlocks: _dropped, uncheckedBlocks: _unchecked, ...pinned } = added

@@ -15,11 +15,15 @@ import type { Uploaded } from './uploader.ts'
 
 const READ_BYTES = 1 << 20
 
-/** @param optionsOf - the options for the pin of this file. */
+/**
+ * @param optionsOf - the options for the pin of this file.
+ * @param storedBytes - the size of the last versions, whose blocks the files may repeat.
+ */
 export async function uploadCarFiles(
   context: Context,
   paths: readonly string[],
   optionsOf: (path: string) => ClientAddOptions,
+  storedBytes: number,
 ): Promise<Uploaded> {
   const { client } = context
   const totalBytes = paths.reduce((sum, path) => sum + sizeOf(path), 0)
@@ -42,7 +46,8 @@ export async function uploadCarFiles(
   const options = optionsOf(paths[0] ?? '')
   // One request has one name for its pins. If the names differ, each file gets its own request afterwards.
   const pinsLater = options.noPin !== true && paths.some((path) => optionsOf(path).pin?.name !== options.pin?.name)
-  const added = await client.add(files, { ...options, ...(pinsLater && { noPin: true }), format: 'car' })
+  const expectedBytes = Math.max(0, totalBytes - storedBytes)
+  const added = await client.add(files, { ...options, ...(pinsLater && { noPin: true }), format: 'car', expectedBytes })
   if (added.length === 0) {
     throw new CommandError('nothing was pinned, because no file names a root; add all parts with one command')
   }

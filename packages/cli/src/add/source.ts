@@ -93,18 +93,23 @@ export class Source {
   /** The bytes of all files. `pause` is called for each directory. */
   async totalBytes(entries: Iterable<Found>, pause: () => Promise<void> | undefined): Promise<number> {
     let bytes = 0
+    for (const { stats } of this.walk(entries)) {
+      if (stats.isFile()) bytes += stats.size
+      if (stats.isDirectory()) await pause()
+    }
+    return bytes
+  }
+
+  /** These entries, and all below them that can be read. */
+  *walk(entries: Iterable<Found>): Generator<Found> {
     for (const found of entries) {
-      if (found.stats.isFile()) bytes += found.stats.size
-      if (!found.stats.isDirectory()) continue
-      await pause()
+      yield found
       try {
-        const children = this.list(found, () => {})
-        bytes += await this.totalBytes(children, pause)
+        if (found.stats.isDirectory()) yield* this.walk(this.list(found, () => {}))
       } catch (error) {
         if (!(error instanceof UnreadableError)) throw error
       }
     }
-    return bytes
   }
 
   /**

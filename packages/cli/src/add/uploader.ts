@@ -26,6 +26,7 @@ const RECONNECT_DELAYS_MS = [500, 2000, 5000]
 const PART_BYTES = [32 << 20, 4 << 20, 256 << 10]
 /** One smaller file is read faster than its cache. */
 const MIN_CACHED_BYTES = 1 << 20
+const MAX_ESTIMATED_ENTRIES = 500
 
 export interface UploaderInit {
   readonly unixfs: UnixfsOptions
@@ -57,6 +58,7 @@ interface Upload {
   readonly paths: readonly Found[]
   readonly cache: StatCache
   readonly optionsOf: (counts: Counts) => ClientAddOptions
+  readonly storedBytes: number
   /** The number of files that earlier attempts have collected for printing. */
   seen: number
   /** Entries that are not printed yet. Directories come last, as in `ipfs add`. */
@@ -90,8 +92,11 @@ export class Uploader {
     this.#report = transferReporter(context, 'adding')
   }
 
-  /** @param optionsOf - the options of the pin. They depend on what could be read. */
-  async upload(named: readonly Found[], optionsOf: Upload['optionsOf']): Promise<Uploaded> {
+  /**
+   * @param optionsOf - the options of the pin. They depend on what could be read.
+   * @param storedBytes - the size of the last version, whose blocks the paths may repeat.
+   */
+  async upload(named: readonly Found[], optionsOf: Upload['optionsOf'], storedBytes: number): Promise<Uploaded> {
     const { io, progress, signal } = this.#context
     if (progress.isShown) {
       this.#totalBytes ??= await this.#source.totalBytes(this.uploads.flat(), () => this.#pause(signal))
@@ -104,7 +109,16 @@ export class Uploader {
     const isSmall = paths.length <= 1 && paths.every(({ stats }) => stats.isFile() && stats.size < MIN_CACHED_BYTES)
     const key = [paths.map(({ source }) => resolve(toText(source))), resolveOptions(this.#init.unixfs)]
     const cache = new StatCache(isSmall ? null : cacheDirectoryOf(io.env), key)
-    const upload: Upload = { paths, cache, optionsOf, seen: 0, files: [], directories: new Map(), sendsAll: false }
+    const upload: Upload = {
+      paths,
+      cache,
+      optionsOf,
+      storedBytes,
+      seen: 0,
+      files: [],
+      directories: new Map(),
+      sendsAll: false,
+    }
     try {
       const uploaded = await this.#retrying(upload)
       this.#doneBytes += uploaded.bytes
@@ -157,6 +171,7 @@ export class Uploader {
     const sender = new BlockSender({
       client: this.#context.client,
       options: optionsOf(counts),
+      estimateBytes: () => Math.max(0, this.#estimateBytes(paths) - upload.storedBytes),
       hasBlocks: (cids, signal) => has(cids, true, signal),
       partBytes: this.#partBytes,
       signal: this.#context.signal,
@@ -189,6 +204,20 @@ export class Uploader {
     } finally {
       sender.close()
     }
+  }
+
+  /** Never too high. A second pass over a large folder would slow the upload, so only its first entries count. */
+  #estimateBytes(paths: readonly Found[]): number {
+    if (this.uploads.length === 1 && this.#totalBytes !== undefined) return this.#totalBytes
+
+    let bytes = 0
+    let entries = 0
+    for (const { stats } of this.#source.walk(paths)) {
+      if (stats.isFile()) bytes += stats.size
+      entries += 1
+      if (entries === MAX_ESTIMATED_ENTRIES) break
+    }
+    return bytes
   }
 
   /** Counts the entries of one attempt, and collects those that have to be printed. */

@@ -200,7 +200,7 @@ async function* uploads(
     if (flags.pin) before.push(...(await checkPlannedPins(names, pins, flags)))
     const carOptions = (path: string): ClientAddOptions => ({ ...optionsOf([path]), wrapWithDirectory: isWrapped })
     const uploaded = await explainingConflict(names, pins[0]?.name ?? '', flags, () =>
-      uploadCarFiles(context, paths, carOptions),
+      uploadCarFiles(context, paths, carOptions, sumBytes(before)),
     )
     return yield { ...uploaded, nameOf: ({ path }) => nameOf([path], flags) }
   }
@@ -217,9 +217,14 @@ async function* uploads(
   if (flags.pin) before.push(...(await checkPlannedPins(names, planned, flags)))
   for (const [at, { name, paths: group }] of planned.entries()) {
     const found = uploader.uploads[at] ?? []
-    const upload = (): Promise<Uploaded> => uploader.upload(found, (counts) => optionsOf(group, counts))
+    const storedBytes = sumBytes(before.filter((version) => version.name === name))
+    const upload = (): Promise<Uploaded> => uploader.upload(found, (counts) => optionsOf(group, counts), storedBytes)
     yield { ...(await explainingConflict(names, name, flags, upload)), nameOf: () => name }
   }
+}
+
+function sumBytes(versions: readonly ListedRequest[]): number {
+  return versions.reduce((sum, { bytes }) => sum + (bytes ?? Infinity), 0)
 }
 
 /**

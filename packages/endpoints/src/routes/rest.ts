@@ -22,11 +22,11 @@ import {
   number,
   parsedText,
   PEER_ID,
+  REVISION,
   TEXT,
   TIME,
   values,
   word,
-  REVISION,
 } from '../parameter.ts'
 import { DOMAIN_ROUTES } from '../sharing/domains.ts'
 import { FOLLOW_ROUTES } from '../sharing/follows.ts'
@@ -235,6 +235,10 @@ export const CONTENT = {
       ...PIN_OPTIONS,
       ...VERSION_OPTIONS,
       'allow-empty': about('Add the version although it is empty, and the newest one is not', FLAG),
+      'expected-bytes': about(
+        'About how many new bytes the upload has; by default `Content-Length`. If they cannot fit, no removed content is deleted',
+        number(0, Number.MAX_SAFE_INTEGER),
+      ),
       ...ADD_OPTIONS,
     },
     body: 'upload',

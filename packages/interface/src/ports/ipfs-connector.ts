@@ -200,6 +200,8 @@ export interface AddOptions extends UnixfsOptions, AbortOptions {
    * @default true
    */
   readonly emptyDirectories?: boolean | undefined
+  /** About how many new bytes the upload has. If they cannot fit, the built-in node deletes no removed content. */
+  readonly expectedBytes?: number | undefined
   /** Gets the stream of all blocks on its way to the IPFS node, and passes it on. It may throw to end the upload. */
   readonly meter?: (chunks: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>
   /** Called once, when the IPFS node has stored all blocks. */

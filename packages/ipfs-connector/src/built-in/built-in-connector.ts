@@ -183,9 +183,9 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
    * An abandoned lease ends after a fixed time, also before `reconciled`. This is safe, because the node deletes
    * nothing until then.
    */
-  async #import({ sections, roots, signal }: Upload): Promise<Imported> {
+  async #import({ sections, roots, expectedBytes, signal }: Upload): Promise<Imported> {
     const { stallMs, abandonedMs } = this.limits
-    const request = { lease: randomUUID() }
+    const request = { lease: randomUUID(), expectedBytes }
     async function* car(): AsyncGenerator<Uint8Array> {
       yield carHeader([])
       yield* sections

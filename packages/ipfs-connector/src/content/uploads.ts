@@ -24,7 +24,7 @@ import { PassThrough, Readable } from 'node:stream'
 import { raceSignal } from 'race-signal'
 
 /** The blocks of one upload. */
-export interface Upload {
+export interface Upload extends Pick<AddOptions, 'expectedBytes'> {
   /** CAR sections, without a header. A chunk is valid until the next one is asked for. */
   readonly sections: AsyncIterable<Uint8Array>
   /** Read after the last section. */
@@ -68,10 +68,10 @@ export async function* addContent(
   const keepLease = (lease: Lease): void => {
     own = lease
   }
-  const { onLease = keepLease } = options
+  const { onLease = keepLease, expectedBytes } = options
   const store: Store = async (blocks) => {
     const sections = options.meter?.(blocks.sections) ?? blocks.sections
-    const imported = await importAndLease(importBlocks, { ...blocks, sections, signal }, onLease)
+    const imported = await importAndLease(importBlocks, { ...blocks, sections, expectedBytes, signal }, onLease)
     options.onImported?.({ blocks: imported.blocks, blockBytes: imported.blockBytes })
     return imported
   }

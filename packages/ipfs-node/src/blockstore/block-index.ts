@@ -162,11 +162,15 @@ export class BlockIndex {
     return true
   }
 
-  /** Begins the lease of a block again, unless it has a recursive pin. The lease keeps the blocks below it too. */
-  renewLease(id: number): void {
-    const sql = `UPDATE blocks SET leasedMs = ? WHERE id = ?
+  /**
+   * Begins the lease of a block again, unless it has a recursive pin. The lease keeps the blocks below it too.
+   *
+   * @param hadPin - the lease keeps removed content, so other leases end first on a full disk.
+   */
+  renewLease(id: number, { hadPin = false } = {}): void {
+    const sql = `UPDATE blocks SET leasedMs = ?, hadPin = max(hadPin, ?) WHERE id = ?
       AND NOT EXISTS (SELECT 1 FROM pins WHERE block = blocks.id AND isRecursive)`
-    this.#db.run(sql, this.#db.nowMs(), id)
+    this.#db.run(sql, this.#db.nowMs(), Number(hadPin), id)
   }
 
   /**

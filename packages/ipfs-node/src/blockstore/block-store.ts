@@ -43,6 +43,8 @@ const SPARE_SHARE = 0.01
 const SPARE_PACK_SHARE = 0.1
 /** After a shorter upload, the times at which its blocks arrived are good enough for their leases. */
 const LONG_TRANSFER_MS = 60_000
+/** After a longer pause, an upload in several requests counts as abandoned. */
+const MAX_PART_PAUSE_MS = 600_000
 /** These errors of a read say nothing about the block. */
 const RESOURCE_ERRORS = ['EMFILE', 'ENFILE', 'ENOMEM']
 
@@ -72,9 +74,10 @@ export interface BlockStoreInit {
    * Called again and again while a write does not fit. Deletes some garbage.
    *
    * @param bytes - how much is needed. Infinity: all garbage, also that of a transfer that has just failed.
+   * @param uploadBytes - see `CollectOptions.uploadBytes`.
    * @returns false if there was none.
    */
-  readonly freeUpSpace?: (bytes: number) => Promise<boolean>
+  readonly freeUpSpace?: (bytes: number, uploadBytes: number) => Promise<boolean>
 }
 
 /** One pin, upload or download. */
@@ -89,6 +92,10 @@ export interface Transfer {
   put(cid: CID, bytes: Uint8Array): Promise<void>
   /** Resolves when the index has all blocks of this transfer. `BlockStore.sync` makes them durable. */
   flush(): Promise<void>
+  /** Announces the size of an upload. If it cannot fit, no removed content is deleted for it. */
+  expect(bytes: number): void
+  /** Says that a later request will name the root of these blocks. See `BlockStore.recentParts`. */
+  keepAsPart(): void
   /** Begins the leases of the blocks that no pin needs. */
   [Symbol.dispose](): void
 }
@@ -98,8 +105,16 @@ interface TransferState {
   readonly held: Set<number | string>
   readonly hasRoot: boolean
   bytes: number
+  expectedBytes?: number
+  isPart?: boolean
   written: Promise<void>
   failure?: { readonly cause: unknown }
+}
+
+/** By `Database.nowMs`. */
+interface Period {
+  readonly fromMs: number
+  readonly toMs: number
 }
 
 type RowKeys = Pick<BlockRow, 'id' | 'multihash'>
@@ -125,6 +140,7 @@ export class BlockStore {
   #lastBatch = Promise.resolve()
   /** Bytes that may be written before the next check of the free space. */
   #freeBytes = 0
+  #parts: Period | undefined
 
   /** Opens the store. After a crash, or without an index, this reads the packs that the index does not know. */
   static async open(init: BlockStoreInit): Promise<BlockStore> {
@@ -221,13 +237,27 @@ export class BlockStore {
     return {
       put: (cid, bytes) => this.#put(transfer, cid, bytes),
       flush: () => transfer.written.then(() => throwIfFailed(transfer)),
+      expect: (bytes) => {
+        transfer.expectedBytes = bytes
+      },
+      keepAsPart: () => {
+        transfer.isPart = true
+      },
       [Symbol.dispose]: () => {
         const isLong = this.db.nowMs() - beganMs > LONG_TRANSFER_MS
         // The root of a fetch may have come long ago, in an earlier attempt.
         const isStale = isLong || (transfer.hasRoot && transfer.bytes > 0)
         if (this.#transfers.delete(transfer) && isStale) this.#renewLeases(transfer, roots)
+        if (transfer.isPart === true) {
+          this.#parts = { fromMs: Math.min(beganMs, this.recentParts?.fromMs ?? beganMs), toMs: this.db.nowMs() }
+        }
       },
     }
+  }
+
+  /** When the parts of uploads have arrived that may still get their pins. Their leases do not end first. */
+  get recentParts(): Period | undefined {
+    return this.#parts && this.db.nowMs() - this.#parts.toMs < MAX_PART_PAUSE_MS ? this.#parts : undefined
   }
 
   /** Resolves when the waiting blocks are written, or their failed transfers are collected. */
@@ -358,15 +388,30 @@ export class BlockStore {
       batch.blocks = batch.blocks.filter(({ transfer }) => transfer.failure === undefined)
       const lackingBytes = await this.#writeIfItFits(batch)
       if (lackingBytes === 0) return
+
       const { bytes } = this.index.usage()
       const spareBytes = Math.max(SPARE_SHARE * bytes, SPARE_PACK_SHARE * Math.min(bytes, MAX_PACK_BYTES))
-      if (await freeUpSpace(lackingBytes + spareBytes)) continue
+      const uploadBytes = this.#countUploadBytes(batch, lackingBytes)
+      if (await freeUpSpace(lackingBytes + spareBytes, uploadBytes)) continue
+
       const cause = await this.#noSpace()
-      const largest = this.#findGrowing(batch).reduce((a, b) => (b.bytes > a.bytes ? b : a))
+      const largest = this.#findGrowing(batch).reduce((a, b) => (countAllBytes(b) > countAllBytes(a) ? b : a))
       largest.failure = { cause }
-      // Otherwise the node would look full, and get no small pins.
-      while (await freeUpSpace(Infinity));
+      // Otherwise the node would look full, and get no small pins. What was spared so far stays.
+      while (await freeUpSpace(Infinity, uploadBytes > 0 ? Infinity : 0));
     }
+  }
+
+  /** The space that is needed to finish at least one transfer of this batch. 0: unknown. */
+  #countUploadBytes({ blocks }: Batch, lackingBytes: number): number {
+    const transfers = [...new Set(blocks.map(({ transfer }) => transfer))]
+    if (transfers.some(({ expectedBytes }) => expectedBytes === undefined)) return 0
+
+    const laterBytes = transfers.map((transfer) => {
+      const waiting = this.#batch?.blocks.filter((block) => block.transfer === transfer) ?? []
+      return waiting.reduce((sum, { bytes }) => sum + bytes.byteLength, countAllBytes(transfer) - transfer.bytes)
+    })
+    return lackingBytes + Math.min(...laterBytes)
   }
 
   /**
@@ -426,6 +471,10 @@ export class BlockStore {
     const { bavail, bsize } = await statfs(this.#init.directory)
     return bavail * bsize - (await this.#snapshotReserve.bytes())
   }
+}
+
+function countAllBytes({ bytes, expectedBytes = 0 }: TransferState): number {
+  return Math.max(bytes, expectedBytes)
 }
 
 function lacksSpace({ failure }: TransferState): boolean {

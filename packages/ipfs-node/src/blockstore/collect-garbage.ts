@@ -6,6 +6,8 @@
  * blocks below it too. So a shared block stays until its youngest lease ends. Each step decides and deletes in one
  * transaction, so pins and uploads can run between the steps, and a crash loses nothing.
  *
+ * If space is needed, the leases of content that never had a pin end first. So removed pins can still come back.
+ *
  * The node has no pin for content that is incomplete or was just pinned. So it asks the peer about each block before it
  * deletes it.
  */
@@ -18,6 +20,7 @@ import { setImmediate } from 'node:timers/promises'
 
 import { type BlockRow, cidOfRow, type PackRow, SECTION_HEAD_BYTES } from './block-index.ts'
 import type { BlockStore } from './block-store.ts'
+import { measureLeases } from './measure-leases.ts'
 
 export interface CollectOptions {
   readonly signal: AbortSignal
@@ -41,6 +44,11 @@ export interface CollectOptions {
    * @default no limit
    */
   readonly protectedMs?: number
+  /**
+   * Set if a write waits: the bytes that its upload still needs in all, or 0 if this is unknown. Removed content stays
+   * if all leases together have fewer bytes.
+   */
+  readonly uploadBytes?: number
   /** Called whenever the disk has got more free space. */
   readonly onFreed?: () => void
 }
@@ -53,13 +61,15 @@ export interface Collected {
   readonly lackingBytes: number
   /** Some blocks have stayed only because the peer wants them. */
   readonly hasKeptWanted?: boolean
+  /** Removed content has stayed, although bytes are lacking. Another write may get its space. */
+  readonly hasSpared?: boolean
 }
 
 /** A row of the table `garbage`, which is the queue of a collection. */
 type Lease = Pick<BlockRow, 'id' | 'leasedMs'>
 
-/** Whether a lease ends, after the step has deleted so many bytes. */
-type Ends = (lease: Lease, stepBytes: number) => boolean
+/** The next lease that ends, after the step has deleted so many bytes. */
+type NextLease = (stepBytes: number) => Planned | undefined
 
 /** A block that a step may delete. `leasedMs` is its time in the queue. */
 type Planned = Lease & Pick<BlockRow, 'multihash' | 'codec' | 'length'>
@@ -86,11 +96,13 @@ const REFERENCES = [
 const IS_UNREFERENCED = `NOT EXISTS (SELECT 1 FROM links WHERE child = blocks.id)
   AND NOT EXISTS (SELECT 1 FROM pins WHERE block = blocks.id AND isRecursive)`
 /** A direct pin keeps its block, so only the links of this block can be garbage. */
-const ENQUEUE = `INSERT OR IGNORE INTO garbage SELECT leasedMs, id FROM blocks WHERE id BETWEEN ? AND ? AND ${IS_UNREFERENCED}
+const ENQUEUE = `INSERT OR IGNORE INTO garbage SELECT leasedMs, id, NOT hadPin FROM blocks
+  WHERE id BETWEEN ? AND ? AND ${IS_UNREFERENCED}
   AND (NOT EXISTS (SELECT 1 FROM pins WHERE block = blocks.id) OR EXISTS (SELECT 1 FROM links WHERE parent = blocks.id))`
 const DEQUEUE = 'DELETE FROM garbage WHERE leasedMs = ? AND id = ?'
-const OLDEST = `SELECT garbage.*, multihash, codec, length FROM garbage CROSS JOIN blocks USING (id)
-  ORDER BY garbage.leasedMs, garbage.id LIMIT 1`
+const QUEUE = 'SELECT garbage.*, multihash, codec, length FROM garbage CROSS JOIN blocks USING (id)'
+const OLDEST = `${QUEUE} ORDER BY garbage.leasedMs, garbage.id LIMIT 1`
+const OLDEST_OF_FIRST = `${QUEUE} WHERE endsFirst ORDER BY garbage.leasedMs, garbage.id LIMIT 1`
 const UNLINK = 'DELETE FROM links WHERE parent = ? RETURNING child'
 /** A step blocks the event loop for some milliseconds. */
 const SEARCH_ROWS = 8192
@@ -104,59 +116,148 @@ export async function* collectGarbage(
   store: BlockStore,
   options: CollectOptions,
 ): AsyncGenerator<MultihashDigest, Collected> {
-  const { db, disk, index } = store
-  const { signal, findWanted, expiredMs = Infinity, neededBytes = 0, protectedMs = Infinity, onFreed } = options
-  await checkReferences(store, signal)
-  await findLeases(store, signal)
-  let lackingBytes = neededBytes
-  let skippedMs = Infinity
-  let hasKeptWanted = false
-  const failures: unknown[] = []
+  await checkReferences(store, options.signal)
+  await findLeases(store, options.signal)
+  return yield* new Collection(store, options).run()
+}
+
+/** Works through the queue. */
+class Collection {
+  readonly #store: BlockStore
+  readonly #options: CollectOptions
+  readonly #failures: unknown[] = []
   /** Packs that cannot be compacted. Their dead bytes give no space, so the next round ends more leases. */
-  const stuck = new Set<number>()
-  const listPacks = (): PackRow[] => index.packs().filter(({ id, deadBytes }) => deadBytes > 0 && !stuck.has(id))
-  let hasChanged: boolean
-  do {
-    hasChanged = false
-    let bytes = listPacks().reduce((rest, { deadBytes }) => rest - deadBytes, lackingBytes)
-    const ends: Ends = ({ leasedMs }, stepBytes) =>
-      leasedMs <= expiredMs || (leasedMs <= protectedMs && stepBytes < bytes)
-    for (let isLast = false; !isLast;) {
+  readonly #stuck = new Set<number>()
+  #lackingBytes: number
+  /** The lacking bytes that a compaction would not give yet. */
+  #bytesToDelete = 0
+  #skippedMs = Infinity
+  #hasKeptWanted = false
+  #hasSpared = false
+
+  constructor(store: BlockStore, options: CollectOptions) {
+    this.#store = store
+    this.#options = options
+    this.#lackingBytes = options.neededBytes ?? 0
+  }
+
+  async *run(): AsyncGenerator<MultihashDigest, Collected> {
+    let hasChanged: boolean
+    do {
+      this.#bytesToDelete = this.#lackingBytes - this.#countDeadBytes()
+      const firstBytes = this.#bytesToDelete > 0 ? yield* this.#endLeases(OLDEST_OF_FIRST, 0) : 0
+
+      const sparedBytes = await this.#countSparedBytes(firstBytes)
+      this.#hasSpared = sparedBytes > 0
+      const otherBytes = yield* this.#endLeases(OLDEST, sparedBytes)
+
+      hasChanged = (await this.#compact()) || firstBytes + otherBytes > 0
+    } while (hasChanged && this.#lackingBytes > 0 && this.#stuck.size > 0)
+
+    return await this.#finish()
+  }
+
+  /**
+   * How many of the bytes to delete must not come from removed content.
+   *
+   * @param firstBytes - what the leases that end first have just given.
+   */
+  async #countSparedBytes(firstBytes: number): Promise<number> {
+    const { uploadBytes, signal } = this.#options
+    if (this.#bytesToDelete <= 0) return 0
+
+    // Nobody waits. The leases that end first are too young now, but will give their space in some minutes.
+    if (uploadBytes === undefined) {
+      return await measureLeases(this.#store, { onlyFirst: true, maxBytes: this.#bytesToDelete, signal })
+    }
+
+    // The write may fit now. If not, it asks again.
+    if (firstBytes > 0 || uploadBytes === Infinity) return Infinity
+
+    const maxBytes = uploadBytes - this.#countDeadBytes()
+    const canFit = (await measureLeases(this.#store, { onlyFirst: false, maxBytes, signal })) >= maxBytes
+    return canFit ? 0 : Infinity
+  }
+
+  /**
+   * Ends the expired leases, and more until only `sparedBytes` are left to delete.
+   *
+   * @param query - selects the next lease.
+   * @returns the deleted bytes.
+   */
+  async *#endLeases(query: string, sparedBytes: number): AsyncGenerator<MultihashDigest, number> {
+    const { db } = this.#store
+    const { signal, findWanted, expiredMs = Infinity, protectedMs = Infinity } = this.#options
+    const next: NextLease = (stepBytes) => {
+      const lease = db.get<Planned>(query)
+      if (lease === undefined || lease.leasedMs <= expiredMs) return lease
+      return lease.leasedMs <= protectedMs && stepBytes + sparedBytes < this.#bytesToDelete ? lease : undefined
+    }
+
+    for (let bytes = 0; ;) {
       await setImmediate(undefined, { signal })
-      const step = await runStep(store, ends, findWanted)
-      hasKeptWanted ||= step.hasKeptWanted
-      if (step.hasSkipped) skippedMs = Math.min(skippedMs, db.nowMs())
-      hasChanged ||= step.bytes > 0
-      bytes -= step.bytes
-      isLast = step.isLast
+      const step = await runStep(this.#store, next, findWanted)
+      if (step.isLast) return bytes
+
+      this.#hasKeptWanted ||= step.hasKeptWanted
+      if (step.hasSkipped) this.#skippedMs = Math.min(this.#skippedMs, db.nowMs())
+      this.#bytesToDelete -= step.bytes
+      bytes += step.bytes
       yield* step.deleted
     }
-    for (const pack of listPacks().sort((a, b) => countLiveBytes(a) - countLiveBytes(b))) {
-      if (lackingBytes <= 0 && countLiveBytes(pack) > FEW_BYTES && pack.deadBytes < pack.bytes * MIN_DEAD_SHARE) {
-        continue
-      }
-      hasChanged = true
+  }
+
+  /** @returns false if no pack was worth it. */
+  async #compact(): Promise<boolean> {
+    const { signal, onFreed } = this.#options
+    let hasTried = false
+
+    for (const pack of this.#listPacks().sort((a, b) => countLiveBytes(a) - countLiveBytes(b))) {
+      const isCostly = countLiveBytes(pack) > FEW_BYTES && pack.deadBytes < pack.bytes * MIN_DEAD_SHARE
+      if (isCostly && this.#lackingBytes <= 0) continue
+      hasTried = true
+
       // The last pack that is needed usually has the rest of the oldest leases.
-      const isApart = lackingBytes > 0 && lackingBytes <= pack.deadBytes
+      const isApart = this.#lackingBytes > 0 && this.#lackingBytes <= pack.deadBytes
       // If one pack cannot be read, the others are still compacted.
-      if (await disk.compact(pack.id, signal, isApart).catch((err: unknown) => void failures.push(err))) {
-        lackingBytes -= pack.deadBytes
+      const compacting = this.#store.disk.compact(pack.id, signal, isApart)
+      if (await compacting.catch((err: unknown) => void this.#failures.push(err))) {
+        this.#lackingBytes -= pack.deadBytes
         onFreed?.()
       } else {
-        stuck.add(pack.id)
+        this.#stuck.add(pack.id)
       }
       signal.throwIfAborted()
     }
-  } while (hasChanged && lackingBytes > 0 && stuck.size > 0)
-  const oldestMs = Math.min(skippedMs, db.get<Lease>(OLDEST)?.leasedMs ?? Infinity)
-  db.run('DELETE FROM garbage')
-  await store.createBallast()
-  if (failures.length > 0) {
-    store.diskCheck.suspect()
-    throw failures[0]
+    return hasTried
   }
-  await db.shrink(signal)
-  return { oldestMs, lackingBytes: Math.max(0, lackingBytes), hasKeptWanted }
+
+  async #finish(): Promise<Collected> {
+    const { db, diskCheck } = this.#store
+    const oldest = db.get<Lease>(OLDEST)
+    db.run('DELETE FROM garbage')
+    await this.#store.createBallast()
+    if (this.#failures.length > 0) {
+      diskCheck.suspect()
+      throw this.#failures[0]
+    }
+
+    await db.shrink(this.#options.signal)
+    return {
+      oldestMs: Math.min(this.#skippedMs, oldest?.leasedMs ?? Infinity),
+      lackingBytes: Math.max(0, this.#lackingBytes),
+      hasKeptWanted: this.#hasKeptWanted,
+      hasSpared: this.#hasSpared && oldest !== undefined,
+    }
+  }
+
+  #listPacks(): PackRow[] {
+    return this.#store.index.packs().filter(({ id, deadBytes }) => deadBytes > 0 && !this.#stuck.has(id))
+  }
+
+  #countDeadBytes(): number {
+    return this.#listPacks().reduce((sum, { deadBytes }) => sum + deadBytes, 0)
+  }
 }
 
 function countLiveBytes({ bytes, deadBytes }: PackRow): number {
@@ -164,12 +265,17 @@ function countLiveBytes({ bytes, deadBytes }: PackRow): number {
 }
 
 /** Fills the queue with the blocks that have only their lease. */
-async function findLeases({ db }: BlockStore, signal: AbortSignal): Promise<void> {
+async function findLeases({ db, recentParts }: BlockStore, signal: AbortSignal): Promise<void> {
   db.run('DELETE FROM garbage')
   const lastId = db.get<{ id: number | null }>('SELECT max(id) AS id FROM blocks')?.id ?? 0
   for (let first = 1; first <= lastId; first += SEARCH_ROWS) {
     await setImmediate(undefined, { signal })
     db.run(ENQUEUE, first, first + SEARCH_ROWS - 1)
+  }
+
+  // Otherwise, each part of an upload would push out the parts before it.
+  if (recentParts !== undefined) {
+    db.run('UPDATE garbage SET endsFirst = 0 WHERE leasedMs BETWEEN ? AND ?', recentParts.fromMs, recentParts.toMs)
   }
 }
 
@@ -193,8 +299,8 @@ async function checkReferences({ db }: BlockStore, signal: AbortSignal): Promise
 }
 
 /** Plans a step, asks the peer about its blocks, and deletes those that the peer does not want. */
-async function runStep(store: BlockStore, ends: Ends, findWanted: CollectOptions['findWanted']): Promise<Step> {
-  const plan = store.db.dryRun(() => planStep(store, ends))
+async function runStep(store: BlockStore, next: NextLease, findWanted: CollectOptions['findWanted']): Promise<Step> {
+  const plan = store.db.dryRun(() => planStep(store, next))
 
   const asked = plan.filter(canBePinned)
   const tooLarge = asked.filter((block) => store.hasNotFitted(block))
@@ -202,19 +308,19 @@ async function runStep(store: BlockStore, ends: Ends, findWanted: CollectOptions
   const wanted = new Map(asked.map(({ id }, at) => [id, modes?.[at]]))
 
   // Nothing may wait between the response and the deletion, because the peer may acknowledge a new pin at any time.
-  return store.db.batch(() => endLeases(store, plan, wanted))
+  return store.db.batch(() => deletePlanned(store, plan, wanted))
 }
 
 /**
  * The oldest blocks of the queue. Their children join the queue, each with the time of its own lease.
  * This removes links, so call it only in a dry run.
  */
-function planStep(store: BlockStore, ends: Ends): Planned[] {
+function planStep(store: BlockStore, next: NextLease): Planned[] {
   const { db } = store
   const plan: Planned[] = []
   for (let bytes = 0; plan.length < STEP_ROWS;) {
-    const block = db.get<Planned>(OLDEST)
-    if (block === undefined || !ends(block, bytes)) break
+    const block = next(bytes)
+    if (block === undefined) break
     db.run(DEQUEUE, block.leasedMs, block.id)
     plan.push(block)
     if (store.isHeld(block)) continue
@@ -232,7 +338,7 @@ function canBePinned({ codec, multihash }: Planned): boolean {
 }
 
 /** Deletes the planned blocks that are still garbage. A block that stays also keeps the planned blocks below it. */
-function endLeases(
+function deletePlanned(
   store: BlockStore,
   plan: readonly Planned[],
   wanted: ReadonlyMap<number, PinMode | undefined>,

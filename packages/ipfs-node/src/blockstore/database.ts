@@ -48,6 +48,7 @@ const SCHEMA = `
     dagBytes INTEGER NOT NULL DEFAULT 0,
     checkedMs INTEGER NOT NULL DEFAULT 0,
     leasedMs INTEGER NOT NULL DEFAULT 0,
+    hadPin INTEGER NOT NULL DEFAULT 0,
     UNIQUE (multihash, codec)
   );
   CREATE INDEX IF NOT EXISTS blocksByPack ON blocks (pack, start) WHERE pack IS NOT NULL;
@@ -72,7 +73,8 @@ const SCHEMA = `
   CREATE INDEX IF NOT EXISTS rootsByMultihash ON roots (multihash);
   CREATE INDEX IF NOT EXISTS unpinnedRoots ON roots (id) WHERE kind <> 'public';
   CREATE TABLE IF NOT EXISTS clock (id INTEGER PRIMARY KEY, ms INTEGER NOT NULL);
-  CREATE TEMP TABLE garbage (leasedMs INTEGER, id INTEGER, PRIMARY KEY (leasedMs, id)) WITHOUT ROWID;
+  CREATE TEMP TABLE garbage (leasedMs INTEGER, id INTEGER, endsFirst INTEGER, PRIMARY KEY (leasedMs, id)) WITHOUT ROWID;
+  CREATE INDEX temp.firstGarbage ON garbage (leasedMs, id) WHERE endsFirst;
   COMMIT;
 `
 

@@ -53,9 +53,11 @@ export function createBlockHandlers(
     has: ({ cids, blocks }) => cids.map((cid) => (blocks ? store.size(cid) !== undefined : store.isComplete(cid))),
     readBlocks: (request, call) => readBlocks(node, request, call),
     release: ({ lease }) => leases.release(lease),
-    async importBlocks({ lease }, call) {
+    async importBlocks({ lease, expectedBytes }, call) {
       using _ = await node.blockLists.admitBlocks()
       using transfer = store.begin()
+      if (expectedBytes !== undefined) transfer.expect(expectedBytes)
+
       try {
         let roots: readonly CID[] = []
         const car = call.read((found) => {
@@ -71,6 +73,8 @@ export function createBlockHandlers(
           store.db.transaction(() => {})
           call.signal.throwIfAborted()
         } while (!roots.every((root) => store.isComplete(root)))
+
+        if (roots.length === 0) transfer.keepAsPart()
         return stats
       } catch (err) {
         leases.release(lease)

@@ -39,7 +39,7 @@ const LATE_SHARE = 0.01
  */
 const PERMIT_MS = 30_000
 
-type Goal = Pick<CollectOptions, 'expiredMs' | 'neededBytes' | 'protectedMs'>
+type Goal = Pick<CollectOptions, 'expiredMs' | 'neededBytes' | 'protectedMs' | 'uploadBytes'>
 type Permit = Pick<CollectOptions, 'findWanted' | 'signal'>
 
 export interface GarbageCollectorComponents {
@@ -133,7 +133,8 @@ export class GarbageCollector {
       left = yield* this.#components.collect(options)
     } finally {
       // Only a collection that wanted more than it got has left neither leases nor dead bytes.
-      const isExhausted = left !== undefined && left.lackingBytes > 0 && options.protectedMs === undefined
+      const hasLeftLeases = options.protectedMs !== undefined || left?.hasSpared === true
+      const isExhausted = left !== undefined && left.lackingBytes > 0 && !hasLeftLeases
       this.#mayHave(left === undefined ? 'maybe' : isExhausted ? 'no' : 'yes', left?.oldestMs ?? 0)
       // The node does not hear when a root is no longer wanted.
       if (left?.hasKeptWanted === true) this.#mayHave('maybe', left.oldestMs)
@@ -147,9 +148,9 @@ export class GarbageCollector {
    *
    * @returns true if space was freed. The write may need more, so call this again.
    */
-  async freeUpSpace(neededBytes: number): Promise<boolean> {
+  async freeUpSpace(neededBytes: number, uploadBytes = 0): Promise<boolean> {
     if (neededBytes === Infinity) this.#hasGarbage = 'yes'
-    const goal = { expiredMs: -Infinity, neededBytes }
+    const goal = { expiredMs: -Infinity, neededBytes, uploadBytes }
     const isPromising = this.#hasGarbage === 'yes' || (this.#hasGarbage === 'maybe' && this.#isRested)
     const isDue = this.#running !== undefined || isPromising
     const free = (): Promise<boolean> => Promise.race([this.#freed.promise, this.#start(goal)])

@@ -38,7 +38,7 @@ export class PinTable {
       const { id } = index.reserve(cid)
       db.run(sql, cidText(cid), id, Number(isRecursive), owner)
       // The pin may have been recursive until now.
-      if (!isRecursive) index.renewLease(id)
+      if (!isRecursive) index.renewLease(id, { hadPin: true })
     })
   }
 
@@ -48,7 +48,7 @@ export class PinTable {
     db.transaction(() => {
       const row = db.get<{ block: number }>('DELETE FROM pins WHERE cid = ? RETURNING block', cidText(cid))
       const id = row?.block ?? index.find(cid)?.id
-      if (id !== undefined) index.renewLease(id)
+      if (id !== undefined) index.renewLease(id, { hadPin: true })
     })
   }
 

@@ -1,0 +1,65 @@
+/** What a full store deletes to make space. It has 2 MB: 800 kB are pinned, and 600 kB more were removed. */
+import { randomBytes } from 'node:crypto'
+import { afterAll, beforeEach, describe, expect, it } from 'vitest'
+
+import { blocksToCar, folderToCar, multipart, startPeer, until } from '../peers/index.ts'
+
+const KB = 1000
+const peer = await startPeer({ settings: { 'ipfs.storageMax': '2MB' } })
+afterAll(peer.stop)
+
+const shared = randomBytes(800 * KB)
+await peer.add('alice', 'name=pinned', { shared })
+let removed: string
+
+const hasRemoved = async (): Promise<boolean | undefined> => (await peer.admin.has([removed]))[0]
+
+async function remove(cid: string): Promise<void> {
+  await peer.untilPinned(cid)
+  await peer.admin.unpin(cid)
+  await until(() => [...peer.node.pins.table.list()].every((each) => each.toString() !== cid))
+}
+
+beforeEach(async () => {
+  await peer.admin.collectGarbage()
+  removed = (await peer.add('alice', 'name=tax', { shared, tax: randomBytes(600 * KB) }))['']
+  await remove(removed)
+})
+
+describe('a full store', () => {
+  it('first deletes content that never had a pin', async () => {
+    for (let count = 0; count < 6; count += 1) await peer.add('bob', 'no-pin=true', { file: randomBytes(200 * KB) })
+
+    expect(await hasRemoved()).toBe(true)
+  })
+
+  it.each(['/add', '/api/v0/add'])('deletes no removed content for an upload to %s that cannot fit', async (path) => {
+    const request = multipart([{ path: 'film', content: randomBytes(1500 * KB) }])
+
+    expect((await peer.ask('bob', `POST ${path}`, request)).text).toContain('storage limit')
+    expect(await hasRemoved()).toBe(true)
+  })
+
+  it.each([1500, 5000])('deletes no removed content for a folder of %i kB that cannot fit', async (size) => {
+    const folder = await peer.writeFiles({ film: randomBytes(size * KB) })
+
+    expect((await peer.run(['add', folder])).stderr).toContain('storage limit')
+    expect(await hasRemoved()).toBe(true)
+  })
+
+  it('deletes removed content for an upload that then fits, also after a refusal', async () => {
+    await expect(peer.add('bob', '', { film: randomBytes(1500 * KB) })).rejects.toThrow('storage limit')
+    const { '': cid } = await peer.add('bob', '', { film: randomBytes(1100 * KB) })
+
+    expect(await hasRemoved()).toBe(false)
+    await remove(cid)
+  })
+
+  it('keeps the parts of an upload until its root comes', async () => {
+    const { cid, blocks } = await folderToCar({ film: randomBytes(1100 * KB) })
+    for (const block of blocks) await peer.addCar('bob', '', blocksToCar([], [block]))
+
+    expect((await peer.addCar('bob', '', blocksToCar([cid], []))).status).toBe(200)
+    await remove(cid)
+  })
+})
