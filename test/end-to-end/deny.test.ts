@@ -72,6 +72,12 @@ describe.skipIf(!hasKubo)('pinset deny, with the built-in node and with a Kubo (
   })
   afterAll(() => stack.disposeAsync())
 
+  it('names the member whose Kubo still sends the content', async () => {
+    const { stderr } = await a.cli('deny', 'add', cidOf('still sent'))
+    await a.must('deny', 'rm', cidOf('still sent'))
+    expect(stderr.match(/\S+ uses a Kubo/gu)).toEqual([`${b.name} uses a Kubo`])
+  })
+
   it('blocks the same paths as Kubo does with the same list', async () => {
     const blocked = [
       'cid',

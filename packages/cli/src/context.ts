@@ -39,6 +39,8 @@ export class Context {
   /** These two are set after the command line was parsed, before the command runs. */
   options: GlobalOptions = {}
   onClosedOutput: OnClosedOutput = 'continue'
+  /** Applied to notes and errors. A command that sends a token to an outside server sets it. */
+  hideSecrets = (text: string): string => text
   #signal: AbortSignal | null = null
   #client: PinsetClient | undefined
   #names: PinNames | undefined
@@ -182,7 +184,7 @@ export class Context {
 
   /** Prints a line for people on standard error. */
   note(text: string): void {
-    this.progress.above(() => this.io.stderr.write(`${wrapped(visible(text), this.io.stderr)}\n`))
+    this.progress.above(() => this.io.stderr.write(`${wrapped(visible(this.hideSecrets(text)), this.io.stderr)}\n`))
   }
 }
 

@@ -60,7 +60,7 @@ function tell(io: Io, json: boolean, message: string, status: number, details: r
 /** An error of the client has one of these fields. */
 type Failure = Error & { readonly status?: number; readonly mayHaveTakenEffect?: boolean }
 
-function report(error: unknown, { io, json, timeoutText }: Context): number {
+function report(error: unknown, { io, json, timeoutText, hideSecrets }: Context): number {
   if (error instanceof OutputClosedError) return EXIT.ok
   if (error instanceof CommanderError) return isHelp(error) ? EXIT.ok : EXIT.requestProblem
   if (io.interrupt.aborted) return exitCodeOf(io.interrupt.reason)
@@ -74,7 +74,7 @@ function report(error: unknown, { io, json, timeoutText }: Context): number {
   tell(
     io,
     json,
-    name === 'TimeoutError' ? late : message || name,
+    name === 'TimeoutError' ? late : hideSecrets(message || name),
     status,
     error instanceof CommandError ? error.details : [],
   )

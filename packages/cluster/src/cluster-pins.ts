@@ -17,8 +17,10 @@ import {
 } from '@pinset/interface'
 import {
   bytesText,
+  countText,
   decidedVisibilityOf,
   entriesFromSource,
+  nameOf,
   ownedBy,
   parseCid,
   usageText,
@@ -122,7 +124,7 @@ function createWrites(
       if (factors.min === 0 || factors.max === 0) {
         throw new InvalidRequestError('the replication factors must be from 1, or -1 for all peers')
       }
-      checkEnoughPeers(consensus, factors.min, (member) => !member.mayBeAway)
+      checkEnoughPeers(consensus, factors.min, { countsAway: false })
       return await consensus.logDefaults({ replication: factors }, options)
     },
     setDefaultVisibility: (visibility, options) => consensus.logDefaults({ visibility }, options),
@@ -299,16 +301,15 @@ function withVerdict(request: PinRequest, verdict: Verdict = 'undecided'): PinRe
   return isHidden(verdict) ? { ...request, visibility: verdict } : request
 }
 
-function checkEnoughPeers(
-  consensus: Consensus,
-  needed: number,
-  counts: (member: Member) => boolean = () => true,
-): void {
+/** @param countsAway - false: leave out the peers that may be away, as the allocator does. */
+function checkEnoughPeers(consensus: Consensus, needed: number, { countsAway = true } = {}): void {
   const { members } = consensus.peers().membership
-  const { length } = members.filter(counts)
-  if (needed <= length) return
-  const peers = `${length} ${length === 1 ? 'peer' : 'peers'}${length < members.length ? ' with a vote' : ''}`
+  const away = countsAway ? [] : members.filter(({ mayBeAway }) => mayBeAway)
+  const count = members.length - away.length
+  if (needed <= count) return
+
+  const reason = away.length === 0 ? '' : ` for these copies (${away.map(nameOf).join(', ')} may be away for long)`
   throw new RefusedError(
-    `the cluster has only ${peers}, so nothing could be pinned on ${needed}; choose a smaller number, or add peers first`,
+    `the cluster has only ${countText(count, 'peer')}${reason}, so nothing could be pinned on ${needed}; choose a smaller number, or add peers first`,
   )
 }

@@ -7,6 +7,7 @@ import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
 import { ListFile } from '../files/list-file.ts'
+import { noteKubos } from '../views/still-public.ts'
 
 const LIST_LIMITS = { maxLines: 2_000_000, maxCharacters: 200_000_000 }
 const OPTIONS = { '--file <path>': 'a list in the format of IPIP-383; - is standard input' } as const
@@ -30,6 +31,7 @@ export const DENY: Command = {
         if (texts.some((text) => /^\/ip[fn]s\/[^/]+\/[^*]/u.test(withNamespace(text)))) {
           context.note('a path blocks only this address; to block the content everywhere, deny its CID too')
         }
+        await noteKubos(context)
       },
     },
     rm: {

@@ -99,7 +99,10 @@ async function importPins(context: Context, path: string | undefined, flags: Imp
     })) {
       pins.push(...accepted)
       minRevision = report.revision
-      yield report
+      yield {
+        ...report,
+        refused: report.refused.map((each) => ({ ...each, reason: context.hideSecrets(each.reason) })),
+      }
     }
   }
   const refused = await recordList(context, { path: title, list, send }, flags).catch((error: unknown) => {

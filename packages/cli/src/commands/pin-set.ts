@@ -10,7 +10,7 @@ import { CHANGEABLE_OPTIONS, MODE_OPTION, OWNER_OPTION, pinOptionsOf, versionCou
 import type { PinNames } from '../options/pin-names.ts'
 import { commandText, dateText, replicationText, tagsText, versionText, visible } from '../output/format.ts'
 import { noteDomains, noteNewExpiry, noteStronger, noteVainAllocations } from '../views/pin-notes.ts'
-import { failIfStillPublic, findStillPublic } from '../views/still-public.ts'
+import { failIfStillPublic, findStillPublic, noteKubos } from '../views/still-public.ts'
 
 const OPTIONS = {
   ...CHANGEABLE_OPTIONS,
@@ -71,16 +71,7 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
     )
   }
   failIfStillPublic(reasons)
-  if (flags.private === true && !context.json) await noteKubo(context)
-}
-
-/** A Kubo does not know private content. */
-async function noteKubo(context: Context): Promise<void> {
-  for await (const { ipfs } of context.client.peers()) {
-    if (ipfs?.servesEverybody === true) {
-      return context.note('warning: a peer with a Kubo gives its content to every IPFS node that can reach this Kubo')
-    }
-  }
+  if (flags.private === true && !context.json) await noteKubos(context)
 }
 
 async function requestsOf(names: PinNames, found: FoundPin, flags: SetFlags): Promise<readonly ListedRequest[]> {

@@ -3,7 +3,7 @@
  * and no way to reach them.
  */
 import { bytesText, countText, numberText } from '@pinset/model'
-import { copyContent, type Destination, openSource, type PinToCopy, type Source } from '@pinset/sources'
+import { copyContent, type Destination, hideSecrets, openSource, type PinToCopy, type Source } from '@pinset/sources'
 
 import { CommandError, refusal } from '../command-error.ts'
 import { findStore } from '../connection/target.ts'
@@ -23,6 +23,8 @@ export interface RemoteSource extends Source {
 export async function openRemoteSource(context: Context, url: string, tokenFile?: string): Promise<RemoteSource> {
   const { progress, signal } = context
   const token = await tokenFrom(tokenFile, context.io)
+  context.hideSecrets = (text) => hideSecrets(text, url, token)
+
   const onPause = (pauseMs: number): void => progress.show(`the source is busy; waiting ${Math.ceil(pauseMs / 1000)} s`)
   const source = await openSource(url, { token, onPause, signal })
   context.note(`reading the pins of ${source.title}`)

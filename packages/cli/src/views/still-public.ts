@@ -64,3 +64,13 @@ async function reasonText(context: Context, found: ContentVisibility): Promise<s
   const change = commandText('pin set --private', owner, versionText(other))
   return `${requestText(other, reader)} is public and ${relation}; to change that: ${change}`
 }
+
+/** Names the members with a Kubo, which knows neither private content nor deny rules. */
+export async function noteKubos(context: Context): Promise<void> {
+  for await (const peer of context.client.peers()) {
+    if (peer.ipfs?.servesEverybody !== true) continue
+    context.note(
+      `warning: ${peer.name} uses a Kubo, which still gives its content to every IPFS node that can reach it; to stop that, remove the pin and run \`pinset ipfs gc\``,
+    )
+  }
+}

@@ -167,12 +167,22 @@ export class Reconciler {
     const isCurrent = jobs.hasCaughtUp || (this.#startRevision > 0 && known >= this.#startRevision)
     // This comes first, because these pins may enter a page of the pinset that has been compared already.
     const knowsLog = !isUrgent || (await this.#restoreUnapplied(signal))
+
     let found = 0
+    let lost = 0
     for await (const { records } of pinsetPages(consensus, { ...PAGES, signal })) {
-      found += await this.#comparePage(records, { isUrgent, signal })
+      const page = await this.#comparePage(records, { isUrgent, signal })
+      found += page.untracked
+      lost += page.lost
       yield
       if (node !== this.#node) return
     }
+    if (lost > 0) {
+      logger.warn(
+        `The IPFS node has lost its copy of ${countText(lost, 'pin')}; check its disk. \`pinset status\` shows whether the content comes back`,
+      )
+    }
+
     if (isUrgent) node.state = 'compared'
     if (isUrgent && isCurrent && knowsLog) {
       await ipfs.reconciled(node.instance, { signal })
@@ -215,12 +225,12 @@ export class Reconciler {
   /**
    * Finds copies that are missing or damaged on the IPFS node.
    *
-   * @returns their number.
+   * @returns the number of new losses, and of pins that the table lacked.
    */
   async #comparePage(
     records: readonly PinRecord[],
     { isUrgent, signal }: { readonly isUrgent: boolean; readonly signal: AbortSignal },
-  ): Promise<number> {
+  ): Promise<{ readonly lost: number; readonly untracked: number }> {
     const { cursor, ipfs, jobs, table } = this.#context
     const areNew = records.map((record) => cursor.isNew(record))
     const rows = await table.find(records.map(({ pin }) => pin.cid))
@@ -250,7 +260,7 @@ export class Reconciler {
     })
     const works = pins.flatMap(({ cid, lacksRow }): NewWork | [] => (lacksRow ? { cid, queue: 'new' } : []))
     await table.begin(works)
-    return works.length + (await jobs.lost(losses))
+    return { untracked: works.length, lost: await jobs.lost(losses) }
   }
 
   /**
