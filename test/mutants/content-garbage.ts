@@ -94,7 +94,7 @@ export const garbageMutants: readonly Mutant[] = [
   {
     id: 'content-gc-trusts-a-damaged-index',
     file: `${node}/blockstore/collect-garbage.ts`,
-    find: '  await checkReferences(store, signal)\n',
+    find: '  await checkReferences(store, options.signal)\n',
     replace: '',
     harm: 'One flipped bit in the index turns a pinned DAG into garbage.',
     test: faults,

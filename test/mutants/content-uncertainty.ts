@@ -59,7 +59,7 @@ export const uncertaintyMutants: readonly Mutant[] = [
   {
     id: 'content-upload-ends-with-its-stream',
     file: 'packages/api/src/rest/content.ts',
-    find: 'onProtected: pinRoot.onProtected, ',
+    find: 'onProtected: pinRoot.onProtected,',
     replace: '',
     harm: 'An upload with a name loses its protection before its root is pinned.',
     test: { file: wanted, name: 'keeps an upload with a name' },
