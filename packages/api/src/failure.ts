@@ -27,6 +27,7 @@ export const ERROR_STATUS: Readonly<Record<string, number>> = Object.freeze({
   ERR_NOT_FOUND: 404,
   ERR_REFUSED: 409,
   ERR_QUOTA_EXCEEDED: 409,
+  ERR_SECRET_FILES: 409,
   ERR_CONFLICT: 409,
   ERR_NOT_ADMITTED: 409,
   ERR_DENIED: 410,

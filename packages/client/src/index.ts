@@ -42,6 +42,7 @@ export {
   PinsetError,
   QuotaExceededError,
   RefusedError,
+  SecretFilesError,
   RevisionGoneError,
   RevisionTimeoutError,
   SourceError,

@@ -82,6 +82,8 @@ export interface PublishOptions extends AbortOptions, Pick<VersionOptions, 'owne
   readonly domain: string
   /** Also publish if the domain serves another name. */
   readonly replace?: boolean | undefined
+  /** Skip the check for files such as `.env`. */
+  readonly allowSecrets?: boolean | undefined
 }
 
 /** The methods for pin requests. The requests of one owner with one name are the versions of this name. */

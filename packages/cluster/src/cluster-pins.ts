@@ -2,31 +2,17 @@
 import {
   type AbortOptions,
   type ClusterPins,
-  type Committed,
   type Consensus,
   InvalidRequestError,
   type Lease,
   type Member,
-  type PinOutcome,
   type PinRequest,
-  type PinWriteOptions,
   QUOTA_REFUSALS,
   QuotaExceededError,
   RefusedError,
   type RpcMethod,
 } from '@pinset/interface'
-import {
-  bytesText,
-  countText,
-  decidedVisibilityOf,
-  entriesFromSource,
-  nameOf,
-  ownedBy,
-  parseCid,
-  usageText,
-  visibilityOf,
-} from '@pinset/model'
-import { raceSignal } from 'race-signal'
+import { bytesText, countText, entriesFromSource, nameOf, parseCid, usageText } from '@pinset/model'
 
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { compareMembers } from './monitor/agreement.ts'
@@ -37,7 +23,7 @@ import { LogReserve } from './pins/log-reserve.ts'
 import { explainNoLeader, logPinAgain } from './pins/pin-again.ts'
 import { pinMany } from './pins/pin-many.ts'
 import { checkCid, checkPinOptions, checkReplication, validatePinRequest } from './pins/validate-pin.ts'
-import { isHidden, type Verdict } from './privacy/private-content.ts'
+import { isHidden } from './privacy/private-content.ts'
 import { askMembers, type MemberResponse } from './rpc/ask-members.ts'
 import { COLLECT_GARBAGE, RECOVER, RETRY, splitList, VERIFY } from './rpc/methods.ts'
 import { summarizeCopies } from './status/count-copies.ts'
@@ -114,8 +100,14 @@ function createWrites(
   components: ClusterComponents,
   init: ClusterInit,
 ): Pick<ClusterPins, Write | 'createImportStream'> {
-  const { consensus, counters, ipfs, tracker } = components
+  const { consensus, counters, gate, ipfs, privateContent, tracker } = components
   const reserve = new LogReserve(components, init.peerId)
+  const log: Parameters<typeof logPinAgain>[0] = {
+    find: (...query) => consensus.find(...query),
+    state: (...query) => consensus.state(...query),
+    logPin: (...write) => gate.logPin(...write),
+    logUnpin: (...write) => consensus.logUnpin(...write),
+  }
   /** True while a list is compared with the pinset. This needs much memory, so the peer refuses a second one. */
   let isComparing = false
   return {
@@ -132,13 +124,15 @@ function createWrites(
       checkPinOptions(options)
       checkEnoughPeers(consensus, options.replicationFactorMin)
     },
-    async pin(given, options) {
-      const isUpload = options?.isUpload === true
+    async pin(given, options = {}) {
+      const isUpload = options.isUpload === true
       const valid = isUpload
         ? await withSize(components, validatePinRequest(given), options)
         : validatePinRequest(given)
       if (!reserve.hasRoom()) await reserve.check(options)
-      const written = await counters.write((isUpload ? logUpload : logPin)(components, valid, options))
+      const written = await counters.write(
+        isUpload ? gate.logPin(valid, options) : logPinAgain(log, valid, options, privateContent.isUnknown(valid.cid)),
+      )
       if (written.outcome.kind === 'refused') await throwIfOverQuota(consensus, valid, written.outcome.reason, options)
       return written
     },
@@ -147,8 +141,7 @@ function createWrites(
         find: (...query) => consensus.find(...query),
         logPins: async (pins, writing) => {
           await reserve.check(options)
-          const decided = withVisibility(components, pins, writing)
-          return await counters.write(decided.then((all) => consensus.logPins(all, writing)))
+          return await counters.write(gate.logPins(pins, writing))
         },
         logUnpins: (...operation) => counters.write(consensus.logUnpins(...operation)),
         state: (...query) => consensus.state(...query),
@@ -235,70 +228,6 @@ async function throwIfOverQuota(
     message = `${cid.toString()} was not pinned: ${reason}`
   }
   throw new QuotaExceededError(message)
-}
-
-/** A request without a visibility becomes private if it is for private content, and undecided if nobody can tell. */
-async function logPin(
-  { consensus, privateContent }: ClusterComponents,
-  given: PinRequest,
-  options: PinWriteOptions = {},
-): Promise<Committed<PinOutcome>> {
-  if (given.visibility !== undefined) return await logPinAgain(consensus, given, options, false)
-
-  // A repeated call may get another verdict.
-  const writing = options.idempotencyKey === undefined ? options : { original: given, ...options }
-  if (!privateContent.mayBePrivate(given.cid)) return await logPinAgain(consensus, given, writing, true)
-
-  const [verdict] = await privateContent.check([given.cid], options).catch(explainNoLeader)
-  return await logPinAgain(consensus, withVerdict(given, verdict), writing, verdict === 'foreign')
-}
-
-async function logUpload(
-  { consensus, tracker }: ClusterComponents,
-  given: PinRequest,
-  { signal, ...rest }: PinWriteOptions = {},
-): Promise<Committed<PinOutcome>> {
-  const request = await withUploadVisibility(consensus, given, { signal })
-  signal?.throwIfAborted()
-
-  // The upload needs the outcome, also if its client has left.
-  const writing = consensus.logPin(request, rest)
-  tracker.uploads.addWrite(given.cid, writing)
-  return await raceSignal(writing, signal)
-}
-
-/** An upload without a visibility keeps that of its owner's pin. If it is new, it has that of the cluster. */
-async function withUploadVisibility(
-  consensus: Consensus,
-  given: PinRequest,
-  options: AbortOptions,
-): Promise<PinRequest> {
-  if (decidedVisibilityOf(given) !== undefined) return given
-  if ((await consensus.defaultVisibility(options)) === 'public') return given
-
-  const own = ownedBy((await consensus.find([given.cid], options)).records[0], given.owner ?? '')
-  const isPublic = own !== undefined && visibilityOf(own.pin) === 'public'
-
-  // The pin may be gone when the request is applied, and a request without a visibility would then be public.
-  // `undecided` leaves an existing pin as it is, and hides a new one.
-  return { ...given, visibility: isPublic ? 'undecided' : 'private' }
-}
-
-/** Does the same for a list as `logPin` does for one request. */
-async function withVisibility(
-  { privateContent }: ClusterComponents,
-  requests: readonly PinRequest[],
-  options?: AbortOptions,
-): Promise<readonly PinRequest[]> {
-  const open = requests.filter(({ cid, visibility }) => visibility === undefined && privateContent.mayBePrivate(cid))
-  const cids = open.map(({ cid }) => cid)
-  const verdicts = await privateContent.check(cids, options).catch(explainNoLeader)
-  const checked = new Map(open.map((request, at) => [request, withVerdict(request, verdicts[at])]))
-  return requests.map((each) => checked.get(each) ?? each)
-}
-
-function withVerdict(request: PinRequest, verdict: Verdict = 'undecided'): PinRequest {
-  return isHidden(verdict) ? { ...request, visibility: verdict } : request
 }
 
 /** @param countsAway - false: leave out the peers that may be away, as the allocator does. */

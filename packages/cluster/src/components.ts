@@ -25,6 +25,7 @@ import type { IpfsConnections } from './monitor/ipfs-connections.ts'
 import type { IpfsWatch } from './monitor/ipfs-watch.ts'
 import type { PrivateContent } from './privacy/private-content.ts'
 import type { PublicContent } from './privacy/public-content.ts'
+import type { VisibilityGate } from './privacy/visibility-gate.ts'
 import type { PinTracker } from './tracker/pin-tracker.ts'
 import type { VersionComponents } from './versions/request-store.ts'
 
@@ -39,7 +40,8 @@ export interface ClusterComponents extends Pick<VersionComponents, 'isGenerated'
   readonly allocator: Allocator
   readonly tracker: PinTracker
   readonly ipfs: IpfsConnector
-  readonly privateContent: Pick<PrivateContent, 'check' | 'mayBePrivate'>
+  readonly privateContent: Pick<PrivateContent, 'check' | 'isUnknown'>
+  readonly gate: VisibilityGate
   readonly publicContent: Pick<PublicContent, 'parentOf' | 'search'>
   readonly watch: IpfsWatch
   readonly ipfsConnections: IpfsConnections

@@ -64,6 +64,9 @@ export class OverloadedError extends errorClass('OverloadedError', 'ERR_OVERLOAD
 /** The state of the cluster does not allow this change. Nothing was proposed. */
 export class RefusedError extends errorClass('RefusedError', 'ERR_REFUSED') {}
 
+/** Content would become public, but has files such as `.env`, or could not be checked. Nothing was proposed. */
+export class SecretFilesError extends errorClass('SecretFilesError', 'ERR_SECRET_FILES') {}
+
 /** The pin or upload does not fit into the quota of its owner. Nothing was pinned. */
 export class QuotaExceededError extends errorClass('QuotaExceededError', 'ERR_QUOTA_EXCEEDED') {}
 

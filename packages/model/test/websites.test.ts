@@ -15,17 +15,15 @@ async function* listing(names: readonly string[], cid = OTHER): AsyncGenerator<I
 
 describe('checkWebsite()', () => {
   it.each([
-    [['.well-known', 'index.html'], [], /^$/u],
-    [['.env.local', '.git', '.gitignore', 'index.html', 'package.json'], ['.env.local', '.git'], /the source/u],
-    [['cat.jpg'], [], /no index\.html/u],
-    [['.env', ''], ['.env'], /^$/u],
-  ])('finds the mistakes in %j', async (names, secrets, warning) => {
-    const found = await checkWebsite(ROOT, listing(names))
-    expect(found.secrets).toEqual(secrets)
-    expect(found.warning).toMatch(warning)
+    [['.well-known', 'index.html'], /^$/u],
+    [['index.html', 'package.json'], /the source/u],
+    [['cat.jpg'], /no index\.html/u],
+    [['cat.jpg', ''], /^$/u],
+  ])('finds the mistakes in %j', async (names, warning) => {
+    expect((await checkWebsite(ROOT, listing(names))) ?? '').toMatch(warning)
   })
 
   it('notices a single file', async () => {
-    expect((await checkWebsite(ROOT, listing(['a'], ROOT))).warning).toContain('single file')
+    expect(await checkWebsite(ROOT, listing(['a'], ROOT))).toContain('single file')
   })
 })

@@ -7,6 +7,7 @@ import {
   MemberReports,
   type PublicContent,
   releaseOldVersions,
+  VisibilityGate,
   watchLastSeen,
   watchMembers,
 } from '@pinset/cluster'
@@ -185,6 +186,7 @@ async function createClusterParts(
       options,
     )
   }
+  const gate = new VisibilityGate({ consensus, ipfs, rpc, privateContent, tracker })
   const cluster = createCluster(
     {
       consensus,
@@ -197,6 +199,7 @@ async function createClusterParts(
       tracker,
       privateContent,
       publicContent,
+      gate,
       reports,
       allocator,
       awayCopies,
@@ -222,6 +225,7 @@ async function createClusterParts(
     tracker,
     reports,
     privateContent,
+    gate,
     logger,
   })
 

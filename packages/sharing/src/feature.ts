@@ -1,6 +1,6 @@
 /** What a feature gets from a peer, and what it adds. "Add a feature" in ARCHITECTURE.md has an example. */
 import type { FeatureRoutes, Website } from '@pinset/api'
-import type { MemberReports, PinTracker, PrivateContent } from '@pinset/cluster'
+import type { MemberReports, PinTracker, PrivateContent, VisibilityGate } from '@pinset/cluster'
 import type { Extension, ExtensionHost } from '@pinset/consensus/internal'
 import type {
   Cluster,
@@ -34,6 +34,7 @@ export interface PeerParts {
   readonly tracker: Pick<PinTracker, 'complete' | 'pace'>
   readonly reports: Pick<MemberReports, 'current' | 'get'>
   readonly privateContent: Pick<PrivateContent, 'check'>
+  readonly gate: Pick<VisibilityGate, 'admit'>
   readonly served: ServedVersions
   readonly logger: Logger
 }

@@ -43,7 +43,7 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
     ...(flags.expiry ? {} : { expireAtMs: null }),
     ...(flags.keep === undefined ? {} : { keep: flags.keep }),
   }
-  if (Object.keys(change).length === 0) {
+  if (Object.keys(change).every((option) => option === 'allowSecrets')) {
     throw new CommandError('add an option to change, such as --public, --private, --replication or --keep')
   }
   const found = await names.findWhole(what, { isChange: true })

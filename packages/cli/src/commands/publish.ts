@@ -6,7 +6,7 @@ import { checkWebsite, isLoopback, ownerToName, visibilityOf } from '@pinset/mod
 import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
-import { collected, OWNER_OPTION } from '../options/arguments.ts'
+import { ALLOW_SECRETS_OPTION, collected, OWNER_OPTION } from '../options/arguments.ts'
 import { someOf } from '../options/names.ts'
 import { commandText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
@@ -33,7 +33,7 @@ const OPTIONS = {
   '--key <file>': 'use this key from `ipfs key export`; - is standard input',
   ...EXPORT_OPTION,
   '--reassign': 'also if the domain serves another name',
-  '--force': 'also if the folder has files that may have secrets, such as .env',
+  ...ALLOW_SECRETS_OPTION,
   ...OWNER_OPTION,
 } as const
 const END_OPTIONS = {
@@ -105,7 +105,7 @@ async function listPublished(context: Context, flags: PublishFlags): Promise<voi
 }
 
 async function publish(context: Context, text: string, flags: PublishFlags): Promise<void> {
-  const { domain: hosts = [], reassign: replace, force } = flags
+  const { domain: hosts = [], reassign: replace, allowSecrets } = flags
   const { client, options } = context
   const { request, hasNumber } = await context.names.findVersions(text, { isChange: true })
   const { name, owner, cid } = request
@@ -119,19 +119,12 @@ async function publish(context: Context, text: string, flags: PublishFlags): Pro
       'add a host name, such as --domain www.example.org, or --domain site.localhost to try it, or --ipns',
     )
   }
-  const entries = client.list(cid, { signal: AbortSignal.timeout(CHECK_WAIT_MS) })
-  const { secrets, warning } = await checkWebsite(cid, entries)
-  // Nobody can take back what a visitor has read.
-  if (secrets.length > 0 && force !== true) {
-    throw new CommandError(
-      `${name} contains ${secrets.join(' and ')}, which may have secrets; publish only the folder of your build, or add it again with --exclude, or use --force`,
-    )
-  }
+
   const published: DomainStatus[] = []
-  if (flags.ipns === true) await publishIpns(context, { name, owner }, flags)
+  if (flags.ipns === true) await publishIpns(context, { name, owner, allowSecrets }, flags)
   try {
     for (const host of hosts) {
-      const { domain } = await client.publish(name, { domain: host, owner, replace })
+      const { domain } = await client.publish(name, { domain: host, owner, replace, allowSecrets })
       published.push(domain)
       await context.print(DOMAIN.write(domain), visible(domainsText(domain)))
     }
@@ -140,7 +133,9 @@ async function publish(context: Context, text: string, flags: PublishFlags): Pro
       context.note(`${name} is public: everybody can read all files of this version and of later versions`)
     }
   }
-  if (warning !== '') context.note(`warning: ${name} ${warning}`)
+
+  const warning = await checkWebsite(cid, client.list(cid, { signal: AbortSignal.timeout(CHECK_WAIT_MS) }))
+  if (warning !== undefined) context.note(`warning: ${name} ${warning}`)
   if (context.json || hosts.length === 0) return
   const peers = await Array.fromAsync(client.peers())
   for (const line of nextSteps(published, peers)) context.note(line)

@@ -148,9 +148,14 @@ export const EXPIRE_IN_OPTION = {
   '--expire-in <duration>': { about: 'remove the pin after this time, such as 24h or 7d', parse: lifetime },
 } as const
 
+export const ALLOW_SECRETS_OPTION = {
+  '--allow-secrets': 'if the content becomes public, skip the check for files such as .env',
+} as const
+
 export const VISIBILITY_OPTIONS = {
   '--public': 'give the content to every IPFS node that asks for it',
   '--private': { about: 'give the content only to members of the cluster', conflicts: 'public' },
+  ...ALLOW_SECRETS_OPTION,
 } as const
 
 export const REPLICATION = {
@@ -191,6 +196,7 @@ export async function pinOptionsOf(client: PinsetClient, flags: PinFlags): Promi
   return {
     ...(flags.public === true ? { visibility: 'public' } : {}),
     ...(flags.private === true ? { visibility: 'private' } : {}),
+    ...(flags.allowSecrets === true ? { allowSecrets: true } : {}),
     ...(flags.mode === undefined ? {} : { mode: flags.mode }),
     ...(flags.origin === undefined ? {} : { origins: flags.origin }),
     ...(min === undefined ? {} : { replicationFactorMin: min }),

@@ -3,19 +3,24 @@
  * blocks.
  */
 import { carSection, CidSet, findEmptyBlock, readableLinks } from '@pinset/dag'
-import type { AbortOptions } from '@pinset/interface'
+import type { AbortOptions, Consensus, IpfsConnector, Rpc } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import type { ClusterComponents } from '../components.ts'
 import { askMembers } from '../rpc/ask-members.ts'
 import { HAS_BLOCKS } from '../rpc/methods.ts'
 
 /** The largest number of blocks in memory at a time. */
 const BATCH_BLOCKS = 32
 
+interface GatherComponents {
+  readonly consensus: Pick<Consensus, 'peers'>
+  readonly ipfs: Pick<IpfsConnector, 'has' | 'open'>
+  readonly rpc: Pick<Rpc, 'call'>
+}
+
 /** See `IpfsAddOptions.gather`. Ends at the first block that no member stores. */
 export async function* gatherBlocks(
-  { consensus, ipfs, rpc }: ClusterComponents,
+  { consensus, ipfs, rpc }: GatherComponents,
   root: CID,
   { signal }: AbortOptions,
 ): AsyncGenerator<Uint8Array> {

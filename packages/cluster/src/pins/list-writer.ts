@@ -14,6 +14,7 @@ import {
   type PinRequest,
   RefusedError,
   type RefusedOutcome,
+  SecretFilesError,
   type StoredRequest,
 } from '@pinset/interface'
 import { cidKey, requestIdOf } from '@pinset/model'
@@ -176,7 +177,8 @@ export class ListWriter<Request extends ListedPin> {
         own.push({ request, wanted, record, isNew: !matches.some(({ createdMs }) => createdMs === wanted.createdMs) })
       }
       if (record !== undefined && own.length > 0) replacement?.willChange(record)
-      return own
+      // Otherwise a private line would make a new CID private, and the public lines could not publish it.
+      return record === undefined ? own.sort(publicFirst) : own
     })
     return { changes, revision }
   }
@@ -234,7 +236,7 @@ export class ListWriter<Request extends ListedPin> {
     } catch (error) {
       // A removed peer refuses everything, so the rest of the list would be useless.
       const isRefused = error instanceof RefusedError && consensus.status().relation === 'member'
-      if (!isRefused && !(error instanceof InvalidRequestError)) throw error
+      if (!isRefused && !(error instanceof InvalidRequestError || error instanceof SecretFilesError)) throw error
       if (changes.length === 1) return yield { changes, revision: 0, reasonOf: () => error.message }
       const middle = Math.ceil(changes.length / 2)
       for (const half of [changes.slice(0, middle), changes.slice(middle)]) yield* this.#logPins(half, ifUnchangedSince)
@@ -294,6 +296,10 @@ interface Written {
   readonly revision: number
   /** Undefined: the request was not refused. */
   readonly reasonOf: (request: PinRequest) => string | undefined
+}
+
+function publicFirst(a: Change<ListedPin>, b: Change<ListedPin>): number {
+  return Number(b.wanted.visibility === 'public') - Number(a.wanted.visibility === 'public')
 }
 
 function shown(change: ListedChange['change'], { cid, name, owner }: PinRequest): ListedChange {

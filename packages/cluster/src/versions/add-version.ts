@@ -26,7 +26,6 @@ import {
   listRequests,
   newestRequest,
   nextVersionNumber,
-  ownedBy,
   versionNumbers,
   versionsIn,
   visibilityOf,
@@ -100,19 +99,14 @@ export async function writeVersion(
       continue
     }
     if (newest !== undefined) await cancelRemovals(components, newest, request.keep ?? 0, options)
-    const isPrivate = visibilityOf(ownedBy(record, read.owner)?.pin ?? {}) === 'private'
-    const ofUser = isPrivate ? undefined : options.defaultVisibility
-    let { visibility } = request
-    // Without a visibility, the request would get that of other requests for this CID.
-    if (isUpload && isNew) visibility ??= ofUser ?? (await components.consensus.defaultVisibility({ signal }))
     const checksPin = !isNew || request.name === '' || read.needsPin === true || options.ifModifiedIndex !== undefined
     const conditions: PinWriteOptions = {
       ...(checksPin && { ifModifiedIndex: modifiedIndex }),
       ...(request.name !== '' && { ifNameUnchangedSince: revision }),
     }
     const written = await components.pin(
-      { ...request, visibility, ...(isUpload && { holders: read.newestPin?.allocations }) },
-      { actor, signal, isUpload, isNew, ...conditions },
+      { ...request, ...(isUpload && { holders: read.newestPin?.allocations }) },
+      { actor, signal, isUpload, isNew, defaultVisibility: options.defaultVisibility, ...conditions },
     )
     const { outcome } = written
     if (outcome.kind === 'conflict') continue
@@ -231,8 +225,8 @@ function inherited({ isGenerated }: VersionComponents, parent: StoredRequest | u
   // Nobody has chosen the options of a generated version for other content.
   if (parent === undefined || isGenerated(parent)) return {}
   const { replicationFactorMin, replicationFactorMax, mode, userAllocations, metadata, origins } = parent
-  const visibility = decidedVisibilityOf(parent)
-  return { replicationFactorMin, replicationFactorMax, mode, userAllocations, metadata, origins, visibility }
+  const inheritedVisibility = decidedVisibilityOf(parent)
+  return { replicationFactorMin, replicationFactorMax, mode, userAllocations, metadata, origins, inheritedVisibility }
 }
 
 /**

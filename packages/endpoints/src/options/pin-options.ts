@@ -41,6 +41,7 @@ export const PIN_OPTIONS = {
     'Whether IPFS nodes outside of the cluster get the content. Default: as in the version before; otherwise private if the content was added',
     VISIBILITY,
   ),
+  'allow-secrets': about('If the content becomes public, skip the check for files such as `.env`', FLAG),
   'shard-size': about(
     'For clients of IPFS Cluster, which always send it. It applies only to `shard=true`, which is refused',
     number(0, Number.MAX_SAFE_INTEGER),

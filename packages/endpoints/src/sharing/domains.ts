@@ -6,7 +6,7 @@ import * as z from 'zod/mini'
 import { get, json, lines, post, remove } from '../declare.ts'
 import { cid, integer, text } from '../fields.ts'
 import { type Json, message } from '../format.ts'
-import { NAME_OPTIONS } from '../options/pin-options.ts'
+import { NAME_OPTIONS, PIN_OPTIONS } from '../options/pin-options.ts'
 import { about, FLAG } from '../parameter.ts'
 
 /** A published name. */
@@ -58,7 +58,11 @@ export const DOMAIN_ROUTES = {
   publish: post('/domains/:domain', {
     summary: 'Serve a name under a domain. Its newest version and all later versions become public',
     scope: 'admin',
-    query: { ...NAME_OPTIONS, replace: about('For `/domains/{domain}`: also if the domain serves another name', FLAG) },
+    query: {
+      ...NAME_OPTIONS,
+      replace: about('For `/domains/{domain}`: also if the domain serves another name', FLAG),
+      'allow-secrets': PIN_OPTIONS['allow-secrets'],
+    },
     response: json(DOMAIN),
   }),
   unpublish: remove('/domains/:domain', {

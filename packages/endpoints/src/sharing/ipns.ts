@@ -38,6 +38,8 @@ export interface NewPublication {
   readonly name?: string | undefined
   readonly owner?: string | undefined
   readonly isList?: boolean | undefined
+  /** Skip the check for files such as `.env`. */
+  readonly allowSecrets?: boolean | undefined
   /**
    * The file of `ipfs key export`, in base64.
    *
@@ -73,6 +75,7 @@ const NEW_PUBLICATION: Json<NewPublication> = message('NewPublication', {
   name: z.optional(text),
   owner: z.optional(text),
   is_list: z.optional(z.boolean()),
+  allow_secrets: z.optional(z.boolean()),
   private_key: z.optional(text),
 })
 const KEY: Json<{ readonly privateKey: string }> = message('IpnsKey', { private_key: text })

@@ -3,6 +3,7 @@ import type { CID } from 'multiformats/cid'
 
 import type { WriteOptions } from '../options.ts'
 import type { PeerId } from '../peer.ts'
+import type { Visibility } from '../visibility.ts'
 import type { Pin, PinOptions } from './pin.ts'
 import type { SizeSum } from './usage.ts'
 
@@ -40,6 +41,11 @@ export interface PinRequest extends PinOptions {
    * `userAllocations`, this is not stored.
    */
   readonly holders?: readonly PeerId[] | undefined
+  /**
+   * The visibility of the name, for a request without `visibility`. It can publish an upload, but no other private
+   * content. It is not stored.
+   */
+  readonly inheritedVisibility?: Visibility | undefined
 }
 
 /** A request in the replicated pinset. Its replication factors are never 0. */
@@ -95,6 +101,8 @@ export interface PinWriteOptions extends WriteOptions {
   readonly ifNameUnchangedSince?: number | undefined
   /** The content was just uploaded to this peer, which may have the only copy. The write always counts as a change. */
   readonly isUpload?: boolean
+  /** For an upload: see `User.visibility`. It never publishes a private pin of the owner. */
+  readonly defaultVisibility?: Visibility | undefined
   /**
    * The request before it was completed from the pinset. `idempotencyKey` belongs to this request, because a repetition
    * may be completed differently.

@@ -35,6 +35,8 @@ export interface PinOptions {
    * cluster, and public if it comes from outside. Missing in the pinset: public, as in IPFS Cluster.
    */
   readonly visibility?: PinVisibility | undefined
+  /** If this request makes content public, skip the check for files such as `.env`. This option is not stored. */
+  readonly allowSecrets?: boolean | undefined
 }
 
 /**

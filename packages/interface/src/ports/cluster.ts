@@ -148,7 +148,7 @@ export interface PinsetAgreement {
 export interface ListedPin extends PinRequest {
   /** Change nothing if the owner keeps this content for ever already. */
   readonly onlyIfAbsent?: boolean
-  /** An existing pin keeps its visibility. An old backup must not publish a pin that is private now. */
+  /** Only the line says `public`, not the caller. An old list must not publish content that is private now. */
   readonly staysPrivate?: boolean
   /** For content that IPFS Cluster has split: the block that links to its shards. `adopt` takes their pins over too. */
   readonly shardIndex?: CID

@@ -60,17 +60,17 @@ export interface VersionRequest extends Partial<PinOptions>, VersionOptions {
   readonly cid: CID
   /** See `PinRequest.bytes`. */
   readonly bytes?: number | undefined
+  /** See `PinRequest.inheritedVisibility`. */
+  readonly inheritedVisibility?: Visibility | undefined
 }
 
 /** The options of a write that adds a version. */
 export interface VersionWriteOptions extends Pick<
   PinWriteOptions,
-  'actor' | 'ifModifiedIndex' | 'isUpload' | 'signal'
+  'actor' | 'defaultVisibility' | 'ifModifiedIndex' | 'isUpload' | 'signal'
 > {
   /** The caller has the scope `add`. The write must not change the retention or the visibility of what exists. */
   readonly onlyAdds?: boolean | undefined
-  /** See `User.visibility`. It never publishes a private pin of the owner. */
-  readonly defaultVisibility?: Visibility | undefined
   /** Add the version although it has no byte of data, and the newest version has some. */
   readonly allowEmpty?: boolean | undefined
   /**

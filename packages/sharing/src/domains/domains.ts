@@ -15,7 +15,7 @@ import { countText } from '@pinset/model'
 import { raceSignal } from 'race-signal'
 
 import type { PeerParts } from '../feature.ts'
-import { makePublic, versionsToPublish } from '../versions/make-public.ts'
+import { checkPublishable, makePublic } from '../versions/make-public.ts'
 import { DOMAIN_EXTENSION, DOMAIN_LIMITS, DOMAINS } from './domain-table.ts'
 import { hostToDomain, parseDomain } from './host-name.ts'
 
@@ -23,6 +23,7 @@ import { hostToDomain, parseDomain } from './host-name.ts'
 interface NewDomain extends Domain {
   /** Also publish if the domain serves another name. */
   readonly replace?: boolean | undefined
+  readonly allowSecrets?: boolean | undefined
 }
 
 export class Domains {
@@ -52,7 +53,7 @@ export class Domains {
   }
 
   /**
-   * Serves a name under a domain, and makes its newest version public. Later versions and rollbacks inherit this. It is
+   * Serves a name under a domain, and makes its newest version public. Later uploads inherit this. It is
    * safe to repeat the call.
    *
    * @throws {InvalidRequestError} when `domain` is not a host name that Pinset can serve.
@@ -61,13 +62,13 @@ export class Domains {
    *   are too many domains.
    */
   async publish(
-    { owner, name, replace = false, ...given }: NewDomain,
+    { owner, name, replace = false, allowSecrets, ...given }: NewDomain,
     options: Pick<WriteOptions, 'actor' | 'signal'>,
   ): Promise<DomainResult> {
     const { consensus } = this.#peer
     const domain = { domain: parseDomain(given.domain), owner, name }
     if (name === '') throw new InvalidRequestError('only a name can be published; give the option name')
-    await versionsToPublish(consensus, domain, options)
+    await checkPublishable(this.#peer, { owner, name, allowSecrets }, options)
     if (!consensus.all(DOMAINS).has(domain.domain) && consensus.all(DOMAINS).size >= DOMAIN_LIMITS.maxDomains) {
       throw new RefusedError(
         `the cluster has the maximum of ${countText(DOMAIN_LIMITS.maxDomains, 'domain')}; remove one with \`pinset unpublish\``,
@@ -78,7 +79,7 @@ export class Domains {
     const written = await consensus.logChange(DOMAIN_EXTENSION, { kind: 'publish', domain, replace }, options)
     if (written.outcome.kind === 'refused') throw inUse(domain.domain, consensus.all(DOMAINS).get(domain.domain))
 
-    const revision = (await makePublic(this.#peer, domain, options)) ?? written.revision
+    const revision = (await makePublic(this.#peer, { owner, name, allowSecrets }, options)) ?? written.revision
     return { domain: await this.#describe(domain), revision }
   }
 

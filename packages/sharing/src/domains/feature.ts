@@ -26,7 +26,7 @@ function createHandlers(domains: Domains): Handlers<typeof DOMAIN_ROUTES> {
     },
 
     async publish({ params: { domain }, query, owner, actor, signal }) {
-      const asked = { domain, owner: query.owner ?? owner, name: query.name ?? '', replace: query.replace }
+      const asked = { ...query, domain, owner: query.owner ?? owner, name: query.name ?? '' }
       const published = await domains.publish(asked, { actor, signal })
       return jsonResponse(published.domain, published)
     },

@@ -13,7 +13,7 @@ import { listRequests, parseKey } from '@pinset/model'
 
 import type { PeerParts, KnownRecord } from '../feature.ts'
 import { LIST_ROOT_KEY } from '../public-list/list-paths.ts'
-import { makePublic, versionsToPublish } from '../versions/make-public.ts'
+import { checkPublishable, makePublic } from '../versions/make-public.ts'
 import { createKey, keyToName } from './keys.ts'
 import { PUBLICATION_EXTENSION, PUBLICATION_LIMITS, PUBLICATIONS, type StoredPublication } from './publication-table.ts'
 import type { Publisher } from './publisher.ts'
@@ -62,12 +62,12 @@ export class Publications {
    */
   async add(given: NewPublication, options: Pick<WriteOptions, 'actor' | 'signal'>): Promise<PublicationResult> {
     const { consensus } = this.#peer
-    const { isList = false, owner = '', name = isList ? LIST_NAME : '' } = given
+    const { isList = false, owner = '', name = isList ? LIST_NAME : '', allowSecrets } = given
     if (name === '' || isList !== (owner === '' && name === LIST_NAME)) {
       throw new InvalidRequestError(`publish either a name other than ${LIST_NAME}, or the list of pins with --pinset`)
     }
     if (isList) await checkListName(consensus, options)
-    else await versionsToPublish(consensus, { owner, name }, options)
+    else await checkPublishable(this.#peer, { owner, name, allowSecrets }, options)
 
     const present = [...consensus.all(PUBLICATIONS).values()].find((each) => each.owner === owner && each.name === name)
     const privateKey = given.privateKey ?? present?.privateKey ?? (await createKey())
@@ -82,7 +82,7 @@ export class Publications {
     const { outcome } = await consensus.logChange(PUBLICATION_EXTENSION, change, options)
     if (outcome.kind === 'refused') throw new RefusedError(outcome.reason)
 
-    if (!isList) await makePublic(this.#peer, { owner, name }, options)
+    if (!isList) await makePublic(this.#peer, { owner, name, allowSecrets }, options)
     const signed = (await this.#publisher.sign(ipnsName, options)) ?? (await this.find(ipnsName, options))
     return { publication: this.#publisher.describe(signed), revision: consensus.status().appliedIndex }
   }

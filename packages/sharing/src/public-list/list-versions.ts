@@ -138,6 +138,7 @@ export class ListVersions {
         ...version,
         name: this.#name,
         visibility: 'public',
+        allowSecrets: true,
         mode: 'recursive',
         // Any peer may be the next leader.
         replicationFactorMin: -1,

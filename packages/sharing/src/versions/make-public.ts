@@ -1,16 +1,31 @@
 /** Makes the versions of a name public, for every way to publish it. */
-import { noVersion, rewriteRequest } from '@pinset/cluster'
+import { noVersion, rewriteRequest, type VisibilityGate } from '@pinset/cluster'
 import {
   type AbortOptions,
   type Cluster,
   type Consensus,
+  DEFAULT_PIN_OPTIONS,
   type ListedRequest,
   type OwnedName,
+  type PinOptions,
   RefusedError,
 } from '@pinset/interface'
 import { listRequests } from '@pinset/model'
 
 import { isWhole } from './served-versions.ts'
+
+interface NameToPublish extends OwnedName, Pick<PinOptions, 'allowSecrets'> {}
+
+/** Throws what `makePublic` would throw now, and changes nothing. */
+export async function checkPublishable(
+  { consensus, gate }: { readonly consensus: Consensus; readonly gate: Pick<VisibilityGate, 'admit'> },
+  { owner, name, allowSecrets }: NameToPublish,
+  options: AbortOptions,
+): Promise<void> {
+  for (const { cid } of await versionsToPublish(consensus, { owner, name }, options)) {
+    await gate.admit({ ...DEFAULT_PIN_OPTIONS, cid, owner, name, visibility: 'public', allowSecrets }, options)
+  }
+}
 
 /**
  * Makes the `versionsToPublish` public, also those that somebody adds meanwhile.
@@ -19,7 +34,7 @@ import { isWhole } from './served-versions.ts'
  */
 export async function makePublic(
   { consensus, cluster }: { readonly consensus: Consensus; readonly cluster: Pick<Cluster, 'pin'> },
-  name: OwnedName,
+  { allowSecrets, ...name }: NameToPublish,
   options: AbortOptions,
 ): Promise<number | undefined> {
   const components = { consensus, pin: cluster.pin.bind(cluster) }
@@ -30,7 +45,12 @@ export async function makePublic(
     if (left.length === 0) return revision
 
     for (const { id } of left) {
-      const changed = await rewriteRequest(components, id, (each) => ({ ...each, visibility: 'public' }), options)
+      const changed = await rewriteRequest(
+        components,
+        id,
+        (each) => ({ ...each, visibility: 'public', allowSecrets }),
+        options,
+      )
       revision = changed?.revision ?? revision
     }
   }
@@ -44,7 +64,7 @@ export async function makePublic(
  * @throws {NotFoundError} when the name has no version.
  * @throws {RefusedError} when it has no complete version.
  */
-export async function versionsToPublish(
+async function versionsToPublish(
   consensus: Pick<Consensus, 'state'>,
   { owner, name }: OwnedName,
   { signal }: AbortOptions,

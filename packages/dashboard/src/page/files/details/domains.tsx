@@ -1,6 +1,6 @@
 /** The domains of a name, and the dialog that adds one. */
 import type { DomainStatus } from '@pinset/endpoints'
-import type { OwnedName } from '@pinset/interface'
+import { type OwnedName, SecretFilesError } from '@pinset/interface'
 import { checkWebsite } from '@pinset/model'
 import type { JSX } from 'preact'
 
@@ -8,7 +8,7 @@ import { client, cluster, notices, pins, session } from '../../app.ts'
 import { type Field, Form, openDialog } from '../../parts/dialog.tsx'
 import { Button, withCode } from '../../parts/elements.tsx'
 import { useReading } from '../../parts/hooks.ts'
-import { allOf, readable, sentence } from '../../text.ts'
+import { readable, sentence } from '../../text.ts'
 
 export function PublishedDomain({ domain, served, problem }: DomainStatus): JSX.Element {
   const address = findAddress(domain)
@@ -55,20 +55,34 @@ function findAddress(domain: string): string | undefined {
 export function Publish({ name, owner }: OwnedName): JSX.Element {
   const title = readable(name)
   // A new version may arrive while the dialog is open.
-  const { value: check } = useReading(async (signal) => {
+  const { value: warning } = useReading(async (signal) => {
     const [newest] = await Array.fromAsync(client.requests({ name, owner, limit: 1, signal }))
     return newest && (await checkWebsite(newest.cid, client.list(newest.cid, { signal })))
   })
-  const { secrets = [], warning = '' } = check ?? {}
-  const run = async (field: Field): Promise<void> => {
-    const { domain } = await client.publish(name, { domain: field('domain'), owner })
+  const publish = async (host: string, allowSecrets: boolean): Promise<void> => {
+    const { domain } = await client.publish(name, { domain: host, owner, allowSecrets })
     notices.show(`${title} is published as ${domain.domain}`)
     pins.refresh()
   }
-  const hasSecrets = secrets.length > 0
-  const action = hasSecrets ? 'Publish anyway' : 'Publish'
+  const run = async (field: Field): Promise<void> => {
+    try {
+      await publish(field('domain'), false)
+    } catch (error) {
+      if (!(error instanceof SecretFilesError)) throw error
+      openDialog(
+        <Form
+          title={`Publish ${title} anyway?`}
+          action="Publish anyway"
+          isDangerous
+          run={() => publish(field('domain'), true)}
+        >
+          <p class="note is-warning">{withCode(sentence(readable(error.message)))}</p>
+        </Form>,
+      )
+    }
+  }
   return (
-    <Form title={`Publish ${title}`} action={action} isDangerous={hasSecrets} run={run}>
+    <Form title={`Publish ${title}`} action="Publish" run={run}>
       <label>
         Domain
         <input name="domain" required placeholder="www.example.org" autocapitalize="off" spellcheck={false} />
@@ -78,12 +92,7 @@ export function Publish({ name, owner }: OwnedName): JSX.Element {
         HTTPS in front of the public gateway (<code>api.gateway</code>).
       </p>
       <p>The newest version and all later ones become public. Everybody can read them, also over IPFS.</p>
-      {hasSecrets && (
-        <p class="note is-warning">
-          {title} contains {allOf(secrets.map((each) => readable(each)))}, which may have secrets.
-        </p>
-      )}
-      {warning !== '' && (
+      {warning !== undefined && (
         <p class="note is-warning">
           {title} {warning}.
         </p>

@@ -1,0 +1,164 @@
+/**
+ * Every pin request passes this gate on its way to the log. Content of the cluster becomes public only in `#publish`.
+ * `docs/decisions/privacy.md` has the rules as a table.
+ */
+import {
+  type AbortOptions,
+  type Consensus,
+  type ListedPin,
+  type PinManyOptions,
+  type PinRequest,
+  type PinVisibility,
+  type PinWriteOptions,
+  RefusedError,
+  SecretFilesError,
+} from '@pinset/interface'
+import { decidedVisibilityOf, ownedBy, visibilityOf } from '@pinset/model'
+import { raceSignal } from 'race-signal'
+
+import { explainNoLeader } from '../pins/pin-again.ts'
+import type { PinTracker } from '../tracker/pin-tracker.ts'
+import { isHidden, type PrivateContent, type Verdict } from './private-content.ts'
+import { SecretFiles, type SecretFilesComponents } from './secret-files.ts'
+
+export interface VisibilityGateComponents extends SecretFilesComponents {
+  readonly consensus: Pick<Consensus, 'defaultVisibility' | 'find' | 'logPin' | 'logPins' | 'status'>
+  readonly privateContent: Pick<PrivateContent, 'check' | 'mayBePrivate'>
+  readonly tracker: Pick<PinTracker, 'uploads'>
+}
+
+export class VisibilityGate {
+  readonly #components: VisibilityGateComponents
+  readonly #secretFiles: SecretFiles
+
+  constructor(components: VisibilityGateComponents) {
+    this.#components = components
+    this.#secretFiles = new SecretFiles(components)
+  }
+
+  /** Like `Consensus.logPin`. Also throws the errors of `admit`. */
+  async logPin(given: PinRequest, options: PinWriteOptions = {}): ReturnType<Consensus['logPin']> {
+    if (options.isUpload === true) return await this.#logUpload(given, options)
+
+    const request = this.#needsDecision(given) ? await this.admit(given, options) : given
+    // A repeated call may get another decision.
+    const writing = options.idempotencyKey === undefined ? options : { original: given, ...options }
+    return await this.#components.consensus.logPin(request, writing)
+  }
+
+  /** Like `Consensus.logPins`. Also throws the errors of `admit`, and then records no request. */
+  async logPins(given: readonly ListedPin[], options: PinManyOptions = {}): ReturnType<Consensus['logPins']> {
+    const open = given.filter((request) => this.#needsDecision(request))
+    const verdicts = await this.#findVerdicts(open, options)
+
+    const admitted = new Map<PinRequest, PinRequest>()
+    for (const [at, request] of open.entries()) {
+      const visibility = await this.#decidePin(request, verdicts[at], options)
+      if (visibility !== request.visibility) admitted.set(request, { ...request, visibility })
+    }
+
+    const requests = given.map((request) => admitted.get(request) ?? request)
+    return await this.#components.consensus.logPins(requests, options)
+  }
+
+  /**
+   * The request with the visibility that `logPin` would record. Writes nothing, so call it before other changes that a
+   * refusal must prevent.
+   *
+   * @throws {RefusedError} when a public name would publish private content, and the caller has not asked for that.
+   * @throws {SecretFilesError} when content would become public, and may have files such as `.env`.
+   */
+  async admit(request: PinRequest, options: PinWriteOptions = {}): Promise<PinRequest> {
+    if (findWish(request) === 'private') return { ...request, visibility: 'private' }
+    if (options.isUpload === true) return { ...request, visibility: await this.#decideUpload(request, options) }
+
+    const [verdict] = await this.#findVerdicts([request], options)
+    return { ...request, visibility: await this.#decidePin(request, verdict, options) }
+  }
+
+  async #logUpload(given: PinRequest, options: PinWriteOptions): ReturnType<Consensus['logPin']> {
+    const { consensus, tracker } = this.#components
+    const { signal } = options
+    const request = await this.admit(given, options)
+    signal?.throwIfAborted()
+
+    // The upload needs the outcome, also if its client has left.
+    const writing = consensus.logPin(request, { ...options, signal: undefined })
+    tracker.uploads.addWrite(request.cid, writing)
+    return await raceSignal(writing, signal)
+  }
+
+  /** False if the request hides its content, or if this content is certainly foreign. Reads only memory. */
+  #needsDecision(request: PinRequest): boolean {
+    if (visibilityOf(request) === 'private') return false
+    return request.inheritedVisibility !== undefined || this.#components.privateContent.mayBePrivate(request.cid)
+  }
+
+  #findVerdicts(requests: readonly PinRequest[], options: AbortOptions): Promise<readonly Verdict[]> {
+    const cids = requests.map(({ cid }) => cid)
+    return this.#components.privateContent.check(cids, options).catch(explainNoLeader)
+  }
+
+  /** A CID does not show its caller what is in it. So only the request itself can ask to publish private content. */
+  async #decidePin(
+    request: ListedPin,
+    verdict: Verdict = 'undecided',
+    options: AbortOptions = {},
+  ): Promise<PinVisibility | undefined> {
+    const wish = findWish(request)
+    if (wish === 'private' || !isHidden(verdict)) return wish
+    if (wish === undefined || request.staysPrivate === true) return verdict
+    if (request.visibility === 'public') return await this.#publish(request, options)
+
+    const state = verdict === 'private' ? 'is private' : 'may be private, because a peer or a private pin is missing'
+    throw new RefusedError(
+      `nothing was changed: ${subjectOf(request)} is public, but ${request.cid.toString()} ${state}; choose a public version or another name, or pin this CID with an explicit visibility`,
+    )
+  }
+
+  /** For an upload, the wish may also come from its name, its user or the cluster. */
+  async #decideUpload(request: PinRequest, options: PinWriteOptions): Promise<PinVisibility> {
+    const { consensus } = this.#components
+    const { signal } = options
+    const [record] = (await consensus.find([request.cid], { signal })).records
+    const isPublic = record !== undefined && visibilityOf(record.pin) === 'public'
+
+    const own = ownedBy(record, request.owner ?? '')?.requests ?? []
+    let wish = findWish(request)
+    if (wish === undefined) {
+      if (own.length > 0 && !isPublic) return 'private'
+      // `undecided` leaves a request as it is, and hides the pin if somebody removes this request meanwhile.
+      if (options.isNew !== true && own.some(({ name }) => name === request.name)) return 'undecided'
+      wish = options.defaultVisibility ?? (await consensus.defaultVisibility({ signal }))
+    }
+    if (wish !== 'public') return 'private'
+
+    // A pin without a size has had no content yet, so nobody has checked it.
+    return isPublic && record.pin.bytes !== undefined ? 'public' : await this.#publish(request, options)
+  }
+
+  /** The step from private to public. Nobody can take back what an outsider has read. */
+  async #publish(request: PinRequest, options: AbortOptions): Promise<'public'> {
+    if (request.allowSecrets === true) return 'public'
+
+    const search = await this.#secretFiles.search(request.cid, options)
+    if (search.kind === 'none') return 'public'
+
+    const problem =
+      search.kind === 'found'
+        ? `contains ${search.paths.map((path) => JSON.stringify(path)).join(', ')}, which may have secrets; add it again with --exclude`
+        : `could not be checked for files such as .env (${search.reason}); try again later`
+    throw new SecretFilesError(
+      `nothing was changed: ${subjectOf(request)} would become public, but ${problem}, or skip this check with --allow-secrets`,
+    )
+  }
+}
+
+/** What the caller has chosen, or else what the name has. */
+function findWish(request: PinRequest): PinRequest['inheritedVisibility'] {
+  return decidedVisibilityOf(request) ?? request.inheritedVisibility
+}
+
+function subjectOf({ cid, name }: PinRequest): string {
+  return name === '' ? `the pin of ${cid.toString()}` : name
+}
