@@ -129,9 +129,7 @@ export class Domains {
 }
 
 function notPublished(host: string): NotFoundError {
-  return new NotFoundError(
-    `${host} is not published as a domain; see \`pinset publish\`, and add --ipns for an IPNS name`,
-  )
+  return new NotFoundError(`${host} is not a published domain; \`pinset publish\` lists the domains`)
 }
 
 function inUse(host: string, present: OwnedName | undefined): RefusedError {

@@ -1,8 +1,10 @@
 /** The public gateway of every peer serves a name under a host name of its own. */
 import { createRoutes, type Handlers, jsonResponse, linesResponse, selectedOwner } from '@pinset/api'
-import { DOMAIN_ROUTES } from '@pinset/endpoints'
+import { type Domain, DOMAIN_ROUTES } from '@pinset/endpoints'
+import type { FeatureProblem } from '@pinset/interface'
 
 import type { Feature } from '../feature.ts'
+import { NameProblems } from '../versions/name-problems.ts'
 import { DOMAIN_EXTENSION, DOMAINS } from './domain-table.ts'
 import { Domains } from './domains.ts'
 
@@ -10,12 +12,25 @@ export const DOMAIN_FEATURE: Feature = {
   extension: DOMAIN_EXTENSION,
   create(peer) {
     const domains = new Domains(peer)
+    const listDomains = (): readonly Domain[] => [...peer.consensus.all(DOMAINS).values()]
+    const problems = new NameProblems(peer, listDomains)
+
     return {
       routes: createRoutes(DOMAIN_ROUTES, createHandlers(domains), { openToOwners: ['domains'] }),
+      workers: [problems.worker],
+      problems: () => listDomains().flatMap((domain) => listProblems(domain, problems.find(domain))),
       findWebsite: (host) => domains.findWebsite(host),
       findName: (root) => peer.consensus.all(DOMAINS).get(root),
     }
   },
+}
+
+function listProblems({ domain, name }: Domain, problem: string | undefined): readonly FeatureProblem[] {
+  if (problem === undefined) return []
+
+  const reason = `it ${problem}`
+  const message = `${name} is published as ${domain}, but ${reason}`
+  return [{ feature: 'domain', subject: domain, title: `Domain ${domain}`, lastSuccessMs: null, reason, message }]
 }
 
 function createHandlers(domains: Domains): Handlers<typeof DOMAIN_ROUTES> {

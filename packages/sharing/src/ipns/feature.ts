@@ -6,6 +6,7 @@ import { Readable } from 'node:stream'
 
 import type { Feature } from '../feature.ts'
 import { ListBuilder } from '../public-list/list-builder.ts'
+import { NameProblems } from '../versions/name-problems.ts'
 import { PUBLICATION_EXTENSION, PUBLICATIONS } from './publication-table.ts'
 import { Publications } from './publications.ts'
 import { Publisher } from './publisher.ts'
@@ -16,12 +17,15 @@ export const IPNS_FEATURE: Feature = {
     const { consensus, peerId } = peer
     const hasList = (): boolean => [...consensus.all(PUBLICATIONS).values()].some(({ isList }) => isList)
     const list = new ListBuilder(peer, hasList)
-    const publisher = new Publisher({ ...peer, list }, peerId)
+    const names = new NameProblems(peer, () =>
+      [...consensus.all(PUBLICATIONS).values()].filter(({ isList }) => !isList),
+    )
+    const publisher = new Publisher({ ...peer, list, names }, peerId)
     const publications = new Publications(peer, publisher)
 
     return {
       routes: createRoutes(PUBLICATION_ROUTES, createHandlers(publications)),
-      workers: [list, publisher],
+      workers: [list, publisher, names.worker],
       problems: () => publications.list().flatMap(listProblems),
       findName: (root) => consensus.all(PUBLICATIONS).get(root),
       findRecords: (ipnsName) => publications.findRecords(ipnsName),

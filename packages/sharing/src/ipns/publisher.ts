@@ -19,6 +19,7 @@ import * as z from 'zod'
 
 import { jobResults, LeaderJobs, type LeaderJobsComponents, MAX_PROBLEM_CHARACTERS } from '../leader-jobs.ts'
 import { versionToPath } from '../public-list/list-paths.ts'
+import type { NameProblems } from '../versions/name-problems.ts'
 import type { ServedVersions } from '../versions/served-versions.ts'
 import { signRecord } from './keys.ts'
 import { PUBLICATION_EXTENSION, PUBLICATIONS, type StoredPublication } from './publication-table.ts'
@@ -39,6 +40,7 @@ const RESULTS = declareCall('publications.results', z.null(), jobResults)
 export interface PublisherComponents extends LeaderJobsComponents {
   readonly ipfs: Pick<IpfsConnector, 'publishRecord'>
   readonly served: ServedVersions
+  readonly names: Pick<NameProblems, 'find'>
   readonly list: { readonly problem: string }
 }
 
@@ -77,7 +79,9 @@ export class Publisher implements Startable {
   }
 
   describe({ ipnsName, owner, name, isList, value, sequence, revision }: StoredPublication): PublicationStatus {
-    const { lastSuccessMs, problem } = this.#jobs.findResult({ name: ipnsName, revision })
+    const { lastSuccessMs, problem: ofRecord } = this.#jobs.findResult({ name: ipnsName, revision })
+    const ofName = this.#components.names.find({ owner, name })
+    const problem = ofRecord || (ofName === undefined ? '' : `it ${ofName}`)
     return { ipnsName, owner, name, isList, value, sequence, lastSuccessMs, problem }
   }
 
@@ -172,7 +176,7 @@ export class Publisher implements Startable {
     const signed = await this.sign(name, { signal })
     if (signed === undefined) {
       if (publication.value === '' || (await served.candidates(publication)).length > 0) return false
-      throw new RefusedError('its newest version is private or gone; publish it again, or run `pinset unpublish`')
+      throw new RefusedError('its newest version is private or gone; if the site has ended, run `pinset unpublish`')
     }
 
     const record = { name, sequence: BigInt(signed.sequence), expiresMs: signed.expiresMs, bytes: signed.record }

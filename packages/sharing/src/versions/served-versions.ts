@@ -35,6 +35,7 @@ interface CachedName {
   untilMs: number
   /** The date of the version that this peer has chosen last. */
   chosenCreatedMs: number
+  changes: number
 }
 
 /** Whether the whole folder of a version is pinned. */
@@ -47,7 +48,7 @@ export class ServedVersions implements Startable {
   /** Only names that are not published any more can fill the cache. */
   readonly #names = new LRUCache<string, CachedName>({
     max: MAX_CACHED_NAMES,
-    memoMethod: () => ({ untilMs: 0, chosenCreatedMs: 0 }),
+    memoMethod: () => ({ untilMs: 0, chosenCreatedMs: 0, changes: 0 }),
   })
   #ends: (() => void)[] = []
   #started = Promise.resolve()
@@ -105,6 +106,11 @@ export class ServedVersions implements Startable {
       throw error
     })
     return untilPrivate(all.filter(isUsable))
+  }
+
+  /** This number grows whenever the versions of the name may have changed. Reads only memory. */
+  countChanges(name: OwnedName): number {
+    return this.#names.memo(keyOf(name)).changes
   }
 
   #forgetChanged(changes: readonly PinsetChange[]): void {
@@ -187,7 +193,7 @@ function untilPrivate(usable: readonly ListedRequest[]): readonly ListedRequest[
   return hidden === -1 ? usable : usable.slice(0, hidden)
 }
 
-function keyOf({ owner, name }: OwnedName): string {
+export function keyOf({ owner, name }: OwnedName): string {
   return `${owner}\0${name}`
 }
 
@@ -195,6 +201,7 @@ function forget(cached: CachedName | undefined): void {
   if (cached === undefined) return
   cached.versions = undefined
   cached.choice = undefined
+  cached.changes += 1
 }
 
 function msUntilExpiry(version: ListedRequest | undefined): number {
@@ -203,9 +210,9 @@ function msUntilExpiry(version: ListedRequest | undefined): number {
 
 /** @param usable - the newest version that could be served if it had copies. */
 function problemOf(...[newest, usable, chosen]: readonly (ListedRequest | undefined)[]): string {
-  if (newest === undefined) return 'the name has no version; add one and publish it again, or unpublish the domain'
+  if (newest === undefined) return 'the name has no version; add one and publish it again, or unpublish it'
   if (usable !== undefined && visibilityOf(usable) === 'private') {
-    return `version ${usable.version} is private; publish the name again to make it public`
+    return `version ${usable.version} is private; unpublish the name if the site has ended`
   }
   if (chosen !== usable) return `version ${usable?.version} does not have enough verified copies yet`
   if (chosen === newest) return ''

@@ -1,0 +1,98 @@
+/** Notices published names that serve nothing, or not their newest complete version. Needs no visitor for that. */
+import type { Cluster, Logger, OwnedName, Startable } from '@pinset/interface'
+import { Worker } from '@pinset/resources'
+import { raceSignal } from 'race-signal'
+
+import { type Choice, keyOf, type ServedVersions } from './served-versions.ts'
+
+const ROUND_MS = 500
+const TIME_SHARE = 0.1
+/** A name that has not changed is checked again after this time, because copies come and go. */
+const RECHECK_MS = { served: 30_000, waiting: 2_000 }
+/** Each new version waits for its copies. After this time, that is a problem. */
+const PATIENCE_MS = { servesNothing: 10_000, servesOlder: 60_000 }
+
+interface NameProblemsComponents {
+  readonly cluster: Pick<Cluster, 'denylist'>
+  readonly served: ServedVersions
+  readonly logger: Logger
+}
+
+/** The times are as in `performance.now()`. */
+interface Check extends Choice {
+  /** See `ServedVersions.countChanges`. */
+  readonly changes: number
+  readonly repeatAtMs: number
+  /** Since when the newest complete version lacks copies. */
+  readonly waitingSinceMs: number | undefined
+}
+
+export class NameProblems {
+  readonly worker: Startable
+  readonly #components: NameProblemsComponents
+  #checks = new Map<string, Check>()
+  #problems = new Map<string, string>()
+
+  constructor(components: NameProblemsComponents, listPublished: () => readonly OwnedName[]) {
+    const { logger, served } = components
+    this.#components = components
+    this.worker = new Worker({ task: 'check the published names', logger, share: () => TIME_SHARE }, async (signal) => {
+      await raceSignal(served.started, signal)
+      await this.#checkAll(listPublished(), signal)
+      return ROUND_MS
+    })
+  }
+
+  /** A sentence without its subject, such as `serves nothing, because …`. Reads only memory. */
+  find(name: OwnedName): string | undefined {
+    return this.#problems.size === 0 ? undefined : this.#problems.get(keyOf(name))
+  }
+
+  async #checkAll(names: readonly OwnedName[], signal: AbortSignal): Promise<void> {
+    const checks = new Map<string, Check>()
+    const problems = new Map<string, string>()
+    const denylist = this.#components.cluster.denylist()
+
+    for (const name of names) {
+      const key = keyOf(name)
+      let check = this.#checks.get(key)
+      if (check?.changes !== this.#components.served.countChanges(name) || performance.now() >= check.repeatAtMs) {
+        check = await raceSignal(this.#check(name, check), signal)
+      }
+      checks.set(key, check)
+
+      const isDenied = check.served !== null && denylist.denies(check.served.cid)
+      const problem = isDenied ? 'serves nothing, because a deny rule blocks it; see `pinset deny ls`' : describe(check)
+      if (problem !== undefined) problems.set(key, problem)
+    }
+
+    this.#checks = checks
+    this.#problems = problems
+  }
+
+  async #check(name: OwnedName, before: Check | undefined): Promise<Check> {
+    const { served } = this.#components
+    const changes = served.countChanges(name)
+    const [choice, [newest]] = await Promise.all([served.choose(name), served.candidates(name)])
+
+    const nowMs = performance.now()
+    const isWaiting = newest !== undefined && !newest.cid.equals(choice.served?.cid)
+    const expiresInMs = (newest?.expireAtMs ?? Infinity) - Date.now()
+    return {
+      ...choice,
+      changes,
+      repeatAtMs: nowMs + Math.min(isWaiting ? RECHECK_MS.waiting : RECHECK_MS.served, expiresInMs),
+      waitingSinceMs: isWaiting ? (before?.waitingSinceMs ?? nowMs) : undefined,
+    }
+  }
+}
+
+function describe({ served, problem, waitingSinceMs }: Check): string | undefined {
+  if (waitingSinceMs === undefined) return served === null ? `serves nothing, because ${problem}` : undefined
+
+  const patienceMs = served === null ? PATIENCE_MS.servesNothing : PATIENCE_MS.servesOlder
+  if (performance.now() - waitingSinceMs < patienceMs) return undefined
+
+  const content = served === null ? 'nothing' : `version ${served.version}`
+  return `serves ${content}, because ${problem}; see \`pinset status\``
+}
