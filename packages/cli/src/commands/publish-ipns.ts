@@ -16,6 +16,10 @@ import type { Context } from '../context.ts'
 import { bytesFrom } from '../options/secrets.ts'
 import { visible } from '../output/format.ts'
 
+export const EXPORT_KEY_OPTION = {
+  '--export-key <file>': 'save the key of the IPNS name, for `ipfs key import`',
+} as const
+
 interface KeyFlags {
   readonly key?: string | undefined
   readonly exportKey?: string | undefined
@@ -54,18 +58,26 @@ export async function unpublishIpns(context: Context, text: string, flags: KeyFl
   if (!context.json) context.note(`${publication.name} stays public, and its last record is valid for up to a year`)
 }
 
-/** Those of `--owner`, if it is given. Empty for a user who sees only one owner. */
-export async function listPublications({ client, options }: Context): Promise<readonly PublicationStatus[]> {
+/**
+ * Those of `--owner`, if it is given. Empty for a user who sees only one owner.
+ *
+ * @param text - selects a name, or its IPNS name.
+ */
+export async function listPublications(
+  { client, options }: Context,
+  text?: string,
+): Promise<readonly PublicationStatus[]> {
   if (!(await client.me()).seesAllOwners) return []
 
   const publications = await Array.fromAsync(client.publications())
-  return publications.filter(({ owner }) => [undefined, owner, ownerToName(owner)].includes(options.owner))
+  return publications
+    .filter(({ owner }) => [undefined, owner, ownerToName(owner)].includes(options.owner))
+    .filter(({ name, ipnsName }) => [undefined, name, ipnsName, `/ipns/${ipnsName}`].includes(text))
 }
 
 /** @param text - a name, or its IPNS name. */
 export async function findPublication(context: Context, text: string): Promise<PublicationStatus> {
-  const all = await listPublications(context)
-  const [found, other] = all.filter(({ name, ipnsName }) => [name, ipnsName, `/ipns/${ipnsName}`].includes(text))
+  const [found, other] = await listPublications(context, text)
   if (found !== undefined && other === undefined) return found
   throw new CommandError(`${text} has ${found ? 'several' : 'no'} IPNS names; give one that \`pinset publish\` lists`)
 }

@@ -1,7 +1,7 @@
-/** `pinset publish` and `pinset unpublish`. */
+/** `pinset publish`. */
 import type { DomainStatus, PeerInfo } from '@pinset/client'
-import { DOMAIN, LIST_NAME, PUBLICATION, publicationText } from '@pinset/endpoints'
-import { checkWebsite, isLoopback, ownerToName, visibilityOf } from '@pinset/model'
+import { DOMAIN, PUBLICATION, publicationText } from '@pinset/endpoints'
+import { checkWebsite, isLoopback, ownerToName } from '@pinset/model'
 
 import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
@@ -11,7 +11,7 @@ import { someOf } from '../options/names.ts'
 import { commandText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { domainsText } from '../views/pin-notes.ts'
-import { findPublication, listPublications, publishIpns, saveKey, unpublishIpns } from './publish-ipns.ts'
+import { EXPORT_KEY_OPTION, findPublication, listPublications, publishIpns, saveKey } from './publish-ipns.ts'
 
 const COLUMNS: readonly Column<DomainStatus>[] = [
   { title: 'DOMAIN', least: 30, cell: ({ domain }) => domain },
@@ -22,7 +22,6 @@ const COLUMNS: readonly Column<DomainStatus>[] = [
 ]
 const CHECK_WAIT_MS = 5000
 
-const EXPORT_OPTION = { '--export-key <file>': 'save the key of the IPNS name, for `ipfs key import`' } as const
 const OPTIONS = {
   '--domain <domain>': {
     about: 'a host name, such as www.example.org or site.localhost; may be repeated',
@@ -31,16 +30,10 @@ const OPTIONS = {
   '--ipns': 'publish the name with IPNS',
   '--pinset': 'publish the list of all public pins with IPNS, for volunteers',
   '--key <file>': 'use this key from `ipfs key export`; - is standard input',
-  ...EXPORT_OPTION,
+  ...EXPORT_KEY_OPTION,
   '--reassign': 'also if the domain serves another name',
   ...ALLOW_SECRETS_OPTION,
   ...OWNER_OPTION,
-} as const
-const END_OPTIONS = {
-  '--ipns': 'end the IPNS name of this name',
-  '--pinset': 'end the IPNS name of the list of pins',
-  ...EXPORT_OPTION,
-  '--delete-key': 'do not save the key of the IPNS name',
 } as const
 
 type PublishFlags = Flags<typeof OPTIONS>
@@ -70,23 +63,6 @@ export const PUBLISH: Command = {
       throw new CommandError('a key is for IPNS; add --ipns')
     }
     await saveKey(context, await findPublication(context, name), exportKey)
-  },
-}
-
-export const UNPUBLISH: Command = {
-  summary: 'Stop serving a domain or an IPNS name',
-  description: 'Stop serving a domain or an IPNS name. The versions of its name stay pinned and public.',
-  arguments: { '[domain]': 'the host name; with --ipns, the name or its IPNS name' },
-  options: END_OPTIONS,
-  examples: ['pinset unpublish www.example.org', 'pinset unpublish site --ipns --export-key site.key'],
-  async run(context, text: string | undefined, flags: Flags<typeof END_OPTIONS>) {
-    const { ipns, pinset, exportKey, deleteKey } = flags
-    if ((text === undefined) !== (pinset === true)) throw new CommandError('give a domain, NAME --ipns, or --pinset')
-    if (text?.startsWith('/ipns/') === false && (ipns ?? exportKey ?? deleteKey) === undefined) {
-      await unpublish(context, text)
-    } else {
-      await unpublishIpns(context, text ?? LIST_NAME, flags)
-    }
   },
 }
 
@@ -170,17 +146,4 @@ function nextSteps(published: readonly DomainStatus[], peers: readonly PeerInfo[
       : []),
     `  3. Open https://${real[0]}/`,
   ]
-}
-
-async function unpublish(context: Context, host: string): Promise<void> {
-  const { client, names } = context
-  const { domain } = await client.unpublish(host)
-  await context.print(DOMAIN.write(domain), `${domain.domain} is not published any more`)
-  if (context.json) return
-  const { name, owner } = domain
-  const others = await Array.fromAsync(client.domains({ name, owner }), (other) => other.domain)
-  if (others.length > 0) return context.note(`${name} is still published under ${someOf(others).join(', ')}`)
-  if (!(await names.requests({ name, owner })).some((version) => visibilityOf(version) === 'public')) return
-  const hide = commandText('pin set --private --all', owner === (await names.owner()) ? undefined : owner, name)
-  context.note(`${name} and its next versions stay public for everybody who knows a CID; to change that: ${hide}`)
 }

@@ -10,7 +10,7 @@ import type { Context } from '../context.ts'
 import type { ReadFlags } from '../files/download.ts'
 import { BLOCK_TIMEOUT_OPTION, OWNER_OPTION } from '../options/arguments.ts'
 import { explainingConflict, IF_NEWEST_OPTION, type IfNewestFlags, ifNewestOf } from '../options/if-newest.ts'
-import { dateText, untilText, versionText, visible } from '../output/format.ts'
+import { commandText, dateText, untilText, versionText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { noteDomains } from '../views/pin-notes.ts'
 
@@ -112,6 +112,26 @@ async function rollback(
   const line = visibilityOf(request) === 'public' ? `${result}; it is public` : result
   await context.print(LISTED_REQUEST.write(request), visible(line))
   await noteDomains(context, [request])
+  noteStillPublic(
+    context,
+    versions.filter(({ cid }) => !cid.equals(request.cid)),
+  )
+}
+
+/**
+ * People roll back to take something off their site, but a rollback hides nothing.
+ *
+ * @param others - the versions with other content, the newest first.
+ */
+function noteStillPublic(context: Context, others: readonly ListedRequest[]): void {
+  const [newest, ...older] = others.filter((version) => visibilityOf(version) === 'public')
+  if (newest === undefined || context.json) return
+
+  const label = versionText(newest)
+  const subject =
+    older.length === 0 ? `${label} stays` : `${label} and ${countText(older.length, 'older version')} stay`
+  const hide = commandText('pin set --private', context.options.owner, label)
+  context.note(`${subject} public for everybody who knows a CID, and for volunteers; to hide ${label}: ${hide}`)
 }
 
 function versionNumber(text: string): number {

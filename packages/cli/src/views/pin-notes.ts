@@ -19,22 +19,19 @@ export function noteVainAllocations(context: Context, flags: PinFlags, pin: Pick
 }
 
 /** Users expect that a pin by CID is public. */
-export function notePrivate(context: Context, flags: PinFlags, { cid, visibility }: Pin): void {
+export function notePrivate(context: Context, flags: PinFlags, { visibility }: Pin): void {
   if (visibility !== 'private' || flags.private === true || !context.isTerminal) return
-  const publish = commandText(`pin set ${cid.toString()} --public`, context.options.owner)
-  context.note(`this content may be private, so the pin is private; to change that: ${publish}`)
+  context.note('this content may be private, so the pin is private')
 }
 
 /** Says how the doubt about an undecided pin can end. */
-export function noteUndecided(context: Context, { cid, visibility }: Pick<Pin, 'cid' | 'visibility'>): void {
+export function noteUndecided(context: Context, { visibility }: Pick<Pin, 'visibility'>): void {
   if (visibility !== 'undecided' || context.json) return
-  const publish = commandText(`pin set ${cid.toString()} --public`, context.options.owner)
   context.note('this pin is undecided: it may be a part of private content, so only members are asked for it')
   context.note(
     'start all peers; if `pinset status` shows a private pin without a copy, bring its content back (`pinset state import-blocks`) or remove that pin',
   )
   context.note('without that pin, this one becomes public; to prevent that, first use `pinset pin set CID --private`')
-  context.note(`if everybody may read this content: ${publish}`)
 }
 
 /** @param before - includes the request as it was, unless it is new. */

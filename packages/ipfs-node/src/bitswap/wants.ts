@@ -82,8 +82,7 @@ export type Search = (cid: CID, signal: AbortSignal) => Promise<string>
 
 export type WantsAccess = Pick<Access, 'addUndecided' | 'isMember' | 'mayAskOutsiders'>
 
-const ONLY_MEMBERS =
-  'the pin is not public, so only members are asked; `pinset pin set CID --public` also asks other nodes'
+const ONLY_MEMBERS = 'the pin is not public, so only members are asked'
 
 const TICK_MS = 500
 const MAX_PENDING = 256
