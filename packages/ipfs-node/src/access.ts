@@ -28,6 +28,12 @@ const NOT_DENIED = 'NOT (SELECT isDenied(multihash, codec) FROM blocks AS block 
 /** A pin alone can cause a row, also an undecided pin. So a row counts only if it has had bytes, or has a link. */
 const KNOWS_CONTENT = `SELECT 1 FROM blocks WHERE multihash = ? AND (
   length > 0 OR EXISTS (SELECT 1 FROM links WHERE child = blocks.id) OR EXISTS (SELECT 1 FROM links WHERE parent = blocks.id))`
+/** A private pin has no row in `roots` until it is removed. */
+const BELOW_PRIVATE_PIN = `WITH RECURSIVE above (id) AS (
+    SELECT parent FROM blocks JOIN links ON child = id WHERE multihash = ?
+    UNION SELECT parent FROM links JOIN above ON child = id)
+  SELECT 1 FROM above CROSS JOIN blocks USING (id) LEFT JOIN roots USING (multihash, codec)
+  WHERE kind = 'unpinned' OR (kind IS NULL AND EXISTS (SELECT 1 FROM pins WHERE block = above.id)) LIMIT 1`
 const INSERT_ROOT = 'INSERT INTO roots (id, cid, multihash, codec, kind, isRecursive) VALUES (?, ?, ?, ?, ?, ?)'
 
 export interface AccessInit {
@@ -112,10 +118,19 @@ export class Access {
     const any = 'SELECT 1 FROM blocks WHERE multihash = ? UNION ALL SELECT 1 FROM roots WHERE multihash = ?'
     if (db.get(any, bytes, bytes) === undefined || !this.#init.isPrivate || this.#isIn(cid, 'public')) return 'unknown'
     if (db.get(`SELECT 1 FROM roots WHERE multihash = ? AND kind = 'unpinned'`, bytes) !== undefined) return 'private'
-    if (this.#isIn(cid, 'foreign')) return 'foreign'
     // The node may have made an empty block itself.
     if (db.get(KNOWS_CONTENT, bytes) === undefined || findEmptyBlock(cid) !== undefined) return 'unknown'
-    return this.#isCurrent ? 'private' : 'undecided'
+    if (!this.#isCurrent) return 'undecided'
+
+    if (db.get(BELOW_PRIVATE_PIN, bytes) !== undefined) return 'in-private-pin'
+    return this.#isIn(cid, 'foreign') ? 'foreign' : 'private'
+  }
+
+  /** Call this for each uploaded block. Somebody may have searched for it before, but it has not come from outside. */
+  forgetForeign({ multihash: { bytes } }: CID): void {
+    const { db } = this.#store
+    if (db.get(`SELECT 1 FROM roots WHERE multihash = ? AND kind = 'foreign'`, bytes) === undefined) return
+    db.transaction(() => db.run(`DELETE FROM roots WHERE multihash = ? AND kind = 'foreign'`, bytes))
   }
 
   /** @param isFirst - forget all public pins. The caller names them again. */

@@ -240,8 +240,9 @@ export class PrivateContent implements Startable {
     return questions.map(({ since }, at) => {
       const isSure = since > certainAfter
       const isKnownAs = (provenance: Provenance): boolean => lists.some((list) => list[at] === provenance)
-      if (isKnownAs('foreign')) return 'foreign'
-      if (isKnownAs('private')) return 'private'
+      if (isKnownAs('in-private-pin')) return 'private'
+      // A member that has read foreign content through another member takes it for private.
+      if (isKnownAs('private') && !isKnownAs('foreign')) return 'private'
       return isSure && !isKnownAs('undecided') ? 'foreign' : 'undecided'
     })
   }
@@ -274,7 +275,7 @@ export class PrivateContent implements Startable {
     if (hadListed && hasListedRoots()) return known
 
     // A node takes a block for private until it has heard of the public pin above it.
-    return known.map((each) => (each === 'private' ? 'undecided' : each))
+    return known.map((each) => (each === 'private' || each === 'in-private-pin' ? 'undecided' : each))
   }
 
   /**

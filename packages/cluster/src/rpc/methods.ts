@@ -249,7 +249,7 @@ export const PUBLIC_PINS = declareCall(
 /** For each CID: whether the IPFS node of the member stores this block. */
 export const HAS_BLOCKS = declareCall('ipfs.has-blocks', cids, batch(z.boolean()))
 
-const provenance = word(['unknown', 'private', 'foreign', 'undecided'], 'undecided')
+const provenance = word(['unknown', 'private', 'foreign', 'undecided', 'in-private-pin'], 'undecided')
 
 /** See `IpfsAccess.provenance`. */
 export const PROVENANCE = declareCall('ipfs.provenance', list(cid, MAX_PROVENANCES), list(provenance, MAX_PROVENANCES))

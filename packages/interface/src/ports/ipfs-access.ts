@@ -14,10 +14,12 @@ export interface IpfsRoot {
 /**
  * What a node knows about a block.
  *
- * - `private`: it has or had the block, and nothing says that the block is public.
+ * - `in-private-pin`: the block is below a pin that is not public, or below a removed private pin.
+ * - `foreign`: it came from outside, or was in a removed public pin.
+ * - `private`: the node has or had the block, and nothing says that the block is public.
  * - `undecided`: the same, but the node has not got all public pins yet.
  */
-export type Provenance = 'private' | 'foreign' | 'unknown' | 'undecided'
+export type Provenance = 'in-private-pin' | 'private' | 'foreign' | 'unknown' | 'undecided'
 
 /** The limit for the blocks in one `BlockList`, and how long a complete list stays valid. */
 export const BLOCK_LIST_LIMITS = { maxBlocks: 4096, validMs: 500 } as const

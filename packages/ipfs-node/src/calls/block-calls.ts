@@ -63,7 +63,7 @@ export function createBlockHandlers(
         const car = call.read((found) => {
           roots = found
         })
-        const stats = await storeCar(transfer, car)
+        const stats = await storeCar(node, transfer, car)
         leases.add(lease, roots)
         // A read or a failed sync may find new damage in the meantime.
         do {
@@ -105,7 +105,11 @@ async function readBlocks(node: IpfsNode, request: CallRequest<'readBlocks'>, ca
   for await (const chunk of writeBlockStream(cids, read, { waitMs, signal: call.signal })) await call.write(chunk)
 }
 
-async function storeCar(transfer: Transfer, car: AsyncIterable<Uint8Array>): Promise<ImportStats> {
+async function storeCar(
+  { access }: IpfsNode,
+  transfer: Transfer,
+  car: AsyncIterable<Uint8Array>,
+): Promise<ImportStats> {
   const stats = { blocks: 0, blockBytes: 0 }
   for await (const { cid, bytes } of (await readCar(car)).blocks) {
     checkHash(cid)
@@ -116,6 +120,7 @@ async function storeCar(transfer: Transfer, car: AsyncIterable<Uint8Array>): Pro
     }
     stats.blocks += 1
     stats.blockBytes += bytes.byteLength
+    access.forgetForeign(cid)
     await transfer.put(cid, bytes)
     if (bytes.byteLength < LARGE_BYTES) continue
 
