@@ -117,6 +117,10 @@ export class PinsetConsensus
     return (this.all(TOTALS).get('') ?? NO_TOTALS).privatePins
   }
 
+  privateRemovals(): ReturnType<Consensus['privateRemovals']> {
+    return (this.all(TOTALS).get('') ?? NO_TOTALS).privateRemovals
+  }
+
   async logDefaults(defaults: Partial<PinDefaults>, options: AbortOptions = {}): Promise<Written> {
     const { revision } = await this.#write({ kind: 'defaults', defaults }, options)
     return { revision }

@@ -31,7 +31,9 @@ export function noteUndecided(context: Context, { visibility }: Pick<Pin, 'visib
   context.note(
     'start all peers; if `pinset status` shows a private pin without a copy, bring its content back (`pinset state import-blocks`) or remove that pin',
   )
-  context.note('without that pin, this one becomes public; to prevent that, first use `pinset pin set CID --private`')
+  context.note(
+    'without that pin, this one may become public; to prevent that, first use `pinset pin set CID --private`',
+  )
 }
 
 /** @param before - includes the request as it was, unless it is new. */

@@ -32,7 +32,7 @@ import { QuickPoll } from './quick-poll.ts'
 export type Verdict = PinVisibility | 'foreign'
 
 export interface PrivateContentComponents extends PrivateCopiesComponents {
-  readonly consensus: Pick<Consensus, 'events' | 'find' | 'isDiverged' | 'peers' | 'privatePins' | 'status'>
+  readonly consensus: PrivateCopiesComponents['consensus'] & Pick<Consensus, 'events' | 'isDiverged' | 'peers'>
   readonly rpc: Rpc
   /** Undefined: the node knows nothing about privacy. */
   readonly access: Pick<IpfsAccess, 'listBlocks' | 'provenance'> | undefined
@@ -180,7 +180,8 @@ export class PrivateContent implements Startable {
 
   /** The members to ask about a new CID. */
   #chooseMembers(): readonly PeerId[] {
-    return this.#hasPrivatePins ? this.#listReachable() : [this.#self]
+    const hasPrivateContent = this.#hasPrivatePins || this.#copies.listRecentRemovals().length > 0
+    return hasPrivateContent ? this.#listReachable() : [this.#self]
   }
 
   /**
@@ -193,7 +194,8 @@ export class PrivateContent implements Startable {
     const { membership, index } = this.#components.consensus.peers()
     if (membership.members.some(({ peerId }) => !peerIds.includes(peerId))) {
       // A silent member may be the only one that knows the blocks of a removed pin.
-      return (await this.#copies.areAllOn(peerIds)) ? this.#lastRemoval : Infinity
+      const knowAll = (await this.#copies.areAllOn(peerIds)) && this.#copies.wereRemovedOn(peerIds)
+      return knowAll ? this.#lastRemoval : Infinity
     }
     if (!(await this.#copies.haveSurvived(peerIds, index))) return Infinity
 

@@ -1,5 +1,5 @@
 /** Finds out whether some members together have all private pins. Then their nodes know all blocks of these pins. */
-import type { Consensus, PeerId, Pin, PinRecord, PrivatePinCount, Rpc } from '@pinset/interface'
+import type { Consensus, PeerId, Pin, PinRecord, PrivatePinCount, PrivateRemoval, Rpc } from '@pinset/interface'
 import { cidKey, FETCHING_STATUSES, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -8,13 +8,15 @@ import type { PinTracker } from '../tracker/pin-tracker.ts'
 import { QuickPoll } from './quick-poll.ts'
 
 export interface PrivateCopiesComponents {
-  readonly consensus: Pick<Consensus, 'find' | 'privatePins' | 'status'>
+  readonly consensus: Pick<Consensus, 'find' | 'privatePins' | 'privateRemovals' | 'status'>
   readonly rpc: Pick<Rpc, 'call'>
   readonly tracker: Pick<PinTracker, 'isBehind' | 'unfinished'>
 }
 
 /** A search reads all unfinished pins of this peer. So its result is used for a multiple of its duration. */
 const REUSE = { factor: 10, maxMs: 30_000 }
+/** By default, a node keeps removed content for this time. */
+const REMOVED_MS = 7 * 86_400_000
 
 interface Search {
   readonly lacking: Promise<readonly CID[] | null>
@@ -74,6 +76,16 @@ export class PrivateCopies {
     return records.every((record) => record?.pin.visibility !== 'private' || !needsCopy(record) || isHeld(record.pin))
   }
 
+  /** The removals of private pins whose blocks may still be stored. */
+  listRecentRemovals(): readonly PrivateRemoval[] {
+    return this.#components.consensus.privateRemovals().filter(({ timeMs }) => Date.now() - timeMs < REMOVED_MS)
+  }
+
+  /** Whether each private pin that was removed lately had a holder among these members. */
+  wereRemovedOn(peerIds: readonly PeerId[]): boolean {
+    return areAllocated(this.listRecentRemovals(), peerIds)
+  }
+
   /** Responds to `LACKING_PRIVATE`. */
   async listLacking(minRevision: number, signal: AbortSignal): Promise<readonly CID[] | null> {
     const { consensus, tracker } = this.#components
@@ -118,7 +130,7 @@ export class PrivateCopies {
 }
 
 /** A pin with N holders is certainly allocated to one of these peers if fewer than N other peers hold such pins. */
-function areAllocated(counts: readonly PrivatePinCount[], peerIds: readonly string[]): boolean {
+function areAllocated(counts: readonly Omit<PrivatePinCount, 'pins'>[], peerIds: readonly string[]): boolean {
   const elsewhere = counts.filter(({ peerId, holders }) => holders > 0 && !peerIds.includes(peerId))
   const groups = Map.groupBy(elsewhere, ({ holders }) => holders)
   return peerIds.length > 0 && [...groups].every(([holders, others]) => others.length < holders)

@@ -24,7 +24,7 @@ import { listIndexKeys } from './pin-index.ts'
 import { type PinRow, recordOfRow, replacedBy, requestToStore, selectedBy } from './pin-row.ts'
 import { isUndecided, withDecision, withoutRequests, withRequest, withUpdate } from './pin-row.ts'
 import { REFUSALS, refused } from './refusals.ts'
-import { countPin } from './totals.ts'
+import { countPin, notePrivateRemoval } from './totals.ts'
 
 const requests = field.list(rowRequest, MAX_ROW_BYTES).refine(({ length }) => length > 0, 'none')
 const pinRow = createCodec(
@@ -128,6 +128,7 @@ export class PinWriter {
 
     const before = recordOfRow(row)
     this.#write(removal.cid, next, before, next && recordOfRow(next), [...new Set(removed.map(({ owner }) => owner))])
+    if (next === undefined) notePrivateRemoval(this.#context.rows, before.pin, this.#context.timeMs)
     return { kind: 'unpinned', pin: mergeRequests(removed, before.pin) }
   }
 

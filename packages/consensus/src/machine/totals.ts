@@ -7,6 +7,7 @@ import * as z from 'zod'
 /** Stands for the pins that all peers hold. */
 const EVERYWHERE = ''
 const MAX_SUMS = 2048
+const MAX_REMOVALS = 512
 
 const sum = z.object({
   peerId: field.text({ max: 128 }),
@@ -15,6 +16,7 @@ const sum = z.object({
   unknownSizes: field.int(),
 })
 const privateCount = z.object({ peerId: sum.shape.peerId, holders: field.int(), pins: field.int({ min: 1 }) })
+const privateRemoval = z.object({ peerId: sum.shape.peerId, holders: field.int(), timeMs: field.int() })
 const totalsRow = createCodec(
   'totals row',
   pb.TotalsRow,
@@ -22,6 +24,7 @@ const totalsRow = createCodec(
     pins: field.int(),
     sums: field.list(sum, MAX_SUMS),
     privatePins: field.list(privateCount, MAX_SUMS * PIN_LIMITS.maxReplicationFactor),
+    privateRemovals: field.list(privateRemoval, MAX_REMOVALS),
   }),
 )
 /** state.proto describes the fields. */
@@ -29,7 +32,7 @@ export type Totals = ValueOf<typeof totalsRow>
 
 /** Has one row, with an empty key. */
 export const TOTALS: Table<Totals> = { name: 'totals', inMemory: true, encodeLater: true, ...totalsRow }
-export const NO_TOTALS: Totals = Object.freeze({ pins: 0, sums: [], privatePins: [] })
+export const NO_TOTALS: Totals = Object.freeze({ pins: 0, sums: [], privatePins: [], privateRemovals: [] })
 
 /** The pins that are allocated to this peer. Without a peer: the pins that all peers hold. */
 export function findSum({ sums }: Totals, peerId = EVERYWHERE): ValueOf<typeof sum> {
@@ -51,7 +54,19 @@ export function countPin(rows: Rows, { allocations, bytes, visibility }: Pin, by
 
   const privatePins =
     visibility === 'private' ? countPrivatePin(totals.privatePins, allocations, by) : totals.privatePins
-  rows.set(TOTALS, '', { pins: totals.pins + by, sums, privatePins })
+  rows.set(TOTALS, '', { pins: totals.pins + by, sums, privatePins, privateRemovals: totals.privateRemovals })
+}
+
+/** The holders of a private pin keep its blocks after its removal. A pin without a size has had no complete copy. */
+export function notePrivateRemoval(rows: Rows, { allocations, bytes, visibility }: Pin, timeMs: number): void {
+  if (visibility !== 'private' || bytes === undefined) return
+
+  const totals = rows.get(TOTALS, '') ?? NO_TOTALS
+  const holders = allocations.length
+  const peerIds: readonly string[] = holders === 0 ? [EVERYWHERE] : allocations
+  const others = totals.privateRemovals.filter((each) => each.holders !== holders || !peerIds.includes(each.peerId))
+  const privateRemovals = [...others, ...peerIds.map((peerId) => ({ peerId, holders, timeMs }))].slice(-MAX_REMOVALS)
+  rows.set(TOTALS, '', { ...totals, privateRemovals })
 }
 
 /** The counts with one private pin more or less. */

@@ -41,7 +41,12 @@ describe('stored bytes', () => {
     ['an origin row', ORIGINS.encode({ lowWater: 4, offsets: [2] }), '0804120102'],
     [
       'the totals',
-      TOTALS.encode({ pins: 1, sums: [{ peerId: 'a', pins: 1, bytes: 2, unknownSizes: 3 }], privatePins: [] }),
+      TOTALS.encode({
+        pins: 1,
+        sums: [{ peerId: 'a', pins: 1, bytes: 2, unknownSizes: 3 }],
+        privatePins: [],
+        privateRemovals: [],
+      }),
       '080112090a0161100118022003',
     ],
     [

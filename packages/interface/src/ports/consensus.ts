@@ -113,6 +113,12 @@ export interface PrivatePinCount {
   readonly pins: number
 }
 
+/** The last removal of a private pin that was allocated to one peer, and had this number of holders. */
+export interface PrivateRemoval extends Omit<PrivatePinCount, 'pins'> {
+  /** Unix milliseconds. */
+  readonly timeMs: number
+}
+
 /** The options of `PinsetView.pins`. */
 export interface PinsOptions extends AbortOptions {
   readonly select?: PinSelection
@@ -221,6 +227,8 @@ export interface Consensus extends Replication {
   logQuota(owner: string, quota: QuotaChange, options?: AbortOptions): Promise<Written>
   /** Empty if the applied state has no private pin. Undecided pins do not count. Reads only memory. */
   privatePins(): readonly PrivatePinCount[]
+  /** Says which peers may still have the blocks of removed private pins. Reads only memory. */
+  privateRemovals(): readonly PrivateRemoval[]
   /**
    * The changes that this peer may have lost from its state in a crash. Needs no quorum. Only the first call reads the
    * log.
