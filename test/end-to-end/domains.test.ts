@@ -58,26 +58,28 @@ describe('domains on three peers', () => {
     await peer.must('add', folder)
     expect(await said('publish', 'blog')).toMatch(/^1 .*--domain/u)
     expect(await said('publish', 'blog@1', '--domain', 'a.test')).toMatch(/^1 .*`pinset rollback blog@1`/u)
-    expect(await said('publish', 'blog', '--force', '--domain', 'https://a.test/')).toMatch(
+    expect(await said('publish', 'blog', '--allow-secrets', '--domain', 'https://a.test/')).toMatch(
       /^[12] .*host name, a\.test/u,
     )
-    expect(await said('publish', 'blog', '--domain', 'a.test')).toMatch(/^1 .*contains \.env.*--force/u)
+    expect(await said('publish', 'blog', '--domain', 'a.test')).toMatch(/^2 .*contains "\.env".*--allow-secrets/u)
     expect(await peer.must('versions', 'blog')).not.toContain('public')
     expect(await said('publish')).toMatch(/^0 nothing is published/u)
 
-    const first = await said('publish', 'blog', '--force', '--domain', 'Bücher.test', '--domain', 'blog.test.')
+    const first = await said('publish', 'blog', '--allow-secrets', '--domain', 'Bücher.test', '--domain', 'blog.test.')
     expect(first).toMatch(/^0 xn--bcher-kva\.test serves blog@1\nblog\.test serves blog@1\nblog is public: /u)
     expect(first).toMatch(/no index\.html.*DNS record.*HTTPS/su)
     for (const each of cluster.peers) expect(first).toContain(`${each.name}  ${each.runFile.gateway}`)
     expect(await visit(peer, 'BLOG.test:80', '/.well-known/security.txt')).toBe('contact')
 
     writeFiles(folder, { 'index.html': 'home', _redirects: '/* /index.html 200' })
-    expect(await said('add', folder)).toContain('blog.test, xn--bcher-kva.test serve blog@')
+    expect(await said('add', folder, '--allow-secrets')).toContain('blog.test, xn--bcher-kva.test serve blog@')
     await until('a deep link works', async () => (await visit(peer, 'blog.test', '/deep/link')) === 'home')
     expect(await said('rollback', 'blog')).toContain('serve blog@3')
     expect(await said('pin', 'set', '--private', 'blog')).toContain('serve nothing, because version 3 is private')
     expect(await said('rm', 'blog@3')).toContain('serve blog@2')
-    expect(await must(['complete', '--', '--data', peer.directory, 'unpublish', 'b'])).toBe('blog.test\tblog\n')
+    expect(await must(['complete', '--', '--data', peer.directory, 'unpublish', 'blog', '--domain', 'b'])).toBe(
+      'blog.test\tblog\n',
+    )
 
     const { token } = await clientOf(peer).addUser({ name: 'alice', scope: 'pin' })
     const alice = createClient({ url: peer.runFile.api, token })
@@ -139,7 +141,11 @@ describe('domains on three peers', () => {
         const target = old[number % old.length]
         if (target === undefined) return
         const client = clientOf(peer)
-        await client.rollback('site', { version: (await listed(client))[model.indexOf(target)]?.version })
+        const rollback = client.rollback('site', { version: (await listed(client))[model.indexOf(target)]?.version })
+        if (model[0].isPublic && !model.some(({ page, isPublic }) => isPublic && page === target.page)) {
+          return await expect(rollback).rejects.toThrow('is private')
+        }
+        await rollback
         model.unshift({ page: target.page, isPublic: model[0].isPublic })
       },
       async hide(peer) {

@@ -55,7 +55,7 @@ async function addFile(holders: readonly [TestPeer, ...TestPeer[]], seed: string
 
 /** Waits until the leader has looked at all undecided pins. It can always decide the other version of a public pin. */
 async function waitForRound(peer: TestPeer, twin: CID): Promise<void> {
-  await post(peer, `/pins/${twin.toV0().toString()}?visibility=public`)
+  await post(peer, `/pins/${twin.toV0().toString()}?visibility=public&allow-secrets=true`)
   expect(await waitForDecision(peer, twin.toString())).toBe('public')
 }
 

@@ -12,10 +12,10 @@ const gateway = { file: 'packages/cluster/test/public-content.test.ts' }
 export const privacyMutants: readonly Mutant[] = [
   {
     id: 'content-privacy-upload-relies-on-its-old-pin',
-    file: `${cluster}/cluster-pins.ts`,
-    find: "isPublic ? 'undecided' : 'private'",
-    replace: "own === undefined ? 'private' : undefined",
-    harm: 'Private files become public if they are added again while their pin is removed.',
+    file: `${cluster}/privacy/visibility-gate.ts`,
+    find: "request.name)) return 'undecided'",
+    replace: "request.name)) return 'public'",
+    harm: 'Files become public if they are added again while their pin is removed.',
     test: { file: 'packages/peer/test/upload-visibility.test.ts' },
   },
   {
@@ -290,14 +290,6 @@ export const privacyMutants: readonly Mutant[] = [
     replace: 'undefined',
     harm: 'Outsiders learn the CIDs of an upload that a load balancer has spread.',
     test: access,
-  },
-  {
-    id: 'content-privacy-public-user-publishes-a-private-pin',
-    file: `${cluster}/versions/add-version.ts`,
-    find: 'isPrivate ? undefined : options.defaultVisibility',
-    replace: 'options.defaultVisibility',
-    harm: 'A token that can only add publishes a private pin of its owner.',
-    test: { file: 'packages/peer/test/public-user.test.ts' },
   },
   {
     id: 'content-privacy-old-default-publishes',

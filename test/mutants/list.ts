@@ -8,6 +8,7 @@ import { followMutants } from './content-follows.ts'
 import { garbageMutants } from './content-garbage.ts'
 import { originMutants } from './content-origins.ts'
 import { privacyMutants } from './content-privacy.ts'
+import { publicMutants } from './content-public.ts'
 import { publicationMutants } from './content-publications.ts'
 import { reconciliationMutants } from './content-reconciliation.ts'
 import { releaseMutants } from './content-release.ts'
@@ -54,6 +55,7 @@ export const mutants: readonly Mutant[] = [
   ...garbageMutants,
   ...uploadMutants,
   ...privacyMutants,
+  ...publicMutants,
   ...publicationMutants,
   ...originMutants,
   ...denialMutants,

@@ -47,6 +47,11 @@ describe('hints', () => {
     expect(removals.filter((hint) => !/(?:rm|unpublish|unfollow|recover)$/u.test(hint))).toEqual([])
   })
 
+  it('make nothing public', () => {
+    const packages = readdirSync(PACKAGES).filter((name) => existsSync(join(PACKAGES, name, 'src')))
+    expect(packages.flatMap(listHints).filter((hint) => /--public|--allow-secrets/u.test(hint))).toEqual([])
+  })
+
   it.each(['rn a', 'pin rn a', 'cluster rm bob', 'dow', 'leavee', 'unpublic a', 'rm a --al', 'leave --forc', 'gc'])(
     'do not guess that `%s` should remove something',
     async (line) => {

@@ -7,6 +7,7 @@ import { clusterPins } from '../src/cluster-pins.ts'
 import type { ClusterComponents } from '../src/components.ts'
 import { PrivateContent } from '../src/privacy/private-content.ts'
 import { PrivateCopies } from '../src/privacy/private-copies.ts'
+import { VisibilityGate, type VisibilityGateComponents } from '../src/privacy/visibility-gate.ts'
 import { INFO, LACKING_PRIVATE, LIST_BLOCKS, MAX_UNFINISHED, PROVENANCE } from '../src/rpc/methods.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
@@ -260,7 +261,8 @@ describe('PrivateContent.mayBePrivate', () => {
     const counters = { write: (write: unknown) => write }
     const parts = withReports({ consensus, rpc, counters, privateContent: content, freeLogBytes: async () => 1e12 })
     const init = { peerId: SELF.peerId, name: '', version: '', tags: {} }
-    const pins = clusterPins(parts as unknown as ClusterComponents, init)
+    const gate = new VisibilityGate(parts as unknown as VisibilityGateComponents)
+    const pins = clusterPins({ ...parts, gate } as unknown as ClusterComponents, init)
     const pin = (cid: CID) => pins.pin({ ...DEFAULT_PIN_OPTIONS, cid })
     const proposals = vi.spyOn(consensus, 'logPin')
     const reads = (['find', 'state', 'status'] as const).map((name) => vi.spyOn(consensus, name))

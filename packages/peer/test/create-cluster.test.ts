@@ -19,6 +19,7 @@ import type { ClusterComponents } from '../../cluster/src/components.ts'
 import { createCluster } from '../../cluster/src/create-cluster.ts'
 import { IpfsConnections } from '../../cluster/src/monitor/ipfs-connections.ts'
 import { IpfsWatch } from '../../cluster/src/monitor/ipfs-watch.ts'
+import { VisibilityGate } from '../../cluster/src/privacy/visibility-gate.ts'
 import { PinTracker } from '../../cluster/src/tracker/pin-tracker.ts'
 import { FakeConsensus } from '../../cluster/test/fakes/fake-consensus.ts'
 import { FakeIpfs } from '../../cluster/test/fakes/fake-ipfs.ts'
@@ -73,6 +74,11 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
     connectionReports: () => new Map(),
   } as unknown as ClusterComponents['dialer']
   const init = { peerId: SELF, name: 'first', tags: {}, version: '1', newcomerWaitMs }
+  const privateContent = {
+    check: async (cids: readonly unknown[]) => cids.map(() => 'foreign' as const),
+    mayBePrivate: () => true,
+    isUnknown: () => false,
+  }
   return {
     peer: createCluster(
       {
@@ -84,7 +90,8 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
         freeLogBytes: async () => 1e12,
         tracker,
         ipfs,
-        privateContent: { check: async (cids) => cids.map(() => 'foreign'), mayBePrivate: () => true },
+        privateContent,
+        gate: new VisibilityGate({ consensus, ipfs, rpc, privateContent, tracker }),
         publicContent: { parentOf: async () => undefined, search: async () => [] },
         watch,
         ipfsConnections: new IpfsConnections({ ipfs, dialer, logger: silentLogger }, init),

@@ -156,7 +156,7 @@ async function valuesOf(
     return (await import('@pinset/config')).ALL_SETTINGS.map(({ name, about }) => ({ value: name, description: about }))
   }
   const isPeer = /<peers?>$/u.test(placeholder)
-  if (!isPeer && !/<(?:pins?|old|owner|domain)\b[^>]*>$/u.test(placeholder)) return []
+  if (!isPeer && !/<(?:pins?|old|owner|domain|site)\b[^>]*>$/u.test(placeholder)) return []
   const found = new Map<string, string>()
   try {
     const signal = AbortSignal.timeout(MAX_WAIT_MS)
@@ -165,11 +165,12 @@ async function valuesOf(
       const { members } = await client.cluster({ signal })
       return members.map((member) => ({ value: nameOf(member), description: member.peerId }))
     }
-    if (placeholder.endsWith('<domain>')) {
-      return await Array.fromAsync(client.domains({ signal }), ({ domain, name }) => ({
-        value: domain,
-        description: name,
-      }))
+    if (/<(?:domain|site)>$/u.test(placeholder)) {
+      for await (const { domain, name } of client.domains({ signal })) {
+        if (placeholder.endsWith('<site>')) found.set(name, domain)
+        else found.set(domain, name)
+      }
+      return Array.from(found, ([value, description]) => ({ value, description }))
     }
     const name = /^(.+)@\d*$/su.exec(current)?.[1]
     if (name !== undefined) {

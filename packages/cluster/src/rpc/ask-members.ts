@@ -16,7 +16,7 @@ export interface MemberResponse<Reply> {
  */
 export async function askMembers<Request, Reply>(
   rpc: Pick<Rpc, 'call'>,
-  members: readonly Member[],
+  members: readonly Pick<Member, 'peerId' | 'name'>[],
   method: RpcMethod<Request, Reply>,
   request: Request,
   options?: AbortOptions,

@@ -21,7 +21,7 @@ import type {
   RpcMethod,
   StatusFilter,
 } from '@pinset/interface'
-import { cidKey, countStatuses, isAllocatedTo, UNFINISHED_STATUSES, UNPINNING_STATUSES } from '@pinset/model'
+import { cidKey, countStatuses, isAllocatedTo, nameOf, UNFINISHED_STATUSES, UNPINNING_STATUSES } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { AwayCopies } from '../members/away-copies.ts'
@@ -96,7 +96,7 @@ class Listing {
     const { statuses } = this.#filter
     const wanted = statuses === undefined ? undefined : new Set(statuses)
     for await (const page of this.#pages()) {
-      for (const info of await this.#infosOf(page)) {
+      for (const info of (await this.#infosOf(page)).map(withSilentHolders)) {
         if (wanted === undefined || info.peers.some(({ status }) => wanted.has(status))) yield info
       }
     }
@@ -240,6 +240,21 @@ class Listing {
     if (response === null) this.#failed.set(peerId, error)
     return response
   }
+}
+
+/** A node only knows that nobody has sent private content. The likely reason is a member that is off. */
+function withSilentHolders(info: GlobalPinInfo): GlobalPinInfo {
+  const { visibility, bytes, peers, away = [] } = info
+  // A pin with a size has had a complete copy.
+  if (visibility !== 'private' || bytes === undefined || peers.some(({ status }) => status === 'pinned')) return info
+
+  const silent = new Set([...peers.filter(({ status }) => status === 'cluster_error'), ...away].map(nameOf))
+  if (silent.size === 0) return info
+
+  const error = `no peer that responds has this private content; start ${[...silent].join(', ')}, which may have it`
+  const waitsForFirstCopy = ({ errorCode, copy }: PinInfo): boolean =>
+    errorCode === 'ERR_NOT_ARRIVED' && copy?.state !== 'damaged' && copy?.state !== 'missing'
+  return { ...info, peers: peers.map((peer) => (waitsForFirstCopy(peer) ? { ...peer, error } : peer)) }
 }
 
 /** Undefined if the pin is not complete on the member, or if the member may not have known it yet. */

@@ -261,6 +261,10 @@ export class FakeConsensus implements Consensus {
     return NO_ROWS
   }
 
+  privateRemovals(): readonly never[] {
+    return []
+  }
+
   privatePins(): readonly PrivatePinCount[] {
     return [...this.#pins.values()]
       .filter(({ pin }) => pin.visibility === 'private')

@@ -55,7 +55,7 @@ export async function pollName(components: NameComponents, follow: StoredFollow,
   // Only a public pin is fetched from outside. But the owner of the name must not publish private content.
   if (!isSame && (await privateContent.check([cid], { signal })).some(isHidden)) {
     throw new RefusedError(
-      `${cid.toString()} is private here, or a peer with private pins is off; if everybody may read it, run \`pinset pin add --public ${cid.toString()}\``,
+      `${cid.toString()} is private here, or a peer with private pins is off; start all peers, or check the source`,
     )
   }
 

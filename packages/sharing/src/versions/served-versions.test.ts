@@ -74,7 +74,10 @@ class Website {
         change.kind === 'sign' && values.push(change.value),
     })
     const components = { consensus, served: this.#served, ipfs: new FakeIpfs(), rpc: {} as Rpc, logger: silentLogger }
-    await new Publisher({ ...components, list: { problem: '' } }, idOf('a')).sign('key', {})
+    await new Publisher({ ...components, names: { find: () => undefined }, list: { problem: '' } }, idOf('a')).sign(
+      'key',
+      {},
+    )
     return values
   }
 

@@ -1,0 +1,251 @@
+/** Content becomes public only by an explicit wish, and without files such as `.env`. */
+import { CID } from 'multiformats/cid'
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
+
+import { type Files, folderToCar, json, multipart, startCluster, startPeer, until } from '../peers/index.ts'
+
+const peer = await startPeer()
+afterAll(peer.stop)
+
+const add = async (query: string, files: Files): Promise<string> => (await peer.add('root', query, files))['']
+const isPublic = async (cid: string | CID): Promise<boolean> =>
+  (await peer.visit(`/ipfs/${String(cid)}/`)).status === 200
+const visit = async (name: string): Promise<string> =>
+  (await peer.visit('/', { headers: { host: `${name}.test` } })).text
+const listVersions = (name: string): Promise<unknown[]> =>
+  Array.fromAsync(peer.admin.requests({ name }), ({ id, visibility, successor }) => [id, visibility, successor])
+const listDomains = (name: string): Promise<string[]> =>
+  Array.fromAsync(peer.admin.domains({ name }), ({ domain }) => domain)
+
+/** Afterwards, `NAME.test` serves the text `NAME`. */
+async function publishSite(name: string): Promise<string> {
+  const cid = await add(`name=${name}`, { 'index.html': name })
+  await peer.untilPinned(cid)
+  await peer.admin.publish(name, { domain: `${name}.test` })
+  return cid
+}
+
+async function run(line: string): Promise<string> {
+  const { code, stdout, stderr } = await peer.run(line.split(' '))
+  return `${code} ${stdout}${stderr}`
+}
+
+describe('files such as .env', () => {
+  it('stop the next version of a site, unless the command allows them', async () => {
+    await publishSite('blog')
+    const before = await listVersions('blog')
+    const folder = await peer.writeFiles({ 'index.html': 'next', '.env': 'SECRET=1' })
+
+    expect(await run(`add ${folder} --name blog`)).toMatch(/^2 .*"\.env".*--allow-secrets/su)
+    expect(await listVersions('blog')).toEqual(before)
+    expect(await visit('blog')).toBe('blog')
+
+    expect(await run(`add ${folder} --name blog --allow-secrets`)).toMatch(/^0 /u)
+    await until(async () => (await visit('blog')) === 'next')
+    await expect(add('name=blog', { '.env': 'SECRET=2' })).rejects.toThrow('may have secrets')
+  })
+
+  it.each([
+    'pin set NAME --public',
+    'pin add CID --public',
+    'pin add CID --public --mode direct',
+    'pin add /ipfs/CID/app --public',
+    'publish NAME --domain secrets.test',
+    'publish NAME --ipns',
+    'state import LIST --public',
+  ])('stop `%s`, at any depth', async (line) => {
+    const name = line.replaceAll(/\W+/gu, '-').toLowerCase()
+    const cid = await add(`name=${name}`, { 'app/config/.env.local': line })
+    const list = `${await peer.writeFiles({ list: `${cid}\n` })}/list`
+    const before = await listVersions(name)
+
+    const command = line.replace('CID', cid).replace('NAME', name).replace('LIST', list)
+    expect(await run(command)).toMatch(/^[12] .*config\/\.env\.local/su)
+    expect(await listVersions(name)).toEqual(before)
+    expect(await isPublic(cid)).toBe(false)
+    expect(await run('publish')).not.toContain(name)
+
+    expect(await run(`${command} --allow-secrets`)).toMatch(/^0 /u)
+  })
+
+  it('are found in a folder of several blocks', async () => {
+    const files = Object.fromEntries(Array.from({ length: 1100 }, (_, n) => [String(n).padEnd(230, 'x'), 'a']))
+    await expect(add('visibility=public', { ...files, '.git/config': 'a' })).rejects.toThrow('may have secrets')
+  })
+
+  it('do not include examples and other hidden files', async () => {
+    const files = { '.env.example': 'a', '.gitignore': 'b', '.well-known/security.txt': 'c' }
+    expect(await isPublic(await add('visibility=public', files))).toBe(true)
+  })
+
+  it('may be in a private folder that no peer can read now', async () => {
+    const { cid } = await folderToCar({ a: 'out of reach' })
+    await peer.admin.pin(cid, { name: 'absent', visibility: 'private' })
+    expect(await run('pin set absent --public')).toMatch(/^2 .*could not be checked/u)
+    expect(await run('pin set absent --public --allow-secrets')).toMatch(/^0 /u)
+  })
+
+  it('are not searched in foreign content', async () => {
+    const { cid } = await folderToCar({ '.env': 'of a stranger' })
+    expect(await run(`pin add ${cid.toString()} --public --no-status`)).toMatch(/^0 /u)
+  })
+})
+
+describe('a public name', () => {
+  it('does not publish an old private version by a rollback', async () => {
+    const draft = await add('name=shop', { 'index.html': 'a draft' })
+    await publishSite('shop')
+
+    expect(await run('rollback shop')).toMatch(/^2 .*is private/u)
+    expect([await isPublic(draft), await visit('shop')]).toEqual([false, 'shop'])
+
+    await run('pin set shop@1 --public')
+    expect(await run('rollback shop')).toMatch(/^0 .*shop@2 stays public.*pin set --private shop@2/su)
+    expect(await visit('shop')).toBe('a draft')
+  })
+
+  it('refuses a private CID in each API, and its site stays up', async () => {
+    const old = await publishSite('docs')
+    const cid = await add('name=preview', { 'index.html': 'a preview' })
+    const asJson = { headers: { 'content-type': 'application/json' }, body: JSON.stringify({ cid, name: 'docs' }) }
+
+    const responses = [
+      await peer.ask('root', `POST /pins/${cid}?name=docs`),
+      await peer.ask('root', `POST /pins/${cid}?pin-update=${old}`),
+      await peer.ask('root', `POST /api/v0/pin/add?arg=${cid}&name=docs`),
+      await peer.ask('root', `POST /api/v0/pin/update?arg=${old}&arg=${cid}`),
+      await peer.ask('root', 'POST /pins', { api: 'pinningService', ...asJson }),
+    ]
+    for (const { text } of responses) expect(text).toContain('is private')
+    expect([await isPublic(cid), await visit('docs')]).toEqual([false, 'docs'])
+
+    await peer.admin.pin(cid, { name: 'docs', visibility: 'public' })
+    await until(async () => (await visit('docs')) === 'a preview')
+  })
+
+  it('does not make another name with the same content public', async () => {
+    await publishSite('wiki')
+    await add('name=wiki-backup', { 'index.html': 'wiki' })
+    expect(await isPublic(await add('name=wiki-backup', { 'index.html': 'wiki', notes: 'my own' }))).toBe(false)
+  })
+})
+
+describe('a request without a visibility', () => {
+  it('publishes only new uploads without secret files if the cluster has a public default', async () => {
+    await add('name=diary', { a: 'a diary' })
+    await peer.admin.setDefaultVisibility('public')
+    onTestFinished(async () => void (await peer.admin.setDefaultVisibility('private')))
+
+    expect(await isPublic(await add('name=news', { a: 'news' }))).toBe(true)
+    expect(await isPublic(await add('name=diary-again', { a: 'a diary' }))).toBe(false)
+    const parts = multipart([{ path: '.npmrc', content: 'a token' }])
+    const response = await peer.ask('root', 'POST /api/v0/add?wrap-with-directory=true', parts)
+    expect(JSON.stringify(response)).toContain('may have secrets')
+  })
+
+  it('publishes no private content through a line of a list', async () => {
+    const { inner: cid = '' } = await peer.add('root', 'name=letters', { 'inner/a': 'a letter' })
+    await peer.ask('root', 'POST /pins', { body: `${JSON.stringify({ cid, visibility: 'public' })}\n` })
+    expect(json(await peer.ask('root', `GET /allocations/${cid}`))).toMatchObject({ visibility: 'private' })
+  })
+
+  it.each(['name=searched', 'no-pin=true'])(
+    'hides a file that somebody has searched before its upload with %s',
+    async (query) => {
+      const { blocks } = await folderToCar({ file: query })
+      const cid = blocks.find(({ bytes }) => Buffer.from(bytes).toString() === query)?.cid as CID
+      // A read has this effect after some seconds.
+      peer.node.access.addUndecided(cid)
+      await until(() => peer.node.access.mayAskOutsiders(cid, undefined))
+
+      const response = await peer.ask('root', `POST /pins/ipfs/${await add(query, { file: query })}/file`)
+      expect(json(response)).toMatchObject({ cid: cid.toString(), visibility: 'private' })
+    },
+  )
+
+  it('hides a file of a private pin that was in a removed public pin', async () => {
+    const { '': old, file = '' } = await peer.add('root', 'visibility=public', { file: 'by mistake' })
+    await peer.untilPinned(await add('name=corrected', { file: 'by mistake', other: 'more' }))
+    await until(() => peer.node.access.isPublic(CID.parse(file)))
+    await peer.admin.unpin(old)
+    await until(() => !peer.node.access.isPublic(CID.parse(file)))
+
+    expect(json(await peer.ask('root', `POST /pins/${file}`))).toMatchObject({ visibility: 'private' })
+  })
+
+  it('hides the files of a removed private pin, also while its holder is off @long', { timeout: 120_000 }, async () => {
+    await using cluster = await startCluster(3)
+    const [first, , holder = first] = cluster.peers
+    const query = `replication=1&user-allocations=${holder.peerId}`
+    const { '': root, a = '', b = '' } = await holder.add('root', query, { a: 'one', b: 'two' })
+    await holder.untilPinned(root)
+    await first.admin.unpin(root)
+    expect(json(await first.ask('root', `POST /pins/${a}`))).toMatchObject({ visibility: 'private' })
+    await first.admin.unpin(a)
+
+    await holder.shutDown()
+    expect(json(await first.ask('root', `POST /pins/${b}`))).toMatchObject({ visibility: 'undecided' })
+
+    await holder.start()
+    await until(async () => (await first.ask('root', `GET /allocations/${b}`)).text.includes('"private"'))
+  })
+})
+
+describe('the status of a private upload @long', { timeout: 120_000 }, () => {
+  it('names its holder that is off, and does not advise publishing', async () => {
+    await using cluster = await startCluster(3)
+    const [first, , holder = first] = cluster.peers
+    const { '': cid } = await holder.add('root', `name=a&replication=1&user-allocations=${holder.peerId}`, { a: 'one' })
+    await holder.untilPinned(cid)
+    await holder.shutDown()
+    await first.run(['pin', 'set', 'a', '--replication', 'all'])
+
+    const readStatus = async (): Promise<string> => (await first.run(['status', 'a'])).stdout
+    await expect.poll(readStatus, { timeout: 30_000, interval: 500 }).toContain('start p2, which may have it')
+    expect(await readStatus()).not.toContain('--public')
+  })
+})
+
+describe('a published name', () => {
+  const listProblems = (name: string): readonly string[] =>
+    (peer.cluster.clusterStatus().problems ?? []).flatMap(({ feature, message }) =>
+      message.startsWith(name) ? feature : [],
+    )
+
+  it('has a problem and an alert while it serves nothing', async () => {
+    await publishSite('club')
+    await peer.admin.addPublication({ name: 'club' })
+
+    await run('pin set club --private')
+    await expect.poll(() => listProblems('club'), { timeout: 20_000 }).toEqual(['ipns', 'domain'])
+    await until(() => peer.cluster.alerts().some(({ message }) => message?.includes('club.test')))
+
+    await run('pin set club --public')
+    await until(() => listProblems('club').length === 0)
+  })
+
+  it('has a problem while a deny rule blocks it', async () => {
+    await run(`deny add ${await publishSite('denied')}`)
+    await expect.poll(() => listProblems('denied'), { timeout: 20_000 }).toEqual(['domain'])
+  })
+
+  it('has a problem if its only version does not arrive @long', { timeout: 60_000 }, async () => {
+    await peer.admin.pin((await folderToCar({ a: 'never' })).cid, { name: 'late' })
+    await peer.admin.publish('late', { domain: 'late.test' })
+    await expect.poll(() => listProblems('late'), { timeout: 40_000 }).toEqual(['domain'])
+  })
+
+  it('is unpublished with the arguments that have published it', async () => {
+    await publishSite('zine')
+    await run('publish zine --domain a.test --domain b.test --ipns')
+
+    expect(await run('unpublish zine --domain A.test')).toMatch(/^0 a\.test is not published any more/u)
+    expect(await run('unpublish zine --domain b.test --domain c.test')).toMatch(/^2 .*not published as c\.test/u)
+    expect(await run('unpublish zine')).toMatch(/^2 .*--delete-key/u)
+    expect(await listDomains('zine')).toEqual(['b.test', 'zine.test'])
+
+    expect(await run('unpublish b.test')).toContain('still published under zine.test, /ipns/')
+    expect(await run('unpublish zine --delete-key')).toMatch(/^0 /u)
+    expect(await run('publish')).not.toContain('zine')
+  })
+})
