@@ -1,7 +1,7 @@
 /** Creates peers and clusters. They use only loopback. */
-import { type Logger, type NewUser, silentLogger } from '@pinset/interface'
+import { type Logger, type NewUser, type PeerId, silentLogger } from '@pinset/interface'
 import { type InitMode, initPeer } from '@pinset/peer'
-import { mkdtemp } from 'node:fs/promises'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
@@ -31,6 +31,16 @@ const SETTINGS: Settings = {
 
 const INVITATION_MS = 3_600_000
 
+/** A value for `PeerOptions.localToken`, and the headers that send it. */
+export const LOCAL_TOKEN = `pinset_${'1'.repeat(64)}`
+export const AS_ADMIN = { authorization: `Bearer ${LOCAL_TOKEN}` }
+
+/** No running peer has these ids. */
+export const OTHER_PEER_IDS = [
+  '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN' as PeerId,
+  '12D3KooWQYhTNQdmr3ArTeUHRYzFg94BKyTkoWBDWez9kSCVe2Xo' as PeerId,
+] as const
+
 export interface PeerOptions {
   readonly settings?: Settings
   readonly logger?: Logger
@@ -40,6 +50,10 @@ export interface PeerOptions {
   readonly backup?: Uint8Array
   /** The tokens of existing users. With this option, no user is added. */
   readonly tokens?: Partial<TestPeer['tokens']>
+  /** The token of the administrator of this machine, instead of a random one. */
+  readonly localToken?: string
+  /** The peer is created again until this accepts its id. */
+  readonly acceptsId?: (peerId: PeerId) => boolean
 }
 
 export interface TestCluster extends AsyncDisposable {
@@ -50,13 +64,11 @@ export interface TestCluster extends AsyncDisposable {
 
 /** Starts a peer with all its APIs, and with a user for each scope. */
 export async function startPeer(options: PeerOptions = {}): Promise<TestPeer> {
-  const { settings, logger = silentLogger, joins, tokens = joins?.tokens } = options
-  const name = `p${joins?.cluster.clusterStatus().members.length ?? 0}`
+  const { logger = silentLogger, joins, tokens = joins?.tokens } = options
   const peer = new TestPeer(await mkdtemp(join(tmpdir(), 'pinset-')), logger)
 
   try {
-    await peer.configure({ name, ...SETTINGS, ...settings })
-    await initPeer({ directory: peer.directory, mode: await chooseMode(name, options) })
+    await createDirectory(peer, options)
     await peer.start()
     Object.assign(peer.tokens, tokens ?? (await addUsers(peer)))
     return peer
@@ -85,6 +97,19 @@ export async function startCluster(size: number, options: Omit<PeerOptions, 'joi
   const owned = stack.move()
   const stop = (): Promise<void> => owned.disposeAsync()
   return { peers, stop, [Symbol.asyncDispose]: stop }
+}
+
+async function createDirectory({ directory, configure }: TestPeer, options: PeerOptions): Promise<void> {
+  const { settings, joins, localToken, acceptsId = () => true } = options
+  const name = `p${joins?.cluster.clusterStatus().members.length ?? 0}`
+  const mode = await chooseMode(name, options)
+
+  do {
+    await rm(directory, { recursive: true, force: true })
+    await configure({ name, ...SETTINGS, ...settings })
+  } while (!acceptsId((await initPeer({ directory, mode })).peerId))
+
+  if (localToken !== undefined) await writeFile(join(directory, 'local.token'), localToken, { mode: 0o600 })
 }
 
 async function chooseMode(name: string, { joins, backup }: PeerOptions): Promise<InitMode> {

@@ -13,7 +13,7 @@ import { ownerOfNewUser } from '@pinset/model'
 import { hash } from 'node:crypto'
 
 /** As the token in the data directory of a peer. */
-export const LOCAL_TOKEN = 'the-local-token'
+export const LOCAL_TOKEN = `pinset_${'1'.repeat(64)}`
 const LOCAL: User = { name: LOCAL_USER, scope: 'admin', owner: '', createdMs: 0, expireAtMs: null }
 
 export class FakeUsers implements Users {

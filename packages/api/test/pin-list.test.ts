@@ -1,27 +1,13 @@
-import { InvalidRequestError, NoLeaderError } from '@pinset/interface'
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import { NoLeaderError } from '@pinset/interface'
+import { describe, expect, it } from 'vitest'
 
-import { cidText, json, lines, type RawResponse, send } from '../../../test/peers/index.ts'
-import { type ApiFixture } from './api-fixture.ts'
-import { startApi } from './api-fixture.ts'
-import { FakeCluster, PEERS } from './fake-cluster.ts'
+import { cidText, json, lines, OTHER_PEER_IDS, type RawResponse, send } from '../../../test/peers/index.ts'
+import { failAfter } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 
-let fixture: ApiFixture
-let cluster: FakeCluster
-let url: string
-let a: string
-let b: string
-
-beforeAll(async () => {
-  fixture = await startApi()
-  ;({ cluster, url } = fixture)
-  a = await cidText('a')
-  b = await cidText('b')
-})
-afterAll(() => fixture.api.stop())
-beforeEach(() => {
-  Object.assign(cluster, new FakeCluster())
-})
+const shared = await shareCluster()
+const { cluster, url, records, tokenOf } = shared
+const [a, b] = [await cidText('a'), await cidText('b')]
 
 const pinList = (body: string | Uint8Array, query = '', headers = {}): Promise<RawResponse> =>
   send(`${url}/pins${query}`, { method: 'POST', body, headers })
@@ -37,17 +23,17 @@ describe('POST /pins', () => {
     const response = await pinList(`${a}\r\n\n  ${b}`, '?name=n&meta-k=v')
 
     expect(response.status).toBe(200)
-    expect(lines(response)).toEqual([{ recorded: 2, changed: 2, skipped: 0, revision: 2, refused: [] }])
-    for (const cid of [a, b]) expect(cluster.records.get(cid)?.pin).toMatchObject({ name: 'n', metadata: { k: 'v' } })
+    expect(lines(response)).toEqual([{ recorded: 2, changed: 2, skipped: 0, revision: shared.revision(), refused: [] }])
+    for (const cid of [a, b]) expect((await records()).get(cid)?.pin).toMatchObject({ name: 'n', metadata: { k: 'v' } })
   })
 
   it('accepts the output of GET /allocations', async () => {
     const options = new URLSearchParams({ name: 'ä', mode: 'direct', 'meta-k': 'v', replication: '-1' })
-    options.set('origins', `/ip4/1.2.3.4/tcp/4001/p2p/${PEERS[1]}`)
+    options.set('origins', `/ip4/127.0.0.1/tcp/1/p2p/${OTHER_PEER_IDS[0]}`)
     await send(`${url}/pins/${a}?${options}`, { method: 'POST' })
     await send(`${url}/pins/${b}`, { method: 'POST' })
     const sent = await send(`${url}/allocations`)
-    Object.assign(cluster, new FakeCluster())
+    await shared.clear()
 
     expect(refusedOf(await pinList(sent.text))).toEqual([])
     expect((await send(`${url}/allocations`)).text).toBe(sent.text)
@@ -55,36 +41,41 @@ describe('POST /pins', () => {
 
   it('prefers the options of the query to the options of a line, and adds metadata', async () => {
     const line = { cid: a, name: 'own', mode: 'direct', replication_factor_min: 4, metadata: { a: '1', b: '2' } }
-    await pinList(JSON.stringify(line), '?mode=recursive&replication=2&meta-b=3')
+    await pinList(JSON.stringify(line), '?mode=recursive&replication=1&meta-b=3')
 
-    expect(cluster.records.get(a)?.pin).toMatchObject({
+    expect((await records()).get(a)?.pin).toMatchObject({
       name: 'own',
       mode: 'recursive',
-      replicationFactorMin: 2,
-      replicationFactorMax: 2,
+      replicationFactorMin: 1,
+      replicationFactorMax: 1,
       metadata: { a: '1', b: '3' },
     })
   })
 
   it('counts what it changes, and lines that need no pin', async () => {
     const list = [a, JSON.stringify({ cid: b, expire_at: '2020-01-01T00:00:00Z' })].join('\n')
-    const report = { recorded: 1, revision: 1, refused: [] }
-    expect(lines(await pinList(list)).at(-1)).toEqual({ ...report, changed: 1, skipped: 1 })
+    const first = lines(await pinList(list)).at(-1)
+    const report = { recorded: 1, revision: shared.revision(), refused: [] }
+    expect(first).toEqual({ ...report, changed: 1, skipped: 1 })
     expect(lines(await pinList(list)).at(-1)).toEqual({ ...report, changed: 0, skipped: 1 })
   })
 
   it('leaves pins alone that somebody has changed after a revision, unless they are as in the list', async () => {
-    await pinList([a, b].join('\n'), '?name=new')
+    await pinList(a, '?name=new')
+    const since = shared.revision()
+    await pinList(b, '?name=new')
     const list = [a, b].map((cid) => JSON.stringify({ cid, name: 'old' }))
-    expect(refusedOf(await pinList([...list, a].join('\n'), '?unchanged-since=1'))).toEqual([[2, 'changed meanwhile']])
-    expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['old', 'new'])
+    expect(refusedOf(await pinList([...list, a].join('\n'), `?unchanged-since=${since}`))).toEqual([
+      [2, 'somebody else has changed this pin meanwhile'],
+    ])
+    expect([...(await records()).values()].map(({ pin }) => pin.name)).toEqual(['old', 'new'])
   })
 
   it('pins the whole content instead of the shards of IPFS Cluster', async () => {
     const shards = ['shard-pin', 'clusterdag-pin'].map((type) => JSON.stringify({ cid: b, type }))
     const meta = JSON.stringify({ cid: a, type: 'meta-pin', mode: 'direct', max_depth: 0, reference: b })
     expect(refusedOf(await pinList([...shards, meta].join('\n')))).toEqual([])
-    expect([...cluster.records.values()].map(({ pin }) => [String(pin.cid), pin.mode])).toEqual([[a, 'recursive']])
+    expect([...(await records()).values()].map(({ pin }) => [String(pin.cid), pin.mode])).toEqual([[a, 'recursive']])
   })
 
   it('replaces the pinset, and first says what would change', async () => {
@@ -102,12 +93,12 @@ describe('POST /pins', () => {
       const response = await pinList(refused, '?replace=true')
       expect(response.text).toContain(message)
     }
-    expect([...cluster.records.keys()]).toContain(b)
+    expect([...(await records()).keys()]).toContain(b)
 
     expect(refusedOf(await pinList(list, `?replace=true&unchanged-since=${String(dry.at(-1)?.['revision'])}`))).toEqual(
       [],
     )
-    expect([...cluster.records.values()].map(({ pin }) => pin.metadata)).toEqual([{ k: 'v' }, {}])
+    expect([...(await records()).values()].map(({ pin }) => pin.metadata)).toEqual([{ k: 'v' }, {}])
   })
 
   it('refuses wrong lines with their line numbers, and pins the others', async () => {
@@ -126,24 +117,26 @@ describe('POST /pins', () => {
 
     expect(refusedOf(response)).toEqual(wrong.map(([, reason], place) => [place + 2, expect.stringMatching(reason)]))
     expect(lines(response).at(-1)).toMatchObject({ recorded: 1 })
-    expect([...cluster.records.keys()]).toEqual([b])
+    expect([...(await records()).keys()]).toEqual([b])
   })
 
   it('restores an export with owners, dates and versions, and gives it to another owner', async () => {
+    await shared.post(`/pins/${b}`)
     const version = { name: 'site', owner: 'alice', version: 3, keep: 2, source: 'nas:/site', partial: true }
-    const successor = `${b}-${'0'.repeat(16)}`
+    const [newer] = lines(await shared.get('/requests'))
+    const successor = newer?.['id']
     const listed = [
       { cid: a, owner: '', timestamp: '2020-01-01T00:00:00.001Z' },
       { cid: a, ...version, successor, timestamp: '2020-01-01T00:00:00.002Z' },
     ]
     expect(refusedOf(await pinList(listed.map((line) => JSON.stringify(line)).join('\n')))).toEqual([])
     const exported = await send(`${url}/state`)
-    expect(lines(exported)).toMatchObject(listed)
-    expect(lines(await pinList(exported.text)).at(-1)).toMatchObject({ recorded: 2, changed: 0 })
+    expect(lines(exported).filter(({ cid }) => cid === a)).toMatchObject(listed)
+    expect(lines(await pinList(exported.text)).at(-1)).toMatchObject({ recorded: 3, changed: 0 })
 
-    Object.assign(cluster, new FakeCluster())
+    await shared.clear()
     await pinList(exported.text, '?owner=bob')
-    const given = lines(await send(`${url}/state`))
+    const given = lines(await send(`${url}/state`)).filter(({ cid }) => cid === a)
     expect(given.map(({ owner, successor }) => [owner, successor])).toEqual([
       ['bob', undefined],
       ['bob', undefined],
@@ -151,11 +144,11 @@ describe('POST /pins', () => {
   })
 
   it('lets a user with the scope pin import and replace only their own requests, without sizes', async () => {
-    await cluster.users.add({ name: 'alice', scope: 'pin', expireAtMs: null })
-    await pinList([a, b].join('\n'), '?owner=bob')
+    await shared.addUser('alice', 'pin')
+    for (const cid of [a, b]) await pinList(cid, '?owner=bob')
     await pinList(b, '?owner=alice')
     const asAlice = (line: object, query = ''): Promise<RawResponse> =>
-      pinList(`${JSON.stringify(line)}\n`, query, { authorization: 'Bearer token-of-alice' })
+      pinList(`${JSON.stringify(line)}\n`, query, { authorization: `Bearer ${tokenOf('alice')}` })
 
     for (const owner of ['bob', '']) {
       expect(refusedOf(await asAlice({ cid: a, owner }))).toEqual([[1, expect.stringContaining('--owner alice')]])
@@ -164,7 +157,7 @@ describe('POST /pins', () => {
     expect((await asAlice({ cid: a }, '?adopt=true')).status).toBe(403)
     expect(refusedOf(await asAlice({ cid: a, bytes: 1 }, '?replace=true'))).toEqual([])
     expect(
-      [...cluster.records.values()].map(({ pin, requests }) => [pin.bytes, requests.map(({ owner }) => owner)]),
+      [...(await records()).values()].map(({ pin, requests }) => [pin.bytes, requests.map(({ owner }) => owner)]),
     ).toEqual([
       [undefined, ['bob', 'alice']],
       [undefined, ['bob']],
@@ -172,12 +165,11 @@ describe('POST /pins', () => {
   })
 
   it('refuses the whole list when the options of the query are wrong', async () => {
-    cluster.failures.set('checkPinOptions', new InvalidRequestError('the pin would expire'))
-    const response = await pinList(a)
+    const response = await pinList(a, '?expire-at=2020-01-01T00:00:00Z')
 
     expect(response.status).toBe(400)
-    expect(json(response)['message']).toBe('the pin would expire')
-    expect(cluster.records.size).toBe(0)
+    expect(json(response)['message']).toContain('expire')
+    expect((await records()).size).toBe(0)
   })
 
   it('answers 204 for an empty list', async () => {
@@ -202,15 +194,16 @@ describe('POST /pins', () => {
   })
 
   it('reports the pins that were recorded before the cluster failed', async () => {
-    await using own = await startApi()
-    const pin = own.cluster.pin.bind(own.cluster)
-    own.cluster.pin = async (request, options) => {
-      if (request.name === 'again') throw new NoLeaderError('no leader')
-      return await pin(request, options)
-    }
-    const response = await send(`${own.url}/pins`, { method: 'POST', body: `${a}\n{"cid":"${a}","name":"again"}\n` })
+    failAfter(cluster, 'pinMany', { items: 1, error: new NoLeaderError('no leader') })
+    const response = await pinList(a)
 
-    expect(lines(response).at(-1)).toEqual({ recorded: 1, changed: 1, skipped: 0, revision: 1, refused: [] })
+    expect(lines(response).at(-1)).toEqual({
+      recorded: 1,
+      changed: 1,
+      skipped: 0,
+      revision: shared.revision(),
+      refused: [],
+    })
     expect(response.trailers['x-stream-error']).toBe('no leader')
   })
 })

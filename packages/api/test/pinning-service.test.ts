@@ -1,28 +1,30 @@
-/** The Pinning Service API over a cluster in memory. `test/end-to-end/kubo.test.ts` uses it with the client of Kubo. */
+/** The Pinning Service API. `test/end-to-end/kubo.test.ts` uses it with the client of Kubo. */
 import type { RequestResult } from '@pinset/endpoints'
-import { DEFAULT_PIN_OPTIONS, silentLogger, type StatusFilter } from '@pinset/interface'
-import { afterAll, beforeEach, describe, expect, it } from 'vitest'
+import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
+import { describe, expect, it } from 'vitest'
 
-import { cidOf, cidText, json, send } from '../../../test/peers/index.ts'
-import { createPinningService } from '../src/index.ts'
-import { FakeCluster, PEERS } from './fake-cluster.ts'
+import { cidOf, cidText, json, send, until } from '../../../test/peers/index.ts'
+import { override, recordCalls } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 
-const cluster = new FakeCluster()
-const api = createPinningService({ cluster, logger: silentLogger }, { port: 0, stopGraceMs: 50 })
-const { url } = await api.start()
-beforeEach(() => void Object.assign(cluster, new FakeCluster()))
-afterAll(() => api.stop())
-
+const shared = await shareCluster(3)
+const { cluster, records, tokenOf, peerIds: PEERS } = shared
+const url = shared.peers[0].urls.pinningService
 const cid = await cidText('a film')
 const cids = await Promise.all(['0', '1', '2', '3'].map(cidText))
 const [firstCid = ''] = cids
+
+const ANY_STATUS = 'queued,pinning,pinned,failed'
 
 interface Page {
   readonly count: number
   readonly results: readonly RequestResult[]
 }
 
-async function list(query: Record<string, string> = {}): Promise<Page> {
+/** Lists requests with any status, because no peer has the content of most of them. */
+const list = (query: Record<string, string> = {}): Promise<Page> => listExactly({ status: ANY_STATUS, ...query })
+
+async function listExactly(query: Record<string, string> = {}): Promise<Page> {
   const response = await send(`${url}/pins?${new URLSearchParams(query).toString()}`)
   expect(response.status, response.text).toBe(200)
   return json(response) as unknown as Page
@@ -41,6 +43,9 @@ async function add(pin: object, path = '/pins'): Promise<RequestResult> {
   return json(response) as unknown as RequestResult
 }
 
+/** The status changes while the peers work. */
+const withoutStatus = ({ requestid, created, pin }: RequestResult): object => ({ requestid, created, pin })
+
 const operatorPin = async (): Promise<unknown> => cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf('a film') })
 
 describe('Pinning Service API: requests', () => {
@@ -50,28 +55,32 @@ describe('Pinning Service API: requests', () => {
   })
 
   it('each have an id and a time of their own, also for one CID', async () => {
+    const cid = String(await shared.offer('a complete film'))
     const film = await add({ cid, name: 'film', meta: { app: 'photos' } })
     const copy = await add({ cid, name: 'copy' })
-    expect(film).toEqual({
+    await shared.untilSettled()
+    const nodes = await Array.fromAsync(cluster.peers())
+
+    expect(json(await call('GET', `/pins/${film.requestid}`))).toEqual({
       requestid: expect.stringMatching(new RegExp(`^${cid}-[0-9a-f]{16}$`, 'u')),
       status: 'pinned',
       created: expect.stringMatching(/^20\d\d-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/u),
       pin: { cid, name: 'film', meta: { app: 'photos' } },
-      delegates: PEERS.map((peer, at) => `/ip4/10.0.0.${at + 1}/tcp/4001/p2p/${peer}`),
-      info: { status_details: 'pinned on 3 of 3 peers' },
+      delegates: nodes.flatMap(({ ipfs }) => ipfs?.addresses),
+      info: { status_details: 'pinned on 3 of 3 peers', dag_size: '15' },
     })
     expect(copy.created > film.created).toBe(true)
-    expect(json(await call('GET', `/pins/${film.requestid}`))).toEqual(film)
-    expect(json(await call('GET', `/pins/${copy.requestid}`))).toEqual(copy)
+    expect(json(await call('GET', `/pins/${film.requestid}`))).toMatchObject(withoutStatus(film))
+    expect(json(await call('GET', `/pins/${copy.requestid}`))).toMatchObject(withoutStatus(copy))
   })
 
   it('end one by one, and the pin with the last one', async () => {
     const film = await add({ cid })
     const copy = await add({ cid })
     expect(await call('DELETE', `/pins/${film.requestid}`)).toMatchObject({ status: 202, text: '' })
-    expect(cluster.records.size).toBe(1)
+    expect((await records()).size).toBe(1)
     expect((await call('DELETE', `/pins/${copy.requestid}`)).status).toBe(202)
-    expect(cluster.records.size).toBe(0)
+    expect((await records()).size).toBe(0)
     const again = await call('DELETE', `/pins/${copy.requestid}`)
     expect(again.status).toBe(404)
     const details = `there is no request ${copy.requestid}; it was deleted, or belongs to another user`
@@ -82,7 +91,7 @@ describe('Pinning Service API: requests', () => {
     await operatorPin()
     const { requestid } = await add({ cid })
     expect((await call('DELETE', `/pins/${requestid}`)).status).toBe(202)
-    expect(cluster.records.size).toBe(1)
+    expect((await records()).size).toBe(1)
   })
 
   it('can be replaced: the new pin uses the allocated peers of the old one, which waits for it', async () => {
@@ -90,9 +99,9 @@ describe('Pinning Service API: requests', () => {
     const next = await cidText('the next version')
     const replaced = await add({ cid: next, name: 'site' }, `/pins/${old.requestid}`)
     expect(replaced.requestid).not.toBe(old.requestid)
-    expect(cluster.records.get(cid)?.requests).toMatchObject([{ successor: replaced.requestid }])
+    expect((await records()).get(cid)?.requests).toMatchObject([{ successor: replaced.requestid }])
     expect((await call('GET', `/pins/${old.requestid}`)).status).toBe(404)
-    expect(cluster.records.get(next)?.pin.pinUpdate?.toString()).toBe(cid)
+    expect((await records()).get(next)?.pin.pinUpdate?.toString()).toBe(cid)
     const renamed = await add({ cid: next, name: 'old site' }, `/pins/${replaced.requestid}`)
     expect(await list()).toMatchObject({ count: 1, results: [{ requestid: renamed.requestid }] })
   })
@@ -104,7 +113,7 @@ describe('Pinning Service API: requests', () => {
     const [old] = (await list()).results
     await cluster.pin({ ...site, name: 'other', replicationFactorMax: 3, metadata: { a: 'b' } })
     await add({ cid: firstCid }, `/pins/${old?.requestid}`)
-    const [next] = cluster.records.get(firstCid)?.requests ?? []
+    const [next] = (await records()).get(firstCid)?.requests ?? []
     expect(next).toMatchObject({ ...options, name: 'site' })
     expect(next?.metadata).toEqual({})
   })
@@ -112,40 +121,38 @@ describe('Pinning Service API: requests', () => {
   it('are found by their CID too, as in IPFS Cluster', async () => {
     await add({ cid, name: 'film' })
     const copy = await add({ cid, name: 'copy' })
-    expect(json(await call('GET', `/pins/${cid}`))).toEqual(copy)
+    expect(json(await call('GET', `/pins/${cid}`))).toMatchObject(withoutStatus(copy))
     expect((await call('DELETE', `/pins/${cid}`)).status).toBe(202)
-    expect(cluster.records.size).toBe(0)
+    expect((await records()).size).toBe(0)
     for (const id of [cid, 'film']) expect((await call('GET', `/pins/${id}`)).status).toBe(404)
   })
 
   it('belong to their user', async () => {
-    for (const name of ['alice', 'bob']) {
-      cluster.users.byToken.set(`token of ${name}`.replaceAll(' ', '-'), {
-        name,
-        scope: 'pin',
-        owner: name,
-        createdMs: 0,
-        expireAtMs: null,
-      })
-    }
-    const { requestid } = json(await call('POST', '/pins', { cid }, 'token-of-alice'))
+    for (const name of ['alice', 'bob']) await shared.addUser(name, 'pin')
+    const pins = recordCalls(cluster, 'pin')
+    const { requestid } = json(await call('POST', '/pins', { cid }, tokenOf('alice')))
     const path = `/pins/${String(requestid)}`
-    expect(json(await call('GET', '/pins', undefined, 'token-of-alice'))).toMatchObject({ count: 1 })
-    for (const token of ['token-of-bob', 'any-key']) {
-      expect(json(await call('GET', '/pins', undefined, token))).toEqual({ count: 0, results: [] })
+    expect(json(await call('GET', `/pins?status=${ANY_STATUS}`, undefined, tokenOf('alice')))).toMatchObject({
+      count: 1,
+    })
+    for (const token of [tokenOf('bob'), 'any-key']) {
+      expect(json(await call('GET', `/pins?status=${ANY_STATUS}`, undefined, token))).toEqual({ count: 0, results: [] })
       for (const method of ['GET', 'DELETE']) expect((await call(method, path, undefined, token)).status).toBe(404)
     }
-    expect(cluster.calls.find(({ method }) => method === 'pin')?.options).toMatchObject({ actor: 'alice' })
-    expect((await call('DELETE', path, undefined, 'token-of-alice')).status).toBe(202)
+    expect(pins[0]?.[1]).toMatchObject({ actor: 'alice' })
+    expect((await call('DELETE', path, undefined, tokenOf('alice'))).status).toBe(202)
   })
 
   it('may name more addresses than a pin can have', async () => {
-    const origins = Array.from({ length: 30 }, (_, at) => `/ip4/10.1.0.${at}/tcp/4001/p2p/${PEERS[0]}`)
+    const origins = Array.from({ length: 30 }, (_, at) => `/ip4/127.0.0.1/tcp/${at + 1}/p2p/${PEERS[0]}`)
     expect((await add({ cid, origins })).pin.origins).toEqual(origins.slice(0, 20))
   })
 
   it('report a refusal, and a wrong CID', async () => {
-    cluster.outcome = { kind: 'refused', reason: 'the pin has no room' }
+    override(cluster, 'pin', () => async () => ({
+      outcome: { kind: 'refused', reason: 'the pin has no room' },
+      revision: 1,
+    }))
     const full = await call('POST', '/pins', { cid })
     expect(full.status).toBe(409)
     expect(json(full)['error']).toMatchObject({ details: `${cid} was not changed: the pin has no room` })
@@ -154,12 +161,29 @@ describe('Pinning Service API: requests', () => {
   })
 })
 
+/** @returns a growing list of the entries that are read from the indexes of requests. */
+function recordReadRequests(): unknown[] {
+  const read: unknown[] = []
+  override(cluster, 'state', (state) => async (options) => {
+    const view = await state(options)
+    const requests = view.requests.bind(view)
+    view.requests = async function* (...selection) {
+      for await (const request of requests(...selection)) {
+        read.push(request)
+        yield request
+      }
+    }
+    return view
+  })
+  return read
+}
+
 describe('Pinning Service API: lists', () => {
   it('come in pages, the newest first, as the client of Kubo reads them', async () => {
     for (let at = 0; at < 25; at += 1) await add({ cid: await cidText(`${at % 20}`), name: `${at}` })
     const seen: string[] = []
     let before: string | undefined
-    cluster.readRequests = 0
+    const read = recordReadRequests()
     for (let pages = 1; ; pages += 1) {
       const page = await list(before === undefined ? {} : { before })
       seen.push(...names(page))
@@ -168,7 +192,7 @@ describe('Pinning Service API: lists', () => {
       before = page.results.at(-1)?.created
     }
     expect(seen).toEqual(Array.from({ length: 25 }, (_, at) => `${24 - at}`))
-    expect(cluster.readRequests, 'only the first page counts all requests').toBe(25 + 11 + 5)
+    expect(read.length, 'only the first page counts all requests').toBe(25 + 11 + 5)
     const [, second] = (await list()).results
     expect(names(await list({ after: second?.created ?? '' }))).toEqual(['24'])
     expect(await list({ limit: '1' })).toMatchObject({ count: 25, results: [{ pin: { name: '24' } }] })
@@ -228,19 +252,27 @@ describe('Pinning Service API: lists', () => {
   })
 
   it('show and count pinned requests, unless the query names other statuses', async () => {
-    const statuses = ['pinned', 'pin_queued', 'pinning', 'pin_error'] as const
-    for (const status of statuses) {
-      await add({ cid: await cidText(status), name: status })
-      cluster.statuses.set(await cidText(status), [status])
-    }
-    cluster.peersDown = PEERS.slice(1)
-    cluster.fetching.push(3, 3, 3, 3, 3)
-    expect(names(await list())).toEqual(['pinned'])
+    shared.failToFetch(await cidOf('pin_error'))
+    await shared.offer('pinned')
+    for (const name of ['pinned', 'pin_error']) await add({ cid: await cidText(name), name })
+    await shared.untilSettled()
+    const onStoppedPeer = { replicationFactorMin: 1, replicationFactorMax: 1, userAllocations: [PEERS[1]] }
+    await cluster.pin({ ...DEFAULT_PIN_OPTIONS, ...onStoppedPeer, cid: await cidOf('pin_queued'), name: 'pin_queued' })
+    const { requestid } = await add({ cid: await cidText('pinning'), name: 'pinning' })
+    await shared.turnOff(1, 2)
+    await until(async () => json(await call('GET', `/pins/${requestid}`))['status'] === 'pinning')
+
+    expect(names(await listExactly())).toEqual(['pinned'])
     expect(names(await list({ status: 'queued' }))).toEqual(['pin_queued'])
     expect(names(await list({ status: 'queued,pinning' }))).toEqual(['pinning', 'pin_queued'])
     expect(await list({ status: 'failed' })).toMatchObject({
       count: 1,
-      results: [{ status: 'failed', info: { status_details: 'pinned on 0 of 3 peers; p0: no space left' } }],
+      results: [
+        {
+          status: 'failed',
+          info: { status_details: expect.stringMatching(/^pinned on 0 of 3 peers; p0: no space left; p1: /u) },
+        },
+      ],
     })
     expect(await list({ status: 'queued,pinning,pinned,failed', limit: '1' })).toMatchObject({ count: 4 })
   })
@@ -248,31 +280,37 @@ describe('Pinning Service API: lists', () => {
   it('do not show a request as pinned if only a peer that does not respond has to hold it', async () => {
     await cluster.pin({
       ...DEFAULT_PIN_OPTIONS,
-      cid: await cidOf('a film'),
+      cid: await shared.offer('only on p1'),
+      userAllocations: [PEERS[1]],
       replicationFactorMin: 1,
       replicationFactorMax: 1,
     })
-    const { members } = cluster.clusterStatus()
-    cluster.clusterStatusChanges = {
-      members: members.map((each, at) => ({ ...each, allocatedPins: at === 0 ? 1 : 0 })),
-    }
-    cluster.peersDown = [PEERS[0]]
-    expect((await list()).count).toBe(0)
+    await shared.untilSettled()
+    expect((await listExactly()).count).toBe(1)
+
+    await shared.turnOff(1)
+    expect((await listExactly()).count).toBe(0)
     expect((await list({ status: 'queued' })).count).toBe(1)
   })
 
   it('read only the status of their own pins while many others are not complete', async () => {
-    cluster.fetching.push(100_000, 100_000)
-    await add({ cid, name: 'film' })
+    await add({ cid: String(await shared.offer('a short film')), name: 'film' })
+    await shared.untilSettled()
     await add({ cid: firstCid, name: 'song' })
-    cluster.statuses.set(firstCid, ['pinning', 'pinning', 'pinning'])
-    cluster.calls.length = 0
-    expect(names(await list())).toEqual(['film'])
-    expect(names(await list({ status: 'pinning' }))).toEqual(['song'])
-    const asked = cluster.calls
-      .filter(({ method }) => method === 'statusAll')
-      .map(({ options }) => options as StatusFilter)
-    expect(asked.map(({ cids }) => cids?.length)).toEqual([2, 1, 2, 1])
+    const pins = { byStatus: { pinning: 100_000 }, arrivingBytes: 0 }
+    override(
+      cluster,
+      'peers',
+      (peers) =>
+        async function* (options) {
+          for await (const peer of peers(options)) yield { ...peer, pins }
+        },
+    )
+    const asked = recordCalls(cluster, 'statusAll')
+
+    expect(names(await listExactly())).toEqual(['film'])
+    expect(names(await list({ status: 'queued,pinning' }))).toEqual(['song'])
+    expect(asked.map(([filter]) => filter?.cids?.length)).toEqual([2, 1, 2, 1])
   })
 
   it.each(['limit=0', 'limit=1001', 'match=any', 'before=yesterday', 'meta=1', 'meta={"a":1}', 'status=done', 'x=1'])(

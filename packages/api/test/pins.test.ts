@@ -1,11 +1,15 @@
+import { RevisionTimeoutError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, cidText, json, lines, send } from '../../../test/peers/index.ts'
-import { AS_ADMIN, startApi, startSharedApi } from './api-fixture.ts'
-import { PEERS } from './fake-cluster.ts'
+import { AS_ADMIN, cidOf, cidText, folderToCar, json, lines, send } from '../../../test/peers/index.ts'
+import { fail, failAfter, override, recordAllCalls, recordCalls } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 
-const { cluster, url, get, post, remove } = await startSharedApi()
+const shared = await shareCluster(3)
+const { cluster, url, get, post, remove, records, startApi, peerIds: PEERS } = shared
 const cid = await cidText('a')
+// No peer has the content of these pins, so no size arrives and changes the revision.
+const revision = (): string => String(shared.revision())
 
 describe('endpoints/pins.ts', () => {
   it('POST /pins/{cid} pins with the options given and answers the pin with its revision', async () => {
@@ -17,14 +21,14 @@ describe('endpoints/pins.ts', () => {
       'meta-empty': '',
       'expire-at': '2030-01-02T03:04:05Z',
       'user-allocations': `${PEERS[1]},${PEERS[2]}`,
-      origins: `/ip4/1.2.3.4/tcp/4001/p2p/${PEERS[1]}`,
+      origins: `/ip4/127.0.0.1/tcp/1/p2p/${PEERS[1]}`,
       mode: 'direct',
     })
     const response = await post(`/pins/${cid}?${query}`)
 
     expect(response.status).toBe(200)
-    expect(response.headers['x-pinset-revision']).toBe('1')
-    expect(response.headers['x-pinset-modified-index']).toBe('1')
+    expect(response.headers['x-pinset-revision']).toBe(revision())
+    expect(response.headers['x-pinset-modified-index']).toBe(revision())
     expect(json(response)).toEqual({
       replication_factor_min: 1,
       replication_factor_max: 2,
@@ -35,13 +39,13 @@ describe('endpoints/pins.ts', () => {
       expire_at: '2030-01-02T03:04:05.000Z',
       metadata: { a: 'b', empty: '' },
       pin_update: null,
-      origins: [`/ip4/1.2.3.4/tcp/4001/p2p/${PEERS[1]}`],
+      origins: [`/ip4/127.0.0.1/tcp/1/p2p/${PEERS[1]}`],
       cid: cid,
       type: 'pin',
-      allocations: [PEERS[0], PEERS[1]],
+      allocations: [PEERS[1], PEERS[2]],
       max_depth: 0,
       reference: null,
-      timestamp: '2026-01-01T00:00:00.000Z',
+      timestamp: expect.stringMatching(/^20\d\d-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/u),
     })
   })
 
@@ -77,7 +81,7 @@ describe('endpoints/pins.ts', () => {
 
     expect(response.status).toBe(400)
     expect(json(response)).toEqual({ code: 400, message: expect.any(String) })
-    expect(cluster.records.size).toBe(0)
+    expect((await records()).size).toBe(0)
   })
 
   it('POST /pins/{cid} refuses an invalid CID of any length', async () => {
@@ -95,9 +99,9 @@ describe('endpoints/pins.ts', () => {
 
   it.each(['ipfs', 'ipld'])('POST and DELETE /pins/%s/{cid} do the same as /pins/{cid}', async (namespace) => {
     expect((await post(`/pins/${namespace}/${cid}?name=n`)).status).toBe(200)
-    expect([...cluster.records.keys()]).toEqual([cid])
+    expect([...(await records()).keys()]).toEqual([cid])
     expect((await remove(`/pins/${namespace}/${cid}/`)).status).toBe(200)
-    expect(cluster.records.size).toBe(0)
+    expect((await records()).size).toBe(0)
   })
 
   it.each(['/ipfs/CID/my album/cat.jpg', '/ipns/example.org', '/ipns/example.org/cat.jpg', '/ipld/CID/cat/picture'])(
@@ -105,46 +109,50 @@ describe('endpoints/pins.ts', () => {
     async (pattern) => {
       const path = pattern.replace('CID', cid)
       const there = await cidOf('cat')
-      cluster.paths.set(path, there)
+      override(cluster.content, 'resolve', () => async (asked) => (asked === path ? there : await cidOf('elsewhere')))
       expect(json(await post(`/pins${encodeURI(path)}?name=cat&mode=direct`))).toMatchObject({
         cid: there.toString(),
         name: 'cat',
         mode: 'direct',
       })
       expect((await remove(`/pins${encodeURI(path)}`)).status).toBe(200)
-      expect(cluster.records.size).toBe(0)
+      expect((await records()).size).toBe(0)
     },
   )
 
   it('POST /pins/ipfs/{cid}/{path} answers 404 when there is nothing, and says how to look', async () => {
-    const response = await post(`/pins/ipfs/${cid}/albun`)
+    const response = await post(`/pins/ipfs/${await shared.storeFolder({ album: 'pictures' })}/albun`)
 
     expect(response.status).toBe(404)
     expect(response.text).toMatch(/nothing was changed: there is nothing at this path.*`pinset ls baf/u)
-    expect(cluster.records.size).toBe(0)
+    expect((await records()).size).toBe(0)
   })
 
   it('POST /pins/ipfs/{cid}/{path} answers 502 when the IPFS node does not find the path in time', async () => {
     await using impatient = await startApi({ findContentMs: 50 })
-    impatient.cluster.hang = true
-    const response = await send(`${impatient.url}/pins/ipfs/${cid}/album`, { method: 'POST' })
+    const { cid: missing } = await folderToCar({ album: 'nobody has it' })
+    const response = await send(`${impatient.url}/pins/ipfs/${missing}/album`, { method: 'POST' })
 
     expect(response.status).toBe(502)
     expect(response.text).toMatch(/nothing was changed: no IPFS node .* found \/ipfs\/baf.*\/album within 0\.05 s/u)
   })
 
-  it('POST /pins/{cid} passes the precondition and the idempotency key on', async () => {
-    const key = '018f4a5e-7c00-7000-8000-00000000ABCD'
-    await post(`/pins/${cid}?if-modified-index=0`, { 'idempotency-key': key })
+  it('POST /pins/{cid} checks its precondition, unless it repeats an idempotency key', async () => {
+    const time = Date.now().toString(16).padStart(12, '0')
+    const key = `${time.slice(0, 8)}-${time.slice(8)}-7000-8000-00000000ABCD`
+    const path = `/pins/${cid}?if-modified-index=0`
 
-    expect(cluster.calls[0]?.options).toMatchObject({ ifModifiedIndex: 0, idempotencyKey: key.toLowerCase() })
+    expect((await post(path, { 'idempotency-key': key })).status).toBe(200)
+    expect((await post(path, { 'idempotency-key': key.toLowerCase() })).status).toBe(200)
+    expect((await post(path)).status).toBe(409)
   })
 
   it('POST /pins/{cid} refuses an idempotency key that is not a UUIDv7', async () => {
+    const calls = recordAllCalls(cluster)
     const response = await post(`/pins/${cid}`, { 'idempotency-key': 'once' })
 
     expect(response.status).toBe(400)
-    expect(cluster.calls).toEqual([])
+    expect(calls).toEqual([])
   })
 
   it.each([
@@ -152,8 +160,10 @@ describe('endpoints/pins.ts', () => {
     [{ kind: 'conflict', modifiedIndex: 7 }, 409, 'ERR_CONFLICT', /its modified index is 7/],
     [{ kind: 'expired' }, 410, 'ERR_IDEMPOTENCY_EXPIRED', /has expired/],
   ] as const)('POST and DELETE /pins/{cid} answer the outcome %o with %d', async (outcome, status, code, message) => {
+    override(cluster, 'pin', () => async () => ({ outcome, revision: 1 }))
+    override(cluster, 'unpin', () => async () => ({ outcome, revision: 1 }))
+
     for (const method of ['POST', 'DELETE']) {
-      cluster.outcome = outcome
       const response = await send(`${url}/pins/${cid}`, { method })
 
       expect(response.status).toBe(status)
@@ -167,7 +177,7 @@ describe('endpoints/pins.ts', () => {
     const removed = await remove(`/pins/${cid}`)
 
     expect(json(removed)['name']).toBe('n')
-    expect(removed.headers['x-pinset-revision']).toBe('2')
+    expect(removed.headers['x-pinset-revision']).toBe(revision())
     expect(json(await remove(`/pins/${cid}`))).toEqual({ code: 404, message: 'pin is not part of the pinset' })
   })
 
@@ -177,18 +187,18 @@ describe('endpoints/pins.ts', () => {
     const response = await get('/allocations')
 
     expect(lines(response)).toHaveLength(3)
-    expect(response.headers['x-pinset-revision']).toBe('3')
+    expect(response.headers['x-pinset-revision']).toBe(revision())
     expect(response.trailers['x-stream-error']).toBe('')
-    expect(cluster.openViews).toBe(0)
+    expect(shared.openViews()).toBe(0)
   })
 
   it('GET /pins and GET /pins/{cid} answer with their revision, which is at least the requested revision', async () => {
     await post(`/pins/${cid}`)
 
-    expect((await get(`/pins/${cid}`)).headers['x-pinset-revision']).toBe('1')
-    expect((await get('/pins')).headers['x-pinset-revision']).toBe('1')
-    cluster.clusterStatusChanges = { appliedIndex: 0 }
-    expect((await get('/pins?min-revision=1')).headers['x-pinset-revision']).toBe('1')
+    expect((await get(`/pins/${cid}`)).headers['x-pinset-revision']).toBe(revision())
+    expect((await get('/pins')).headers['x-pinset-revision']).toBe(revision())
+    shared.showClusterStatus({ appliedIndex: 0 })
+    expect((await get(`/pins?min-revision=${revision()}`)).headers['x-pinset-revision']).toBe(revision())
   })
 
   it('an endpoint refuses an unknown option and names the known options', async () => {
@@ -205,7 +215,7 @@ describe('endpoints/pins.ts', () => {
     expect(json(await remove(`/pins/${cid}?meta-a=b`))['message']).toMatch(
       /DELETE \/pins\/:cid takes if-modified-index, owner, request-id, successor$/,
     )
-    expect(cluster.records.size).toBe(1)
+    expect((await records()).size).toBe(1)
   })
 
   // IPFS Cluster 1.1.6 (api/rest/client) sends these options with every call.
@@ -271,7 +281,7 @@ describe('endpoints/pins.ts', () => {
   it('GET /allocations selects pins by metadata and by the peer that keeps them', async () => {
     const [a, b, c] = await Promise.all(['a', 'b', 'c'].map(cidText))
     await post(`/pins/${a}?name=a&meta-owner=alice&meta-year=2026`)
-    await post(`/pins/${b}?name=b&meta-owner=bob&replication=1`)
+    await post(`/pins/${b}?name=b&meta-owner=bob&replication=1&user-allocations=${PEERS[0]}`)
     await post(`/pins/${c}?name=c&meta-owner=alice`)
     const found = async (path: string): Promise<string[]> =>
       lines(await get(path))
@@ -283,7 +293,7 @@ describe('endpoints/pins.ts', () => {
     expect(await found(`/allocations?allocation=${PEERS[2]}`)).toEqual(['a', 'c'])
     expect(await found(`/pins?allocation=${PEERS[0]}&meta-owner=bob`)).toEqual(['b'])
     expect(json(await get('/allocations/count'))).toEqual({ count: 3 })
-    expect(cluster.openViews).toBe(0)
+    expect(shared.openViews()).toBe(0)
   })
 
   it('GET /allocations filters by type, and refuses unknown types', async () => {
@@ -292,15 +302,19 @@ describe('endpoints/pins.ts', () => {
     expect((await get('/allocations?filter=meta-pin,shard-pin')).status).toBe(204)
     expect(lines(await get('/allocations?filter=all'))).toHaveLength(1)
     expect((await get('/allocations?filter=nonsense')).status).toBe(400)
-    expect(cluster.openViews).toBe(0)
+    expect(shared.openViews()).toBe(0)
   })
 
   it('GET /allocations closes its view when the stream fails or the client disconnects', async () => {
     for (const text of ['a', 'b', 'c']) await post(`/pins/${await cidText(text)}`)
-    cluster.failAfterItems = 1
-    await get('/allocations')
+    override(cluster, 'state', (state) => async (options) => {
+      const view = await state(options)
+      failAfter(view, 'pages', { items: 1, error: new Error('the disk is on fire') })
+      return view
+    })
 
-    expect(cluster.openViews).toBe(0)
+    expect((await get('/allocations')).trailers['x-stream-error']).toBe('the disk is on fire')
+    expect(shared.openViews()).toBe(0)
   })
 
   it('GET /allocations/{cid} answers the pin or 404, and closes its view', async () => {
@@ -309,26 +323,30 @@ describe('endpoints/pins.ts', () => {
     const response = await get(`/allocations/${cid}`)
 
     expect(json(response)['cid']).toBe(cid)
-    expect(response.headers['x-pinset-modified-index']).toBe('1')
-    expect(response.headers['x-pinset-revision']).toBe('1')
-    expect(cluster.openViews).toBe(0)
+    expect(response.headers['x-pinset-modified-index']).toBe(revision())
+    expect(response.headers['x-pinset-revision']).toBe(revision())
+    expect(shared.openViews()).toBe(0)
   })
 
-  it.each(['/allocations', '/allocations/CID', '/pins', '/pins/CID'])(
-    'GET %s passes min-revision and consistency on, and refuses malformed values',
-    async (path) => {
-      const target = path.replace('CID', cid)
-      await get(`${target}?min-revision=0&consistency=linearizable`)
+  it.each([
+    ['/allocations', 'state'],
+    ['/allocations/CID', 'find'],
+    ['/pins', 'statusAll'],
+    ['/pins/CID', 'status'],
+  ] as const)('GET %s passes min-revision and consistency on, and refuses malformed values', async (path, method) => {
+    const calls = recordCalls(cluster, method)
+    const target = path.replace('CID', cid)
+    await get(`${target}?min-revision=0&consistency=linearizable`)
 
-      expect(cluster.calls[0]?.options).toMatchObject({ minRevision: 0, consistency: 'linearizable' })
-      expect((await get(`${target}?min-revision=x`)).status).toBe(400)
-      expect((await get(`${target}?min-revision=-1`)).status).toBe(400)
-      expect((await get(`${target}?consistency=eventual`)).status).toBe(400)
-    },
-  )
+    expect(calls[0]?.at(-1)).toMatchObject({ minRevision: 0, consistency: 'linearizable' })
+    expect((await get(`${target}?min-revision=x`)).status).toBe(400)
+    expect((await get(`${target}?min-revision=-1`)).status).toBe(400)
+    expect((await get(`${target}?consistency=eventual`)).status).toBe(400)
+  })
 
   it('GET /allocations answers 503 when the revision is not reached in time', async () => {
-    const response = await get('/allocations?min-revision=9')
+    fail(cluster, 'state', new RevisionTimeoutError('this revision is not applied here yet'))
+    const response = await get(`/allocations?min-revision=${shared.revision() + 1000}`)
 
     expect(response.status).toBe(503)
     expect(response.headers['retry-after']).toBe('1')

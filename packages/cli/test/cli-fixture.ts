@@ -1,23 +1,21 @@
-/** Runs commands in this process, with an API and a fake cluster. */
+/** What the tests of several commands need. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import process from 'node:process'
 
-import { type Ran, runCommand, type RunOptions } from '../../../test/peers/index.ts'
+import { LOCAL_TOKEN, type Ran, runCommand, type RunOptions } from '../../../test/peers/index.ts'
 import { isRoot } from '../../../test/tools.ts'
-import type { ApiFixture } from '../../api/test/api-fixture.ts'
-import { LOCAL_TOKEN } from '../../api/test/fake-users.ts'
 import { lockDirectory } from '../../storage/src/lock.ts'
 
 const NOBODY = 65_534
 
-/** Runs commands with the API of the fixture, as an administrator. */
-export function against(
-  fixture: Pick<ApiFixture, 'url'>,
-): (argv: readonly string[], options?: RunOptions) => Promise<Ran> {
+/** Runs commands with an API of a shared cluster, as an administrator. */
+export function against(api: {
+  readonly url: string
+}): (argv: readonly string[], options?: RunOptions) => Promise<Ran> {
   return (argv, options = {}) =>
-    runCommand(argv, { ...options, env: { PINSET_API: fixture.url, PINSET_TOKEN: LOCAL_TOKEN, ...options.env } })
+    runCommand(argv, { ...options, env: { PINSET_API: api.url, PINSET_TOKEN: LOCAL_TOKEN, ...options.env } })
 }
 
 /** Makes this process the running peer of a data directory, until the result is disposed. */
@@ -44,4 +42,9 @@ export async function withoutRoot(test: (directory: string) => Promise<void>): P
   const directory = await mkdtemp(join(isRoot ? '/tmp' : tmpdir(), 'pinset-user-'))
   stack.defer(() => rm(directory, { recursive: true }))
   await test(directory)
+}
+
+/** Replaces each time by a text of the same width. */
+export function withoutTimes(text: string): string {
+  return text.replaceAll(/\d{4}-\d\d-\d\d([ T])\d\d:\d\d:\d\d/gu, 'YYYY-MM-DD$1hh:mm:ss')
 }

@@ -4,24 +4,22 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { cidText, type Ran, type RunOptions } from '../../../test/peers/index.ts'
-import type { ApiFixture } from '../../api/test/api-fixture.ts'
-import { startApi } from '../../api/test/api-fixture.ts'
+import { cidText, until } from '../../../test/peers/index.ts'
+import { failAfter, hang } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { against } from './cli-fixture.ts'
 
-let fixture: ApiFixture
-let pinset: (argv: readonly string[], options?: RunOptions) => Promise<Ran>
+const shared = await shareCluster()
+const { cluster, records } = shared
+const pinset = against(shared)
 let directory: string
 let cids: readonly string[]
 
 beforeEach(async () => {
-  fixture = await startApi()
-  pinset = against(fixture)
   directory = await mkdtemp(join(tmpdir(), 'pinset-cli-'))
   cids = await Promise.all(['a', 'b', 'c'].map(cidText))
 })
 afterEach(async () => {
-  await fixture.api.stop()
   await rm(directory, { recursive: true, force: true })
 })
 
@@ -36,8 +34,8 @@ describe('state import, with a list of CIDs', () => {
       stdout: '',
       stderr: 'recorded 3 pins; `pinset status` shows which peers have the content\n',
     })
-    expect([...fixture.cluster.records.keys()]).toEqual(cids)
-    for (const { pin } of fixture.cluster.records.values()) expect(pin).toMatchObject({ name: 'n', mode: 'direct' })
+    expect(new Set((await records()).keys())).toEqual(new Set(cids))
+    for (const { pin } of (await records()).values()) expect(pin).toMatchObject({ name: 'n', mode: 'direct' })
   })
 
   it('reads the output of pin ls --json from standard input, and creates the same pins', async () => {
@@ -61,7 +59,7 @@ describe('state import, with a list of CIDs', () => {
   it('takes the last line if a CID is in the list twice', async () => {
     const lines = ['old', 'new'].map((name) => JSON.stringify({ cid: cids[0], name }))
     expect((await pinset(['state', 'import'], { stdin: lines.join('\n') })).code).toBe(0)
-    expect(fixture.cluster.records.get(cids[0] ?? '')?.pin.name).toBe('new')
+    expect((await records()).get(cids[0] ?? '')?.pin.name).toBe('new')
   })
 
   it('names the first of many wrong lines', async () => {
@@ -85,13 +83,8 @@ describe('state import, with a list of CIDs', () => {
   })
 
   it('says how many pins are recorded when the cluster fails', async () => {
-    const { cluster } = fixture
-    const pin = cluster.pin.bind(cluster)
-    cluster.pin = async (request, options) => {
-      if (request.name === 'again') throw new NoLeaderError('no leader')
-      return await pin(request, options)
-    }
-    const stdin = [...cids, JSON.stringify({ cid: cids[0], name: 'again' })].join('\n')
+    failAfter(cluster, 'pinMany', { items: 1, error: new NoLeaderError('no leader') })
+    const stdin = cids.join('\n')
     const ran = await pinset(['state', 'import', '-'], { stdin })
 
     expect(ran.code).toBe(2)
@@ -101,10 +94,10 @@ describe('state import, with a list of CIDs', () => {
   })
 
   it('ends with 130 after Ctrl-C, and says how to continue', async () => {
-    fixture.cluster.hang = true
+    const calls = hang(cluster, 'pinMany')
     const controller = new AbortController()
     const ran = pinset(['state', 'import', '-'], { stdin: cids.join('\n'), interrupt: controller.signal })
-    while (fixture.cluster.calls.length === 0) await new Promise((turn) => setImmediate(turn))
+    await until(() => calls.length > 0)
     controller.abort('SIGINT')
 
     expect(await ran).toEqual({

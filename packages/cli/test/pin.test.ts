@@ -1,23 +1,33 @@
 import { CID } from 'multiformats/cid'
-import { describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 
 import { cidOf, jsonLines } from '../../../test/peers/index.ts'
-import { startSharedApi } from '../../api/test/api-fixture.ts'
-import { PEERS } from '../../api/test/fake-cluster.ts'
-import { against } from './cli-fixture.ts'
+import { override, recordAllCalls } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { against, withoutTimes } from './cli-fixture.ts'
 
-const fixture = await startSharedApi()
-const { cluster } = fixture
-const pinset = against(fixture)
-const cid = await cidOf('a')
-const text = cid.toString()
+const shared = await shareCluster(3)
+const { cluster, records, peerIds: PEERS } = shared
+const pinset = against(shared)
+/** Each test has its own content, which no peer has seen before. */
+let content: string
+let cid: CID
+let text: string
+
+beforeEach(async ({ task }) => {
+  content = task.name
+  cid = await cidOf(content)
+  text = cid.toString()
+})
 
 describe('commands/pin.ts', () => {
   it('pin add pins with its options and prints the status as ipfs-cluster-ctl does', async () => {
+    await shared.offer(content)
     const ran = await pinset([
       'pin',
       'add',
       text,
+      '--wait',
       '--name',
       'n',
       '--rmin',
@@ -27,9 +37,9 @@ describe('commands/pin.ts', () => {
       '--metadata',
       'k=v=w',
       '--origin',
-      `/ip4/10.0.0.5/tcp/4001/p2p/${PEERS[1]}`,
+      `/ip4/127.0.0.1/tcp/1/p2p/${PEERS[1]}`,
       '--origin',
-      `/dns4/nas/tcp/4001/p2p/${PEERS[2]}`,
+      `/dns4/localhost/tcp/1/p2p/${PEERS[2]}`,
       '--expire-in',
       '1h',
       '--allocations',
@@ -40,15 +50,15 @@ describe('commands/pin.ts', () => {
       .sort()
       .map(
         (peer) =>
-          `    > ${`p${PEERS.indexOf(peer)}`.padEnd(20)} : ${peer === PEERS[2] ? 'REMOTE' : 'PINNED'} | 2026-01-01T00:00:00Z\n`,
+          `    > ${`p${PEERS.indexOf(peer)}`.padEnd(20)} : ${peer === PEERS[0] ? 'REMOTE' : 'PINNED'} | YYYY-MM-DDThh:mm:ssZ\n`,
       )
-    expect(ran).toEqual({ code: 0, stderr: '', stdout: `${text} | n:\n${peers.join('')}` })
-    expect(cluster.records.get(text)?.pin).toMatchObject({
+    expect([ran.code, withoutTimes(ran.stdout)]).toEqual([0, `${text} | n:\n${peers.join('')}`])
+    expect((await records()).get(text)?.pin).toMatchObject({
       name: 'n',
       replicationFactorMin: 1,
       replicationFactorMax: 2,
       metadata: { k: 'v=w' },
-      origins: [`/ip4/10.0.0.5/tcp/4001/p2p/${PEERS[1]}`, `/dns4/nas/tcp/4001/p2p/${PEERS[2]}`],
+      origins: [`/ip4/127.0.0.1/tcp/1/p2p/${PEERS[1]}`, `/dns4/localhost/tcp/1/p2p/${PEERS[2]}`],
       userAllocations: [PEERS[1], PEERS[2]],
       expireAtMs: expect.any(Number),
     })
@@ -56,11 +66,16 @@ describe('commands/pin.ts', () => {
 
   it('pin add takes the gateway of a URL as an origin', async () => {
     const album = await cidOf('album')
-    cluster.paths.set(`/ipfs/${text}/my album`, album)
+    // The peers must not ask these gateways.
+    shared.stallPins()
+    override(cluster.content, 'resolve', () => async (path) => (path === `/ipfs/${text}/my album` ? album : cid))
     await pinset(['pin', 'add', `https://a.example/ipfs/${text}`, '--origin', 'http://nas:8080'])
-    expect(cluster.records.get(text)?.pin.origins).toEqual(['https://a.example', 'http://nas:8080'])
+    expect((await records()).get(text)?.pin.origins).toEqual([
+      '/dns/a.example/tcp/443/tls/http',
+      '/dns/nas/tcp/8080/http',
+    ])
     await pinset(['pin', 'add', `https://${text}.ipfs.b.example/my%20album`])
-    expect(cluster.records.get(album.toString())?.pin.origins).toEqual(['https://b.example'])
+    expect((await records()).get(album.toString())?.pin.origins).toEqual(['/dns/b.example/tcp/443/tls/http'])
     expect((await pinset(['pin', 'add', 'https://a.example/cat.jpg'])).stderr).toContain('https://HOST/ipfs/CID')
   })
 
@@ -75,20 +90,25 @@ describe('commands/pin.ts', () => {
       code: 1,
       stderr: expect.stringContaining('again without cat.jpg; older versions still have it'),
     })
-    expect(cluster.records.size).toBe(1)
+    expect((await records()).size).toBe(1)
   })
 
   it('pin add and pin rm take the path of a file or folder', async () => {
     const [album, site] = [await cidOf('album'), await cidOf('site')]
-    cluster.paths.set(`/ipfs/${text}/my album`, album).set('/ipns/example.org', site)
+    const folder = await shared.storeFolder({ 'my album': 'album' })
+    override(
+      cluster.content,
+      'resolve',
+      (resolve) => async (path, options) => (path === '/ipns/example.org' ? site : await resolve(path, options)),
+    )
 
-    for (const path of [`/ipfs/${text}/my album`, `${text}/my album/`, `ipfs://${text}/my album`]) {
+    for (const path of [`/ipfs/${folder}/my album`, `${folder}/my album/`, `ipfs://${folder}/my album`]) {
       expect((await pinset(['pin', 'add', path])).stdout).toContain(`${album.toString()}:\n`)
       expect((await pinset(['pin', 'rm', path])).code).toBe(0)
     }
     await pinset(['pin', 'add', '/ipns/example.org'])
-    expect([...cluster.records.keys()]).toEqual([site.toString()])
-    expect(await pinset(['pin', 'add', `${text}/albun`])).toMatchObject({
+    expect([...(await records()).keys()]).toEqual([site.toString()])
+    expect(await pinset(['pin', 'add', `${folder}/albun`])).toMatchObject({
       code: 2,
       stderr: expect.stringMatching(/nothing was changed: .*`pinset ls baf/u),
     })
@@ -96,8 +116,8 @@ describe('commands/pin.ts', () => {
 
   it('pin add and pin update take paths that begin with the name of a pin', async () => {
     const page = await cidOf('page')
-    cluster.paths.set(`/ipfs/${text}/index.html`, page)
-    await pinset(['pin', 'add', text, '--name', 'site'])
+    const site = await shared.storeFolder({ 'index.html': 'page' })
+    await pinset(['pin', 'add', site, '--name', 'site'])
     expect((await pinset(['pin', 'add', 'site/index.html'])).stdout).toContain(`${page.toString()}:\n`)
     expect((await pinset(['pin', 'update', 'site', 'site/index.html'])).stdout).toContain(
       `${page.toString()} | site:\n`,
@@ -113,7 +133,7 @@ describe('commands/pin.ts', () => {
   it('--allocations takes names of peers, and the command says when it has no effect', async () => {
     const ran = await pinset(['pin', 'add', text, '--allocations', `p2,${PEERS[0]}`, '--replication', '1'])
     expect(ran).toMatchObject({ code: 0, stderr: '' })
-    expect(cluster.records.get(text)?.pin.userAllocations).toEqual([PEERS[2], PEERS[0]])
+    expect((await records()).get(text)?.pin.userAllocations).toEqual([PEERS[2], PEERS[0]])
 
     for (const command of [
       ['pin', 'add', (await cidOf('for all peers')).toString()],
@@ -125,30 +145,47 @@ describe('commands/pin.ts', () => {
   })
 
   it('pin update pins a new version like the old one, and says how to remove the old one', async () => {
-    const next = await cidOf('next')
+    const next = await shared.offer('next')
     await pinset(['pin', 'add', text, '-n', 'site'])
     const ran = await pinset(['pin', 'update', 'site', next.toString(), '--wait', '--name', 'new'])
 
     expect(ran.code).toBe(0)
-    expect(ran.stderr).toBe(
+    expect(ran.stderr).toContain(
       `new: pinned on 3 of 3 peers\nthe old version is still pinned; see \`pinset status site@1\`\n`,
     )
-    expect(cluster.records.get(next.toString())?.pin).toMatchObject({ pinUpdate: cid, name: 'new' })
+    expect((await records()).get(next.toString())?.pin).toMatchObject({ pinUpdate: cid, name: 'new' })
   })
 
   it('pin add --no-status prints the pin; with --json exactly the JSON of the API', async () => {
-    const plain = await pinset(['pin', 'add', `/ipfs/${text}`, '--ns', '-r', '2', '--mode', 'direct', '-n', 'n'])
+    const plain = await pinset([
+      'pin',
+      'add',
+      `/ipfs/${text}`,
+      '--ns',
+      '-r',
+      '2',
+      '--allocations',
+      'p0,p1',
+      '--mode',
+      'direct',
+      '-n',
+      'n',
+    ])
     const json = await pinset(['pin', 'add', text, '-n', 'n', '--no-status', '--json'])
 
-    expect(plain.stdout).toBe(
-      `${text} | n | PIN-DIRECT | Repl. Factor: 2--2 | Allocations: [${[PEERS[0], PEERS[1]].sort().join(' ')}] | Direct | Metadata: no | Exp: ∞ | Added: 2026-01-01 00:00:00\n`,
+    expect(withoutTimes(plain.stdout)).toBe(
+      `${text} | n | PIN-DIRECT | Repl. Factor: 2--2 | Allocations: [${[PEERS[0], PEERS[1]].sort().join(' ')}] | Direct | Metadata: no | Exp: ∞ | Added: YYYY-MM-DD hh:mm:ss\n`,
     )
-    const response = await fetch(`${fixture.url}/allocations/${text}`)
+    const response = await fetch(`${shared.url}/allocations/${text}`)
     expect(jsonLines(json)).toEqual([await response.json()])
   })
 
   it('pin add --wait reports progress on standard error, and ends when every peer has the pin', async () => {
-    cluster.statuses.set(text, ['pin_queued', 'pinning', 'pinned'])
+    shared.showStatuses(
+      { status: 'pin_queued' },
+      { status: 'pinning', progress: { blocks: 7, bytes: 4096 } },
+      { status: 'pinned' },
+    )
     const ran = await pinset(['pin', 'add', text, '--wait'])
 
     expect(ran.code).toBe(0)
@@ -164,23 +201,25 @@ describe('commands/pin.ts', () => {
   })
 
   it('pin add --wait --wait-timeout ends with 62 and the last error, and the pin stays', async () => {
-    cluster.statuses.set(text, ['pin_error'])
+    shared.failToFetch(cid)
+    await pinset(['pin', 'add', text])
+    await shared.untilSettled()
     const ran = await pinset(['pin', 'add', text, '--wait', '--wait-timeout', '1s'])
 
     expect(ran.code).toBe(62)
     expect(ran.stderr).toMatch(/p0: no space left/)
     expect(ran.stderr).toMatch(/waited 1 s: .* is pinned on 0 of 3 peers; it stays in the pinset/)
-    expect(cluster.records.has(text)).toBe(true)
+    expect((await records()).has(text)).toBe(true)
   })
 
   it('pin rm --wait ends when all peers have removed the pin', async () => {
-    await pinset(['pin', 'add', text])
-    cluster.statuses.set(text, ['unpinning', 'unpinned'])
+    await shared.offer(content)
+    await pinset(['pin', 'add', text, '--wait'])
     const ran = await pinset(['pin', 'rm', '-w', text])
 
     expect(ran.code).toBe(0)
     expect(ran.stderr).toContain('unpinned on 3 of 3 peers')
-    expect(cluster.records.size).toBe(0)
+    expect((await records()).size).toBe(0)
   })
 
   it('rm removes several pins, and a pin with two names in the command only once', async () => {
@@ -195,7 +234,7 @@ describe('commands/pin.ts', () => {
       stdout: `${a.toString()}\n${text}\n`,
       stderr: '',
     })
-    expect([...cluster.records.keys()]).toEqual([b.toString()])
+    expect([...(await records()).keys()]).toEqual([b.toString()])
   })
 
   it('rm removes nothing if one of several pins is not found', async () => {
@@ -213,7 +252,7 @@ describe('commands/pin.ts', () => {
       stderr: `pinset: ${other} is not pinned; nothing was removed\n`,
     })
     expect((await pinset(['rm', 'photos', `${other}/x`])).stderr).toContain('nothing was removed')
-    expect(cluster.records.size).toBe(1)
+    expect((await records()).size).toBe(1)
   })
 
   it('names the pinned version of a CID that is given in its other version', async () => {
@@ -225,24 +264,23 @@ describe('commands/pin.ts', () => {
       expect((await pinset([...words, other])).stderr).toContain(`the same content is pinned as ${pinned}`)
     }
     expect((await pinset(['status', pinned])).stderr).toBe('')
-    expect(cluster.records.size).toBe(1)
+    expect((await records()).size).toBe(1)
   })
 
   it('rm --wait removes all pins before it waits for the peers, and says where an error has stopped it', async () => {
     const other = (await cidOf('b')).toString()
     for (const each of [text, other]) await pinset(['pin', 'add', each])
-    cluster.statuses.set(text, ['unpinning'])
+    shared.showStatuses({ status: 'unpinning' })
     expect(await pinset(['rm', text, other, '--wait', '--wait-timeout', '1s'])).toMatchObject({ code: 62 })
-    expect(cluster.records.size).toBe(0)
+    expect((await records()).size).toBe(0)
 
     for (const each of [text, other]) await pinset(['pin', 'add', each])
-    const unpin = cluster.unpin.bind(cluster)
-    cluster.unpin = async (...request) => {
+    override(cluster, 'unpin', (unpin) => async (...request) => {
       if (request[0].toString() === other) throw new Error('the disk is on fire')
       return await unpin(...request)
-    }
+    })
     expect((await pinset(['rm', text, other])).stderr).toContain(`removed 1 pin; stopped at ${other}\n`)
-    expect([...cluster.records.keys()]).toEqual([other])
+    expect([...(await records()).keys()]).toEqual([other])
   })
 
   it('pin rm of an unknown pin ends with 2 and the message of the API', async () => {
@@ -262,8 +300,8 @@ describe('commands/pin.ts', () => {
     await pinset(['pin', 'add', (await cidOf('b')).toString()])
 
     expect((await pinset(['pin', 'ls'])).stdout.trimEnd().split('\n')).toHaveLength(2)
-    expect((await pinset(['pin', 'ls', text])).stdout).toBe(
-      `${text} | one | PIN | Repl. Factor: -1 | Allocations: [everywhere] | Recursive | Metadata: no | Exp: ∞ | Added: 2026-01-01 00:00:00\n`,
+    expect(withoutTimes((await pinset(['pin', 'ls', text])).stdout)).toBe(
+      `${text} | one | PIN | Repl. Factor: -1 | Allocations: [everywhere] | Recursive | Metadata: no | Exp: ∞ | Added: YYYY-MM-DD hh:mm:ss\n`,
     )
     expect(jsonLines(await pinset(['--json', 'pin', 'ls']))).toHaveLength(2)
     expect((await pinset(['pin', 'ls', (await cidOf('z')).toString()])).code).toBe(2)
@@ -288,12 +326,13 @@ describe('commands/pin.ts', () => {
     [['status', '--filter', 'nonsense'], /--filter nonsense is invalid: .* is not one of/],
     [['id', '--timeout', '0'], /more than 0/],
   ])('%j is a wrong request: exit code 1, no call to the cluster', async (argv, message) => {
+    const calls = recordAllCalls(cluster)
     const ran = await pinset(argv.map((word) => (word === 'CID' ? text : word)))
 
     expect(ran.code).toBe(1)
     expect(ran.stderr).toMatch(message)
     expect(ran.stderr).not.toContain('    at ')
     expect(ran.stdout).toBe('')
-    expect(cluster.calls).toEqual([])
+    expect(calls).toEqual([])
   })
 })

@@ -1,4 +1,4 @@
-import { BACKUP_SIGNATURE, DEFAULT_PIN_OPTIONS } from '@pinset/interface'
+import { BACKUP_SIGNATURE } from '@pinset/interface'
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -6,13 +6,14 @@ import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { cidOf, cidText, type Ran, type RunOptions } from '../../../test/peers/index.ts'
-import type { ApiFixture } from '../../api/test/api-fixture.ts'
-import { startApi } from '../../api/test/api-fixture.ts'
+import { cidText } from '../../../test/peers/index.ts'
+import { fail, override } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { against } from './cli-fixture.ts'
 
-let fixture: ApiFixture
-let pinset: (argv: readonly string[], options?: RunOptions) => Promise<Ran>
+const shared = await shareCluster()
+const { cluster, records } = shared
+const pinset = against(shared)
 let directory: string
 let file: string
 let a: string
@@ -20,8 +21,6 @@ let b: string
 let c: string
 
 beforeEach(async () => {
-  fixture = await startApi()
-  pinset = against(fixture)
   directory = await mkdtemp(join(tmpdir(), 'pinset-cli-'))
   file = join(directory, 'pins.ndjson')
   ;[a = '', b = '', c = ''] = await Promise.all(['a', 'b', 'c'].map(cidText))
@@ -29,13 +28,17 @@ beforeEach(async () => {
   await pinset(['pin', 'add', b, '--mode', 'direct'])
 })
 afterEach(async () => {
-  await fixture.api.stop()
   await rm(directory, { recursive: true, force: true })
 })
 
 /** The name of each pin, or its note if it has one. */
-const namesOf = (): Record<string, string> =>
-  Object.fromEntries([...fixture.cluster.records].map(([cid, { pin }]) => [cid, pin.metadata['note'] ?? pin.name]))
+const namesOf = async (): Promise<Record<string, string>> =>
+  Object.fromEntries([...(await records())].map(([cid, { pin }]) => [cid, pin.metadata['note'] ?? pin.name]))
+
+/** Somebody else changes a pin, but not its name or its note. */
+async function changeMeanwhile(cid: string): Promise<void> {
+  expect(await pinset(['pin', 'set', cid, '--expire-in', '1d'])).toMatchObject({ code: 0 })
+}
 
 /** Exports the pins, then changes one, adds one and removes one. */
 async function exportThenChange(): Promise<void> {
@@ -53,7 +56,7 @@ describe('state export', () => {
   })
 
   it('has no line break at its end if it is cut off, so that --replace refuses it', async () => {
-    for (let at = 0; at < 300; at += 1) await fixture.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf(`${at}`) })
+    await shared.pinAll(Array.from({ length: 300 }, (_, at) => `${at}`))
     const pieces: string[] = []
     const { stdout } = await pinset(['state', 'export', '--pins-only'], { onOutput: (piece) => pieces.push(piece) })
     expect(stdout.split('\n')).toHaveLength(303)
@@ -72,9 +75,14 @@ describe('state export', () => {
     await writeFile(file, 'old')
     const whole = Buffer.concat([Buffer.from(BACKUP_SIGNATURE, 'latin1'), gzipSync('state')])
     for (const length of [0, BACKUP_SIGNATURE.length, whole.length - 1]) {
-      fixture.cluster.backup = async function* () {
-        yield whole.subarray(0, length)
-      }
+      override(
+        cluster,
+        'backup',
+        () =>
+          async function* () {
+            yield whole.subarray(0, length)
+          },
+      )
       expect((await pinset(['state', 'export', file])).stderr, `${length}`).toContain('the backup is incomplete')
     }
     expect(await readFile(file, 'utf8')).toBe('old')
@@ -87,7 +95,7 @@ describe('state export', () => {
 
   it('leaves the old file if the peer fails meanwhile', async () => {
     await writeFile(file, 'old')
-    fixture.cluster.state = async () => await Promise.reject(new Error('the disk is on fire'))
+    fail(cluster, 'state', new Error('the disk is on fire'))
     expect((await pinset(['state', 'export', '--pins-only', file])).code).not.toBe(0)
     expect(await readFile(file, 'utf8')).toBe('old')
     expect(await readdir(directory)).toEqual(['pins.ndjson'])
@@ -103,7 +111,7 @@ describe('state import', () => {
       stdout: '',
       stderr: 'recorded 2 pins; `pinset status` shows which peers have the content\n',
     })
-    expect(namesOf()).toEqual({ [a]: 'a', [b]: '', [c]: 'new' })
+    expect(await namesOf()).toEqual({ [a]: 'a', [b]: '', [c]: 'new' })
     expect((await pinset(['state', 'import', file])).stderr).toBe('the pinset has all pins of the list already\n')
   })
 
@@ -114,11 +122,11 @@ describe('state import', () => {
       code: 1,
       stderr: expect.stringContaining('+1 −1 ~1 (1 new pin, 1 unpinned, 1 changed)'),
     })
-    expect(namesOf()).toEqual({ [a]: 'changed', [c]: 'new' })
+    expect(await namesOf()).toEqual({ [a]: 'changed', [c]: 'new' })
 
     const dry = await pinset(['state', 'import', '--replace', '--dry-run', file])
     expect(dry.stdout.split('\n').sort()).toEqual(['', `+ ${b}`, `- ${c} new`, `~ ${a} a`])
-    expect(namesOf()).toEqual({ [a]: 'changed', [c]: 'new' })
+    expect(await namesOf()).toEqual({ [a]: 'changed', [c]: 'new' })
     const { stderr } = await pinset(['state', 'import', '--replace', '--dry-run', file], { terminal: true })
     const shown = stderr.match(/compared [^\r]*/gu) ?? []
     expect(shown, 'output to a file does not draw the progress again').toEqual([...new Set(shown)])
@@ -130,60 +138,65 @@ describe('state import', () => {
 
   it('leaves what somebody else changes meanwhile, and names it', async () => {
     await exportThenChange()
-    const { cluster } = fixture
-    const pinMany = cluster.pinMany.bind(cluster)
-    cluster.pinMany = async function* (...list) {
-      const changed = cluster.records.get(a)
-      if (changed !== undefined) cluster.records.set(a, { ...changed, modifiedIndex: cluster.nextRevision() })
-      yield* pinMany(...list)
-    } as typeof cluster.pinMany
+    override(
+      cluster,
+      'pinMany',
+      (pinMany) =>
+        async function* (...list) {
+          if (list[1]?.dryRun !== true) await changeMeanwhile(a)
+          yield* pinMany(...list)
+        } as typeof pinMany,
+    )
     const ran = await pinset(['state', 'import', '--replace', '--yes', file])
     expect(ran).toMatchObject({
       code: 2,
-      stderr: expect.stringMatching(/^line \d: changed meanwhile \(baf\w+\)\n.*\n.*nothing was unpinned/u),
+      stderr: expect.stringMatching(
+        /^line \d: somebody else has changed this pin meanwhile \(baf\w+\)\n.*\n.*nothing was unpinned/u,
+      ),
     })
-    expect(namesOf()).toEqual({ [a]: 'changed', [b]: '', [c]: 'new' })
+    expect(await namesOf()).toEqual({ [a]: 'changed', [b]: '', [c]: 'new' })
   })
 
   it('unpins only what it has shown, even if the file changes meanwhile', async () => {
     await pinset(['state', 'export', '--pins-only', file])
-    const { cluster } = fixture
-    const pinMany = cluster.pinMany.bind(cluster)
-    cluster.pinMany = async function* (...list) {
-      yield* pinMany(...list)
-      await writeFile(file, `${a}\n`)
-    } as typeof cluster.pinMany
+    override(
+      cluster,
+      'pinMany',
+      (pinMany) =>
+        async function* (...list) {
+          yield* pinMany(...list)
+          await writeFile(file, `${a}\n`)
+        } as typeof pinMany,
+    )
     await pinset(['pin', 'add', c])
     expect((await pinset(['state', 'import', '--replace', '--yes', file])).stderr).toContain('+0 −1 ~0')
-    expect(namesOf()).toEqual({ [a]: 'a', [b]: '' })
+    expect(await namesOf()).toEqual({ [a]: 'a', [b]: '' })
   })
 
   it('says how many pins it did not unpin because they have changed meanwhile', async () => {
     await exportThenChange()
-    const { cluster } = fixture
-    const pinMany = cluster.pinMany.bind(cluster)
-    cluster.pinMany = async function* (list, options) {
-      const unwanted = cluster.records.get(c)
-      if (options?.dryRun !== true && unwanted !== undefined) {
-        cluster.records.set(c, { ...unwanted, modifiedIndex: cluster.nextRevision() })
-      }
-      yield* pinMany(list, options)
-    } as typeof cluster.pinMany
+    override(
+      cluster,
+      'pinMany',
+      (pinMany) =>
+        async function* (list, options) {
+          if (options?.dryRun !== true) await changeMeanwhile(c)
+          yield* pinMany(list, options)
+        } as typeof pinMany,
+    )
     const ran = await pinset(['state', 'import', '--replace', '--yes', file])
     expect(ran.stderr).toContain('left out 1 pin that has changed meanwhile; run the command again')
-    expect(namesOf()).toEqual({ [a]: 'a', [b]: '', [c]: 'new' })
+    expect(await namesOf()).toEqual({ [a]: 'a', [b]: '', [c]: 'new' })
   })
 
   it('says how far it has come when it is stopped, and continues when it is repeated', async () => {
     await exportThenChange()
-    const { cluster } = fixture
     const interrupt = new AbortController()
-    const pinMany = cluster.pinMany.bind(cluster)
-    cluster.pinMany = () => {
-      cluster.pinMany = pinMany
+    const restore = override(cluster, 'pinMany', () => () => {
+      restore()
       interrupt.abort('SIGINT')
       throw new Error('stopped')
-    }
+    })
     const ran = await pinset(['state', 'import', file], { interrupt: interrupt.signal })
     const stderr = 'recorded 0 pins, then stopped; to continue, run the same command again\n'
     expect(ran).toMatchObject({ code: 130, stderr })
@@ -192,12 +205,13 @@ describe('state import', () => {
 
   it('imports an export of IPFS Cluster with all options, and whole files instead of their shards', async () => {
     const path = fileURLToPath(new URL('../../../test/ipfs-cluster/export.ndjson', import.meta.url))
-    fixture.cluster.records.clear()
+    await shared.clear()
+    shared.stallPins() // One pin has an origin on another machine.
     expect(await pinset(['state', 'import', path])).toMatchObject({
       code: 0,
       stderr: expect.stringContaining('recorded 8 pins'),
     })
-    const pins = [...fixture.cluster.records.values()].map(({ pin }) => pin)
+    const pins = [...(await records()).values()].map(({ pin }) => pin)
     const byName = Object.fromEntries(pins.map((pin) => [pin.name, pin]))
     expect(Object.keys(byName).sort()).toEqual(
       ['', 'copies', 'direct', 'expires', 'film', 'holiday ü/2024', 'origins', 'updated'].sort(),
@@ -223,7 +237,7 @@ describe('state import', () => {
     })
     await writeFile(file, '\n')
     expect((await pinset(['state', 'import', '--replace', '--yes', file])).stderr).toContain('the list has no pins')
-    expect(namesOf()).toEqual({ [a]: 'changed', [c]: 'new' })
+    expect(await namesOf()).toEqual({ [a]: 'changed', [c]: 'new' })
   })
 
   it('reads compressed files and standard input, and leaves out what has expired', async () => {
@@ -234,7 +248,7 @@ describe('state import', () => {
     )
     await writeFile(`${file}.gz`, gzipSync(JSON.stringify({ cid: c, name: 'zipped' })))
     expect((await pinset(['state', 'import', `${file}.gz`])).code).toBe(0)
-    expect(namesOf()).toEqual({ [a]: 'a', [b]: '', [c]: 'zipped' })
+    expect(await namesOf()).toEqual({ [a]: 'a', [b]: '', [c]: 'zipped' })
     // A small file can contain gigabytes.
     await writeFile(`${file}.gz`, gzipSync(`\n${'x'.repeat(10_000_000)}`))
     expect((await pinset(['state', 'import', `${file}.gz`])).stderr).toContain(
