@@ -67,7 +67,7 @@ describe('a new version', () => {
     )
   })
 
-  it.fails('is private by default, also if the content or the name is public only because it came from outside', async () => {
+  it('is private by default, also if the content or the name is public only because it came from outside', async () => {
     await post(`/pins/${A}?name=other&visibility=public`)
     await post(`/pins/${await cidText('from outside')}?name=site`)
     await add('A')

@@ -25,7 +25,7 @@ const firstNote = async (...line: Parameters<typeof add>): Promise<string | unde
   (await add(...line)).stderr.split('\n')[0]
 
 describe('add and versions', () => {
-  it.fails('says which version it has made, or that nothing has changed, and whether the content is public', async () => {
+  it('says which version it has made, or that nothing has changed, and whether the content is public', async () => {
     write('site/index.html', 'one')
     expect(await firstNote('site', '--private')).toBe('this is version 1 of site')
     expect(await firstNote('site')).toBe('nothing has changed since site@1')

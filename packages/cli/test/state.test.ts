@@ -145,7 +145,7 @@ describe('state import', () => {
         async function* (...list) {
           if (list[1]?.dryRun !== true) await changeMeanwhile(a)
           yield* pinMany(...list)
-        } as typeof pinMany,
+        } as typeof cluster.pinMany,
     )
     const ran = await pinset(['state', 'import', '--replace', '--yes', file])
     expect(ran).toMatchObject({
@@ -166,7 +166,7 @@ describe('state import', () => {
         async function* (...list) {
           yield* pinMany(...list)
           await writeFile(file, `${a}\n`)
-        } as typeof pinMany,
+        } as typeof cluster.pinMany,
     )
     await pinset(['pin', 'add', c])
     expect((await pinset(['state', 'import', '--replace', '--yes', file])).stderr).toContain('+0 −1 ~0')
@@ -182,7 +182,7 @@ describe('state import', () => {
         async function* (list, options) {
           if (options?.dryRun !== true) await changeMeanwhile(c)
           yield* pinMany(list, options)
-        } as typeof pinMany,
+        } as typeof cluster.pinMany,
     )
     const ran = await pinset(['state', 'import', '--replace', '--yes', file])
     expect(ran.stderr).toContain('left out 1 pin that has changed meanwhile; run the command again')
