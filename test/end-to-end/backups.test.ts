@@ -63,7 +63,7 @@ describe('backups', () => {
     const call = async (method: string, path: string): Promise<string> =>
       await (await peer.fetch(path, { method })).text()
     for (const owner of ['local', 'alice']) {
-      for (const cid of [D, A, B, A, C]) await call('POST', `/pins/${cid}?name=site&new-version=true&owner=${owner}`)
+      for (const cid of [D, A, B, A, C]) await call('POST', `/pins/${cid}?name=site&keep=0&owner=${owner}`)
     }
     await call('DELETE', `/pins/${D}`)
     await call('POST', '/names/prune?name=site&owner=alice&keep=2')

@@ -133,7 +133,7 @@ describe('domains on three peers', () => {
         model.unshift({ page: `page ${number}`, isPartial, isPublic: model[0].isPublic })
       },
       async addMissing(peer, number) {
-        await clientOf(peer).pin(cidOf(`missing ${number}`), { name: 'site', newVersion: true })
+        await clientOf(peer).pin(cidOf(`missing ${number}`), { name: 'site' })
         model.unshift({ page: null, isPublic: model[0].isPublic })
       },
       async rollback(peer, number) {

@@ -53,7 +53,8 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
   await ask('has', '', JSON.stringify({ cids: [cid] }))
   await ask('retry', '', JSON.stringify({ cids: [cid, cidOf('b')] }))
   await ask('verifyContent', `?cids=${cid}`)
-  await ask('pin', `${cidOf('d')}?name=a&new-version=true`)
+  await ask('pin', `${cidOf('d')}?name=a&keep=0`)
+  for (const query of ['?name=a&to=z', '?name=z&to=a']) await ask('rename', query)
   const { id } = JSON.parse(await ask('rollback', '?name=a')) as { id: string }
   await ask('link', id)
   await ask('publish', 'www.example.org?name=a')

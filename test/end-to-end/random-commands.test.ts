@@ -103,10 +103,7 @@ async function run(model: OwnersModel, { kind, user, number, ...rest }: Step): P
         model.addVersion(choice, bytesOfFile(file), user === 'ci'),
       ]
     case 'version':
-      return [
-        await resultOf(client.pin(cid, { ...version, newVersion: true })),
-        model.addVersion(choice, knownBytes, user === 'ci'),
-      ]
+      return [await resultOf(client.pin(cid, { ...version })), model.addVersion(choice, knownBytes, user === 'ci')]
     case 'pin': {
       const named = { name: number < 3 ? '' : name }
       return [

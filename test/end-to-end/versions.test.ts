@@ -26,7 +26,7 @@ describe('three peers', () => {
   }
   const cidsOf = async (name: string): Promise<string[]> => (await versions(name)).map(({ cid }) => cid.toString())
   const deploy = (name: string, cid: string, keep?: number): ReturnType<PinsetClient['pin']> =>
-    client.pin(cid, { name, keep, newVersion: true })
+    client.pin(cid, { name, keep, source: 'test' })
 
   it('let exactly one of three conditional deployments win', async () => {
     let ifNewest: ListedRequest['cid'] | null = null
@@ -48,7 +48,7 @@ describe('three peers', () => {
     const all = (cidAt: (at: number) => string): Promise<number[]> =>
       Promise.all(
         Array.from({ length: 12 }, async (_, at) => {
-          const added = await clientOf(cluster.peer(1 + (at % 3))).pin(cidAt(at), { name: 'busy', newVersion: true })
+          const added = await clientOf(cluster.peer(1 + (at % 3))).pin(cidAt(at), { name: 'busy', keep: 0 })
           return added.version
         }),
       )

@@ -31,7 +31,7 @@ export const followMutants: readonly Mutant[] = [
   },
   {
     id: 'content-upload-inherits-from-a-list',
-    file: 'packages/cluster/src/versions/add-version.ts',
+    file: 'packages/cluster/src/versions/decide-version.ts',
     find: ' || isGenerated(parent)',
     replace: '',
     harm: 'An upload with the name of a follow becomes public.',

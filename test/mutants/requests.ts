@@ -56,9 +56,9 @@ export const requestMutants: readonly Mutant[] = [
   },
   {
     id: 'q-name-condition-is-ignored',
-    file: `${machine}/apply-command.ts`,
-    find: 'modifiedIndex > ifNameUnchangedSince',
-    replace: 'modifiedIndex < 0',
+    file: `${machine}/name-table.ts`,
+    find: 'rows, name) > since',
+    replace: 'rows, name) < 0',
     harm: 'Two deployments overwrite each other unnoticed.',
   },
   {

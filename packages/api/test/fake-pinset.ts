@@ -29,9 +29,9 @@ import {
 import { cidOfRequestId, mergeRequests, ownedBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { withPresentCopies } from '../../cluster/src/pins/pin-again.ts'
 import { pinMany } from '../../cluster/src/pins/pin-many.ts'
 import { clusterVersions, unpinAfter } from '../../cluster/src/versions/cluster-versions.ts'
+import { withCopiesOf } from '../../cluster/src/versions/decide-version.ts'
 import type { VersionComponents } from '../../cluster/src/versions/request-store.ts'
 import { toLoggedRequest } from '../../consensus/src/codec/pin-codec.ts'
 import * as rows from '../../consensus/src/machine/pin-row.ts'
@@ -59,7 +59,7 @@ export abstract class FakePinset extends FakeContent implements ClusterVersions 
   async pin(asked: PinRequest, options: PinWriteOptions = {}): Promise<Committed<PinOutcome>> {
     await this.enter('pin', { request: asked, ...options }, options.signal)
     const present = options.isUpload === true ? undefined : this.records.get(asked.cid.toString())
-    const request = withPresentCopies(asked, { record: present })
+    const request = withCopiesOf(present?.pin, asked)
     const row = this.#rowOf(request.cid)
     const stopped = this.#stopped(row, options)
     if (stopped !== null) return this.#committed(stopped as PinOutcome)
@@ -202,9 +202,7 @@ export abstract class FakePinset extends FakeContent implements ClusterVersions 
     return {
       find: (...query) => this.find(...query),
       state: (...query) => this.state(...query),
-      status: () => this.clusterStatus(),
-      defaultVisibility: async () => this.clusterStatus().visibility,
-      time: () => ({ passedMs: -Infinity, latestMs: Infinity }),
+      logRename: () => Promise.reject(new Error('not used')),
       logPin: (...write) => this.pin(...write),
       logUnpin: (...write) => this.unpin(...write),
     }
@@ -215,10 +213,13 @@ export abstract class FakePinset extends FakeContent implements ClusterVersions 
       isGenerated: () => false,
       ipfs: this.content,
       consensus: this.#consensus,
-      pin: (...write) => this.pin(...write),
+      gate: { admit: async (request) => request },
+      record: (...write) => this.pin(...write),
       logger: silentLogger,
     })
   }
+
+  rename: ClusterVersions['rename'] = (...call) => this.#versions.rename(...call)
 
   nextRevision(): number {
     this.revision += 1

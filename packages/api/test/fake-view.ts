@@ -60,6 +60,7 @@ export function viewOf(
       }
     },
     usage: async (owner) => usage(owner),
+    settings: async () => [],
     async *usages() {
       yield* [...new Set(requests().map(({ owner }) => owner))].toSorted().map(usage)
     },

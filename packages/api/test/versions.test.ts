@@ -134,7 +134,7 @@ describe('retention', () => {
   it('does not replace a version by one that expires earlier, or keeps only the first block', async () => {
     await add('A', 'keep=1')
     await add('B', 'expire-in=1h')
-    await post(`/pins/${C}?name=site&new-version=true&mode=direct`)
+    await post(`/pins/${C}?name=site&mode=direct`)
     expect(await leaving()).toEqual([])
     await add('D', 'expire-in=2h')
     expect(await leaving()).toEqual([2])

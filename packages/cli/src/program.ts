@@ -29,7 +29,7 @@ import { UNPUBLISH } from './commands/unpublish.ts'
 import { DOWN, UP } from './commands/up.ts'
 import { USERS } from './commands/users.ts'
 import { VERIFY } from './commands/verify.ts'
-import { DIFF, ROLLBACK, VERSIONS } from './commands/versions.ts'
+import { DIFF, RENAME, ROLLBACK, VERSIONS } from './commands/versions.ts'
 import { WATCH } from './commands/watch.ts'
 import type { Context, GlobalOptions } from './context.ts'
 import { helpLayout } from './help.ts'
@@ -48,7 +48,15 @@ const COMMON = {
 
 /** The help only names these commands, so that it fits on a screen. */
 const RARE = {
-  'files:': { cat: CAT, diff: DIFF, rollback: ROLLBACK, du: DU, follow: FOLLOW_SOURCE, unfollow: UNFOLLOW },
+  'files:': {
+    cat: CAT,
+    diff: DIFF,
+    rollback: ROLLBACK,
+    rename: RENAME,
+    du: DU,
+    follow: FOLLOW_SOURCE,
+    unfollow: UNFOLLOW,
+  },
   'sharing:': { link: LINK, publish: PUBLISH, unpublish: UNPUBLISH, users: USERS, deny: DENY },
   'machines:': { init: INIT, start: START, id: ID, config: CONFIG, invitations: INVITATIONS, leave: LEAVE },
   'operation:': { watch: WATCH, verify: VERIFY, retry: RETRY, rebalance: REBALANCE, state: STATE, ipfs: IPFS },

@@ -1,5 +1,5 @@
 /** `NAME@VERSION`, owners, and the commands that list, change and remove versions. */
-import { DEFAULT_PIN_OPTIONS, type PinRequest } from '@pinset/interface'
+import { DEFAULT_PIN_OPTIONS, type PinRequest, type VersionOptions } from '@pinset/interface'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -28,7 +28,11 @@ beforeEach(shared.stallPins)
  *
  * @returns its CID.
  */
-async function version(name: string, text: string, options: Partial<PinRequest> = {}): Promise<string> {
+async function version(
+  name: string,
+  text: string,
+  options: Partial<PinRequest> & VersionOptions = {},
+): Promise<string> {
   const cid = await shared.storeText(text)
   await cluster.addVersion({ visibility: 'private', ...options, cid, name })
   return cid.toString()
@@ -156,16 +160,6 @@ describe('rm', () => {
     await version('site', '1')
     await version('site', '2', { isPartial: true })
     expect(await inWindow('pinset rm site@2')).toBe('removed site@2, which was partial')
-  })
-})
-
-describe('a plain pin', () => {
-  it.fails('says so when it ends the retention of its name', async () => {
-    const old = await version('site', '1', { keep: 5 })
-    await version('site', '2')
-    const pin = async (cid: string): Promise<string> => (await pinset(['pin', 'add', cid, '--name', 'site'])).stderr
-    expect(await pin(old)).toBe('')
-    expect(await pin((await cidOf('3')).toString())).toMatch(/^site now keeps all versions.*it had --keep 5/u)
   })
 })
 

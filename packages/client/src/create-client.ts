@@ -215,6 +215,7 @@ function requestCalls(http: Http): RequestCalls {
         .then(asRequest),
     rmRequest: (id, options) => http.call(REST.rmRequest, { ...options, id }).then(asRequest),
     prune: (name, options) => createOperation(http.lines(REST.prune, { ...options, name })),
+    rename: (name, to, options) => http.write(REST.rename, { ...options, name, to }),
     rollback: (name, options) => http.call(REST.rollback, { ...options, name }).then(asRequest),
     publications: (options) => http.lines(REST.publications, options),
     async addPublication(given, options) {

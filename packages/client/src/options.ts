@@ -132,13 +132,7 @@ export interface StatusOptions extends ReadOptions, PinFilters {
 }
 
 /** The options of `pin`. */
-export interface ClientPinOptions extends Partial<PinOptions>, VersionOptions {
-  /**
-   * Make the CID the newest version of its name, as an upload does. It inherits the other options. `ifNewest` implies
-   * this.
-   */
-  readonly newVersion?: boolean | undefined
-}
+export interface ClientPinOptions extends Partial<PinOptions>, VersionOptions {}
 
 /** A pin that is safely on disk on a majority of the voters. */
 export interface PinResult extends Written {
@@ -148,7 +142,7 @@ export interface PinResult extends Written {
   readonly modifiedIndex: number
   /** The id of the request that was added or changed. Empty if the server is IPFS Cluster. */
   readonly requestId: string
-  /** With `newVersion`: the number of the version. Otherwise 0. */
+  /** The number of the version. 0: a plain pin, whose name has no settings. */
   readonly version: number
 }
 
@@ -206,7 +200,7 @@ export type PinListSource =
 /** The options of `pinMany`. `adopt` needs the scope `admin`. */
 export interface PinListOptions extends Pick<
   ListWriteOptions,
-  'unchangedSince' | 'replace' | 'dryRun' | 'adopt' | 'cids' | 'signal'
+  'unchangedSince' | 'merge' | 'replace' | 'dryRun' | 'adopt' | 'cids' | 'signal'
 > {
   /**
    * The owner of all requests, whatever the list says. Empty: the administrators. Only an administrator may name

@@ -133,6 +133,14 @@ export interface RequestCalls {
    * @throws {ApiError} with the code `ERR_CONFLICT` when `ifNewest` does not match.
    */
   rollback(name: string, options?: RollbackOptions): Promise<RequestResult>
+  /**
+   * Gives all versions another name. The settings, the domains and the IPNS key move with them; the ids of the requests
+   * change. Repeat an interrupted call. A write; needs the scope `pin`.
+   *
+   * @throws {NotFoundError} when the name has no version.
+   * @throws {RefusedError} when the new name is in use.
+   */
+  rename(name: string, to: string, options?: AbortOptions & Pick<RequestFilters, 'owner'>): Promise<Written>
   /** Lists the published names by domain, each with the version that the asked peer serves. Works without a quorum. */
   domains(filters?: AbortOptions & Pick<RequestFilters, 'name' | 'owner'>): AsyncIterable<DomainStatus>
   /**

@@ -1,5 +1,5 @@
 /** Behind a load balancer, a client reads from one peer what it has just written to another. */
-import type { AbortOptions, Consensus } from '@pinset/interface'
+import { type AbortOptions, type Consensus, NoLeaderError } from '@pinset/interface'
 import { waitBriefly } from '@pinset/resources'
 
 const CATCH_UP_MS = 2_000
@@ -12,4 +12,11 @@ export async function catchUp(
   const { relation, quorum } = consensus.status()
   if (relation !== 'member' || quorum.reachable < quorum.size) return false
   return await waitBriefly(consensus.find([], { consistency: 'linearizable', signal }), CATCH_UP_MS).catch(() => false)
+}
+
+/** Throws the error of a read that comes before a write. */
+export function explainNoLeader(cause: unknown): never {
+  if (!(cause instanceof NoLeaderError)) throw cause
+  const why = cause.message.replace('no leader confirmed the read', 'the write found no leader')
+  throw new NoLeaderError(`${why}; nothing has changed, so you can repeat it`, { cause })
 }

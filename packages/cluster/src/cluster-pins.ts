@@ -2,6 +2,7 @@
 import {
   type AbortOptions,
   type ClusterPins,
+  type ClusterVersions,
   type Consensus,
   InvalidRequestError,
   type Lease,
@@ -14,13 +15,13 @@ import {
 } from '@pinset/interface'
 import { bytesText, countText, entriesFromSource, nameOf, parseCid, usageText } from '@pinset/model'
 
+import { explainNoLeader } from './catch-up.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { compareMembers } from './monitor/agreement.ts'
 import { Adoption } from './pins/adoption.ts'
 import { gatherBlocks } from './pins/gather-blocks.ts'
 import type { ListConsensus } from './pins/list-writer.ts'
 import { LogReserve } from './pins/log-reserve.ts'
-import { explainNoLeader, logPinAgain } from './pins/pin-again.ts'
 import { pinMany } from './pins/pin-many.ts'
 import { checkCid, checkPinOptions, checkReplication, validatePinRequest } from './pins/validate-pin.ts'
 import { isHidden } from './privacy/private-content.ts'
@@ -28,11 +29,13 @@ import { askMembers, type MemberResponse } from './rpc/ask-members.ts'
 import { COLLECT_GARBAGE, RECOVER, RETRY, splitList, VERIFY } from './rpc/methods.ts'
 import { summarizeCopies } from './status/count-copies.ts'
 import { listStatuses } from './status/pin-status.ts'
-import { unpinAfter } from './versions/cluster-versions.ts'
+import { clusterVersions, unpinAfter } from './versions/cluster-versions.ts'
+import type { VersionComponents } from './versions/request-store.ts'
+import { pinByCid } from './versions/write-version.ts'
 
 type Selection = AbortOptions & { readonly local?: boolean | undefined }
 
-export function clusterPins(components: ClusterComponents, init: ClusterInit): ClusterPins {
+export function clusterPins(components: ClusterComponents, init: ClusterInit): ClusterPins & ClusterVersions {
   const { consensus } = components
   const selectMembers = ({ local = false }: Selection): readonly Member[] =>
     consensus.peers().membership.members.filter(({ peerId }) => !local || peerId === init.peerId)
@@ -99,18 +102,26 @@ type Write = 'setReplication' | 'setDefaultVisibility' | 'checkPinOptions' | 'pi
 function createWrites(
   components: ClusterComponents,
   init: ClusterInit,
-): Pick<ClusterPins, Write | 'createImportStream'> {
-  const { consensus, counters, gate, ipfs, privateContent, tracker } = components
+): Pick<ClusterPins, Write | 'createImportStream'> & ClusterVersions {
+  const { consensus, counters, gate, ipfs, tracker } = components
   const reserve = new LogReserve(components, init.peerId)
-  const log: Parameters<typeof logPinAgain>[0] = {
-    find: (...query) => consensus.find(...query),
-    state: (...query) => consensus.state(...query),
-    logPin: (...write) => gate.logPin(...write),
-    logUnpin: (...write) => consensus.logUnpin(...write),
-  }
   /** True while a list is compared with the pinset. This needs much memory, so the peer refuses a second one. */
   let isComparing = false
+  const versions: VersionComponents = {
+    ...components,
+    async record(given, options) {
+      const isUpload = options.isUpload === true
+      const valid = isUpload
+        ? await withSize(components, validatePinRequest(given), options)
+        : validatePinRequest(given)
+      if (!reserve.hasRoom()) await reserve.check(options)
+      const written = await counters.write(gate.logPin(valid, options))
+      if (written.outcome.kind === 'refused') await throwIfOverQuota(consensus, valid, written.outcome.reason, options)
+      return written
+    },
+  }
   return {
+    ...clusterVersions(versions),
     async setReplication(factors, options) {
       checkReplication(factors)
       if (factors.min === 0 || factors.max === 0) {
@@ -124,18 +135,7 @@ function createWrites(
       checkPinOptions(options)
       checkEnoughPeers(consensus, options.replicationFactorMin)
     },
-    async pin(given, options = {}) {
-      const isUpload = options.isUpload === true
-      const valid = isUpload
-        ? await withSize(components, validatePinRequest(given), options)
-        : validatePinRequest(given)
-      if (!reserve.hasRoom()) await reserve.check(options)
-      const written = await counters.write(
-        isUpload ? gate.logPin(valid, options) : logPinAgain(log, valid, options, privateContent.isUnknown(valid.cid)),
-      )
-      if (written.outcome.kind === 'refused') await throwIfOverQuota(consensus, valid, written.outcome.reason, options)
-      return written
-    },
+    pin: (request, options) => pinByCid(versions, request, options),
     async *pinMany(requests, options = {}) {
       const writer: ListConsensus = {
         find: (...query) => consensus.find(...query),

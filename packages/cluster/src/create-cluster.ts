@@ -21,7 +21,6 @@ import {
 } from './monitor/alerts.ts'
 import { withConnections } from './monitor/connections.ts'
 import { clusterVisibility } from './privacy/content-visibility.ts'
-import { clusterVersions } from './versions/cluster-versions.ts'
 
 /**
  * Creates the `Cluster` of a peer. Start it after the pin tracker and stop it before, because it responds to other
@@ -32,8 +31,6 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
     components
   const pins = clusterPins(components, init)
   const feed = new EventFeed(components)
-  const pin: Cluster['pin'] = (...write) => pins.pin(...write)
-  const versions = clusterVersions({ ...components, pin })
   const alerts = new Alerts()
   const otherReports = (): typeof reports.current => reports.current.filter(({ peerId }) => peerId !== init.peerId)
   const findProblems = (): readonly Problem[] => {
@@ -63,7 +60,6 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
     },
     ...clusterPeers(components, init),
     ...pins,
-    ...versions,
     ...clusterVisibility(components, init.peerId),
     invitations,
     users,

@@ -117,8 +117,6 @@ describe('EventFeed: changes of the pinset', () => {
     const requests: Partial<StoredRequest>[] = [
       { owner: 'bob' },
       { version: 2 },
-      { keep: 3 },
-      { source: 'laptop' },
       { isPartial: true },
       { successor: 'next' },
     ]

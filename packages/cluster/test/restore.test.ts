@@ -45,11 +45,7 @@ async function requestsOf(consensus: FakeConsensus): Promise<readonly StoredRequ
 
 /** What a restore must bring back, in an order that does not depend on the writes. */
 function essenceOf(requests: readonly StoredRequest[]): readonly string[] {
-  return requests
-    .map((each) =>
-      JSON.stringify([requestIdOf(each), each.version, each.keep, each.source, each.isPartial, each.metadata]),
-    )
-    .sort()
+  return requests.map((each) => JSON.stringify([requestIdOf(each), each.version, each.isPartial, each.metadata])).sort()
 }
 
 async function pinsetOf(lines: readonly ListedPin[]): Promise<FakeConsensus> {
@@ -66,8 +62,6 @@ const anyLines = fc.array(
       name: fc.constantFrom('', 'photos'),
       createdMs: fc.integer({ min: 1, max: 3 }),
       version: fc.nat(1),
-      keep: fc.nat(1),
-      source: fc.constantFrom('', 'nas:/photos'),
       isPartial: fc.boolean(),
       metadata: fc.constantFrom({}, { a: '1' }),
     })
@@ -123,9 +117,9 @@ describe('a list of requests', () => {
   })
 
   it('keeps the number and the retention of a version if its line has no date', async () => {
-    const consensus = await pinsetOf([line('a', { name: 'photos', version: 7, keep: 3 })])
+    const consensus = await pinsetOf([line('a', { name: 'photos', version: 7 })])
     await record(consensus, [line('a', { name: 'photos', metadata: { a: '1' } })])
-    expect(await requestsOf(consensus)).toMatchObject([{ version: 7, keep: 3, metadata: { a: '1' } }])
+    expect(await requestsOf(consensus)).toMatchObject([{ version: 7, metadata: { a: '1' } }])
   })
 
   it('does not publish a private pin, but restores a public request beside a private one', async () => {

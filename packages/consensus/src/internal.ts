@@ -7,7 +7,7 @@ export { IDEMPOTENCY_LIMITS, OPERATION_VERSION } from './codec/limits.ts'
 export { createPinsetMachine } from './machine/machine.ts'
 export { PinsetConsensus, type PinsetConsensusComponents } from './pinset-consensus.ts'
 export { type PinsetPage, pinsetPages } from './pinset-pages.ts'
-export { readStoredPinset, rowsToPins } from './stored-pinset.ts'
+export { readStoredPinset, rowsToPins, rowsToSettings } from './stored-pinset.ts'
 
 // For extensions.
 export { optionalVisibility, quotaChange } from './codec/fields.ts'

@@ -1,27 +1,28 @@
-import type {
-  AbortOptions,
-  ChangeOutcome,
-  ClusterStatus,
-  Committed,
-  Consensus,
-  ConsensusEvents,
-  FoundPins,
-  PinDefaults,
-  PinManyOptions,
-  PinOutcome,
-  PinRequest,
-  PinsetChange,
-  PinsetView,
-  PinUpdate,
-  PinWriteOptions,
-  PrivatePinCount,
-  QuotaChange,
-  ReadOptions,
-  UnappliedEntries,
-  UnpinOutcome,
-  UnpinWriteOptions,
-  Visibility,
-  Written,
+import {
+  type AbortOptions,
+  type ChangeOutcome,
+  type ClusterStatus,
+  type Committed,
+  type Consensus,
+  type ConsensusEvents,
+  type FoundPins,
+  type PinDefaults,
+  type PinManyOptions,
+  type PinOutcome,
+  type PinRequest,
+  type PinsetChange,
+  type PinsetView,
+  type PinUpdate,
+  type PinWriteOptions,
+  type PrivatePinCount,
+  type QuotaChange,
+  type ReadOptions,
+  RefusedError,
+  type UnappliedEntries,
+  type UnpinOutcome,
+  type UnpinWriteOptions,
+  type Visibility,
+  type Written,
 } from '@pinset/interface'
 import { Replica, type ReplicaComponents, type ReplicaInit } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
@@ -32,7 +33,7 @@ import { expiry } from './expiry.ts'
 import type { CommandOutcome } from './machine/apply-command.ts'
 import type { Allocate } from './machine/complete-pin.ts'
 import { DEFAULTS, rowToDefaults } from './machine/defaults-table.ts'
-import { type Extension, type ExtensionHost, toExtensionRequest } from './machine/extension.ts'
+import { type Extension, type ExtensionHost, findReferences, toExtensionRequest } from './machine/extension.ts'
 import { type Admit, createPinsetMachine } from './machine/machine.ts'
 import { recordOfRow } from './machine/pin-row.ts'
 import { PINS } from './machine/pin-table.ts'
@@ -88,7 +89,7 @@ export class PinsetConsensus
     return await this.#write({ kind: 'unpin', removal: { cid, owner, requestId, ifRequestExists } }, options)
   }
 
-  async logPins(pins: readonly PinRequest[], options: PinManyOptions = {}): ReturnType<Consensus['logPins']> {
+  async logPins(...[pins, options = {}]: Parameters<Consensus['logPins']>): ReturnType<Consensus['logPins']> {
     return await this.#write({ kind: 'pin-many', pins: pins.map(toLoggedRequest) }, options)
   }
 
@@ -99,6 +100,17 @@ export class PinsetConsensus
   async logUpdates(given: readonly PinUpdate[], options: PinManyOptions = {}): ReturnType<Consensus['logPins']> {
     const updates = given.map(({ cid, bytes, allocations = [], decision }) => ({ cid, bytes, allocations, decision }))
     return await this.#write({ kind: 'update-many', updates }, options)
+  }
+
+  async logRename(...[step, options]: Parameters<Consensus['logRename']>): ReturnType<Consensus['logRename']> {
+    const { owner, name, to, cids, isLast } = step
+    const [used] = findReferences(this.#extensions, this, { owner, name: to })
+    if (used !== undefined) {
+      throw new RefusedError(`the ${used.table} ${used.key} uses the name ${JSON.stringify(to)}; choose another name`)
+    }
+
+    const references = isLast ? findReferences(this.#extensions, this, step) : []
+    return await this.#write({ kind: 'rename', owner, name, to, cids, references }, options)
   }
 
   async logQuota(owner: string, quota: QuotaChange, options: AbortOptions = {}): Promise<Written> {

@@ -1,6 +1,8 @@
 import {
   type AbortOptions,
   type IndexedRequest,
+  type NameSettings,
+  type OwnedName,
   type OwnerUsage,
   type PeerId,
   type PinRecord,
@@ -15,6 +17,7 @@ import {
 import { bytesKey, cidFromBytes } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
+import { SETTINGS, settingsKey } from './machine/name-table.ts'
 import { decodeUsage, OWNERS } from './machine/owner-table.ts'
 import { cidOfDueKey, dueRangeOf, requestOfKey, requestRangeOf, undecidedRangeOf } from './machine/pin-index.ts'
 import { decodePinRecord, PINS } from './machine/pin-table.ts'
@@ -120,6 +123,15 @@ export class SnapshotView implements PinsetView {
       }
       this.#checkOpen()
     }
+  }
+
+  async settings(names: readonly OwnedName[]): Promise<readonly (NameSettings | undefined)[]> {
+    this.#checkOpen()
+    if (names.length === 0) return []
+
+    const rows = names.map((name) => ({ table: SETTINGS.name, key: settingsKey(name) }))
+    const values = await this.#snapshot.getMany(rows)
+    return rows.map(({ key }, at) => values[at] && SETTINGS.decode(values[at], key).settings)
   }
 
   async usage(owner: string): Promise<OwnerUsage> {

@@ -5,6 +5,7 @@ import { previewStoredLog, type ReplicaStorage } from '@pinset/replica/internal'
 import { DEFAULTS, rowToDefaults } from './machine/defaults-table.ts'
 import type { Extension } from './machine/extension.ts'
 import { createPinsetMachine } from './machine/machine.ts'
+import { SETTINGS, type SettingsRow } from './machine/name-table.ts'
 import { decodePinRecord, PINS } from './machine/pin-table.ts'
 import { findSum, NO_TOTALS, TOTALS } from './machine/totals.ts'
 
@@ -43,4 +44,13 @@ export async function readStoredPinset(
  */
 export function rowsToPins(rows: readonly Row[]): readonly PinRecord[] {
   return rows.filter(({ table }) => table === PINS.name).map(({ value }) => decodePinRecord(value))
+}
+
+/**
+ * The settings of names among rows of any tables.
+ *
+ * @throws {CorruptError} when such a row is damaged.
+ */
+export function rowsToSettings(rows: readonly Row[]): readonly SettingsRow[] {
+  return rows.filter(({ table }) => table === SETTINGS.name).map(({ key, value }) => SETTINGS.decode(value, key))
 }

@@ -58,6 +58,9 @@ class Affected {
         if (key !== undefined) this.#change({ kind: 'extension', name: extension.name, key })
         return
       }
+      case 'rename':
+        // A later command may make a version private under its new name.
+        return this.#change({ kind: 'name', owner: request.owner, name: request.name })
       case 'defaults':
       case 'set-quota':
         return

@@ -1,10 +1,10 @@
-import type { ExportedRequest, PinRecord } from '@pinset/interface'
-import { visibilityOf } from '@pinset/model'
+import type { ExportedRequest, NameSettings, PinRecord } from '@pinset/interface'
+import { listedSettings, nameKey, visibilityOf } from '@pinset/model'
 import * as z from 'zod/mini'
 
 import { integer, peerIds, text, unixTime } from './fields.ts'
 import { format, type Json, omitEmpty, optional, renamed } from './format.ts'
-import { OPTION_FIELDS, PIN } from './formats.ts'
+import { NAME_SETTINGS, OPTION_FIELDS, PIN, REQUEST_FIELDS } from './formats.ts'
 
 /**
  * A line of an export: a pin of IPFS Cluster, which ignores the additional fields. They are missing if they are 0,
@@ -19,8 +19,7 @@ export const EXPORTED_REQUEST: Json<ExportedRequest> = {
         allocations: peerIds,
         owner: text,
         version: omitEmpty(integer, 0),
-        keep: omitEmpty(integer, 0),
-        source: omitEmpty(text, ''),
+        name_settings: REQUEST_FIELDS.name_settings,
         partial: ['isPartial', omitEmpty(z.boolean(), false)],
         successor: optional(text),
         max_depth: optional(integer),
@@ -33,17 +32,28 @@ export const EXPORTED_REQUEST: Json<ExportedRequest> = {
     const json = PIN.write({ ...request, timestampMs: request.createdMs }) as Record<string, unknown>
     json['owner'] = request.owner
     if (request.version !== 0) json['version'] = request.version
-    if (request.keep !== 0) json['keep'] = request.keep
-    if (request.source !== '') json['source'] = request.source
+    if (request.nameSettings !== undefined) json['name_settings'] = NAME_SETTINGS.write(request.nameSettings)
     if (request.isPartial) json['partial'] = true
     if (request.successor !== undefined) json['successor'] = request.successor
     return json
   },
 }
 
-/** The lines of an export for one pin. Their order decides which name the pin has. */
-export function exportedRequests({ requests, pin: { allocations } }: PinRecord): readonly ExportedRequest[] {
+/**
+ * The lines of an export for one pin. Their order decides which name the pin has.
+ *
+ * @param settings - by `nameKey`.
+ */
+export function exportedRequests(
+  { requests, pin: { allocations } }: PinRecord,
+  settings: ReadonlyMap<string, NameSettings>,
+): readonly ExportedRequest[] {
   // Beside a private request, a line without a visibility would become private.
   const usual = requests.some((request) => visibilityOf(request) === 'private') ? 'public' : undefined
-  return requests.map((request) => ({ ...request, visibility: request.visibility ?? usual, allocations }))
+  return requests.map((request) => ({
+    ...request,
+    visibility: request.visibility ?? usual,
+    allocations,
+    nameSettings: listedSettings(settings.get(nameKey(request))),
+  }))
 }

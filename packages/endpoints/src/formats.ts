@@ -7,6 +7,8 @@ import {
   COPY_STATES,
   type GlobalPinInfo,
   type IpfsLink,
+  type ListedPin,
+  type NameSettings,
   type PeerGarbage,
   type PeerId,
   type PeerVerification,
@@ -57,26 +59,35 @@ export const OPTION_FIELDS = {
   cid,
 } as const
 
+/** The settings of a name in a list. */
+export const NAME_SETTINGS: Json<NameSettings> = format(
+  renamed({
+    visibility: optional(z.enum(['private', 'public'])),
+    keep: omitEmpty(integer, 0),
+    source: omitEmpty(text, ''),
+    replication_factor_min: omitEmpty(integer, 0),
+    replication_factor_max: omitEmpty(integer, 0),
+  }),
+)
+
 /** The fields of a request that IPFS Cluster does not have. */
 export const REQUEST_FIELDS = {
   owner: optional(text),
   version: optional(integer),
-  keep: optional(integer),
-  source: optional(text),
+  name_settings: ['nameSettings', optional(NAME_SETTINGS.schema)],
   partial: ['isPartial', optional(z.boolean())],
   successor: optional(text),
 } as const
 
 /** A request in a list of pins. It may have no date. */
-export const PIN_REQUEST: Json<PinRequest> = {
+export const PIN_REQUEST: Json<ListedPin> = {
   ...format(renamed({ ...OPTION_FIELDS, ...REQUEST_FIELDS, timestamp: ['createdMs', optional(unixTime)] })),
   write(request) {
-    const { owner, version, keep, source, isPartial: partial, successor } = request
+    const { owner, version, nameSettings, isPartial: partial, successor } = request
     return Object.assign(requestToJson(request, request.createdMs), {
       owner,
       version,
-      keep,
-      source,
+      name_settings: nameSettings && NAME_SETTINGS.write(nameSettings),
       partial,
       successor,
     })

@@ -10,7 +10,7 @@ import {
   type PinOptions,
   type PinRequest,
 } from '@pinset/interface'
-import { attempt, parseCid, parseContentAddress } from '@pinset/model'
+import { attempt, decidedVisibilityOf, parseCid, parseContentAddress, withSettings } from '@pinset/model'
 import * as z from 'zod/mini'
 
 import { cid as cidField } from './fields.ts'
@@ -76,11 +76,21 @@ export function listedPinReader(
   }
 }
 
-function overridden(given: PinRequest, options: Partial<PinOptions>, owner = given.owner): PinRequest {
+function overridden(given: ListedPin, options: Partial<PinOptions>, owner = given.owner): ListedPin {
   // The expiry of a follow's pin only says that the pin has left its list. A person who restores the pin wants to keep
   // it.
   const expireAtMs = isFollowOwner(given.owner) && owner !== given.owner ? null : given.expireAtMs
-  const request = { ...given, expireAtMs, ...options, owner, metadata: { ...given.metadata, ...options.metadata } }
+  // With one name for all lines, the retention of one line would remove the others.
+  const settings = (options.name ?? given.name) === given.name ? given.nameSettings : undefined
+  const nameSettings = settings && withSettings(settings, { ...options, visibility: decidedVisibilityOf(options) })
+  const request = {
+    ...given,
+    expireAtMs,
+    ...options,
+    owner,
+    nameSettings,
+    metadata: { ...given.metadata, ...options.metadata },
+  }
   // The id of the successor depends on its owner and name.
   return owner === given.owner && request.name === given.name ? request : { ...request, successor: undefined }
 }

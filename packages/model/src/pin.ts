@@ -53,3 +53,18 @@ export function haveSameOptions(a: PinOptions, b: PinOptions): boolean {
 function areEqual(a: readonly string[], b: readonly string[]): boolean {
   return a === b || (a.length === b.length && a.every((text, at) => text === b[at]))
 }
+
+type Factors = Pick<PinOptions, 'replicationFactorMin' | 'replicationFactorMax'>
+
+/** A factor of 0 counts as not given. If the other factor does not fit a given one, both are the same. */
+export function withFactors(
+  present: Factors,
+  given: { readonly [Key in keyof Factors]?: number | undefined },
+): Factors {
+  let min = given.replicationFactorMin || present.replicationFactorMin
+  let max = given.replicationFactorMax || present.replicationFactorMax
+  const fits = min === 0 || max === 0 || ((min === -1) === (max === -1) && min <= max)
+  if (!fits && !given.replicationFactorMin) min = max
+  else if (!fits && !given.replicationFactorMax) max = min
+  return { replicationFactorMin: min, replicationFactorMax: max }
+}

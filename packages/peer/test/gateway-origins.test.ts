@@ -156,7 +156,7 @@ describe('the right to name a gateway @long', SLOW, () => {
     const responses = await Promise.all([
       peer.ask(user, `POST /pins/${cid}?name=pin&origins=${origin}`),
       peer.ask(user, `POST /pins/ipfs/${cid}/file?name=path&origins=${origin}`),
-      peer.ask(user, `POST /pins/${cid}?name=version&new-version=true&origins=${origin}`),
+      peer.ask(user, `POST /pins/${cid}?name=version&keep=0&origins=${origin}`),
       peer.ask(user, `POST /requests/${id}?origins=${origin}`),
       peer.ask(user, `POST /add?name=upload&origins=${origin}`, multipart([{ path: 'a', content: cid }])),
       peer.ask(user, `POST /pins?name=list&origins=${origin}`, { body: cid }),

@@ -10,7 +10,7 @@ const lines = describeProtoFiles(join(import.meta.dirname, '..', '..', '..'))
 
 describe('neededVersion()', () => {
   // As if versions 2, 3 and 4 had added these parts.
-  const later = ['field Pin 18 ', 'field PinsetRequest 6 ', 'value PinMode 2 '].map((start) =>
+  const later = ['field Pin 17 ', 'field PinsetRequest 6 ', 'value PinMode 2 '].map((start) =>
     lines.filter((line) => line.startsWith(start)),
   )
   const first = [...lines.filter((line) => !later.flat().includes(line)), describeExtension('old', 'Pin')]
@@ -18,10 +18,10 @@ describe('neededVersion()', () => {
 
   it.each([
     ['an old command', 1, { pin: { name: 'a' } }],
-    ['a new field with its default', 1, { pin: { mode: 1, keep: 0 } }],
-    ['a new field', 2, { pin: { name: 'a', keep: 2 } }],
+    ['a new field with its default', 1, { pin: { mode: 1, version: 0 } }],
+    ['a new field', 2, { pin: { name: 'a', version: 2 } }],
     ['a new command', 3, { setQuota: {} }],
-    ['a new value of an enum', 4, { pin: { mode: 2, keep: 2 } }],
+    ['a new value of an enum', 4, { pin: { mode: 2, version: 2 } }],
   ])('%s needs version %i', (_what, version, request) => {
     const bytes = pb.PinsetCommand.encode({ request, actor: 'a' }).finish()
     expect(neededVersion('PinsetCommand', bytes, additions)).toBe(version)
@@ -29,7 +29,7 @@ describe('neededVersion()', () => {
 
   it.each([
     ['old', { name: 'a' }, 1],
-    ['old', { keep: 2 }, 2],
+    ['old', { version: 2 }, 2],
     ['new', {}, 5],
   ])('the %s extension with the command %j needs version %i', (name, command, version) => {
     expect(neededExtensionVersion(name, pb.Pin.encode(command).finish(), additions)).toBe(version)

@@ -57,7 +57,7 @@ describe('expired pins', () => {
 })
 
 describe('wanted pins', () => {
-  const request = { ...DEFAULT_PIN_OPTIONS, cid, version: 0, keep: 0, source: '', isPartial: false }
+  const request = { ...DEFAULT_PIN_OPTIONS, cid, version: 0, isPartial: false }
   const alice = { ...request, owner: 'alice', createdMs: 1, name: 'site' }
   const bob = { ...request, owner: 'bob', createdMs: 2, mode: 'direct', expireAtMs: 5 } as const
   const wanted = { requests: [alice, bob], peers: [], bytes: 10, modifiedIndex: 3 }

@@ -84,8 +84,8 @@ export function checkWanted(who: string, cid: CID, wanted: Wanted, found: PinRec
 
 /** Equal for equal requests. */
 export function requestText(request: StoredRequest): string {
-  const { owner, createdMs, version, keep, source, isPartial, successor } = request
-  return JSON.stringify([owner, createdMs, version, keep, source, isPartial, successor, ...optionsOf(request)])
+  const { owner, createdMs, version, isPartial, successor } = request
+  return JSON.stringify([owner, createdMs, version, isPartial, successor, ...optionsOf(request)])
 }
 
 function pinText(pin: Pin | null): string {

@@ -176,6 +176,7 @@ export class PinsetModel {
         return
       case 'defaults':
       case 'extension':
+      case 'rename':
         return
       case 'set-quota':
         this.#setQuota(request.owner, request.quota)
@@ -189,7 +190,7 @@ export class PinsetModel {
   }
 
   #pinName(operation: Operation, pin: LoggedRequest): void {
-    const name = pin.name === '' ? -1 : crc32(`${pin.owner}\0${pin.name}`) % 65_536
+    const name = hashOf(pin)
     if ((this.#names.get(name) ?? 0) > (operation.ifNameUnchangedSince ?? Infinity)) {
       this.#count('request: name has changed')
     } else if (this.#pin(operation, pin, new Map()) && name !== -1) {
@@ -235,6 +236,10 @@ export class PinsetModel {
         return this.#count('request: successor is gone')
       }
     }
+    if (operation.request.kind === 'unpin') {
+      const removed = this.versionAt(cid).requests.filter((each) => each.name !== '' && !after.requests.includes(each))
+      for (const each of removed) this.#names.set(hashOf(each), this.#index)
+    }
     if (after.requests.length > 0) this.#count('request: removed, and others stay')
     this.#write(operation, cid, after.requests.length === 0 ? after : { ...after, modifiedIndex: this.#index })
   }
@@ -254,4 +259,9 @@ export class PinsetModel {
     versions.push({ ...after, at: this.#index })
     this.#pins.set(text(cid.bytes), versions)
   }
+}
+
+/** −1: no name. */
+function hashOf({ owner, name }: Pick<LoggedRequest, 'owner' | 'name'>): number {
+  return name === '' ? -1 : crc32(`${owner}\0${name}`) % 65_536
 }

@@ -32,8 +32,6 @@ export function withRequest(
   if (old !== undefined && given.createdMs === 0) {
     request.createdMs = old.createdMs
     request.version ||= old.version
-    request.keep ||= old.keep
-    request.source ||= old.source
     request.isPartial ||= old.isPartial
   } else if (isNew || given.createdMs === 0) {
     request.createdMs = Math.max(given.createdMs, nextMs())

@@ -85,7 +85,7 @@ export function drawList(world: PinsetWorld, peer: SimulatedPeer, random: Random
   }
   // Neighbours share their options in the log, except where they differ.
   const common = { ...drawRequest(world, random, cidOf(first)), createdMs: random.pick([0, 0, 1_000, 2_000]) }
-  const other = random.pick([{ expireAtMs: null }, { owner: 'al' }, { keep: 7 }, { name: '' }])
+  const other = random.pick([{ expireAtMs: null }, { owner: 'al' }, { isPartial: true }, { name: '' }])
   const pins = cids.map((cid, at) => ({ ...common, cid, ...(at % 3 === 2 && other) }))
   return { kind, send: (consensus) => consensus.logPins(pins, { ifUnchangedSince }) }
 }
@@ -108,7 +108,7 @@ function drawRequest(world: PinsetWorld, random: Random, cid: CID): PinRequest {
     mode: random.chance(0.2) ? 'direct' : 'recursive',
     metadata: random.chance(0.5) ? { number: `${world.newNumber()}` } : {},
     visibility: random.pick([undefined, 'private', 'private', 'public']),
-    ...(random.chance(0.2) && { version: random.int(4), keep: random.int(3), source: 'nas:/site', isPartial: true }),
+    ...(random.chance(0.2) && { version: random.int(4), isPartial: true }),
     bytes: random.chance(0.3) ? drawBytes(random) : undefined,
   }
 }

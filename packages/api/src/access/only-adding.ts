@@ -11,24 +11,24 @@ import type {
   PinWriteOptions,
   StoredRequest,
 } from '@pinset/interface'
-import { isWeaker, newestRequest, versionsIn, visibilityOf, withOptions } from '@pinset/model'
+import { isWeaker, newestRequest, visibilityOf, withOptions } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { ForbiddenError } from '../failure.ts'
-import { checkOwner, findOwn, openOwnView, type Owned } from './owner-view.ts'
+import { checkOwner, findOwn, type Owned } from './owner-view.ts'
 import { pinOwn } from './owner-writes.ts'
 
 /** Like `Cluster.pin`. An existing request only gets more copies, more blocks or a later expiry. */
 export async function addRequest(
   owned: Owned,
   request: PinRequest,
-  options: PinWriteOptions = {},
+  given: PinWriteOptions = {},
 ): Promise<Committed<PinOutcome>> {
   const { cid, name, createdMs } = request
+  const options = { ...given, onlyAdds: true }
   const { signal } = options
   checkOwner(owned, request.owner)
   await checkStaysPrivate(owned, request, options)
-  await checkSameRetention(owned, request, options)
   for (;;) {
     const [record] = (await findOwn(owned, [cid], { consistency: 'linearizable', signal })).records
     const present = newestRequest(
@@ -53,18 +53,8 @@ function strengthened(present: StoredRequest, asked: PinRequest): PinRequest {
   const next = withOptions(present, { replicationFactorMin, replicationFactorMax, mode, expireAtMs })
   if (isWeaker(next, present)) throw onlyAdds('give a pin fewer copies, fewer blocks or an earlier expiry')
   if ((asked.visibility ?? visibility) !== visibility) throw onlyAdds('change the visibility of a pin')
-  // Without a date, the request becomes the newest version. It must not bring the retention of an old version along.
-  return { ...next, pinUpdate: null, createdMs: asked.createdMs, keep: asked.createdMs ? next.keep : 0 }
-}
-
-/** The next upload inherits the retention of the newest version, and removes old versions. */
-async function checkSameRetention(owned: Owned, { name, keep }: PinRequest, { signal }: AbortOptions): Promise<void> {
-  if (!keep) return
-  await using view = await openOwnView(owned, { consistency: 'linearizable', signal })
-  for await (const { request: newest } of versionsIn(view, { owner: owned.owner, name }, { signal })) {
-    if (newest.keep === keep) return
-    throw onlyAdds('change how many versions stay')
-  }
+  // Without a date, the request becomes the newest version.
+  return { ...asked, ...next, visibility: asked.visibility, pinUpdate: null, createdMs: asked.createdMs }
 }
 
 /** @throws {ForbiddenError} when the request would publish a private pin of the owner. */

@@ -133,6 +133,10 @@ function versionMethods(owned: Owned, mayChange: boolean): ClusterVersions {
       checkMayChange(mayChange, 'roll back')
       return await cluster.rollback({ ...target, owner: checkOwner(owned, target.owner) }, options)
     },
+    async rename(target, options) {
+      checkMayChange(mayChange, 'rename')
+      return await cluster.rename({ ...target, owner: checkOwner(owned, target.owner) }, options)
+    },
     prune(target, options) {
       checkMayChange(mayChange, 'remove old versions')
       return cluster.prune({ ...target, owner: checkOwner(owned, target.owner) }, options)

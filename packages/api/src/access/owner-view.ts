@@ -72,6 +72,8 @@ export async function openOwnView(owned: Owned, options?: ReadOptions): Promise<
       return view.requests({ ...select, owner }, reading)
     },
     find: async (cids) => (await view.find(cids)).map((record) => ownedBy(record, owner)),
+    settings: async (names) =>
+      await view.settings(names.map((each) => ({ name: each.name, owner: checkOwner(owned, each.owner) }))),
     usage: async (asked) => await view.usage(checkOwner(owned, asked)),
     async *usages() {
       yield await view.usage(owner)

@@ -109,10 +109,8 @@ async function keepPin(cid: CID, { mode, name }: Pick<Pin, 'mode' | 'name'>, cal
     if (record?.pin.mode === 'recursive' && mode === 'direct') {
       throw new RefusedError(`${cid.toString()} already pinned recursively`)
     }
-    const present = newestRequest(record, (request) => request.name === name)
-    // Without its date, the request becomes the newest version.
-    const base = present === undefined ? DEFAULT_PIN_OPTIONS : { ...present, createdMs: undefined, keep: 0 }
-    const request = { ...base, cid, owner, name, mode, expireAtMs: null, pinUpdate: null, successor: undefined }
+    const { metadata, origins } = newestRequest(record, (request) => request.name === name) ?? DEFAULT_PIN_OPTIONS
+    const request = { ...DEFAULT_PIN_OPTIONS, cid, owner, name, mode, metadata, origins }
     const { outcome } = await cluster.pin(request, { actor, signal, ifModifiedIndex: record?.modifiedIndex })
     if (outcome.kind !== 'conflict') return void pinnedOrThrow(outcome, cid)
   }

@@ -2,7 +2,6 @@
 import { carHeader, splitCar } from '@pinset/dag'
 import { chosenUnixfsOptions } from '@pinset/endpoints'
 import { type AddEntry, type AddOptions, InvalidRequestError } from '@pinset/interface'
-import { versionsIn } from '@pinset/model'
 
 import { addedFrom } from '../rest/content.ts'
 import { checkCanPinFiles } from '../rest/readiness.ts'
@@ -95,13 +94,11 @@ async function* added(call: CommandCall<'add'>, onProgress: AddOptions['onProgre
   }
 }
 
-/** No name if the name belongs to a known folder, or has retention: this upload may come from another folder. */
+/** No name if the name has settings: this upload may come from another folder. */
 async function nameFromPath(path: string, { cluster, owner, signal }: CommandCall<'add'>): Promise<string> {
   if (UNNAMED.test(path) || path === '') return ''
   const name = path.toWellFormed()
   await using view = await cluster.state({ consistency: 'linearizable', signal })
-  for await (const { request } of versionsIn(view, { owner, name }, { signal })) {
-    return request.source === '' && request.keep === 0 ? name : ''
-  }
-  return name
+  const [settings] = await view.settings([{ owner, name }])
+  return settings === undefined ? name : ''
 }

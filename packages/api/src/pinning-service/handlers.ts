@@ -104,12 +104,9 @@ async function add(
   return resultOf(pinnedOrThrow(outcome, cid).request, await cluster.status(cid, { signal }))
 }
 
-/** This API cannot choose a visibility, so a replacement inherits only `private`. */
-function optionsToInherit(request: StoredRequest): PinOptions {
-  const { cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, metadata, origins } = request
-  const options = { name, mode, replicationFactorMin, replicationFactorMax, userAllocations, metadata, origins }
-  const visibility = request.visibility === 'private' ? 'private' : undefined
-  return { ...options, visibility, expireAtMs: null, pinUpdate: cid }
+/** The cluster takes the copies and the visibility from the name, or else from `pinUpdate`. */
+function optionsToInherit({ cid, name, mode, metadata, origins }: StoredRequest): PinOptions {
+  return { ...DEFAULT_PIN_OPTIONS, name, mode, metadata, origins, pinUpdate: cid }
 }
 
 function resultOf(request: StoredRequest, info: GlobalPinInfo): RequestResult {

@@ -2,7 +2,7 @@
 import { chosenPinOptions, cidFromText, exportedRequests, type PINS } from '@pinset/endpoints'
 import type { Pin, WriteOptions } from '@pinset/interface'
 import { DEFAULT_PIN_OPTIONS, InvalidRequestError, IpfsError, NotFoundError, PIN_LIMITS } from '@pinset/interface'
-import { requestIdOf, visibilityOf } from '@pinset/model'
+import { findSettings, requestIdOf, visibilityOf } from '@pinset/model'
 import { parseGateway } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
 
@@ -59,7 +59,13 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
 
   exportRequests: (call) =>
     listView(call, async function* (view) {
-      for await (const records of view.pages({ signal: call.signal })) yield new Page(records.flatMap(exportedRequests))
+      for await (const records of view.pages({ signal: call.signal })) {
+        const settings = await findSettings(
+          view,
+          records.flatMap(({ requests }) => requests),
+        )
+        yield new Page(records.flatMap((record) => exportedRequests(record, settings)))
+      }
     }),
 
   pins(call) {
@@ -103,7 +109,7 @@ async function pin(cid: CID, call: PinCall): Promise<ApiResponse<Pin>> {
   const { cluster } = call
   const given = chosenOptions(call)
   const options = writeOptions(call)
-  const isVersion = call.query.newVersion === true || given.ifNewest !== undefined || given.pinUpdate !== undefined
+  const isVersion = given.ifNewest !== undefined || given.pinUpdate !== undefined
   const committed = isVersion
     ? await cluster.addVersion({ ...given, cid }, options)
     : await cluster.pin({ ...DEFAULT_PIN_OPTIONS, ...given, cid }, options)
@@ -111,7 +117,7 @@ async function pin(cid: CID, call: PinCall): Promise<ApiResponse<Pin>> {
   return json(outcome.pin, committed, {
     'x-pinset-modified-index': String(outcome.modifiedIndex),
     'x-pinset-request': requestIdOf(outcome.request),
-    ...('version' in outcome && { 'x-pinset-version': String(outcome.version) }),
+    ...(outcome.request.version !== 0 && { 'x-pinset-version': String(outcome.request.version) }),
   })
 }
 

@@ -5,7 +5,7 @@ import { InvalidRequestError, type VersionRequest } from '@pinset/interface'
 import { listNames, listRequests, type NameFilter, namesOf, take, toListedRequest } from '@pinset/model'
 
 import { checkOwner } from '../access/owner-view.ts'
-import { type Call, type Handlers, json, lines } from '../endpoint.ts'
+import { type Call, done, type Handlers, json, lines } from '../endpoint.ts'
 import { pinnedOrThrow } from '../outcomes.ts'
 import { listView } from './views.ts'
 
@@ -47,12 +47,18 @@ export const REQUEST_HANDLERS: Handlers<typeof REQUESTS> = {
     return lines(call.cluster.prune(target, { actor: call.actor, signal: call.signal }))
   },
 
+  async rename(call) {
+    const { name = '', to = '' } = call.query
+    const target = { owner: ownerOf(call, call.query.owner), name, to }
+    return done(await call.cluster.rename(target, { actor: call.actor, signal: call.signal }))
+  },
+
   async rollback(call) {
     const { name = '', version, ifNewest } = call.query
     const target = { owner: ownerOf(call, call.query.owner), name, version, ifNewest }
     const committed = await call.cluster.rollback(target, { actor: call.actor, signal: call.signal })
     const added = pinnedOrThrow(committed.outcome, JSON.stringify(name))
-    const value = toListedRequest({ request: added.request, record: added }, added.version)
+    const value = toListedRequest({ ...added, record: added }, added.version)
     return json(value, committed)
   },
 }

@@ -36,8 +36,8 @@ export async function* pinList(
   resolve: (line: ListedPath) => Promise<CID>,
 ): AsyncGenerator<PinListProgress> {
   const { cluster, actor, onlyOwner, signal } = call
-  const { adopt, cids, replace, dryRun, unchangedSince, owner: forced } = call.query
-  const options = { actor, signal, unchangedSince, replace, dryRun, adopt, cids, onlyOwner }
+  const { adopt, cids, merge, replace, dryRun, unchangedSince, owner: forced } = call.query
+  const options = { actor, signal, unchangedSince, merge, replace, dryRun, adopt, cids, onlyOwner }
   const reading = new AbortController()
   const read = listedPinReader(pinOptions, { fallback: call.owner, forced }, (origin) => isOrigin(call, origin))
   /** Why the rest of the list is unreadable. It is thrown after the pins before it are recorded. */

@@ -24,6 +24,7 @@ const OPTIONS = {
   '--from <url>': 'read the pins of a running pinning service, Kubo, IPFS Cluster or Pinset',
   ...TOKEN_FILE_OPTION,
   '--replace': 'also unpin what is not in the list, so that the pinset is as it was',
+  '--merge': 'also add versions to names that are published, or have --keep or other settings',
   '--adopt': 'keep the content on the Kubos that have it, and take over their pins, such as those of IPFS Cluster',
   '--owner <user>': { about: 'give all pins to this user', parse: nameToOwner },
   '--origin <address>': { about: 'gateway or IPFS node that has the content; may be repeated', parse: origins },
@@ -92,6 +93,7 @@ async function importPins(context: Context, path: string | undefined, flags: Imp
     pins = []
     for await (const { pins: accepted = [], ...report } of client.pinMany(list.chunks(), options, {
       ...how,
+      merge: flags.merge,
       adopt,
       owner,
       cids,

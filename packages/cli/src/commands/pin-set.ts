@@ -29,7 +29,7 @@ type SetFlags = Flags<typeof OPTIONS>
 export const SET_PIN: Command = {
   summary: 'Change the options of a pin',
   description:
-    'Change the given options of a pin. A name means its newest version; later versions inherit the options, except the expiry.',
+    'Change the given options of a pin. A name means its newest version; its visibility, copies and --keep also hold for all later versions.',
   arguments: { '<pin>': 'NAME, NAME@VERSION or CID of the pin' },
   options: OPTIONS,
   examples: ['pinset pin set site --public', 'pinset pin set photos --keep 30'],

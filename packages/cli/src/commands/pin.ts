@@ -16,13 +16,7 @@ import {
 } from '../options/arguments.ts'
 import { explainingConflict, IF_NEWEST_OPTION, ifNewestOf } from '../options/if-newest.ts'
 import { commandText, versionText } from '../output/format.ts'
-import {
-  noteEndOfRetention,
-  noteNewExpiry,
-  notePrivate,
-  noteStronger,
-  noteVainAllocations,
-} from '../views/pin-notes.ts'
+import { noteDomains, noteNewExpiry, notePrivate, noteStronger, noteVainAllocations } from '../views/pin-notes.ts'
 import { checkPrivate } from '../views/still-public.ts'
 import { LIST_PINS } from './list.ts'
 import { SET_PIN } from './pin-set.ts'
@@ -34,7 +28,6 @@ const ADD_OPTIONS = {
   ...NAME_OPTION,
   ...MODE_OPTION,
   ...OWNER_OPTION,
-  '--new-version': 'make the CID the newest version of --name, with the options of the version before',
   '--origin <address>': {
     about: 'gateway (https://HOST) or IPFS node (see `ipfs id`) that has the content; may be repeated',
     parse: origins,
@@ -94,7 +87,7 @@ function splitUrl(text: string, others: readonly string[] = []): { path: string;
 async function addPin(context: Context, what: string, flags: AddPinFlags): Promise<void> {
   const { client, names } = context
   const { path, ...origin } = splitUrl(what, flags.origin)
-  const options = { ...(await pinOptionsOf(client, { ...flags, ...origin })), newVersion: flags.newVersion }
+  const options = await pinOptionsOf(client, { ...flags, ...origin })
   const found = await names.findContent(path)
   // Only the peer knows the CID of a path.
   const filters = typeof found === 'string' ? { name: flags.name ?? '' } : { cid: found }
@@ -112,13 +105,13 @@ async function addPin(context: Context, what: string, flags: AddPinFlags): Promi
   if (request !== undefined) {
     noteNewExpiry(context, before, request)
     noteStronger(context, flags, request, after)
-    if (request.name !== '' && flags.newVersion !== true) {
+    if (request.name !== '') {
       const newestTwo = { name: request.name, owner: request.owner, limit: 2, minRevision: revision }
       const versions = await names.requests(newestTwo)
       if (versions.length > 1 && versions[0]?.id === request.id && context.isTerminal) {
         context.note(`${versionText(request)} is the newest version`)
       }
-      noteEndOfRetention(context, request, versions)
+      if (versions.length > 1) await noteDomains(context, [request])
     }
   }
   await checkPrivate(context, flags, [{ cid: pin.cid, label: flags.name || pin.cid.toString() }])

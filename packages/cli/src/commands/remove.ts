@@ -248,7 +248,6 @@ class Remover {
     const words = [
       `pin add ${cid}`,
       name !== '' && `--name ${quoted(name)}`,
-      hasVersions && '--new-version',
       max !== -1 && `--replication ${min === max ? min : `${min}..${max}`}`,
       max === -1 && hasVersions && newest.replicationFactorMax !== -1 && '--replication all',
       mode !== (newest?.mode ?? 'recursive') && `--mode ${mode}`,

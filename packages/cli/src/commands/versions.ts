@@ -10,7 +10,7 @@ import type { Context } from '../context.ts'
 import type { ReadFlags } from '../files/download.ts'
 import { BLOCK_TIMEOUT_OPTION, OWNER_OPTION } from '../options/arguments.ts'
 import { explainingConflict, IF_NEWEST_OPTION, type IfNewestFlags, ifNewestOf } from '../options/if-newest.ts'
-import { commandText, dateText, untilText, versionText, visible } from '../output/format.ts'
+import { commandText, dateText, quoted, untilText, versionText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { noteDomains } from '../views/pin-notes.ts'
 
@@ -137,4 +137,26 @@ function noteStillPublic(context: Context, others: readonly ListedRequest[]): vo
 function versionNumber(text: string): number {
   if (/^[1-9]\d{0,14}$/u.test(text)) return Number(text)
   throw new InvalidArgumentError('it takes a number that `pinset versions` shows')
+}
+
+export const RENAME: Command = {
+  summary: 'Change a name',
+  description:
+    'Give all versions another name. Its settings, domains and IPNS name stay. Links from `pinset link` end.',
+  arguments: { '<pin>': 'the name', '<new-name>': 'a name that is not in use' },
+  options: OWNER_OPTION,
+  examples: ['pinset rename dist site'],
+  run: rename,
+}
+
+async function rename(context: Context, text: string, to: string): Promise<void> {
+  const { request, hasNumber } = await context.names.findVersions(text, { isChange: true })
+  if (hasNumber) throw new CommandError('all versions get the new name; give the name without a version')
+
+  const { owner, name, source } = request
+  await context.client.rename(name, to, { owner: context.options.owner })
+  await context.print({ owner, name: to }, visible(`renamed ${name} to ${to}`))
+  if (source !== '' && !context.json)
+    context.note(`to add its next version, give \`pinset add\` the option --name ${quoted(to)}`)
+  await noteDomains(context, [{ owner, name: to }])
 }

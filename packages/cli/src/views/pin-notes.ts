@@ -48,19 +48,6 @@ export function noteNewExpiry(context: Context, before: readonly ListedRequest[]
 }
 
 /**
- * A plain pin inherits nothing.
- *
- * @param versions - of the same name, the newest first.
- */
-export function noteEndOfRetention(context: Context, request: ListedRequest, versions: readonly ListedRequest[]): void {
-  const [newest, before] = versions
-  if (newest?.id !== request.id || request.keep !== 0 || before === undefined || before.keep === 0) return
-  context.note(
-    `${request.name} now keeps all versions, because a pin without --new-version inherits no options; it had --keep ${before.keep}`,
-  )
-}
-
-/**
  * The strongest request for a CID counts. Names the requests that overrule an option of this command.
  *
  * @param all - the requests for the same CID.

@@ -50,7 +50,6 @@ export function unpack(packed: ClusterEvent | PackedPin): ClusterEvent {
 }
 
 function areAlike(a: StoredRequest, b: StoredRequest): boolean {
-  const isSameVersion = a.version === b.version && a.keep === b.keep && a.successor === b.successor
-  const isSameSource = a.owner === b.owner && a.source === b.source && a.isPartial === b.isPartial
-  return isSameVersion && isSameSource && haveSameOptions(a, b)
+  const isSameVersion = a.version === b.version && a.isPartial === b.isPartial && a.successor === b.successor
+  return isSameVersion && a.owner === b.owner && haveSameOptions(a, b)
 }

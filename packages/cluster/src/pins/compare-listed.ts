@@ -3,14 +3,16 @@
  * nothing.
  */
 import type { ListedPin, PinRecord, PinRequest, ReplicationFactors, StoredRequest } from '@pinset/interface'
-import { pinOptionsKey, visibilityOf } from '@pinset/model'
+import { ownedBy, pinOptionsKey, visibilityOf } from '@pinset/model'
 
-import { withPresentCopies } from './pin-again.ts'
+import { withCopiesOf } from '../versions/decide-version.ts'
 
 /** The clock of the leader that gave a request its date may be ahead of this peer's clock. */
 const CLOCK_TOLERANCE_MS = 10_000
 /** The date 0 would mean that the request has none. */
 const OLDEST_DATE_MS = 1
+/** Later versions get later dates, and clients cannot read years with more than four digits. */
+const LATEST_DATE_MS = Date.UTC(9000, 0)
 
 export interface Comparison {
   /** The requests of the pinset that match this line. */
@@ -47,7 +49,7 @@ export function compareListed(
     return { matches: [], wanted: listed.visibility === 'undecided' ? { ...wanted, visibility: 'private' } : wanted }
   }
   if (listed.visibility === 'undecided') wanted = { ...wanted, visibility: present?.visibility }
-  wanted = withPresentCopies(wanted, { record, same: present })
+  wanted = withCopiesOf(present ?? ownedBy(record, listed.owner ?? '')?.pin, wanted)
   if (listed.visibility === undefined || listed.staysPrivate === true) {
     const { visibility } = present ?? record.pin
     // A new request must not take over `public` from another owner, because its later versions would inherit it.
@@ -77,11 +79,15 @@ function compareBare(listed: ListedPin, requests: readonly StoredRequest[], cont
 
 /**
  * A new request with a date in the future would stay the newest version, whatever is added later. So it gets the time
- * of the leader.
+ * of the leader. But numbered versions come from an export, and their dates are their order.
  */
-function possibleDate({ createdMs }: ListedPin, named: readonly StoredRequest[], startMs: number): number | undefined {
+function possibleDate(
+  { createdMs, version }: ListedPin,
+  named: readonly StoredRequest[],
+  startMs: number,
+): number | undefined {
   if (createdMs === undefined) return undefined
-  if (createdMs <= startMs + CLOCK_TOLERANCE_MS) return Math.max(createdMs, OLDEST_DATE_MS)
+  if (createdMs <= (version ? LATEST_DATE_MS : startMs + CLOCK_TOLERANCE_MS)) return Math.max(createdMs, OLDEST_DATE_MS)
   return named.some((request) => request.createdMs === createdMs) ? createdMs : undefined
 }
 
@@ -92,8 +98,6 @@ function newest(requests: readonly StoredRequest[]): StoredRequest | undefined {
 function haveSameFields(wanted: PinRequest, present: StoredRequest, defaults: ReplicationFactors): boolean {
   return (
     (wanted.version ?? 0) === present.version &&
-    (wanted.keep ?? 0) === present.keep &&
-    (wanted.source ?? '') === present.source &&
     (wanted.isPartial ?? false) === present.isPartial &&
     wanted.successor === present.successor &&
     pinOptionsKey(wanted, defaults) === pinOptionsKey(present, defaults)

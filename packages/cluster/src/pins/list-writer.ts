@@ -3,9 +3,12 @@ import {
   type AdoptionReport,
   type Committed,
   type Consensus,
+  type DecidedName,
   InvalidRequestError,
   type ListedChange,
   type ListedPin,
+  NAME_CONFLICT,
+  type NameConditions,
   PIN_MANY_LIMITS,
   type PinListOptions,
   type PinManyOutcome,
@@ -17,10 +20,11 @@ import {
   SecretFilesError,
   type StoredRequest,
 } from '@pinset/interface'
-import { cidKey, requestIdOf } from '@pinset/model'
+import { cidKey, nameKey, requestIdOf } from '@pinset/model'
 
 import { type Adoption, NO_ADOPTION } from './adoption.ts'
 import { compareListed } from './compare-listed.ts'
+import { ListedNames } from './listed-names.ts'
 import { Group, groupsOf, roundsOf } from './pin-groups.ts'
 import type { Replacement } from './replacement.ts'
 
@@ -66,10 +70,14 @@ export class ListWriter<Request extends ListedPin> {
   readonly #startMs = Date.now()
   /** The revisions of this list's writes. They do not count against `unchangedSince`. */
   readonly #ownRevisions = new Set<number>()
+  readonly #names: ListedNames
+  /** Groups write to names with settings one after the other, because they would conflict. Never rejects. */
+  #lastDecided: Promise<unknown> = Promise.resolve()
 
   constructor(components: ListWriterComponents, options: PinListOptions) {
     this.#components = components
     this.#options = options
+    this.#names = new ListedNames(options)
   }
 
   /** Never rejects. */
@@ -145,10 +153,18 @@ export class ListWriter<Request extends ListedPin> {
       const { changes, revision } = await this.#compare(group)
       const result = { ...nothing, recorded: taken.length, accepted: taken, revision }
       if (this.#options.dryRun !== true) return await this.#write(changes, result)
-      const all = changes.flat()
+
+      await using view = await this.#components.consensus.state({ signal: this.#options.signal })
+      const { accepted: all, refused: clashes } = await this.#names.decide(view, changes.flat())
       const sorted = [...all.filter(({ isNew }) => isNew), ...all.filter(({ isNew }) => !isNew)]
       const listed = sorted.map(({ isNew, wanted }) => shown(isNew ? '+' : '~', wanted))
-      return { ...result, changed: all.length, changes: listed }
+      return {
+        ...result,
+        recorded: taken.length - clashes.length,
+        changed: all.length,
+        changes: listed,
+        refused: [...refused, ...clashes],
+      }
     } catch (failure) {
       return { ...nothing, failure }
     }
@@ -203,7 +219,7 @@ export class ListWriter<Request extends ListedPin> {
     try {
       for (const round of roundsOf(changes)) {
         for (const [condition, part] of Map.groupBy(round, conditionOf)) {
-          for await (const result of this.#logPins(part, condition)) {
+          for await (const result of this.#logLines(part, condition)) {
             revision = Math.max(revision, result.revision)
             for (const { request, wanted } of result.changes) {
               const reason = result.reasonOf(wanted)
@@ -223,23 +239,69 @@ export class ListWriter<Request extends ListedPin> {
     return { recorded, changed, revision, refused, accepted }
   }
 
+  /** Writes without a look at the names. The log returns the few lines whose names have settings. */
+  async *#logLines(
+    changes: readonly Change<Request>[],
+    ifUnchangedSince: number | undefined,
+  ): AsyncGenerator<WrittenLines<Request>, void> {
+    const { plain = [], left = [] } = Object.groupBy(changes, ({ request }) =>
+      request.nameSettings ? 'left' : 'plain',
+    )
+    const settle = (result: WrittenLines<Request>): WrittenLines<Request> => {
+      const hasConflict = ({ wanted }: Change<Request>): boolean => result.reasonOf(wanted) === NAME_CONFLICT
+      left.push(...result.changes.filter(hasConflict))
+      return { ...result, changes: result.changes.filter((change) => !hasConflict(change)) }
+    }
+
+    for await (const result of this.#logPins(plain, { ifUnchangedSince })) yield settle(result)
+    while (left.length > 0) {
+      const lines = left.splice(0)
+      const results = this.#lastDecided.then(() => Array.fromAsync(this.#logDecided(lines, ifUnchangedSince)))
+      this.#lastDecided = results.catch(() => {})
+      yield* (await results).map(settle)
+    }
+  }
+
+  /** Reads the names, and writes the lines that they allow. */
+  async *#logDecided(
+    changes: readonly Change<Request>[],
+    ifUnchangedSince: number | undefined,
+  ): AsyncGenerator<WrittenLines<Request>, void> {
+    await using view = await this.#components.consensus.state({ signal: this.#options.signal })
+    const decided = await this.#names.decide(view, changes)
+    for (const change of decided.refused) yield { changes: [change], revision: 0, reasonOf: () => change.reason }
+
+    const conditions = { ifUnchangedSince, ifNameUnchangedSince: view.revision, names: decided.names }
+    for await (const result of this.#logPins(decided.accepted, conditions)) {
+      const requests = result.changes.map(({ wanted }) => wanted)
+      this.#names.remember(
+        decided,
+        requests.filter((request) => result.reasonOf(request) === undefined),
+      )
+      yield result
+    }
+  }
+
   /** If the operation is refused as a whole, this finds the wrong requests, and records the others. */
   async *#logPins(
     changes: readonly Change<Request>[],
-    ifUnchangedSince: number | undefined,
-  ): AsyncGenerator<Written & { readonly changes: readonly Change<Request>[] }, void> {
+    conditions: NameConditions & { readonly ifUnchangedSince: number | undefined },
+  ): AsyncGenerator<WrittenLines<Request>, void> {
+    if (changes.length === 0) return
+
     const { consensus } = this.#components
     const { actor, signal } = this.#options
     try {
       const requests = changes.map(({ wanted }) => wanted)
-      yield { changes, ...this.#accepted(await consensus.logPins(requests, { actor, signal, ifUnchangedSince })) }
+      const names = conditions.names && namesOf(requests, conditions.names)
+      yield { changes, ...this.#accepted(await consensus.logPins(requests, { ...conditions, names, actor, signal })) }
     } catch (error) {
       // A removed peer refuses everything, so the rest of the list would be useless.
       const isRefused = error instanceof RefusedError && consensus.status().relation === 'member'
       if (!isRefused && !(error instanceof InvalidRequestError || error instanceof SecretFilesError)) throw error
       if (changes.length === 1) return yield { changes, revision: 0, reasonOf: () => error.message }
       const middle = Math.ceil(changes.length / 2)
-      for (const half of [changes.slice(0, middle), changes.slice(middle)]) yield* this.#logPins(half, ifUnchangedSince)
+      for (const half of [changes.slice(0, middle), changes.slice(middle)]) yield* this.#logPins(half, conditions)
     }
   }
 
@@ -300,6 +362,16 @@ interface Written {
 
 function publicFirst(a: Change<ListedPin>, b: Change<ListedPin>): number {
   return Number(b.wanted.visibility === 'public') - Number(a.wanted.visibility === 'public')
+}
+
+interface WrittenLines<Request extends ListedPin> extends Written {
+  readonly changes: readonly Change<Request>[]
+}
+
+/** Only the names of these requests, because a command has a limited size. */
+function namesOf(requests: readonly PinRequest[], names: readonly DecidedName[]): readonly DecidedName[] {
+  const keys = new Set(requests.map(nameKey))
+  return names.filter((name) => keys.has(nameKey(name)))
 }
 
 function shown(change: ListedChange['change'], { cid, name, owner }: PinRequest): ListedChange {

@@ -5,7 +5,7 @@
 import { InvalidRequestError, type ListedPin, PIN_MANY_LIMITS, type PinRequest } from '@pinset/interface'
 import { cidKey, haveSameOptions } from '@pinset/model'
 
-import { validatePinRequest } from './validate-pin.ts'
+import { checkSettings, validatePinRequest } from './validate-pin.ts'
 
 const DATE_BYTES = 8
 const VERSION_BYTES = 4
@@ -14,7 +14,7 @@ const MAX_REQUESTS = 8 * PIN_MANY_LIMITS.maxPins
 /** More requests with a successor keep their place in the list. */
 const MAX_POSTPONED = 10_000
 /** The fields of a request besides its name, its date and the options of its pin. */
-const REQUEST_FIELDS = ['owner', 'keep', 'source', 'isPartial', 'successor'] as const
+const REQUEST_FIELDS = ['owner', 'isPartial', 'successor'] as const
 
 /** Requests that are compared with the pinset together, and refused requests between them. */
 export class Group<Request extends ListedPin> {
@@ -130,8 +130,9 @@ function sharesOptions(a: PinRequest, b: PinRequest): boolean {
 }
 
 /** @returns the request to write, or why it is refused. */
-function validate<Request extends PinRequest>(request: Request): Request | string {
+function validate<Request extends ListedPin>(request: Request): Request | string {
   try {
+    checkSettings(request.nameSettings)
     return validatePinRequest(request)
   } catch (error) {
     if (error instanceof InvalidRequestError) return error.message

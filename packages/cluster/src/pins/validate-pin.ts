@@ -1,6 +1,7 @@
 /** Checks the options of a pin before it is proposed. */
 import {
   InvalidRequestError,
+  type NameSettings,
   PIN_LIMITS,
   type PinOptions,
   type PinRequest,
@@ -23,10 +24,16 @@ export function validatePinRequest<Request extends PinRequest>(request: Request)
   checkCid(request.cid)
   checkPinOptions(request)
   checkText('the owner', request.owner ?? '', USER_LIMITS.maxNameBytes)
-  checkText('the source', request.source ?? '', REQUEST_LIMITS.maxSourceBytes)
   return request.origins.length === 0
     ? request
     : { ...request, origins: [...new Set(request.origins.map(originToMultiaddr))] }
+}
+
+/** @throws {InvalidRequestError} with the setting and its limit. */
+export function checkSettings(settings: NameSettings | undefined): void {
+  if (settings === undefined) return
+  checkText('the source', settings.source, REQUEST_LIMITS.maxSourceBytes)
+  checkReplication({ min: settings.replicationFactorMin, max: settings.replicationFactorMax })
 }
 
 /** @throws {InvalidRequestError} when no pin can have this CID. */

@@ -112,11 +112,6 @@ export class PrivateContent implements Startable {
     return this.#components.consensus.isDiverged() || mayHavePrivateTwin || !this.#filter.lacks(cid)
   }
 
-  /** True only if no node knows this CID, so it probably has no pin. Reads only memory. */
-  isUnknown(cid: CID): boolean {
-    return this.#filter.lacks(cid)
-  }
-
   /**
    * One verdict for each CID, in order. Calls that wait at the same time share their requests.
    *

@@ -16,7 +16,7 @@ import {
 import { decidedVisibilityOf, ownedBy, visibilityOf } from '@pinset/model'
 import { raceSignal } from 'race-signal'
 
-import { explainNoLeader } from '../pins/pin-again.ts'
+import { explainNoLeader } from '../catch-up.ts'
 import type { PinTracker } from '../tracker/pin-tracker.ts'
 import { isHidden, type PrivateContent, type Verdict } from './private-content.ts'
 import { SecretFiles, type SecretFilesComponents } from './secret-files.ts'

@@ -1,11 +1,14 @@
 /** The methods of `Cluster` for names, versions and single requests. */
 import {
+  type AbortOptions,
   type ClusterVersions,
   type Committed,
   InvalidRequestError,
   type ListedRequest,
-  type PinRequest,
+  NotFoundError,
+  type PinsetView,
   RefusedError,
+  type RequestChange,
   type RequestWriteOptions,
   type StoredRequest,
   type UnpinOptions,
@@ -13,27 +16,30 @@ import {
 } from '@pinset/interface'
 import {
   cidKey,
-  type FoundRequest,
+  cidOfRequestId,
   listRequests,
   newestRequest,
   ownedBy,
   requestIdOf,
+  requestWithId,
   toListedRequest,
-  withOptions,
 } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { applyRetention, rollback, writeVersion } from './add-version.ts'
-import { findRequest, noRequest, rewriteRequest, setSuccessor, type VersionComponents } from './request-store.ts'
-import { cancelRemovals, prune } from './retention.ts'
+import type { Wanted } from './read-name.ts'
+import { rename } from './rename.ts'
+import { findRequest, noRequest, setSuccessor, type VersionComponents } from './request-store.ts'
+import { noVersion, prune } from './retention.ts'
+import { writeVersion } from './write-version.ts'
 
 export function clusterVersions(components: VersionComponents): ClusterVersions {
   const { consensus } = components
   return {
-    addVersion: (given, options = {}) => writeVersion(components, options, async () => ({ given })),
-    async rollback(target, options) {
+    addVersion: (given, options = {}) => writeVersion(components, async () => ({ kind: 'version', given }), options),
+    rename: (target, options) => rename(components, target, options),
+    async rollback(target, options = {}) {
       checkName(target.name)
-      return await rollback(components, target, options)
+      return await writeVersion(components, (view) => findRollback(view, target, options), options)
     },
     async *prune(target, options) {
       checkName(target.name)
@@ -41,25 +47,19 @@ export function clusterVersions(components: VersionComponents): ClusterVersions 
       yield* prune(components, target, options)
     },
 
-    async changeRequest(id, given, options = {}) {
-      if (given.keep !== undefined) {
-        const found = await findRequest(components, id, options)
-        if (found !== undefined && (await asVersion(components, found, options)).isNewest) {
-          await cancelRemovals(components, found.request, given.keep, options)
-        }
-      }
-      const change = (present: StoredRequest): PinRequest => withOptions(present, given)
-      const changed = await rewriteRequest(components, id, change, options)
-      if (changed === undefined) throw noRequest(id)
-      const { request, isNewest } = await asVersion(components, changed, options)
-      if (given.keep !== undefined && isNewest) await applyRetention(components, changed.request, options)
-      return { request, revision: changed.revision }
+    async changeRequest(id, change, options = {}) {
+      const findWanted = (view: PinsetView): Promise<Wanted> => findChange(view, id, change, options)
+      const { outcome, revision } = await writeVersion(components, findWanted, options)
+      if (outcome.kind === 'refused')
+        throw new RefusedError(`${cidOfRequestId(id)?.toString()} was not changed: ${outcome.reason}`)
+      if (outcome.kind !== 'pinned') throw noRequest(id)
+      return { request: await asVersion(components, { ...outcome, record: outcome }, options), revision }
     },
 
     async rmRequest(id, { successor, ...options } = {}) {
       const found = await findRequest(components, id, options)
       if (found === undefined) throw noRequest(id)
-      const { request } = await asVersion(components, found, options)
+      const request = await asVersion(components, found, options)
       if (successor !== undefined) {
         const next = await findRequest(components, successor, options)
         if (next === undefined) throw new RefusedError(`${id} stays, because ${noRequest(successor).message}`)
@@ -75,6 +75,38 @@ export function clusterVersions(components: VersionComponents): ClusterVersions 
       return { request, revision }
     },
   }
+}
+
+async function findRollback(
+  view: PinsetView,
+  { owner, name, version, ifNewest }: Parameters<ClusterVersions['rollback']>[0],
+  { signal }: AbortOptions,
+): Promise<Wanted> {
+  let newest: ListedRequest | undefined
+  for await (const old of listRequests(view, { owner, name, signal })) {
+    newest ??= old
+    const { cid, mode, isPartial } = old
+    const isMeant = version === undefined ? !isPartial && !cid.equals(newest.cid) : old.version === version
+    if (isMeant) return { kind: 'rollback', given: { cid, owner, name, mode, isPartial, ifNewest } }
+  }
+
+  if (newest === undefined) throw noVersion(name)
+  const missing = version === undefined ? 'older complete version with other content' : `version ${version}`
+  throw new NotFoundError(`${JSON.stringify(name)} has no ${missing}; \`pinset versions\` lists its versions`)
+}
+
+async function findChange(
+  view: PinsetView,
+  id: string,
+  change: RequestChange,
+  { onlyOwner }: RequestWriteOptions,
+): Promise<Wanted> {
+  const cid = cidOfRequestId(id)
+  const found = cid === null ? undefined : requestWithId((await view.find([cid]))[0], id, onlyOwner)
+  if (found === undefined) throw noRequest(id)
+
+  const { owner, name, createdMs } = found.request
+  return { kind: 'change', given: { ...change, cid: found.request.cid, owner, name, createdMs } }
 }
 
 /** See `UnpinOptions.successor`. */
@@ -128,21 +160,19 @@ function checkName(name: string): void {
   if (name === '') throw new InvalidRequestError('only a name has versions; give the option name')
 }
 
-/** The request with its number. */
+/** The request with its number, and with the settings of its name. */
 async function asVersion(
   { consensus }: VersionComponents,
-  found: FoundRequest,
-  { signal }: RequestWriteOptions,
-): Promise<{ readonly request: ListedRequest; readonly isNewest: boolean }> {
+  found: Parameters<typeof toListedRequest>[0],
+  { signal }: AbortOptions,
+): Promise<ListedRequest> {
   const request = toListedRequest(found, 0)
-  const { id, owner, name } = request
-  if (name !== '') {
-    await using view = await consensus.state({ signal })
-    let isNewest = true
-    for await (const { id: other, version } of listRequests(view, { owner, name, signal })) {
-      if (other === id) return { request: { ...request, version }, isNewest }
-      isNewest = false
-    }
+  const { owner, name } = request
+  if (name === '') return request
+
+  await using view = await consensus.state({ signal })
+  for await (const { id, version, keep, source } of listRequests(view, { owner, name, signal })) {
+    if (id === request.id) return { ...request, version, keep, source }
   }
-  return { request, isNewest: false }
+  return request
 }

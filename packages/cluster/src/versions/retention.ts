@@ -4,11 +4,11 @@
  * A successor is always a complete version with a later date. So the newest complete version never gets one.
  */
 import {
-  type ClusterVersions,
   type ListedRequest,
+  messageOf,
   NotFoundError,
+  type OwnedName,
   type PinOptions,
-  type StoredRequest,
   type WriteOptions,
 } from '@pinset/interface'
 import { inBatches, isWeaker, keepsLess, listRequests } from '@pinset/model'
@@ -19,10 +19,26 @@ const MAX_CONCURRENT_WRITES = 32
 /** A version whose successor is further back gets a new one. */
 const MAX_SUCCESSORS = 10_000
 
-/** See `ClusterVersions.prune`. */
+type Options = Pick<WriteOptions, 'actor' | 'signal'>
+
+/** Applies the `keep` of a name. Never rejects: after a failure, the next version prunes again. */
+export async function applyRetention(
+  components: VersionComponents,
+  { owner, name }: OwnedName,
+  options: Options,
+): Promise<void> {
+  try {
+    for await (const _ of prune(components, { owner, name }, options));
+  } catch (error) {
+    components.logger.warn('Old versions stay until the next version is added', { name, reason: messageOf(error) })
+  }
+}
+
+/** See `ClusterVersions.prune`. Without `keep`, the setting of the name counts. */
 export async function* prune(
   { consensus }: VersionComponents,
-  ...[{ owner, name, keep, dryRun = false }, options = {}]: Parameters<ClusterVersions['prune']>
+  { owner, name, keep, dryRun = false }: OwnedName & { readonly keep?: number; readonly dryRun?: boolean | undefined },
+  options: Options = {},
 ): AsyncGenerator<ListedRequest> {
   const { signal } = options
   const mark = async ({ old, successor }: Replacement): Promise<ListedRequest[]> => {
@@ -32,6 +48,9 @@ export async function* prune(
     return (await setSuccessor(consensus, old.id, successor.id, { ...options, onlyIf })) ? [listed] : []
   }
   await using view = await consensus.state({ consistency: 'linearizable', signal })
+  const [settings] = await view.settings([{ owner, name }])
+  const staying = keep ?? (settings?.keep || Infinity)
+
   let count = 0
   const versions = async function* (): AsyncGenerator<ListedRequest> {
     for await (const version of listRequests(view, { owner, name, signal })) {
@@ -39,24 +58,21 @@ export async function* prune(
       yield version
     }
   }
-  for await (const batch of inBatches(replacements(versions(), keep), MAX_CONCURRENT_WRITES)) {
+  for await (const batch of inBatches(replacements(versions(), staying), MAX_CONCURRENT_WRITES)) {
     yield* (await Promise.all(batch.map(mark))).flat()
   }
   if (count === 0) throw noVersion(name)
 }
 
 /**
- * Call this before the newest version gets a new `keep`. If more versions stay then, those that wait for a later
+ * Call this before a name gets a higher `keep`. The versions that wait for a later
  * version lose their successor. So a person can undo a wrong `keep` while the versions are still there.
  */
 export async function cancelRemovals(
   { consensus }: VersionComponents,
-  { owner, name, keep: present }: StoredRequest,
-  keep: number,
-  options: Pick<WriteOptions, 'actor' | 'signal'>,
+  { owner, name }: OwnedName,
+  { actor, signal }: Options,
 ): Promise<void> {
-  if (present === 0 || name === '' || (keep !== 0 && keep <= present)) return
-  const { actor, signal } = options
   await using view = await consensus.state({ consistency: 'linearizable', signal })
   const newer = new Set<string>()
   for await (const { id, successor } of listRequests(view, { owner, name, signal })) {
@@ -78,27 +94,32 @@ interface Replacement {
   readonly successor: ListedRequest
 }
 
-/**
- * Versions with the same date count as one, because nobody knows their order.
- *
- * @param versions - the newest first.
- */
+/** @param versions - the newest first. */
 async function* replacements(versions: AsyncIterable<ListedRequest>, keep: number): AsyncGenerator<Replacement> {
   /** The complete versions that stay, by date. */
   const kept: ListedRequest[] = []
   /** All complete versions so far, by id. */
   const newer = new Map<string, ListedRequest>()
   for await (const old of versions) {
-    const others =
-      kept.length < keep ? [] : kept.filter((each) => each.createdMs > old.createdMs && canReplace(each, old))
+    const others = kept.length < keep ? [] : findReplacing(kept, old, keep)
     const [newest] = others
     const isOld = newest !== undefined && others.length >= keep
     // A version keeps its successor. Otherwise, each new version would rewrite all versions that still wait.
     if (isOld) yield { old, successor: newer.get(old.successor ?? '') ?? newest }
     if (old.isPartial) continue
     if (newer.size < MAX_SUCCESSORS) newer.set(old.id, old)
-    if (!isOld && old.successor === null && kept.at(-1)?.createdMs !== old.createdMs) kept.push(old)
+    if (!isOld && old.successor === null) kept.push(old)
   }
+}
+
+/** Up to `count` of the kept versions that are later than `old`, and can replace it. */
+function findReplacing(kept: readonly ListedRequest[], old: ListedRequest, count: number): readonly ListedRequest[] {
+  const found: ListedRequest[] = []
+  for (const each of kept) {
+    if (each.createdMs <= old.createdMs || found.length === count) break
+    if (canReplace(each, old)) found.push(each)
+  }
+  return found
 }
 
 /** An upload of the same content with weaker options must not weaken its pin. */

@@ -43,6 +43,7 @@ import { type Quota, viewOf } from './fake-view.ts'
 import { requestOf } from './samples.ts'
 
 export class FakeConsensus implements Consensus {
+  logRename = (): Promise<never> => Promise.reject(new Error('not used'))
   readonly #pins = new Map<string, PinRecord>()
   readonly #quotas = new Map<string, Quota>()
   readonly #listeners = new Map<string, Set<(event: never) => void>>()
@@ -156,8 +157,8 @@ export class FakeConsensus implements Consensus {
 
   /** All peers hold a new pin. Its time is its revision. */
   async logPin(asked: PinRequest, { isNew = false, isUpload = false } = {}): Promise<Committed<PinOutcome>> {
-    const { owner = '', createdMs = 0, version = 0, keep = 0, source = '', isPartial = false } = asked
-    const given = { ...asked, owner, createdMs, version, keep, source, isPartial, allocations: [] }
+    const { owner = '', createdMs = 0, version = 0, isPartial = false } = asked
+    const given = { ...asked, owner, createdMs, version, isPartial, allocations: [] }
     const row = this.#row(given.cid)
     const replaced = isNew ? undefined : replacedBy(given, row)
     const request = requestToStore(given, replaced?.createdMs ?? (createdMs || this.#revision + 1), row, replaced)

@@ -48,6 +48,7 @@ export function viewOf(
       }
     },
     usage,
+    settings: async () => [],
     async *usages() {
       const owners = records.flatMap(({ requests }) => requests.map(({ owner }) => owner))
       for (const owner of [...new Set([...owners, ...quotas.keys()])].sort()) yield await usage(owner)

@@ -30,7 +30,7 @@ export function requestOf(
   { allocations: _allocations, bytes: _bytes, timestampMs, ...options }: Pin,
   owner = '',
 ): StoredRequest {
-  return { ...options, owner, createdMs: timestampMs, version: 0, keep: 0, source: '', isPartial: false }
+  return { ...options, owner, createdMs: timestampMs, version: 0, isPartial: false }
 }
 
 export function memberOf(name: string): Member {

@@ -8,16 +8,17 @@ import { hash } from 'node:crypto'
 import * as z from 'zod'
 
 import { actor, idempotencyKey, optional, parseIdempotencyKey } from './fields.ts'
-import { encodePinsetRequest, type PinsetRequest, pinsetRequest, toLoggedRequest } from './pin-codec.ts'
+import { decidedName, encodePinsetRequest, pinsetRequest, type PinsetRequest, toLoggedRequest } from './pin-codec.ts'
 
 export const commandCodec = createCodec(
   'command',
   pb.PinsetCommand,
   z.object({
     request: pinsetRequest,
-    idempotency: z.object({ key: idempotencyKey, fingerprint: field.hash }).nullable(),
+    idempotency: z.object({ key: idempotencyKey, fingerprint: field.hash, isAttempt: z.boolean() }).nullable(),
     ifModifiedIndex: logField.index.nullable(),
     ifNameUnchangedSince: logField.index.nullable(),
+    names: field.list(decidedName, PIN_MANY_LIMITS.maxPins),
     actor,
     isNew: z.boolean(),
     isUpload: z.boolean(),
@@ -34,14 +35,19 @@ export function toCommand(request: PinsetRequest, options: PinWriteOptions & Pin
   if (ifModifiedIndex !== null && (!Number.isSafeInteger(ifModifiedIndex) || ifModifiedIndex < 0)) {
     throw new InvalidRequestError(`ifModifiedIndex must be an integer from 0, not ${ifModifiedIndex}`)
   }
-  if (request.kind.endsWith('-many')) checkMany(listCids(request))
-  const command = { request, idempotency: null, ifModifiedIndex, ifNameUnchangedSince, actor, isNew, isUpload }
+  if (request.kind.endsWith('-many') || request.kind === 'rename') checkMany(listCids(request))
+
+  const { names = [], original, isAttempt = false } = options
+  const command = { request, idempotency: null, ifModifiedIndex, ifNameUnchangedSince, names, actor, isNew, isUpload }
   if (key === undefined) return command
-  const { original } = options
-  const fingerprint = computeFingerprint(
-    original ? { request: { kind: 'pin', pin: toLoggedRequest(original) }, ifModifiedIndex, isNew: false } : command,
-  )
-  return { ...command, idempotency: { key: parseIdempotencyKey(key), fingerprint } }
+
+  const asked = original && {
+    request: { kind: 'pin', pin: toLoggedRequest(original) } as const,
+    ifModifiedIndex: original.ifModifiedIndex ?? null,
+    isNew: false,
+  }
+  const fingerprint = computeFingerprint(asked ?? command)
+  return { ...command, idempotency: { key: parseIdempotencyKey(key), fingerprint, isAttempt } }
 }
 
 /** The CIDs that a request may change. */
@@ -57,6 +63,8 @@ export function listCids(request: PinsetRequest): readonly CID[] {
       return request.removals.map(({ cid }) => cid)
     case 'update-many':
       return request.updates.map(({ cid }) => cid)
+    case 'rename':
+      return request.cids
     case 'defaults':
     case 'set-quota':
     case 'extension':

@@ -46,13 +46,13 @@ export interface LoggedRequest extends Omit<StoredRequest, 'bytes'> {
 
 /** Gives the missing fields their default values, and leaves out unknown fields. */
 export function toLoggedRequest(request: PinRequest): LoggedRequest {
-  const { owner = '', createdMs = 0, version = 0, keep = 0, source = '', isPartial = false } = request
+  const { owner = '', createdMs = 0, version = 0, isPartial = false } = request
   const { cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs } = request
   const { metadata, pinUpdate, origins, visibility, successor, bytes, holders = [] } = request
   // oxfmt-ignore
   return {
     cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs, metadata, pinUpdate, origins,
-    visibility, owner, createdMs, version, keep, source, isPartial, successor, bytes, allocations: holders,
+    visibility, owner, createdMs, version, isPartial, successor, bytes, allocations: holders,
   }
 }
 
@@ -83,8 +83,6 @@ const options = z.object({
 })
 const requestOptions = options.extend({
   owner,
-  keep: field.int(),
-  source: field.text({ max: REQUEST_LIMITS.maxSourceBytes }),
   isPartial: z.boolean(),
   successor: optional(pinRequestId),
 })
@@ -143,7 +141,7 @@ function withBits(allocatedPeers: readonly PeerId[], bits: Uint8Array | undefine
 }
 
 function haveSameRequestOptions(a: LoggedRequest, b: LoggedRequest): boolean {
-  const fields = ['owner', 'keep', 'source', 'isPartial', 'successor'] as const
+  const fields = ['owner', 'isPartial', 'successor'] as const
   return haveSameOptions(a, b) && fields.every((each) => a[each] === b[each])
 }
 
@@ -214,6 +212,21 @@ const update = z.object({ cid, bytes: size, allocations, decision: optionalVisib
 export type LoggedUpdate = ValueOf<typeof update>
 const updates = field.list(update, maxPins)
 
+export const nameSettings = z.object({
+  visibility: optionalVisibility,
+  keep: field.int(),
+  source: field.text({ max: REQUEST_LIMITS.maxSourceBytes }),
+  replicationFactorMin: replicationFactor,
+  replicationFactorMax: replicationFactor,
+  renamedFrom: optional(name),
+})
+export const decidedName = z.object({ owner, name, settings: optional(nameSettings), versions: field.int() })
+
+const reference = z.object({ table: field.text({ max: 32 }), key: field.text({ max: 1024 }) })
+const to = field.text({ min: 1, max: PIN_LIMITS.maxNameBytes })
+const rename = z.object({ owner, name, to, cids, references: field.list(reference, 10_000) })
+export type Rename = ValueOf<typeof rename>
+
 /** What a client asks for. */
 export const pinsetRequest = field.oneof({
   defaults: ['defaults', pinDefaults],
@@ -222,6 +235,7 @@ export const pinsetRequest = field.oneof({
   'pin-many': ['pins', manyPins],
   'unpin-many': z.object({ removals }),
   'update-many': z.object({ updates }),
+  rename,
   'set-quota': z.object({ owner: field.text({ min: 1, max: USER_LIMITS.maxNameBytes }), quota: quotaChange }),
   extension: z.object({ name: field.id(/^[a-z\d-]{1,32}$/), bytes: field.bytes() }),
 })

@@ -1,19 +1,16 @@
 /**
  * Applies one command to the pinset and decides its outcome.
  *
- * The checks have this order: the idempotency key, `ifModifiedIndex`, the request itself.
+ * The checks have this order: the idempotency key, `ifModifiedIndex`, the name, the request itself.
  */
-import type { PinManyOutcome, PinsetChange, StoredRequest } from '@pinset/interface'
-import { createCodec, field, pb } from '@pinset/protocol'
-import type { ApplyContext, Table } from '@pinset/replica'
-import { logField } from '@pinset/replica/internal'
+import { NAME_CONFLICT, type PinManyOutcome, type PinsetChange } from '@pinset/interface'
+import type { ApplyContext } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
-import { crc32 } from 'node:zlib'
 
 import { listCids, type PinsetCommand } from '../codec/command-codec.ts'
 import type { KeyedOutcome, OperationOutcome, PinsetRequest } from '../codec/pin-codec.ts'
 import { changeDefaults } from './defaults-table.ts'
-import { type Extension, readExtensionRequest } from './extension.ts'
+import { type Extension, readExtensionRequest, renameReferences } from './extension.ts'
 import { lookUpKey, passTime, rememberKey } from './idempotency-table.ts'
 import { setQuota } from './owner-table.ts'
 import { PinWriter } from './pin-table.ts'
@@ -21,20 +18,6 @@ import { REFUSALS } from './refusals.ts'
 
 /** `revision` is there if the request has finished before, with the same idempotency key. */
 export type CommandOutcome = OperationOutcome & { readonly revision?: number }
-
-/** For each name, the last entry that wrote a version. */
-export const NAMES: Table<number> = {
-  name: 'name',
-  ...createCodec('name row', pb.NameRow, field.single('modifiedIndex', logField.index)),
-}
-
-/**
- * Names share 65,536 rows, so no row ever has to be deleted. A collision only causes a needless conflict.
- */
-function nameKey({ owner, name }: Pick<StoredRequest, 'owner' | 'name'>): Uint8Array {
-  const sum = crc32(`${owner}\0${name}`)
-  return Uint8Array.of(sum >>> 8, sum)
-}
 
 export function applyCommand(
   command: PinsetCommand,
@@ -53,14 +36,23 @@ export function applyCommand(
   switch (request.kind) {
     case 'pin':
     case 'unpin': {
-      const outcome = changeOne(new PinWriter(command, context, onChange), request, command, context)
-      if (idempotency !== null) rememberKey(rows, idempotency, index, outcome)
+      const outcome = changeOne(new PinWriter(command, context, onChange), request, command)
+      const isFinal = outcome.kind !== 'conflict' || idempotency?.isAttempt !== true
+      if (idempotency !== null && isFinal) rememberKey(rows, idempotency, index, outcome)
       return outcome
     }
     case 'pin-many':
     case 'unpin-many':
     case 'update-many':
       return changeMany(new PinWriter(command, context, onChange), request, command.ifModifiedIndex)
+    case 'rename': {
+      const pins = new PinWriter(command, context, onChange)
+      if (!pins.names.areCurrent) return { kind: 'conflict', modifiedIndex: 0 }
+
+      const outcome = pins.rename(request)
+      if (outcome.kind === 'done') renameReferences(extensions, rows, request)
+      return outcome
+    }
     case 'defaults':
       return changeDefaults(rows, request.defaults)
     case 'set-quota':
@@ -76,25 +68,14 @@ export function applyCommand(
 function changeOne(
   pins: PinWriter,
   request: Extract<PinsetRequest, { readonly kind: 'pin' | 'unpin' }>,
-  { ifModifiedIndex, ifNameUnchangedSince }: PinsetCommand,
-  { rows, index }: ApplyContext,
+  { ifModifiedIndex }: PinsetCommand,
 ): KeyedOutcome {
   if (ifModifiedIndex !== null) {
     const modifiedIndex = pins.get(listCids(request)[0] as CID)?.modifiedIndex ?? 0
     if (modifiedIndex !== ifModifiedIndex) return { kind: 'conflict', modifiedIndex }
   }
 
-  if (request.kind === 'unpin') return pins.remove(request.removal)
-  if (request.pin.name === '') return pins.put(request.pin)
-
-  // A caller has chosen the next version of a name from what it has read. Two callers must not both succeed.
-  const key = nameKey(request.pin)
-  const modifiedIndex = rows.get(NAMES, key) ?? 0
-  if (ifNameUnchangedSince !== null && modifiedIndex > ifNameUnchangedSince) return { kind: 'conflict', modifiedIndex }
-
-  const outcome = pins.put(request.pin)
-  if (outcome.kind === 'pinned' && outcome.changed) rows.set(NAMES, key, index)
-  return outcome
+  return request.kind === 'pin' ? pins.put(request.pin) : pins.remove(request.removal)
 }
 
 /**
@@ -121,11 +102,14 @@ function changeMany(
     for (const pin of request.pins.filter(mayChange)) {
       const outcome = pins.put(pin)
       if (outcome.kind === 'refused') refusals.push({ cid: pin.cid, reason: outcome.reason })
+      if (outcome.kind === 'conflict') refusals.push({ cid: pin.cid, reason: NAME_CONFLICT })
     }
   } else if (request.kind === 'unpin-many') {
     for (const removal of request.removals.filter(mayChange)) pins.remove(removal)
   } else {
     for (const update of request.updates.filter(mayChange)) pins.update(update)
   }
+
+  pins.names.finishList()
   return { kind: 'pinned-many', refused: refusals }
 }

@@ -1,16 +1,18 @@
 /** How a package above this one adds replicated tables. "Add a feature" in ARCHITECTURE.md has an example. */
-import type { AbortOptions, ChangeOutcome, Committed } from '@pinset/interface'
+import type { AbortOptions, ChangeOutcome, Committed, OwnedName } from '@pinset/interface'
 import type { MessageCodec } from '@pinset/protocol'
-import { type ApplyContext, type PrepareContext, type Table, UpgradeRequiredError } from '@pinset/replica'
+import { type ApplyContext, type PrepareContext, type Rows, type Table, UpgradeRequiredError } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
 
-import type { ExtensionRequest } from '../codec/pin-codec.ts'
+import type { ExtensionRequest, Rename } from '../codec/pin-codec.ts'
 
 /** Some tables, and the command that changes them. The rules of `StateMachine` hold for all its functions. */
 export interface Extension<Command = unknown> {
   /** Up to 32 small letters, digits and hyphens. It is in the log, so it can never change. */
   readonly name: string
   readonly tables: readonly Table<unknown>[]
+  /** Those of `tables` whose rows refer to a name. A rename changes these rows too. They need `inMemory`. */
+  readonly namedTables?: readonly Table<OwnedName>[]
   /** From `createCodec`, so that `npm run formats` knows which version a command needs. */
   readonly codec: MessageCodec<Command>
   /** Turns off the checks for mistakes in `apply`. See `StateMachine.unchecked`. */
@@ -73,4 +75,31 @@ export function readExtensionRequest(extensions: readonly Extension[], request: 
 
   if (!decoded.has(request)) decoded.set(request, extension.codec.decode(request.bytes))
   return { extension, command: decoded.get(request) }
+}
+
+/** The rows of `namedTables` that refer to this name. */
+export function findReferences(
+  extensions: readonly Extension[],
+  host: Pick<ExtensionHost, 'all'>,
+  { owner, name }: OwnedName,
+): Rename['references'] {
+  return listNamedTables(extensions).flatMap((table) =>
+    [...host.all(table)]
+      .filter(([, row]) => row.owner === owner && row.name === name)
+      .map(([key]) => ({ table: table.name, key })),
+  )
+}
+
+/** Gives the new name to the references that still have the old one. */
+export function renameReferences(extensions: readonly Extension[], rows: Rows, rename: Rename): void {
+  for (const table of listNamedTables(extensions)) {
+    for (const { key } of rename.references.filter((reference) => reference.table === table.name)) {
+      const row = rows.get(table, key)
+      if (row?.owner === rename.owner && row.name === rename.name) rows.set(table, key, { ...row, name: rename.to })
+    }
+  }
+}
+
+function listNamedTables(extensions: readonly Extension[]): readonly Table<OwnedName>[] {
+  return extensions.flatMap(({ namedTables = [] }) => namedTables)
 }

@@ -6,11 +6,13 @@ import type { CID } from 'multiformats/cid'
 
 import { commandCodec, listCids, type PinsetCommand } from '../codec/command-codec.ts'
 import { OPERATION_VERSION } from '../codec/limits.ts'
-import { applyCommand, type CommandOutcome, NAMES } from './apply-command.ts'
+import { applyCommand, type CommandOutcome } from './apply-command.ts'
 import { type Allocate, completePins } from './complete-pin.ts'
 import { DEFAULTS } from './defaults-table.ts'
 import { type Extension, readExtensionRequest } from './extension.ts'
 import { checkRoomForKey, EXPIRIES, EXPIRY_QUEUE, IDEMPOTENCY_KEYS } from './idempotency-table.ts'
+import { LISTED_NAMES, NAMES } from './name-changes.ts'
+import { SETTINGS } from './name-table.ts'
 import { OWNERS } from './owner-table.ts'
 import { PINS } from './pin-table.ts'
 import { TOTALS } from './totals.ts'
@@ -36,7 +38,7 @@ interface PinsetMachineOptions {
   readonly onSize?: (cid: CID) => void
 }
 
-const TABLES = [PINS, DEFAULTS, TOTALS, NAMES, OWNERS, IDEMPOTENCY_KEYS, EXPIRIES, EXPIRY_QUEUE]
+const TABLES = [PINS, DEFAULTS, TOTALS, NAMES, LISTED_NAMES, SETTINGS, OWNERS, IDEMPOTENCY_KEYS, EXPIRIES, EXPIRY_QUEUE]
 
 /** @throws {TypeError} when two extensions or two tables have the same name. */
 export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMachine<PinsetCommand, CommandOutcome> {

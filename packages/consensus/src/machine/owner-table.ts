@@ -20,6 +20,7 @@ const ownerRow = createCodec(
     maxPins: limit,
     maxBytes: limit,
     lastCreatedMs: logField.timeMs,
+    settings: field.int(),
   }),
 )
 type OwnerRow = ValueOf<typeof ownerRow>
@@ -31,6 +32,7 @@ const UNUSED: OwnerRow = Object.freeze({
   maxPins: null,
   maxBytes: null,
   lastCreatedMs: 0,
+  settings: 0,
 })
 /** How far creation times may run ahead of the leader's clock to stay unique. */
 const MAX_AHEAD_MS = 10_000
@@ -100,6 +102,16 @@ export function countUsage(
       unknownSizes: row.unknownSizes + more.unknownSizes,
     })
   }
+}
+
+/** Whether any name of this owner has settings. If not, a pin needs no look at its name. */
+export function hasSettings(rows: Rows, owner: string): boolean {
+  return readOwner(rows, owner).settings > 0
+}
+
+export function countSettings(rows: Rows, owner: string, more: number): void {
+  const row = readOwner(rows, owner)
+  if (more !== 0) rows.set(OWNERS, owner, { ...row, settings: row.settings + more })
 }
 
 function readOwner(rows: Rows, owner: string): OwnerRow {

@@ -1,5 +1,5 @@
 /** Computes the next row of a pin. */
-import type { Membership, PeerId, PinRecord, StoredRequest, Visibility } from '@pinset/interface'
+import type { IndexedRequest, Membership, PeerId, PinRecord, StoredRequest, Visibility } from '@pinset/interface'
 import { decidedVisibilityOf, mergeRequests, requestIdOf } from '@pinset/model'
 
 import type { LoggedRequest, LoggedUpdate, Removal } from '../codec/pin-codec.ts'
@@ -24,7 +24,7 @@ export function recordOfRow(row: PinRow): PinRecord {
  * The request that `given` replaces: the one with its creation time, or without a time the newest one with its owner
  * and name.
  */
-export function replacedBy(given: LoggedRequest, row: PinRow | undefined): StoredRequest | undefined {
+export function replacedBy(given: IndexedRequest, row: PinRow | undefined): StoredRequest | undefined {
   const named = row?.requests.filter(({ owner, name }) => owner === given.owner && name === given.name) ?? []
   if (given.createdMs !== 0) return named.find(({ createdMs }) => createdMs === given.createdMs)
   return named.toSorted((a, b) => a.createdMs - b.createdMs).at(-1)
@@ -52,8 +52,6 @@ export function requestToStore(
     cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs, metadata, pinUpdate, origins,
     visibility, owner, createdMs, successor,
     version: given.version || kept.version,
-    keep: given.keep || kept.keep,
-    source: given.source || kept.source,
     isPartial: given.isPartial || kept.isPartial,
   }
 }

@@ -1,5 +1,6 @@
 /** Adds, changes and removes pin requests. A CID has a row exactly while it has a request. */
 import {
+  type ChangeOutcome,
   MAX_ROW_BYTES,
   type PinOutcome,
   type PinRecord,
@@ -9,7 +10,7 @@ import {
   type UnpinOutcome,
   type Visibility,
 } from '@pinset/interface'
-import { cidOfRequestId, mergeRequests, ownedBy } from '@pinset/model'
+import { cidOfRequestId, mergeRequests, ownedBy, requestIdOf } from '@pinset/model'
 import { createCodec, field, pb } from '@pinset/protocol'
 import type { ApplyContext, Table } from '@pinset/replica'
 import { logField } from '@pinset/replica/internal'
@@ -18,7 +19,8 @@ import * as z from 'zod'
 
 import type { PinsetCommand } from '../codec/command-codec.ts'
 import { allocations, encodeRequest, rowRequest, size } from '../codec/pin-codec.ts'
-import type { LoggedRequest, LoggedUpdate, Removal } from '../codec/pin-codec.ts'
+import type { LoggedRequest, LoggedUpdate, Removal, Rename } from '../codec/pin-codec.ts'
+import { NameWriter } from './name-table.ts'
 import { countUsage, findQuotaRefusal, nextCreatedMs } from './owner-table.ts'
 import { listIndexKeys } from './pin-index.ts'
 import { type PinRow, recordOfRow, replacedBy, requestToStore, selectedBy } from './pin-row.ts'
@@ -71,6 +73,7 @@ type Mutable<Value> = { -readonly [Key in keyof Value]: Value[Key] }
 
 /** Changes pins for one command. */
 export class PinWriter {
+  readonly names: NameWriter
   readonly #command: PinsetCommand
   readonly #context: ApplyContext
   readonly #onChange: (change: PinsetChange) => void
@@ -78,6 +81,7 @@ export class PinWriter {
   readonly #createdMs = new Map<string, number>()
 
   constructor(command: PinsetCommand, context: ApplyContext, onChange: (change: PinsetChange) => void) {
+    this.names = new NameWriter(command, context)
     this.#command = command
     this.#context = context
     this.#onChange = onChange
@@ -92,6 +96,7 @@ export class PinWriter {
     const { isNew, isUpload } = this.#command
     const row = this.get(given.cid)
     const replaced = isNew ? undefined : replacedBy(given, row)
+    if (!this.names.allows(given, replaced)) return { kind: 'conflict', modifiedIndex: row?.modifiedIndex ?? 0 }
     if (replaced === undefined && isDenied(this.#command, given)) return refused(REFUSALS.denied)
     if (given.mode === 'direct' && replaced?.mode === 'recursive') return refused(REFUSALS.recursiveToDirect)
 
@@ -100,7 +105,8 @@ export class PinWriter {
     const next = this.#withIndexes(row, withRequest(row, request, replaced, given))
 
     // An equal request changes nothing. An upload always counts, because it may bring content that was missing.
-    if (row !== undefined && !isUpload && isSame(replaced, request) && isSamePlace(row, next)) {
+    const isEqual = row !== undefined && isSame(replaced, request) && isSamePlace(row, next)
+    if (isEqual && !isUpload && !this.names.changesSettings(request)) {
       return pinned(before as PinRecord, request, false)
     }
 
@@ -113,6 +119,7 @@ export class PinWriter {
     if (reason !== null) return refused(reason)
 
     this.#write(given.cid, next, before, after, [request.owner])
+    this.names.record(request, replaced === undefined ? 1 : 0)
     return pinned(after, request, true)
   }
 
@@ -129,7 +136,37 @@ export class PinWriter {
     const before = recordOfRow(row)
     this.#write(removal.cid, next, before, next && recordOfRow(next), [...new Set(removed.map(({ owner }) => owner))])
     if (next === undefined) notePrivateRemoval(this.#context.rows, before.pin, this.#context.timeMs)
+    for (const request of removed) this.names.record(request, -1)
     return { kind: 'unpinned', pin: mergeRequests(removed, before.pin) }
+  }
+
+  /** Gives the versions with these CIDs another name: all of them, or none. */
+  rename({ owner, name, to, cids }: Rename): ChangeOutcome {
+    const isMoved = (request: StoredRequest): boolean => request.owner === owner && request.name === name
+    const rows = cids.flatMap((cid) => this.get(cid) ?? []).filter(({ requests }) => requests.some(isMoved))
+    const moved = rows.flatMap(({ requests }) => requests.filter(isMoved))
+
+    // The id of a request depends on its name.
+    const ids = new Map(moved.map((request) => [requestIdOf(request), requestIdOf({ ...request, name: to })]))
+    const renamed = (request: StoredRequest): StoredRequest =>
+      isMoved(request)
+        ? { ...request, name: to, successor: ids.get(request.successor ?? '') ?? request.successor }
+        : request
+    const changes = rows.map((row) => ({
+      row,
+      next: this.#withIndexes(row, { ...row, requests: row.requests.map(renamed) }),
+    }))
+    if (changes.some(({ row, next }) => isTooLarge(row, next, { owner }))) return refused(REFUSALS.tooManyRequests)
+    if (moved.some((request) => replacedBy(renamed(request), this.get(request.cid))))
+      return refused(REFUSALS.changedMeanwhile)
+
+    for (const { row, next } of changes) {
+      const before = recordOfRow(row)
+      this.#write(before.pin.cid, next, before, recordOfRow(next), [owner])
+    }
+    this.names.record({ owner, name }, -moved.length)
+    this.names.record({ owner, name: to }, moved.length)
+    return { kind: 'done' }
   }
 
   /** Records what the cluster itself has found out or decided about a pin. */
@@ -229,7 +266,7 @@ function isSamePlace(a: PinRow, b: PinRow): boolean {
 }
 
 /** A change that does not make the row larger is always allowed. */
-function isTooLarge(before: PinRow, after: PinRow, { owner }: StoredRequest): boolean {
+function isTooLarge(before: PinRow, after: PinRow, { owner }: Pick<StoredRequest, 'owner'>): boolean {
   const { maxBytesPerCid, maxBytesPerCidAndOwner } = REQUEST_LIMITS
   const { length } = encodePinRow(after)
   if (length <= maxBytesPerCidAndOwner || length <= encodePinRow(before).length) return false

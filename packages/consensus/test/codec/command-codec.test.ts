@@ -54,8 +54,6 @@ const pin = fc.record({
   owner,
   createdMs: fc.maxSafeNat(),
   version: fc.nat(),
-  keep: fc.nat(),
-  source: text(20),
   isPartial: fc.boolean(),
   successor: optional(requestId),
   bytes: optional(fc.nat()),
@@ -66,10 +64,12 @@ const conditions = {
     fc.record({
       key: fc.nat(100).map((number) => keyOf(START_MS, number)),
       fingerprint: fc.uint8Array({ minLength: 32, maxLength: 32 }),
+      isAttempt: fc.boolean(),
     }),
   ),
   ifModifiedIndex: fc.option(fc.maxSafeNat()),
   actor: text(4).filter((name) => Buffer.byteLength(name) <= 64),
+  names: fc.constant([]),
   ifNameUnchangedSince: fc.option(fc.maxSafeNat()),
   isNew: fc.boolean(),
   isUpload: fc.boolean(),
@@ -84,10 +84,7 @@ const selector = fc.record({
  * In a list, the allocations of a pin are a sorted set. Half of the pins have the options of the first, except for one.
  */
 const pins = fc
-  .tuple(
-    fc.array(pin, { minLength: 1, maxLength: 2 }),
-    fc.constantFrom('owner', 'keep', 'source', 'isPartial', 'successor'),
-  )
+  .tuple(fc.array(pin, { minLength: 1, maxLength: 2 }), fc.constantFrom('owner', 'isPartial', 'successor'))
   .map(([all, field]) => all.map((each, at) => (at % 2 === 0 ? each : { ...(all[0] ?? each), [field]: each[field] })))
   .map((all) => all.map((each) => ({ ...each, allocations: [...new Set(each.allocations)].sort() })))
 
@@ -150,7 +147,13 @@ describe('commandCodec', () => {
       ['pin.owner', () => encodePin({ owner: 'a\0b' })],
       [
         'idempotency.key',
-        () => encode(pinOp(1, { ...at, idempotency: { key: new Uint8Array(16), fingerprint: new Uint8Array(32) } })),
+        () =>
+          encode(
+            pinOp(1, {
+              ...at,
+              idempotency: { key: new Uint8Array(16), fingerprint: new Uint8Array(32), isAttempt: false },
+            }),
+          ),
       ],
       ['pin.name', () => encodePin({ name: 'é'.repeat(PIN_LIMITS.maxNameBytes / 2 + 1) })],
       ['pin.replicationFactorMin', () => encodePin({ replicationFactorMin: -2 })],

@@ -27,6 +27,7 @@ export interface Operation extends Envelope {
 export interface KeyedRequest {
   readonly key: Uint8Array
   readonly fingerprint: Uint8Array
+  readonly isAttempt: boolean
 }
 
 export function cidOf(number: number): CID {
@@ -75,6 +76,7 @@ export function envelope(
     ifModifiedIndex: null,
     actor: '',
     ifNameUnchangedSince: null,
+    names: [],
     isNew: false,
     isUpload: false,
     ...rest,
@@ -109,5 +111,5 @@ export function unpinOp(pin: number | CID, envelope: Envelope, selector: Omit<Re
 
 /** A request with an idempotency key. The same `print` means the same request. */
 export function idempotency(number: number, timeMs = START_MS, print = 1): KeyedRequest {
-  return { key: keyOf(timeMs, number), fingerprint: new Uint8Array(32).fill(print) }
+  return { key: keyOf(timeMs, number), fingerprint: new Uint8Array(32).fill(print), isAttempt: false }
 }

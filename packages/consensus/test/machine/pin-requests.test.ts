@@ -107,8 +107,8 @@ describe('creation times', () => {
       add(1, { name: 'site' }),
       add(2, { name: 'site' }, { isNew: true }),
       add(3, { name: 'site', owner: 'alice' }),
-      add(4, { name: 'site', keep: 3 }, { timeMs: START_MS + 50 }),
-      add(5, { name: 'site', createdMs: START_MS, keep: 5 }, { timeMs: START_MS + 50 }),
+      add(4, { name: 'site', version: 3 }, { timeMs: START_MS + 50 }),
+      add(5, { name: 'site', createdMs: START_MS, version: 5 }, { timeMs: START_MS + 50 }),
       add(6, { name: 'site', createdMs: 7 }),
       add(7, { name: 'site', createdMs: START_MS + 99 }, { isNew: true }),
     )

@@ -59,9 +59,9 @@ const OWNER = parsedText({}, nameToOwner, ownerToName)
 /** The query options of a request that IPFS Cluster does not have. */
 export const VERSION_OPTIONS = {
   owner: about(`For administrators: whose requests are meant. \`${LOCAL_USER}\`: those of the administrators`, OWNER),
-  keep: about('How many complete versions of the name stay. 0: all. Later versions inherit it', number(0, 1_000_000)),
+  keep: about('How many complete versions of the name stay from now on. 0: all', number(0, 1_000_000)),
   source: about('The folder that was added, as `host:/absolute/path`', TEXT),
-  'new-source': named('isNewSource', about('Add the version although the newest one has another `source`', FLAG)),
+  'new-source': named('isNewSource', about('Add the version although the name has another `source`', FLAG)),
   partial: named('isPartial', about('Some files could not be read. Such a version replaces no other', FLAG)),
   'if-newest': about(
     'Add the version only if the newest one has this CID. `none`: only if the name is new',

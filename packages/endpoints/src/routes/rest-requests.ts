@@ -2,7 +2,7 @@
 import { type ListedName, type ListedRequest, type Usage, USAGE_GROUPS } from '@pinset/interface'
 import * as z from 'zod/mini'
 
-import { get, json, lines, post, remove } from '../declare.ts'
+import { EMPTY, get, json, lines, post, remove } from '../declare.ts'
 import { cid, integer, peerId, peerIds, text, unixTime } from '../fields.ts'
 import { type Json, message, optional } from '../format.ts'
 import { OPTION_FIELDS } from '../formats.ts'
@@ -90,6 +90,12 @@ export const REQUESTS = {
       'dry-run': about('Only report what would change', FLAG),
     },
     response: lines(LISTED_REQUEST),
+  }),
+  rename: post('/names/rename', {
+    summary: 'Give all versions another name. The settings stay, and the name stays published',
+    scope: 'pin',
+    query: { ...NAME_OPTIONS, to: about('For `/names/rename`: the new name', TEXT) },
+    response: EMPTY,
   }),
   rollback: post('/names/rollback', {
     summary: 'Add a new version with the content of an old one',

@@ -57,15 +57,7 @@ const BLOCK_CIDS = parsedText(
 const CIDS = format(z.object({ cids: cidList(MAX_CIDS_ASKED) }))
 const LOCAL = { local: about('Ask only this peer', FLAG) }
 
-const PIN_QUERY = {
-  ...PIN_OPTIONS,
-  ...VERSION_OPTIONS,
-  'new-version': about(
-    'Make the CID the newest version of its name, as an upload does. It inherits the other options',
-    FLAG,
-  ),
-  ...WRITE_OPTIONS,
-}
+const PIN_QUERY = { ...PIN_OPTIONS, ...VERSION_OPTIONS, ...WRITE_OPTIONS }
 const UNPIN_QUERY = {
   ...WRITE_OPTIONS,
   owner: VERSION_OPTIONS.owner,
@@ -121,6 +113,7 @@ export const PINS = {
         FLAG,
       ),
       'unchanged-since': about('Do not change pins that somebody has changed after this revision', REVISION),
+      merge: about('Also add and change versions of names that have settings', FLAG),
       replace: about('Also unpin what is not in the list. Its last line needs a line break', FLAG),
       'dry-run': about('Only report what would change', FLAG),
       'report-pins': named('cids', about('Also report the CID and the mode of each accepted pin', FLAG)),

@@ -4,6 +4,7 @@ import type { CID } from 'multiformats/cid'
 import type { WriteOptions } from '../options.ts'
 import type { PeerId } from '../peer.ts'
 import type { Visibility } from '../visibility.ts'
+import type { NameConditions, NameSettings } from './name.ts'
 import type { Pin, PinOptions } from './pin.ts'
 import type { SizeSum } from './usage.ts'
 
@@ -25,10 +26,6 @@ export interface PinRequest extends PinOptions {
   readonly createdMs?: number | undefined
   /** The number of this version. Missing or 0: it follows the previous version. */
   readonly version?: number | undefined
-  /** How many versions of this name are kept. Missing or 0: all. */
-  readonly keep?: number | undefined
-  /** The machine and the path from which the content was added, such as `nas:/home/alice/photos`. */
-  readonly source?: string | undefined
   /** Some files could not be read when the content was added. */
   readonly isPartial?: boolean | undefined
   /** The id of another request. The cluster removes this request when the content of the successor is verified. */
@@ -53,17 +50,13 @@ export interface StoredRequest extends PinRequest {
   /** Empty: the administrators. */
   readonly owner: string
   /**
-   * Unix milliseconds. Never changes: a new request replaces a version with a future date. The cluster gives each
+   * Unix milliseconds. Never changes. The cluster gives each
    * request of an owner a later millisecond than the one before. Equal times come from imported dates, from one list of
    * pins, or from more than 1,000 requests per second for a long time.
    */
   readonly createdMs: number
   /** The number among the versions of its name, from 1. 0: the request has no name. */
   readonly version: number
-  /** How many complete versions of the name stay when a new one is added. 0: all. */
-  readonly keep: number
-  /** The folder that was added, as `host:/absolute/path`. Empty: not known. */
-  readonly source: string
   readonly isPartial: boolean
   readonly bytes?: undefined
 }
@@ -71,6 +64,8 @@ export interface StoredRequest extends PinRequest {
 /** A line of an export. An import ignores the allocations. */
 export interface ExportedRequest extends StoredRequest {
   readonly allocations: readonly PeerId[]
+  /** See `ListedPin.nameSettings`. */
+  readonly nameSettings?: NameSettings | undefined
 }
 
 /** A pin with its requests, and the log index of its last change. */
@@ -87,18 +82,14 @@ export interface PinRecord {
 }
 
 /** The options for recording one pin request. */
-export interface PinWriteOptions extends WriteOptions {
+export interface PinWriteOptions extends WriteOptions, NameConditions {
   /**
    * Add a request, even if the owner has one with this name and CID. `createdMs` is then the earliest time that it may
    * get.
    */
   readonly isNew?: boolean | undefined
-  /**
-   * Write only if `logPin` has written no request of this owner and name after this revision. Names share 65,536
-   * counters, so the outcome `conflict` may have another cause: read the name at the `modifiedIndex` of the conflict,
-   * and decide again.
-   */
-  readonly ifNameUnchangedSince?: number | undefined
+  /** The caller decides again after a conflict. So `idempotencyKey` does not store a conflict as its result. */
+  readonly isAttempt?: boolean | undefined
   /** The content was just uploaded to this peer, which may have the only copy. The write always counts as a change. */
   readonly isUpload?: boolean
   /** For an upload: see `User.visibility`. It never publishes a private pin of the owner. */
@@ -107,7 +98,7 @@ export interface PinWriteOptions extends WriteOptions {
    * The request before it was completed from the pinset. `idempotencyKey` belongs to this request, because a repetition
    * may be completed differently.
    */
-  readonly original?: PinRequest | undefined
+  readonly original?: (PinRequest & Pick<WriteOptions, 'ifModifiedIndex'>) | undefined
 }
 
 /** Says which requests for a CID are removed. By default: all. */

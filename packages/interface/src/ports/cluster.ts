@@ -7,6 +7,7 @@ import type { AbortOptions, ReadOptions, RemoveOptions, WriteOptions, Written } 
 import type { MultiaddrText, PeerId } from '../peer.ts'
 import type { ReplicationFactors } from '../pins/defaults.ts'
 import type { ClusterDenylist } from '../pins/denylist.ts'
+import type { NameSettings } from '../pins/name.ts'
 import type { PinRequest, PinWriteOptions, UnpinOptions } from '../pins/pin-request.ts'
 import type { PinOptions } from '../pins/pin.ts'
 import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.ts'
@@ -25,7 +26,7 @@ import type {
 } from './ipfs-connector.ts'
 import type { IpfsVerification } from './ipfs-copies.ts'
 import type { Committed } from './replication.ts'
-import type { ClusterVersions } from './versions.ts'
+import type { ClusterVersions, VersionOptions, VersionWriteOptions } from './versions.ts'
 
 /** A peer and its IPFS node, as the peer describes them. */
 export interface PeerInfo {
@@ -152,6 +153,8 @@ export interface ListedPin extends PinRequest {
   readonly staysPrivate?: boolean
   /** For content that IPFS Cluster has split: the block that links to its shards. `adopt` takes their pins over too. */
   readonly shardIndex?: CID
+  /** The settings for a name that has no versions yet. They never make it public. */
+  readonly nameSettings?: NameSettings | undefined
 }
 
 /** The options of `ClusterPins.pinMany`. */
@@ -163,6 +166,8 @@ export interface PinListOptions extends Pick<WriteOptions, 'actor' | 'signal'> {
    * list is refused, remove nothing. If a request comes twice, only the first one counts.
    */
   readonly replace?: boolean | undefined
+  /** Also add and change versions of names that have settings. The settings stay. `replace` includes this. */
+  readonly merge?: boolean | undefined
   /** Only report what would change. */
   readonly dryRun?: boolean | undefined
   /**
@@ -324,6 +329,9 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
    * Records a pin request, as `Consensus.logPin` does. Resolves when a majority has the pin on disk. The peers fetch
    * the content afterwards.
    *
+   * The CID becomes the newest version of its name. If the name has settings, or gets `keep` or `source`, they work as
+   * in `addVersion`. Otherwise, the options belong to this request alone.
+   *
    * Check `outcome.kind`: only `pinned` means that the CID is pinned as requested.
    *
    * @example
@@ -332,11 +340,14 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
    *
    * @throws the same errors as `Consensus.logPin`.
    */
-  pin(request: PinRequest, options?: PinWriteOptions): Promise<Committed<PinOutcome>>
+  pin(
+    request: PinRequest & Omit<VersionOptions, 'ifNewest'>,
+    options?: PinWriteOptions & VersionWriteOptions,
+  ): Promise<Committed<PinOutcome>>
   /**
    * Pins many CIDs, with much less work than single calls. Neighbours with equal options become one operation. If a pin
    * cannot be recorded, it is refused and the others are recorded. Each request changes the one with its CID, owner,
-   * name and date, or is added. Without a date, or with a new date in the future, it changes the newest one. Dates
+   * name and date, or is added. Without a date, it changes the newest one. Dates
    * before 1970 become the oldest date. Nothing is written for a request that is already as listed.
    *
    * The requests are read only as fast as they are recorded. If reading or recording fails, the last report has the

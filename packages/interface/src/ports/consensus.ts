@@ -2,9 +2,10 @@
 import type { CID } from 'multiformats/cid'
 
 import type { PinsetChange } from '../events.ts'
-import type { AbortOptions, PinManyOptions, ReadOptions, Written } from '../options.ts'
+import type { AbortOptions, PinManyOptions, ReadOptions, WriteOptions, Written } from '../options.ts'
 import type { PeerId } from '../peer.ts'
 import type { PinDefaults } from '../pins/defaults.ts'
+import type { NameConditions, NameSettings, OwnedName, RenameStep } from '../pins/name.ts'
 import type {
   IndexedRequest,
   OwnerUsage,
@@ -144,6 +145,8 @@ export interface PinsetView extends AsyncDisposable {
   find(cids: readonly CID[]): Promise<readonly (PinRecord | undefined)[]>
   /** Reads only an index. `find` gives the options. */
   requests(select: RequestSelection, options?: AbortOptions): AsyncIterable<IndexedRequest>
+  /** The settings of these names, in order. Undefined: the name has none. */
+  settings(names: readonly OwnedName[]): Promise<readonly (NameSettings | undefined)[]>
   /** An unknown owner uses nothing and has no quota. */
   usage(owner: string): Promise<OwnerUsage>
   /** All owners that have requests or a quota, sorted by name. */
@@ -204,7 +207,10 @@ export interface Consensus extends Replication {
    *
    * @param pins - within `PIN_MANY_LIMITS`.
    */
-  logPins(pins: readonly PinRequest[], options?: PinManyOptions): Promise<Committed<PinManyOutcome | RefusedOutcome>>
+  logPins(
+    pins: readonly PinRequest[],
+    options?: PinManyOptions & NameConditions,
+  ): Promise<Committed<PinManyOutcome | RefusedOutcome>>
   /** Removes requests for a CID. The pin ends with its last request. Throws the same errors as `logPin`. */
   logUnpin(cid: CID, options?: UnpinWriteOptions): Promise<Committed<UnpinOutcome>>
   /**
@@ -223,6 +229,16 @@ export interface Consensus extends Replication {
     updates: readonly PinUpdate[],
     options?: PinManyOptions,
   ): Promise<Committed<PinManyOutcome | RefusedOutcome>>
+  /**
+   * Moves versions to another name, all or none. Throws the same errors as `logPin`.
+   *
+   * @param options - must have both names, from a linearizable read.
+   * @throws {RefusedError} when a row of an extension refers to the new name.
+   */
+  logRename(
+    step: RenameStep,
+    options: NameConditions & Pick<WriteOptions, 'actor' | 'signal'>,
+  ): Promise<Committed<ChangeOutcome | ConflictOutcome>>
   /** Changes the quota of an owner. A quota below the usage removes nothing. Throws the same errors as `logPin`. */
   logQuota(owner: string, quota: QuotaChange, options?: AbortOptions): Promise<Written>
   /** Empty if the applied state has no private pin. Undecided pins do not count. Reads only memory. */

@@ -3,15 +3,19 @@ import type { CID } from 'multiformats/cid'
 
 import type { WriteOptions, Written } from '../options.ts'
 import type { PeerId } from '../peer.ts'
-import type { PinRequestId, PinWriteOptions, StoredRequest } from '../pins/pin-request.ts'
+import type { NameSettings, OwnedName } from '../pins/name.ts'
+import type { PinRequest, PinRequestId, PinWriteOptions, StoredRequest } from '../pins/pin-request.ts'
 import type { PinOptions } from '../pins/pin.ts'
 import type { Visibility } from '../visibility.ts'
 import type { PinOutcome } from './consensus.ts'
 import type { Committed } from './replication.ts'
 
-/** A pin request, as lists show it. */
-export interface ListedRequest extends Omit<StoredRequest, 'successor' | 'bytes' | 'holders'> {
-  /** The CID, a hyphen and 16 hexadecimal digits. It never changes. */
+/** A pin request, as lists show it, with the retention and the source of its name. */
+export interface ListedRequest
+  extends
+    Omit<StoredRequest, 'successor' | 'bytes' | 'holders' | 'inheritedVisibility'>,
+    Pick<NameSettings, 'keep' | 'source'> {
+  /** The CID, a hyphen and 16 hexadecimal digits. Only a rename changes it. */
   readonly id: PinRequestId
   /** The id of another request. The cluster removes this request when the content of the other one is verified. */
   readonly successor: string | null
@@ -43,11 +47,11 @@ export interface VersionOptions {
    * @default the owner of the caller
    */
   readonly owner?: string | undefined
-  /** See `StoredRequest.keep`. Later versions inherit it. */
+  /** See `NameSettings.keep`. */
   readonly keep?: number | undefined
-  /** See `StoredRequest.source`. At most 1 KiB. */
+  /** See `NameSettings.source`. At most 1 KiB. */
   readonly source?: string | undefined
-  /** Add the version although the newest version has another `source`. */
+  /** Add the version although the name has another `source`. */
   readonly isNewSource?: boolean | undefined
   /** See `PinRequest.isPartial`. A partial version never replaces another version. */
   readonly isPartial?: boolean | undefined
@@ -56,8 +60,11 @@ export interface VersionOptions {
 }
 
 /** A CID, and only the options that the caller has chosen. Replication factors of 0 count as not chosen. */
-export interface VersionRequest extends Partial<PinOptions>, VersionOptions {
+export interface VersionRequest
+  extends Partial<PinOptions>, VersionOptions, Pick<PinRequest, 'inheritedVisibility' | 'version'> {
   readonly cid: CID
+  /** Puts the version in its old place. Its options do not become settings, and it replaces no other version. */
+  readonly createdMs?: number | undefined
   /** See `PinRequest.bytes`. */
   readonly bytes?: number | undefined
   /** See `PinRequest.inheritedVisibility`. */
@@ -91,15 +98,11 @@ export type VersionOutcome =
       readonly isAdded: boolean
       /** The CID was pinned before. */
       readonly wasPinned: boolean
+      /** The settings of the name afterwards. */
+      readonly settings: NameSettings | undefined
     })
   /** `ifNewest` does not match. Null: the name has no version. */
   | { readonly kind: 'not-newest'; readonly newest: CID | null }
-
-/** The versions of one owner with one name. */
-export interface OwnedName {
-  readonly owner: string
-  readonly name: string
-}
 
 /** The options that `changeRequest` can change. `expireAtMs: null` removes the expiry. */
 export type RequestChange = Partial<Omit<PinOptions, 'name' | 'pinUpdate'>> & Pick<VersionOptions, 'keep' | 'source'>
@@ -121,8 +124,9 @@ export interface RequestResult extends Written {
  */
 export interface ClusterVersions {
   /**
-   * Makes a CID the newest version of its name. The version inherits every option that is not given, except the expiry:
-   * from the owner's request for `pinUpdate`, or else from the newest version. With `keep`, the name is then pruned.
+   * Makes a CID the newest version of its name, and applies the retention. A given visibility, retention, source or
+   * number of copies becomes a setting of the name. An option that is neither given nor a setting comes from the
+   * owner's request for `pinUpdate`, or else from the newest version; but not the expiry, and not `public`.
    *
    * If the newest version has this CID, it gets the given options instead. So it is safe to repeat the call. Weaker
    * options always make a new version, because the call never weakens a request. Without a name, the owner's newest
@@ -147,6 +151,17 @@ export interface ClusterVersions {
     options?: Pick<WriteOptions, 'actor' | 'signal'>,
   ): Promise<Committed<VersionOutcome>>
   /**
+   * Gives all versions another name. Their settings, and what refers to the name, move with them. After an
+   * interruption, the oldest of more than 100 versions may have the new name already; the same call moves the rest.
+   *
+   * @throws {NotFoundError} when the name has no version.
+   * @throws {RefusedError} when the new name is in use.
+   */
+  rename(
+    target: OwnedName & { readonly to: string },
+    options?: Pick<WriteOptions, 'actor' | 'signal'>,
+  ): Promise<Written>
+  /**
    * Gives a successor to each version that `keep` newer versions can replace, and reports it. Only a complete version
    * with a later date, which does not expire earlier, can replace another.
    *
@@ -157,7 +172,8 @@ export interface ClusterVersions {
     options?: Pick<WriteOptions, 'actor' | 'signal'>,
   ): AsyncIterable<ListedRequest>
   /**
-   * Changes the given options. A new `keep` of the newest version also prunes its name.
+   * Changes the given options. `keep` and `source` become settings of the name, and so do the visibility and the copies
+   * of the newest version. `keep` also prunes the name.
    *
    * @throws {NotFoundError} when there is no such request.
    * @throws {RefusedError} when the cluster does not accept the new options.

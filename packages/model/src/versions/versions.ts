@@ -1,17 +1,21 @@
 /** Reads the versions of names from a view, and compares requests. */
-import type {
-  AbortOptions,
-  IndexedRequest,
-  ListedRequest,
-  PinOptions,
-  PinRecord,
-  PinsetView,
-  StoredRequest,
+import {
+  type AbortOptions,
+  type IndexedRequest,
+  type ListedRequest,
+  type NameSettings,
+  NO_SETTINGS,
+  type PinOptions,
+  type PinRecord,
+  type PinsetView,
+  type StoredRequest,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import { requestIdOf } from '../pin-request.ts'
+import { withFactors } from '../pin.ts'
 import { inBatches } from '../streams.ts'
+import { findSettings, nameKey } from './name-settings.ts'
 
 /** One read of the view has this many CIDs. */
 const PAGE_SIZE = 256
@@ -22,6 +26,13 @@ const MAX_BUFFERED_VERSIONS = 1000
 export interface FoundRequest {
   readonly request: StoredRequest
   readonly record: PinRecord
+}
+
+interface Version {
+  readonly request: StoredRequest
+  readonly record: Pick<PinRecord, 'pin'>
+  /** Of its name. */
+  readonly settings?: NameSettings | undefined
 }
 
 /** Selects requests. An empty `name` selects those without a name. */
@@ -58,7 +69,7 @@ export async function* listRequests(view: PinsetView, filter: RequestFilter): As
 }
 
 async function* namedRequests(view: PinsetView, { owner, name, signal }: RequestFilter): AsyncGenerator<ListedRequest> {
-  let buffered: FoundRequest[] = []
+  let buffered: Version[] = []
   /** The numbers that are left of a name with too many versions for the buffer, the oldest first. */
   let numbers: number[] = []
   const flush = (): ListedRequest[] => {
@@ -67,7 +78,7 @@ async function* namedRequests(view: PinsetView, { owner, name, signal }: Request
     const shown = versionNumbers(versions.map(({ request }) => request.version))
     return versions.map((found, at) => toListedRequest(found, shown[at] ?? 0))
   }
-  for await (const found of versionsIn(view, { owner, name }, { signal })) {
+  for await (const found of versionsWithSettings(view, { owner, name, signal })) {
     const first = buffered[0]?.request
     if (first !== undefined && (first.name !== found.request.name || first.owner !== found.request.owner)) {
       yield* flush()
@@ -83,6 +94,16 @@ async function* namedRequests(view: PinsetView, { owner, name, signal }: Request
     }
   }
   yield* flush()
+}
+
+async function* versionsWithSettings(
+  view: PinsetView,
+  { owner, name, signal }: RequestFilter,
+): AsyncGenerator<Version> {
+  for await (const page of inBatches(view.requests({ by: 'name', owner, name }, { signal }), PAGE_SIZE)) {
+    const [versions, settings] = await Promise.all([findRequests(view, page), findSettings(view, page)])
+    yield* versions.map((found) => ({ ...found, settings: settings.get(nameKey(found.request)) }))
+  }
 }
 
 /** The versions of one name, or of all names, the newest first. */
@@ -146,12 +167,12 @@ export function nextVersionNumber(number: number): number {
 
 /** A request as lists show it. */
 export function toListedRequest(
-  { request, record: { pin } }: { readonly request: StoredRequest; readonly record: Pick<PinRecord, 'pin'> },
+  { request, record: { pin }, settings: { keep, source } = NO_SETTINGS }: Version,
   version: number,
 ): ListedRequest {
   const { successor = null } = request
   const ofContent = { bytes: pin.bytes ?? null, allocations: pin.allocations }
-  return { ...request, id: requestIdOf(request), version, successor, ...ofContent }
+  return { ...request, id: requestIdOf(request), version, keep, source, successor, ...ofContent }
 }
 
 /** Whether `next` keeps fewer blocks than `present`, or keeps them for a shorter time. */
@@ -170,16 +191,8 @@ export function isWeaker(next: PinOptions, present: PinOptions): boolean {
   )
 }
 
-/**
- * `present` with the given options. A replication factor of 0 counts as not given. If the other factor does not fit a
- * given one, both are the same.
- */
+/** `present` with the given options. See `withFactors`. */
 export function withOptions<Present extends PinOptions>(present: Present, given: Partial<PinOptions>): Present {
   const defined = Object.entries<unknown>(given).filter(([, value]) => value !== undefined)
-  let min = given.replicationFactorMin || present.replicationFactorMin
-  let max = given.replicationFactorMax || present.replicationFactorMax
-  const fits = min === 0 || max === 0 || ((min === -1) === (max === -1) && min <= max)
-  if (!fits && !given.replicationFactorMin) min = max
-  else if (!fits && !given.replicationFactorMax) max = min
-  return { ...present, ...Object.fromEntries(defined), replicationFactorMin: min, replicationFactorMax: max }
+  return { ...present, ...Object.fromEntries(defined), ...withFactors(present, given) }
 }

@@ -1,6 +1,7 @@
-import { rowsToPins } from '@pinset/consensus/internal'
+import { rowsToPins, rowsToSettings } from '@pinset/consensus/internal'
 import { exportedRequests } from '@pinset/endpoints'
-import type { ExportedRequest } from '@pinset/interface'
+import type { ExportedRequest, NameSettings } from '@pinset/interface'
+import { nameKey } from '@pinset/model'
 import { readBackupFile } from '@pinset/replica/internal'
 
 /**
@@ -9,8 +10,12 @@ import { readBackupFile } from '@pinset/replica/internal'
  * @throws {CorruptError} when the file is damaged or incomplete.
  */
 export async function* readBackupPins(file: AsyncIterable<Uint8Array>): AsyncGenerator<readonly ExportedRequest[]> {
+  const settings = new Map<string, NameSettings>()
   for await (const part of readBackupFile(file)) {
-    const requests = part.kind === 'rows' ? rowsToPins(part.rows).flatMap(exportedRequests) : []
+    if (part.kind !== 'rows') continue
+
+    for (const row of rowsToSettings(part.rows)) settings.set(nameKey(row), row.settings)
+    const requests = rowsToPins(part.rows).flatMap((record) => exportedRequests(record, settings))
     if (requests.length > 0) yield requests
   }
 }

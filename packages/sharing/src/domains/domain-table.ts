@@ -31,6 +31,7 @@ export const DOMAINS: Table<Domain> = { name: 'domain', inMemory: true, sync: tr
 export const DOMAIN_EXTENSION: Extension<DomainChange> = {
   name: 'domain',
   tables: [DOMAINS],
+  namedTables: [DOMAINS],
   codec: createCodec('domain change', pb.DomainChange, domainChange),
   apply: changeDomain,
   restricts: (change) => (change.kind === 'publish' ? change.domain.domain : change.domain),

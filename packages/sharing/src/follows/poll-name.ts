@@ -12,9 +12,9 @@ import {
   type NameRecord,
   RefusedError,
   SourceError,
-  type StoredRequest,
+  type ListedRequest,
 } from '@pinset/interface'
-import { countText, parseContentAddress, versionsIn } from '@pinset/model'
+import { countText, parseContentAddress, listRequests } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { parseListPath } from '../public-list/list-paths.ts'
@@ -136,9 +136,9 @@ export async function findNewest(
   consensus: Consensus,
   name: string,
   signal: AbortSignal,
-): Promise<StoredRequest | undefined> {
+): Promise<ListedRequest | undefined> {
   await using view = await consensus.state({ consistency: 'linearizable', signal })
-  for await (const { request } of versionsIn(view, { owner: '', name }, { signal })) return request
+  for await (const request of listRequests(view, { owner: '', name, signal })) return request
   return undefined
 }
 

@@ -45,6 +45,7 @@ export const PUBLICATIONS: Table<StoredPublication> = { name: 'publication', inM
 export const PUBLICATION_EXTENSION: Extension<PublicationChange> = {
   name: 'publication',
   tables: [PUBLICATIONS],
+  namedTables: [PUBLICATIONS],
   codec: createCodec('publication change', pb.PublicationChange, publicationChange),
   apply: changePublication,
 }

@@ -10,11 +10,11 @@ import {
   type Cluster,
   type Consensus,
   type ImportOptions,
-  type PinRequest,
+  type VersionRequest,
   RefusedError,
-  type StoredRequest,
+  type ListedRequest,
 } from '@pinset/interface'
-import { parseCid, requestIdOf, versionsIn } from '@pinset/model'
+import { parseCid, listRequests } from '@pinset/model'
 import { joinSmall } from '@pinset/resources'
 import type { PutBlock } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
@@ -30,7 +30,7 @@ const UPLOAD_BYTES = 1 << 20
 
 export interface ListVersionsComponents {
   readonly consensus: Pick<Consensus, 'state'>
-  readonly cluster: Pick<Cluster, 'addVersion' | 'content' | 'createImportStream' | 'pin' | 'unpin'>
+  readonly cluster: Pick<Cluster, 'addVersion' | 'content' | 'createImportStream' | 'changeRequest' | 'unpin'>
 }
 
 export interface ListVersion {
@@ -60,10 +60,10 @@ export class ListVersions {
   }
 
   /** The newest first. */
-  async list(): Promise<readonly StoredRequest[]> {
+  async list(): Promise<readonly ListedRequest[]> {
     const signal = this.#signal
     await using view = await this.#components.consensus.state({ consistency: 'linearizable', signal })
-    return await Array.fromAsync(versionsIn(view, { owner: '', name: this.#name }, { signal }), (each) => each.request)
+    return await Array.fromAsync(listRequests(view, { owner: '', name: this.#name, signal }))
   }
 
   /** Undefined unless the newest version is a list. */
@@ -127,7 +127,7 @@ export class ListVersions {
     return { root: block.cid, index: index.cid }
   }
 
-  async #pin(version: Pick<PinRequest, 'cid' | 'bytes' | 'source' | 'metadata'>): Promise<void> {
+  async #pin(version: Pick<VersionRequest, 'cid' | 'bytes' | 'source' | 'metadata'>): Promise<void> {
     const { cluster } = this.#components
     const signal = this.#signal
     const [newest] = await this.list()
@@ -164,9 +164,9 @@ export class ListVersions {
     let newerBytes = 0
     for (const [at, request] of versions.entries()) {
       if (newerBytes > maxBytes || at >= MAX_VERSIONS) {
-        await cluster.unpin(request.cid, { requestId: requestIdOf(request), signal })
+        await cluster.unpin(request.cid, { requestId: request.id, signal })
       } else if (at > 0 && request.expireAtMs === null) {
-        await cluster.pin({ ...request, expireAtMs: Date.now() + OLD_VERSION_MS }, { signal })
+        await cluster.changeRequest(request.id, { expireAtMs: Date.now() + OLD_VERSION_MS }, { signal })
       }
       newerBytes += Number(request.metadata[NEW_BYTES_KEY] ?? 0)
     }

@@ -1,5 +1,5 @@
 /** Makes the versions of a name public, for every way to publish it. */
-import { noVersion, rewriteRequest, type VisibilityGate } from '@pinset/cluster'
+import { noVersion, type VisibilityGate } from '@pinset/cluster'
 import {
   type AbortOptions,
   type Cluster,
@@ -33,11 +33,10 @@ export async function checkPublishable(
  * @returns the revision of the last change. Undefined: they were public.
  */
 export async function makePublic(
-  { consensus, cluster }: { readonly consensus: Consensus; readonly cluster: Pick<Cluster, 'pin'> },
+  { consensus, cluster }: { readonly consensus: Consensus; readonly cluster: Pick<Cluster, 'changeRequest'> },
   { allowSecrets, ...name }: NameToPublish,
   options: AbortOptions,
 ): Promise<number | undefined> {
-  const components = { consensus, pin: cluster.pin.bind(cluster) }
   let revision: number | undefined
 
   for (;;) {
@@ -45,21 +44,15 @@ export async function makePublic(
     if (left.length === 0) return revision
 
     for (const { id } of left) {
-      const changed = await rewriteRequest(
-        components,
-        id,
-        (each) => ({ ...each, visibility: 'public', allowSecrets }),
-        options,
-      )
-      revision = changed?.revision ?? revision
+      const changed = await cluster.changeRequest(id, { visibility: 'public', allowSecrets }, options)
+      revision = changed.revision
     }
   }
 }
 
 /**
  * The versions that still have to become public: the newest whole version, which is served, and the newest version,
- * from which the next one inherits. A version without a visibility counts, because the next version would get the
- * default of the cluster.
+ * which makes the name public.
  *
  * @throws {NotFoundError} when the name has no version.
  * @throws {RefusedError} when it has no complete version.
@@ -70,10 +63,14 @@ async function versionsToPublish(
   { signal }: AbortOptions,
 ): Promise<readonly ListedRequest[]> {
   await using view = await consensus.state({ consistency: 'linearizable', signal })
+  const [settings] = await view.settings([{ owner, name }])
+  const isLeft = ({ visibility }: ListedRequest): boolean =>
+    visibility !== 'public' || settings?.visibility !== 'public'
+
   let newest: ListedRequest | undefined
   for await (const version of listRequests(view, { owner, name, signal })) {
     newest ??= version
-    if (isWhole(version)) return [...new Set([newest, version])].filter(({ visibility }) => visibility !== 'public')
+    if (isWhole(version)) return [...new Set([newest, version])].filter(isLeft)
   }
 
   if (newest === undefined) throw noVersion(name)

@@ -1,0 +1,166 @@
+/**
+ * Decides what a write makes of a name. An option comes from the caller, or else from the settings of the name, or else
+ * from an earlier request. An earlier request never makes a version public.
+ */
+import {
+  DEFAULT_PIN_OPTIONS,
+  type NameSettings,
+  type PinOptions,
+  type PinRequest,
+  type PinWriteOptions,
+  RefusedError,
+  type StoredRequest,
+  type VersionRequest,
+  type VersionWriteOptions,
+} from '@pinset/interface'
+import {
+  decidedVisibilityOf,
+  isWeaker,
+  nextVersionNumber,
+  ownedBy,
+  visibilityOf,
+  withFactors,
+  withOptions,
+  withSettings,
+} from '@pinset/model'
+
+import type { ReadName } from './read-name.ts'
+import type { VersionComponents } from './request-store.ts'
+
+export interface Decision {
+  readonly request: PinRequest
+  /** The settings of the name afterwards. */
+  readonly settings: NameSettings | undefined
+  /** See `PinWriteOptions.isNew`. */
+  readonly isNew: boolean
+  /** The retention of the name runs after the write. */
+  readonly prunes: boolean
+  /** The new request takes the place of this one. */
+  readonly moved?: StoredRequest | undefined
+}
+
+type Options = Pick<VersionWriteOptions, 'onlyAdds'> & Pick<PinWriteOptions, 'isNew'>
+type Placed = Pick<Decision, 'request' | 'isNew' | 'moved'>
+
+/** @throws {RefusedError} when a token that only adds would change the retention. */
+export function decide(components: Pick<VersionComponents, 'isGenerated'>, read: ReadName, options: Options): Decision {
+  const { kind, given, same } = read
+  const settings = nextSettings(read, options)
+  if (kind === 'change') {
+    const request = { ...withOptions(same as StoredRequest, optionsOf(given)), pinUpdate: null }
+    return { request, settings, isNew: false, prunes: given.keep !== undefined }
+  }
+
+  const next = kind === 'pin' ? completePin(read) : completeVersion(components, read)
+  // A version with a date goes back to its old place, and replaces no other.
+  if (given.createdMs) return { request: next, settings, isNew: false, prunes: false }
+
+  const placed = kind === 'pin' ? placePin(read, next, options) : placeVersion(read, next, options)
+  return { ...placed, settings, prunes: placed.request.isPartial !== true }
+}
+
+/** A request without replication factors gets those of `present`, so that pinning again gives up no copy. */
+export function withCopiesOf<Request extends PinOptions>(present: PinOptions | undefined, request: Request): Request {
+  if (present === undefined || hasFactors(request)) return request
+
+  const { replicationFactorMin, replicationFactorMax } = present
+  const { userAllocations } = request.userAllocations.length > 0 ? request : present
+  return { ...request, replicationFactorMin, replicationFactorMax, userAllocations }
+}
+
+export function hasFactors({ replicationFactorMin, replicationFactorMax }: PinOptions): boolean {
+  return replicationFactorMin !== 0 || replicationFactorMax !== 0
+}
+
+function nextSettings(read: ReadName, { onlyAdds = false }: Options): NameSettings | undefined {
+  const { kind, given, settings, newest } = read
+  const { keep, source } = given
+  if (read.name === '' || read.isPlain) return undefined
+
+  if (onlyAdds && newest !== undefined) {
+    if (keep !== undefined && keep !== (settings?.keep ?? 0)) {
+      throw new RefusedError('this token can only add, so it cannot change how many versions stay; leave out --keep')
+    }
+    return withSettings(settings, { source })
+  }
+
+  // The visibility and the copies of an old version are its own.
+  const isNewest = newest?.cid.equals(given.cid) === true && newest.createdMs === given.createdMs
+  const isOld = kind === 'change' ? !isNewest : Boolean(given.createdMs)
+  return withSettings(settings, isOld ? { keep, source } : { ...given, visibility: decidedVisibilityOf(given) })
+}
+
+function completePin(read: ReadName): PinRequest {
+  const earlier = read.updated ?? read.same
+  const present = earlier ?? ownedBy(read.record, read.owner)?.pin
+  const request = complete(read, DEFAULT_PIN_OPTIONS, earlier)
+  if (hasFactors({ ...DEFAULT_PIN_OPTIONS, ...read.given }) || present === undefined) return request
+
+  // The peers that the owner prefers stay, also if the number of copies comes from the name.
+  const { userAllocations } = request.userAllocations.length > 0 ? request : present
+  return withCopiesOf(present, { ...request, userAllocations })
+}
+
+function completeVersion({ isGenerated }: Pick<VersionComponents, 'isGenerated'>, read: ReadName): PinRequest {
+  const parent = read.updated ?? read.newest
+  // Nobody has chosen the options of a generated version for other content.
+  if (parent === undefined || isGenerated(parent)) return complete(read, DEFAULT_PIN_OPTIONS, undefined)
+
+  const { replicationFactorMin, replicationFactorMax, mode, userAllocations, metadata, origins } = parent
+  const inherited = { replicationFactorMin, replicationFactorMax, mode, userAllocations, metadata, origins }
+  return complete(read, { ...DEFAULT_PIN_OPTIONS, ...inherited }, parent)
+}
+
+function complete({ given, owner, name, settings }: ReadName, base: PinOptions, earlier?: StoredRequest): PinRequest {
+  const ofEarlier = earlier?.visibility === 'private' ? 'private' : undefined
+  const inheritedVisibility = settings?.visibility ?? given.inheritedVisibility ?? ofEarlier
+  const ofName = { ...base, ...withFactors(base, settings ?? {}) }
+  return { ...withOptions(ofName, optionsOf(given)), cid: given.cid, owner, name, inheritedVisibility }
+}
+
+function optionsOf(given: VersionRequest): Partial<PinRequest> {
+  const { ifNewest: _condition, isNewSource: _checked, keep: _keep, source: _source, ...options } = given
+  return options
+}
+
+/** A pin replaces the options of the newest version if that has its CID. */
+function placePin(read: ReadName, next: PinRequest, { isNew = false }: Options): Placed {
+  const { same, newest, isPlain } = read
+  if (same === undefined && isPlain) return { request: next, isNew }
+  if (same === undefined) return append(read, next)
+
+  const request = { ...next, isPartial: next.isPartial ?? same.isPartial }
+  if (isNew) return append(read, request)
+
+  // The log refuses to make a recursive request direct.
+  const isRefused = next.mode === 'direct' && same.mode === 'recursive'
+  if (isRefused || newest?.cid.equals(next.cid) === true) return replaceInPlace(request)
+
+  // Clients of IPFS Cluster may pin all CIDs of a name every day. So a plain pin only gets a new date, as it does there.
+  return { ...append(read, request), moved: isPlain && same.version === 0 ? same : undefined }
+}
+
+/** A version never weakens the newest one. With weaker options, the same CID becomes another version. */
+function placeVersion(read: ReadName, next: PinRequest, { onlyAdds = false }: Options): Placed {
+  const { newest, number } = read
+  if (newest?.cid.equals(next.cid) !== true || isWeaker(next, newest)) return append(read, next)
+
+  const visibility = next.visibility ?? newest.visibility
+  if (onlyAdds && visibilityOf({ visibility }) !== visibilityOf(newest)) return append(read, next)
+
+  const metadata = onlyAdds ? { ...next.metadata, ...newest.metadata } : { ...newest.metadata, ...next.metadata }
+  const kept = { createdMs: newest.createdMs, version: number, isPartial: next.isPartial === true && newest.isPartial }
+  return replaceInPlace({ ...next, ...kept, visibility, metadata })
+}
+
+/** An existing version keeps its visibility, unless the caller gives another one. */
+function replaceInPlace(next: PinRequest): Placed {
+  return { request: { ...next, inheritedVisibility: undefined }, isNew: false }
+}
+
+function append({ name, newest, number, isPlain }: ReadName, next: PinRequest): Placed {
+  // The clock of the leader may be behind the date of the newest version.
+  const createdMs = newest && newest.createdMs + 1
+  const version = name === '' || isPlain ? 0 : nextVersionNumber(number)
+  return { request: { ...next, createdMs, version, successor: undefined }, isNew: true }
+}

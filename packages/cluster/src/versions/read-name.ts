@@ -1,0 +1,130 @@
+/** Reads all that the next version of a name depends on, at one revision. */
+import {
+  type AbortOptions,
+  InvalidRequestError,
+  type NameSettings,
+  NotFoundError,
+  type OwnedName,
+  type Pin,
+  type PinRecord,
+  type PinsetView,
+  type StoredRequest,
+  type VersionRequest,
+} from '@pinset/interface'
+import { findRequests, type FoundRequest, newestRequest, take, versionNumbers, versionsIn } from '@pinset/model'
+
+/**
+ * After this many versions, counting stops at the next version with a stored number. So a long history does not slow
+ * down uploads.
+ */
+const VERSIONS_TO_COUNT = 200
+
+/** What a caller asks for. */
+export interface Wanted {
+  /**
+   * - `pin`: the caller gives all options, as in IPFS Cluster.
+   * - `version`: the options that are not given come from the previous version.
+   * - `rollback`: the same, and the content must still be pinned.
+   * - `change`: the version with the given date gets the given options.
+   */
+  readonly kind: 'pin' | 'version' | 'rollback' | 'change'
+  readonly given: VersionRequest
+}
+
+export interface ReadName extends Wanted, OwnedName {
+  readonly revision: number
+  readonly settings: NameSettings | undefined
+  /** A pin by CID whose name has no settings, and gets none. */
+  readonly isPlain: boolean
+  /** The record of the given CID. */
+  readonly record: PinRecord | undefined
+  /** The newest version with the given CID, and with the given date if there is one. */
+  readonly same: StoredRequest | undefined
+  /** Without a name, this is `same`. */
+  readonly newest: StoredRequest | undefined
+  /** The pin of `newest`. Its peers have the blocks that the next version shares with it. */
+  readonly newestPin?: Pin | undefined
+  /** The number of `newest`. 0 if the write needs no number. */
+  readonly number: number
+  /** The request for `pinUpdate`. */
+  readonly updated: StoredRequest | undefined
+}
+
+/**
+ * @throws {NotFoundError} when the owner has no request for `pinUpdate`.
+ * @throws {InvalidRequestError} when an option needs a name, and there is none.
+ */
+export async function readName(view: PinsetView, wanted: Wanted, { signal }: AbortOptions): Promise<ReadName> {
+  const { kind, given } = wanted
+  const { cid, owner = '', createdMs } = given
+  const updated = await findUpdated(view, given)
+  const name = given.name || (updated?.name ?? '')
+  if (name === '' && (given.ifNewest !== undefined || given.keep)) {
+    throw new InvalidRequestError('only a name has versions; give a name, or leave out if-newest and keep')
+  }
+
+  const [[record], [settings]] = await Promise.all([
+    view.find([cid]),
+    name === '' ? [] : view.settings([{ owner, name }]),
+  ])
+  const hasDate = (request: StoredRequest): boolean => !createdMs || request.createdMs === createdMs
+  const same = newestRequest(record, (each) => each.owner === owner && each.name === name && hasDate(each))
+  const isPlain = kind === 'pin' && settings === undefined && (name === '' || !choosesSettings(given))
+  const read = { kind, given, owner, name, revision: view.revision, settings, isPlain, record, same, updated }
+  if (name === '') return { ...read, newest: same, number: 0 }
+
+  const needsNumber = !isPlain && kind !== 'change'
+  const { found, number } = await (needsNumber ? numberNewest : findNewest)(view, read, { signal })
+  return { ...read, newest: found?.request, newestPin: found?.record.pin, number }
+}
+
+/** Whether the request has options that only a name can have. */
+export function choosesSettings({ keep, source }: VersionRequest): boolean {
+  return keep !== undefined || source !== undefined
+}
+
+export async function countVersions(
+  view: PinsetView,
+  { owner, name }: OwnedName,
+  { signal, limit }: AbortOptions & { readonly limit?: number },
+): Promise<number> {
+  let count = 0
+  for await (const _ of take(view.requests({ by: 'name', owner, name }, { signal }), limit)) count += 1
+  return count
+}
+
+async function findUpdated(view: PinsetView, given: VersionRequest): Promise<StoredRequest | undefined> {
+  const { owner = '', pinUpdate = null } = given
+  if (pinUpdate === null) return undefined
+
+  const [old] = await view.find([pinUpdate])
+  const findOwn = (fits: (name: string) => boolean): StoredRequest | undefined =>
+    newestRequest(old, (request) => request.owner === owner && fits(request.name))
+  const updated = findOwn((name) => name === given.name) ?? findOwn((name) => name !== '') ?? findOwn(() => true)
+  if (updated === undefined) {
+    throw new NotFoundError(`${pinUpdate.toString()} is not pinned, so it cannot be updated; pin the new CID instead`)
+  }
+  return updated
+}
+
+interface Newest {
+  readonly found: FoundRequest | undefined
+  readonly number: number
+}
+
+/** Reads one version, because clients of IPFS Cluster may give the same name to millions of pins. */
+async function findNewest(view: PinsetView, { owner, name }: OwnedName, options: AbortOptions): Promise<Newest> {
+  const entries = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }, options), 1))
+  return { found: (await findRequests(view, entries))[0], number: 0 }
+}
+
+async function numberNewest(view: PinsetView, name: OwnedName, options: AbortOptions): Promise<Newest> {
+  let found: FoundRequest | undefined
+  const stored: number[] = []
+  for await (const each of versionsIn(view, name, options)) {
+    found ??= each
+    stored.push(each.request.version)
+    if (stored.length >= VERSIONS_TO_COUNT && each.request.version !== 0) break
+  }
+  return { found, number: versionNumbers(stored)[0] ?? 0 }
+}

@@ -1,0 +1,91 @@
+/**
+ * Renames a name. Each step is one command, so every version has one of the two names at all times. The oldest versions
+ * move first. The settings, and all that refers to the name, move with the newest ones. Most names need one step.
+ */
+import {
+  type AbortOptions,
+  type ClusterVersions,
+  InvalidRequestError,
+  type NameSettings,
+  NO_SETTINGS,
+  PIN_LIMITS,
+  RefusedError,
+  type WriteOptions,
+  type Written,
+} from '@pinset/interface'
+import { cidKey } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+
+import { checkText } from '../pins/validate-pin.ts'
+import { countVersions } from './read-name.ts'
+import type { VersionComponents } from './request-store.ts'
+import { noVersion } from './retention.ts'
+
+/** So many of the longest CIDs fit into a command. */
+const CIDS_IN_STEP = 100
+/** The CIDs are kept in memory. */
+const MAX_CIDS = 100_000
+
+type Target = Parameters<ClusterVersions['rename']>[0]
+type Options = Pick<WriteOptions, 'actor' | 'signal'>
+
+interface Plan extends Written {
+  /** The newest first. */
+  readonly cids: readonly CID[]
+  readonly settings: NameSettings | undefined
+}
+
+/** See `ClusterVersions.rename`. */
+export async function rename(components: VersionComponents, target: Target, options: Options = {}): Promise<Written> {
+  const { name, to } = target
+  checkText('the new name', to, PIN_LIMITS.maxNameBytes)
+  if (name === '' || to === '' || to === name) throw new InvalidRequestError('give the name, and a different new name')
+
+  for (;;) {
+    const written = await move(components, target, await plan(components, target, options), options)
+    if (written !== undefined) return written
+  }
+}
+
+async function plan({ consensus }: VersionComponents, target: Target, { signal }: AbortOptions): Promise<Plan> {
+  const { owner, name, to } = target
+  await using view = await consensus.state({ consistency: 'linearizable', signal })
+
+  const cids = new Map<string, CID>()
+  for await (const { cid } of view.requests({ by: 'name', owner, name }, { signal })) {
+    cids.set(cidKey(cid), cid)
+    if (cids.size > MAX_CIDS) throw new RefusedError(`${name} has more than ${MAX_CIDS} versions; remove some first`)
+  }
+  if (cids.size === 0) throw noVersion(name)
+
+  const next = { owner, name: to }
+  const [settings, ofNext] = await view.settings([target, next])
+  if (ofNext?.renamedFrom !== name && (await countVersions(view, next, { signal, limit: 1 })) > 0) {
+    throw new RefusedError(`${JSON.stringify(to)} exists already; choose another name, or rename that one first`)
+  }
+  return { cids: [...cids.values()], settings, revision: view.revision }
+}
+
+/** @returns undefined if one of the names has changed meanwhile. */
+async function move(
+  { consensus }: VersionComponents,
+  { owner, name, to }: Target,
+  { cids, settings, revision: readRevision }: Plan,
+  { actor, signal }: Options,
+): Promise<Written | undefined> {
+  let revision = readRevision
+  for (let left = Math.ceil(cids.length / CIDS_IN_STEP); left > 0; left -= 1) {
+    const isLast = left === 1
+    const step = { owner, name, to, isLast, cids: cids.slice((left - 1) * CIDS_IN_STEP, left * CIDS_IN_STEP) }
+    const names = [
+      { owner, name, settings, versions: 0 },
+      { owner, name: to, settings: isLast ? settings : { ...NO_SETTINGS, renamedFrom: name }, versions: 0 },
+    ]
+
+    const written = await consensus.logRename(step, { names, ifNameUnchangedSince: revision, actor, signal })
+    if (written.outcome.kind === 'refused') throw new RefusedError(`${name} was not renamed: ${written.outcome.reason}`)
+    if (written.outcome.kind === 'conflict') return undefined
+    revision = written.revision
+  }
+  return { revision }
+}

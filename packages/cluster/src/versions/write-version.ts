@@ -1,0 +1,187 @@
+/**
+ * The one way to write a version: read the name, decide, and write only if the name has not changed meanwhile. The
+ * state machine accepts no other write into a name with settings.
+ */
+import {
+  type ClusterPins,
+  type Committed,
+  type NameSettings,
+  type PinOutcome,
+  type PinsetView,
+  type PinWriteOptions,
+  type ReadOptions,
+  RefusedError,
+  type StoredRequest,
+  type VersionOutcome,
+  type VersionWriteOptions,
+} from '@pinset/interface'
+import { requestIdOf } from '@pinset/model'
+
+import { explainNoLeader } from '../catch-up.ts'
+import { checkSettings } from '../pins/validate-pin.ts'
+import { decide, type Decision, hasFactors } from './decide-version.ts'
+import { checkNotEmpty } from './empty-version.ts'
+import { choosesSettings, countVersions, type ReadName, readName, type Wanted } from './read-name.ts'
+import type { VersionComponents } from './request-store.ts'
+import { applyRetention, cancelRemovals } from './retention.ts'
+
+type Options = VersionWriteOptions &
+  Pick<PinWriteOptions, 'idempotencyKey' | 'isNew' | 'original'> &
+  Pick<ReadOptions, 'minRevision'>
+
+/**
+ * See `ClusterPins.pin`. Most pins are for a new CID, and their name has no settings. So the first attempt reads
+ * nothing, and the state machine reports a conflict if there is something to decide.
+ */
+export async function pinByCid(
+  components: VersionComponents,
+  ...[given, asked = {}]: Parameters<ClusterPins['pin']>
+): Promise<Committed<PinOutcome>> {
+  const { idempotencyKey, ifModifiedIndex } = asked
+  const options = idempotencyKey === undefined ? asked : { ...asked, original: { ...given, ifModifiedIndex } }
+
+  let minRevision: number | undefined
+  if (!choosesSettings(given) && given.pinUpdate === null && !ifModifiedIndex) {
+    const isComplete = given.name === '' && hasFactors(given)
+    const attempt = { ...options, isAttempt: true, ifModifiedIndex: isComplete ? ifModifiedIndex : 0 }
+    try {
+      const first = await components.record(given, attempt)
+      if (first.outcome.kind !== 'conflict') return first
+      minRevision = first.revision
+    } catch (error) {
+      // The cluster may have too few peers for its default, but enough for the copies of this name or CID.
+      if (!(error instanceof RefusedError) || hasFactors(given)) throw error
+    }
+  }
+
+  const wanted = { kind: 'pin', given: { ...given, ifNewest: undefined } } as const
+  // Only `ifNewest` leads to another outcome.
+  return (await writeVersion(components, async () => wanted, { ...options, minRevision })) as Committed<PinOutcome>
+}
+
+/**
+ * Writes a version and the settings of its name in one command, and then applies the retention.
+ *
+ * @param findWanted - called for each attempt.
+ * @param options.minRevision - a revision from after the beginning of the call. It saves a linearizable read.
+ * @throws {RefusedError} when the version may replace others by mistake.
+ */
+export async function writeVersion(
+  components: VersionComponents,
+  findWanted: (view: PinsetView) => Promise<Wanted>,
+  options: Options,
+): Promise<Committed<VersionOutcome>> {
+  const { signal } = options
+  let { minRevision } = options
+  for (;;) {
+    const consistency = minRevision === undefined ? 'linearizable' : 'local'
+    await using view = await components.consensus.state({ consistency, minRevision, signal }).catch(explainNoLeader)
+    const read = await readName(view, await findWanted(view), options)
+
+    // With a key, the log responds, because the call may be a repetition.
+    const unmet = findUnmetCondition(read, options)
+    if (unmet !== undefined && options.idempotencyKey === undefined) return { outcome: unmet, revision: view.revision }
+
+    const decision = decide(components, read, options)
+    const conditions = { ...(await conditionsOf(view, read, decision, options)), isAttempt: unmet === undefined }
+    await view.close()
+
+    const { outcome, revision } = await commit(components, read, decision, { ...options, ...conditions })
+    if (outcome.kind === 'pinned') {
+      await removeReplaced(components, decision, outcome.request, options)
+      const added = { version: outcome.request.version, isAdded: decision.isNew, wasPinned: read.record !== undefined }
+      return { outcome: { ...outcome, ...added, settings: decision.settings }, revision }
+    }
+
+    const isRepetition = revision <= read.revision
+    if (outcome.kind !== 'conflict' || unmet !== undefined || isRepetition) return { outcome, revision }
+    minRevision = revision
+  }
+}
+
+/** The outcome if a condition of the caller does not hold. */
+function findUnmetCondition({ given, record, newest }: ReadName, options: Options): VersionOutcome | undefined {
+  const modifiedIndex = record?.modifiedIndex ?? 0
+  if ((options.ifModifiedIndex ?? modifiedIndex) !== modifiedIndex) return { kind: 'conflict', modifiedIndex }
+  if (given.ifNewest === undefined) return undefined
+
+  // If the newest version has this CID, the call may be a repetition.
+  const isExpected = [given.ifNewest, given.cid].some((cid) => String(cid) === String(newest?.cid ?? null))
+  return isExpected ? undefined : { kind: 'not-newest', newest: newest?.cid ?? null }
+}
+
+/** The conditions under which the decision is still right. Plain pins need none, so they never wait for each other. */
+async function conditionsOf(
+  view: PinsetView,
+  read: ReadName,
+  { settings, isNew }: Decision,
+  options: Options,
+): Promise<PinWriteOptions> {
+  const { owner, name, revision } = read
+  if (read.isPlain) return {}
+
+  const needsPin = !isNew || name === '' || read.kind === 'rollback'
+  const ifModifiedIndex = options.ifModifiedIndex ?? (needsPin ? (read.record?.modifiedIndex ?? 0) : undefined)
+  if (name === '') return { ifModifiedIndex }
+
+  const getsRow = read.settings === undefined && settings !== undefined
+  const versions = getsRow ? await countVersions(view, read, options) : 0
+  return { ifModifiedIndex, ifNameUnchangedSince: revision, names: [{ owner, name, settings, versions }] }
+}
+
+/** Checks the decision, and writes it. */
+async function commit(
+  components: VersionComponents,
+  read: ReadName,
+  { request, settings, isNew }: Decision,
+  options: Options & PinWriteOptions,
+): Promise<Committed<PinOutcome>> {
+  checkSettings(settings)
+  await checkSameContent(components, read, settings, options)
+
+  const keepsMore = (settings?.keep || Infinity) > (read.settings?.keep || Infinity)
+  if (keepsMore) {
+    await components.gate.admit(request, { ...options, isNew })
+    await cancelRemovals(components, read, options)
+  }
+
+  const holders = options.isUpload === true ? read.newestPin?.allocations : request.holders
+  return await components.record({ ...request, holders }, { ...options, isNew })
+}
+
+/** Refuses a version that probably belongs to something else. Retention would remove the real versions. */
+async function checkSameContent(
+  components: VersionComponents,
+  { kind, given, name, settings, newest }: ReadName,
+  next: NameSettings | undefined,
+  options: Options,
+): Promise<void> {
+  // Only new content can replace the newest version by mistake.
+  if (newest === undefined || kind === 'rollback' || given.createdMs) return
+
+  const source = settings?.source ?? ''
+  if (source !== '' && given.source && given.source !== source && given.isNewSource !== true) {
+    throw new RefusedError(
+      `${name} comes from ${source}, and this is ${given.source}; choose another name, or add the option new-source`,
+    )
+  }
+
+  // Clients of IPFS Cluster and Kubo cannot allow an empty version. They choose none of these settings.
+  const isGuarded = next !== undefined && (next.source !== '' || next.keep > 0 || next.visibility === 'public')
+  if (isGuarded) await checkNotEmpty(components, { name, cid: given.cid, newest: newest.cid }, options)
+}
+
+/** Never rejects, because the version is written. After a failure, the name only has more old versions. */
+async function removeReplaced(
+  components: VersionComponents,
+  { moved, prunes, settings }: Decision,
+  written: StoredRequest,
+  { actor, signal }: Options,
+): Promise<void> {
+  if (moved !== undefined) {
+    const removal = { requestId: requestIdOf(moved), ifRequestExists: requestIdOf(written) }
+    await components.consensus.logUnpin(moved.cid, { ...removal, actor, signal }).catch(() => {})
+  }
+
+  if (prunes && settings?.keep) await applyRetention(components, written, { actor, signal })
+}
