@@ -124,6 +124,7 @@ tests:
       - { series: 'pinset_peer_pins{job="pinset", instance="ivan", status="pin_error"}', values: '4x420' }
       - { series: 'pinset_peer_pins{job="pinset", instance="ivan", status="pin_queued"}', values: '3x420' }
       - { series: 'pinset_copies{job="pinset", instance="ivan", state="damaged"}', values: '1x420' }
+      - { series: 'pinset_problem{job="pinset", instance="ivan", feature="hold"}', values: '1x420' }
       - { series: 'pinset_damaged_blocks_total{job="pinset", instance="ivan"}', values: '0x100 2x320' }
     promql_expr_test:
       - expr: count by (alertname, instance, member) (ALERTS{alertstate="firing"})
@@ -146,6 +147,7 @@ tests:
           - { labels: '{alertname="PinsetMemberUnreachable", instance="alice", member="bob"}', value: 1 }
           - { labels: '{alertname="PinsetNoLeader", instance="dave"}', value: 1 }
           - { labels: '{alertname="PinsetNoSpareVoter", instance="alice"}', value: 1 }
+          - { labels: '{alertname="PinsetOnHold"}', value: 1 }
           - { labels: '{alertname="PinsetPeerBusy", instance="carol"}', value: 1 }
           - { labels: '{alertname="PinsetPeerDown", instance="bob"}', value: 1 }
           - { labels: '{alertname="PinsetPeerHalted", instance="frank"}', value: 1 }

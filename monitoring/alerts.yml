@@ -194,8 +194,17 @@ groups:
           summary: >-
             {{ $labels.instance }} cannot write its backups. `pinset cluster status` on this machine gives the reason.
 
+      - alert: PinsetOnHold
+        expr: max by (job) (pinset_problem{feature="hold"}) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The cluster is on hold after a restore or a recovery, so it serves no outsiders. Check what it has, and run `pinset cluster resume`.
+
       - alert: PinsetFeatureFailed
-        expr: max by (job, feature, subject) (pinset_problem) == 1
+        expr: max by (job, feature, subject) (pinset_problem{feature!="hold"}) == 1
         for: 1h
         labels:
           severity: warning

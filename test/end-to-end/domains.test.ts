@@ -242,6 +242,7 @@ describe('domains on three peers', () => {
     await holder.stop()
     await holder.must('cluster', 'recover', '--yes')
     await holder.start()
+    await holder.must('cluster', 'resume')
     expect(await visit(holder, 'docs.test')).toBe('safe')
   })
 })

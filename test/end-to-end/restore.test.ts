@@ -31,7 +31,7 @@ async function restore(cluster: TestCluster, backup: string): Promise<TestPeer> 
   const peer = new TestPeer('restored', cluster.directoryOf('restored'))
   cluster.peers.push(peer)
   await peer.must('init', ...peer.host.initArguments)
-  await peer.must('state', 'import', '--force', backup)
+  await peer.must('cluster', 'restore', '--force', backup)
   await peer.start()
   return peer
 }
@@ -70,7 +70,6 @@ it('old tokens work, the site is served again, and its copies spread to a new ma
   const peer = await restore(cluster, backup)
   expect(await listVersions(peer)).toEqual(versions)
   await expect(connect(peer, `${token}x`).me()).rejects.toThrow(/token/u)
-  await until('the record is newer than the lost one', async () => (await findSequence(peer, site)) > lostSequence)
 
   // A copy of the disk has a bad block, and has lost its index.
   const damaged = cluster.directoryOf('damaged')
@@ -83,9 +82,12 @@ it('old tokens work, the site is served again, and its copies spread to a new ma
   const listing = (): string => execFileSync('ls', ['-lRA', '--full-time', old.directory]).toString()
   const before = listing()
   await peer.must('state', 'import-blocks', old.directory)
+  await peer.must('cluster', 'resume')
+  await peer.must('publish', 'site', '--ipns')
+  await until('the record is newer than the lost one', async () => (await findSequence(peer, site)) > lostSequence)
   await peer.must('ipfs', 'gc')
   await old.must('state', 'export', backup)
-  expect(await old.must('state', 'import', '--dry-run', backup)).toContain('4 pins')
+  expect(await old.must('cluster', 'restore', '--dry-run', backup)).toContain('4 pins')
   expect(listing()).toBe(before)
   await until('the site is served', async () => (await visit(peer)) === 'two')
   expect(await (await fetch(`${peer.runFile.gateway}${link}`)).text()).toBe('private')

@@ -135,7 +135,7 @@ describe('private content that no running member has', () => {
     const restored = new TestPeer('restored', newCluster.directoryOf('restored'))
     newCluster.peers.push(restored)
     await restored.must('init', ...restored.host.initArguments)
-    await restored.must('state', 'import', '--force', backup)
+    await restored.must('cluster', 'restore', '--force', backup)
     await restored.start()
     await waitForRound(restored, twin)
     expect(await readVisibility(restored, secret)).toBe('undecided')

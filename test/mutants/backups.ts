@@ -24,7 +24,7 @@ export const backupMutants: readonly Mutant[] = [
   {
     id: 'content-backup-keeps-an-old-record',
     file: 'packages/sharing/src/ipns/publisher.ts',
-    find: 'BigInt(this.#components.consensus.status().epoch)',
+    find: 'BigInt(this.#findEpoch())',
     replace: '0n',
     harm: 'A restored cluster serves a lower sequence number than its followers have seen.',
     test: allLost,

@@ -16,6 +16,7 @@ import { uncertaintyMutants } from './content-uncertainty.ts'
 import { uploadMutants } from './content-uploads.ts'
 import { differentStateMutants } from './different-states.ts'
 import { historyMutants } from './history.ts'
+import { holdMutants } from './hold.ts'
 import { mistakeMutants } from './mistakes.ts'
 import type { Mutant } from './mutant.ts'
 import { pinMutants } from './pins.ts'
@@ -61,5 +62,6 @@ export const mutants: readonly Mutant[] = [
   ...denialMutants,
   ...followMutants,
   ...backupMutants,
+  ...holdMutants,
   ...historyMutants,
 ]

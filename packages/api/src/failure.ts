@@ -35,6 +35,7 @@ export const ERROR_STATUS: Readonly<Record<string, number>> = Object.freeze({
   ERR_REVISION_GONE: 410,
   ERR_TOO_LARGE: 413,
   ERR_INCOMPLETE_DAG: 422,
+  ERR_ON_HOLD: 423,
   ERR_TOO_MANY_REQUESTS: 429,
   ERR_NOT_IMPLEMENTED: 501,
   ERR_PEER_UNREACHABLE: 502,
@@ -147,6 +148,8 @@ export function hideDetails(failure: Failure): Failure {
   if (status === 502 || status === 504) {
     return { ...failure, message: 'the content cannot be read now; try again later' }
   }
-  if (status === 503) return { ...failure, message: 'this server is not ready, or busy; try again later' }
+  if (status === 423 || status === 503) {
+    return { ...failure, status: 503, message: 'this server is not ready, or busy; try again later' }
+  }
   return { ...failure, status: 500, message: 'this server has failed' }
 }

@@ -127,6 +127,10 @@ export class FakeCluster extends FakePinset implements Cluster {
     yield Uint8Array.of(0)
   }
 
+  isOnHold(): boolean {
+    return false
+  }
+
   async newSecret(): Promise<{ readonly revision: number }> {
     await this.enter('newSecret', {})
     return { revision: 1 }

@@ -37,6 +37,7 @@ describe('a backup @long', { timeout: 60_000 }, () => {
     // This user has no pins, so the follow changes nothing.
     await old.admin.addFollow({ name: 'followed', source: old.urls.api, token: old.tokens.bob })
     await must('invite')
+    await must('cluster', 'resume')
     await old.cluster.setReplication({ min: 1, max: 2 })
     await old.cluster.setDefaultVisibility('public')
     const time = Date.now().toString(16).padStart(12, '0')
@@ -52,9 +53,9 @@ describe('a backup @long', { timeout: 60_000 }, () => {
 
   it('restores every kind of agreed state', async () => {
     const directory = join(parent, 'whole')
-    expect(await pinset(directory, ['state', 'import', file])).toMatchObject({
+    expect(await pinset(directory, ['cluster', 'restore', file])).toMatchObject({
       code: 0,
-      stdout: expect.stringContaining('api.gateway'),
+      stdout: expect.stringMatching(/api.gateway.*denied or made private.*pinset cluster resume/su),
     })
     await using restored = await openStoppedPeer(directory)
     await using snapshot = await restored.storage.state.snapshot()
@@ -76,7 +77,7 @@ describe('a backup @long', { timeout: 60_000 }, () => {
 
   it('comes with a warning from a stopped peer whose state differs or is damaged', async () => {
     const directory = join(parent, 'marked')
-    await pinset(directory, ['state', 'import', file])
+    await pinset(directory, ['cluster', 'restore', file])
     const exportState = () => pinset(directory, ['state', 'export', join(parent, 'marked.backup')])
     expect((await exportState()).stderr).not.toContain('Warning')
 
@@ -111,6 +112,14 @@ describe('a backup @long', { timeout: 60_000 }, () => {
     expect(ran).toMatchObject({ code: 0, stderr: expect.stringContaining('chmod 600') })
   })
 
+  it('is not taken for a list, and a list is not taken for a backup', async () => {
+    const imported = await pinset(old.directory, ['state', 'import', file])
+    expect(imported).toMatchObject({ code: 1, stderr: expect.stringContaining('pinset cluster restore') })
+
+    const restored = await pinset(join(parent, 'list'), ['cluster', 'restore', '-'], { stdin: await cidText('a') })
+    expect(restored).toMatchObject({ code: 1, stderr: expect.stringContaining('pinset state import') })
+  })
+
   it('changes nothing if it is damaged', async () => {
     const directory = join(parent, 'occupied')
     await peerModule.initPeer({ directory })
@@ -123,7 +132,9 @@ describe('a backup @long', { timeout: 60_000 }, () => {
     for (const content of [...cut, ...flipped]) {
       await writeFile(damaged, content)
       for (const flag of ['--force', '--dry-run', '--pins-only']) {
-        const ran = await pinset(flag === '--force' ? directory : old.directory, ['state', 'import', flag, damaged])
+        const ran = await (flag === '--pins-only'
+          ? pinset(old.directory, ['state', 'import', flag, damaged])
+          : pinset(directory, ['cluster', 'restore', flag, damaged]))
         expect(ran).toMatchObject({ code: 1, stderr: expect.stringContaining('the backup is damaged') })
       }
     }
@@ -140,7 +151,7 @@ describe('a backup @long', { timeout: 60_000 }, () => {
     })()
     await expect(peerModule.initPeer({ directory, mode: { kind: 'found', backup } })).rejects.toThrow('interrupted')
     expect(await readdir(directory)).toEqual(['lock', 'lock.sqlite'])
-    expect((await pinset(directory, ['state', 'import', file])).code).toBe(0)
+    expect((await pinset(directory, ['cluster', 'restore', file])).code).toBe(0)
   })
 
   it('replaces only a stopped peer, only with --force, and keeps its settings', async () => {
@@ -148,9 +159,9 @@ describe('a backup @long', { timeout: 60_000 }, () => {
     await peerModule.initPeer({ directory, name: 'attic' })
     const inside = join(directory, 'copy')
     await copyFile(file, inside)
-    expect((await pinset(old.directory, ['state', 'import', '--force', file])).stderr).toContain('contains a peer')
-    expect((await pinset(directory, ['state', 'import', inside])).stderr).toContain('contains a peer')
-    expect((await pinset(directory, ['state', 'import', '--force', inside])).stdout).toContain('replaced-')
+    expect((await pinset(old.directory, ['cluster', 'restore', '--force', file])).stderr).toContain('contains a peer')
+    expect((await pinset(directory, ['cluster', 'restore', inside])).stderr).toContain('contains a peer')
+    expect((await pinset(directory, ['cluster', 'restore', '--force', inside])).stdout).toContain('replaced-')
     expect(await readFile(join(directory, 'config.json'), 'utf8')).toContain('attic')
     expect((await pinset(directory, ['state', 'export', '--pins-only'])).stderr).toContain('wrote 2 pins')
   })

@@ -65,12 +65,6 @@ describe('state export', () => {
     expect((await pinset(['state', 'import', '--replace', '--yes', file])).stderr).toContain('may be cut off')
   })
 
-  it('is not imported with --force, which is for whole backups', async () => {
-    await pinset(['state', 'export', '--pins-only', file])
-    const ran = await pinset(['state', 'import', '--force', file])
-    expect(ran).toMatchObject({ code: 1, stderr: expect.stringContaining('only for restoring a whole backup') })
-  })
-
   it('keeps the old backup if the new one ends too early', async () => {
     await writeFile(file, 'old')
     const whole = Buffer.concat([Buffer.from(BACKUP_SIGNATURE, 'latin1'), gzipSync('state')])

@@ -162,6 +162,8 @@ export interface ClusterCalls {
    * @throws {RefusedError} when the last change of the secret is not complete, because a member is away.
    */
   newSecret(options?: AbortOptions): Promise<Written>
+  /** Ends the hold after a restore or a recovery, if there is one. A write; needs the scope `admin`. */
+  resume(options?: AbortOptions): Promise<Written>
   /** A backup file with all agreed state that this peer knows, at one revision. It contains keys. Needs no quorum. */
   backup(options?: AbortOptions): AsyncIterable<Uint8Array>
   /**

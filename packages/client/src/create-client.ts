@@ -107,6 +107,7 @@ function clusterCalls(http: Http): ClusterCalls {
     invite: (invitation, options) => http.value(REST.invite, options, invitation),
     rmInvitation: (name, options) => http.value(REST.rmInvitation, { ...options, name }),
     backup: (options) => http.bytes(REST.backup, options),
+    resume: (options) => http.write(REST.resume, options),
     newSecret: (options) => http.write(REST.newSecret, options),
     async *events(options) {
       const held: ClusterEvent[] = []

@@ -37,6 +37,7 @@ export {
   NoSpaceError,
   NotAdmittedError,
   NotFoundError,
+  OnHoldError,
   OverloadedError,
   PeerUnreachableError,
   PinsetError,

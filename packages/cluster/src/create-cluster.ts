@@ -69,6 +69,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
     alerts: () => alerts.list(),
     traffic: () => dialer.traffic(),
     backup: backups.create,
+    isOnHold: () => consensus.isOnHold(),
     newSecret: (options) => secret.renew(options),
     clusterStatus() {
       const problems = components.featureProblems()

@@ -12,5 +12,6 @@ export { readStoredPinset, rowsToPins, rowsToSettings } from './stored-pinset.ts
 // For extensions.
 export { optionalVisibility, quotaChange } from './codec/fields.ts'
 export type { Extension, ExtensionHost } from './machine/extension.ts'
+export { HOLD_EXTENSION } from './machine/hold-table.ts'
 export { setQuota } from './machine/owner-table.ts'
 export { refused } from './machine/refusals.ts'

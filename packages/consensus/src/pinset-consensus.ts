@@ -34,6 +34,7 @@ import type { CommandOutcome } from './machine/apply-command.ts'
 import type { Allocate } from './machine/complete-pin.ts'
 import { DEFAULTS, rowToDefaults } from './machine/defaults-table.ts'
 import { type Extension, type ExtensionHost, findReferences, toExtensionRequest } from './machine/extension.ts'
+import { HOLD_EXTENSION, isEpochOnHold } from './machine/hold-table.ts'
 import { type Admit, createPinsetMachine } from './machine/machine.ts'
 import { recordOfRow } from './machine/pin-row.ts'
 import { PINS } from './machine/pin-table.ts'
@@ -60,6 +61,7 @@ export class PinsetConsensus
   implements Consensus, ExtensionHost
 {
   readonly #extensions: readonly Extension[]
+  readonly #storage: ReplicaComponents['storage']
   #unapplied: Promise<UnappliedEntries> | undefined
 
   constructor({ allocate, admit, extensions = [], ...components }: PinsetConsensusComponents, init: ReplicaInit) {
@@ -76,6 +78,7 @@ export class PinsetConsensus
     super({ ...components, machine }, init)
 
     this.#extensions = extensions
+    this.#storage = components.storage
     this.whileLeading(expiry(this, this.clocks, components))
     this.events.on('entries:apply', ({ revision }) => this.#emitChanges(revision, changes.splice(0), sized.splice(0)))
   }
@@ -131,6 +134,10 @@ export class PinsetConsensus
 
   privateRemovals(): ReturnType<Consensus['privateRemovals']> {
     return (this.all(TOTALS).get('') ?? NO_TOTALS).privateRemovals
+  }
+
+  isOnHold(): boolean {
+    return this.#extensions.includes(HOLD_EXTENSION) && isEpochOnHold(this.#storage.identity, this)
   }
 
   async logDefaults(defaults: Partial<PinDefaults>, options: AbortOptions = {}): Promise<Written> {

@@ -52,6 +52,9 @@ export class NotFoundError extends errorClass('NotFoundError', 'ERR_NOT_FOUND') 
 /** A deny rule blocks the content. */
 export class DeniedError extends errorClass('DeniedError', 'ERR_DENIED') {}
 
+/** The cluster is on hold after a restore or a recovery, until an administrator resumes it. Nothing has changed. */
+export class OnHoldError extends errorClass('OnHoldError', 'ERR_ON_HOLD') {}
+
 /** An offline read needs a block that the IPFS node of this peer does not store. */
 export class NotStoredError extends errorClass('NotStoredError', 'ERR_NOT_STORED') {}
 

@@ -51,6 +51,7 @@ export class Access {
   #members: ReadonlySet<string> = new Set()
   /** False until the rows of the last process are deleted. A pin may have become private since then. */
   #isCurrent = false
+  #isOnHold = false
   readonly #undecided = new Set<string>()
   readonly #denyRows = new Map<string, string>()
   #denylist = new DenyRows(this.#denyRows)
@@ -75,8 +76,23 @@ export class Access {
     if (nodes.some((node) => !before.has(node))) this.#init.onChange()
   }
 
-  /** Whether a public pin contains the block. Reads only the index rows above this block. */
+  get isOnHold(): boolean {
+    return this.#isOnHold
+  }
+
+  /** Outsiders get nothing until `resume`. The node still asks them, because they may have the last copies. */
+  hold(): void {
+    this.#isOnHold = true
+  }
+
+  resume(): void {
+    this.#isOnHold = false
+    this.#init.onChange()
+  }
+
+  /** Whether outsiders get the block, because a public pin contains it. Reads only the index rows above this block. */
   isPublic(cid: CID): boolean {
+    if (this.#isOnHold) return false
     return !this.#init.isPrivate || (!this.#isDenied(cid) && this.#isIn(cid, 'public', this.#allowed))
   }
 

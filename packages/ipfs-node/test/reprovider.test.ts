@@ -19,7 +19,7 @@ describe('Reprovider', () => {
         },
       },
       table: { get: (cid) => ({ cid, isRecursive: true, owner: '' }), *list() {} },
-      access: { isPublic: (cid) => cid.equals(PUBLIC) },
+      access: { isOnHold: false, isPublic: (cid) => cid.equals(PUBLIC) },
       logger: silentLogger,
     })
     onTestFinished(() => reprovider.stop())

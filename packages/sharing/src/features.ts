@@ -6,13 +6,14 @@ import type { FeatureProblem, Startable, StoredRequest } from '@pinset/interface
 import { DOMAIN_FEATURE } from './domains/feature.ts'
 import type { PeerParts, Feature, FeatureGauge, FeatureParts } from './feature.ts'
 import { FOLLOW_FEATURE } from './follows/feature.ts'
+import { HOLD_FEATURE } from './hold/feature.ts'
 import { IPNS_FEATURE } from './ipns/feature.ts'
 import { PUBLIC_LIST_FEATURE } from './public-list/feature.ts'
 import { createPublicRouting } from './public-routing.ts'
 import { ServedVersions } from './versions/served-versions.ts'
 
 /** If several features know a name, the public gateway takes the first one. */
-const FEATURES: readonly Feature[] = [IPNS_FEATURE, DOMAIN_FEATURE, PUBLIC_LIST_FEATURE, FOLLOW_FEATURE]
+const FEATURES: readonly Feature[] = [HOLD_FEATURE, IPNS_FEATURE, DOMAIN_FEATURE, PUBLIC_LIST_FEATURE, FOLLOW_FEATURE]
 
 export const FEATURE_EXTENSIONS: readonly Extension[] = FEATURES.flatMap(({ extension }) => extension ?? [])
 

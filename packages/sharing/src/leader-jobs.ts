@@ -1,5 +1,6 @@
 /**
- * The leader runs a worker for each row of a table, so a slow server delays no other job.
+ * The leader runs a worker for each row of a table, so a slow server delays no other job. No job runs while the
+ * cluster is on hold.
  *
  * The results are not in the log. The other members copy them from the leader, so they outlast a change of the leader.
  */
@@ -73,7 +74,7 @@ export class LeaderJobs implements Startable {
 
         known = consensus.all(table)
         const leader = consensus.leader()
-        await this.#setJobs(leader === self ? known : new Map())
+        await this.#setJobs(leader === self && !consensus.isOnHold() ? known : new Map())
         for (const name of this.#results.keys()) {
           if (!known.has(name)) this.#results.delete(name)
         }

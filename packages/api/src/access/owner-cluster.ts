@@ -42,6 +42,7 @@ export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User
     visibility: (cid, options) => ownVisibility(owned, cid, options),
     backup: needsAdmin,
     newSecret: needsAdmin,
+    isOnHold: () => cluster.isOnHold(),
     denylist: () => cluster.denylist(),
     changeDenyRules: needsAdmin,
     version: () => cluster.version(),

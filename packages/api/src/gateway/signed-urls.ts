@@ -14,7 +14,7 @@ import {
   type SignedUrl,
   type User,
 } from '@pinset/interface'
-import { cidOfRequestId, type FoundRequest, ownedBy, requestWithId, seesAllOwners } from '@pinset/model'
+import { checkNotOnHold, cidOfRequestId, type FoundRequest, ownedBy, requestWithId, seesAllOwners } from '@pinset/model'
 import { readNode, resolvePath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import type { IncomingMessage } from 'node:http'
@@ -26,7 +26,7 @@ import { type Rules, withoutDenied } from './denial.ts'
 import { noSuchName } from './entries.ts'
 import { type Policy, serve } from './serve.ts'
 
-export type SignedUrlCluster = Pick<Cluster, 'catchUp' | 'content' | 'denylist' | 'find' | 'users'>
+export type SignedUrlCluster = Pick<Cluster, 'catchUp' | 'content' | 'denylist' | 'find' | 'isOnHold' | 'users'>
 
 const DEFAULT_LIFETIME_MS = 7 * 24 * 3_600_000
 /** A running download checks its signed URL again after this time. */
@@ -120,13 +120,19 @@ export async function serveSignedUrl(
   return { ...response, headers: { ...response.headers, ...HEADERS } }
 }
 
-/** Undefined: there is no such request, or its pin has only the first block. */
+/**
+ * Undefined: there is no such request, or its pin has only the first block.
+ *
+ * @throws {OnHoldError} when the cluster is on hold.
+ */
 async function findShared(
   cluster: SignedUrlCluster,
   requestId: string,
   onlyOwner: string | undefined,
   signal: AbortSignal,
 ): Promise<FoundRequest | undefined> {
+  checkNotOnHold(cluster)
+
   const cid = cidOfRequestId(requestId)
   if (cid === null) return undefined
   const find = async (): Promise<FoundRequest | undefined> => {

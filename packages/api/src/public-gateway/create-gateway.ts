@@ -13,6 +13,7 @@ import {
   NotFoundError,
   type OpenOptions,
 } from '@pinset/interface'
+import { checkNotOnHold } from '@pinset/model'
 import { fastify, type FastifyReply, type FastifyRequest } from 'fastify'
 import type { CID } from 'multiformats/cid'
 
@@ -133,6 +134,8 @@ async function respond(
   subdomainHosts: readonly string[],
   policy: Policy,
 ): Promise<ApiResponse<never>> {
+  checkNotOnHold(signedUrls)
+
   const { raw, signal } = request
   const { host = '' } = raw.headers
   if (raw.url?.startsWith('/') !== true) throw new InvalidRequestError('the address must begin with a slash')

@@ -10,7 +10,8 @@ import {
   messageOf,
   type ReadOptions,
 } from '@pinset/interface'
-import { seesAllOwners } from '@pinset/model'
+import { checkNotOnHold, seesAllOwners } from '@pinset/model'
+import { SOURCE_READER } from '@pinset/sources'
 import type { FastifyRequest, RouteOptions } from 'fastify'
 import { fastifyPlugin } from 'fastify-plugin'
 
@@ -31,6 +32,9 @@ export const routes = fastifyPlugin<Options>(async (app, options) => {
     url: route.path,
     config: { route },
     async handler(request, reply) {
+      // Another cluster would take the old pins for the present ones. It may have any token, and use any list.
+      if (request.headers['user-agent'] === SOURCE_READER) checkNotOnHold(options.cluster)
+
       const call = readCall(request, route, options)
       if (needsCatchUp(route, call.query)) await call.cluster.catchUp(call)
       return sendResponse(reply, await handle(call), options)

@@ -45,6 +45,10 @@ async function recover(context: Context, { yes = false }): Promise<void> {
       `Until there are ${replication.min} peers, nothing new can be pinned. \`pinset cluster set replication 1\` changes that.`,
     )
   }
+  lines.push(
+    'The cluster is on hold: it signs nothing, and serves nothing to outsiders or followers.',
+    `Check that it has your last deny rules and private pins. Then end the hold: \`pinset cluster resume${data}\``,
+  )
   await context.print({ peerId, pins, lost }, lines.join('\n'))
 }
 

@@ -24,6 +24,7 @@ import {
 } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { RECOVER } from './cluster-recover.ts'
+import { RESTORE, RESUME } from './cluster-restore.ts'
 
 const SECRET_WAIT_MS = 5_000
 
@@ -51,6 +52,8 @@ export const CLUSTER: Command = {
       run: newSecret,
     },
     recover: RECOVER,
+    restore: RESTORE,
+    resume: RESUME,
     set: {
       description: 'Change a setting of the whole cluster',
       commands: {

@@ -6,13 +6,13 @@ import { bytesText, countText, nameToOwner } from '@pinset/model'
 import { CommandError, EXIT, refusal } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
+import { listBackupPins } from '../files/backup-pins.ts'
 import { ListFile } from '../files/list-file.ts'
 import { CHANGEABLE_OPTIONS, MODE_OPTION, NAME_OPTION, origins, pinOptionsOf } from '../options/arguments.ts'
 import { TOKEN_FILE_OPTION } from '../options/secrets.ts'
 import { visible } from '../output/format.ts'
 import { confirm } from '../views/confirm.ts'
 import { waitForList } from '../wait-for-list.ts'
-import { listBackupPins, restoreCluster } from './restore.ts'
 import { WAIT_OPTIONS } from './wait-flags.ts'
 
 /** Without `--json`, the command names so many refused lines. */
@@ -20,7 +20,6 @@ const MOST_NAMED = 20
 
 const OPTIONS = {
   '--pins-only': 'take only the pins of a backup, and add them to the running cluster',
-  '--force': 'restore a backup in the place of a stopped peer; its files are moved aside, not deleted',
   '--from <url>': 'read the pins of a running pinning service, Kubo, IPFS Cluster or Pinset',
   ...TOKEN_FILE_OPTION,
   '--replace': 'also unpin what is not in the list, so that the pinset is as it was',
@@ -40,13 +39,12 @@ const OPTIONS = {
 type ImportFlags = Flags<typeof OPTIONS>
 
 export const IMPORT: Command = {
-  summary: 'Restore a backup, or pin everything in a list or on another service',
+  summary: 'Pin everything in a list or on another service',
   description:
-    'Restore a backup, or pin everything in a list. A backup becomes the first peer of a new cluster. A list has one CID or URL per line, is CSV with the column `cid`, or comes from `ipfs pin ls`, a pinning service, or IPFS Cluster. The options below apply to all pins of the list.',
-  arguments: { '[file]': 'the backup or the list; without a file, read standard input' },
+    'Pin everything in a list. A list has one CID or URL per line, is CSV with the column `cid`, or comes from `ipfs pin ls`, a pinning service, or IPFS Cluster. The options below apply to all pins of the list.',
+  arguments: { '[file]': 'the list; without a file, read standard input' },
   options: OPTIONS,
   examples: [
-    'pinset state import pinset.backup',
     'pinset state import cids.txt --replication 2',
     'pinset state import --from http://127.0.0.1:5001 --wait',
     'pinset state import --pins-only --replace --dry-run pinset.backup',
@@ -73,8 +71,11 @@ async function importPins(context: Context, path: string | undefined, flags: Imp
   await using file = new ListFile(title, context)
   if (source === undefined) await file.open({ again: replace && !dryRun })
   const isBackup = source === undefined && (await file.isBackup())
-  if (isBackup && flags.pinsOnly !== true) return await restoreCluster(context, file, flags)
-  if (flags.force === true) throw new CommandError('--force is only for restoring a whole backup; leave it out')
+  if (isBackup && flags.pinsOnly !== true) {
+    throw new CommandError(
+      'this is a backup; make a new cluster from it with `pinset cluster restore FILE`, or add --pins-only to take only its pins',
+    )
+  }
   // The whole backup is checked before the first pin changes.
   await using backupPins = new ListFile('the pins of the backup', context)
   if (isBackup) await backupPins.download(listBackupPins(context, file))

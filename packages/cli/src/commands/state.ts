@@ -9,19 +9,19 @@ import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
 import { stoppedPeer } from '../connection/target.ts'
 import type { Context } from '../context.ts'
+import { backupToLines } from '../files/backup-pins.ts'
 import { writeFileOnce } from '../files/write-file.ts'
 import { restrictOutput } from '../options/secrets.ts'
 import { visibleJsonLines } from '../output/format.ts'
 import { IMPORT } from './import.ts'
-import { backupToLines } from './restore.ts'
 
 export const STATE: Command = {
-  description: 'Back up and restore the cluster, or pin everything in a list',
+  description: 'Back up the cluster, or pin everything in a list',
   commands: {
     export: {
       summary: 'Write a backup of the cluster',
       description:
-        'Write a backup of the cluster: pins, users, tokens, quotas, domains, settings, follows, keys and deny rules, but no content. Keep it secret. Also works while the peer is stopped.',
+        'Write a backup of the cluster: pins, users, tokens, quotas, domains, settings, follows, keys and deny rules, but no content. Keep it secret. `pinset cluster restore` reads it. Also works while the peer is stopped.',
       arguments: { '[file]': 'the file; it is replaced if it exists. Without a file, write to standard output' },
       options: { '--pins-only': 'write only the pins, as lines in the format of IPFS Cluster' },
       examples: ['pinset state export pinset.backup', 'pinset state export --pins-only pins.ndjson'],
@@ -35,7 +35,7 @@ export const STATE: Command = {
         'Copy the content that the pins of the cluster lack from an old disk. The disk is only read, and may be damaged. Repeat the command to continue, or with another disk.',
       arguments: { '<source>': 'the data directory of an old peer, its folder ipfs, or the API URL of an old Kubo' },
       examples: ['pinset state import-blocks /mnt/old/.pinset', 'pinset state import-blocks http://127.0.0.1:5001'],
-      run: async (context, source: string) => (await import('../files/remote-source.ts')).importBlocks(context, source),
+      run: async (context, source: string) => (await import('../files/old-disk.ts')).importBlocks(context, source),
     },
   },
 }

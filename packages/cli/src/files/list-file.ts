@@ -1,4 +1,4 @@
-/** The list for `pinset state import`: a file, a compressed file, standard input, or a download. */
+/** A list or a backup: a file, a compressed file, standard input, or a download. */
 import { BACKUP_SIGNATURE, SourceError } from '@pinset/interface'
 import { bytesText } from '@pinset/model'
 import { createReadStream, type ReadStream } from 'node:fs'

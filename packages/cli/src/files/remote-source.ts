@@ -5,8 +5,7 @@
 import { bytesText, countText, numberText } from '@pinset/model'
 import { copyContent, type Destination, hideSecrets, openSource, type PinToCopy, type Source } from '@pinset/sources'
 
-import { CommandError, refusal } from '../command-error.ts'
-import { findStore } from '../connection/target.ts'
+import { refusal } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { someOf } from '../options/names.ts'
 import { tokenFrom } from '../options/secrets.ts'
@@ -29,30 +28,11 @@ export async function openRemoteSource(context: Context, url: string, tokenFile?
   const source = await openSource(url, { token, onPause, signal })
   context.note(`reading the pins of ${source.title}`)
   const advice = 'the peers keep searching, and --origin names another place'
-  return { ...source, copy: (pins) => copy(context, source, pins, advice) }
+  return { ...source, copy: (pins) => copyPins(context, source, pins, advice) }
 }
 
-/** Takes only the blocks that pins need. So the garbage of the old disk stays behind, and no pin changes. */
-export async function importBlocks(context: Context, from: string): Promise<void> {
-  const { client, io, signal } = context
-  const found = await findStore(from)
-  using disk = found && (await (await io.loadPeer()).salvageBlocks({ directory: found.blocks, signal }))
-  const remote = /^https?:\/\//u.test(from) ? await openSource(from, { signal }) : undefined
-  const getBlock: Source['getBlock'] = disk ? async (cid) => (await disk.get(cid)) ?? Buffer.of() : remote?.getBlock
-  const title = remote?.title ?? from
-  if (getBlock === undefined) {
-    throw new CommandError(
-      `cannot read blocks in ${title}; name the data directory of an old peer, and check that you may read it. For the disk of a Kubo, run \`ipfs daemon --offline\` on a copy, and name the URL of its API`,
-    )
-  }
-  const pins = await Array.fromAsync(client.pins(), ({ cid, mode }) => ({ cid, mode }))
-  if (pins.length === 0) throw refusal('the cluster has no pins; first restore a backup with `pinset state import`')
-  const failure = await copy(context, { title, getBlock }, pins, 'run the command again with the disk of another peer')
-  if (failure !== undefined) throw failure
-  context.note(`the cluster has the content of its ${countText(pins.length, 'pin')}`)
-}
-
-async function copy(
+/** @returns an error with this advice, if the source lacks some of the content. */
+export async function copyPins(
   context: Context,
   source: Pick<Source, 'title' | 'getBlock'>,
   pins: readonly PinToCopy[],

@@ -14,7 +14,7 @@ const ADVICE = new Map([
   ['list', '`pinset ls`'],
   ['logs', 'the command that `pinset up` prints after "Log:"'],
   ['restart', '`pinset down`, and then `pinset up`'],
-  ['restore', '`pinset get` for files, or `pinset state import` for a backup of the cluster'],
+  ['restore', '`pinset get` for files, or `pinset cluster restore` for a backup of the cluster'],
   ['service', '`pinset up`'],
   ['share', '`pinset link`'],
   ['stop', '`pinset down`'],

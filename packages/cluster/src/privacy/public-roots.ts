@@ -30,7 +30,7 @@ const BATCH_DENY_ROWS = 64
 const MAX_CHANGES = 100_000
 
 export interface PublicRootsComponents {
-  readonly consensus: Pick<Consensus & ExtensionHost, 'all' | 'events' | 'isDiverged' | 'ready' | 'state'>
+  readonly consensus: Pick<Consensus & ExtensionHost, 'all' | 'events' | 'isDiverged' | 'isOnHold' | 'ready' | 'state'>
   readonly access: IpfsAccess
   readonly watch: Pick<IpfsWatch, 'check' | 'onCheck' | 'store'>
   readonly privateContent: Pick<PrivateContent, 'check'>
@@ -51,6 +51,8 @@ export class PublicRoots implements Startable {
   #pages: AsyncIterator<PinsetPage, void> | 'all' | 'none' = 'none'
   /** The instance of the node that has forgotten the public pins of its past. */
   #instance: string | undefined
+  /** Whether the node may be on hold. */
+  #isOnHold = false
   /** The deny rules that this instance has. */
   #denyRows: ReadonlyMap<string, string> = new Map()
   /** Resolves when the node has the present deny rules. Undefined: nobody waits. */
@@ -70,6 +72,7 @@ export class PublicRoots implements Startable {
       consensus.events.on('snapshot:install', () => this.#beginAgain()),
       watchDenylist(consensus, () => this.#sender.wake()),
       consensus.events.on('status:change', () => this.#sender.wake()),
+      consensus.events.on('entries:apply', () => this.#isOnHold && this.#sender.wake()),
       pace.onHurry(() => this.#sender.wake()),
       watch.onCheck(() => this.#sender.wake()),
     ]
@@ -209,8 +212,11 @@ export class PublicRoots implements Startable {
       this.#instance = instance
       this.#pages = 'all'
       this.#denyRows = new Map()
-      await access.setRoots([], 'first', { signal })
+      this.#isOnHold ||= consensus.isOnHold()
+      await access.setRoots([], 'first', { isOnHold: this.#isOnHold, signal })
     }
+    // The node must get all changes from before the end of the hold first.
+    const isResumed = this.#isOnHold && !consensus.isOnHold()
     const waiting = this.#rulesSent
     this.#rulesSent = undefined
     await this.#sendDenyRules(signal)
@@ -218,6 +224,10 @@ export class PublicRoots implements Startable {
     while (this.#urgent.size > 0) {
       const roots = takeBatch(this.#urgent).map(([, root]) => root)
       await access.setRoots(roots, 'changes', { signal })
+    }
+    if (isResumed && instance === this.#instance) {
+      await access.resume({ signal })
+      this.#isOnHold = false
     }
     const isIdle = this.#published.size === 0 && this.#pages === 'none'
     const waitMs = isIdle ? 0 : Math.max(pace.putOffMs(), this.#nextBatchMs - performance.now())

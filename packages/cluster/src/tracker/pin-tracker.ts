@@ -9,6 +9,7 @@ import type {
   Startable,
   WantedRoots,
 } from '@pinset/interface'
+import { checkNotOnHold } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
@@ -310,11 +311,15 @@ export class PinTracker implements Startable {
   /**
    * Runs a garbage collection once it is safe, and gives it the wanted roots. Until its end, no burst puts off the pins
    * that protect stored content.
+   *
+   * @throws {OnHoldError} when the cluster is on hold. The garbage may be the only copy of a pin that was lost.
    */
   async guardCollection<Result>(
     collect: (options: CollectGarbageOptions) => Promise<Result>,
     signal: AbortSignal,
   ): Promise<Result> {
+    checkNotOnHold(this.#parts.consensus)
+
     using _ = this.pace.keepHurrying()
     await this.uploads.flush(signal)
     const wanted = await this.reconciled(signal)

@@ -266,6 +266,10 @@ export class FakeConsensus implements Consensus {
     return []
   }
 
+  isOnHold(): boolean {
+    return false
+  }
+
   privatePins(): readonly PrivatePinCount[] {
     return [...this.#pins.values()]
       .filter(({ pin }) => pin.visibility === 'private')

@@ -3,7 +3,7 @@ import type { Diagnosis, DiagnosisCode } from '@pinset/interface'
 
 const NEW_INVITATION = 'run `pinset invite` on a member to get a new one'
 const RECOVER_OR_RESTORE =
-  'run "pinset cluster recover" on a peer with a sound state, or restore a backup with "pinset state import FILE"'
+  'run "pinset cluster recover" on a peer with a sound state, or restore a backup with "pinset cluster restore FILE"'
 
 const ADVICE: { readonly [Code in DiagnosisCode]: (facts: Diagnosis<Code>) => string } = {
   // Addresses and connections.
@@ -54,7 +54,7 @@ const ADVICE: { readonly [Code in DiagnosisCode]: (facts: Diagnosis<Code>) => st
     'Restore a copy of the data directory; or run "pinset init" in another directory and pin the content there',
   'state-damaged': () =>
     'If the cluster has other peers, use one of them. Otherwise restore the newest file of the folder "backups" ' +
-    'in a new data directory, with "pinset state import FILE"',
+    'in a new data directory, with "pinset cluster restore FILE"',
   'waiting-for-snapshot': () => `If they elect no leader, ${RECOVER_OR_RESTORE}`,
   'no-snapshot': () => RECOVER_OR_RESTORE,
   'removed-without-state': () => 'run "pinset up --force INVITATION" to join again',

@@ -134,7 +134,7 @@ export const CLUSTER = {
     response: EMPTY,
   }),
   backup: post('/cluster/backup', {
-    summary: 'A backup of all agreed state, for `pinset state import`. It contains keys',
+    summary: 'A backup of all agreed state, for `pinset cluster restore`. It contains keys',
     scope: 'admin',
     stream: 'list',
     response: bytes('application/octet-stream'),

@@ -30,6 +30,7 @@ import {
 } from '../parameter.ts'
 import { DOMAIN_ROUTES } from '../sharing/domains.ts'
 import { FOLLOW_ROUTES } from '../sharing/follows.ts'
+import { HOLD_ROUTES } from '../sharing/hold.ts'
 import { PUBLICATION_ROUTES } from '../sharing/ipns.ts'
 import { STATUS_FILTER } from '../status-filter.ts'
 import { cidFromText, toCid } from '../values.ts'
@@ -303,6 +304,7 @@ export const SECTIONS = {
   'Requests, names and versions': REQUESTS,
   Domains: DOMAIN_ROUTES,
   'IPNS names': PUBLICATION_ROUTES,
+  'After a restore': HOLD_ROUTES,
   Follows: FOLLOW_ROUTES,
   'Deny rules': DENYLIST,
   Status: STATUS,
@@ -331,7 +333,7 @@ export const CORE_REST = {
 }
 
 /** All endpoints that the client knows, by name. */
-export const REST = { ...CORE_REST, ...DOMAIN_ROUTES, ...PUBLICATION_ROUTES, ...FOLLOW_ROUTES }
+export const REST = { ...CORE_REST, ...DOMAIN_ROUTES, ...PUBLICATION_ROUTES, ...FOLLOW_ROUTES, ...HOLD_ROUTES }
 
 checkRouteNames(Object.values(SECTIONS))
 

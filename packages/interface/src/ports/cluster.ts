@@ -434,6 +434,8 @@ export interface Cluster extends ClusterDenylist, ClusterPeers, ClusterPins, Clu
    * @throws {RefusedError} when the last change is not complete, because a member is away.
    */
   newSecret(options?: AbortOptions): Promise<Written>
+  /** See `Consensus.isOnHold`. */
+  isOnHold(): boolean
   /** A backup file with all agreed state that this peer knows, at one revision. It contains keys. Needs no quorum. */
   backup(options?: AbortOptions): AsyncIterable<Uint8Array>
   /** The leader, the members and the quorum, as this peer sees them. Reads only memory. */

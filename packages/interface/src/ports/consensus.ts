@@ -246,6 +246,11 @@ export interface Consensus extends Replication {
   /** Says which peers may still have the blocks of removed private pins. Reads only memory. */
   privateRemovals(): readonly PrivateRemoval[]
   /**
+   * True after a restore or a recovery, until somebody resumes the cluster. Its state may lack changes, so it must sign
+   * nothing, serve no outsider, and delete nothing by itself. Reads only memory.
+   */
+  isOnHold(): boolean
+  /**
    * The changes that this peer may have lost from its state in a crash. Needs no quorum. Only the first call reads the
    * log.
    */

@@ -41,8 +41,15 @@ export interface IpfsAccess {
   /**
    * @param part - `first` and `next` are pages of the whole pinset. `first` makes the node forget all public pins and
    *   deny rules.
+   * @param options.isOnHold - only with `first`: the node fetches public pins, but neither serves nor announces them.
    */
-  setRoots(roots: readonly IpfsRoot[], part: 'first' | 'next' | 'changes', options?: AbortOptions): Promise<void>
+  setRoots(
+    roots: readonly IpfsRoot[],
+    part: 'first' | 'next' | 'changes',
+    options?: AbortOptions & { readonly isOnHold?: boolean },
+  ): Promise<void>
+  /** Ends the hold that `setRoots` has begun. */
+  resume(options?: AbortOptions): Promise<void>
   /** Replaces these rows of `Denylist.rows`. An empty text removes a row. */
   setDenyRows(rows: readonly (readonly [key: string, text: string])[], options?: AbortOptions): Promise<void>
   /** One value for each CID, in order. Asks no other node. */

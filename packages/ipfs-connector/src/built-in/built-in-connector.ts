@@ -76,7 +76,9 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
     this.#call('collectGarbage', {}, options).finally(() => this.forgetBlocks())
 
   readonly access: IpfsAccess = {
-    setRoots: (roots, part, options) => this.#call('setRoots', { roots, part }, options),
+    setRoots: (roots, part, options) =>
+      this.#call('setRoots', { roots, part, isOnHold: options?.isOnHold === true }, options),
+    resume: (options) => this.#call('resume', {}, options),
     setDenyRows: (rows, options) => this.#call('setDenyRows', { rows }, options),
     provenance: (cids, options) => this.#call('provenance', { cids }, options),
     listBlocks: (after, options) => this.#call('listBlocks', { after }, options),

@@ -83,7 +83,12 @@ export interface NodeCalls {
   importBlocks(request: { readonly lease: string; readonly expectedBytes?: number | undefined }): ImportStats
   release(request: { readonly lease: string }): void
 
-  setRoots(request: { readonly roots: readonly IpfsRoot[]; readonly part: 'first' | 'next' | 'changes' }): void
+  setRoots(request: {
+    readonly roots: readonly IpfsRoot[]
+    readonly part: 'first' | 'next' | 'changes'
+    readonly isOnHold?: boolean
+  }): void
+  resume(request: object): void
   setDenyRows(request: { readonly rows: readonly (readonly [string, string])[] }): void
   provenance(request: Cids): readonly Provenance[]
   listBlocks(request: { readonly after: string }): BlockList

@@ -17,7 +17,7 @@ import type { IpfsNode } from '../node.ts'
 import { parsePeerAddress } from '../routing/peering.ts'
 import type { Handlers } from './call-server.ts'
 
-type AccessCalls = 'setRoots' | 'setDenyRows' | 'provenance' | 'listBlocks' | 'publicPins' | 'undecided'
+type AccessCalls = 'setRoots' | 'resume' | 'setDenyRows' | 'provenance' | 'listBlocks' | 'publicPins' | 'undecided'
 
 const UNDECIDED_WAIT_MS = 10_000
 
@@ -102,7 +102,8 @@ export function createSwarmHandlers(
 
 export function createAccessHandlers({ access, blockLists, reprovider }: IpfsNode): Handlers<AccessCalls> {
   return {
-    setRoots({ roots, part }) {
+    setRoots({ roots, part, isOnHold = false }) {
+      if (isOnHold) access.hold()
       access.changeRoots(roots, part === 'first')
       // The pins of a listing are not new, and are announced with all others.
       if (part === 'changes') {
@@ -111,6 +112,7 @@ export function createAccessHandlers({ access, blockLists, reprovider }: IpfsNod
         }
       }
     },
+    resume: () => access.resume(),
     setDenyRows: ({ rows }) => access.changeDenyRows(rows),
     provenance: ({ cids }) => cids.map((cid) => access.provenance(cid)),
     listBlocks: ({ after }) => blockLists.list(after),

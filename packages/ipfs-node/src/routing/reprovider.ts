@@ -21,7 +21,7 @@ export interface ReproviderComponents {
   readonly libp2p: { readonly contentRouting: Pick<ContentRouting, 'provide' | 'cancelReprovide'> }
   /** The pins of the node. `get` returns undefined for other CIDs. */
   readonly table: { get(cid: CID): unknown; list(): Iterable<CID> }
-  readonly access: Pick<Access, 'isPublic'>
+  readonly access: Pick<Access, 'isOnHold' | 'isPublic'>
   readonly logger: Logger
 }
 
@@ -32,8 +32,10 @@ export class Reprovider {
 
   constructor(components: ReproviderComponents) {
     this.#components = components
-    const { table, logger } = components
+    const { access, table, logger } = components
     const worker = new Worker({ task: 'announce the pins', logger, firstAfterMs: FIRST_MS }, async () => {
+      if (access.isOnHold) return FIRST_MS
+
       // Announce one old pin at a time, so that a new pin does not wait for all of them.
       for (const cid of table.list()) await this.#provide(cid)
       return REPEAT_MS

@@ -1,5 +1,5 @@
 /**
- * Writes all agreed state to a file at regular times. `pinset state import` reads the files.
+ * Writes all agreed state to a file at regular times. `pinset cluster restore` reads the files.
  *
  * An empty pinset is not written: after somebody has removed all pins, the old files are worth more.
  */

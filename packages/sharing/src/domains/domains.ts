@@ -11,7 +11,7 @@ import {
   RefusedError,
   type WriteOptions,
 } from '@pinset/interface'
-import { countText } from '@pinset/model'
+import { checkNotOnHold, countText } from '@pinset/model'
 import { raceSignal } from 'race-signal'
 
 import type { PeerParts } from '../feature.ts'
@@ -60,12 +60,15 @@ export class Domains {
    * @throws {NotFoundError} when the name has no version.
    * @throws {RefusedError} when the domain serves another name, when the name has no complete version, or when there
    *   are too many domains.
+   * @throws {OnHoldError} when the cluster is on hold.
    */
   async publish(
     { owner, name, replace = false, allowSecrets, ...given }: NewDomain,
     options: Pick<WriteOptions, 'actor' | 'signal'>,
   ): Promise<DomainResult> {
     const { consensus } = this.#peer
+    checkNotOnHold(consensus)
+
     const domain = { domain: parseDomain(given.domain), owner, name }
     if (name === '') throw new InvalidRequestError('only a name can be published; give the option name')
     await checkPublishable(this.#peer, { owner, name, allowSecrets }, options)

@@ -13,7 +13,7 @@ import {
   type Startable,
   type Written,
 } from '@pinset/interface'
-import { parseContentAddress, parseKey } from '@pinset/model'
+import { checkNotOnHold, parseContentAddress, parseKey } from '@pinset/model'
 import { declareCall } from '@pinset/protocol'
 import { hideSecrets, openSource, parseGateway } from '@pinset/sources'
 import * as z from 'zod'
@@ -113,6 +113,7 @@ export class Follows implements Startable {
     const { consensus } = this.#components
     const { name, source, replace = false } = given
     checkFollow(given)
+    checkNotOnHold(consensus)
 
     const newest = await findNewest(consensus, name, signal)
     const present = consensus.all(FOLLOWS).get(name)

@@ -16,7 +16,7 @@ export const IPNS_FEATURE: Feature = {
   create(peer) {
     const { consensus, peerId } = peer
     const hasList = (): boolean => [...consensus.all(PUBLICATIONS).values()].some(({ isList }) => isList)
-    const list = new ListBuilder(peer, hasList)
+    const list = new ListBuilder(peer, () => hasList() && !consensus.isOnHold())
     const names = new NameProblems(peer, () =>
       [...consensus.all(PUBLICATIONS).values()].filter(({ isList }) => !isList),
     )

@@ -8,8 +8,23 @@ describe('a publication', () => {
     const cluster = await TestCluster.start(1, { extensions: [PUBLICATION_EXTENSION] })
     onTestFinished(() => cluster.stop())
     const { consensus } = await cluster.leader()
-    const add = { kind: 'add', ipnsName: 'k51', owner: '', name: 'site', isList: false, privateKey: 'key' } as const
-    const sign = { kind: 'sign', ipnsName: 'k51', ifSequence: '0', record: Uint8Array.of(1), expiresMs: 1 } as const
+    const add = {
+      kind: 'add',
+      ipnsName: 'k51',
+      owner: '',
+      name: 'site',
+      isList: false,
+      privateKey: 'key',
+      epoch: 1,
+    } as const
+    const sign = {
+      kind: 'sign',
+      epoch: 1,
+      ipnsName: 'k51',
+      ifSequence: '0',
+      record: Uint8Array.of(1),
+      expiresMs: 1,
+    } as const
     for (const change of [
       add,
       { ...sign, value: 'new', sequence: '9' },

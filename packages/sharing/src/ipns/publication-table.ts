@@ -14,6 +14,8 @@ export interface StoredPublication extends Publication {
   readonly privateKey: string
   /** The log index of the last `Publications.add`. */
   readonly revision: number
+  /** The epoch of the cluster when the name was last published or signed. */
+  readonly epoch: number
   readonly record: Uint8Array
   readonly expiresMs: number
 }
@@ -29,10 +31,11 @@ const add = z.object({
   name: field.text({ min: 1, max: PIN_LIMITS.maxNameBytes }),
   isList: z.boolean(),
   privateKey: field.text({ min: 1, max: PUBLICATION_LIMITS.maxKeyBytes }),
+  epoch: field.int(),
 })
 const max = MAX_RECORD_BYTES
 const signed = { record: field.bytes({ max }), value: field.text({ max }), sequence, expiresMs: field.int() }
-const sign = z.object({ ipnsName, ifSequence: sequence, ...signed })
+const sign = z.object({ ipnsName, ifSequence: sequence, epoch: field.int(), ...signed })
 const row = add.extend({ revision: field.int(), ...signed })
 
 const publicationRow = createCodec('publication row', pb.Publication, row)

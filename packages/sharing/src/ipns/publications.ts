@@ -9,7 +9,7 @@ import {
   type WriteOptions,
   type Written,
 } from '@pinset/interface'
-import { listRequests, parseKey } from '@pinset/model'
+import { checkNotOnHold, listRequests, parseKey } from '@pinset/model'
 
 import type { PeerParts, KnownRecord } from '../feature.ts'
 import { LIST_ROOT_KEY } from '../public-list/list-paths.ts'
@@ -59,9 +59,12 @@ export class Publications {
    *
    * @throws {NotFoundError} when the name has no version.
    * @throws {RefusedError} when the key publishes another name, or there are too many publications.
+   * @throws {OnHoldError} when the cluster is on hold.
    */
   async add(given: NewPublication, options: Pick<WriteOptions, 'actor' | 'signal'>): Promise<PublicationResult> {
     const { consensus } = this.#peer
+    checkNotOnHold(consensus)
+
     const { isList = false, owner = '', name = isList ? LIST_NAME : '', allowSecrets } = given
     if (name === '' || isList !== (owner === '' && name === LIST_NAME)) {
       throw new InvalidRequestError(`publish either a name other than ${LIST_NAME}, or the list of pins with --pinset`)
@@ -78,7 +81,7 @@ export class Publications {
     }
 
     // The key comes first, so that a refused call makes nothing public.
-    const change = { kind: 'add', ipnsName, owner, name, isList, privateKey } as const
+    const change = { kind: 'add', ipnsName, owner, name, isList, privateKey, epoch: consensus.status().epoch } as const
     const { outcome } = await consensus.logChange(PUBLICATION_EXTENSION, change, options)
     if (outcome.kind === 'refused') throw new RefusedError(outcome.reason)
 

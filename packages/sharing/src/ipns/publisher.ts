@@ -48,7 +48,7 @@ export class Publisher implements Startable {
   readonly #components: PublisherComponents
   readonly #jobs: LeaderJobs
   readonly #signer: Worker
-  #epoch = 0n
+  #epoch = 0
 
   constructor(components: PublisherComponents, self: PeerId) {
     const { consensus, logger } = components
@@ -78,8 +78,9 @@ export class Publisher implements Startable {
     await Promise.all([this.#jobs.stop(), this.#signer.stop()])
   }
 
-  describe({ ipnsName, owner, name, isList, value, sequence, revision }: StoredPublication): PublicationStatus {
-    const { lastSuccessMs, problem: ofRecord } = this.#jobs.findResult({ name: ipnsName, revision })
+  describe({ ipnsName, owner, name, isList, value, sequence, revision, epoch }: StoredPublication): PublicationStatus {
+    const { lastSuccessMs, ...result } = this.#jobs.findResult({ name: ipnsName, revision })
+    const ofRecord = epoch === this.#findEpoch() ? result.problem : outdatedText(isList)
     const ofName = this.#components.names.find({ owner, name })
     const problem = ofRecord || (ofName === undefined ? '' : `it ${ofName}`)
     return { ipnsName, owner, name, isList, value, sequence, lastSuccessMs, problem }
@@ -94,12 +95,14 @@ export class Publisher implements Startable {
   async sign(
     ipnsName: string,
     options: AbortOptions,
-    above = this.#findEpoch(),
+    above = BigInt(this.#findEpoch()),
   ): Promise<StoredPublication | undefined> {
     const { consensus } = this.#components
     const present = consensus.all(PUBLICATIONS).get(ipnsName)
     const value = present && (await this.#chooseValue(present))
     if (present === undefined || value === undefined) return undefined
+    if (consensus.isOnHold() || (await this.#mayBeOutdated(present, value))) return undefined
+
     const own = BigInt(present.sequence)
     if (value === present.value && ageMs(present) < RENEW_MS && own > above) return present
 
@@ -111,7 +114,7 @@ export class Publisher implements Startable {
     const record = await signRecord(present.privateKey, fields)
     await consensus.logChange(
       PUBLICATION_EXTENSION,
-      { kind: 'sign', ifSequence: present.sequence, record, ...fields },
+      { kind: 'sign', ifSequence: present.sequence, epoch: this.#findEpoch(), record, ...fields },
       options,
     )
     return consensus.all(PUBLICATIONS).get(ipnsName)
@@ -121,9 +124,22 @@ export class Publisher implements Startable {
    * After a restore or a recovery, the epoch is its time. So it is above the sequence numbers of the records that were
    * lost.
    */
-  #findEpoch(): bigint {
-    this.#epoch ||= BigInt(this.#components.consensus.status().epoch)
+  #findEpoch(): number {
+    this.#epoch ||= this.#components.consensus.status().epoch
     return this.#epoch
+  }
+
+  /**
+   * A restore or a recovery may have lost a newer record. Only a person's decision replaces that record: publishing
+   * again, or a new version. The versions of the list do not count, because the cluster adds them by itself.
+   */
+  async #mayBeOutdated(publication: StoredPublication, value: string): Promise<boolean> {
+    const epoch = this.#findEpoch()
+    if (publication.epoch === epoch) return false
+    if (publication.isList || value === publication.value) return true
+
+    const versions = await this.#components.served.candidates(publication)
+    return !versions.some((version) => version.createdMs >= epoch && versionToPath(version) === value)
   }
 
   /**
@@ -192,6 +208,11 @@ export class Publisher implements Startable {
     }
     return false
   }
+}
+
+function outdatedText(isList: boolean): string {
+  const remedy = isList ? 'run `pinset publish --pinset`' : 'add a version, or run `pinset publish NAME --ipns`'
+  return `its record is not renewed, because a restore or a recovery may have lost a newer one; to replace that, ${remedy}`
 }
 
 function ageMs({ expiresMs }: StoredPublication): number {

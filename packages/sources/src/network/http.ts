@@ -14,6 +14,9 @@ import type { Dispatcher } from 'undici'
 import { keepCompleteBodies } from './complete-bodies.ts'
 import { isPrivateHost, isPublicIp } from './private-hosts.ts'
 
+/** The header `User-Agent` of these requests. A cluster that is on hold refuses them. */
+export const SOURCE_READER = 'pinset'
+
 const IDLE_MS = 60_000
 const MAX_PAUSE_MS = 300_000
 const KEEP_ALIVE_MS = 5_000
@@ -213,7 +216,7 @@ const lookUpPublic: LookupFunction = (host, options, done) => {
 
 /** The header `Host` also gives the name that the certificate must have. */
 function urlToHeaders(url: URL): Record<string, string> {
-  const headers = { host: url.host, 'user-agent': 'pinset' }
+  const headers = { host: url.host, 'user-agent': SOURCE_READER }
   const { auth } = urlToHttpOptions(url)
   return auth ? { ...headers, authorization: `Basic ${Buffer.from(auth).toString('base64')}` } : headers
 }

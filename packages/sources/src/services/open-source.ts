@@ -50,7 +50,7 @@ export async function openSource(url: string, options: SourceOptions): Promise<S
       const source = await open(server)
       if (source !== undefined) return source
     } catch (error) {
-      if (!(error instanceof StatusError) || error.status === 429 || error.status === 503) throw error
+      if (!(error instanceof StatusError) || error.isTemporary) throw error
       failures.push(error)
     }
   }

@@ -31,6 +31,10 @@ export class StatusError extends SourceError {
   get isDenied(): boolean {
     return this.status === 401 || this.status === 403
   }
+
+  get isTemporary(): boolean {
+    return [423, 429, 503].includes(this.status)
+  }
 }
 
 export class Server {
@@ -107,13 +111,16 @@ export class Server {
     }
   }
 
-  #explain({ status, headers: { location } }: SourceResponse): string {
+  #explain({ status, headers }: SourceResponse): string {
+    if (headers['x-pinset-error'] === 'ERR_ON_HOLD') {
+      return 'is on hold after a restore or a recovery, until its administrator runs `pinset cluster resume`'
+    }
     if (status === 401 || status === 403) {
       return this.#options.token
         ? `refuses the token (status ${status}); check that it is valid there, and may read pins. For a password, write NAME:PASSWORD`
         : `needs a token (status ${status}); write it into a file, and use --token-file`
     }
-    const target = URL.parse(location ?? '', this.name)?.href.split('?')[0] ?? ''
+    const target = URL.parse(headers.location ?? '', this.name)?.href.split('?')[0] ?? ''
     if (status < 400) {
       return `redirects to ${hideSecrets(target, this.url.href, this.#options.token)}; give the exact URL of the API or the list`
     }

@@ -1,0 +1,96 @@
+/** `pinset cluster restore` and `pinset cluster resume`. */
+import { countText } from '@pinset/model'
+
+import { CommandError } from '../command-error.ts'
+import type { Command } from '../command.ts'
+import { findRunningPeer, namedApi } from '../connection/target.ts'
+import type { Context } from '../context.ts'
+import { backupToLines, explainDamage } from '../files/backup-pins.ts'
+import { ListFile } from '../files/list-file.ts'
+import { withDataOption } from '../output/format.ts'
+
+const NEXT_STEPS = `The cluster is on hold: it signs nothing, and serves nothing to outsiders or followers. Next:
+1. The backup has no settings of machines. Check the name, addresses and Kubo: \`pinset config\`
+   If other machines must reach your sites and links: \`pinset config api.gateway 0.0.0.0:9098\`
+   A Kubo gives its blocks to everybody, also during the hold.
+2. Start the peer: \`pinset up\`
+3. Copy the content from an old disk: \`pinset state import-blocks DIR\`
+4. Repeat what you have revoked, removed, denied or made private since the backup.
+   Old tokens work again at once, and old content is served again after the hold.
+5. End the hold, unless the old cluster still runs: \`pinset cluster resume\`
+6. Add other machines: run \`pinset invite\` here`
+
+export const RESTORE: Command = {
+  summary: 'Make a new cluster from a backup',
+  description:
+    'Create the first peer of a new cluster from a file of `pinset state export`. The cluster is on hold until `pinset cluster resume`, so you can try this while the old one runs.',
+  arguments: { '<file>': 'the backup; - reads standard input' },
+  options: {
+    '--force': 'replace a stopped peer; its files are moved aside, not deleted',
+    '--dry-run': 'only check the backup',
+  },
+  examples: ['pinset cluster restore pinset.backup', 'pinset cluster restore --dry-run pinset.backup'],
+  run: restore,
+}
+
+export const RESUME: Command = {
+  summary: 'End the hold after a restore or a recovery',
+  description:
+    'End the hold after a restore or a recovery. The cluster serves outsiders and followers again, and removes what has expired. First repeat each lost change that has removed, denied or hidden content.',
+  examples: ['pinset cluster resume'],
+  run: resume,
+}
+
+async function restore(context: Context, path: string, { force = false, dryRun = false }): Promise<void> {
+  const { directory, io, options } = context
+  await using file = new ListFile(path, context)
+  await file.open({ again: false })
+  if (!(await file.isBackup())) {
+    throw new CommandError(`${path} is not a backup; to pin everything in a list, use \`pinset state import\``)
+  }
+  if (dryRun) return await checkBackup(context, file)
+
+  await checkDirectory(context, force)
+  const { initPeer } = await io.loadPeer()
+  const mode = { kind: 'found', backup: file.chunks() } as const
+  const { peerId, movedAside } = await initPeer({ directory, env: io.env, mode, force }).catch(explainDamage)
+
+  const aside = movedAside === null ? '' : `The files that were there are now in ${movedAside}.\n`
+  const text = `Restored the cluster in ${directory}.\n${aside}${withDataOption(NEXT_STEPS, options.data)}`
+  await context.print({ peerId, directory, movedAside }, text)
+}
+
+async function checkBackup(context: Context, file: ListFile): Promise<void> {
+  let pins = 0
+  for await (const { length } of backupToLines(context, file.chunks())) pins += length
+  await context.print({ pins }, `The backup is complete, and has ${countText(pins, 'pin')}.`)
+}
+
+/** @throws {CommandError} when the new peer cannot be created in the data directory. */
+async function checkDirectory({ directory, io, options }: Context, force: boolean): Promise<void> {
+  if (namedApi(options, io.env)) {
+    throw notRestored('restore a backup on the new machine itself, without --api or PINSET_API')
+  }
+
+  const { hasPeer } = await io.loadPeer()
+  if (findRunningPeer(directory) !== null || (!force && (await hasPeer(directory)))) {
+    throw notRestored(
+      `a backup makes a new cluster, but ${directory} contains a peer. To replace this peer, stop it with \`pinset down\`, and add --force`,
+    )
+  }
+}
+
+function notRestored(reason: string): CommandError {
+  return new CommandError(
+    `nothing has changed: ${reason}. To bring back only the pins, into a running cluster, use \`pinset state import --pins-only FILE\``,
+  )
+}
+
+async function resume(context: Context): Promise<void> {
+  const { revision } = await context.client.resume()
+  await context.print({ revision }, 'the cluster serves outsiders and followers')
+
+  // IPNS names go on waiting.
+  const { problems = [] } = await context.client.cluster()
+  for (const { message } of problems) context.note(message)
+}
