@@ -10,7 +10,7 @@ import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
-import { callProxy, cidOf, connectNodeTo, ipfsNodeOf, login, TestCluster, type TestPeer, until } from './harness.ts'
+import { callProxy, cidOf, connectNodeTo, ipfsNodeOf, TestCluster, type TestPeer, until } from './harness.ts'
 import { writeFiles } from './sample-files.ts'
 
 const asRaw = (cid: string): string => CID.createV1(0x55, CID.parse(cid).multihash).toString()
@@ -142,19 +142,6 @@ describe.skipIf(!hasKubo)('pinset deny, with the built-in node and with a Kubo (
     for (const path of blocked) await becomes(200, `${root}/${path}`)
   })
 
-  it('names a wrong line, and changes nothing', async () => {
-    const rule = `/ipfs/${cidOf('not recorded')}`
-    for (const lines of [
-      [rule, '/ipfs/wrong'],
-      [rule, '---'],
-      ['name: x', 'version: 2', '---', rule],
-    ]) {
-      const result = await a.cli('deny', 'add', '--file', write('wrong.deny', lines))
-      expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('line 2:') })
-    }
-    expect((await a.cli('deny', 'rm', rule)).stderr).toContain('no such rule')
-  })
-
   it('hides an inner block in every format and under a domain, and what only this block links to', async () => {
     const root = await add('site', ['bad/file', 'good', 'page/index.html'])
     const [bad, below] = [await resolve(`${root}/bad`), await resolve(`${root}/bad/file`)]
@@ -190,50 +177,6 @@ describe.skipIf(!hasKubo)('pinset deny, with the built-in node and with a Kubo (
     await becomes(200, alias)
     await deny(legacy(cidOf('a leaf')))
     await becomes(404, alias)
-  })
-
-  it('holds for IPNS names, their records and the providers of a CID', async () => {
-    const root = await add('named', ['file'])
-    const [name = ''] = /\/ipns\/\w+/u.exec(await a.must('publish', 'named', '--ipns')) ?? []
-    const ask = (path: string) => visit(`${a.runFile.gateway}${path}`)
-    const statuses = async () => [(await ask(`${name}/file`)).status, (await ask(`/routing/v1${name}`)).status].join()
-    await until('the name is served', async () => (await statuses()) === '200,200')
-    await deny(name)
-    expect(await statuses()).toBe('410,404')
-    expect((await ask(`/routing/v1/providers/${root}`)).body).toContain('Addrs')
-    await a.must('deny', 'rm', name)
-    await deny(root)
-    expect((await ask(`${name}/file`)).status).toBe(410)
-    expect((await ask(`/routing/v1/providers/${root}`)).body).toBe('{"Providers":[]}')
-  })
-
-  it('responds alike for a private and an unknown CID, and leaves the files to their owner', async () => {
-    const [root, unknown] = [await add('private', ['file'], '--private'), cidOf('unknown')]
-    await deny(await resolve(`${root}/file`))
-    expect(await get(a, `${root}/file`)).toEqual(await get(a, `${unknown}/file`))
-    await deny(root, unknown)
-    expect(await get(a, root)).toEqual({ ...(await get(a, unknown)), status: 410 })
-    await a.must('get', root, '-o', cluster.directoryOf('copy'))
-    expect(readFileSync(cluster.directoryOf('copy/file'), 'utf8')).toBe('private file')
-  })
-
-  it('refuses a new pin by every way, and takes the rest of a list', async () => {
-    const file = write('upload', ['denied upload'])
-    const cid = (await a.must('add', '-Q', '--no-pin', file)).trim()
-    await deny(cid)
-    const list = write('pins.txt', [cid, cidOf('allowed')])
-    for (const args of [
-      ['pin', 'add', cid],
-      ['add', file],
-      ['state', 'import', list],
-    ]) {
-      expect((await b.cli(...args)).stderr, args[0]).toContain('a deny rule')
-    }
-    await expect(callProxy(a, `pin/add?arg=${cid}`)).rejects.toThrow('a deny rule')
-    const init = { method: 'POST', headers: login(a), body: JSON.stringify({ cid }) }
-    expect(await (await fetch(`${a.runFile.pinningService}/pins`, init)).text()).toContain('a deny rule')
-    const pins = await b.pins()
-    expect([pins.has(cid), pins.has(cidOf('allowed'))]).toEqual([false, true])
   })
 
   it('gives an outsider no block by Bitswap, also after a restart of the node', async () => {

@@ -116,6 +116,17 @@ export class TestPeer implements AsyncDisposable {
     return runCommand(argv, { peer: peerModule, ...options, env: { ...target, ...options.env } })
   }
 
+  /**
+   * Like `run`, but returns the standard output.
+   *
+   * @throws {Error} when the command fails.
+   */
+  readonly must = async (...[argv, options]: Parameters<TestPeer['run']>): Promise<string> => {
+    const { code, stdout, stderr } = await this.run(argv, options)
+    if (code !== 0) throw new Error(`pinset ${argv.join(' ')}: ${stderr}`)
+    return stdout
+  }
+
   /** @returns a new folder with these files, outside of the data directory. */
   readonly writeFiles = async (files: Files): Promise<string> => {
     const folder = await mkdtemp(join(this.#home, 'files-'))
