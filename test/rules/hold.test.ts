@@ -193,7 +193,7 @@ describe('a restored cluster', () => {
   })
 })
 
-describe('the hold', () => {
+describe('the hold @long', () => {
   const probe = async (peer: TestPeer): Promise<number> => (await peer.visit('/ipfs/bafkqaaa')).status
 
   it('covers a peer that joins, and begins again after each restore or recovery', async () => {

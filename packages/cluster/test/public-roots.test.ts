@@ -27,6 +27,7 @@ function start(maxChanges?: number, consensus = new FakeConsensus()) {
     listBlocks: async () => ({ checksums: [], position: '', isComplete: false }),
     publicPins: async () => [],
     setDenyRows: async () => {},
+    resume: async () => {},
     undecided: waitForAbort,
     async setRoots(changes, part) {
       await turn()

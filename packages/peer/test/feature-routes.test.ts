@@ -40,6 +40,7 @@ function createSample(name: RouteName, source = `${listUrl}?key=hush`): SampleRe
     addPublication: { path: '/publications', body: JSON.stringify({ name: 'site' }) },
     exportKey: { path: `/publications/${ipnsName}/key` },
     rmPublication: { path: `/publications/${ipnsName}?delete-key=true` },
+    resume: { path: '/cluster/resume' },
     follows: { path: '/follows' },
     addFollow: { path: '/follows', body: JSON.stringify({ name: 'list', source, token: 'hush' }) },
     rmFollow: { path: '/follows/list' },
