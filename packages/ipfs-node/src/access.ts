@@ -49,9 +49,9 @@ export class Access {
   readonly #store: Pick<BlockStore, 'db'>
   readonly #init: AccessInit
   #members: ReadonlySet<string> = new Set()
+  #isOnHold = false
   /** False until the rows of the last process are deleted. A pin may have become private since then. */
   #isCurrent = false
-  #isOnHold = false
   readonly #undecided = new Set<string>()
   readonly #denyRows = new Map<string, string>()
   #denylist = new DenyRows(this.#denyRows)

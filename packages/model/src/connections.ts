@@ -1,7 +1,7 @@
 /** Texts about the connections between members. */
 import type { ClusterStatus, MemberConnection, MultiaddrText, PeerId } from '@pinset/interface'
 
-import { isSpare } from './absence.ts'
+import { isSpare } from './availability/absence.ts'
 import { nameOf } from './members.ts'
 
 const MAX_SENTENCES = 10

@@ -3,14 +3,14 @@
  *
  * @module `@pinset/model`
  */
-export * from './absence.ts'
+export * from './availability/absence.ts'
 export * from './progress.ts'
 export * from './add-source.ts'
 export * from './amounts.ts'
 export * from './attempt.ts'
 export * from './copies.ts'
 export * from './duration.ts'
-export * from './hold.ts'
+export * from './availability/hold.ts'
 export * from './lines.ts'
 export * from './connections.ts'
 export * from './members.ts'

@@ -111,7 +111,10 @@ describe.each(NAMES)('the route %s', (name) => {
 
       expect(response).not.toMatch(/^HTTP\/1\.1 500/u)
       const mayHaveChanged = response === '' || /HTTP\/1\.1 (?:2\d\d|504)/u.test(response)
-      expect(mayHaveChanged || (await readRows()) === before, bytes.toString('latin1')).toBe(true)
+      expect(
+        mayHaveChanged || (await readRows()) === before,
+        JSON.stringify([bytes.toString('latin1'), response]),
+      ).toBe(true)
     }
   })
 })
@@ -136,7 +139,14 @@ describe('the routes of the features', () => {
 
   it('say that there is no leader', async ({ onTestFinished }) => {
     const fail = (): Promise<never> => Promise.reject(new NoLeaderError('no leader'))
-    const consensus = { all: () => new Map(), find: fail, state: fail, logChange: fail }
+    const consensus = {
+      all: () => new Map(),
+      isOnHold: () => false,
+      status: () => ({}),
+      find: fail,
+      state: fail,
+      logChange: fail,
+    }
     const { routes } = new Features({ consensus, tracker: {}, logger: silentLogger } as never)
     const api = createApi({ cluster: new FakeCluster(), featureRoutes: routes, logger: silentLogger }, { port: 0 })
     onTestFinished(() => api.stop())

@@ -1,6 +1,6 @@
 import { type Advise, explain, type MemberStatus, type ReplicaStatus } from '@pinset/interface'
 
-import { nameOf } from './members.ts'
+import { nameOf } from '../members.ts'
 
 /** Explains why a peer takes no part in its cluster, and what to do. Null: it takes part, or waits to be added. */
 export function absenceText(
