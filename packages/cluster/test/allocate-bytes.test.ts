@@ -5,9 +5,9 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
 import { Allocator } from '../src/allocator/allocator.ts'
 import { INFO } from '../src/rpc/methods.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
+import { startConsensus } from './solo-consensus.ts'
 
 const GB = 1e9
 const idOf = (name: string): PeerId => memberOf(name).peerId
@@ -22,7 +22,7 @@ interface Disk {
 }
 
 async function leaderOf(disks: Readonly<Record<string, Disk>>) {
-  const [clock, consensus, rpc] = [new VirtualClock(), new FakeConsensus(), new FakeRpc()]
+  const [clock, consensus, rpc] = [new VirtualClock(), await startConsensus(), new FakeRpc()]
   for (const [name, disk] of Object.entries(disks)) {
     consensus.members.push(memberOf(name))
     rpc.respond(idOf(name), INFO, () => {
@@ -104,7 +104,7 @@ describe('Allocator: pins of known size', () => {
   it('plans a rebalance with the real sizes, and carries out this plan', async () => {
     const leader = await leaderOf({ a: { free: 20, used: 100 }, added: { free: 120 }, tiny: { free: 5 } })
     const onA = { replicationFactorMin: 1, replicationFactorMax: 1, allocations: [idOf('a')] }
-    for (let n = 0; n < 10; n++) leader.consensus.put(pinOf(`${n}`, { ...onA, bytes: 10 * GB }))
+    for (let n = 0; n < 10; n++) await leader.consensus.put(pinOf(`${n}`, { ...onA, bytes: 10 * GB }))
     const plan = await leader.allocator.rebalance(true, signal)
     expect(plan).toMatchObject({ pins: 5, copies: 5, bytes: 50 * GB, unknownSizes: 0 })
     const moving = leader.allocator.rebalance(false, signal)
@@ -117,8 +117,8 @@ describe('Allocator: pins of known size', () => {
   it('says in a plan how many sizes are unknown', async () => {
     const leader = await leaderOf({ full: { free: 0, used: 100 }, added: { free: 100 } })
     const onFull = { replicationFactorMin: 1, replicationFactorMax: 1, allocations: [idOf('full')] }
-    leader.consensus.put(pinOf('known', { ...onFull, bytes: 7 }))
-    leader.consensus.put(pinOf('unknown', onFull))
+    await leader.consensus.put(pinOf('known', { ...onFull, bytes: 7 }))
+    await leader.consensus.put(pinOf('unknown', onFull))
     expect(await leader.allocator.rebalance(true, signal)).toMatchObject({ copies: 2, bytes: 7, unknownSizes: 1 })
   })
 })

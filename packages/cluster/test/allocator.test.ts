@@ -1,26 +1,15 @@
-import { type Consensus, OverloadedError, type PeerId, type Pin, silentLogger, NO_MEMBERS } from '@pinset/interface'
+import { OverloadedError, type PeerId, type Pin, silentLogger, NO_MEMBERS } from '@pinset/interface'
 import { setImmediate as turn } from 'node:timers/promises'
-import { describe, expect, it, type TestContext } from 'vitest'
+import { describe, expect, it, type TestContext, vi } from 'vitest'
 
 import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
 import { Allocator } from '../src/allocator/allocator.ts'
 import { INFO, type PinInfoResponse, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
+import { startConsensus } from './solo-consensus.ts'
 
 const member = memberOf('a')
-
-/** Takes only every second write. */
-class BusyConsensus extends FakeConsensus {
-  #writes = 0
-
-  override async logUpdates(...write: Parameters<Consensus['logUpdates']>): ReturnType<Consensus['logUpdates']> {
-    this.#writes += 1
-    if (this.#writes % 2 === 1) throw new OverloadedError('too many writes')
-    return await super.logUpdates(...write)
-  }
-}
 
 /** Runs the leader task of the leader until the test ends. */
 function lead(allocator: Allocator, onTestFinished: TestContext['onTestFinished']): void {
@@ -35,7 +24,7 @@ function lead(allocator: Allocator, onTestFinished: TestContext['onTestFinished'
 describe('Allocator', () => {
   it('warns and goes on after a failure, and stops asking the members when it does not lead any more', async () => {
     const clock = new VirtualClock()
-    const consensus = new FakeConsensus()
+    const consensus = await startConsensus()
     consensus.members.push(member)
     consensus.state = () => Promise.reject(new OverloadedError('too many views'))
     const rpc = new FakeRpc()
@@ -57,7 +46,7 @@ describe('Allocator', () => {
 
   it('never chooses a peer that was just removed', async ({ onTestFinished }) => {
     const clock = new VirtualClock()
-    const consensus = new FakeConsensus()
+    const consensus = await startConsensus()
     let members = [member, memberOf('b')]
     consensus.peers = () => ({ index: 10 - members.length, membership: { ...NO_MEMBERS, members } })
     const rpc = new FakeRpc()
@@ -77,15 +66,16 @@ describe('Allocator', () => {
     onTestFinished,
   }) => {
     const clock = new VirtualClock()
-    const consensus = new FakeConsensus()
     const [old, next, others] = [memberOf('old').peerId, memberOf('next'), [member, memberOf('b'), memberOf('c')]]
     const replaced = [{ peerId: old, successor: next.peerId }]
+    const consensus = await startConsensus({ replaced })
     let at = { index: 1, membership: { ...NO_MEMBERS, members: others, returning: [next], replaced } }
     consensus.peers = () => at
     const rpc = new FakeRpc()
     for (const { peerId } of [...others, next]) rpc.respond(peerId, INFO, () => toResponse({}))
     const options = { replicationFactorMin: 1, replicationFactorMax: 1, allocations: [old] }
-    for (let n = 0; n < 8; n++) consensus.put(pinOf(`pin ${n}`, { ...options, userAllocations: n < 4 ? [old] : [] }))
+    for (let n = 0; n < 8; n++)
+      await consensus.put(pinOf(`pin ${n}`, { ...options, userAllocations: n < 4 ? [old] : [] }))
     const allocator = new Allocator(withReports({ consensus, rpc, clock, logger: silentLogger }), {
       repinAfterMs: 60_000,
     })
@@ -106,12 +96,13 @@ describe('Allocator', () => {
 
   it('soon tries again to move a pin when the cluster was too busy', async ({ onTestFinished }) => {
     const clock = new VirtualClock()
-    const consensus = new BusyConsensus()
+    const consensus = await startConsensus()
+    vi.spyOn(consensus, 'logUpdates').mockRejectedValueOnce(new OverloadedError('too many writes'))
     consensus.members.push(member)
     const rpc = new FakeRpc()
     rpc.respond(member.peerId, INFO, () => toResponse({}))
     const removed = 'peer-removed' as PeerId
-    consensus.put(pinOf('one', { replicationFactorMin: 1, replicationFactorMax: 1, allocations: [removed] }))
+    await consensus.put(pinOf('one', { replicationFactorMin: 1, replicationFactorMax: 1, allocations: [removed] }))
     const allocator = new Allocator(withReports({ consensus, rpc, clock, logger: silentLogger }), {
       repinAfterMs: 60_000,
     })
@@ -126,17 +117,17 @@ describe('Allocator', () => {
   })
 
   it('keeps the allocations that a user chooses while it moves the pin', async ({ onTestFinished }) => {
-    const [clock, consensus, rpc] = [new VirtualClock(), new FakeConsensus(), new FakeRpc()]
+    const [clock, consensus, rpc] = [new VirtualClock(), await startConsensus(), new FakeRpc()]
     consensus.members.push(member, memberOf('b'))
     for (const { peerId } of consensus.members) rpc.respond(peerId, INFO, () => toResponse({}))
     const pin = pinOf('one', { replicationFactorMin: 1, replicationFactorMax: 1, allocations: ['removed' as PeerId] })
-    consensus.put(pin)
+    await consensus.put(pin)
     const logUpdates = consensus.logUpdates.bind(consensus)
     let chosen: readonly PeerId[] = []
-    consensus.logUpdates = (updates, options) => {
+    consensus.logUpdates = async (updates, options) => {
       chosen = consensus.members.map(({ peerId }) => peerId).filter((peerId) => peerId !== updates[0]?.allocations?.[0])
-      consensus.put({ ...pin, allocations: chosen })
-      return logUpdates(updates, options)
+      await consensus.put({ ...pin, allocations: chosen })
+      return await logUpdates(updates, options)
     }
     lead(
       new Allocator(withReports({ consensus, rpc, clock, logger: silentLogger }), { repinAfterMs: 60_000 }),
@@ -154,13 +145,13 @@ describe('Allocator', () => {
     onTestFinished,
   }) => {
     const clock = new VirtualClock()
-    const consensus = new FakeConsensus()
+    const consensus = await startConsensus()
     const gone = memberOf('gone')
     consensus.members.push(member, gone)
     const rpc = new FakeRpc()
     rpc.respond(member.peerId, INFO, () => toResponse({}))
     const pin = pinOf('one', { replicationFactorMin: 1, replicationFactorMax: 1, allocations: [gone.peerId] })
-    consensus.put(pin)
+    await consensus.put(pin)
     const allocator = new Allocator(withReports({ consensus, rpc, clock, logger: silentLogger }), {
       repinAfterMs: 3_950,
     })
@@ -183,11 +174,11 @@ describe('Allocator', () => {
     onTestFinished,
   }) => {
     const clock = new VirtualClock()
-    const consensus = new FakeConsensus()
+    const consensus = await startConsensus()
     const [leaving, added] = [memberOf('leaving'), memberOf('added')]
     consensus.members.push(member, leaving)
     const allocations = [member.peerId, leaving.peerId]
-    consensus.put(pinOf('x', { replicationFactorMin: 2, replicationFactorMax: 2, allocations }))
+    await consensus.put(pinOf('x', { replicationFactorMin: 2, replicationFactorMax: 2, allocations }))
     const rpc = new FakeRpc()
     for (const { peerId } of [member, leaving, added]) rpc.respond(peerId, INFO, () => toResponse())
     const allocator = new Allocator(withReports({ consensus, rpc, clock, logger: silentLogger }), {
@@ -218,16 +209,16 @@ describe('Allocator: a peer that cannot complete a pin', () => {
   const failed = { status: 'pin_error', error: 'no data has come' } as const
 
   /** @param infoOf - the status of the pin on a peer to which it is allocated. */
-  function clusterWith(
+  async function clusterWith(
     pin: Pin,
     infoOf: (peerId: PeerId) => Partial<PinInfoResponse>,
     onTestFinished: TestContext['onTestFinished'],
-  ): { allocator: Allocator; history: string[]; pass: (seconds: number) => Promise<void> } {
+  ): Promise<{ allocator: Allocator; history: string[]; pass: (seconds: number) => Promise<void> }> {
     const clock = new VirtualClock()
-    const consensus = new FakeConsensus()
+    const consensus = await startConsensus()
     const rpc = new FakeRpc()
     consensus.members.push(source, first, second)
-    consensus.put(pin)
+    await consensus.put(pin)
     const history: string[] = []
     let { allocations } = pin
     consensus.events.on('pin:apply', ({ changes }) => {
@@ -275,7 +266,7 @@ describe('Allocator: a peer that cannot complete a pin', () => {
 
   it('is replaced after `repinAfter`, and the pin does not return to it', async ({ onTestFinished }) => {
     const infoOf = (peerId: PeerId): Partial<PinInfoResponse> => (peerId === source.peerId ? complete : failed)
-    const { allocator, history, pass } = clusterWith(on(source, first), infoOf, onTestFinished)
+    const { allocator, history, pass } = await clusterWith(on(source, first), infoOf, onTestFinished)
     await pass(50)
     expect(history).toEqual([])
     expect(await allocator.rebalance(true, new AbortController().signal)).toMatchObject({ pins: 1, copies: 1 })
@@ -290,19 +281,23 @@ describe('Allocator: a peer that cannot complete a pin', () => {
       bytes += 1
       return { ...failed, progress: { blocks: 1, bytes } }
     }
-    const { history, pass } = clusterWith(on(source, first), infoOf, onTestFinished)
+    const { history, pass } = await clusterWith(on(source, first), infoOf, onTestFinished)
     await pass(200)
     expect(history).toEqual([])
   })
 
   it('stays if nobody has the content', async ({ onTestFinished }) => {
-    const { history, pass } = clusterWith(on(source, first), () => failed, onTestFinished)
+    const { history, pass } = await clusterWith(on(source, first), () => failed, onTestFinished)
     await pass(200)
     expect(history).toEqual([])
   })
 
   it('is replaced at once if the pin does not fit, and each peer tries only once @long', async ({ onTestFinished }) => {
-    const { history, pass } = clusterWith(on(first), () => ({ ...failed, errorCode: 'ERR_NO_SPACE' }), onTestFinished)
+    const { history, pass } = await clusterWith(
+      on(first),
+      () => ({ ...failed, errorCode: 'ERR_NO_SPACE' }),
+      onTestFinished,
+    )
     await pass(5)
     expect(history).toHaveLength(1)
     await pass(5000)

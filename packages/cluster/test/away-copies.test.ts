@@ -4,9 +4,9 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 
 import { AwayCopies } from '../src/members/away-copies.ts'
 import { INFO, type PeerResponse } from '../src/rpc/methods.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
+import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 
 const laptop: Member = { ...memberOf('laptop'), mayBeAway: true }
 const ipfs = { id: 'node', addresses: [] }
@@ -20,8 +20,8 @@ const records: PinRecord[] = [
 /** The laptop reports its copies at revision 10, and then sends these reports. Then the peer restarts. */
 async function afterReports(
   ...later: Partial<PeerResponse>[]
-): Promise<{ copies: AwayCopies; consensus: FakeConsensus }> {
-  const components = { consensus: new FakeConsensus(), rpc: new FakeRpc(), environment: new MemoryDisk().mount() }
+): Promise<{ copies: AwayCopies; consensus: SoloConsensus }> {
+  const components = { consensus: await startConsensus(), rpc: new FakeRpc(), environment: new MemoryDisk().mount() }
   components.consensus.members.push(laptop)
   const { reports, awayCopies } = withReports(components)
   await awayCopies.start()

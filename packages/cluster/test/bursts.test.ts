@@ -12,7 +12,7 @@ describe('PinTracker in a burst of writes', () => {
 
   it('pins everything afterwards, although nobody asks for it', async () => {
     await startTracker()
-    pinSome(300, 'film')
+    await pinSome(300, 'film')
     await eventually(() => expect(ipfs.pinned.size).toBe(300))
   })
 
@@ -20,7 +20,7 @@ describe('PinTracker in a burst of writes', () => {
     await startTracker()
     await eventually(() => expect(tracker.isBehind).toBe(false))
     beginBurst()
-    consensus.put(film)
+    await consensus.put(film)
     for (let turn = 0; turn < 20; turn += 1) expect((await tracker.counts(1)).byStatus).toEqual({ pin_queued: 1 })
     await becomes(film, 'pinned')
   })
@@ -28,7 +28,7 @@ describe('PinTracker in a burst of writes', () => {
   it('pins an upload at once', async () => {
     await startTracker()
     beginBurst()
-    consensus.put(film, { isUpload: true })
+    await consensus.put(film, { isUpload: true })
     await eventually(() => expect(ipfs.pinned.size).toBe(1))
   })
 
@@ -37,17 +37,17 @@ describe('PinTracker in a burst of writes', () => {
     await startTracker()
     await eventually(() => expect(tracker.isBehind).toBe(false))
     beginBurst()
-    consensus.put(film)
+    await consensus.put(film)
     await eventually(() => expect(ipfs.pinned.size).toBe(1))
   })
 
   it('does not count the copy of a removed pin for a new pin', async () => {
     await startTracker()
-    consensus.put(film)
+    await consensus.put(film)
     await eventually(async () => expect((await tracker.counts(1)).byStatus).toEqual({ pinned: 1 }))
     beginBurst()
-    consensus.remove(film.cid)
-    consensus.put(pinOf('next'))
+    await consensus.logUnpin(film.cid)
+    await consensus.put(pinOf('next'))
     expect((await tracker.counts(1)).byStatus).toEqual({ pin_queued: 1, unpin_queued: 1 })
   })
 })

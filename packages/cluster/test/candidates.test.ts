@@ -5,15 +5,15 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
 import { Candidates } from '../src/allocator/candidates.ts'
 import { INFO, type PeerResponse } from '../src/rpc/methods.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { memberOf, toResponse, withReports } from './fakes/samples.ts'
+import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 
 const [a, b] = [memberOf('a'), memberOf('b')]
 
 describe('Candidates', () => {
   let clock: VirtualClock
-  let consensus: FakeConsensus
+  let consensus: SoloConsensus
   let rpc: FakeRpc
   let candidates: Candidates
   let leadership: AbortController
@@ -53,9 +53,9 @@ describe('Candidates', () => {
     return candidates.goneMs(b.peerId, clock.nowMs())
   }
 
-  beforeEach(() => {
+  beforeEach(async () => {
     clock = new VirtualClock()
-    consensus = new FakeConsensus()
+    consensus = await startConsensus()
     consensus.members.push(a, b)
     rpc = new FakeRpc()
     rpc.respond(a.peerId, INFO, () => toResponse())

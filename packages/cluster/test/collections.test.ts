@@ -11,16 +11,16 @@ import { carOf, collect as readAll, file, must, streamOf } from '../../ipfs-conn
 import { type TestNode, TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
 import { PinTracker } from '../src/tracker/pin-tracker.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { memberOf, pinOf } from './fakes/samples.ts'
+import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 
 const WAIT = { timeout: 10_000, interval: 5 }
 const { signal } = new AbortController()
 
 let nodes: TestNodes
 let node: TestNode
-let consensus: FakeConsensus
+let consensus: SoloConsensus
 let watch: IpfsWatch
 let tracker: PinTracker
 
@@ -28,7 +28,7 @@ beforeEach(async () => {
   nodes = new TestNodes()
   node = await nodes.start({ awaitReconciliation: true })
   const { ipfs } = node
-  consensus = new FakeConsensus()
+  consensus = await startConsensus()
   watch = new IpfsWatch({ ipfs, logger: silentLogger })
   tracker = new PinTracker(
     { consensus, ipfs, watch, rpc: new FakeRpc(), logger: silentLogger },
@@ -50,9 +50,9 @@ afterEach(async () => {
 })
 
 /** The burst lasts for half a minute. */
-function pinInBurst({ cid }: Block, options: Partial<Pin> = {}, owner = ''): void {
+async function pinInBurst({ cid }: Block, options: Partial<Pin> = {}, owner = ''): Promise<void> {
   tracker.pace.count(1e40)
-  consensus.put({ ...pinOf('file', options), cid }, { owner })
+  await consensus.put({ ...pinOf('file', options), cid, owner })
 }
 
 async function upload(): Promise<{ readonly block: Block; readonly endRequest: () => Promise<void> }> {
@@ -72,8 +72,8 @@ describe.each<[string, () => Promise<unknown>]>([
     await store(node.ipfs, garbage, waiting, moved)
     // Only the preparation can pin now.
     vi.spyOn(tracker.pace, 'putOffMs').mockReturnValue(60_000)
-    for (const block of [waiting, moved]) pinInBurst(block)
-    pinInBurst(moved, { allocations: [memberOf('other').peerId] })
+    for (const block of [waiting, moved]) await pinInBurst(block)
+    await pinInBurst(moved, { allocations: [memberOf('other').peerId] })
     await collect()
     expect(await readable(node.ipfs, garbage, waiting, moved)).toEqual([false, true, true])
   })
@@ -81,9 +81,9 @@ describe.each<[string, () => Promise<unknown>]>([
   it('keeps the stored content of a waiting pin that fits into its quota, and only that', async () => {
     const [small, large] = [leaf(100), leaf(2000)]
     await store(node.ipfs, small, large)
-    consensus.setQuota('alice', { maxBytes: 1000 })
+    await consensus.logQuota('alice', { maxBytes: 1000 })
     vi.spyOn(tracker.pace, 'putOffMs').mockReturnValue(60_000)
-    for (const block of [small, large]) pinInBurst(block, {}, 'alice')
+    for (const block of [small, large]) await pinInBurst(block, {}, 'alice')
     await collect()
     expect(await readable(node.ipfs, small, large)).toEqual([true, false])
   })
@@ -92,10 +92,10 @@ describe.each<[string, () => Promise<unknown>]>([
     const [small, large] = [leaf(100), leaf(2000)]
     const [fitting, tooLarge] = [parent(small, leaf()), parent(large, leaf())]
     await store(node.ipfs, fitting, tooLarge, small, large)
-    consensus.setQuota('alice', { maxBytes: 1000 })
+    await consensus.logQuota('alice', { maxBytes: 1000 })
     vi.spyOn(tracker.pace, 'putOffMs').mockReturnValue(60_000)
-    pinInBurst(fitting, {}, 'alice')
-    pinInBurst(tooLarge, {}, 'alice')
+    await pinInBurst(fitting, {}, 'alice')
+    await pinInBurst(tooLarge, {}, 'alice')
     await collect()
     expect(await readable(node.ipfs, small, large)).toEqual([true, false])
   })
@@ -105,9 +105,9 @@ describe.each<[string, () => Promise<unknown>]>([
     const roots = files.map((block) => parent(block, leaf()))
     const partBytes = 1000 + must(roots[0]).bytes.length
     await store(node.ipfs, ...roots, ...files)
-    consensus.setQuota('alice', { maxBytes: 10_000 })
+    await consensus.logQuota('alice', { maxBytes: 10_000 })
     vi.spyOn(tracker.pace, 'putOffMs').mockReturnValue(60_000)
-    for (const root of roots) pinInBurst(root, {}, 'alice')
+    await Promise.all(roots.map((root) => pinInBurst(root, {}, 'alice')))
     await collect()
     expect((await readable(node.ipfs, ...files)).filter(Boolean)).toHaveLength(Math.floor(10_000 / partBytes))
   })
@@ -119,7 +119,7 @@ describe.each<[string, () => Promise<unknown>]>([
     const find = consensus.find.bind(consensus)
     vi.spyOn(consensus, 'find').mockImplementation(async (cids, options) => {
       const found = await find(cids, options)
-      if (cids.length > 0) pinInBurst(block)
+      if (cids.length > 0) await pinInBurst(block)
       return found
     })
     await collect()
@@ -150,7 +150,7 @@ describe.each<[string, () => Promise<unknown>]>([
       await lastStep.promise
       const block = leaf()
       await store(node.ipfs, block)
-      pinInBurst(block)
+      await pinInBurst(block)
       await expect.poll(() => node.pinned(), WAIT).toEqual([block.cid.toString()])
     } finally {
       end.resolve()

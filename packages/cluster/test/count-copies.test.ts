@@ -5,9 +5,9 @@ import { describe, expect, it } from 'vitest'
 import { byBytes, INFO, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
 import { summarizeCopies } from '../src/status/count-copies.ts'
 import { listStatuses } from '../src/status/pin-status.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
+import { startConsensus } from './solo-consensus.ts'
 
 const NAMES = ['a', 'b', 'c', 'd']
 const worlds = fc.record({
@@ -45,13 +45,13 @@ function statusesOf(
   })
 }
 
-function clusterOf(world: World) {
-  const [consensus, rpc] = [new FakeConsensus(), new FakeRpc()]
+async function clusterOf(world: World) {
+  const [consensus, rpc] = [await startConsensus(), new FakeRpc()]
   const pins = world.pins.map((pin, at) => ({
     pin: pinOf(String(at), { allocations: pin.allocations.map((name) => memberOf(name).peerId) }),
     statuses: statusesOf(world, pin),
   }))
-  for (const { pin } of pins) consensus.put(pin)
+  for (const { pin } of pins) await consensus.put(pin)
   for (const [at, { state, mayBeAway }] of world.members.entries()) {
     const member = { ...memberOf(NAMES[at] ?? ''), mayBeAway }
     consensus.members.push(member)
@@ -79,7 +79,7 @@ describe('summarizeCopies', () => {
   it('agrees with a look at every copy of every pin, or says that it has stopped at a limit', async () => {
     await fc.assert(
       fc.asyncProperty(worlds, fc.constantFrom(2, 100), async (world, limit) => {
-        const cluster = clusterOf(world)
+        const cluster = await clusterOf(world)
         const all = world.pins.map((pin) => statusesOf(world, pin))
         const count = (test: (statuses: (PinStatus | null)[]) => boolean): number => all.filter(test).length
         const {
@@ -118,7 +118,7 @@ describe('summarizeCopies', () => {
 
   it('does not count the pins of a member as complete while it compares them with its IPFS node', async () => {
     const progress = NAMES.map((): PinStatus => 'pinned')
-    const cluster = clusterOf({
+    const cluster = await clusterOf({
       members: NAMES.map(() => ({ state: 'up', mayBeAway: false })),
       pins: [{ allocations: [], former: [], progress }],
     })
@@ -132,7 +132,7 @@ describe('listStatuses()', () => {
   it('shows a member that may be away and is off only for pins that are allocated to it', async () => {
     const up = { state: 'up', mayBeAway: false } as const
     const progress = NAMES.map((): PinStatus => 'pinned')
-    const cluster = clusterOf({
+    const cluster = await clusterOf({
       members: [up, up, up, { state: 'off', mayBeAway: true }],
       pins: [[], ['a', 'd']].map((allocations) => ({ allocations, former: [], progress })),
     })

@@ -6,14 +6,14 @@ import {
   type StoredRequest,
   type WatchOptions,
 } from '@pinset/interface'
-import { CID } from 'multiformats/cid'
+import { requestIdOf } from '@pinset/model'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 import { EventFeed, type EventFeedInit } from '../src/events/event-feed.ts'
 import { CHANGES, type ChangesResponse } from '../src/rpc/methods.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, requestOf } from './fakes/samples.ts'
+import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 import { eventually } from './tracker-fixture.ts'
 
 const alice = memberOf('alice')
@@ -23,7 +23,9 @@ const tracker = {
   statuses: async () => [],
 }
 
-let consensus: FakeConsensus
+let consensus: SoloConsensus
+/** The revision of the empty pinset. */
+let start: number
 let rpc: FakeRpc
 let feed: EventFeed
 let readers: Reader[]
@@ -66,8 +68,9 @@ async function startFeed(init: EventFeedInit = {}): Promise<void> {
 }
 
 beforeEach(async () => {
-  consensus = new FakeConsensus()
+  consensus = await startConsensus()
   consensus.members.push(alice)
+  start = consensus.revision
   rpc = new FakeRpc()
   readers = []
   feed = new EventFeed({ consensus, rpc, tracker, logger: silentLogger }, { pauseMs: 1 })
@@ -77,31 +80,32 @@ beforeEach(async () => {
 afterEach(async () => {
   for (const reader of readers) reader.end()
   await feed.stop()
-  expect(consensus.listenerCount(), 'every listener is gone').toBe(0)
+  expect(consensus.listenerCount, 'every listener is gone').toBe(0)
 })
 
 describe('EventFeed: changes of the pinset', () => {
   it('begins with the present revision, members and leader', async () => {
-    consensus.put(pinOf('earlier'))
+    const revision = await consensus.put(pinOf('earlier'))
     expect(await new Reader().take(3)).toMatchObject([
-      { kind: 'begin', revision: 1 },
+      { kind: 'begin', revision },
       { kind: 'members', members: [{ name: 'alice', reachable: true }] },
       { kind: 'leader', leader: alice.peerId },
     ])
   })
 
   it('reports every change after the given revision, in the order of the log', async () => {
-    const [one, two] = [pinOf('one'), pinOf('two')]
-    consensus.put(one)
-    consensus.put(two)
-    consensus.remove(one.cid)
-    const reader = await new Reader({ after: 1 }).begun()
+    const everywhere = { replicationFactorMin: -1, replicationFactorMax: -1 }
+    const [one, two] = [pinOf('one', everywhere), pinOf('two', everywhere)]
+    await consensus.put(one)
+    await consensus.put(two)
+    await consensus.logUnpin(one.cid)
+    const reader = await new Reader({ after: start + 1 }).begun()
     expect(await reader.take(2)).toMatchObject([
-      { kind: 'pin', revision: 2, pin: { ...two, cid: CID.decode(two.cid.bytes) }, isNew: true },
-      { kind: 'unpin', revision: 3, cid: one.cid, name: '' },
+      { kind: 'pin', revision: start + 2, pin: two, isNew: true },
+      { kind: 'unpin', revision: start + 3, cid: one.cid, name: '' },
     ])
-    consensus.put(one)
-    expect(await reader.next()).toMatchObject({ kind: 'pin', revision: 4, pin: one, isNew: true })
+    await consensus.put(one)
+    expect(await reader.next()).toMatchObject({ kind: 'pin', revision: start + 4, pin: one, isNew: true })
   })
 
   it('reports the same changes later, although it keeps them packed while nobody reads', async () => {
@@ -118,44 +122,47 @@ describe('EventFeed: changes of the pinset', () => {
       { owner: 'bob' },
       { version: 2 },
       { isPartial: true },
-      { successor: 'next' },
+      { successor: requestIdOf(requestOf(pinOf('next'))) },
     ]
     for (const [at, option] of options.entries()) {
-      for (const [turn, each] of [{}, option, option].entries()) consensus.put(pinOf(`pin ${at} ${turn}`, each))
+      for (const [turn, each] of [{}, option, option].entries()) await consensus.put(pinOf(`pin ${at} ${turn}`, each))
     }
     for (const [at, request] of requests.entries()) {
       for (const [turn, each] of [{}, request, request].entries()) {
-        const pin = pinOf(`request ${at} ${turn}`)
-        consensus.put(pin, { requests: [{ ...requestOf(pin), ...each }] })
+        await consensus.put({ ...pinOf(`request ${at} ${turn}`), ...each })
       }
     }
     end()
-    const read = await (await new Reader({ after: 0 }).begun()).take(applied.length)
+    const read = await (await new Reader({ after: start }).begun()).take(applied.length)
     expect(JSON.parse(JSON.stringify(read))).toEqual(JSON.parse(JSON.stringify(applied)))
   })
 
   it('gives all readers the same objects, so that each event is serialised once', async () => {
     const [first, second] = [await new Reader().begun(), await new Reader().begun()]
-    consensus.put(pinOf('one'))
+    await consensus.put(pinOf('one'))
     expect(await first.next()).toBe(await second.next())
   })
 
   it('sends a reader away whose revision is older than its memory, or older than its start', async () => {
     await startFeed({ maxBytes: 7_000 })
-    for (const name of ['one', 'two', 'three', 'four']) consensus.put(pinOf(name))
-    const reader = await new Reader({ after: 1 }).begun()
-    expect(await reader.take(3)).toMatchObject([{ revision: 2 }, { revision: 3 }, { revision: 4 }])
-    await expect(new Reader({ after: 0 }).next()).rejects.toMatchObject({ code: 'ERR_REVISION_GONE' })
+    for (const name of ['one', 'two', 'three', 'four']) await consensus.put(pinOf(name))
+    const reader = await new Reader({ after: start + 1 }).begun()
+    expect(await reader.take(3)).toMatchObject([
+      { revision: start + 2 },
+      { revision: start + 3 },
+      { revision: start + 4 },
+    ])
+    await expect(new Reader({ after: start }).next()).rejects.toMatchObject({ code: 'ERR_REVISION_GONE' })
     await startFeed()
-    await expect(new Reader({ after: 3 }).next()).rejects.toMatchObject({ code: 'ERR_REVISION_GONE' })
-    await expect(new Reader({ after: 4 }).next()).resolves.toEqual({ kind: 'begin', revision: 4 })
+    await expect(new Reader({ after: start + 3 }).next()).rejects.toMatchObject({ code: 'ERR_REVISION_GONE' })
+    await expect(new Reader({ after: start + 4 }).next()).resolves.toEqual({ kind: 'begin', revision: start + 4 })
   })
 
   it('cuts off a reader that is too slow, and no other', async () => {
     await startFeed({ maxBytes: 7_000 })
     const [slow, fast] = [await new Reader().begun(), await new Reader().begun()]
     for (const name of ['one', 'two', 'three', 'four']) {
-      consensus.put(pinOf(name))
+      await consensus.put(pinOf(name))
       expect(await fast.next()).toMatchObject({ kind: 'pin' })
     }
     await expect(slow.next()).rejects.toMatchObject({ code: 'ERR_REVISION_GONE' })
@@ -164,11 +171,10 @@ describe('EventFeed: changes of the pinset', () => {
   it('sends all readers away after a snapshot, because the changes in it are not known', async () => {
     const reader = await new Reader().begun()
     const waiting = reader.next()
-    consensus.putSilently(pinOf('one'))
-    consensus.emit('snapshot:install', { revision: 1 })
+    await consensus.asSnapshot(() => consensus.put(pinOf('one')))
     await expect(waiting).rejects.toMatchObject({ code: 'ERR_REVISION_GONE' })
-    await expect(new Reader({ after: 0 }).next()).rejects.toMatchObject({ code: 'ERR_REVISION_GONE' })
-    await expect(new Reader({ after: 1 }).next()).resolves.toEqual({ kind: 'begin', revision: 1 })
+    await expect(new Reader({ after: start }).next()).rejects.toMatchObject({ code: 'ERR_REVISION_GONE' })
+    await expect(new Reader({ after: start + 1 }).next()).resolves.toEqual({ kind: 'begin', revision: start + 1 })
   })
 
   it('ends a waiting reader when its signal is aborted, and when the peer stops', async () => {
@@ -213,7 +219,7 @@ describe('EventFeed: status of pins', () => {
 
   it('asks the members only while it has readers', async () => {
     rpc.respond(alice.peerId, CHANGES, () => changed(2))
-    const idle = consensus.listenerCount()
+    const idle = consensus.listenerCount
     const [first, second] = [await new Reader().begun(), await new Reader().begun()]
     await eventually(() => expect(rpc.calls.length).toBeGreaterThan(2))
     first.end()
@@ -222,7 +228,7 @@ describe('EventFeed: status of pins', () => {
     await eventually(() => expect(rpc.calls.length).toBeGreaterThan(length))
     second.end()
     await expect(second.next()).rejects.toMatchObject({ name: 'AbortError' })
-    expect(consensus.listenerCount()).toBe(idle)
+    expect(consensus.listenerCount).toBe(idle)
   })
 
   it('reports each change once, also when a member does not answer for a while', async () => {

@@ -9,10 +9,10 @@ import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
 import { CHECK, type PinInfoResponse, STATUS } from '../src/rpc/methods.ts'
 import { PinTracker } from '../src/tracker/pin-tracker.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeIpfs } from './fakes/fake-ipfs.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { pinOf } from './fakes/samples.ts'
+import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 import {
   responseFor,
   becomes,
@@ -69,10 +69,10 @@ describe('PinTracker: hand-over', () => {
   })
 
   it('keeps its copy until the minimum number of present allocated peers has the content', async () => {
-    consensus.put(held('a', SELF, BOB))
+    await consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')
     statuses.set(BOB, 'pinned').set(DAVE, 'pinned')
-    consensus.put(held('a', BOB, CAROL))
+    await consensus.put(held('a', BOB, CAROL))
     await eventually(() => expect(asked()).toBeGreaterThan(10))
     expect(await responseFor(pinOf('a'))).toMatchObject({ status: 'unpin_queued', error: '' })
     expect(ipfs.pinned.size).toBe(1)
@@ -83,42 +83,42 @@ describe('PinTracker: hand-over', () => {
   })
 
   it('keeps its copy while the allocated peers only report theirs, and have not verified them', async () => {
-    consensus.put(held('a', SELF, BOB))
+    await consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')
     statuses.set(BOB, 'pinned').set(CAROL, 'pinned')
     rpc.respond(CAROL, CHECK, () => [])
-    consensus.put(held('a', BOB, CAROL))
+    await consensus.put(held('a', BOB, CAROL))
     await eventually(() => expect(asked()).toBeGreaterThan(20))
     expect(ipfs.pinned.size).toBe(1)
   })
 
   it('keeps its copy while the allocated peers have only one IPFS node together', async () => {
-    consensus.put(held('a', SELF, BOB))
+    await consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')
     const response = { timestampMs: 0, error: '', attemptCount: 0, ipfsPeerId: 'shared', ipfsAddresses: [] }
     for (const peerId of [BOB, CAROL]) {
       respond(rpc, peerId, async (cids) => cids.map(() => ({ ...response, status: 'pinned' })))
     }
-    consensus.put(held('a', BOB, CAROL))
+    await consensus.put(held('a', BOB, CAROL))
     await eventually(() => expect(asked()).toBeGreaterThan(20))
     expect(ipfs.pinned.size).toBe(1)
   })
 
   it('does not look like a peer with a copy while it cannot ask its IPFS node', async () => {
-    consensus.put(held('a', SELF, BOB))
+    await consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')
     vi.spyOn(ipfs, 'copies').mockRejectedValue(new Error('the disk is busy'))
-    consensus.put(held('a', BOB, CAROL))
+    await consensus.put(held('a', BOB, CAROL))
     await eventually(async () => expect((await responseFor(pinOf('a')))?.attemptCount).toBeGreaterThan(0))
     expect(await responseFor(pinOf('a'))).toMatchObject({ error: 'the disk is busy' })
   })
 
   it('still waits after a restart, and while an allocated peer does not answer', async () => {
-    consensus.put(held('a', SELF, BOB))
+    await consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')
     statuses.set(BOB, 'pinned')
     respond(rpc, CAROL, () => Promise.reject(new Error('carol is down')))
-    consensus.put(held('a', BOB, CAROL))
+    await consensus.put(held('a', BOB, CAROL))
     await stopTracker()
     const before = asked()
     await start()
@@ -129,7 +129,7 @@ describe('PinTracker: hand-over', () => {
 
   it('does not say that it has a pin that its IPFS node has lost, and pins it again', async () => {
     const pin = held('a', SELF, BOB)
-    consensus.put(pin)
+    await consensus.put(pin)
     await becomes(pin, 'pinned')
     ipfs.pinned.clear()
     expect(await responseFor(pin)).toMatchObject({ status: 'pinned' })
@@ -143,35 +143,35 @@ describe('PinTracker: hand-over', () => {
 
   it('unpins at once when the pin is removed, and stays an allocated peer when the pin comes back', async () => {
     for (const text of ['removed', 'back']) {
-      consensus.put(held(text, SELF, BOB))
+      await consensus.put(held(text, SELF, BOB))
       await becomes(pinOf(text), 'pinned')
-      consensus.put(held(text, BOB, CAROL))
+      await consensus.put(held(text, BOB, CAROL))
     }
     await eventually(() => expect(asked()).toBeGreaterThan(10))
-    consensus.remove(pinOf('removed').cid)
-    consensus.put(held('back', SELF, BOB))
+    await consensus.logUnpin(pinOf('removed').cid)
+    await consensus.put(held('back', SELF, BOB))
     await becomes(pinOf('removed'), 'unpinned')
     await becomes(pinOf('back'), 'pinned')
     expect([...ipfs.pinned.keys()]).toEqual([pinOf('back').cid.toString()])
   })
 
   it('keeps its copy if the pin comes back while the allocated peers verify theirs', async () => {
-    consensus.put(held('a', SELF, BOB))
+    await consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')
     const pinned = { status: 'pinned', timestampMs: 0, error: '', attemptCount: 0, ipfsAddresses: [] } as const
     statuses.set(BOB, 'pinned').set(CAROL, 'pinned')
-    rpc.respond(CAROL, CHECK, (items) => {
-      consensus.put(held('a', SELF, BOB))
+    rpc.respond(CAROL, CHECK, async (items) => {
+      await consensus.put(held('a', SELF, BOB))
       return items.map(() => ({ ...pinned, ipfsPeerId: 'node of carol' }))
     })
-    consensus.put(held('a', BOB, CAROL))
+    await consensus.put(held('a', BOB, CAROL))
     await eventually(() => expect(rpc.calls).toContain(`${CAROL} ${CHECK.name}`))
     await becomes(pinOf('a'), 'pinned')
     expect(ipfs.calls.filter((call) => call.startsWith('unpin'))).toEqual([])
   })
 
   it('does not remove the copy of an allocated peer that uses the same IPFS node', async () => {
-    consensus.put(held('a', SELF, BOB))
+    await consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')
     const { id } = await ipfs.id()
     respond(rpc, BOB, async (cids) =>
@@ -184,13 +184,13 @@ describe('PinTracker: hand-over', () => {
         ipfsAddresses: [],
       })),
     )
-    consensus.put(held('a', BOB, CAROL))
+    await consensus.put(held('a', BOB, CAROL))
     await becomes(pinOf('a'), 'remote')
     expect(ipfs.pinned.size).toBe(1)
   })
 
   it('keeps a copy on a shared IPFS node also if the health check of this node has just failed', async () => {
-    consensus.put(held('a', SELF, BOB))
+    await consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')
     const pinned = {
       status: 'pinned',
@@ -202,7 +202,7 @@ describe('PinTracker: hand-over', () => {
     } as const
     respond(rpc, BOB, async (cids) => cids.map(() => pinned))
     using health = vi.spyOn(IpfsWatch.prototype, 'health').mockResolvedValue({ identity: null, error: 'it is slow' })
-    consensus.put({ ...held('a', BOB), replicationFactorMin: 1 })
+    await consensus.put({ ...held('a', BOB), replicationFactorMin: 1 })
     await eventually(() => expect(health.mock.calls.length).toBeGreaterThan(0))
     await eventually(async () => expect(await responseFor(pinOf('a'))).not.toMatchObject({ status: 'unpin_queued' }))
     expect(ipfs.pinned.size).toBe(1)
@@ -210,8 +210,8 @@ describe('PinTracker: hand-over', () => {
 
   it('does nothing about a new pin that other peers hold, and counts it as remote', async () => {
     const asking = vi.spyOn(ipfs, 'copies')
-    consensus.put(held('a', BOB, CAROL))
-    consensus.put(held('b', SELF, CAROL))
+    await consensus.put(held('a', BOB, CAROL))
+    await consensus.put(held('b', SELF, CAROL))
     expect(await responseFor(pinOf('a'))).toMatchObject({ status: 'remote' })
     await becomes(pinOf('b'), 'pinned')
     expect((await tracker.counts(1, 1)).byStatus).toEqual({ pinned: 1, remote: 1 })
@@ -219,11 +219,11 @@ describe('PinTracker: hand-over', () => {
   })
 
   it('counts the pins that this peer holds, also while it works on added content for other peers', async () => {
-    consensus.put(held('mine', SELF, CAROL))
+    await consensus.put(held('mine', SELF, CAROL))
     await becomes(pinOf('mine'), 'pinned')
     const { cid } = pinOf('theirs')
     upload(cid)
-    consensus.put(held('theirs', BOB, CAROL))
+    await consensus.put(held('theirs', BOB, CAROL))
     await becomes({ cid }, 'unpin_queued')
     expect((await tracker.counts(1, 1)).byStatus).toEqual({ pinned: 1, unpin_queued: 1, remote: 1 })
   })
@@ -231,7 +231,7 @@ describe('PinTracker: hand-over', () => {
   it('keeps added content until the allocated peers have it', async () => {
     const { cid } = pinOf('a')
     upload(cid)
-    consensus.put(held('a', BOB, CAROL))
+    await consensus.put(held('a', BOB, CAROL))
     await eventually(() => expect(asked()).toBeGreaterThan(10))
     expect(await responseFor({ cid })).toMatchObject({ status: 'unpin_queued' })
     expect(ipfs.pinned.size).toBe(1)
@@ -242,17 +242,17 @@ describe('PinTracker: hand-over', () => {
 
   it('asks for many pins at once, never for pins that it does not have, and does not delay other work @long', async () => {
     const texts = Array.from({ length: 600 }, (_, n) => `p ${n}`)
-    for (const text of texts) consensus.put(held(`other ${text}`, BOB, CAROL))
+    await consensus.putAll(texts.map((text) => held(`other ${text}`, BOB, CAROL)))
     await becomes(pinOf('other p 599'), 'remote')
-    for (const text of texts) consensus.put(held(text, SELF, BOB))
+    await consensus.putAll(texts.map((text) => held(text, SELF, BOB)))
     await eventually(() => expect(ipfs.pinned.size).toBe(600))
     expect(asked()).toBe(0)
 
-    for (const text of texts) consensus.put(held(text, BOB, CAROL))
+    await consensus.putAll(texts.map((text) => held(text, BOB, CAROL)))
     await eventually(() => expect(asked()).toBeGreaterThan(0))
-    consensus.put(held('new', SELF, BOB))
+    await consensus.put(held('new', SELF, BOB))
     await becomes(pinOf('new'), 'pinned')
-    consensus.remove(pinOf('new').cid)
+    await consensus.logUnpin(pinOf('new').cid)
     await becomes(pinOf('new'), 'unpinned')
     expect(ipfs.pinned.size).toBe(600)
 
@@ -266,12 +266,13 @@ describe('PinTracker: hand-over', () => {
 /** A peer that applies the log when the test says so. */
 class LaggingPeer {
   readonly ipfs = new FakeIpfs()
-  readonly #consensus = new FakeConsensus()
+  readonly #consensus: SoloConsensus
   readonly #watch = new IpfsWatch({ ipfs: this.ipfs, logger: silentLogger })
   readonly #tracker: PinTracker
   #applied = 0
 
-  constructor(peerId: PeerId, rpc: FakeRpc) {
+  constructor(peerId: PeerId, rpc: FakeRpc, consensus: SoloConsensus) {
+    this.#consensus = consensus
     vi.spyOn(this.ipfs, 'id').mockResolvedValue({ id: `node of ${peerId}`, addresses: [] })
     this.#tracker = new PinTracker(
       {
@@ -306,8 +307,8 @@ class LaggingPeer {
     await this.#watch.stop()
   }
 
-  apply(log: readonly Pin[], count = log.length): void {
-    for (const pin of log.slice(this.#applied, this.#applied + count)) this.#consensus.put(pin)
+  async apply(log: readonly Pin[], count = log.length): Promise<void> {
+    for (const pin of log.slice(this.#applied, this.#applied + count)) await this.#consensus.put(pin)
     this.#applied = Math.min(log.length, this.#applied + count)
   }
 }
@@ -322,12 +323,14 @@ it('a pin always has its minimum of copies, whatever moves and whoever lags behi
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 60 }), async (steps) => {
       const network = new FakeRpc()
-      const peers = everybody.map((peerId) => new LaggingPeer(peerId, network))
+      const peers = await Promise.all(
+        everybody.map(async (peerId) => new LaggingPeer(peerId, network, await startConsensus())),
+      )
       const log = [held('a', SELF, BOB)]
       const copies = (): number => peers.filter(({ ipfs: { pinned } }) => pinned.size > 0).length
       await Promise.all(peers.map((peer) => peer.start()))
       try {
-        for (const peer of peers) peer.apply(log)
+        for (const peer of peers) await peer.apply(log)
         await eventually(() => expect(copies()).toBe(2))
         let fewest = 2
         for (const { ipfs: node } of peers) {
@@ -341,9 +344,9 @@ it('a pin always has its minimum of copies, whatever moves and whoever lags behi
         for (const each of steps) {
           if (each === 'wait') await new Promise((resolve) => setTimeout(resolve, 3))
           else if ('move' in each) log.push(held('a', ...each.move))
-          else peers[each.apply]?.apply(log, each.count)
+          else await peers[each.apply]?.apply(log, each.count)
         }
-        for (const peer of peers) peer.apply(log)
+        for (const peer of peers) await peer.apply(log)
         const allocatedPeers = log.at(-1)?.allocations ?? []
         await eventually(() =>
           expect(peers.map(({ ipfs: { pinned } }) => pinned.size)).toEqual(

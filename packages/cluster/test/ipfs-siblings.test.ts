@@ -5,10 +5,10 @@ import { watchMembers } from '../src/members/watch-members.ts'
 import { watchSiblings } from '../src/monitor/ipfs-siblings.ts'
 import type { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
 import { INFO, type PeerResponse } from '../src/rpc/methods.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeIpfs } from './fakes/fake-ipfs.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { memberOf, toResponse, withReports } from './fakes/samples.ts'
+import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 
 const [a, b, c] = [memberOf('a'), memberOf('b'), memberOf('c')]
 const SETTLED_MS = 10_000
@@ -26,7 +26,7 @@ function tunnelsTo(...ids: string[]): IpfsSibling[] {
 }
 
 describe('watchSiblings', () => {
-  let consensus: FakeConsensus
+  let consensus: SoloConsensus
   let rpc: FakeRpc
   let ipfs: FakeIpfs
   let parts: readonly Startable[]
@@ -35,9 +35,9 @@ describe('watchSiblings', () => {
   let onRouteChange: (peer: PeerId) => void
   let onTunnelClose: (peer: PeerId) => void
 
-  beforeEach(() => {
+  beforeEach(async () => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
-    consensus = new FakeConsensus()
+    consensus = await startConsensus()
     consensus.members.push(a, b, c)
     rpc = new FakeRpc()
     ipfs = new FakeIpfs()
@@ -50,7 +50,7 @@ describe('watchSiblings', () => {
   afterEach(async () => {
     await stop()
     vi.useRealTimers()
-    expect(consensus.listenerCount(), 'every listener is gone').toBe(0)
+    expect(consensus.listenerCount, 'every listener is gone').toBe(0)
   })
 
   function start(): void {

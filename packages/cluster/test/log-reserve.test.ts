@@ -1,14 +1,14 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { LogReserve } from '../src/pins/log-reserve.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { memberOf, withReports } from './fakes/samples.ts'
+import { startConsensus } from './solo-consensus.ts'
 
 const RESERVE_BYTES = 48 << 20
 
-function createReserve(freeBytes: number) {
-  const [consensus, self, disk] = [new FakeConsensus(), memberOf('self'), { freeBytes }]
+async function createReserve(freeBytes: number) {
+  const [consensus, self, disk] = [await startConsensus(), memberOf('self'), { freeBytes }]
   consensus.members.push(self)
   const components = withReports({ consensus, rpc: new FakeRpc(), freeLogBytes: async () => disk.freeBytes })
   return { reserve: new LogReserve(components, self.peerId), disk }
@@ -32,7 +32,7 @@ describe('LogReserve.hasRoom', () => {
   afterEach(() => void vi.useRealTimers())
 
   it('is true only shortly after a check that has passed', async () => {
-    const { reserve } = createReserve(100e9)
+    const { reserve } = await createReserve(100e9)
     expect(reserve.hasRoom()).toBe(false)
     await reserve.check()
     expect(reserve.hasRoom()).toBe(true)
@@ -41,13 +41,13 @@ describe('LogReserve.hasRoom', () => {
   })
 
   it('is false after a check that has failed', async () => {
-    const { reserve } = createReserve(RESERVE_BYTES - 1)
+    const { reserve } = await createReserve(RESERVE_BYTES - 1)
     await expect(reserve.check()).rejects.toMatchObject({ code: 'ERR_NO_SPACE' })
     expect(reserve.hasRoom()).toBe(false)
   })
 
   it('stays true in a stream of pins, until the disk is full', async () => {
-    const { reserve, disk } = createReserve(100e9)
+    const { reserve, disk } = await createReserve(100e9)
     await reserve.check()
     expect(await measureRoomMs(reserve)).toBe(Infinity)
     disk.freeBytes = 0
@@ -56,7 +56,7 @@ describe('LogReserve.hasRoom', () => {
   })
 
   it('ends before a fast log can have used the room above the reserve', async () => {
-    const { reserve, disk } = createReserve(RESERVE_BYTES + 10e6)
+    const { reserve, disk } = await createReserve(RESERVE_BYTES + 10e6)
     await reserve.check()
     disk.freeBytes = 0
     expect(await measureRoomMs(reserve)).toBeLessThanOrEqual(220)

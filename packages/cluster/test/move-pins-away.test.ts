@@ -1,30 +1,21 @@
 import { type PeerId, PeerUnreachableError, type RemovalProgress } from '@pinset/interface'
-import { beforeEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { movePinsAway } from '../src/allocator/move-pins-away.ts'
 import { CHECK, INFO, LEAVE, NEVER_FOUND, type PinInfoResponse, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
-import { cidOf, memberOf, pinOf, requestOf, toResponse, withReports } from './fakes/samples.ts'
+import { cidOf, memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
+import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 
 const [leader, leaving] = [memberOf('leader'), memberOf('leaving')]
 
-/** The leader can be lost. */
-class ElectingConsensus extends FakeConsensus {
-  leaders: (PeerId | null)[] = []
-
-  override leader(): PeerId | null {
-    return this.leaders.length > 0 ? (this.leaders.shift() ?? null) : super.leader()
-  }
-}
-
 describe('movePinsAway', () => {
-  let consensus: ElectingConsensus
+  let consensus: SoloConsensus
   let rpc: FakeRpc
   const nothing = { pins: 0, revision: 1, problem: '' }
 
-  beforeEach(() => {
-    consensus = new ElectingConsensus()
+  beforeEach(async () => {
+    consensus = await startConsensus()
     consensus.members.push(leader, leaving)
     rpc = new FakeRpc()
     rpc.respond(leader.peerId, LEAVE, () => nothing)
@@ -39,7 +30,7 @@ describe('movePinsAway', () => {
   }
 
   it('waits for the next leader when there is none, or when the leader fails', async () => {
-    consensus.leaders = [null]
+    vi.spyOn(consensus, 'leader').mockReturnValueOnce(null)
     const responses = [() => Promise.reject(new PeerUnreachableError('gone')), () => nothing]
     rpc.respond(leader.peerId, LEAVE, () => responses.shift()?.() ?? nothing)
     await move()
@@ -76,7 +67,7 @@ describe('movePinsAway', () => {
     })
 
     it('leaves at once if another peer has the content of its pins', async () => {
-      consensus.put(pinOf('films', { allocations: [leader.peerId, leaving.peerId] }))
+      await consensus.put(pinOf('films', { allocations: [leader.peerId, leaving.peerId] }))
       here = 'pinned'
       await expect(move()).resolves.toHaveLength(2)
     })
@@ -86,21 +77,21 @@ describe('movePinsAway', () => {
       ['it also held', [leader.peerId, leaving.peerId]],
       ['only another peer holds', [leader.peerId]],
     ])('leaves if nobody ever had the content of a pin that %s', async (_, allocations) => {
-      consensus.put(pinOf('films', { allocations }))
+      await consensus.put(pinOf('films', { allocations }))
       here = 'pinning'
       rpc.respond(leader.peerId, NEVER_FOUND, (cids) => cids)
       await expect(move()).resolves.toHaveLength(2)
     })
 
     it('stays if a pin has a size, although another peer has never found its content', async () => {
-      consensus.put(pinOf('films', { bytes: 5 }))
+      await consensus.put(pinOf('films', { bytes: 5 }))
       here = 'pinning'
       rpc.respond(leader.peerId, NEVER_FOUND, (cids) => cids)
       await expect(move()).rejects.toThrow('only copy')
     })
 
     it('leaves if a former holder still has the content', async () => {
-      consensus.put(pinOf('films', { allocations: [leaving.peerId] }))
+      await consensus.put(pinOf('films', { allocations: [leaving.peerId] }))
       here = 'unpin_queued'
       await expect(move()).rejects.toThrow('only copy')
       rpc.respond(leader.peerId, STATUS, () => statusOf('unpin_queued', 1))
@@ -115,7 +106,7 @@ describe('movePinsAway', () => {
     ])(
       'stays if it may have the only copy of a pin that %s, and the message names the pin',
       async (_, status, allocations) => {
-        consensus.put(pinOf('films', { name: 'films', allocations }))
+        await consensus.put(pinOf('films', { name: 'films', allocations }))
         here = status
         await expect(move()).rejects.toThrow(
           /leaving was not removed: it does not answer, and it may have the only copy of this pin: films\. Start leaving again.*--force/,
@@ -125,15 +116,15 @@ describe('movePinsAway', () => {
 
     it('stays, and the message names each pin of the content, with its owner', async () => {
       const pin = pinOf('films', { name: 'films', allocations: [leaving.peerId] })
-      consensus.put(pin, { requests: [requestOf(pin), requestOf({ ...pin, name: 'copy' }, 'alice')] })
+      await consensus.putAll([pin, { ...pin, name: 'copy', owner: 'alice' }])
       here = 'remote'
       await expect(move()).rejects.toThrow('these 2 pins: films, copy of alice.')
     })
   })
 
   describe('a running peer, and a pin that has failed on all peers', () => {
-    beforeEach(() => {
-      consensus.put(pinOf('films', { name: 'films' }))
+    beforeEach(async () => {
+      await consensus.put(pinOf('films', { name: 'films' }))
       for (const { peerId } of [leader, leaving]) {
         rpc.respond(peerId, UNFINISHED, () => [cidOf('films')])
         rpc.respond(peerId, STATUS, () => statusOf('pin_error'))
@@ -159,7 +150,7 @@ describe('movePinsAway', () => {
   })
 
   it('does not count the copy of the leaving peer', async () => {
-    consensus.put(pinOf('films', { allocations: [leader.peerId, leaving.peerId], replicationFactorMin: 1 }))
+    await consensus.put(pinOf('films', { allocations: [leader.peerId, leaving.peerId], replicationFactorMin: 1 }))
     rpc.respond(leaving.peerId, UNFINISHED, () => [])
     rpc.respond(leaving.peerId, STATUS, () => statusOf('pinned'))
     rpc.respond(leaving.peerId, CHECK, () => statusOf('pinned'))
@@ -170,7 +161,7 @@ describe('movePinsAway', () => {
 
   it('waits until another peer has verified each pin that all peers hold', async () => {
     const pin = pinOf('everywhere')
-    consensus.put(pin)
+    await consensus.put(pin)
     rpc.respond(leaving.peerId, UNFINISHED, () => [])
     rpc.respond(leaving.peerId, STATUS, () => statusOf('pinned'))
     const [reported, checked] = [[statusOf('pinning')], [statusOf('pin_queued')]]

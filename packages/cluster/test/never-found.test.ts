@@ -42,13 +42,13 @@ describe('PinTracker.neverFound', () => {
 
   it('names a new pin for which no data has come, also after a restart and a change of its options', async () => {
     await start()
-    consensus.put(pin)
+    await consensus.put(pin)
     expect(await isNeverFound()).toBe(true)
     ipfs.fetching.get(key)?.fail(new Error('nothing came'))
     await becomes(pin, 'pin_error')
     await stopTracker()
     await start()
-    consensus.put({ ...pin, name: 'renamed' })
+    await consensus.put({ ...pin, metadata: { a: '1' } })
     expect(await isNeverFound()).toBe(true)
     await stopTracker()
     await start()
@@ -57,7 +57,7 @@ describe('PinTracker.neverFound', () => {
 
   it('does not name a pin after data has come, also after a restart', async () => {
     await start()
-    consensus.put(pin)
+    await consensus.put(pin)
     await isNeverFound()
     ipfs.fetching.get(key)?.options.onProgress?.({ blocks: 1, bytes: 100 })
     expect(await isNeverFound()).toBe(false)
@@ -72,25 +72,25 @@ describe('PinTracker.neverFound', () => {
   ])('does not name an upload that is %s', async (_, isPinned) => {
     await start()
     if (isPinned) {
-      consensus.put(pin)
+      await consensus.put(pin)
       await isNeverFound()
     }
-    consensus.put(pin, { isUpload: true })
+    await consensus.put(pin, { isUpload: true })
     expect(await isNeverFound()).toBe(false)
   })
 
   it('does not name a pin after a change that this peer has missed', async () => {
     await start()
-    consensus.put(pin)
+    await consensus.put(pin)
     await isNeverFound()
-    consensus.putSilently(pin)
+    await consensus.silently(() => consensus.put(pin, { isUpload: true }))
     expect(await isNeverFound()).toBe(false)
   })
 
   it('does not name a pin that other peers held first', async () => {
     await start()
-    consensus.put({ ...pin, allocations: [memberOf('other').peerId] })
-    consensus.put(pin)
+    await consensus.put({ ...pin, allocations: [memberOf('other').peerId] })
+    await consensus.put(pin)
     expect(await isNeverFound()).toBe(false)
   })
 
@@ -98,14 +98,14 @@ describe('PinTracker.neverFound', () => {
     const caughtUp = Promise.withResolvers<void>()
     consensus.caughtUp = caughtUp.promise
     await start()
-    consensus.put(pin)
+    await consensus.put(pin)
     caughtUp.resolve()
     expect(await isNeverFound()).toBe(false)
   })
 
   it('does not name a pin that this peer once had', async () => {
     await start()
-    consensus.put(pin)
+    await consensus.put(pin)
     await isNeverFound()
     ipfs.fetching.get(key)?.finish()
     await becomes(pin, 'pinned')
@@ -117,14 +117,14 @@ describe('PinTracker.neverFound', () => {
   it('does not name a pin that was made while a member was away', async () => {
     consensus.members.push(memberOf('away'))
     await start()
-    consensus.put({ ...pin, timestampMs: Date.now() })
+    await consensus.put({ ...pin, timestampMs: Date.now() })
     expect(await isNeverFound()).toBe(false)
   })
 
   it('does not name a pin whose first block a member has', async () => {
     rpc.respond(memberOf('other').peerId, HAS_ROOTS, () => ({ ipfsId: 'other', small: [], large: [0] }))
     await start()
-    consensus.put(pin)
+    await consensus.put(pin)
     expect(await isNeverFound()).toBe(false)
   })
 })

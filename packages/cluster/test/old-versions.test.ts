@@ -6,30 +6,30 @@ import { beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { releaseOldVersions } from '../src/release/old-versions.ts'
 import { CHECK, type PinInfoResponse, STATUS } from '../src/rpc/methods.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, requestOf } from './fakes/samples.ts'
+import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 
 const HOLDER = memberOf('holder')
 const NEW = cidOf('new')
 
 describe('releaseOldVersions', () => {
-  let consensus: FakeConsensus
+  let consensus: SoloConsensus
   /** The responses of the holder about the new version. It has verified everything else. */
   let reported: () => PinStatus
-  let checked: () => PinStatus
+  let checked: () => PinStatus | Promise<PinStatus>
 
-  beforeEach(() => {
-    consensus = new FakeConsensus()
+  beforeEach(async () => {
+    consensus = await startConsensus()
     consensus.members.push(HOLDER)
     reported = () => 'pinned'
     checked = () => 'pinned'
   })
 
-  function replace(old: string, next: string, changes: Partial<StoredRequest> = {}): void {
+  async function replace(old: string, next: string, changes: Partial<StoredRequest> = {}): Promise<void> {
     const successor = { ...requestOf(pinOf(next)), ...changes }
-    consensus.put(pinOf(next, { mode: successor.mode }), { requests: [successor] })
-    consensus.put(pinOf(old), { requests: [{ ...requestOf(pinOf(old)), successor: requestIdOf(successor) }] })
+    await consensus.logPin(successor)
+    await consensus.put({ ...pinOf(old), successor: requestIdOf(successor) })
   }
 
   const isKept = async (text: string): Promise<boolean> =>
@@ -41,13 +41,13 @@ describe('releaseOldVersions', () => {
    */
   async function keepsOldVersion(): Promise<boolean> {
     const rpc = new FakeRpc()
-    rpc.respond(HOLDER.peerId, STATUS, (cids) => cids.map((cid) => responseOf(cid, reported)))
-    rpc.respond(HOLDER.peerId, CHECK, (items) => items.map(({ cid }) => responseOf(cid, checked)))
+    rpc.respond(HOLDER.peerId, STATUS, (cids) => Promise.all(cids.map((cid) => responseOf(cid, reported))))
+    rpc.respond(HOLDER.peerId, CHECK, (items) => Promise.all(items.map(({ cid }) => responseOf(cid, checked))))
     const leading = new AbortController()
     const task = releaseOldVersions({ consensus, rpc, logger: silentLogger })({ term: 1, signal: leading.signal })
     try {
       for (const round of [1, 2]) {
-        replace(`old ${round}`, `new ${round}`)
+        await replace(`old ${round}`, `new ${round}`)
         await vi.waitUntil(async () => !(await isKept(`old ${round}`)), { timeout: 10_000, interval: 2 })
       }
       return await isKept('old')
@@ -58,18 +58,18 @@ describe('releaseOldVersions', () => {
   }
 
   it('removes the old version when the new one is verified', async () => {
-    replace('old', 'new')
+    await replace('old', 'new')
     expect(await keepsOldVersion()).toBe(false)
   })
 
   it('keeps the old version while no peer has the new one', async () => {
-    replace('old', 'new')
+    await replace('old', 'new')
     reported = () => 'pin_error'
     expect(await keepsOldVersion()).toBe(true)
   })
 
   it('keeps the old version while the peers still read the new one', async () => {
-    replace('old', 'new')
+    await replace('old', 'new')
     checked = () => 'pinning'
     expect(await keepsOldVersion()).toBe(true)
   })
@@ -77,22 +77,22 @@ describe('releaseOldVersions', () => {
   it.each([{ isPartial: true }, { mode: 'direct' }] as const)(
     'keeps the old version if the new one has %o',
     async (changes) => {
-      replace('old', 'new', changes)
+      await replace('old', 'new', changes)
       expect(await keepsOldVersion()).toBe(true)
     },
   )
 
   it('keeps the old version if somebody removes the new one during its check', async () => {
-    replace('old', 'new')
-    checked = () => {
-      consensus.remove(NEW)
+    await replace('old', 'new')
+    checked = async (): Promise<PinStatus> => {
+      await consensus.logUnpin(NEW)
       return 'pinned'
     }
     expect(await keepsOldVersion()).toBe(true)
   })
 })
 
-function responseOf(cid: CID, statusOfNew: () => PinStatus): PinInfoResponse {
-  const status = cid.equals(NEW) ? statusOfNew() : 'pinned'
+async function responseOf(cid: CID, statusOfNew: () => PinStatus | Promise<PinStatus>): Promise<PinInfoResponse> {
+  const status = cid.equals(NEW) ? await statusOfNew() : 'pinned'
   return { status, timestampMs: 0, error: '', attemptCount: 0, ipfsPeerId: 'node', ipfsAddresses: [] }
 }

@@ -1,15 +1,11 @@
 import {
-  type Committed,
   DEFAULT_PIN_OPTIONS,
-  type FoundPins,
   NoLeaderError,
   PIN_MANY_LIMITS,
   RefusedError,
   type PeerId,
-  type PinManyOutcome,
   type PinManyProgress,
   type PinRequest,
-  type RefusedOutcome,
 } from '@pinset/interface'
 import { requestIdOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
@@ -17,8 +13,7 @@ import { create as createDigest } from 'multiformats/hashes/digest'
 import { describe, expect, it } from 'vitest'
 
 import { pinMany } from '../src/pins/pin-many.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
-import { requestOf as storedRequestOf } from './fakes/samples.ts'
+import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 
 function requestOf(number: number, changes: Partial<PinRequest> = {}): PinRequest {
   const digest = new Uint8Array(32)
@@ -26,35 +21,44 @@ function requestOf(number: number, changes: Partial<PinRequest> = {}): PinReques
   return { ...DEFAULT_PIN_OPTIONS, cid: CID.createV1(0x55, createDigest(0x12, digest)), ...changes }
 }
 
+/** The request with the default factors of the cluster. */
+function completed(request: PinRequest): PinRequest {
+  return request.replicationFactorMax === 0
+    ? { ...request, replicationFactorMin: -1, replicationFactorMax: -1 }
+    : request
+}
+
 async function* listOf(requests: Iterable<PinRequest>, failure?: Error): AsyncGenerator<PinRequest> {
   yield* requests
   if (failure !== undefined) throw failure
 }
 
-/** Does not answer an operation before the test does. */
-class SlowConsensus extends FakeConsensus {
-  readonly operations: { pins: readonly PinRequest[]; respond: () => void; fail: (error: Error) => void }[] = []
-
-  override logPins(...args: Parameters<FakeConsensus['logPins']>): Promise<Committed<PinManyOutcome | RefusedOutcome>> {
-    return new Promise((resolve, reject) => {
-      this.operations.push({ pins: args[0], respond: () => resolve(super.logPins(...args)), fail: reject })
+/** Does not write an operation before the test says so. */
+async function startSlow() {
+  const consensus = await startConsensus()
+  const operations: { pins: readonly PinRequest[]; respond: () => void; fail: (error: Error) => void }[] = []
+  const logPins = consensus.logPins.bind(consensus)
+  consensus.logPins = (pins, options) =>
+    new Promise((resolve, reject) => {
+      operations.push({ pins, respond: () => resolve(logPins(pins, options)), fail: reject })
     })
-  }
 
   /** Resolves when this number of operations was requested. */
-  async asked(count: number): Promise<void> {
-    while (this.operations.length < count) await new Promise((turn) => setImmediate(turn))
+  const asked = async (count: number): Promise<void> => {
+    while (operations.length < count) await new Promise((turn) => setImmediate(turn))
   }
+  return { consensus, operations, asked }
 }
 
-/** Answers at once, and records the sizes of the operations. */
-class CountingConsensus extends FakeConsensus {
-  readonly sizes: number[] = []
-
-  override logPins(...args: Parameters<FakeConsensus['logPins']>): Promise<Committed<PinManyOutcome | RefusedOutcome>> {
-    this.sizes.push(args[0].length)
-    return super.logPins(...args)
+/** Returns a list that gets the size of each later operation. */
+function recordSizes(consensus: SoloConsensus): readonly number[] {
+  const sizes: number[] = []
+  const logPins = consensus.logPins.bind(consensus)
+  consensus.logPins = (pins, options) => {
+    sizes.push(pins.length)
+    return logPins(pins, options)
   }
+  return sizes
 }
 
 async function reportsOf(progress: AsyncIterable<PinManyProgress>): Promise<{
@@ -72,10 +76,10 @@ async function reportsOf(progress: AsyncIterable<PinManyProgress>): Promise<{
 
 describe('pins that exist already', () => {
   it('stay as they are if the list does not say otherwise, unless they would expire', async () => {
-    const consensus = new FakeConsensus()
-    const expiring = requestOf(2, { name: 'film', metadata: { a: '1' }, expireAtMs: 1 })
+    const consensus = await startConsensus()
+    const expiring = requestOf(2, { name: 'film', metadata: { a: '1' }, expireAtMs: Date.UTC(9000, 1) })
     const [named, absent] = [requestOf(1, { name: 'photos' }), requestOf(3)]
-    for (const request of [named, expiring]) consensus.putSilently({ ...request, allocations: [], timestampMs: 1 })
+    for (const request of [named, expiring]) await consensus.logPin(request)
     const bare = [named, expiring, absent].map(({ cid }) => ({ ...DEFAULT_PIN_OPTIONS, cid, onlyIfAbsent: true }))
     const { reports } = await reportsOf(pinMany(consensus, listOf(bare)))
 
@@ -90,7 +94,8 @@ describe('pins that exist already', () => {
 
 describe('a list that is repeated', () => {
   it('writes only what is different', async () => {
-    const consensus = new CountingConsensus()
+    const consensus = await startConsensus()
+    const sizes = recordSizes(consensus)
     await consensus.logPin(requestOf(1))
     const requests = [requestOf(1), requestOf(2, { metadata: { a: '1', b: '2' } }), requestOf(3, { name: 'film' })]
     const recordedAndChanged = async (list: readonly PinRequest[]): Promise<unknown> =>
@@ -105,17 +110,22 @@ describe('a list that is repeated', () => {
     ]
     expect(await recordedAndChanged(same)).toEqual([[3, 0]])
     expect(await recordedAndChanged([requestOf(3, { name: 'other' })])).toEqual([[1, 1]])
-    expect(consensus.sizes).toEqual([2, 1])
+    expect(sizes).toEqual([2, 1])
   })
 
   it('leaves pins alone that somebody has changed meanwhile', async () => {
-    const consensus = new FakeConsensus()
-    for (const name of ['a', 'b']) await consensus.logPin(requestOf(name === 'a' ? 1 : 2, { name }))
+    const consensus = await startConsensus()
+    const { revision } = await consensus.logPin(requestOf(1, { name: 'a' }))
+    await consensus.logPin(requestOf(2, { name: 'b' }))
     const requests = [requestOf(1, { name: 'old' }), requestOf(2, { name: 'old' }), requestOf(3)]
-    const { reports } = await reportsOf(pinMany(consensus, listOf(requests), { unchangedSince: 1 }))
+    const { reports } = await reportsOf(pinMany(consensus, listOf(requests), { unchangedSince: revision }))
 
     expect(reports).toMatchObject([
-      { recorded: 2, changed: 2, refused: [{ request: requests[1], reason: 'changed meanwhile' }] },
+      {
+        recorded: 2,
+        changed: 2,
+        refused: [{ request: requests[1], reason: 'somebody else has changed this pin meanwhile' }],
+      },
     ])
     expect((await consensus.allPins()).map(({ name }) => name)).toEqual(['old', 'b', ''])
   })
@@ -123,20 +133,19 @@ describe('a list that is repeated', () => {
 
 describe('a peer that is behind', () => {
   it('pins again what was removed before the list came', async () => {
-    class BehindConsensus extends FakeConsensus {
-      #isBehind = true
+    const consensus = await startConsensus()
+    const { cid } = requestOf(1)
+    await consensus.logPin(requestOf(1))
+    const old = await consensus.find([cid])
+    await consensus.logUnpin(cid)
 
-      override async find(...[cids, options]: Parameters<FakeConsensus['find']>): Promise<FoundPins> {
-        if (options?.consistency === 'linearizable') this.#isBehind = false
-        if (!this.#isBehind) return await super.find(cids, options)
-        const pin = { ...requestOf(1), allocations: [], timestampMs: 1 }
-        const record = { pin, requests: [storedRequestOf(pin)], modifiedIndex: 1 }
-        return { revision: 1, records: cids.map(() => record) }
-      }
+    let isBehind = true
+    const find = consensus.find.bind(consensus)
+    consensus.find = async (cids, options) => {
+      if (options?.consistency === 'linearizable') isBehind = false
+      return isBehind ? old : await find(cids, options)
     }
-    const consensus = new BehindConsensus()
-    consensus.putSilently({ ...requestOf(1), allocations: [], timestampMs: 1 })
-    consensus.remove(requestOf(1).cid)
+
     await reportsOf(pinMany(consensus, listOf([requestOf(1)])))
 
     expect(await consensus.allPins()).toHaveLength(1)
@@ -153,25 +162,26 @@ describe('a list that replaces the pinset', () => {
     { ...named(3, 'added'), metadata: { twice: '1' } },
   ]
 
-  async function pinned(): Promise<CountingConsensus> {
-    const consensus = new CountingConsensus()
-    for (const request of before) consensus.putSilently({ ...request, allocations: [], timestampMs: 1 })
+  async function pinned(): Promise<SoloConsensus> {
+    const consensus = await startConsensus()
+    await Promise.all(before.map((request) => consensus.logPin(request)))
     return consensus
   }
 
   it('unpins the others, and first says what would change', async () => {
     const consensus = await pinned()
+    const sizes = recordSizes(consensus)
     const dry = await reportsOf(pinMany(consensus, listOf(list), { replace: true, dryRun: true }))
     const changes = dry.reports.flatMap((report) => report.changes ?? [])
     expect(changes.slice(0, 3).map(({ change, name }) => change + name)).toEqual(['+added', '~new', '-other'])
     expect(changes).toHaveLength(602)
-    expect([await consensus.allPins(), consensus.sizes, consensus.openViews]).toMatchObject([before, [], 0])
+    expect([await consensus.allPins(), sizes, consensus.openViews]).toMatchObject([before.map(completed), [], 0])
 
     const revision = dry.reports.at(-1)?.revision
     const { reports } = await reportsOf(pinMany(consensus, listOf(list), { replace: true, unchangedSince: revision }))
     expect(reports.at(-1)).toMatchObject({ recorded: 603, changed: 602, refused: [] })
     expect(await consensus.allPins()).toEqual(
-      list.slice(0, 3).map((request) => expect.objectContaining(request) as unknown),
+      list.slice(0, 3).map((request) => expect.objectContaining(completed(request)) as unknown),
     )
   })
 
@@ -183,9 +193,10 @@ describe('a list that replaces the pinset', () => {
 
   it('leaves what somebody has pinned or changed meanwhile', async () => {
     const consensus = await pinned()
-    consensus.putSilently({ ...named(1000, 'changed'), allocations: [], timestampMs: 1 })
-    consensus.putSilently({ ...named(9, 'somebody else'), allocations: [], timestampMs: 1 })
-    await reportsOf(pinMany(consensus, listOf(list), { replace: true, unchangedSince: before.length }))
+    const { revision } = consensus
+    await consensus.logPin(named(1000, 'changed'))
+    await consensus.logPin(named(9, 'somebody else'))
+    await reportsOf(pinMany(consensus, listOf(list), { replace: true, unchangedSince: revision }))
     expect((await consensus.allPins()).map(({ name }) => name).sort()).toEqual(
       ['added', 'changed', 'new', 'same', 'somebody else'].sort(),
     )
@@ -205,7 +216,8 @@ describe('a list that replaces the pinset', () => {
 
 describe('pinMany()', () => {
   it('puts neighbours into one operation, within its limits', async () => {
-    const consensus = new CountingConsensus()
+    const consensus = await startConsensus()
+    const sizes = recordSizes(consensus)
     const longName = { name: 'n'.repeat(255) }
     const requests = [
       ...Array.from({ length: PIN_MANY_LIMITS.maxPins + 1 }, (_, n) => requestOf(n, { metadata: { a: '1' } })),
@@ -217,13 +229,14 @@ describe('pinMany()', () => {
     const { reports, error } = await reportsOf(pinMany(consensus, listOf(requests)))
 
     expect(error).toBeNull()
-    expect(consensus.sizes).toEqual([PIN_MANY_LIMITS.maxPins, 69, 35])
-    expect(reports.at(-1)).toMatchObject({ recorded: requests.length, revision: requests.length, refused: [] })
+    expect(sizes).toEqual([PIN_MANY_LIMITS.maxPins, 69, 35])
+    expect(reports.at(-1)).toMatchObject({ recorded: requests.length, revision: consensus.revision, refused: [] })
     expect(await consensus.allPins()).toHaveLength(requests.length)
   })
 
   it('gives no pin the options of its neighbours', async () => {
-    const consensus = new CountingConsensus()
+    const consensus = await startConsensus()
+    await consensus.logPin(requestOf(0))
     const allocatedPeer = '12D3KooWQYhTNQdmr3ArTeUHRYzFg94BKyTkoWBDWez9kSCVe2Xo' as PeerId
     const changes: readonly Partial<PinRequest>[] = [
       { expireAtMs: Date.UTC(9000, 1) },
@@ -236,19 +249,15 @@ describe('pinMany()', () => {
     ]
     const requests = changes.flatMap((change, n) => [requestOf(2 * n + 1, change), requestOf(2 * n + 2)])
     await reportsOf(pinMany(consensus, listOf(requests)))
-    expect(await consensus.allPins()).toMatchObject(requests)
+    expect(await consensus.allPins()).toMatchObject([requestOf(0), ...requests].map(completed))
   })
 
   it('refuses pins that too few peers could hold, and records the others', async () => {
-    class SmallConsensus extends FakeConsensus {
-      override async logPins(...args: Parameters<FakeConsensus['logPins']>): ReturnType<FakeConsensus['logPins']> {
-        if (args[0].some(({ replicationFactorMin }) => replicationFactorMin > 3)) {
-          throw new RefusedError('not enough peers')
-        }
-        return super.logPins(...args)
-      }
-    }
-    const consensus = new SmallConsensus()
+    const consensus = await startConsensus({
+      allocate() {
+        throw new RefusedError('not enough peers')
+      },
+    })
     const requests = [requestOf(1), requestOf(2, { replicationFactorMin: 5, replicationFactorMax: 5 }), requestOf(3)]
     const { reports, error } = await reportsOf(pinMany(consensus, listOf(requests)))
 
@@ -258,17 +267,17 @@ describe('pinMany()', () => {
   })
 
   it('writes the requests for one CID in the order of the list, even in different groups', async () => {
-    const consensus = new SlowConsensus()
+    const { consensus, operations, asked } = await startSlow()
     const others = Array.from({ length: PIN_MANY_LIMITS.maxPins }, (_, n) => requestOf(100 + n))
     const named = (name: string): PinRequest => requestOf(1, { name })
     const done = reportsOf(
       pinMany(consensus, listOf([named('first'), named('first'), named('second'), ...others, named('third')])),
     )
     for (const count of [1, 2, 3]) {
-      await consensus.asked(count)
+      await asked(count)
       for (let turn = 0; turn < 10; turn += 1) await new Promise((next) => setImmediate(next))
-      expect(consensus.operations).toHaveLength(count)
-      consensus.operations[count - 1]?.respond()
+      expect(operations).toHaveLength(count)
+      operations[count - 1]?.respond()
     }
 
     expect((await done).reports.at(-1)?.recorded).toBe(others.length + 4)
@@ -277,49 +286,53 @@ describe('pinMany()', () => {
   })
 
   it('needs no more operations if each CID has two owners', async () => {
-    const consensus = new CountingConsensus()
+    const consensus = await startConsensus()
+    const sizes = recordSizes(consensus)
     const requests = Array.from({ length: 40 }, (_, n) => requestOf(n >> 1, { owner: n % 2 === 0 ? 'alice' : 'bob' }))
     await reportsOf(pinMany(consensus, listOf(requests)))
-    expect(consensus.sizes).toEqual([20, 20])
+    expect(sizes).toEqual([20, 20])
   })
 
   it('writes a request after its successor, because the leader forgets a successor that does not exist', async () => {
-    const consensus = new SlowConsensus()
+    const { consensus, operations, asked } = await startSlow()
     const successor = { ...requestOf(2), owner: '', createdMs: 2 }
     const done = reportsOf(pinMany(consensus, listOf([requestOf(1, { successor: requestIdOf(successor) }), successor])))
     for (const [at, { cid }] of [successor, requestOf(1)].entries()) {
-      await consensus.asked(at + 1)
+      await asked(at + 1)
       for (let turn = 0; turn < 10; turn += 1) await new Promise((next) => setImmediate(next))
-      expect(consensus.operations.slice(at).map(({ pins }) => pins)).toMatchObject([[{ cid }]])
-      consensus.operations[at]?.respond()
+      expect(operations.slice(at).map(({ pins }) => pins)).toMatchObject([[{ cid }]])
+      operations[at]?.respond()
     }
     expect((await done).error).toBeNull()
   })
 
   it('refuses single pins with the reason, and records the others', async () => {
+    const consensus = await startConsensus()
     const wrong = requestOf(2, { name: 'a\nb' })
-    const { reports, error } = await reportsOf(
-      pinMany(new FakeConsensus(), listOf([requestOf(1), wrong, requestOf(3)])),
-    )
+    const { reports, error } = await reportsOf(pinMany(consensus, listOf([requestOf(1), wrong, requestOf(3)])))
 
     expect(error).toBeNull()
     expect(reports).toMatchObject([
-      { recorded: 2, revision: 2, refused: [{ request: wrong, reason: expect.stringContaining('U+000A') }] },
+      {
+        recorded: 2,
+        revision: consensus.revision,
+        refused: [{ request: wrong, reason: expect.stringContaining('U+000A') }],
+      },
     ])
   })
 
   it('reads more requests only when an operation is recorded', async () => {
-    const consensus = new SlowConsensus()
+    const { consensus, operations, asked } = await startSlow()
     let read = 0
     const requests = async function* (): AsyncGenerator<PinRequest> {
       for (; read < 100_000; read += 1) yield requestOf(read)
     }
     const progress = pinMany(consensus, requests())
     const first = progress.next()
-    await consensus.asked(4)
+    await asked(4)
     for (let turn = 0; turn < 10; turn += 1) await new Promise((next) => setImmediate(next))
     expect(read).toBe(5 * PIN_MANY_LIMITS.maxPins)
-    consensus.operations[0]?.respond()
+    operations[0]?.respond()
 
     expect(await first).toMatchObject({ value: { recorded: PIN_MANY_LIMITS.maxPins } })
     expect(read).toBe(5 * PIN_MANY_LIMITS.maxPins)
@@ -329,42 +342,42 @@ describe('pinMany()', () => {
   it('reports the recorded pins before it throws the error of the list', async () => {
     const failure = new Error('the disk is on fire')
     const requests = Array.from({ length: PIN_MANY_LIMITS.maxPins + 1 }, (_, n) => requestOf(n))
-    const { reports, error } = await reportsOf(pinMany(new FakeConsensus(), listOf(requests, failure)))
+    const { reports, error } = await reportsOf(pinMany(await startConsensus(), listOf(requests, failure)))
 
     expect(error).toBe(failure)
     expect(reports.map(({ recorded }) => recorded)).toEqual([PIN_MANY_LIMITS.maxPins])
   })
 
   it('waits for the running operations when one fails, and then throws its error', async () => {
-    const consensus = new SlowConsensus()
+    const { consensus, operations, asked } = await startSlow()
     const requests = Array.from({ length: 10 * PIN_MANY_LIMITS.maxPins }, (_, n) => requestOf(n))
     const done = reportsOf(pinMany(consensus, listOf(requests)))
-    await consensus.asked(4)
+    await asked(4)
     const failure = new NoLeaderError('no leader')
-    consensus.operations[1]?.fail(failure)
-    for (const place of [0, 2, 3]) consensus.operations[place]?.respond()
+    operations[1]?.fail(failure)
+    for (const place of [0, 2, 3]) operations[place]?.respond()
     // The response to the first operation has made room for this one.
-    await consensus.asked(5)
-    consensus.operations[4]?.respond()
+    await asked(5)
+    operations[4]?.respond()
     const { reports, error } = await done
 
     expect(error).toBe(failure)
     expect(reports.at(-1)?.recorded).toBe(4 * PIN_MANY_LIMITS.maxPins)
-    expect(consensus.operations).toHaveLength(5)
+    expect(operations).toHaveLength(5)
   })
 
   it('throws at once when nothing was recorded, so that the API can answer with the status of the error', async () => {
-    const consensus = new SlowConsensus()
+    const { consensus, operations, asked } = await startSlow()
     const reading = reportsOf(pinMany(consensus, listOf([requestOf(1)])))
-    await consensus.asked(1)
+    await asked(1)
     const failure = new NoLeaderError('no leader')
-    consensus.operations[0]?.fail(failure)
+    operations[0]?.fail(failure)
     expect(await reading).toEqual({ reports: [], error: failure })
   })
 
   it('ends when its signal is aborted', async () => {
     const controller = new AbortController()
-    const progress = pinMany(new FakeConsensus(), listOf([requestOf(1)]), { signal: controller.signal })
+    const progress = pinMany(await startConsensus(), listOf([requestOf(1)]), { signal: controller.signal })
     controller.abort()
 
     expect(await reportsOf(progress)).toEqual({ reports: [], error: controller.signal.reason })

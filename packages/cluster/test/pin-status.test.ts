@@ -1,6 +1,6 @@
 import type { GlobalPinInfo, Member, PeerId, PinStatus, StatusFilter } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import {
   INFO,
@@ -11,9 +11,9 @@ import {
   UNFINISHED,
 } from '../src/rpc/methods.ts'
 import { listStatuses, type StatusComponents } from '../src/status/pin-status.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse as infoOf, withReports } from './fakes/samples.ts'
+import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 
 type UnfinishedRequest = ReturnType<typeof UNFINISHED.request.decode>
 
@@ -24,7 +24,7 @@ function toResponse(status: PinStatus): PinInfoResponse {
 }
 
 describe('listStatuses()', () => {
-  let consensus: FakeConsensus
+  let consensus: SoloConsensus
   let rpc: FakeRpc
   let components: StatusComponents
 
@@ -47,8 +47,8 @@ describe('listStatuses()', () => {
     return infos.map(({ cid }) => cid.toString())
   }
 
-  beforeEach(() => {
-    consensus = new FakeConsensus()
+  beforeEach(async () => {
+    consensus = await startConsensus()
     consensus.members.push(a, b, c)
     rpc = new FakeRpc()
     for (const { peerId } of consensus.members) {
@@ -66,11 +66,16 @@ describe('listStatuses()', () => {
 
   it('one() combines the responses of all members with the data in the pinset', async () => {
     const pin = pinOf('one', { name: 'the name', metadata: { key: 'value' }, allocations: [b.peerId] })
-    consensus.put(pin)
+    await consensus.put(pin)
     rpc.respond(b.peerId, STATUS, () => [{ ...toResponse('pinning'), progress: { blocks: 3, bytes: 99 } }])
     const info = await one(pin.cid)
 
-    expect(info).toMatchObject({ revision: 1, name: 'the name', createdMs: 1_000, metadata: { key: 'value' } })
+    expect(info).toMatchObject({
+      revision: consensus.revision,
+      name: 'the name',
+      createdMs: 1_000,
+      metadata: { key: 'value' },
+    })
     expect(info.allocations).toEqual([b.peerId])
     expect(info.peers.map(({ peerId, peerName, status }) => [peerId, peerName, status])).toEqual([
       [a.peerId, 'a', 'pinned'],
@@ -81,7 +86,7 @@ describe('listStatuses()', () => {
   })
 
   it('one() does not show a new pin as unpinned on members that do not know it yet', async () => {
-    consensus.put(pinOf('one', { allocations: [b.peerId] }))
+    await consensus.put(pinOf('one', { allocations: [b.peerId] }))
     for (const { peerId } of [b, c]) rpc.respond(peerId, STATUS, () => [toResponse('unpinned')])
 
     expect(statuses(await one(cidOf('one')))).toEqual(['pinned', 'pin_queued', 'remote'])
@@ -96,7 +101,7 @@ describe('listStatuses()', () => {
   })
 
   it('one() reports a member by its name if it does not answer, or does not answer for this CID', async () => {
-    consensus.put(pinOf('one'))
+    await consensus.put(pinOf('one'))
     rpc.respond(b.peerId, STATUS, () => {
       throw new Error('peer-b cannot be reached: nobody listens at /ip4/10.0.0.2/tcp/9096/p2p/peer-b')
     })
@@ -112,7 +117,7 @@ describe('listStatuses()', () => {
   })
 
   it('asks only the given members', async () => {
-    consensus.put(pinOf('one'))
+    await consensus.put(pinOf('one'))
     const info = await one(cidOf('one'), [a])
     const infos = await all({}, [a])
 
@@ -124,7 +129,7 @@ describe('listStatuses()', () => {
   it('all() reads the pinset page by page, and returns each pin once and in order, with its own answers', async () => {
     const count = 2 * MAX_CIDS_PER_REQUEST + 1
     const pins = Array.from({ length: count }, (_, position) => pinOf(`pin ${position}`))
-    for (const pin of pins) consensus.putSilently(pin)
+    await consensus.putAll(pins)
     const marked = (cid: CID): PinInfoResponse => ({ ...toResponse('pinned'), error: cid.toString() })
     rpc.respond(b.peerId, STATUS, (cids) => cids.map(marked))
     const infos = await all()
@@ -136,7 +141,7 @@ describe('listStatuses()', () => {
   })
 
   it('all() ends after the last page if this page is full', async () => {
-    for (let position = 0; position < MAX_CIDS_PER_REQUEST; position += 1) consensus.putSilently(pinOf(`${position}`))
+    for (let position = 0; position < MAX_CIDS_PER_REQUEST; position += 1) await consensus.put(pinOf(`${position}`))
 
     expect(await all()).toHaveLength(MAX_CIDS_PER_REQUEST)
     expect(rpc.calls.filter((call) => call.endsWith(STATUS.name))).toHaveLength(3)
@@ -144,7 +149,7 @@ describe('listStatuses()', () => {
 
   it('all() does not ask a failed member again, and reports the reason for every pin', async () => {
     for (let position = 0; position < 4 * MAX_CIDS_PER_REQUEST + 1; position += 1) {
-      consensus.putSilently(pinOf(`${position}`))
+      await consensus.put(pinOf(`${position}`))
     }
     let asked = 0
     rpc.respond(b.peerId, STATUS, () => {
@@ -162,7 +167,7 @@ describe('listStatuses()', () => {
 
   it('does not list a peer that may be away and does not answer', async () => {
     consensus.members[1] = { ...b, suffrage: 'learner', mayBeAway: true }
-    consensus.put(pinOf('one'))
+    await consensus.put(pinOf('one'))
     expect(statuses(await one(cidOf('one')))).toEqual(['pinned', 'pinned', 'pinned'])
     rpc.respond(b.peerId, STATUS, () => {
       throw new Error('peer-b is off')
@@ -171,7 +176,7 @@ describe('listStatuses()', () => {
   })
 
   it('all() asks a failed member again in the next listing', async () => {
-    consensus.put(pinOf('one'))
+    await consensus.put(pinOf('one'))
     rpc.respond(b.peerId, STATUS, () => {
       throw new Error('not now')
     })
@@ -184,7 +189,7 @@ describe('listStatuses()', () => {
   })
 
   it('all() ends with CIDs that are unpinned but still on a member, each once, and without those that were pinned again', async () => {
-    consensus.put(pinOf('again'))
+    await consensus.put(pinOf('again'))
     rpc.respond(b.peerId, UNFINISHED, () => [cidOf('left'), cidOf('again')])
     rpc.respond(c.peerId, UNFINISHED, () => [cidOf('left')])
     rpc.respond(b.peerId, STATUS, (cids) =>
@@ -197,7 +202,7 @@ describe('listStatuses()', () => {
   })
 
   it('all() with statuses returns the pins that have one of them on any peer, with the statuses of all peers', async () => {
-    for (const text of ['good', 'bad', 'worse']) consensus.put(pinOf(text))
+    for (const text of ['good', 'bad', 'worse']) await consensus.put(pinOf(text))
     rpc.respond(c.peerId, UNFINISHED, () => [cidOf('bad'), cidOf('worse')])
     rpc.respond(c.peerId, STATUS, (cids) =>
       cids.map((cid) =>
@@ -213,7 +218,7 @@ describe('listStatuses()', () => {
   it('all() with unfinished statuses reads only these pins, even if there are many others', async () => {
     const cids = Array.from({ length: MAX_UNFINISHED + 2 }, (_, at) => cidOf(`failed ${at}`))
     const sorted = cids.toSorted((x, y) => Buffer.compare(x.bytes, y.bytes))
-    consensus.put(pinOf('good'))
+    await consensus.put(pinOf('good'))
     const list = (every: number) => (request: UnfinishedRequest) => {
       const from = sorted.filter((_, at) => at % every === 0)
       const { after } = request
@@ -229,9 +234,9 @@ describe('listStatuses()', () => {
 
   it('all() asks a member only about unfinished pins, and about pins that it may not know yet', async () => {
     const alone = pinOf('alone', { allocations: [a.peerId] })
-    for (const pin of [alone, pinOf('waiting'), pinOf('new')]) consensus.put(pin)
-    for (const { peerId } of [a, b]) rpc.respond(peerId, INFO, () => infoOf({ revision: 2 }))
-    rpc.respond(c.peerId, INFO, () => infoOf({ revision: 3, ipfs: null, ipfsError: 'off' }))
+    for (const pin of [alone, pinOf('waiting'), pinOf('new')]) await consensus.put(pin)
+    for (const { peerId } of [a, b]) rpc.respond(peerId, INFO, () => infoOf({ revision: consensus.revision - 1 }))
+    rpc.respond(c.peerId, INFO, () => infoOf({ revision: consensus.revision, ipfs: null, ipfsError: 'off' }))
     rpc.respond(b.peerId, UNFINISHED, () => [cidOf('waiting')])
     const asked = new Map<PeerId, readonly string[]>()
     for (const { peerId } of consensus.members) {
@@ -253,17 +258,18 @@ describe('listStatuses()', () => {
   })
 
   it('all() does not read the whole pinset for a status that no pin has', async () => {
-    for (const text of ['good', 'bad']) consensus.put(pinOf(text))
+    for (const text of ['good', 'bad']) await consensus.put(pinOf(text))
     rpc.respond(c.peerId, INFO, () => infoOf({ pins: { byStatus: { pinned: 1, pin_error: 1 }, arrivingBytes: 0 } }))
     rpc.respond(c.peerId, UNFINISHED, () => [cidOf('bad')])
     rpc.respond(c.peerId, STATUS, (cids) => cids.map(() => toResponse('pin_error')))
 
+    const views = vi.spyOn(consensus, 'state')
     expect(await all({ statuses: ['pin_error', 'unexpectedly_unpinned', 'cluster_error'] })).toHaveLength(1)
-    expect(consensus.viewsOpened).toBe(0)
+    expect(views).not.toHaveBeenCalled()
   })
 
   it('all() with "pinned" reads no pins if no member has one, even if there are many', async () => {
-    consensus.put(pinOf('one'))
+    await consensus.put(pinOf('one'))
     expect(await all({ statuses: ['pinned'] })).toEqual([])
     expect(rpc.calls.filter((call) => call.endsWith(STATUS.name))).toEqual([])
 
@@ -272,7 +278,7 @@ describe('listStatuses()', () => {
   })
 
   it('all() with cluster_error returns every pin if a member does not answer', async () => {
-    for (const text of ['one', 'two']) consensus.put(pinOf(text))
+    for (const text of ['one', 'two']) await consensus.put(pinOf(text))
     rpc.respond(b.peerId, INFO, () => {
       throw new Error('peer-b has stopped')
     })
@@ -282,8 +288,8 @@ describe('listStatuses()', () => {
 
   it('all() with CIDs returns only these, in their order, and limits the size of each request', async () => {
     const cids = Array.from({ length: MAX_CIDS_PER_REQUEST + 2 }, (_, position) => cidOf(`asked ${position}`))
-    consensus.put(pinOf('asked 0', { name: 'known' }))
-    consensus.put(pinOf('not asked'))
+    await consensus.put(pinOf('asked 0', { name: 'known' }))
+    await consensus.put(pinOf('not asked'))
     const infos = await all({ cids })
 
     expect(texts(infos)).toEqual(cids.map((cid) => cid.toString()))
@@ -300,7 +306,7 @@ describe('listStatuses()', () => {
 
   it('all() does not ask about unfinished CIDs that are all pinned again', async () => {
     const pin = pinOf('again')
-    consensus.put(pin)
+    await consensus.put(pin)
     rpc.respond(b.peerId, UNFINISHED, () => [pin.cid])
     await all()
 

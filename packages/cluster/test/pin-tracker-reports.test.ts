@@ -22,7 +22,7 @@ describe('PinTracker: reports', () => {
   it('does not report a pin as complete before it has read its table, nor after it has stopped', async () => {
     ipfs.immediate = false
     const pin = pinOf('a')
-    consensus.put(pin)
+    await consensus.put(pin)
     const check = async (): Promise<void> => {
       await expect(responseFor(pin)).rejects.toThrow('starting or stopping')
       await expect(tracker.unfinished(new Set(['pin_queued']), null, 1)).rejects.toThrow('starting or stopping')
@@ -39,16 +39,16 @@ describe('PinTracker: reports', () => {
   it('does not report a pin as complete while it does not know the newest change of the pin', async () => {
     await startTracker()
     const pin = pinOf('a')
-    consensus.put(pin)
+    await consensus.put(pin)
     await becomes(pin, 'pinned')
-    consensus.putSilently(pinOf('a', { name: 'changed' }))
+    await consensus.silently(() => consensus.put(pinOf('a', { name: 'changed' })))
     expect(await responseFor(pin)).toMatchObject({ status: 'pin_queued' })
   })
 
   it('check() says pinned only after an old copy was read again, and does not wait for a long check', async () => {
     await startTracker()
     const pin = pinOf('a')
-    consensus.put(pin)
+    await consensus.put(pin)
     await becomes(pin, 'pinned')
     const copy = { state: 'complete', isOwn: true, bytes: 1, checkedMs: Date.now() - 601_000 } as const
     vi.spyOn(ipfs, 'copies').mockResolvedValue([copy])
@@ -67,12 +67,13 @@ describe('PinTracker: reports', () => {
 
   it('does not take the result of a check for a pin whose mode has changed meanwhile', async () => {
     await startTracker()
-    consensus.put(pinOf('a'))
+    await consensus.put(pinOf('a'))
     await becomes(pinOf('a'), 'pinned')
     const verify = ipfs.verify.bind(ipfs)
     ipfs.verify = async (pin) => {
       const result = await verify(pin)
-      consensus.put(pinOf('a', { mode: 'direct' }))
+      await consensus.put({ ...pinOf('a', { mode: 'direct' }), owner: 'alice' })
+      await consensus.logUnpin(pin.cid, { owner: '' })
       await becomes(pin, 'pinned')
       return result
     }
@@ -85,7 +86,7 @@ describe('PinTracker: reports', () => {
     ipfs.immediate = false
     await startTracker({ silentMs: 50 })
     const pin = pinOf('a')
-    consensus.put(pin)
+    await consensus.put(pin)
     await eventually(async () =>
       expect(await responseFor(pin)).toMatchObject({
         status: 'pinning',
@@ -98,7 +99,7 @@ describe('PinTracker: reports', () => {
     it('reports in every status that its disk has failed, and does not disturb the rest of the peer', async () => {
       limitPages(30)
       const pins = Array.from({ length: 3_000 }, (_, n) => pinOf(`p ${n}`))
-      for (const pin of pins) consensus.putSilently(pin)
+      await consensus.putAll(pins)
       await startTracker()
       await eventually(async () =>
         expect(await responseFor(pinOf('p 0'))).toMatchObject({
@@ -113,11 +114,11 @@ describe('PinTracker: reports', () => {
       limitPages(30)
       await startTracker()
       await tracker.reconciled(new AbortController().signal)
-      pinSome(3_000, 'filler')
+      await pinSome(3_000, 'filler')
       await eventually(() => expect(tracker.hasFailedWrite).toBe(true))
       const key = cidOf('a').toString()
       ipfs.local.add(key)
-      consensus.put(pinOf('a'))
+      await consensus.put(pinOf('a'))
       await tracker.reconciled(new AbortController().signal)
       expect(ipfs.pinned.has(key)).toBe(true)
     })
@@ -127,7 +128,7 @@ describe('PinTracker: reports', () => {
       await startTracker()
       const pin = pinOf('a')
       const key = pin.cid.toString()
-      consensus.put(pin)
+      await consensus.put(pin)
       for (const attempt of [1, 2, 3]) {
         await eventually(() => expect(ipfs.fetching.size).toBe(1))
         ipfs.fetching.get(key)?.fail(new Error(`nobody has it (${attempt})`))
@@ -148,11 +149,11 @@ describe('PinTracker: reports', () => {
     it('lets pins wait while the IPFS node does not answer, and reports this', async () => {
       await startTracker()
       const done = pinOf('done')
-      consensus.put(done)
+      await consensus.put(done)
       await becomes(done, 'pinned')
       ipfs.broken = new Error('connection refused')
       const pin = pinOf('a')
-      consensus.put(pin)
+      await consensus.put(pin)
       for (const each of [pin, done]) {
         await eventually(async () =>
           expect(await responseFor(each)).toMatchObject({
@@ -172,14 +173,14 @@ describe('PinTracker: reports', () => {
       const logger = { ...silentLogger, warn: (text: string) => void warnings.push(text) }
       await startTracker({ retryDelayMs: 3_600_000, maxRetryDelayMs: 3_600_000 }, logger)
       for (let n = 0; n < 100; n++) ipfs.failing.add(cidOf(`dead ${n}`).toString())
-      pinSome(100, 'dead')
+      await pinSome(100, 'dead')
       await eventually(async () => expect((await tracker.counts(100)).byStatus).toEqual({ pin_error: 100 }))
       expect(warnings).toHaveLength(10)
       expect(warnings[0]).toContain('`pinset status --filter error`')
 
       clock.mockReturnValue(Date.now() + 3_600_000)
       ipfs.failing.add(cidOf('later 0').toString())
-      pinSome(1, 'later')
+      await pinSome(1, 'later')
       await eventually(() => expect(warnings[10]).toContain(cidOf('later 0').toString()))
       clock.mockRestore()
     })
@@ -188,7 +189,7 @@ describe('PinTracker: reports', () => {
       ipfs.immediate = false
       await startTracker({ retryDelayMs: 3_600_000, maxRetryDelayMs: 3_600_000 })
       const pin = pinOf('a')
-      consensus.put(pin)
+      await consensus.put(pin)
       await eventually(() => expect(ipfs.fetching.size).toBe(1))
       ipfs.fetching.get(pin.cid.toString())?.fail(new Error('nobody has it'))
       await becomes(pin, 'pin_error')
@@ -202,7 +203,7 @@ describe('PinTracker: reports', () => {
       const failing = vi.spyOn(ipfs, 'fetch').mockRejectedValue(new Error('no data'))
       await startTracker()
       const pin = pinOf('a')
-      consensus.put(pin)
+      await consensus.put(pin)
       await becomes(pin, 'pin_error')
       clock.mockRestore()
       failing.mockRestore()
@@ -212,7 +213,7 @@ describe('PinTracker: reports', () => {
     it('lists and counts unfinished pins', async () => {
       ipfs.immediate = false
       await startTracker({ concurrency: 1 })
-      const pins = pinSome(3, 'p')
+      const pins = await pinSome(3, 'p')
       await eventually(async () =>
         expect(await tracker.counts(10)).toEqual({ byStatus: { pin_queued: 9, pinning: 1 }, arrivingBytes: 0 }),
       )
@@ -228,7 +229,7 @@ describe('PinTracker: reports', () => {
     it('lists each unfinished pin once, page by page', async () => {
       ipfs.immediate = false
       await startTracker({ firstSliceMs: 3_600_000 })
-      const pins = pinSome(600, 'dead')
+      const pins = await pinSome(600, 'dead')
       await eventually(async () =>
         expect((await tracker.counts(600)).byStatus).toEqual({ pin_queued: 598, pinning: 2 }),
       )

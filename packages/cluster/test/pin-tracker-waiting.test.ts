@@ -26,11 +26,11 @@ describe('PinTracker', () => {
     it('pins a new CID at once although hundreds of others have no data', async () => {
       ipfs.immediate = false
       await startTracker({ firstSliceMs: 1000 })
-      pinSome(500, 'dead')
+      await pinSome(500, 'dead')
       await eventually(() => expect(ipfs.fetching.size).toBeGreaterThan(0))
       const living = pinOf('living')
       ipfs.local.add(living.cid.toString())
-      consensus.put(living)
+      await consensus.put(living)
       await becomes(living, 'pinned')
       expect(ipfs.pinned.size).toBe(1)
     })
@@ -39,11 +39,11 @@ describe('PinTracker', () => {
       ipfs.immediate = false
       await startTracker({ concurrency: 1, firstSliceMs: 1 })
       const slow = pinOf('slow')
-      consensus.put(slow)
+      await consensus.put(slow)
       await eventually(() => expect(ipfs.fetching.size).toBe(1))
       ipfs.fetching.get(slow.cid.toString())?.options.onProgress?.({ blocks: 1, bytes: 10 })
       const quick = pinOf('quick')
-      consensus.put(quick)
+      await consensus.put(quick)
       await eventually(() => expect(ipfs.fetching.size).toBe(2))
       expect(await tracker.counts(2)).toEqual({ byStatus: { pinning: 2 }, arrivingBytes: 10 })
       for (const fetch of ipfs.fetching.values()) fetch.finish()
@@ -55,7 +55,7 @@ describe('PinTracker', () => {
     it('fetches no more pins at the same time than configured', async () => {
       ipfs.immediate = false
       await startTracker({ concurrency: 3 })
-      const pins = pinSome(10, 'p')
+      const pins = await pinSome(10, 'p')
       await eventually(() => expect(ipfs.fetching.size).toBe(3))
       while (ipfs.pinned.size < pins.length) {
         for (const fetch of ipfs.fetching.values()) fetch.finish()
@@ -69,10 +69,10 @@ describe('PinTracker', () => {
       await startTracker()
       await tracker.reconciled(new AbortController().signal)
       await eventually(() => expect(tracker.isBehind).toBe(false))
-      const pins = pinSome(300, 'p')
+      const pins = await pinSome(300, 'p')
       for (const { cid } of pins) ipfs.local.add(cid.toString())
       await eventually(() => expect(ipfs.pinned.size).toBe(300))
-      for (const { cid } of pins) consensus.remove(cid)
+      await Promise.all(pins.map(({ cid }) => consensus.logUnpin(cid)))
       await eventually(() => expect(ipfs.pinned.size).toBe(0))
       expect(pinning.mock.calls.length + unpinning.mock.calls.length).toBeLessThan(6)
     })
@@ -81,13 +81,14 @@ describe('PinTracker', () => {
       await startTracker()
       await eventually(() => expect(tracker.isBehind).toBe(false))
       const [first, last] = [pinOf('first'), pinOf('last')]
-      consensus.put(first)
+      await consensus.silently(() => consensus.put(first))
+      const { revision } = consensus
       const changes = Array.from({ length: 100_001 }, (_, n) => {
-        return { kind: 'unpin', revision: 1, cid: CID.createV1(n, first.cid.multihash), name: '' } as const
+        return { kind: 'unpin', revision, cid: CID.createV1(n, first.cid.multihash), name: '' } as const
       })
-      consensus.emit('pin:apply', { revision: 1, changes })
-      consensus.put(last)
+      consensus.emit('pin:apply', { revision, changes })
       expect(tracker.isBehind).toBe(true)
+      await consensus.put(last)
       for (const pin of [first, last]) await becomes(pin, 'pinned')
     })
   })
@@ -96,7 +97,7 @@ describe('PinTracker', () => {
     it('continues with the same jobs after a restart, without comparing everything', async () => {
       ipfs.immediate = false
       await startTracker()
-      pinSome(100, 'queued')
+      await pinSome(100, 'queued')
       await eventually(async () => expect((await tracker.counts(100)).byStatus).toEqual({ pin_queued: 98, pinning: 2 }))
       await stopTracker()
 
@@ -109,7 +110,7 @@ describe('PinTracker', () => {
     it('continues after a moment in which the pinset was not readable', async () => {
       ipfs.immediate = false
       await startTracker()
-      pinSome(10, 'queued')
+      await pinSome(10, 'queued')
       await eventually(async () => expect((await tracker.counts(10)).byStatus).toMatchObject({ pinning: 2 }))
       await stopTracker()
 
@@ -124,11 +125,11 @@ describe('PinTracker', () => {
     it('shows a pin as queued, not as pinned, if it was applied right before a crash', async () => {
       await startTracker()
       const pin = pinOf('a')
-      consensus.put(pin)
+      await consensus.put(pin)
       await becomes(pin, 'pinned')
       await stopTracker()
       const late = pinOf('late')
-      consensus.putSilently(late)
+      await consensus.put(late)
       ipfs.immediate = false
       await startTracker()
       expect(await responseFor(late)).toMatchObject({ status: 'pin_queued' })
@@ -140,7 +141,7 @@ describe('PinTracker', () => {
 
     it('starts again with an empty table if its file is damaged', async () => {
       await startTracker()
-      consensus.put(pinOf('a'))
+      await consensus.put(pinOf('a'))
       await becomes(pinOf('a'), 'pinned')
       await stopTracker()
       await writeFile(join(directory, 'copies.sqlite'), 'no database'.repeat(1_000))

@@ -23,9 +23,9 @@ describe('PinTracker', () => {
     it('pins added pins and unpins removed pins', async () => {
       await startTracker()
       const pin = pinOf('a')
-      consensus.put(pin)
+      await consensus.put(pin)
       await becomes(pin, 'pinned')
-      consensus.remove(pin.cid)
+      await consensus.logUnpin(pin.cid)
       await becomes(pin, 'unpinned')
       expect(ipfs.pinned.size).toBe(0)
     })
@@ -33,10 +33,10 @@ describe('PinTracker', () => {
     it('shows an error for a pin that the node refuses to remove, until it is removed', async () => {
       await startTracker()
       const [denied, other] = [pinOf('denied'), pinOf('other')]
-      for (const pin of [denied, other]) consensus.put(pin)
+      for (const pin of [denied, other]) await consensus.put(pin)
       for (const pin of [denied, other]) await becomes(pin, 'pinned')
       ipfs.denied.add(denied.cid.toString())
-      for (const { cid } of [denied, other]) consensus.remove(cid)
+      for (const { cid } of [denied, other]) await consensus.logUnpin(cid)
       await becomes(other, 'unpinned')
       await becomes(denied, 'unpin_error')
       ipfs.denied.clear()
@@ -48,9 +48,9 @@ describe('PinTracker', () => {
       ipfs.immediate = false
       await startTracker()
       const pin = pinOf('a')
-      consensus.put(pin)
+      await consensus.put(pin)
       await eventually(() => expect(ipfs.fetching.size).toBe(1))
-      consensus.remove(pin.cid)
+      await consensus.logUnpin(pin.cid)
       await eventually(() => expect(ipfs.calls.at(-1)).toBe(`unpin ${pin.cid.toString()}`))
       await becomes(pin, 'unpinned')
       expect(ipfs.pinned.size).toBe(0)
@@ -60,10 +60,10 @@ describe('PinTracker', () => {
       ipfs.immediate = false
       await startTracker()
       const pin = pinOf('a')
-      consensus.put(pin)
+      await consensus.put(pin)
       await eventually(() => expect(ipfs.fetching.size).toBe(1))
-      consensus.remove(pin.cid)
-      consensus.put(pin)
+      await consensus.logUnpin(pin.cid)
+      await consensus.put(pin)
       ipfs.immediate = true
       for (const fetch of ipfs.fetching.values()) fetch.finish()
       await becomes(pin, 'pinned')
@@ -73,9 +73,9 @@ describe('PinTracker', () => {
     it('fetches a direct pin again when it becomes recursive', async () => {
       await startTracker()
       const direct = pinOf('a', { mode: 'direct' })
-      consensus.put(direct)
+      await consensus.put(direct)
       await becomes(direct, 'pinned')
-      consensus.put(pinOf('a', { mode: 'recursive' }))
+      await consensus.put(pinOf('a', { mode: 'recursive' }))
       await eventually(() => expect(ipfs.pinned.get(direct.cid.toString())?.mode).toBe('recursive'))
     })
 
@@ -83,22 +83,22 @@ describe('PinTracker', () => {
       ipfs.immediate = false
       await startTracker()
       const pin = pinOf('a')
-      consensus.put(pin)
+      await consensus.put(pin)
       await eventually(() => expect(ipfs.fetching.size).toBe(1))
       const origins = ['/ip4/10.0.0.1/tcp/4001']
-      consensus.put(pinOf('a', { origins }))
+      await consensus.put(pinOf('a', { origins }))
       await eventually(() => expect(ipfs.fetching.get(pin.cid.toString())?.options.origins).toEqual(origins))
     })
 
     it('does not fetch a pin that belongs to other peers', async () => {
       const before = pinOf('before the start')
-      consensus.putSilently(before)
+      await consensus.put(before)
       await startTracker({ isAllocatedHere: ({ cid }) => cid.equals(cidOf('mine')) })
       const pin = pinOf('a')
-      consensus.put(pin)
+      await consensus.put(pin)
       await becomes(pin, 'remote')
       await becomes(before, 'remote')
-      consensus.put(pinOf('mine'))
+      await consensus.put(pinOf('mine'))
       await becomes(pinOf('mine'), 'pinned')
       expect(ipfs.pinned.size).toBe(1)
     })
@@ -108,19 +108,19 @@ describe('PinTracker', () => {
       consensus.caughtUp = promise
       const [old, removed, missing] = [pinOf('only in the newest pinset'), pinOf('removed'), pinOf('missing')]
       for (const { cid } of [old, removed]) ipfs.pinned.set(cid.toString(), { cid, mode: 'recursive', isOwn: true })
-      consensus.putSilently(removed)
+      await consensus.put(removed)
       await startTracker()
-      consensus.remove(removed.cid)
-      consensus.put(missing)
+      await consensus.logUnpin(removed.cid)
+      await consensus.put(missing)
       await eventually(() => expect(ipfs.pinned.size).toBe(3))
       // Each of these jobs gives a removal another turn.
       for (const name of ['one', 'two', 'three']) {
-        consensus.put({ ...missing, name })
+        await consensus.put({ ...missing, name })
         await becomes(missing, 'pinned')
       }
       expect(ipfs.calls.filter((call) => call.startsWith('unpin'))).toEqual([])
 
-      consensus.put(old)
+      await consensus.put(old)
       resolve()
       await eventually(() => expect(ipfs.pinned.size).toBe(2))
       expect(ipfs.pinned.has(removed.cid.toString())).toBe(false)
@@ -131,7 +131,7 @@ describe('PinTracker', () => {
     it('finds differences that arose while the peer was stopped', async () => {
       const missing = pinOf('missing')
       const surplus = pinOf('surplus')
-      consensus.putSilently(missing)
+      await consensus.put(missing)
       ipfs.pinned.set(surplus.cid.toString(), { cid: surplus.cid, mode: 'recursive', isOwn: true })
       await startTracker()
       await eventually(() => expect([...ipfs.pinned.keys()]).toEqual([missing.cid.toString()]))
@@ -151,13 +151,14 @@ describe('PinTracker', () => {
       await startTracker({ isAllocatedHere: ({ allocations }) => allocations.length === 0 })
       // Without a size, a row would wait for its report, and that step reads the pinset too.
       const [removed, moved] = ['removed', 'moved'].map((name) => ({ ...pinOf(name), bytes: 1 })) as [Pin, Pin]
-      for (const pin of [removed, moved]) consensus.put(pin)
+      for (const pin of [removed, moved]) await consensus.put(pin)
       for (const pin of [removed, moved]) await becomes(pin, 'pinned')
       // Only the rows tell of these pins now.
       vi.spyOn(ipfs, 'ownPins').mockImplementation(async function* () {})
-      consensus.removeSilently(removed.cid)
-      consensus.putSilently({ ...moved, allocations: [memberOf('other').peerId] })
-      consensus.emit('snapshot:install', { revision: consensus.status().appliedIndex })
+      await consensus.asSnapshot(async () => {
+        await consensus.logUnpin(removed.cid)
+        await consensus.put({ ...moved, allocations: [memberOf('other').peerId] })
+      })
       await becomes(removed, 'unpinned')
       await eventually(() => expect(ipfs.calls).toContain(`unpin ${removed.cid.toString()}`))
       await eventually(async () =>
@@ -178,7 +179,6 @@ describe('PinTracker', () => {
     })
 
     it('pins the stored content of a snapshot that arrives just before a garbage collection', async () => {
-      consensus.members.push(memberOf('leader'))
       await startTracker()
       await eventually(() => expect(tracker.isBehind).toBe(false))
       const pin = pinOf('from the snapshot')
@@ -186,8 +186,7 @@ describe('PinTracker', () => {
       const find = consensus.find.bind(consensus)
       vi.spyOn(consensus, 'find').mockImplementation(async (cids, options) => {
         if (options?.consistency !== 'linearizable') return await find(cids, options)
-        consensus.putSilently(pin)
-        consensus.emit('snapshot:install', { revision: 1 })
+        await consensus.asSnapshot(() => consensus.put(pin))
         return await find(cids, options)
       })
       expect(await tracker.guardCollection(async () => ipfs.pinned.size, new AbortController().signal)).toBe(1)
@@ -197,9 +196,9 @@ describe('PinTracker', () => {
       await startTracker({ retryDelayMs: 600_000, isAllocatedHere: ({ allocations }) => allocations.length === 0 })
       const pin = pinOf('moved', { bytes: 1 })
       ipfs.local.add(pin.cid.toString())
-      consensus.put(pin)
+      await consensus.put(pin)
       await becomes(pin, 'pinned')
-      consensus.put({ ...pin, allocations: [memberOf('other').peerId] })
+      await consensus.put({ ...pin, allocations: [memberOf('other').peerId] })
       await eventually(async () => expect(await responseFor(pin)).toMatchObject({ attemptCount: 1 }))
       // The hand-over deletes the row only after the pin.
       ipfs.pinned.clear()
@@ -210,9 +209,9 @@ describe('PinTracker', () => {
       await startTracker()
       const pins = [pinOf('listed'), pinOf('not in the pinset')] as const
       for (const { cid } of pins) ipfs.pinned.set(cid.toString(), { cid, mode: 'recursive', isOwn: false })
-      consensus.put(pins[0])
+      await consensus.put(pins[0])
       expect(await tracker.adopt([pins[0].cid, pins[1].cid], 0, new AbortController().signal)).toEqual([pins[0].cid])
-      consensus.remove(pins[0].cid)
+      await consensus.logUnpin(pins[0].cid)
       await becomes(pins[0], 'unpinned')
       expect([...ipfs.pinned.keys()]).toEqual([pins[1].cid.toString()])
     })
@@ -222,8 +221,8 @@ describe('PinTracker', () => {
       await startTracker({}, { ...silentLogger, warn: (message) => void warnings.push(message) })
       const { cid } = pinOf('a')
       ipfs.pinned.set(cid.toString(), { cid, mode: 'recursive', isOwn: false })
-      consensus.put(pinOf('a'))
-      consensus.remove(cid)
+      await consensus.put(pinOf('a'))
+      await consensus.logUnpin(cid)
       await becomes({ cid }, 'unpinned')
       expect(warnings.join()).toContain(`ipfs pin rm ${cid.toString()}`)
     })
@@ -231,8 +230,7 @@ describe('PinTracker', () => {
     it('pins what a snapshot has added', async () => {
       await startTracker()
       const pin = pinOf('from the snapshot')
-      consensus.putSilently(pin)
-      consensus.emit('snapshot:install', { revision: 1 })
+      await consensus.asSnapshot(() => consensus.put(pin))
       await becomes(pin, 'pinned')
       expect(ipfs.pinned.has(pin.cid.toString())).toBe(true)
     })
@@ -240,7 +238,7 @@ describe('PinTracker', () => {
     it('pins a CID again that is missing on the IPFS node', async () => {
       await startTracker({ reconcileIntervalMs: 5 })
       const pin = pinOf('a')
-      consensus.put(pin)
+      await consensus.put(pin)
       await becomes(pin, 'pinned')
       ipfs.pinned.clear()
       await eventually(() => expect(ipfs.pinned.size).toBe(1))
@@ -252,7 +250,7 @@ describe('PinTracker', () => {
       ipfs.immediate = false
       ipfs.local.add(here.cid.toString())
       await startTracker({ reconcileIntervalMs: 5 })
-      for (const pin of [here, missing]) consensus.put(pin)
+      for (const pin of [here, missing]) await consensus.put(pin)
       await becomes(here, 'pinned')
       asking.mockClear()
       await eventually(() => expect(asking.mock.calls.length).toBeGreaterThan(3))
@@ -264,7 +262,7 @@ describe('PinTracker', () => {
     it('checks a pin again when it is recovered, even if it seemed complete', async () => {
       await startTracker()
       const pin = pinOf('a')
-      consensus.put(pin)
+      await consensus.put(pin)
       await becomes(pin, 'pinned')
       ipfs.pinned.clear()
       await tracker.recover(pin.cid)
@@ -285,12 +283,11 @@ describe('PinTracker', () => {
         for (const { what, name } of steps) {
           const pin = pinOf(`${name}`)
           if (what === 'put') {
-            consensus.put(pin)
+            await consensus.put(pin)
           } else if (what === 'remove') {
-            consensus.remove(pin.cid)
+            await consensus.logUnpin(pin.cid)
           } else if (what === 'snapshot') {
-            consensus.putSilently(pin)
-            consensus.emit('snapshot:install', { revision: consensus.status().appliedIndex })
+            await consensus.asSnapshot(() => consensus.put(pin))
           } else if (what === 'break') {
             ipfs.failing.add(pin.cid.toString())
           } else if (what === 'wait') {
@@ -315,7 +312,7 @@ describe('PinTracker', () => {
   it('stop() while the pinset is being read is not reported as a failure', async () => {
     ipfs.immediate = false
     await startTracker()
-    pinSome(10, 'queued')
+    await pinSome(10, 'queued')
     await eventually(async () => expect((await tracker.counts(10)).byStatus).toMatchObject({ pinning: 2 }))
     await stopTracker()
 
@@ -334,7 +331,7 @@ describe('PinTracker', () => {
   it('stop() ends a fetch that would never end', async () => {
     ipfs.immediate = false
     await startTracker()
-    consensus.put(pinOf('a'))
+    await consensus.put(pinOf('a'))
     await eventually(() => expect(ipfs.fetching.size).toBe(1))
     await tracker.stop()
     expect(ipfs.fetching.size).toBe(0)

@@ -1,4 +1,4 @@
-import { DEFAULT_PIN_OPTIONS, type PeerId, type Provenance, type ReadOptions, silentLogger } from '@pinset/interface'
+import { DEFAULT_PIN_OPTIONS, type PeerId, type Provenance, silentLogger } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { crc32 } from 'node:zlib'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -9,32 +9,18 @@ import { PrivateContent } from '../src/privacy/private-content.ts'
 import { PrivateCopies } from '../src/privacy/private-copies.ts'
 import { VisibilityGate, type VisibilityGateComponents } from '../src/privacy/visibility-gate.ts'
 import { INFO, LACKING_PRIVATE, LIST_BLOCKS, MAX_UNFINISHED, PROVENANCE } from '../src/rpc/methods.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
+import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 
 const [SELF, HOLDER] = [memberOf('self'), memberOf('holder')]
 const INNER = cidOf('an inner block')
 const DIARY = pinOf('diary', { visibility: 'private', allocations: [HOLDER.peerId] })
 
-/** Gets the changes that it has missed only with a linearizable read. */
-class LaggingConsensus extends FakeConsensus {
-  readonly missed: (() => void)[] = []
-  linearizableReads = 0
-
-  override find(cids: readonly CID[], options: ReadOptions = {}): ReturnType<FakeConsensus['find']> {
-    if (options.consistency === 'linearizable') {
-      this.linearizableReads += 1
-      for (const apply of this.missed.splice(0)) apply()
-    }
-    return super.find(cids, options)
-  }
-}
-
 async function start(
   node = { provenance: 'unknown' as Provenance, hasListed: true },
-): Promise<{ consensus: LaggingConsensus; rpc: FakeRpc; content: PrivateContent }> {
-  const [consensus, rpc] = [new LaggingConsensus(), new FakeRpc()]
+): Promise<{ consensus: SoloConsensus; rpc: FakeRpc; content: PrivateContent }> {
+  const [consensus, rpc] = [await startConsensus(), new FakeRpc()]
   consensus.members.push(SELF, HOLDER)
   for (const { peerId } of consensus.members) rpc.respond(peerId, LACKING_PRIVATE, () => [])
   const access = {
@@ -75,24 +61,36 @@ describe('PrivateContent', () => {
       await content.check([cidOf('film')])
       consensus.emit('leader:change', { leader: null, term: 1 })
     }
-    consensus.missed.push(() => consensus.put(DIARY))
+
+    // The peer gets the pin that it has missed only with a linearizable read.
+    let linearizableReads = 0
+    const find = consensus.find.bind(consensus)
+    consensus.find = async (cids, options) => {
+      if (options?.consistency === 'linearizable') {
+        linearizableReads += 1
+        await consensus.put(DIARY)
+      }
+      return await find(cids, options)
+    }
+
     expect(await content.check([INNER])).toEqual(['private'])
 
-    const reads = consensus.linearizableReads
+    const reads = linearizableReads
     expect(await content.check([cidOf('film')])).toEqual(['foreign'])
-    expect(consensus.linearizableReads, 'later pins need no round trip to the leader').toBe(reads)
+    expect(linearizableReads, 'later pins need no round trip to the leader').toBe(reads)
   })
 
   it('is undecided while the only holder of a private pin is down, and never reads the whole pinset', async () => {
     const { consensus, rpc, content } = await start()
     rpc.respond(SELF.peerId, LACKING_PRIVATE, () => [])
-    consensus.put(DIARY)
-    consensus.put(pinOf('waiting', { visibility: 'undecided', allocations: [HOLDER.peerId] }))
+    await consensus.put(DIARY)
+    const views = vi.spyOn(consensus, 'state')
+    await consensus.put(pinOf('waiting', { visibility: 'undecided', allocations: [HOLDER.peerId] }))
     expect(await content.check([INNER])).toEqual(['undecided'])
 
-    consensus.put({ ...DIARY, visibility: 'public' })
+    await consensus.put({ ...DIARY, visibility: 'public' })
     expect(await content.check([INNER])).toEqual(['foreign'])
-    expect(consensus.viewsOpened).toBe(0)
+    expect(views).not.toHaveBeenCalled()
   })
 
   it.each([
@@ -102,7 +100,7 @@ describe('PrivateContent', () => {
   ] as const)('is %s while a holder is down and the second copy %s', async (verdict, _, lacking) => {
     const { consensus, rpc, content } = await start()
     rpc.respond(SELF.peerId, LACKING_PRIVATE, () => lacking)
-    consensus.put({ ...DIARY, allocations: [SELF.peerId, HOLDER.peerId] })
+    await consensus.put({ ...DIARY, allocations: [SELF.peerId, HOLDER.peerId] })
     expect(await content.check([INNER])).toEqual([verdict])
   })
 
@@ -123,14 +121,19 @@ describe('PrivateContent with a private pin that no member has', () => {
     const started = await start()
     started.rpc.respond(HOLDER.peerId, LACKING_PRIVATE, () => [DIARY.cid])
     started.rpc.respond(HOLDER.peerId, PROVENANCE, (cids) => cids.map(() => 'unknown'))
-    started.consensus.put({ ...DIARY, bytes })
+    const index = await started.consensus.put({ ...DIARY, bytes })
+
+    // The pin is not newer than the last change of the members.
+    const { membership } = started.consensus.peers()
+    started.consensus.peers = () => ({ index, membership })
     return started
   }
 
   it('keeps only the doubts from before the last change of the members if the pin has no size', async () => {
-    const { content } = await startWithoutCopy()
+    const { consensus, content } = await startWithoutCopy()
+    const { index } = consensus.peers()
     expect(await content.check([INNER])).toEqual(['foreign'])
-    expect(await content.checkAgain([pinnedAt(1), pinnedAt(2)])).toEqual(['undecided', 'foreign'])
+    expect(await content.checkAgain([pinnedAt(index), pinnedAt(index + 1)])).toEqual(['undecided', 'foreign'])
   })
 
   it('is undecided if the content arrives right after the response of its node', async () => {
@@ -142,18 +145,25 @@ describe('PrivateContent with a private pin that no member has', () => {
     expect(await content.check([INNER])).toEqual(['undecided'])
   })
 
-  it('ends a doubt without the holder only if the pin was removed before the doubt', async () => {
+  it('keeps a doubt without the holder soon after the removal of a pin that had a copy', async () => {
     const { consensus, content } = await startWithoutCopy(100)
     consensus.isReachable = false
-    consensus.remove(DIARY.cid)
-    expect(await content.checkAgain([pinnedAt(1), pinnedAt(3)])).toEqual(['undecided', 'foreign'])
+    const { revision } = await consensus.logUnpin(DIARY.cid)
+    expect(await content.checkAgain([pinnedAt(revision + 1)])).toEqual(['undecided'])
+  })
+
+  it('ends a doubt without the holder only if the pin was removed before the doubt', async () => {
+    const { consensus, content } = await startWithoutCopy()
+    consensus.isReachable = false
+    const { revision } = await consensus.logUnpin(DIARY.cid)
+    expect(await content.checkAgain([pinnedAt(revision - 1), pinnedAt(revision + 1)])).toEqual(['undecided', 'foreign'])
   })
 })
 
 describe('PrivateCopies', () => {
   it('finds a private pin behind many unfinished pins, unless the tracker is behind', async () => {
-    const consensus = new FakeConsensus()
-    consensus.put(DIARY)
+    const consensus = await startConsensus()
+    await consensus.put(DIARY)
     const firstPage = Array.from({ length: MAX_UNFINISHED }, (_, n) => cidOf(`absent ${n}`))
     const unfinished = async (_: unknown, after: CID | null) => (after === null ? firstPage : [DIARY.cid])
     const tracker = { isBehind: true, unfinished }
@@ -186,7 +196,7 @@ describe('PrivateContent.mayBePrivate', () => {
   }
 
   /** Sends a stream of pins until the peer has begun three more renewals. Fails if one of the pins is not checked. */
-  async function expectDoubt(content: PrivateContent, consensus: LaggingConsensus): Promise<void> {
+  async function expectDoubt(content: PrivateContent, consensus: SoloConsensus): Promise<void> {
     const readsStatus = vi.spyOn(consensus, 'status')
     let wasSure = false
     await vi.waitFor(() => {
@@ -208,10 +218,10 @@ describe('PrivateContent.mayBePrivate', () => {
     const [own, added] = [cidOf('added without a pin'), pinOf('added', { visibility: 'private' })]
     respondWith(rpc, SELF.peerId, [own])
     const twin = CID.createV1(0x70, DIARY.cid.multihash)
-    consensus.putSilently({ ...DIARY, cid: twin.toV0() })
+    await consensus.silently(() => consensus.put({ ...DIARY, cid: twin.toV0() }))
     await vi.waitFor(() => expect(findSuspects(content)).toEqual([]), WAIT)
-    consensus.put(added)
-    consensus.remove(added.cid)
+    await consensus.put(added)
+    await consensus.logUnpin(added.cid)
     const cids = [twin, INNER, own, added.cid]
     expect(await vi.waitUntil(() => findSuspects(content, ...cids), WAIT)).toEqual(cids)
     expect(await content.check([twin])).toEqual(['private'])
@@ -219,12 +229,11 @@ describe('PrivateContent.mayBePrivate', () => {
 
   it('is true as soon as the first private pin is applied, because only its holder knows its blocks', async () => {
     const { consensus, content } = await startWithLists()
-    await vi.waitUntil(() => {
-      if (content.mayBePrivate(INNER)) return void findSuspects(content)
-      consensus.put(DIARY)
-      return true
-    }, WAIT)
-    expect(content.mayBePrivate(INNER)).toBe(true)
+    await vi.waitUntil(() => findSuspects(content, INNER)?.length === 0, WAIT)
+    const verdicts: boolean[] = []
+    consensus.events.on('pin:apply', () => verdicts.push(content.mayBePrivate(INNER)))
+    await consensus.put(DIARY)
+    expect(verdicts).toEqual([true])
   })
 
   it.each(['status:change', 'snapshot:install'] as const)('does not trust a list from before %s', async (event) => {
@@ -238,7 +247,7 @@ describe('PrivateContent.mayBePrivate', () => {
 
   it('is true while a member gets an upload', async () => {
     const { consensus, rpc, content } = await startWithLists()
-    consensus.put(DIARY)
+    await consensus.put(DIARY)
     respondWith(rpc, HOLDER.peerId, [], false)
     await expectDoubt(content, consensus)
   })
@@ -247,15 +256,15 @@ describe('PrivateContent.mayBePrivate', () => {
     const { consensus, rpc, content } = await startWithLists()
     consensus.isReachable = false
     rpc.respond(SELF.peerId, LACKING_PRIVATE, () => [])
-    consensus.put(DIARY)
+    await consensus.put(DIARY)
     await expectDoubt(content, consensus)
-    consensus.put({ ...DIARY, allocations: [SELF.peerId, HOLDER.peerId] })
+    await consensus.put({ ...DIARY, allocations: [SELF.peerId, HOLDER.peerId] })
     await vi.waitUntil(() => findSuspects(content), WAIT)
   })
 
   it('lets an ordinary pin reach the log without a call, a read or a wait', async () => {
     const { consensus, rpc, content } = await startWithLists()
-    consensus.put(DIARY)
+    await consensus.put(DIARY)
     rpc.respond(HOLDER.peerId, INFO, () => toResponse())
     rpc.respond(HOLDER.peerId, PROVENANCE, (cids) => cids.map((cid) => (cid.equals(INNER) ? 'private' : 'unknown')))
     const counters = { write: (write: unknown) => write }

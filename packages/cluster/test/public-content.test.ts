@@ -8,9 +8,9 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { WalkLimits } from '../src/privacy/public-blocks.ts'
 import { PublicContent } from '../src/privacy/public-content.ts'
 import { PUBLIC_PINS } from '../src/rpc/methods.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf } from './fakes/samples.ts'
+import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 
 const ROOT = cidOf('root')
 const INNER = cidOf('inner')
@@ -20,7 +20,8 @@ const REFUSED = { code: 'ERR_NOT_FOUND' }
 const UNAVAILABLE = { code: 'ERR_NO_LEADER' }
 
 /** The IPFS node never learns of a change: it always says that `ROOT` is public. */
-async function start(consensus = new FakeConsensus()) {
+async function start(given?: SoloConsensus) {
+  const consensus = given ?? (await startConsensus())
   const access = { publicPins: async (cid: CID) => (cid.equals(INNER) ? [ROOT] : []) }
   const open: IpfsContent['open'] = async () => ({ getBlock: async ({ bytes }) => bytes, [Symbol.dispose]() {} })
   const rpc = new FakeRpc()
@@ -31,29 +32,23 @@ async function start(consensus = new FakeConsensus()) {
 }
 
 describe('PublicContent', () => {
-  it.each<[string, (consensus: FakeConsensus) => void]>([
+  it.each<[string, (consensus: SoloConsensus) => Promise<unknown>]>([
     ['a change to private', (consensus) => consensus.put(PRIVATE)],
-    ['a removal', (consensus) => consensus.remove(ROOT)],
-    [
-      'a snapshot',
-      (consensus) => {
-        consensus.putSilently(PRIVATE)
-        consensus.emit('snapshot:install', { revision: 2 })
-      },
-    ],
+    ['a removal', (consensus) => consensus.logUnpin(ROOT)],
+    ['a snapshot', (consensus) => consensus.asSnapshot(() => consensus.put(PRIVATE))],
   ])('refuses new and running reads after %s, before the IPFS node knows of it', async (_, change) => {
     const { consensus, content } = await start()
-    consensus.put(PUBLIC)
+    await consensus.put(PUBLIC)
     const readers = [await content.open(ROOT), await content.open(INNER)]
     for (const reader of readers) expect(await reader.getBlock(INNER)).toEqual(INNER.bytes)
-    change(consensus)
+    await change(consensus)
     for (const cid of [ROOT, INNER]) await expect(content.open(cid)).rejects.toMatchObject(REFUSED)
     for (const reader of readers) await expect(reader.getBlock(INNER)).rejects.toMatchObject(REFUSED)
   })
 
   it('ends a running read when the state of this peer differs', async () => {
     const { consensus, content } = await start()
-    consensus.put(PUBLIC)
+    await consensus.put(PUBLIC)
     const reader = await content.open(ROOT)
 
     consensus.isDiverged = () => true
@@ -63,7 +58,7 @@ describe('PublicContent', () => {
 
   it('serves only the first block of a direct pin', async () => {
     const { consensus, content } = await start()
-    consensus.put({ ...PUBLIC, mode: 'direct' })
+    await consensus.put({ ...PUBLIC, mode: 'direct' })
     const reader = await content.open(ROOT)
     expect(await reader.getBlock(ROOT)).toEqual(ROOT.bytes)
     await expect(reader.getBlock(INNER)).rejects.toMatchObject(REFUSED)
@@ -81,27 +76,33 @@ describe('PublicContent', () => {
 
   it('does not cache a result that a change has overtaken', async () => {
     const { consensus, content } = await start()
-    consensus.put(PUBLIC)
-    const opening = content.open(ROOT)
-    consensus.put(PRIVATE)
-    await expect((await opening).getBlock(ROOT)).rejects.toMatchObject(REFUSED)
+    await consensus.put(PUBLIC)
+    const find = consensus.find.bind(consensus)
+    vi.spyOn(consensus, 'find').mockImplementationOnce(async (...read) => {
+      const found = await find(...read)
+      await consensus.put(PRIVATE)
+      return found
+    })
+
+    const reader = await content.open(ROOT)
+    await expect(reader.getBlock(ROOT)).rejects.toMatchObject(REFUSED)
     await expect(content.open(ROOT)).rejects.toMatchObject(REFUSED)
   })
 
   it('serves no site if the peer was removed before its start', async () => {
-    const consensus = new FakeConsensus()
+    const consensus = await startConsensus()
     const status = consensus.status()
     consensus.status = () => ({ ...status, relation: 'removed' })
-    consensus.put(PUBLIC)
+    await consensus.put(PUBLIC)
     const { content } = await start(consensus)
     await expect(content.open(ROOT, { isWebsite: true })).rejects.toMatchObject(UNAVAILABLE)
   })
 
   it('serves nothing before the peer has caught up, and nothing after its removal', async () => {
-    const consensus = new FakeConsensus()
+    const consensus = await startConsensus()
     const caughtUp = Promise.withResolvers<void>()
     consensus.caughtUp = caughtUp.promise
-    consensus.put(PUBLIC)
+    await consensus.put(PUBLIC)
     const { content } = await start(consensus)
     for (const cid of [ROOT, cidOf('unknown')]) await expect(content.open(cid)).rejects.toMatchObject(UNAVAILABLE)
     caughtUp.resolve()
@@ -128,16 +129,16 @@ describe('PublicContent with other members', () => {
   it('asks no member about a direct pin of a raw block', async () => {
     const { consensus, content, rpc } = await startWithMembers()
     const cid = CID.createV1(RAW, ROOT.multihash)
-    consensus.put({ ...PUBLIC, cid, mode: 'direct' })
+    await consensus.put({ ...PUBLIC, cid, mode: 'direct' })
     await content.open(cid)
     expect(rpc.calls).toEqual([])
   })
 
   it('believes a member only while its own pinset has the pin as public', async () => {
     const { consensus, content } = await startWithMembers()
-    consensus.put(PUBLIC)
+    await consensus.put(PUBLIC)
     await content.open(FAR)
-    consensus.put(PRIVATE)
+    await consensus.put(PRIVATE)
     await expect(content.open(FAR)).rejects.toMatchObject(REFUSED)
   })
 
@@ -145,7 +146,7 @@ describe('PublicContent with other members', () => {
     const { consensus, content, rpc, frozen } = await startWithMembers()
     const thawed = Promise.withResolvers<[]>()
     rpc.respond(frozen, PUBLIC_PINS, () => thawed.promise)
-    consensus.put(PUBLIC)
+    await consensus.put(PUBLIC)
     await content.open(FAR)
     const flood = Array.from({ length: 1100 }, (_, at) => content.open(cidOf(String(at))).catch((err: unknown) => err))
     expect(await flood.at(-1)).toMatchObject({ code: 'ERR_OVERLOADED' })
@@ -177,7 +178,7 @@ async function startWithKubo(limits: Partial<WalkLimits> = {}) {
     },
     [Symbol.dispose]() {},
   })
-  const consensus = new FakeConsensus()
+  const consensus = await startConsensus()
   const content = new PublicContent(
     { consensus, rpc: new FakeRpc(), access: undefined, content: { open }, generatedNames: () => ['pinset-list'] },
     limits,
@@ -185,7 +186,7 @@ async function startWithKubo(limits: Partial<WalkLimits> = {}) {
   await content.start()
   onTestFinished(() => content.stop())
   await turn()
-  consensus.put({ ...PUBLIC, cid: root })
+  await consensus.put({ ...PUBLIC, cid: root })
   const isServed = (cid: CID): Promise<boolean> =>
     content.open(cid).then(
       async (reader) => (await reader.getBlock(cid)).length > 0,
@@ -201,7 +202,7 @@ describe('PublicContent with a Kubo', () => {
     for (const cid of [root, middle, leaf]) expect(await isServed(cid)).toBe(true)
     expect(await isServed(CID.createV1(0x71, middle.multihash))).toBe(false)
     const running = await content.open(middle)
-    consensus.put({ ...PRIVATE, cid: root })
+    await consensus.put({ ...PRIVATE, cid: root })
     for (const cid of [middle, leaf]) expect(await isServed(cid)).toBe(false)
     await expect(running.getBlock(leaf)).rejects.toMatchObject(REFUSED)
   })
@@ -211,11 +212,11 @@ describe('PublicContent with a Kubo', () => {
     const secret = store('secret')
     const block = store([secret])
     const pin = store([CID.createV1(RAW, block.multihash)])
-    consensus.put({ ...PUBLIC, cid: pin })
+    await consensus.put({ ...PUBLIC, cid: pin })
     expect([await isServed(block), await isServed(secret)]).toEqual([true, false])
     await expect((await content.open(block)).getBlock(secret)).rejects.toMatchObject(REFUSED)
     expect(await content.parentOf(block, {})).toBeUndefined()
-    consensus.remove(pin)
+    await consensus.logUnpin(pin)
     expect(await isServed(block)).toBe(false)
   })
 
@@ -234,11 +235,8 @@ describe('PublicContent with a Kubo', () => {
     async (limits) => {
       const { consensus, store, isServed } = await startWithKubo(limits)
       const shard = store('shard')
-      consensus.putSilently({
-        ...PUBLIC,
-        name: 'pinset-list',
-        cid: store([store([CID.createV1(RAW, shard.multihash)])]),
-      })
+      const cid = store([store([CID.createV1(RAW, shard.multihash)])])
+      await consensus.silently(() => consensus.put({ ...PUBLIC, name: 'pinset-list', cid }))
       expect(await isServed(shard)).toBe(true)
     },
   )
@@ -246,13 +244,13 @@ describe('PublicContent with a Kubo', () => {
   it('serves shared blocks for the version that remains', async () => {
     const { consensus, content, store, isServed, root, middle, leaf } = await startWithKubo({ maxBlocks: 0 })
     const next = store([middle, 'version 2'])
-    consensus.put({ ...PUBLIC, cid: next })
+    await consensus.put({ ...PUBLIC, cid: next })
     await isServed(next)
     const running = await content.open(middle)
     await isServed(root)
-    consensus.remove(root)
+    await consensus.logUnpin(root)
     expect(await running.getBlock(leaf)).toBeDefined()
-    consensus.put({ ...PUBLIC, cid: next })
+    await consensus.put({ ...PUBLIC, cid: next, metadata: { a: '1' } })
     for (const cid of [next, middle, leaf]) expect(await isServed(cid)).toBe(true)
   })
 
@@ -261,8 +259,8 @@ describe('PublicContent with a Kubo', () => {
     onTestFinished(() => void vi.useRealTimers())
     const { consensus, store, reads, isServed, root, middle, leaf } = await startWithKubo()
     const secret = store('secret')
-    consensus.put({ ...PRIVATE, cid: store([secret]) })
-    consensus.put({ ...PUBLIC, cid: store([secret, 'direct']), mode: 'direct' })
+    await consensus.put({ ...PRIVATE, cid: store([secret]) })
+    await consensus.put({ ...PUBLIC, cid: store([secret, 'direct']), mode: 'direct' })
     await turn()
     expect(reads).toEqual([])
     expect(await isServed(secret)).toBe(false)
@@ -285,14 +283,14 @@ describe('PublicContent with a Kubo', () => {
     expect(await isServed(leaf)).toBe(false)
     store([leaf])
     await expectAfterPause(leaf)
-    consensus.put({ ...PUBLIC, cid: store([store('new')]) })
+    await consensus.put({ ...PUBLIC, cid: store([store('new')]) })
     expect(await isServed(store('new'))).toBe(true)
   })
 
   it('is busy for public, private and unknown blocks alike while a slow walk runs', async () => {
     const { consensus, content, kubo, store, isServed, leaf } = await startWithKubo()
     const secret = store('secret')
-    consensus.put({ ...PRIVATE, cid: secret })
+    await consensus.put({ ...PRIVATE, cid: secret })
     const slow = Promise.withResolvers<void>()
     kubo.isFree = slow.promise
     onTestFinished(() => slow.resolve())

@@ -1,4 +1,5 @@
-import { type IpfsAccess, type IpfsRoot, silentLogger } from '@pinset/interface'
+import { type IpfsAccess, type IpfsRoot, type Pin, silentLogger } from '@pinset/interface'
+import { requestIdOf } from '@pinset/model'
 import * as fc from 'fast-check'
 import { once } from 'node:events'
 import { setImmediate as turn } from 'node:timers/promises'
@@ -10,16 +11,17 @@ import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
 import { WritePace } from '../src/monitor/write-pace.ts'
 import { PublicContent } from '../src/privacy/public-content.ts'
 import { PublicRoots } from '../src/privacy/public-roots.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, pinOf } from './fakes/samples.ts'
+import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 
 const WAIT = { timeout: 20_000, interval: 2 }
 const waitForAbort: IpfsAccess['undecided'] = ({ signal = AbortSignal.abort() } = {}) =>
   once(signal, 'never', { signal })
 
 /** `roots` has the mode of each CID that the node knows as public. `calls` has what it was told. */
-function start(maxChanges?: number, consensus = new FakeConsensus()) {
+async function start(maxChanges?: number, given?: SoloConsensus) {
+  const consensus = given ?? (await startConsensus())
   const roots = new Map<string, string>()
   const calls: (readonly IpfsRoot[])[] = []
   const access: IpfsAccess = {
@@ -53,11 +55,18 @@ function start(maxChanges?: number, consensus = new FakeConsensus()) {
   return { consensus, access, following, roots, calls, pace, [Symbol.asyncDispose]: stop }
 }
 
+/** Replaces the request of a pin, without a moment in which it has none. A request itself cannot become direct. */
+async function replacePin(consensus: SoloConsensus, pin: Pin): Promise<void> {
+  const [record] = (await consensus.find([pin.cid])).records
+  await consensus.put(pin, { isNew: true })
+  if (record !== undefined) await consensus.logUnpins(record.requests.map(requestIdOf))
+}
+
 describe('PublicRoots', () => {
   it('takes all public pins from the node while the state of this peer differs', async () => {
-    await using started = start()
+    await using started = await start()
     const { consensus, roots } = started
-    consensus.put(pinOf('a'))
+    await consensus.put(pinOf('a'))
     await expect.poll(() => roots.size, WAIT).toBe(1)
 
     for (const isDiverged of [true, false]) {
@@ -68,7 +77,7 @@ describe('PublicRoots', () => {
   })
 
   it('lets `parentOf` find a public pin in a burst, and right after a restart of the node', async () => {
-    const [nodes, consensus, pace] = [new TestNodes(), new FakeConsensus(), new WritePace()]
+    const [nodes, consensus, pace] = [new TestNodes(), await startConsensus(), new WritePace()]
     onTestFinished(() => nodes.close())
     const { ipfs, directory, api, running } = await nodes.start({ isPrivate: true })
     const watch = new IpfsWatch({ ipfs, logger: silentLogger })
@@ -88,7 +97,7 @@ describe('PublicRoots', () => {
     expect(await findParent()).toBe('undefined')
 
     pace.count(1e40)
-    consensus.put({ ...pinOf('folder'), cid })
+    await consensus.put({ ...pinOf('folder'), cid })
     expect(await findParent()).toBe(cid.toString())
     await running?.close()
     await nodes.start({ directory, api, isPrivate: true })
@@ -107,11 +116,11 @@ describe('PublicRoots', () => {
         fc.array(step, { maxLength: 20, size: 'max' }),
         fc.constantFrom(1, 2, 100),
         async (steps, limit) => {
-          await using node = start(limit)
+          await using node = await start(limit)
           const expected = new Map<string, string>()
           for (const { name, visibility, mode, turns } of steps) {
-            if (visibility === null) node.consensus.remove(cidOf(name))
-            else node.consensus.put(pinOf(name, { visibility, mode }))
+            if (visibility === null) await node.consensus.logUnpin(cidOf(name))
+            else await replacePin(node.consensus, pinOf(name, { visibility, mode }))
             if (visibility === 'public') expected.set(cidOf(name).toString(), mode)
             else expected.delete(cidOf(name).toString())
             for (let count = 0; count < turns; count++) await turn()
@@ -124,38 +133,38 @@ describe('PublicRoots', () => {
   })
 
   it('flushes the pins that wait, although new ones arrive during each call', async () => {
-    await using node = start()
+    await using node = await start()
     expect(await node.following.flush()).toBe(true)
     const setRoots = node.access.setRoots.bind(node.access)
-    node.access.setRoots = (...call) => {
-      node.consensus.put(pinOf(`film ${node.calls.length}`))
-      return setRoots(...call)
+    node.access.setRoots = async (...call) => {
+      await node.consensus.put(pinOf(`film ${node.calls.length}`))
+      await setRoots(...call)
     }
-    node.consensus.put(pinOf('diary'))
+    await node.consensus.put(pinOf('diary'))
     expect(await node.following.flush()).toBe(true)
     expect(node.roots.has(cidOf('diary').toString())).toBe(true)
   })
 
   it('publishes nothing before the peer has caught up', async () => {
-    const [consensus, caughtUp] = [new FakeConsensus(), Promise.withResolvers<void>()]
+    const [consensus, caughtUp] = [await startConsensus(), Promise.withResolvers<void>()]
     consensus.caughtUp = caughtUp.promise
-    for (const name of ['diary', 'film']) consensus.put(pinOf(name))
-    await using node = start(undefined, consensus)
+    for (const name of ['diary', 'film']) await consensus.put(pinOf(name))
+    await using node = await start(undefined, consensus)
     for (let count = 0; count < 20; count++) await turn()
     const early = [...node.roots.keys()]
-    consensus.put(pinOf('diary', { visibility: 'private' }))
+    await consensus.put(pinOf('diary', { visibility: 'private' }))
     caughtUp.resolve()
     expect(early).toEqual([])
     await vi.waitFor(() => expect([...node.roots.keys()]).toEqual([cidOf('film').toString()]), WAIT)
   })
 
   it('sends no new public pin during a burst, but a change to private', async () => {
-    await using node = start()
-    node.consensus.put(pinOf('diary'))
+    await using node = await start()
+    await node.consensus.put(pinOf('diary'))
     await vi.waitFor(() => expect(node.roots.size).toBe(1), WAIT)
     node.pace.count(1e40)
-    node.consensus.put(pinOf('film'))
-    node.consensus.put(pinOf('diary', { visibility: 'private' }))
+    await node.consensus.put(pinOf('film'))
+    await node.consensus.put(pinOf('diary', { visibility: 'private' }))
     await vi.waitFor(() => expect(node.roots.size).toBe(0), WAIT)
     node.pace.hurry()
     await vi.waitFor(() => expect([...node.roots.keys()]).toEqual([cidOf('film').toString()]), WAIT)
@@ -164,11 +173,19 @@ describe('PublicRoots', () => {
   it.each([{ visibility: 'private' }, { mode: 'direct' }] as const)(
     'sends the change %o before the public pins that wait',
     async (change) => {
-      await using node = start()
-      node.consensus.put(pinOf('diary'))
+      await using node = await start()
+      await node.consensus.put(pinOf('diary'))
       await vi.waitFor(() => expect(node.roots.size).toBe(1), WAIT)
-      for (let n = 0; n < 3000; n++) node.consensus.put(pinOf(`film ${n}`))
-      node.consensus.put(pinOf('diary', change))
+
+      // The changes arrive while the node is busy.
+      const setRoots = node.access.setRoots.bind(node.access)
+      vi.spyOn(node.access, 'setRoots').mockImplementationOnce(async (...call) => {
+        await node.consensus.putAll(Array.from({ length: 3000 }, (_, n) => pinOf(`film ${n}`)))
+        await replacePin(node.consensus, pinOf('diary', change))
+        await setRoots(...call)
+      })
+      await node.consensus.put(pinOf('trailer'))
+
       await vi.waitFor(() => expect(node.roots.get(cidOf('diary').toString())).not.toBe('recursive'), WAIT)
       const firstLong = node.calls.findIndex(({ length }) => length > 1)
       const changed = node.calls.findIndex((call) =>

@@ -9,6 +9,7 @@ import {
   ipfs,
   responseFor,
   startTracker,
+  stopTracker,
   tracker,
   useTracker,
 } from './tracker-fixture.ts'
@@ -19,7 +20,7 @@ useTracker()
 const SLOW_RETRIES = { retryDelayMs: 600_000, quotaPauseMs: 2, sizeTurnMs: 20, concurrency: 4 }
 
 async function start(): Promise<void> {
-  consensus.setQuota('alice', { maxBytes: 1000 })
+  await consensus.logQuota('alice', { maxBytes: 1000 })
   await startTracker(SLOW_RETRIES)
   await tracker.reconciled(new AbortController().signal)
 }
@@ -27,7 +28,7 @@ async function start(): Promise<void> {
 async function pin(name: string, bytes: number, owner = 'alice', options: Partial<Pin> = {}): Promise<Pin> {
   const wanted = pinOf(name, options)
   ipfs.bytes.set(wanted.cid.toString(), bytes)
-  await consensus.logPin({ ...wanted, owner })
+  await consensus.put({ ...wanted, owner })
   return wanted
 }
 
@@ -52,7 +53,7 @@ describe('a pin of unknown size', () => {
     await tracker.recover(film.cid)
     await expectStopped(film)
     expect(ipfs.calls.filter((call) => call.startsWith('pin '))).toHaveLength(1)
-    consensus.setQuota('alice', { maxBytes: 5000 })
+    await consensus.logQuota('alice', { maxBytes: 5000 })
     await becomes(film, 'pinned')
   })
 
@@ -104,7 +105,7 @@ describe('a pin of unknown size', () => {
     await pin('film', 500, 'bob')
     await eventually(() => expect(ipfs.pinned.get(film.cid.toString())?.mode).toBe('recursive'))
     await becomes(film, 'pinned')
-    consensus.setQuota('alice', { maxBytes: 1 })
+    await consensus.logQuota('alice', { maxBytes: 1 })
     await consensus.logUnpin(film.cid, { owner: 'bob' })
     await eventually(async () => {
       expect(ipfs.pinned.get(film.cid.toString())?.mode).toBe('direct')
@@ -117,7 +118,13 @@ describe('a pin of unknown size', () => {
     const old = pinOf('old')
     ipfs.pinned.set(old.cid.toString(), { cid: old.cid, mode: 'recursive', isOwn: true })
     await becomes(await pin('old', 5000), 'pinned')
-    await becomes(await pin('known', 5000, 'alice', { bytes: 5000 }), 'pinned')
+
+    // The quota was higher when the pinset accepted this pin.
+    await stopTracker()
+    await consensus.logQuota('alice', { maxBytes: 10_000 })
+    const known = await pin('known', 5000, 'alice', { bytes: 5000 })
+    await start()
+    await becomes(known, 'pinned')
     expect(ipfs.calls.filter((call) => call.startsWith('unpin'))).toEqual([])
   })
 })

@@ -13,9 +13,9 @@ import { builtInNode } from '../../ipfs-connector/test/conformance/kinds.ts'
 import type { NodeUnderTest } from '../../ipfs-connector/test/conformance/node.ts'
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
 import { PinTracker } from '../src/tracker/pin-tracker.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { pinOf } from './fakes/samples.ts'
+import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 
 const WAIT = { timeout: 10_000, interval: 5 }
 
@@ -26,7 +26,7 @@ describe('PinTracker: reconciliation', () => {
   let directory: string
   let node: NodeUnderTest
   let ipfs: IpfsConnector
-  let consensus: FakeConsensus
+  let consensus: SoloConsensus
   let watch: IpfsWatch
   let tracker: PinTracker
 
@@ -34,7 +34,7 @@ describe('PinTracker: reconciliation', () => {
     directory = await mkdtemp(join(tmpdir(), 'pinset-tracker-'))
     node = await builtInNode.start()
     ipfs = node.connector
-    consensus = new FakeConsensus()
+    consensus = await startConsensus()
     // Only the tests ask for health checks, so the tracker never sees that the node is down.
     watch = new IpfsWatch({ ipfs, logger: silentLogger }, { intervalMs: 3_600_000 })
     tracker = createTracker()
@@ -61,7 +61,7 @@ describe('PinTracker: reconciliation', () => {
   const collectGarbage = (): Promise<unknown> => vi.waitFor(() => ipfs.collectGarbage(), WAIT)
 
   async function startWithCopy(): Promise<void> {
-    consensus.put(pin)
+    await consensus.put(pin)
     await tracker.start()
     await becomes({ status: 'pinned' })
     await tracker.reconciled(AbortSignal.timeout(WAIT.timeout))
@@ -98,9 +98,10 @@ describe('PinTracker: reconciliation', () => {
         isUnreadable ? 'cannot read its log' : 'aborted',
       )
       await expect(ipfs.collectGarbage()).rejects.toThrow(/has not compared its pins/u)
-      consensus.putSilently(pin)
-      isKnown = true
-      consensus.emit('snapshot:install', { revision: 1 })
+      await consensus.asSnapshot(async () => {
+        await consensus.put(pin)
+        isKnown = true
+      })
     } finally {
       caughtUp.resolve()
     }
@@ -109,24 +110,25 @@ describe('PinTracker: reconciliation', () => {
   })
 
   it.each([
-    ['collects garbage if its log has', 1],
-    ['collects no garbage if its log lacks', 0],
-  ])('cannot catch up, and %s the pins that its state has lost', async (_, lastIndex) => {
+    ['collects garbage if its log has', true],
+    ['collects no garbage if its log lacks', false],
+  ])('cannot catch up, and %s the pins that its state has lost', async (_, hasPins) => {
     await startWithCopy()
     await tracker.stop()
     await node.losePins()
     await watch.check()
     const garbage = leaf()
     await store(ipfs, garbage)
-    consensus = new FakeConsensus()
+    const lastIndex = hasPins ? consensus.revision : 0
+    consensus = await startConsensus()
     consensus.caughtUp = new Promise(() => {})
-    consensus.unapplied = async () => ({ lastIndex, pins: () => [pin].slice(0, lastIndex), mayChange: () => true })
+    consensus.unapplied = async () => ({ lastIndex, pins: () => (hasPins ? [pin] : []), mayChange: () => true })
     tracker = createTracker()
     await tracker.start()
     await expect.poll(() => tracker.isBehind, WAIT).toBe(false)
-    const limit = AbortSignal.timeout(lastIndex === 0 ? 300 : WAIT.timeout)
+    const limit = AbortSignal.timeout(hasPins ? WAIT.timeout : 300)
     await tracker.reconciled(limit).then(collectGarbage, () => {})
-    expect(await readable(ipfs, root, sound, other, garbage)).toEqual([true, true, true, lastIndex === 0])
+    expect(await readable(ipfs, root, sound, other, garbage)).toEqual([true, true, true, !hasPins])
   })
 
   it('pins stored content before a collection, even if its job has not ended', async () => {
@@ -134,7 +136,7 @@ describe('PinTracker: reconciliation', () => {
     await tracker.reconciled(AbortSignal.timeout(WAIT.timeout))
     vi.spyOn(ipfs, 'pinStored').mockResolvedValueOnce([undefined])
     vi.spyOn(ipfs, 'fetch').mockImplementation((_, { signal } = {}) => raceSignal(new Promise<never>(() => {}), signal))
-    consensus.put(pin)
+    await consensus.put(pin)
     await becomes({ status: 'pinning' })
     await tracker.reconciled(AbortSignal.timeout(WAIT.timeout))
     await ipfs.collectGarbage()

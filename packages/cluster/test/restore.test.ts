@@ -10,8 +10,8 @@ import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
 import { pinMany } from '../src/pins/pin-many.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { pinOf } from './fakes/samples.ts'
+import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 
 function line(content: string, changes: Partial<ListedPin> = {}): ListedPin {
   return {
@@ -24,7 +24,7 @@ function line(content: string, changes: Partial<ListedPin> = {}): ListedPin {
 }
 
 async function record(
-  consensus: FakeConsensus,
+  consensus: SoloConsensus,
   lines: readonly ListedPin[],
   options?: PinListOptions,
 ): Promise<readonly PinManyProgress[]> {
@@ -36,7 +36,7 @@ async function record(
   return reports
 }
 
-async function requestsOf(consensus: FakeConsensus): Promise<readonly StoredRequest[]> {
+async function requestsOf(consensus: SoloConsensus): Promise<readonly StoredRequest[]> {
   await using view = await consensus.state()
   const all: StoredRequest[] = []
   for await (const { requests } of view.pins()) all.push(...requests)
@@ -48,8 +48,8 @@ function essenceOf(requests: readonly StoredRequest[]): readonly string[] {
   return requests.map((each) => JSON.stringify([requestIdOf(each), each.version, each.isPartial, each.metadata])).sort()
 }
 
-async function pinsetOf(lines: readonly ListedPin[]): Promise<FakeConsensus> {
-  const consensus = new FakeConsensus()
+async function pinsetOf(lines: readonly ListedPin[]): Promise<SoloConsensus> {
+  const consensus = await startConsensus()
   for (const each of lines) await consensus.logPin(each)
   return consensus
 }
@@ -92,14 +92,15 @@ describe('a list of requests', () => {
   })
 
   it('leaves a request that somebody adds to a pin after the list has changed it', async () => {
-    class BusyConsensus extends FakeConsensus {
-      override async logPins(...args: Parameters<FakeConsensus['logPins']>): ReturnType<FakeConsensus['logPins']> {
-        const { outcome } = await super.logPins(...args)
-        // The same revision for both, as in one log entry.
-        return { outcome, revision: (await this.logPin(line('a', { name: 'meanwhile' }))).revision }
-      }
+    const consensus = await startConsensus()
+    const logPins = consensus.logPins.bind(consensus)
+    consensus.logPins = async (...write) => {
+      const { outcome } = await logPins(...write)
+      // The hardest case: the list takes the revision of the other write for its own.
+      const { revision } = await consensus.logPin(line('a', { name: 'meanwhile' }))
+      return { outcome, revision }
     }
-    const consensus = new BusyConsensus()
+
     await consensus.logPin(line('a', { name: 'unlisted' }))
     await record(consensus, [line('a', { name: 'listed' })], { replace: true })
     expect((await requestsOf(consensus)).map(({ name }) => name)).toEqual(['listed', 'meanwhile'])
@@ -125,7 +126,7 @@ describe('a list of requests', () => {
   it('does not publish a private pin, but restores a public request beside a private one', async () => {
     const published = line('a', { name: 'site', visibility: 'public', staysPrivate: true })
     const hidden = line('a', { name: 'draft', visibility: 'private' })
-    const [present, empty] = [await pinsetOf([hidden]), new FakeConsensus()]
+    const [present, empty] = [await pinsetOf([hidden]), await startConsensus()]
     for (const consensus of [present, empty]) await record(consensus, [hidden, published])
     expect(await present.allPins()).toMatchObject([{ visibility: 'private' }])
     expect(await empty.allPins()).toMatchObject([{ visibility: 'public' }])

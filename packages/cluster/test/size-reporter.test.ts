@@ -33,7 +33,7 @@ const expectSizes = (expected: unknown[]): Promise<void> =>
 describe('the sizes of copies', () => {
   it('are written in batches', async () => {
     const expected = Array.from({ length: 120 }, (_, n) => n)
-    for (const n of expected) consensus.putSilently(folder(`${n}`, n))
+    for (const n of expected) await consensus.put(folder(`${n}`, n))
     const writes = vi.spyOn(consensus, 'logUpdates')
     const ready = Promise.withResolvers<void>()
     consensus.caughtUp = ready.promise
@@ -50,14 +50,14 @@ describe('the sizes of copies', () => {
     await startTracker(QUICK)
     const [absent, present] = [folder('absent', 5), folder('present', 0)]
     ipfs.local.add(present.cid.toString())
-    for (const pin of [absent, present]) consensus.put(pin)
+    for (const pin of [absent, present]) await consensus.put(pin)
     await expectSizes([undefined, 0])
   })
 
   it('are written after a change of the leader, and after a restart', async () => {
     const write = vi.spyOn(consensus, 'logUpdates').mockRejectedValue(new NoLeaderError('no leader'))
     await startTracker(QUICK)
-    consensus.put(folder('a', 7))
+    await consensus.put(folder('a', 7))
     await eventually(() => expect(write.mock.calls.length).toBeGreaterThan(1))
     await stopTracker()
     write.mockRestore()
@@ -67,15 +67,13 @@ describe('the sizes of copies', () => {
 
   it('are left to the first holder of a pin for a while', async () => {
     const [first, self] = [memberOf('first').peerId, memberOf('self').peerId]
-    const status = consensus.status()
-    vi.spyOn(consensus, 'status').mockReturnValue({ ...status, peerId: self })
-    const factors = { replicationFactorMin: 1, replicationFactorMax: 1_000 }
-    const others = Array.from({ length: 999 }, () => first)
+    const factors = { replicationFactorMin: 1, replicationFactorMax: 64 }
+    const others = Array.from({ length: 63 }, (_, n) => memberOf(`other-${n}`).peerId)
     await startTracker({ sizeTurnMs: 100 })
     const late = folder('late', 1, { ...factors, allocations: [...others, self] })
-    consensus.put(late)
+    await consensus.put(late)
     await becomes(late, 'pinned')
-    consensus.put(folder('second', 2, { ...factors, allocations: [first, self] }))
+    await consensus.put(folder('second', 2, { ...factors, allocations: [first, self] }))
     await expectSizes([undefined, 2])
   })
 
@@ -90,7 +88,7 @@ describe('the sizes of copies', () => {
       return await measure(pins)
     }
     await startTracker(QUICK)
-    for (const pin of [large, odd, small]) consensus.put(pin)
+    for (const pin of [large, odd, small]) await consensus.put(pin)
     await expectSizes([undefined, undefined, 3])
     read.resolve()
     await expectSizes([1e12, undefined, 3])
@@ -113,7 +111,7 @@ describe('the sizes of copies', () => {
     ipfs.immediate = false
     await startTracker(QUICK)
     const pin = folder('a', 1000, { bytes: 1000 })
-    consensus.put(pin)
+    await consensus.put(pin)
     await eventually(() => expect(ipfs.fetching.size).toBe(1))
     const fetch = ipfs.fetching.get(pin.cid.toString())
     fetch?.options.onProgress?.({ blocks: 1, bytes: 300 })

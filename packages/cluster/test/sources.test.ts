@@ -32,12 +32,12 @@ function respond(size: 'small' | 'large'): void {
 }
 
 async function fillWithDeadPins(): Promise<void> {
-  pinSome(2_000, 'dead')
+  await pinSome(2_000, 'dead')
   await eventually(() => expect(ipfs.fetching.size).toBe(2))
 }
 
 async function waits(pin: Pin): Promise<void> {
-  consensus.put(pin)
+  await consensus.put(pin)
   await eventually(() => expect(rpc.requests.flat().map(String)).toContain(pin.cid.toString()))
 }
 
@@ -56,7 +56,7 @@ describe('PinTracker: what somebody has comes first', () => {
       const pin = pinOf('a')
       ipfs.available.add(pin.cid.toString())
       const fetch = vi.spyOn(ipfs, 'fetch')
-      consensus.put(pin)
+      await consensus.put(pin)
       await becomes(pin, 'pinned')
       expect(fetch.mock.calls).toMatchObject([[[{ cid: pin.cid }], { sources: ['node of bob'] }]])
     },
@@ -76,7 +76,7 @@ describe('PinTracker: what somebody has comes first', () => {
     respond('large')
     await startTracker(STUCK)
     const pin = pinOf('a')
-    consensus.put(pin)
+    await consensus.put(pin)
     await becomes(pin, 'pinning')
     ipfs.available.add(pin.cid.toString())
     await becomes(pin, 'pinned')
@@ -108,7 +108,7 @@ describe('PinTracker: what somebody has comes first', () => {
     })
     using skip = vi.spyOn(CopyTable.prototype, 'skip')
     await startTracker(STUCK)
-    consensus.put(pinOf('a'))
+    await consensus.put(pinOf('a'))
     await eventually(() => expect(rpc.calls.length).toBeGreaterThan(8))
     expect(skip).toHaveBeenCalledTimes(1)
   })
@@ -117,7 +117,7 @@ describe('PinTracker: what somebody has comes first', () => {
     respond('small')
     await startTracker()
     const fetch = vi.spyOn(ipfs, 'fetch')
-    for (const { cid } of pinSome(1_000, 'small')) ipfs.available.add(cid.toString())
+    for (const { cid } of await pinSome(1_000, 'small')) ipfs.available.add(cid.toString())
     await eventually(() => expect(ipfs.pinned.size).toBe(1_000))
     expect([fetch.mock.calls.length, rpc.calls.length]).toEqual([2, 2])
   })
@@ -125,7 +125,7 @@ describe('PinTracker: what somebody has comes first', () => {
   it('completes the other small pins of a batch if one does not arrive, and reports this one', async () => {
     rpc.respond(BOB.peerId, HAS_ROOTS, (cids) => ({ ipfsId: 'bob', small: cids.map((_, at) => at), large: [] }))
     await startTracker({ firstSliceMs: 10, silentMs: 0 })
-    const [lost, ...others] = pinSome(5, 'small') as [Pin, ...Pin[]]
+    const [lost, ...others] = (await pinSome(5, 'small')) as [Pin, ...Pin[]]
     for (const { cid } of others) ipfs.available.add(cid.toString())
     for (const pin of others) await becomes(pin, 'pinned')
     await eventually(async () => expect(await responseFor(lost)).toMatchObject({ errorCode: 'ERR_NOT_ARRIVED' }))

@@ -1,4 +1,4 @@
-/** A pin tracker with a real disk, a fake pinset and a fake IPFS node. Each test gets new ones. */
+/** A pin tracker with a real disk, a real pinset and an IPFS node in memory. Each test gets new ones. */
 import { type Logger, type Pin, type PinStatus, silentLogger } from '@pinset/interface'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -10,13 +10,13 @@ import type { PinInfoResponse } from '../src/rpc/methods.ts'
 import { PinTracker } from '../src/tracker/pin-tracker.ts'
 import { SqliteThread, type Statement } from '../src/tracker/sqlite-thread.ts'
 import type { PinTrackerInit } from '../src/tracker/tracker-settings.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeIpfs } from './fakes/fake-ipfs.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { pinOf } from './fakes/samples.ts'
+import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 
 export let directory: string
-export let consensus: FakeConsensus
+export let consensus: SoloConsensus
 export let ipfs: FakeIpfs
 export let rpc: FakeRpc
 export let tracker: PinTracker
@@ -26,7 +26,7 @@ let watch: IpfsWatch
 export function useTracker(): void {
   beforeEach(async () => {
     directory = await mkdtemp(join(tmpdir(), 'pinset-tracker-'))
-    consensus = new FakeConsensus()
+    consensus = await startConsensus()
     ipfs = new FakeIpfs()
     rpc = new FakeRpc()
     createTracker()
@@ -36,7 +36,7 @@ export function useTracker(): void {
     await stopTracker()
     await rm(directory, { recursive: true })
     expect(consensus.openViews, 'every view is closed').toBe(0)
-    expect(consensus.listenerCount(), 'every listener is gone').toBe(0)
+    expect(consensus.listenerCount, 'every listener is gone').toBe(0)
   })
 }
 
@@ -86,9 +86,9 @@ export async function becomes(pin: Pick<Pin, 'cid'>, status: PinStatus): Promise
   await eventually(async () => expect(await responseFor(pin)).toMatchObject({ status }))
 }
 
-export function pinSome(count: number, name: string): readonly Pin[] {
+export async function pinSome(count: number, name: string): Promise<readonly Pin[]> {
   const pins = Array.from({ length: count }, (_, n) => pinOf(`${name} ${n}`))
-  for (const pin of pins) consensus.put(pin)
+  await consensus.putAll(pins)
   return pins
 }
 

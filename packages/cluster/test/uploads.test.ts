@@ -32,7 +32,7 @@ describe('PinTracker: the lease of an upload', () => {
   it('stays until the job of its root has pinned the content', async () => {
     await startTracker()
     ipfs.immediate = false
-    consensus.put(pin, { isUpload: true })
+    await consensus.put(pin, { isUpload: true })
     const ends = await endUpload()
     await eventually(() => {
       ipfs.fetching.get(key)?.finish()
@@ -43,7 +43,7 @@ describe('PinTracker: the lease of an upload', () => {
 
   it('stays while an older pin of the same content is being removed', async () => {
     await startTracker()
-    consensus.put(pin)
+    await consensus.put(pin)
     await becomes(pin, 'pinned')
     const unpin = ipfs.unpin.bind(ipfs)
     const [begun, allowed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
@@ -53,9 +53,9 @@ describe('PinTracker: the lease of an upload', () => {
       await allowed.promise
       return results
     }
-    consensus.remove(pin.cid)
+    await consensus.logUnpin(pin.cid)
     await begun.promise
-    consensus.put(pin, { isUpload: true })
+    await consensus.put(pin, { isUpload: true })
     const ends = await endUpload().finally(allowed.resolve)
     await eventually(() => expect(ends).toHaveLength(1))
     expect(ends).toEqual([true])
@@ -64,9 +64,9 @@ describe('PinTracker: the lease of an upload', () => {
   it('stays while the table cannot be written', async () => {
     limitPages(30)
     await startTracker()
-    pinSome(3_000, 'filler')
+    await pinSome(3_000, 'filler')
     await eventually(() => expect(tracker.hasFailedWrite).toBe(true))
-    consensus.put(pin, { isUpload: true })
+    await consensus.put(pin, { isUpload: true })
     const ends = await endUpload()
     // Each of these requests makes the tracker look at all leases.
     for (const _ of [1, 2]) await endUpload([])
@@ -84,9 +84,9 @@ describe('PinTracker: the lease of an upload', () => {
     consensus.caughtUp = caughtUp.promise
     tracker.uploads.addWrite(pin.cid, Promise.reject(new CommitOutcomeUnknownError('the leader is gone')))
     const ends = await endUpload()
-    consensus.put(pinOf('later'))
-    await becomes(pinOf('later'), 'pinned').finally(() => {
-      consensus.put(pin, { isUpload: true })
+    await consensus.put(pinOf('later'))
+    await becomes(pinOf('later'), 'pinned').finally(async () => {
+      await consensus.put(pin, { isUpload: true })
       caughtUp.resolve()
     })
     await eventually(() => expect(ends).toHaveLength(1))

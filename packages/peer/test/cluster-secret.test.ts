@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 
-import { FakeConsensus } from '../../cluster/test/fakes/fake-consensus.ts'
+import { startConsensus } from '../../cluster/test/solo-consensus.ts'
 import { ClusterSecret } from '../src/repo/cluster-secret.ts'
 import { dataDirectory } from '../src/repo/data-directory.ts'
 import { readClusterKey, writeClusterKey } from '../src/repo/keys.ts'
@@ -14,7 +14,7 @@ it('cluster.key keeps the secret of the invitation until the log of a new peer i
   const directory = dataDirectory(await mkdtemp(join(tmpdir(), 'pinset-secret-')))
   const [invited, applied] = [generateSecret(), generateSecret()]
   let relation: PeerRelation = 'joining'
-  const consensus = new FakeConsensus()
+  const consensus = await startConsensus()
   const settings = consensus.settings()
   consensus.settings = () => ({ ...settings, secrets: [applied] })
   const status = consensus.status()

@@ -2,7 +2,6 @@ import {
   type Cluster,
   DEFAULT_PIN_OPTIONS,
   InvalidRequestError,
-  type Member,
   NotAdmittedError,
   type PeerId,
   type PinListOptions,
@@ -21,12 +20,13 @@ import { IpfsConnections } from '../../cluster/src/monitor/ipfs-connections.ts'
 import { IpfsWatch } from '../../cluster/src/monitor/ipfs-watch.ts'
 import { VisibilityGate } from '../../cluster/src/privacy/visibility-gate.ts'
 import { PinTracker } from '../../cluster/src/tracker/pin-tracker.ts'
-import { FakeConsensus } from '../../cluster/test/fakes/fake-consensus.ts'
 import { FakeIpfs } from '../../cluster/test/fakes/fake-ipfs.ts'
-import { cidOf, toResponse, withReports } from '../../cluster/test/fakes/samples.ts'
+import { cidOf, memberOf, toResponse, withReports } from '../../cluster/test/fakes/samples.ts'
+import { startConsensus } from '../../cluster/test/solo-consensus.ts'
 import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
 import { createInvitations } from '../src/auth/invitations.ts'
 import { createToken } from '../src/auth/tokens.ts'
+import { USER_EXTENSION } from '../src/auth/user-table.ts'
 import { ClusterUsers } from '../src/auth/users.ts'
 import { Counters } from '../src/metrics/counters.ts'
 
@@ -35,16 +35,11 @@ const NEWCOMER = '12D3KooWEyoppNCUx8Yx66oV9fJnriXwCcXwDDUA2kj6vnc6iDEp' as PeerI
 const ADDRESS = `/ip4/127.0.0.1/tcp/9096/p2p/${NEWCOMER}`
 const ANSWER = toResponse({ name: 'fourth', addresses: [ADDRESS] })
 
-/** Accepts every new peer. */
-class AdmittingConsensus extends FakeConsensus {
-  override async addPeer(): Promise<never> {
-    this.members.push({ peerId: NEWCOMER, name: 'fourth', addresses: [ADDRESS] } as unknown as Member)
-    return { peerId: NEWCOMER, revision: 1 } as never
-  }
-}
-
 /** A new peer that refuses some questions before it answers. */
-function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Cluster; asked: () => number } {
+async function peerWithNewcomer(
+  refusals: number,
+  newcomerWaitMs = 5_000,
+): Promise<{ peer: Cluster; asked: () => number }> {
   let asked = 0
   const rpc: Rpc = {
     async call<Request, Response>(_peer: PeerId, _method: RpcMethod<Request, Response>): Promise<Response> {
@@ -55,7 +50,12 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
     callAddress: () => Promise.reject(new Error('not asked')),
     handle: () => () => {},
   }
-  const consensus = new AdmittingConsensus()
+  const consensus = await startConsensus({ extensions: [USER_EXTENSION] })
+  consensus.addPeer = async () => {
+    consensus.members.push({ ...memberOf('fourth'), peerId: NEWCOMER, addresses: [ADDRESS] })
+    return { peerId: NEWCOMER, revision: consensus.revision }
+  }
+
   const ipfs = new FakeIpfs()
   const watch = new IpfsWatch({ ipfs, logger: silentLogger })
   const tracker = new PinTracker(
@@ -68,7 +68,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
     { repinAfterMs: 1 },
   )
   const secret = { renew: () => Promise.reject(new Error('not asked')), save: async () => {} }
-  const users = new ClusterUsers(consensus, createToken(), { lastIndex: 0, pins: () => [], mayChange: () => false })
+  const users = new ClusterUsers(consensus, createToken(), await consensus.unapplied())
   const dialer = {
     listenAddresses: () => [],
     connectionReports: () => new Map(),
@@ -114,16 +114,16 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
 
 describe('createCluster', () => {
   it('setReplication() refuses factors with which nothing could be pinned', async () => {
-    const { peer } = peerWithNewcomer(0)
+    const { peer } = await peerWithNewcomer(0)
     await peer.addPeer(ADDRESS)
-    await expect(peer.setReplication({ min: 1, max: 3 })).resolves.toEqual({ revision: 0 })
+    await expect(peer.setReplication({ min: 1, max: 3 })).resolves.toHaveProperty('revision')
     await expect(peer.setReplication({ min: 2, max: 3 })).rejects.toThrow(/has only 1 peer,/)
     await expect(peer.setReplication({ min: 0, max: 1 })).rejects.toThrow(InvalidRequestError)
     await expect(peer.setReplication({ min: -1, max: 1 })).rejects.toThrow(InvalidRequestError)
   })
 
   it('checkPinOptions() refuses a pin that needs more peers than there are, so that nobody uploads in vain', async () => {
-    const { peer } = peerWithNewcomer(0)
+    const { peer } = await peerWithNewcomer(0)
     await peer.addPeer(ADDRESS)
     expect(() => peer.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, replicationFactorMin: 1 })).not.toThrow()
     expect(() =>
@@ -132,7 +132,7 @@ describe('createCluster', () => {
   })
 
   it('status() and statusAll() with local do not ask the other members', async () => {
-    const { peer, asked } = peerWithNewcomer(0)
+    const { peer, asked } = await peerWithNewcomer(0)
     await peer.addPeer(ADDRESS)
     const [before, cid] = [asked(), cidOf('one')]
     expect((await peer.status(cid, { local: true })).peers).toEqual([])
@@ -142,7 +142,7 @@ describe('createCluster', () => {
   })
 
   it('pinMany() compares the pinset with one list at a time', async () => {
-    const { peer } = peerWithNewcomer(0)
+    const { peer } = await peerWithNewcomer(0)
     const cid = CID.parse('bafkreigks6arfsq3xxfpvqrrwonchxcnu6do76auprhhfomao6c273sixm')
     const list = async function* (end: Promise<void> = Promise.resolve()): AsyncGenerator<PinRequest> {
       yield { ...DEFAULT_PIN_OPTIONS, cid }
@@ -166,18 +166,18 @@ describe('createCluster', () => {
   })
 
   it('addPeer() asks a new peer again that does not know its cluster yet', async () => {
-    const { peer, asked } = peerWithNewcomer(2)
+    const { peer, asked } = await peerWithNewcomer(2)
     expect(await peer.addPeer(ADDRESS)).toMatchObject({ id: NEWCOMER, name: 'fourth', version: '1', error: '' })
     expect(asked()).toBe(3)
   })
 
   it('addPeer() returns the known data if the new peer does not answer in time, because it is a member anyway', async () => {
-    const { peer } = peerWithNewcomer(Number.POSITIVE_INFINITY, 20)
+    const { peer } = await peerWithNewcomer(Number.POSITIVE_INFINITY, 20)
     expect(await peer.addPeer(ADDRESS)).toMatchObject({ id: NEWCOMER, name: 'fourth', addresses: [ADDRESS], error: '' })
   })
 
   it('addPeer() stops asking when the signal of the request is aborted', async () => {
-    const { peer, asked } = peerWithNewcomer(Number.POSITIVE_INFINITY)
+    const { peer, asked } = await peerWithNewcomer(Number.POSITIVE_INFINITY)
     expect(await peer.addPeer(ADDRESS, { signal: AbortSignal.abort() })).toMatchObject({ id: NEWCOMER, error: '' })
     expect(asked()).toBe(1)
   })

@@ -1,12 +1,12 @@
 import { type ClusterStatus, type PeerId, silentLogger } from '@pinset/interface'
 import { describe, expect, it, vi } from 'vitest'
 
-import { FakeConsensus } from '../../cluster/test/fakes/fake-consensus.ts'
+import { startConsensus } from '../../cluster/test/solo-consensus.ts'
 import { journalLeaders, journalRemoval } from '../src/journal.ts'
 
 describe('journal.ts', () => {
-  it('journalRemoval() warns once per removal and says what to do', () => {
-    const consensus = new FakeConsensus()
+  it('journalRemoval() warns once per removal and says what to do', async () => {
+    const consensus = await startConsensus()
     const warnings: string[] = []
     const logger = { ...silentLogger, warn: (message: string) => void warnings.push(message) }
     journalRemoval(consensus, logger)
@@ -17,12 +17,12 @@ describe('journal.ts', () => {
     expect(warnings).toHaveLength(2)
     expect(warnings[0]).toContain('`pinset peers add ADDRESS`')
   })
-  it('journalLeaders() warns only if no peer leads for a while', () => {
-    vi.useFakeTimers()
+  it('journalLeaders() warns only if no peer leads for a while', async () => {
     const [self, other] = ['a', 'b'] as PeerId[] as [PeerId, PeerId]
-    const consensus = new FakeConsensus()
+    const consensus = await startConsensus()
     const warnings: string[] = []
     const logger = { ...silentLogger, warn: (message: string) => void warnings.push(message) }
+    vi.useFakeTimers()
     const end = journalLeaders(consensus, self, logger)
     for (const leader of [other, null, self, null, null]) {
       consensus.emit('leader:change', { leader, term: 1 })

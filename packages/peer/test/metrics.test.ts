@@ -1,6 +1,5 @@
 import {
   CommitOutcomeUnknownError,
-  type ClusterStatus,
   type Committed,
   type MemberStatus,
   NoLeaderError,
@@ -13,8 +12,8 @@ import {
 import { tmpdir } from 'node:os'
 import { describe, expect, it } from 'vitest'
 
-import { FakeConsensus } from '../../cluster/test/fakes/fake-consensus.ts'
 import { memberOf, pinOf } from '../../cluster/test/fakes/samples.ts'
+import { type SoloConsensus, startConsensus } from '../../cluster/test/solo-consensus.ts'
 import { Counters } from '../src/metrics/counters.ts'
 import { metricsText } from '../src/metrics/metrics-text.ts'
 
@@ -74,7 +73,7 @@ describe('Counters', () => {
 
   it('counts a new leader, but not a new term of the same leader, and not its absence', async () => {
     const counters = new Counters()
-    const consensus = new FakeConsensus()
+    const consensus = await startConsensus()
     counters.watch(consensus)
     for (const leader of ['a', null, 'a', 'a', 'b', null] as (PeerId | null)[]) {
       consensus.emit('leader:change', { leader, term: 1 })
@@ -95,22 +94,13 @@ describe('metricsText()', () => {
     ...changes,
   })
 
-  class StatusConsensus extends FakeConsensus {
-    memberStatuses = [member('alice'), member('bob', { reachable: false, appliedIndex: null })]
-
-    override status(): ClusterStatus {
-      const quorum = { size: 2, reachable: 1, tolerates: 0 }
-      const status: Partial<ClusterStatus> = { relation: 'member', role: 'follower', leader: null, haltedReason: null }
-      return {
-        ...status,
-        peerId: SELF,
-        term: 3,
-        commitIndex: 5,
-        appliedIndex: 5,
-        members: this.memberStatuses,
-        quorum,
-      } as ClusterStatus
-    }
+  /** A follower that has lost its leader. */
+  async function startFollower(members: readonly MemberStatus[]): Promise<SoloConsensus> {
+    const consensus = await startConsensus()
+    const status = consensus.status()
+    const quorum = { size: 2, reachable: 1, tolerates: 0 }
+    consensus.status = () => ({ ...status, peerId: SELF, role: 'follower', leader: null, term: 3, members, quorum })
+    return consensus
   }
 
   const tracker = {
@@ -122,7 +112,7 @@ describe('metricsText()', () => {
     storage: null,
     damagedBlocks: 0,
   }
-  const read = async (consensus: FakeConsensus): Promise<Record<string, number>> => {
+  const read = async (consensus: SoloConsensus): Promise<Record<string, number>> => {
     const allocator = { unplacedCopies: 0 }
     const components = {
       consensus,
@@ -141,8 +131,9 @@ describe('metricsText()', () => {
   }
 
   it('shows the cluster as this peer sees it, and forgets members that have left', async () => {
-    const consensus = new StatusConsensus()
-    consensus.put(pinOf('photos'))
+    const members = [member('alice'), member('bob', { reachable: false, appliedIndex: null })]
+    const consensus = await startFollower(members)
+    await consensus.put(pinOf('photos'))
     const labels = (name: string): string => `{member="${name}",member_id="${memberOf(name).peerId}"}`
     const values = await read(consensus)
     expect(values).toMatchObject({
@@ -163,12 +154,12 @@ describe('metricsText()', () => {
     expect(values).not.toHaveProperty([`pinset_member_applied_index${labels('bob')}`])
     expect(values).not.toHaveProperty('pinset_ipfs_free_bytes')
 
-    consensus.memberStatuses = [member('alice')]
+    members.pop()
     expect(Object.keys(await read(consensus)).filter((name) => name.includes('bob'))).toEqual([])
   })
 
   it('shows everything else if the pinset cannot be read', async () => {
-    const consensus = new StatusConsensus()
+    const consensus = await startFollower([member('alice')])
     consensus.state = () => Promise.reject(new OverloadedError('too many views'))
     const values = await read(consensus)
     expect(values).toMatchObject({ pinset_term: 3 })

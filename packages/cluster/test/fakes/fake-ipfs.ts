@@ -1,4 +1,7 @@
-/** A fake IPFS node. Tests decide when the content of a pin has arrived. */
+/**
+ * An IPFS node in memory, for what a real node cannot do on demand: tests decide when each fetch makes progress, fails
+ * or ends. It passes the conformance suite for pins.
+ */
 import {
   type AddedEntry,
   type CompleteCopy,

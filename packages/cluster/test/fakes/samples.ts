@@ -18,7 +18,9 @@ import { MemberReports, type MemberReportsComponents } from '../../src/members/m
 import type { PeerResponse } from '../../src/rpc/methods.ts'
 
 export function cidOf(text: string): CID {
-  return CID.createV1(0x55, createDigest(0x12, createHash('sha256').update(text).digest()))
+  // With a `Buffer`, the CID would not be deeply equal to a decoded one.
+  const digest = new Uint8Array(createHash('sha256').update(text).digest())
+  return CID.createV1(0x55, createDigest(0x12, digest))
 }
 
 export function pinOf(text: string, options: Partial<Pin> = {}): Pin {

@@ -3,11 +3,11 @@ import { type PeerId, type Pin, type Rpc, silentLogger, type StoredRequest } fro
 import type { CID } from 'multiformats/cid'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
-import { FakeConsensus } from '../../../cluster/test/fakes/fake-consensus.ts'
 import { FakeIpfs } from '../../../cluster/test/fakes/fake-ipfs.ts'
-import { cidOf, memberOf, pinOf, requestOf, withReports } from '../../../cluster/test/fakes/samples.ts'
+import { cidOf, memberOf, pinOf, withReports } from '../../../cluster/test/fakes/samples.ts'
+import { type SoloConsensus, startConsensus } from '../../../cluster/test/solo-consensus.ts'
 import { createKey } from '../ipns/keys.ts'
-import type { PublicationChange } from '../ipns/publication-table.ts'
+import { PUBLICATION_EXTENSION, PUBLICATIONS } from '../ipns/publication-table.ts'
 import { Publisher } from '../ipns/publisher.ts'
 import { ServedVersions } from './served-versions.ts'
 
@@ -15,7 +15,7 @@ const idOf = (name: string): PeerId => memberOf(name).peerId
 
 /** The name `site` on the peer `a` of the cluster `a b c`. The content of version N is `vN`. */
 class Website {
-  readonly consensus = new FakeConsensus()
+  readonly consensus: SoloConsensus
   /** Such as `b v2`: the peer has verified this content. */
   readonly copies = new Set<string>()
   readonly unreachable = new Set<string>()
@@ -23,9 +23,14 @@ class Website {
   readonly failing = new Set<string>()
   readonly #served: ServedVersions
   calls = 0
+  duringCall: (() => Promise<void>) | undefined
 
-  constructor() {
-    const { consensus } = this
+  static async start(): Promise<Website> {
+    return new Website(await startConsensus({ extensions: [PUBLICATION_EXTENSION] }))
+  }
+
+  constructor(consensus: SoloConsensus) {
+    this.consensus = consensus
     consensus.members.push(...['a', 'b', 'c'].map((name) => memberOf(name)))
     const status = consensus.status.bind(consensus)
     consensus.status = () => ({
@@ -44,12 +49,17 @@ class Website {
    * @param allocated - such as `ab`.
    * @param holders - the peers that have the content.
    */
-  add(version: number, allocated: string, holders: string, more: Partial<Pin & StoredRequest> = {}): void {
+  async add(
+    version: number,
+    allocated: string,
+    holders: string,
+    more: Partial<Pin & StoredRequest> = {},
+  ): Promise<void> {
     const allocations = Array.from(allocated, idOf)
     const factors = { replicationFactorMin: allocated.length, replicationFactorMax: allocated.length }
     const pin = pinOf(`v${version}`, { name: 'site', timestampMs: version, allocations, ...factors, ...more })
     for (const holder of holders) this.copies.add(`${holder} v${version}`)
-    this.consensus.put(pin, { requests: [{ ...requestOf(pin), version, ...more }] })
+    await this.consensus.put({ ...pin, version })
   }
 
   /**
@@ -65,24 +75,26 @@ class Website {
 
   /** The values that a new leader signs, if the present record has this version. */
   async sign(version: number): Promise<string[]> {
-    const values: string[] = []
-    const record = { value: `/ipfs/${cidOf(`v${version}`).toString()}`, sequence: '1', expiresMs: 0 }
-    const publication = { owner: '', name: 'site', privateKey: await createKey(), ...record }
-    const consensus = Object.assign(this.consensus, {
-      all: () => new Map([['key', publication]]),
-      logChange: async (_extension: unknown, change: PublicationChange) =>
-        change.kind === 'sign' && values.push(change.value),
-    })
+    const { consensus } = this
+    const ipnsName = 'key'
+    const publication = { ipnsName, owner: '', name: 'site', isList: false, privateKey: await createKey() }
+    const value = `/ipfs/${cidOf(`v${version}`).toString()}`
+    const record = { ipnsName, record: new Uint8Array(), value, sequence: '1', expiresMs: 0 }
+    await consensus.logChange(PUBLICATION_EXTENSION, { kind: 'remove', ipnsName })
+    await consensus.logChange(PUBLICATION_EXTENSION, { kind: 'add', epoch: 1, ...publication })
+    await consensus.logChange(PUBLICATION_EXTENSION, { kind: 'sign', epoch: 1, ifSequence: '0', ...record })
+
     const components = { consensus, served: this.#served, ipfs: new FakeIpfs(), rpc: {} as Rpc, logger: silentLogger }
     await new Publisher({ ...components, names: { find: () => undefined }, list: { problem: '' } }, idOf('a')).sign(
-      'key',
+      ipnsName,
       {},
     )
-    return values
+    return [...consensus.all(PUBLICATIONS).values()].flatMap((each) => (each.sequence === '1' ? [] : each.value))
   }
 
   async #complete(peer: string, cids: readonly CID[]): Promise<readonly CID[]> {
     this.calls += 1
+    await this.duringCall?.()
     if (this.failing.has(peer) || this.unreachable.has(peer)) throw new Error(`${peer} does not respond`)
     const held = [...this.copies].flatMap((copy) => (copy.startsWith(peer) ? cidOf(copy.slice(2)) : []))
     return cids.filter((cid) => held.some((each) => each.equals(cid)))
@@ -99,69 +111,69 @@ describe('the version that a peer serves', () => {
     ['bc', 'c'],
     ['abc', 'c'],
   ])('is the old one while only the uploader has the new one, allocated to %s', async (allocated, second) => {
-    const site = new Website()
-    site.add(1, allocated, allocated)
-    site.add(2, allocated, 'b')
+    const site = await Website.start()
+    await site.add(1, allocated, allocated)
+    await site.add(2, allocated, 'b')
     expect(await site.visit()).toBe(WAITS)
     site.copies.add(`${second} v2`)
     expect(await site.visit(100)).toBe('2')
   })
 
   it('is the new one with a single copy if retention has removed the old one', async () => {
-    const site = new Website()
-    site.add(2, 'ab', '')
+    const site = await Website.start()
+    await site.add(2, 'ab', '')
     expect(await site.visit()).toMatch(/^0 version 2 does not have/u)
     site.copies.add('b v2')
     expect(await site.visit(100)).toBe('2')
   })
 
   it('stays while a holder is slow, lost or replaced, and goes back when no holder is left', async () => {
-    const site = new Website()
-    site.add(1, 'ab', 'ab')
-    site.add(2, 'bc', 'bc')
+    const site = await Website.start()
+    await site.add(1, 'ab', 'ab')
+    await site.add(2, 'bc', 'bc')
     expect(await site.visit()).toBe('2')
     site.failing.add('b').add('c')
     expect(await site.visit(1000)).toBe('2')
     site.failing.clear()
     site.unreachable.add('b')
     expect(await site.visit(1000)).toBe('2')
-    site.add(2, 'ac', '')
+    await site.add(2, 'ac', '')
     expect(await site.visit()).toBe('2')
     site.unreachable.add('c')
     expect(await site.visit(1000)).toBe(WAITS)
   })
 
   it('is never partial, direct or expired, and no older version replaces a private one', async () => {
-    const site = new Website()
-    site.add(1, 'a', 'a')
-    site.add(2, 'a', 'a', { expireAtMs: Date.now() + 10 })
+    const site = await Website.start()
+    await site.add(1, 'a', 'a')
+    await site.add(2, 'a', 'a', { expireAtMs: Date.now() + 10 })
     expect(await site.visit(9)).toBe('2')
     expect(await site.visit(1)).toMatch(/^1 version 2 has expired/u)
-    site.add(3, 'a', 'a', { isPartial: true })
+    await site.add(3, 'a', 'a', { isPartial: true })
     expect(await site.visit()).toMatch(/^1 version 3 lacks files/u)
-    site.add(4, 'a', 'a', { mode: 'direct' })
+    await site.add(4, 'a', 'a', { mode: 'direct' })
     expect(await site.visit()).toMatch(/^1 version 4 has only its first block/u)
-    site.add(5, 'a', 'a', { visibility: 'private' })
+    await site.add(5, 'a', 'a', { visibility: 'private' })
     expect(await site.visit()).toMatch(/^0 version 5 is private/u)
-    site.add(6, 'bc', '')
+    await site.add(6, 'bc', '')
     site.copies.delete('a v5')
     expect(await site.visit(), 'also without a copy').toMatch(/^0 /u)
   })
 
   it('is chosen once for many visitors, and again after a change during the choice, or a snapshot', async () => {
-    const site = new Website()
-    site.add(1, 'a', 'a')
+    const site = await Website.start()
+    await site.add(1, 'a', 'a')
+    const views = vi.spyOn(site.consensus, 'state')
     await Promise.all(Array.from({ length: 50 }, () => site.visit()))
-    site.consensus.put(pinOf('other', { name: 'other' }))
-    expect([await site.visit(999), site.calls, site.consensus.viewsOpened]).toEqual(['1', 1, 1])
+    await site.consensus.put(pinOf('other', { name: 'other' }))
+    expect([await site.visit(999), site.calls, views.mock.calls.length]).toEqual(['1', 1, 1])
 
-    const running = site.visit(1)
-    site.add(1, 'a', 'a', { visibility: 'private' })
-    await running
+    site.duringCall = () => site.add(1, 'a', 'a', { visibility: 'private' })
+    await site.visit(1)
+    site.duringCall = undefined
     expect(await site.visit()).toMatch(/^0 version 1 is private/u)
 
-    site.consensus.removeSilently(cidOf('v1'))
-    site.consensus.emit('snapshot:install', { revision: 9 })
+    await site.consensus.asSnapshot(() => site.consensus.logUnpin(cidOf('v1')))
     expect(await site.visit()).toMatch(/^0 the name has no version/u)
     expect(site.consensus.openViews).toBe(0)
   })
@@ -169,12 +181,12 @@ describe('the version that a peer serves', () => {
 
 describe('the version in an IPNS record', () => {
   it('neither goes back nor forward for a lack of copies, and is never private', async () => {
-    const site = new Website()
-    site.add(1, 'a', 'a')
-    site.add(2, 'bc', 'b')
-    site.add(3, 'bc', '')
+    const site = await Website.start()
+    await site.add(1, 'a', 'a')
+    await site.add(2, 'bc', 'b')
+    await site.add(3, 'bc', '')
     for (const version of [1, 2]) expect(await site.sign(version)).toEqual([`/ipfs/${cidOf(`v${version}`).toString()}`])
-    site.add(2, 'bc', 'bc', { visibility: 'private' })
+    await site.add(2, 'bc', 'bc', { visibility: 'private' })
     expect(await site.sign(2)).toEqual([])
   })
 })
