@@ -3,6 +3,8 @@ import type { Mutant } from './mutant.ts'
 
 const UPLOADS = 'test/rules/uploads.test.ts'
 const FULL_STORE = 'test/rules/full-store.test.ts'
+const REMOVED = 'test/rules/removed.test.ts'
+const UNDELETE = 'packages/cluster/src/removed/undelete.ts'
 
 export const uploadMutants: readonly Mutant[] = [
   {
@@ -44,5 +46,45 @@ export const uploadMutants: readonly Mutant[] = [
     replace: 'canFit ? 0 : 0',
     harm: 'One upload that is too large deletes all removed files.',
     test: { file: FULL_STORE, name: 'cannot fit' },
+  },
+  {
+    id: 'content-removed-is-not-remembered',
+    file: 'packages/consensus/src/machine/apply-command.ts',
+    find: 'if (removed.length === 0) return',
+    replace: 'if (removed.length >= 0) return',
+    harm: 'Nobody can find what was removed by mistake.',
+    test: { file: REMOVED, name: 'is listed and comes back' },
+  },
+  {
+    id: 'content-removed-is-listed-for-others',
+    file: 'packages/api/src/access/owner-cluster.ts',
+    find: '{ ...filter, owner: checkOwner(owned, filter?.owner) }',
+    replace: 'filter',
+    harm: 'A user sees the names and CIDs that others have removed.',
+    test: { file: REMOVED, name: 'belongs to its owner' },
+  },
+  {
+    id: 'content-removed-comes-back-public',
+    file: UNDELETE,
+    find: "visibility = 'private' }",
+    replace: "visibility = removed.visibility === 'public' ? 'public' : 'private' }",
+    harm: 'Content that was taken down becomes public again.',
+    test: { file: REMOVED, name: 'only on request' },
+  },
+  {
+    id: 'content-removed-ignores-the-retention',
+    file: UNDELETE,
+    find: 'if (keep === 0) return',
+    replace: 'if (keep >= 0) return',
+    harm: 'The next upload removes more than one version.',
+    test: { file: REMOVED, name: 'pushes out no version' },
+  },
+  {
+    id: 'content-removed-comes-back-without-content',
+    file: UNDELETE,
+    find: 'hasAll !== true',
+    replace: 'hasAll === undefined',
+    harm: 'The command reports success for files that are gone.',
+    test: { file: REMOVED, name: 'content is gone' },
   },
 ]

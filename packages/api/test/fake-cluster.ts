@@ -12,26 +12,27 @@ import {
   type CopyCounts,
   type GlobalPinInfo,
   InvalidRequestError,
-  NotFoundError,
-  type PeerGarbage,
   type MemberSettingsChange,
+  NotFoundError,
+  type PeerConnections,
+  type PeerGarbage,
   type PeerId,
   type PeerIdentity,
   type PeerInfo,
-  type PeerConnections,
   type PeerVerification,
   type PinCounts,
   type PinsetAgreement,
   type PinStatus,
   type ReadOptions,
   type RebalancePlan,
+  RefusedError,
   type RemovalProgress,
   type RemoveOptions,
   type ReplicationFactors,
   type StatusFilter,
   type Traffic,
-  type WatchOptions,
   type Visibility,
+  type WatchOptions,
 } from '@pinset/interface'
 import { isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -45,6 +46,8 @@ import { FakeUsers } from './fake-users.ts'
 export { PEERS } from './fake-peers.ts'
 
 export class FakeCluster extends FakePinset implements Cluster {
+  async *removed(): ReturnType<Cluster['removed']> {}
+  readonly undelete: Cluster['undelete'] = () => Promise.reject(new RefusedError('nothing was removed'))
   readonly users = new FakeUsers(
     (method, details) => this.enter(method, details),
     () => this.nextRevision(),

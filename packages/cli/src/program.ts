@@ -25,6 +25,7 @@ import { REMOVE } from './commands/remove.ts'
 import { START } from './commands/start.ts'
 import { STATE } from './commands/state.ts'
 import { RETRY, STATUS } from './commands/status.ts'
+import { UNDELETE } from './commands/undelete.ts'
 import { UNPUBLISH } from './commands/unpublish.ts'
 import { DOWN, UP } from './commands/up.ts'
 import { USERS } from './commands/users.ts'
@@ -53,6 +54,7 @@ const RARE = {
     diff: DIFF,
     rollback: ROLLBACK,
     rename: RENAME,
+    undelete: UNDELETE,
     du: DU,
     follow: FOLLOW_SOURCE,
     unfollow: UNFOLLOW,

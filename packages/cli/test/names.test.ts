@@ -143,23 +143,17 @@ describe('rm', () => {
     const cid = await version('site', '1', options)
     await version('site', '2', options)
     const screen = await inWindow('pinset rm site@1 --owner bob')
-    const [, undo = ''] = /^removed site@1; to keep it again, as the newest version:\s`(.*)`$/u.exec(screen) ?? []
+    const [, undo = ''] = /^removed site@1; to bring it back:\s`(.*)`$/u.exec(screen) ?? []
     await inWindow(undo)
     expect((await records()).get(cid)?.requests, screen).toMatchObject([{ ...options, name: 'site' }])
   })
 
-  it('prints a command that continues the numbers, the retention and the source of the name', async () => {
-    const cid = await version('site', '1', { keep: 5, source: 'nas:/site' })
+  it('prints a command that brings back a partial version as it was', async () => {
+    const cid = await version('site', '1', { keep: 5, isPartial: true })
     await version('site', '2', { replicationFactorMin: 1, replicationFactorMax: 1 })
     await inWindow(/`(.*)`$/u.exec(await inWindow('pinset rm site@1'))?.[1] ?? '')
-    const expected = { version: 3, keep: 5, source: 'nas:/site', replicationFactorMax: -1 }
+    const expected = { version: 1, isPartial: true, replicationFactorMax: -1 }
     expect((await records()).get(cid)?.requests).toMatchObject([expected])
-  })
-
-  it('prints no command that would bring a partial version back as a complete one', async () => {
-    await version('site', '1')
-    await version('site', '2', { isPartial: true })
-    expect(await inWindow('pinset rm site@2')).toBe('removed site@2, which was partial')
   })
 })
 

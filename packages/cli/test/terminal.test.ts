@@ -76,14 +76,13 @@ describe('a terminal window', () => {
   })
 
   it('breaks messages between words, and keeps commands whole', async () => {
-    const cid = await pin('photos')
+    await pin('photos')
 
     expect(await openWindow(72).run('pinset rm holiday')).toBe(
       ['pinset: no pin has the name or CID "holiday"; nothing was removed;', '`pinset ls` lists the names'].join('\n'),
     )
-    const removed = `removed photos; to keep it again: \`pinset pin add ${cid} --name photos --private\``
-    expect(await openWindow(64).run('pinset rm photos')).toBe(
-      `${removed.slice(0, 64)}\n${removed.slice(64, 128)}\n${removed.slice(128)}`,
+    expect(await openWindow(52).run('pinset rm photos')).toBe(
+      'removed photos; to bring it back:\n`pinset undelete photos`',
     )
   })
 
@@ -117,11 +116,11 @@ describe('a terminal window', () => {
   })
 
   it('says which pin was removed', async () => {
-    const cid = await pin('photos')
+    await pin('photos')
     const terminal = openWindow(100)
 
     expect(await terminal.run('pinset pin rm photos')).toBe(
-      `removed photos; to keep it again:\n\`pinset pin add ${cid} --name photos --private\``,
+      'removed photos; to bring it back: `pinset undelete photos`',
     )
   })
 

@@ -218,6 +218,8 @@ function requestCalls(http: Http): RequestCalls {
     prune: (name, options) => createOperation(http.lines(REST.prune, { ...options, name })),
     rename: (name, to, options) => http.write(REST.rename, { ...options, name, to }),
     rollback: (name, options) => http.call(REST.rollback, { ...options, name }).then(asRequest),
+    removed: (filters) => http.lines(REST.removed, filters),
+    undelete: ({ id, owner }, options) => http.call(REST.undelete, { ...options, id, owner }).then(asRequest),
     publications: (options) => http.lines(REST.publications, options),
     async addPublication(given, options) {
       const { value: publication, revision } = await http.call(REST.addPublication, { ...options }, given)

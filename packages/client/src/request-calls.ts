@@ -14,8 +14,10 @@ import type {
   ListedName,
   ListedRequest,
   ReadOptions,
+  RemovedRequest,
   RequestChange,
   RequestResult,
+  UndeleteOptions,
   VersionOptions,
   Written,
 } from '@pinset/interface'
@@ -118,6 +120,22 @@ export interface RequestCalls {
    * @throws {NotFoundError} when the caller has no request with this id.
    */
   rmRequest(id: string, options?: AbortOptions & { readonly successor?: string | undefined }): Promise<RequestResult>
+  /** Lists the requests that were removed in the last 7 days. For each owner, the last removal comes first. */
+  removed(filters?: Omit<RequestFilters, 'limit'>): AsyncIterable<RemovedRequest>
+  /**
+   * Brings back a removed request, in its old place among the versions. It is safe to repeat the call. A write; needs
+   * the scope `pin`.
+   *
+   * @example
+   *   for await (const removed of client.removed({ name: 'photos' })) await client.undelete(removed)
+   *
+   * @throws {NotFoundError} when there is no such removal, or no peer has the whole content.
+   * @throws {RefusedError} when the name has no place for it; then give another `name`.
+   */
+  undelete(
+    removed: Pick<RemovedRequest, 'id' | 'owner'>,
+    options?: UndeleteOptions & AbortOptions,
+  ): Promise<RequestResult>
   /**
    * Removes the old versions of a name, and reports them. They stay until enough peers have verified the newest
    * complete version, which is their `successor`. A write; needs the scope `pin`.

@@ -40,7 +40,7 @@ export interface ClusterComponents extends Pick<VersionComponents, 'isGenerated'
   readonly allocator: Allocator
   readonly tracker: PinTracker
   readonly ipfs: IpfsConnector
-  readonly privateContent: Pick<PrivateContent, 'check' | 'isUnknown'>
+  readonly privateContent: Pick<PrivateContent, 'check'>
   readonly gate: VisibilityGate
   readonly publicContent: Pick<PublicContent, 'parentOf' | 'search'>
   readonly watch: IpfsWatch

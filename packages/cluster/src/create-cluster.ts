@@ -21,6 +21,8 @@ import {
 } from './monitor/alerts.ts'
 import { withConnections } from './monitor/connections.ts'
 import { clusterVisibility } from './privacy/content-visibility.ts'
+import { listRemoved } from './removed/removed-list.ts'
+import { undelete } from './removed/undelete.ts'
 
 /**
  * Creates the `Cluster` of a peer. Start it after the pin tracker and stop it before, because it responds to other
@@ -61,6 +63,8 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
     ...clusterPeers(components, init),
     ...pins,
     ...clusterVisibility(components, init.peerId),
+    removed: (filter) => listRemoved(consensus, filter),
+    undelete: (target, options) => undelete({ ...components, pins }, target, options),
     invitations,
     users,
     denylist: () => readDenylist(consensus),

@@ -10,6 +10,7 @@ import {
   COLLECT_GARBAGE,
   COMPLETE,
   HAS_BLOCKS,
+  HAS_DAGS,
   INFO,
   LEAVE,
   MAX_CIDS_PER_REQUEST,
@@ -51,6 +52,7 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     rpc.handle(PUBLIC_PARENT, async (cid, { signal }) => (await publicContent.parentOf(cid, { signal })) ?? null),
     rpc.handle(PUBLIC_PINS, ({ cids, minRevision }, { signal }) => publicContent.search(cids, { minRevision, signal })),
     rpc.handle(HAS_BLOCKS, (cids, { signal }) => ipfs.has(cids, { blocks: true, signal })),
+    rpc.handle(HAS_DAGS, (cids, { signal }) => ipfs.has(cids, { signal })),
     rpc.handle(UNFINISHED, ({ statuses, after }) => tracker.unfinished(new Set(statuses), after, MAX_UNFINISHED)),
     rpc.handle(NEVER_FOUND, (cids) => tracker.neverFound(cids)),
     // Nobody can read the copies of a node that does not work.

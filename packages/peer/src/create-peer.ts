@@ -4,6 +4,7 @@ import {
   AwayCopies,
   createCluster,
   decideUndecidedPins,
+  forgetOldRemovals,
   MemberReports,
   type PublicContent,
   releaseOldVersions,
@@ -114,6 +115,7 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
   // The leader asks all peers, also itself. So this peer must respond first.
   consensus.whileLeading(allocator.leaderTask)
   consensus.whileLeading(releaseOldVersions({ consensus, rpc, logger }))
+  consensus.whileLeading(forgetOldRemovals({ consensus, logger }))
   consensus.whileLeading(decideUndecidedPins({ consensus, cluster, privateContent: content.privateContent, logger }))
 
   const diskCheck = waitForWritableDisk([storage, content.tracker], [directory.consensus, directory.path], {

@@ -1,8 +1,13 @@
-import { DENY_EXTENSION } from '@pinset/cluster'
+import { DENY_EXTENSION, REMOVED_EXTENSION } from '@pinset/cluster'
 import type { Extension } from '@pinset/consensus/internal'
 import { FEATURE_EXTENSIONS } from '@pinset/sharing'
 
 import { USER_EXTENSION } from './auth/user-table.ts'
 
 /** All that a peer replicates besides its pins. The running peer and the offline tools use this one list. */
-export const EXTENSIONS: readonly Extension[] = [USER_EXTENSION, DENY_EXTENSION, ...FEATURE_EXTENSIONS]
+export const EXTENSIONS: readonly Extension[] = [
+  USER_EXTENSION,
+  DENY_EXTENSION,
+  REMOVED_EXTENSION,
+  ...FEATURE_EXTENSIONS,
+]

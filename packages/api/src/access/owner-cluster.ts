@@ -5,7 +5,7 @@
  * Each method is listed by hand. So a new method of `Cluster` does not compile until somebody has decided what an owner
  * may do with it.
  */
-import type { Cluster, ClusterPeers, ClusterPins, ClusterVersions, User } from '@pinset/interface'
+import type { Cluster, ClusterPeers, ClusterPins, ClusterRemoved, ClusterVersions, User } from '@pinset/interface'
 
 import { ForbiddenError } from '../failure.ts'
 import { restrictOrigins } from '../origins.ts'
@@ -33,6 +33,7 @@ export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User
     ...peerMethods(owned),
     ...pinMethods(owned, scope === 'pin'),
     ...versionMethods(owned, scope === 'pin'),
+    ...removedMethods(owned, scope === 'pin'),
     get invitations() {
       return needsAdmin()
     },
@@ -149,6 +150,17 @@ function versionMethods(owned: Owned, mayChange: boolean): ClusterVersions {
     async rmRequest(id, options) {
       checkMayChange(mayChange, 'remove a pin')
       return await cluster.rmRequest(id, { ...options, onlyOwner })
+    },
+  }
+}
+
+function removedMethods(owned: Owned, mayChange: boolean): ClusterRemoved {
+  const { cluster } = owned
+  return {
+    removed: (filter) => cluster.removed({ ...filter, owner: checkOwner(owned, filter?.owner) }),
+    async undelete(target, options) {
+      checkMayChange(mayChange, 'bring back a removed pin')
+      return await cluster.undelete({ ...target, owner: checkOwner(owned, target.owner) }, options)
     },
   }
 }

@@ -41,6 +41,15 @@ export const REQUEST_HANDLERS: Handlers<typeof REQUESTS> = {
     return json(removed.request, removed)
   },
 
+  removed: ({ cluster, query, signal }) => lines(cluster.removed({ ...query, signal })),
+
+  async undelete(call) {
+    const { cluster, params, query, actor, signal } = call
+    const target = { ...query, id: params.id, owner: ownerOf(call, query.owner) }
+    const restored = await cluster.undelete(target, { actor, signal })
+    return json(restored.request, restored)
+  },
+
   prune(call) {
     const { name = '', keep = 1, dryRun } = call.query
     const target = { owner: ownerOf(call, call.query.owner), name, keep, dryRun }

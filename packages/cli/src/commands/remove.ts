@@ -3,7 +3,7 @@
  */
 import type { IpfsPath, ListedRequest, PinsetClient } from '@pinset/client'
 import type { Pin } from '@pinset/interface'
-import { attempt, countText, visibilityOf } from '@pinset/model'
+import { attempt, countText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -13,7 +13,7 @@ import type { Context } from '../context.ts'
 import { OWNER_OPTION, versionCount } from '../options/arguments.ts'
 import { parseContent, someOf } from '../options/names.ts'
 import type { FoundName, PinNames } from '../options/pin-names.ts'
-import { commandText, quoted, requestText, versionText } from '../output/format.ts'
+import { commandText, requestText, versionText } from '../output/format.ts'
 import { noteDomains } from '../views/pin-notes.ts'
 import { WAIT_OPTIONS, waitAndPrint } from './wait-flags.ts'
 
@@ -232,7 +232,7 @@ class Remover {
   }
 
   async #undoText(removed: ListedRequest | Pin, rest: readonly ListedRequest[]): Promise<string> {
-    const { name, mode, replicationFactorMin: min, replicationFactorMax: max } = removed
+    const { name } = removed
     const cid = removed.cid.toString()
     const reader = await this.#names.owner()
     const owner = 'id' in removed ? removed.owner : reader
@@ -240,21 +240,11 @@ class Remover {
     const hasVersions = newest !== undefined
     const isSimple = !('id' in removed) || (!hasVersions && removed.version <= 1 && owner === reader)
     const text = `removed ${isSimple || name === '' ? name || cid : requestText(removed, reader)}`
-    // `pin add` would change that request.
+
+    // The name still has this content.
     if (rest.some((other) => other.name === name && other.owner === owner)) return text
-    // It would come back as a complete version, which may replace others.
-    if ('id' in removed && removed.isPartial) return `${text}, which was partial`
-    // A new version inherits the options that the command does not give.
-    const words = [
-      `pin add ${cid}`,
-      name !== '' && `--name ${quoted(name)}`,
-      max !== -1 && `--replication ${min === max ? min : `${min}..${max}`}`,
-      max === -1 && hasVersions && newest.replicationFactorMax !== -1 && '--replication all',
-      mode !== (newest?.mode ?? 'recursive') && `--mode ${mode}`,
-      ...(removed.visibility === 'undecided' ? [] : [`--${visibilityOf(removed)}`]),
-    ]
-    const undo = commandText(words.filter(Boolean).join(' '), owner === reader ? this.#context.options.owner : owner)
-    return `${text}; to keep it again${hasVersions ? ', as the newest version' : ''}: ${undo}`
+    const what = isSimple && name !== '' ? name : cid
+    return `${text}; to bring it back: ${commandText('undelete', owner === reader ? this.#context.options.owner : owner, what)}`
   }
 }
 

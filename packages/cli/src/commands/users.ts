@@ -130,6 +130,15 @@ async function addUser(context: Context, name: string, flags: AddFlags): Promise
   const usage = await tryFindUser(context, name)
   if (usage === undefined || usage.owner === '') return
   if (usage.pins > 0 || usage.maxPins !== null || usage.maxBytes !== null) context.note(ownerUsageText(usage))
+  if (usage.pins === 0) await noteRemovedPins(context, usage.owner)
+}
+
+async function noteRemovedPins(context: Context, owner: string): Promise<void> {
+  for await (const _ of context.client.removed({ owner })) {
+    return context.note(
+      `warning: the removed pins of an earlier ${owner} belong to this user; \`pinset ls --removed\` lists them`,
+    )
+  }
 }
 
 async function setQuota(context: Context, name: string, flags: QuotaFlags): Promise<void> {

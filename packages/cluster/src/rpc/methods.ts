@@ -249,6 +249,9 @@ export const PUBLIC_PINS = declareCall(
 /** For each CID: whether the IPFS node of the member stores this block. */
 export const HAS_BLOCKS = declareCall('ipfs.has-blocks', cids, batch(z.boolean()))
 
+/** The same for whole DAGs. A Kubo has to walk them. */
+export const HAS_DAGS = declareCall('ipfs.has-dags', cids, batch(z.boolean()), { timeoutMs: 600_000 })
+
 const provenance = word(['unknown', 'private', 'foreign', 'undecided', 'in-private-pin'], 'undecided')
 
 /** See `IpfsAccess.provenance`. */

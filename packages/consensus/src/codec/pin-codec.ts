@@ -97,6 +97,10 @@ const wholePin = options.extend({ cid, name, allocations, timestampMs: timeMs, b
 
 export const { encode: encodeRequest } = createCodec('pin', pb.Pin, rowRequest)
 
+/** A request outside of its row, with the size of its content if that is known. */
+export type SizedRequest = Omit<StoredRequest, 'bytes'> & Pick<PinRequest, 'bytes'>
+export const sizedRequestCodec = createCodec('sized request', pb.Pin, rowRequest.extend({ cid, bytes: size }))
+
 const { maxPins } = PIN_MANY_LIMITS
 const pinList = z
   .object({

@@ -36,15 +36,22 @@ export function applyCommand(
   switch (request.kind) {
     case 'pin':
     case 'unpin': {
-      const outcome = changeOne(new PinWriter(command, context, onChange), request, command)
+      const pins = new PinWriter(command, context, onChange)
+      const outcome = changeOne(pins, request, command)
+      reportRemovals(pins, extensions, context)
+
       const isFinal = outcome.kind !== 'conflict' || idempotency?.isAttempt !== true
       if (idempotency !== null && isFinal) rememberKey(rows, idempotency, index, outcome)
       return outcome
     }
     case 'pin-many':
     case 'unpin-many':
-    case 'update-many':
-      return changeMany(new PinWriter(command, context, onChange), request, command.ifModifiedIndex)
+    case 'update-many': {
+      const pins = new PinWriter(command, context, onChange)
+      const outcome = changeMany(pins, request, command.ifModifiedIndex)
+      reportRemovals(pins, extensions, context)
+      return outcome
+    }
     case 'rename': {
       const pins = new PinWriter(command, context, onChange)
       if (!pins.names.areCurrent) return { kind: 'conflict', modifiedIndex: 0 }
@@ -63,6 +70,11 @@ export function applyCommand(
       return extension.apply(change, context)
     }
   }
+}
+
+function reportRemovals({ removed }: PinWriter, extensions: readonly Extension[], context: ApplyContext): void {
+  if (removed.length === 0) return
+  for (const extension of extensions) extension.onRemove?.(removed, context)
 }
 
 function changeOne(

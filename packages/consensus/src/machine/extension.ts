@@ -1,10 +1,18 @@
 /** How a package above this one adds replicated tables. "Add a feature" in ARCHITECTURE.md has an example. */
 import type { AbortOptions, ChangeOutcome, Committed, OwnedName } from '@pinset/interface'
 import type { MessageCodec } from '@pinset/protocol'
-import { type ApplyContext, type PrepareContext, type Rows, type Table, UpgradeRequiredError } from '@pinset/replica'
+import {
+  type ApplyContext,
+  type PrepareContext,
+  type RangeOptions,
+  type RangePage,
+  type Rows,
+  type Table,
+  UpgradeRequiredError,
+} from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
 
-import type { ExtensionRequest, Rename } from '../codec/pin-codec.ts'
+import type { ExtensionRequest, Rename, SizedRequest } from '../codec/pin-codec.ts'
 
 /** Some tables, and the command that changes them. The rules of `StateMachine` hold for all its functions. */
 export interface Extension<Command = unknown> {
@@ -19,6 +27,11 @@ export interface Extension<Command = unknown> {
   readonly unchecked?: boolean
   /** Changes the rows, on every peer. It must use only its arguments, and is called twice to check that. */
   apply(command: Command, context: ApplyContext): ChangeOutcome
+  /**
+   * Runs on every peer after each command that has removed pin requests, and may change the rows of this extension.
+   * Nothing checks this function for mistakes.
+   */
+  onRemove?(requests: readonly SizedRequest[], context: ApplyContext): void
   /** Runs on the leader, before the log. Throw to refuse the command. */
   check?(command: Command, context: Pick<PrepareContext, 'all' | 'timeMs' | 'membership'>): undefined
   /** Runs on the leader for each pin. True: the pinset accepts no new request for this CID. */
@@ -37,6 +50,8 @@ export interface ExtensionHost {
    * the map.
    */
   all<Value>(table: Table<Value>): ReadonlyMap<string, Value>
+  /** One page of the rows of any table. See `Replica.range`. */
+  range<Value>(table: Table<Value>, options?: RangeOptions): Promise<RangePage<Value>>
   /** Records a command, and resolves when it is applied on this peer. Throws the same errors as `logPin`. */
   logChange<Command>(
     extension: Extension<Command>,

@@ -18,7 +18,7 @@ import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
 import type { PinsetCommand } from '../codec/command-codec.ts'
-import { allocations, encodeRequest, rowRequest, size } from '../codec/pin-codec.ts'
+import { allocations, encodeRequest, rowRequest, size, type SizedRequest } from '../codec/pin-codec.ts'
 import type { LoggedRequest, LoggedUpdate, Removal, Rename } from '../codec/pin-codec.ts'
 import { NameWriter } from './name-table.ts'
 import { countUsage, findQuotaRefusal, nextCreatedMs } from './owner-table.ts'
@@ -74,6 +74,8 @@ type Mutable<Value> = { -readonly [Key in keyof Value]: Value[Key] }
 /** Changes pins for one command. */
 export class PinWriter {
   readonly names: NameWriter
+  /** What `remove` has removed so far. */
+  readonly removed: SizedRequest[] = []
   readonly #command: PinsetCommand
   readonly #context: ApplyContext
   readonly #onChange: (change: PinsetChange) => void
@@ -136,7 +138,10 @@ export class PinWriter {
     const before = recordOfRow(row)
     this.#write(removal.cid, next, before, next && recordOfRow(next), [...new Set(removed.map(({ owner }) => owner))])
     if (next === undefined) notePrivateRemoval(this.#context.rows, before.pin, this.#context.timeMs)
-    for (const request of removed) this.names.record(request, -1)
+    for (const request of removed) {
+      this.names.record(request, -1)
+      this.removed.push({ ...request, bytes: request.mode === before.pin.mode ? row.bytes : undefined })
+    }
     return { kind: 'unpinned', pin: mergeRequests(removed, before.pin) }
   }
 

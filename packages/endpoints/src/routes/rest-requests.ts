@@ -1,5 +1,5 @@
 /** The endpoints for pin requests, names, versions and sizes. IPFS Cluster does not have them. */
-import { type ListedName, type ListedRequest, type Usage, USAGE_GROUPS } from '@pinset/interface'
+import { type ListedName, type ListedRequest, type RemovedRequest, type Usage, USAGE_GROUPS } from '@pinset/interface'
 import * as z from 'zod/mini'
 
 import { EMPTY, get, json, lines, post, remove } from '../declare.ts'
@@ -23,6 +23,19 @@ export const LISTED_REQUEST: Json<ListedRequest> = message('Request', {
   successor: z.nullable(text),
   bytes: z.nullable(integer),
   allocations: peerIds,
+})
+
+/** One removal of a pin request. */
+export const REMOVED_REQUEST: Json<RemovedRequest> = message('RemovedRequest', {
+  id: text,
+  owner: text,
+  name: text,
+  version: integer,
+  cid,
+  created: ['createdMs', unixTime],
+  removed: ['removedMs', unixTime],
+  partial: ['isPartial', z.boolean()],
+  bytes: z.nullable(integer),
 })
 
 const LISTED_NAME: Json<ListedName> = message('Name', {
@@ -65,6 +78,21 @@ export const REQUESTS = {
     summary: 'Remove one request. The CID stays pinned while it has others',
     scope: 'pin',
     query: { successor: about('The id of another request. This one stays until the other is verified', TEXT) },
+    response: json(LISTED_REQUEST),
+  }),
+  removed: get('/removed', {
+    summary: 'The requests that were removed in the last 7 days. For each owner, the last removal comes first',
+    scope: 'list',
+    stream: 'list',
+    query: { ...READ_OPTIONS, ...NAME_OPTIONS, cid: about('Only the requests for this CID', CID_TEXT) },
+    response: lines(REMOVED_REQUEST),
+  }),
+  undelete: post('/removed/:id', {
+    summary:
+      'Bring back a removed request of `owner`, if a peer has its content. By default it is private, with its old name',
+    scope: 'pin',
+    deadline: 'none',
+    query: { ...NAME_OPTIONS, visibility: PIN_OPTIONS.visibility },
     response: json(LISTED_REQUEST),
   }),
   names: get('/names', {

@@ -26,7 +26,7 @@ import type {
 } from './ipfs-connector.ts'
 import type { IpfsVerification } from './ipfs-copies.ts'
 import type { Committed } from './replication.ts'
-import type { ClusterVersions, VersionOptions, VersionWriteOptions } from './versions.ts'
+import type { ClusterRemoved, ClusterVersions, VersionOptions, VersionWriteOptions } from './versions.ts'
 
 /** A peer and its IPFS node, as the peer describes them. */
 export interface PeerInfo {
@@ -418,7 +418,8 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
  * A peer of a running cluster. All methods check their arguments and throw `InvalidRequestError` before they propose
  * anything.
  */
-export interface Cluster extends ClusterDenylist, ClusterPeers, ClusterPins, ClusterVersions, ClusterVisibility {
+export interface Cluster
+  extends ClusterDenylist, ClusterPeers, ClusterPins, ClusterRemoved, ClusterVersions, ClusterVisibility {
   readonly invitations: Invitations
   readonly users: Users
   /** The version of Pinset, such as `0.1.0`. */

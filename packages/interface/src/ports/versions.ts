@@ -6,6 +6,7 @@ import type { PeerId } from '../peer.ts'
 import type { NameSettings, OwnedName } from '../pins/name.ts'
 import type { PinRequest, PinRequestId, PinWriteOptions, StoredRequest } from '../pins/pin-request.ts'
 import type { PinOptions } from '../pins/pin.ts'
+import type { RemovedFilter, RemovedRequest, UndeleteOptions } from '../pins/removed.ts'
 import type { Visibility } from '../visibility.ts'
 import type { PinOutcome } from './consensus.ts'
 import type { Committed } from './replication.ts'
@@ -188,5 +189,22 @@ export interface ClusterVersions {
   rmRequest(
     id: string,
     options?: RequestWriteOptions & { readonly successor?: string | undefined },
+  ): Promise<RequestResult>
+}
+
+/** The requests that were removed in the last 7 days. The cluster remembers about 100,000 for each owner. */
+export interface ClusterRemoved {
+  /** For each owner, the last removal comes first. Leaves out a request if its name has its CID again. */
+  removed(filter?: RemovedFilter): AsyncIterable<RemovedRequest>
+  /**
+   * Brings a request back, with its old date and options, but without an expiry. It replaces no version, and changes no
+   * setting of its name. It is safe to repeat the call. Throws the same errors as `Cluster.pin`.
+   *
+   * @throws {NotFoundError} when there is no such removal, or no member has the whole content.
+   * @throws {RefusedError} when the name has no place for it, or a deny rule blocks it.
+   */
+  undelete(
+    target: Pick<RemovedRequest, 'id' | 'owner'> & UndeleteOptions,
+    options?: Pick<WriteOptions, 'actor' | 'signal'>,
   ): Promise<RequestResult>
 }

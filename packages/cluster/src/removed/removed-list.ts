@@ -1,0 +1,110 @@
+/** Reads the removed requests of the last 7 days, and forgets the older ones. */
+import { type ExtensionHost, type SizedRequest, sizedRequestCodec } from '@pinset/consensus/internal'
+import type { AbortOptions, Consensus, LeaderTask, Logger, RemovedFilter, RemovedRequest } from '@pinset/interface'
+import { inBatches, requestIdOf } from '@pinset/model'
+import type { RangeOptions, RangeRow, Table } from '@pinset/replica'
+import { Worker } from '@pinset/resources'
+import { setImmediate } from 'node:timers/promises'
+
+import { type Batch, BATCHES, batchKey, keyToBatchNumber, QUEUES, REMOVED_EXTENSION } from './removed-table.ts'
+
+type Host = Consensus & ExtensionHost
+
+const KEPT_MS = 7 * 86_400_000
+const FORGET_EVERY_MS = 600_000
+const ROWS_PER_PAGE = 64
+const CIDS_PER_READ = 256
+
+/** See `ClusterRemoved.removed`. */
+export async function* listRemoved(consensus: Host, filter: RemovedFilter = {}): AsyncGenerator<RemovedRequest> {
+  const { signal } = filter
+  for await (const page of inBatches(readRemoved(consensus, filter), CIDS_PER_READ)) {
+    const cids = page.map(({ cid }) => cid)
+    const { records } = await consensus.find(cids, { signal })
+    const isBack = ({ owner, name }: RemovedRequest, at: number): boolean =>
+      records[at]?.requests.some((each) => each.owner === owner && each.name === name) === true
+
+    yield* page.filter((removed, at) => !isBack(removed, at))
+  }
+}
+
+/** The request as it was before its removal. */
+export async function findRemoved(
+  consensus: Host,
+  { id, owner }: Pick<RemovedRequest, 'id' | 'owner'>,
+  { signal }: AbortOptions,
+): Promise<SizedRequest | undefined> {
+  const [, number, requestId] = /^(\d{1,15})-(.+)$/u.exec(id) ?? []
+  if (number === undefined) return undefined
+
+  const equals = batchKey(owner, Number(number))
+  const { rows } = await consensus.range(BATCHES, { equals, consistency: 'linearizable', signal })
+  return rows.flatMap(({ value }) => decodeIfRecent(consensus, value)).find((each) => requestIdOf(each) === requestId)
+}
+
+/** A leader task: deletes the old batches. */
+export function forgetOldRemovals({ consensus, logger }: { consensus: Host; logger: Logger }): LeaderTask {
+  return async ({ signal }) => {
+    const init = { task: 'forget old removed pins', logger, firstAfterMs: FORGET_EVERY_MS, retryMs: FORGET_EVERY_MS }
+    const worker = new Worker(init, async () => {
+      if (!consensus.isOnHold()) await forgetRemovals(consensus, Math.floor(keptSinceMs(consensus)), signal)
+      return FORGET_EVERY_MS
+    })
+    await worker.runUntil(signal)
+  }
+}
+
+/** Writes nothing if no batch is so old. */
+export async function forgetRemovals(consensus: Host, beforeMs: number, signal?: AbortSignal): Promise<void> {
+  const hasOldBatch = async (owner: string): Promise<boolean> => {
+    const { rows } = await consensus.range(BATCHES, { prefix: batchKey(owner), limit: 1, signal })
+    return rows.some(({ value }) => value.removedMs < beforeMs)
+  }
+
+  for await (const { key: owner } of readRows(consensus, QUEUES, { signal })) {
+    while (await hasOldBatch(owner)) await consensus.logChange(REMOVED_EXTENSION, { owner, beforeMs }, { signal })
+  }
+}
+
+async function* readRemoved(consensus: Host, filter: RemovedFilter): AsyncGenerator<RemovedRequest> {
+  const { owner, name, cid, minRevision, consistency, signal } = filter
+  const range = { ...(owner !== undefined && { prefix: batchKey(owner) }), minRevision, consistency, signal }
+  const isSelected = (request: SizedRequest): boolean =>
+    request.name === (name ?? request.name) && request.cid.equals(cid ?? request.cid)
+
+  for await (const { key, value: batch } of readRows(consensus, BATCHES, { ...range, reverse: true })) {
+    for (const request of decodeIfRecent(consensus, batch).filter(isSelected).toReversed()) {
+      yield toRemovedRequest(request, keyToBatchNumber(key), batch.removedMs)
+    }
+    // Raft runs in the same thread.
+    await setImmediate(undefined, { signal })
+  }
+}
+
+async function* readRows<Value>(
+  consensus: Host,
+  table: Table<Value>,
+  range: RangeOptions,
+): AsyncGenerator<RangeRow<Value>> {
+  let page = await consensus.range(table, { ...range, limit: ROWS_PER_PAGE })
+  yield* page.rows
+
+  while (page.cursor !== undefined) {
+    page = await consensus.range(table, { ...range, consistency: 'local', limit: ROWS_PER_PAGE, cursor: page.cursor })
+    yield* page.rows
+  }
+}
+
+function decodeIfRecent(consensus: Host, { removedMs, requests }: Batch): SizedRequest[] {
+  return removedMs < keptSinceMs(consensus) ? [] : requests.map((bytes) => sizedRequestCodec.decode(bytes))
+}
+
+function keptSinceMs(consensus: Host): number {
+  return consensus.time().passedMs - KEPT_MS
+}
+
+function toRemovedRequest(request: SizedRequest, batchNumber: number, removedMs: number): RemovedRequest {
+  const { owner, name, version, cid, createdMs, isPartial, bytes = null } = request
+  const id = `${batchNumber}-${requestIdOf(request)}`
+  return { id, owner, name, version, cid, createdMs, removedMs, isPartial, bytes }
+}

@@ -1,0 +1,152 @@
+/** Brings back a removed request. It passes the same checks as any other pin. */
+import { type SizedRequest } from '@pinset/consensus/internal'
+import {
+  type AbortOptions,
+  type Cluster,
+  type IndexedRequest,
+  messageOf,
+  NotFoundError,
+  type PeerId,
+  type PinsetView,
+  RefusedError,
+  type RequestResult,
+  type UndeleteOptions,
+} from '@pinset/interface'
+import { findRequests, nameOf, requestIdOf, requestWithId, take, toListedRequest } from '@pinset/model'
+
+import type { ClusterComponents } from '../components.ts'
+import { HAS_BLOCKS, HAS_DAGS } from '../rpc/methods.ts'
+import { findRemoved } from './removed-list.ts'
+
+type Components = Pick<ClusterComponents, 'consensus' | 'rpc'> & { readonly pins: Pick<Cluster, 'pin'> }
+type Options = NonNullable<Parameters<Cluster['undelete']>[1]>
+
+const OTHER_NAME = 'bring it back under another name, with --name'
+
+/** See `ClusterRemoved.undelete`. */
+export async function undelete(
+  components: Components,
+  ...[target, options = {}]: Parameters<Cluster['undelete']>
+): Promise<RequestResult> {
+  const removed = await findRemoved(components.consensus, target, options)
+  if (removed === undefined) {
+    throw new NotFoundError('this owner has no such removed pin; `pinset ls --removed` lists those of the last 7 days')
+  }
+
+  const holder = await findHolder(components, removed, options)
+  const result = await writeRequest(components, { ...renew(removed, target), holders: [holder] }, options)
+
+  // A garbage collection may have been faster than the pin.
+  await findHolder(components, removed, options).catch((cause: unknown) => {
+    options.signal?.throwIfAborted()
+    throw new NotFoundError(`the pin is back, but ${messageOf(cause)}`, { cause })
+  })
+  return result
+}
+
+/** Leaves out what would remove the request again, or publish it. */
+function renew(removed: SizedRequest, { name, visibility = 'private' }: UndeleteOptions): SizedRequest {
+  return { ...removed, name: name ?? removed.name, visibility, expireAtMs: null, successor: undefined, pinUpdate: null }
+}
+
+async function writeRequest(
+  { consensus, pins }: Components,
+  request: SizedRequest,
+  options: Options,
+): Promise<RequestResult> {
+  await using view = await consensus.state({ consistency: 'linearizable', signal: options.signal })
+  const [[record], [settings]] = await Promise.all([view.find([request.cid]), view.settings([request])])
+
+  const present = requestWithId(record, requestIdOf(request))
+  if (present !== undefined) {
+    return { request: toListedRequest({ ...present, settings }, present.request.version), revision: view.revision }
+  }
+
+  if (settings?.visibility === 'public' && request.visibility !== 'public') {
+    throw new RefusedError(
+      `${request.name} is public; add --public if everybody may read this version, or ${OTHER_NAME}`,
+    )
+  }
+  await checkRetention(view, request, settings?.keep ?? 0, options)
+  await checkNumber(view, request, options)
+  await view.close()
+
+  const { outcome, revision } = await pins.pin(request, options)
+  if (outcome.kind !== 'pinned') {
+    const reason = outcome.kind === 'refused' ? outcome.reason : 'its name has changed meanwhile; try again'
+    throw new RefusedError(`${request.cid.toString()} did not come back: ${reason}`)
+  }
+  return {
+    request: toListedRequest({ request: outcome.request, record: outcome, settings }, request.version),
+    revision,
+  }
+}
+
+/** @throws {RefusedError} when the retention would remove this version again, or another one in its place. */
+async function checkRetention(
+  view: PinsetView,
+  { owner, name }: SizedRequest,
+  keep: number,
+  { signal }: AbortOptions,
+): Promise<void> {
+  if (keep === 0) return
+
+  const versions = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }, { signal }), keep))
+  if (versions.length === keep) {
+    throw new RefusedError(
+      `${name} has as many versions as it keeps; raise --keep with \`pinset pin set\`, or ${OTHER_NAME}`,
+    )
+  }
+}
+
+/** @throws {RefusedError} when later versions would get other numbers, because the name has begun again. */
+async function checkNumber(view: PinsetView, request: SizedRequest, { signal }: AbortOptions): Promise<void> {
+  const { owner, name, createdMs, version } = request
+  if (version === 0) return
+
+  let next: IndexedRequest | undefined
+  for await (const each of view.requests({ by: 'name', owner, name }, { signal })) {
+    if (each.createdMs <= createdMs) break
+    next = each
+  }
+
+  const [found] = next === undefined ? [] : await findRequests(view, [next])
+  if (found !== undefined && (found.request.version || Infinity) <= version) {
+    throw new RefusedError(`${name} is now the name of something else; ${OTHER_NAME}`)
+  }
+}
+
+/**
+ * The first member that reports all blocks.
+ *
+ * @throws {NotFoundError} when no member does.
+ */
+async function findHolder(
+  { consensus, rpc }: Components,
+  { cid, mode }: SizedRequest,
+  options: AbortOptions,
+): Promise<PeerId> {
+  const found = new AbortController()
+  const signal = options.signal ? AbortSignal.any([options.signal, found.signal]) : found.signal
+  const { members } = consensus.peers().membership
+  const silent = new Set(members)
+  const calls = members.map(async (member) => {
+    const [hasAll] = await rpc.call(member.peerId, mode === 'direct' ? HAS_BLOCKS : HAS_DAGS, [cid], { signal })
+    silent.delete(member)
+    if (hasAll !== true) throw new NotFoundError('this member lacks blocks')
+    return member.peerId
+  })
+
+  try {
+    return await Promise.any(calls)
+  } catch {
+    signal.throwIfAborted()
+    const advice =
+      silent.size === 0
+        ? 'add the files again, or rescue the rest with `pinset pin add CID --private`'
+        : `start ${Array.from(silent, nameOf).join(' and ')}, and try again`
+    throw new NotFoundError(`no running peer has the whole content of ${cid.toString()} any more; ${advice}`)
+  } finally {
+    found.abort()
+  }
+}
