@@ -1,5 +1,5 @@
 /** A small state machine, and nodes that run its variants on real disks and sockets. */
-import { type ReplicaNode, startReplica, type StateMachine, type Table } from '@pinset/replica'
+import { type Logger, type ReplicaNode, startReplica, type StateMachine, type Table } from '@pinset/replica'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -71,7 +71,8 @@ export function createCluster() {
     rmSync(root, { recursive: true })
   })
 
-  return async <Command, Outcome>(name: string, machine: StateMachine<Command, Outcome>) => {
+  /** @param warn - for a node that is not expected to become ready. */
+  return async <Command, Outcome>(name: string, machine: StateMachine<Command, Outcome>, warn?: Logger['warn']) => {
     await nodes.get(name)?.stop()
     nodes.delete(name)
 
@@ -85,10 +86,10 @@ export function createCluster() {
       mode: addresses.length === 0 ? { kind: 'found' } : { kind: 'join', addresses },
       electionTimeoutMs: 300,
       limits: { handoverWaitMs: 0 },
-      logger: { debug() {}, info() {}, warn() {}, error() {} },
+      logger: { debug() {}, info() {}, warn: warn ?? (() => {}), error() {} },
     })
     nodes.set(name, node)
-    await node.ready()
+    if (warn === undefined) await node.ready()
     return node
   }
 }

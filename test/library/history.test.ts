@@ -37,6 +37,8 @@ const notes: Table<string> = {
   decode: (bytes) => Buffer.from(bytes).toString(),
 }
 const machine: StateMachine<Append, boolean> = {
+  // Fixed, so that a faulty variant can join, and only its state differs.
+  fingerprint: 'notes',
   tables: [notes],
   encode: (command) => Buffer.from(JSON.stringify(command)),
   decode: (bytes) => JSON.parse(Buffer.from(bytes).toString()) as Append,
@@ -113,7 +115,8 @@ describe('watch', { timeout: 60_000 }, () => {
   it('gives the commands that took effect, in order, and resumes after a restart', async () => {
     const directory = newDirectory()
     const node = await start({ directory })
-    const before = await node.propose(['a', 'before'])
+    await node.propose(['a', 'before'])
+    const before = await node.range(notes)
 
     const live = node.watch()
     const texts = Array.from({ length: 300 }, (_, at) => (at % 7 === 0 ? '' : `${at}`))
@@ -124,7 +127,7 @@ describe('watch', { timeout: 60_000 }, () => {
 
     await node.stop()
     const again = await start({ directory })
-    expect(await collect(again.watch({ fromRevision: before.revision + 1 }), last)).toEqual(expected)
+    expect(await collect(again.watch({ after: before }), last)).toEqual(expected)
   })
 
   it('leaves out a command whose row would be too large', async () => {
@@ -140,7 +143,7 @@ describe('watch', { timeout: 60_000 }, () => {
 
   it('ends with its signal, and when the node stops', async () => {
     const node = await start()
-    expect(() => node.watch({ fromRevision: 0 })).toThrow(InvalidRequestError)
+    expect(() => node.watch({ after: { revision: 1 } as never })).toThrow(InvalidRequestError)
 
     const controller = new AbortController()
     const ends = Promise.allSettled([collect(node.watch({ signal: controller.signal })), collect(node.watch())])
@@ -157,9 +160,12 @@ describe('watch', { timeout: 60_000 }, () => {
 
     const late = await start({ mode: joining(node) })
     await late.ready()
-    const error = (await collect(late.watch({ fromRevision: 30 })).catch((thrown: unknown) => thrown)) as CompactedError
+    const { epoch } = late.status()
+    const error = (await collect(late.watch({ after: { epoch, revision: 29 } })).catch(
+      (thrown: unknown) => thrown,
+    )) as CompactedError
     const { revision } = await node.propose(['b', 'new'])
-    expect(await collect(late.watch({ fromRevision: error.revision + 1 }), revision)).toEqual([['b', 'new']])
+    expect(await collect(late.watch({ after: { epoch, revision: error.revision } }), revision)).toEqual([['b', 'new']])
   })
 })
 
@@ -185,7 +191,9 @@ describe('rollback', { timeout: 60_000 }, () => {
     await expect(collect(watch)).rejects.toMatchObject({ code: 'ERR_COMPACTED', revision })
 
     const next = await b.propose(['next', 'x'])
-    expect(await collect(a.watch({ fromRevision: revision + 1 }), next.revision)).toEqual([['next', 'x']])
+    expect(await collect(a.watch({ after: { epoch: a.status().epoch, revision } }), next.revision)).toEqual([
+      ['next', 'x'],
+    ])
     expect(a.status().stateDigest).toBe(b.status().stateDigest)
   })
 
@@ -250,8 +258,8 @@ describe('recoverReplica', { timeout: 90_000 }, () => {
     const a = await start({ directory: first })
     const b = await start({ directory, mode: joining(a) })
     await untilVoters(b, 2)
-    const { revision } = await a.propose(['a', 'acknowledged'])
-    const { epoch } = a.status()
+    await a.propose(['a', 'acknowledged'])
+    const known = await a.range(notes)
 
     await expect(recoverReplica({ directory: newDirectory(), machine })).rejects.toThrow(NotFoundError)
     await expect(recoverReplica({ directory, machine })).rejects.toThrow(LockedError)
@@ -261,7 +269,7 @@ describe('recoverReplica', { timeout: 90_000 }, () => {
     expect(await recoverReplica({ directory, machine })).toEqual({ lost: [a.peerId], warnings: [] })
 
     const recovered = await start({ directory, mode: joining(a) })
-    const resumed = recovered.watch({ fromRevision: revision + 1, epoch, signal: AbortSignal.timeout(10_000) })
+    const resumed = recovered.watch({ after: known, signal: AbortSignal.timeout(10_000) })
     await expect(resumed[Symbol.asyncIterator]().next()).rejects.toThrow(CompactedError)
 
     const old = await start({ directory: first })

@@ -64,10 +64,42 @@ describe('a changed apply', () => {
     expect(await balanceOn(await start('b', changed))).toBe(1)
   })
 
-  it('without a new version shows in the status, and ends linearizable reads', async () => {
+  it('without a new version does not start, unless it is declared to be the same', async () => {
+    const changed = bankWithBonus(() => 0)
+    const start = createCluster()
+    await start('a', bank)
+
+    const message = await start('a', changed).then(() => 'started', String)
+    expect(message).toContain('increase the version of the state machine to 2')
+
+    const [, fingerprint = ''] = /fingerprint: "(\w+)"/u.exec(message) ?? []
+    await start('a', { ...changed, fingerprint })
+  })
+
+  it('without a new version cannot join and cannot be added, until it is corrected', async () => {
+    const start = createCluster()
+    const a = await start('a', bank)
+
+    const warned = Promise.withResolvers<unknown>()
+    const b = await start(
+      'b',
+      bankWithBonus(() => 9),
+      (_, fields) => warned.resolve(fields),
+    )
+    expect(await warned.promise).toMatchObject({ err: { message: expect.stringContaining('a changed `apply`') } })
+    await expect(a.addPeer(b.addresses[0] ?? '')).rejects.toThrow('a changed `apply`')
+    expect(a.members()).toHaveLength(1)
+
+    await start('b', bank)
+  })
+
+  it('outside of the fingerprint shows in the status, and ends linearizable reads', async () => {
     const start = createCluster()
     const [a, b] = [
-      await start('a', bank),
+      await start(
+        'a',
+        bankWithBonus(() => 0),
+      ),
       await start(
         'b',
         bankWithBonus(() => 9),

@@ -59,8 +59,12 @@ describe('testMachine', () => {
   })
 
   it.each<[string, Partial<Bank>, string]>([
-    ['a changed apply', bankWithBonus(() => 1), `command 1 .*differ in ${ROW}`],
-    ['a changed apply that ignores the version', { ...bankWithBonus(() => 1), ...SECOND }, `differ in ${ROW}`],
+    ['a changed apply', bankWithBonus(() => 1), 'a changed `apply` with the same version'],
+    [
+      'a changed apply that ignores the version',
+      { ...bankWithBonus(() => 1), ...SECOND },
+      `command 1 .*differ in ${ROW}`,
+    ],
     ['a new command without a version', {}, 'command 2 .*unknown command'],
     [
       'a new command from prepare',

@@ -21,7 +21,7 @@ export const upgradeMutants: readonly Mutant[] = [
   {
     id: 'c-upgrade-old-leader-gets-a-new-command',
     file: 'packages/replica/src/writes/forwarder.ts',
-    find: 'codec.versionOf(request.command, encoded)',
+    find: 'codec.versionOf(codec.fromPending(request.command), encoded)',
     replace: '1',
     harm: 'An old leader drops a field, and confirms the command.',
     test: { file: 'packages/replica/test/upgrades.test.ts', name: 'an old leader' },

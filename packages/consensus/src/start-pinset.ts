@@ -16,6 +16,7 @@ import {
 import { parseCid } from '@pinset/model'
 import {
   type AppliedCommands,
+  type HistoryPosition,
   type PeerIdInput,
   type Recovered,
   type RecoverOptions,
@@ -148,10 +149,10 @@ export class PinsetNode extends ClusterNode {
    * @throws {NoLeaderError} when the read is `linearizable`, and no leader has confirmed it in time.
    * @throws {DivergedError} when the read is `linearizable`, and this node knows that its state differs.
    */
-  async find(cids: readonly (CID | string)[], options?: ReadOptions): Promise<FoundPins> {
+  async find(cids: readonly (CID | string)[], options?: ReadOptions): Promise<FoundPins & HistoryPosition> {
     checkValue('cids', cids, ARRAY)
     checkOptions(options, READ_OPTIONS)
-    return await this.#consensus.find(cids.map(toCid), options)
+    return { ...(await this.#consensus.find(cids.map(toCid), options)), epoch: this.#consensus.epoch }
   }
 
   /**
@@ -169,7 +170,7 @@ export class PinsetNode extends ClusterNode {
   /**
    * The pins and unpins that have succeeded, in order and each once. See `ReplicaNode.watch`.
    *
-   * @throws {CompactedError} when this node no longer has the next revision, or that revision is a rollback.
+   * @throws {CompactedError} when this node no longer has the next revision, or after a rollback or a recovery.
    * @throws {StoppedError} when this node stops or halts.
    */
   watch(options?: WatchOptions): AsyncIterable<AppliedCommands<PinCommand>> {

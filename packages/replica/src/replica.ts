@@ -213,8 +213,8 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   /** Resolves when the command is applied on this peer. `ReplicaNode.propose` lists the errors. */
   async propose(command: Command, { signal }: AbortOptions = {}): Promise<Committed<Outcome>> {
     this.#checkWritable()
-    const copy = this.#runtime.codec.copyCommand(command)
-    return (await this.#requests.ask({ command: copy }, signal)) as Committed<Outcome>
+    const pending = this.#runtime.codec.toPending(command)
+    return (await this.#requests.ask({ command: pending }, signal)) as Committed<Outcome>
   }
 
   /**
@@ -254,6 +254,11 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     return this.#runtime.applier.state.all(table)
   }
 
+  /** See `HistoryPosition.epoch`. */
+  get epoch(): number {
+    return this.#components.storage.identity.epoch
+  }
+
   /** See `ReplicaNode.watch`. */
   watch(options: WatchOptions = {}): AsyncIterable<AppliedCommands<Command>> {
     this.#checkRunning()
@@ -277,8 +282,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
 
   async addPeer(address: MultiaddrText, options: AddPeerOptions = {}): Promise<Written & { readonly peerId: PeerId }> {
     this.#checkWritable()
-    const { storage, rpc } = this.#components
-    const newcomer = await newcomerAt(address, storage.identity, rpc, { ...options, advise: this.#runtime.advise })
+    const newcomer = await newcomerAt(address, this.#runtime, this.#components.rpc, options)
 
     const { revision } = await this.#change(
       { kind: 'add-peer', newcomer, mayBeAway: false, ticket: null, vote: options.vote },
@@ -342,6 +346,10 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   async ready(options: AbortOptions = {}): Promise<void> {
     this.#checkRunning()
     await this.#reader.ready(options)
+
+    // Until the leader knows of an upgrade of this peer, it refuses the new commands.
+    const { codec, conditions, peerset } = this.#runtime
+    await conditions.until(() => (peerset.self?.supportedVersion ?? Infinity) >= codec.version, options)
   }
 
   peers(): MembershipAt {

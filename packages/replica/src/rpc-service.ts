@@ -23,6 +23,7 @@ import type { MembershipChanges } from './peers/changes.ts'
 import type { ClusterMembers } from './peers/cluster-members.ts'
 import type { RaftRuntime } from './raft-runtime.ts'
 import { confirmCommitIndex, type Reader } from './reads.ts'
+import { fingerprintOf, checkNewcomerFingerprint } from './state/fingerprint.ts'
 import type { Proposer } from './writes/proposer.ts'
 
 interface Served {
@@ -43,7 +44,7 @@ export function serve(rpc: Rpc, served: Served): () => void {
     // For peers that want to join, or have to find their cluster again.
     rpc.handle(CONSENSUS_METHODS.identify, async () => {
       const { clusterId, epoch } = runtime.storage.identity
-      return { self: self(), clusterId, epoch }
+      return { self: self(), clusterId, epoch, fingerprint: fingerprintOf(runtime.machine) }
     }),
     rpc.handle(CONSENSUS_METHODS.join, (request, context) => join(served, request, context)),
     rpc.handle(CONSENSUS_METHODS.membership, async () => committedMembership(runtime)),
@@ -83,7 +84,7 @@ export function serve(rpc: Rpc, served: Served): () => void {
 
 async function join(
   { change, runtime }: Served,
-  { newcomer, clusterId, ticket, mayBeAway, vote }: JoinRequest,
+  { newcomer, clusterId, ticket, mayBeAway, vote, fingerprint }: JoinRequest,
   { from, signal }: RpcContext,
 ): Promise<AdmissionRecord> {
   const { identity } = runtime.storage
@@ -95,6 +96,8 @@ async function join(
       `this peer belongs to ${identity.clusterId ?? 'no cluster'}, not to ${clusterId}; use a token of this cluster`,
     )
   }
+  checkNewcomerFingerprint(runtime.machine, { version: newcomer.supportedVersion, fingerprint })
+
   await change({ kind: 'add-peer', newcomer, mayBeAway, ticket, vote }, signal)
   const { membershipIndex: index, membership } = runtime.meta
   return { clusterId, epoch: identity.epoch, index, members: membershipOf(membership).members }

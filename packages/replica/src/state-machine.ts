@@ -132,6 +132,14 @@ export interface StateMachine<Command, Outcome> {
    */
   readonly version?: number
   /**
+   * Identifies the code of this `version`, in at most 128 bytes. If it changes without a new version, the node does not
+   * start, and cannot join. Set it yourself if `apply` calls other functions, or if a bundler rewrites its text: a hash
+   * of the machine's source files covers both.
+   *
+   * @default a hash of the text of `apply`. An `unchecked` machine has none
+   */
+  readonly fingerprint?: string
+  /**
    * The oldest `version` that can apply this command with all its fields. The leader refuses the command until all
    * members run that version, and names the peers to upgrade. It gets commands before and after `prepare`.
    *
@@ -181,7 +189,7 @@ export interface StateMachine<Command, Outcome> {
    *
    * Each peer calls it twice, and compares the rows and the outcomes. So an outcome is data, without functions. If the
    * calls differ, or if it throws or returns a promise, the peer halts before the entry with this command, and keeps
-   * its log. Correct the program, and start the peer again.
+   * its log. Correct the program, increase its `version`, and start the peer again.
    */
   apply(command: Command, context: ApplyContext): Synchronous<Outcome>
 }

@@ -2,7 +2,7 @@
  * Reads the applied commands from the log of this peer. A watch is only a position in the log: it has no queue, and the
  * writes do not know of it. So a slow watch holds up nothing, but the log may be compacted past it.
  */
-import { type AbortOptions, InvalidRequestError } from '@pinset/interface'
+import type { AbortOptions } from '@pinset/interface'
 
 import type { DecodedEntry } from './codec/entry-codec.ts'
 import type { RaftRuntime } from './raft-runtime.ts'
@@ -12,26 +12,25 @@ import { isRollback } from './state/staged-backup.ts'
 /** A watch holds about so many bytes of the log at a time. */
 const READ_BYTES = 64 * 1024
 
+/** A position in the history of a cluster. Always store both numbers. */
+export interface HistoryPosition {
+  /** A recovery begins a new epoch, which uses the revisions of the lost writes again. */
+  readonly epoch: number
+  readonly revision: number
+}
+
 /** The options of `watch`. */
 export interface WatchOptions extends AbortOptions {
   /**
-   * The first revision to get, from 1. To resume a watch or to continue a read, pass its revision plus 1.
+   * Get the commands after this position. Pass the result of a read, or the last item of an earlier watch.
    *
-   * @default the next revision that this node applies
+   * @default what this node has applied at the time of the call
    */
-  readonly fromRevision?: number | undefined
-  /**
-   * The `status().epoch` in which you got that revision. Store both together: a recovery begins a new epoch, which uses
-   * the revisions of the lost writes again. A watch of another epoch throws a `CompactedError`.
-   *
-   * @default the present epoch
-   */
-  readonly epoch?: number | undefined
+  readonly after?: HistoryPosition | undefined
 }
 
 /** All commands that took effect at one revision. They are the same on every member. */
-export interface AppliedCommands<Command> {
-  readonly revision: number
+export interface AppliedCommands<Command> extends HistoryPosition {
   /** See `ApplyContext.timeMs`. */
   readonly timeMs: number
   /** See `ApplyContext.version`. */
@@ -40,7 +39,7 @@ export interface AppliedCommands<Command> {
   readonly commands: readonly Command[]
 }
 
-/** A watch cannot go on without a gap. Read the state again, and watch from the revision of that read plus 1. */
+/** A watch cannot go on without a gap. Read the state again, and watch after that read. */
 export class CompactedError extends Error {
   override readonly name = 'CompactedError'
   readonly code = 'ERR_COMPACTED'
@@ -48,7 +47,7 @@ export class CompactedError extends Error {
   readonly revision: number
 
   constructor(reason: string, revision: number) {
-    super(`${reason} revision ${revision}; read the state again, and watch from the revision of that read plus 1`)
+    super(`${reason} revision ${revision}; read the state again, and watch after that read`)
     this.revision = revision
   }
 }
@@ -56,28 +55,26 @@ export class CompactedError extends Error {
 /** This is no generator, so that the default start is the time of the call, and not that of the first read. */
 export function watch<Command>(
   runtime: RaftRuntime<Command>,
-  { fromRevision = runtime.appliedIndex + 1, epoch, signal }: WatchOptions,
+  { after, signal }: WatchOptions,
   stopping: AbortSignal,
 ): AsyncIterable<AppliedCommands<Command>> {
-  if (!Number.isSafeInteger(fromRevision) || fromRevision < 1) {
-    throw new InvalidRequestError(`fromRevision must be an integer from 1, not ${fromRevision}`)
-  }
-  return readFrom(runtime, fromRevision, epoch, AbortSignal.any(signal ? [signal, stopping] : [stopping]))
+  const { epoch, revision } = after ?? { epoch: runtime.storage.identity.epoch, revision: runtime.appliedIndex }
+  return readAfter(runtime, { epoch, revision }, AbortSignal.any(signal ? [signal, stopping] : [stopping]))
 }
 
-async function* readFrom<Command>(
+async function* readAfter<Command>(
   runtime: RaftRuntime<Command>,
-  fromRevision: number,
-  epoch: number | undefined,
+  after: HistoryPosition,
   signal: AbortSignal,
 ): AsyncGenerator<AppliedCommands<Command>> {
   // A node that is still joining does not know its epoch.
   await runtime.conditions.until(() => runtime.appliedIndex > 0, { signal })
-  if (epoch !== undefined && epoch !== runtime.storage.identity.epoch) {
+  const { epoch } = runtime.storage.identity
+  if (after.revision > 0 && after.epoch !== epoch) {
     throw new CompactedError('a recovery may have changed the history up to', runtime.appliedIndex)
   }
 
-  let next = fromRevision
+  let next = after.revision + 1
   const isNextApplied = (): boolean => runtime.hasState && runtime.appliedIndex >= next
 
   for (;;) {
@@ -90,7 +87,7 @@ async function* readFrom<Command>(
     for (const [at, entry] of entries.entries()) {
       signal.throwIfAborted()
       const applied = selectCommands(entry, skippedRows[at], runtime.appliedIndex)
-      if (applied !== undefined) yield applied
+      if (applied !== undefined) yield { epoch, ...applied }
     }
     next += entries.length
   }
@@ -113,7 +110,7 @@ function selectCommands<Command>(
   decoded: DecodedEntry<Command>,
   skippedRow: SkippedRow | undefined,
   appliedIndex: number,
-): AppliedCommands<Command> | undefined {
+): Omit<AppliedCommands<Command>, 'epoch'> | undefined {
   const { entry, content } = decoded
   if (content.kind !== 'operations') return undefined
   // No command describes this change, so a copy that the watcher keeps would be wrong from here on.

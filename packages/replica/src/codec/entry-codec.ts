@@ -72,6 +72,18 @@ export const batch = createCodec(
   maxBatch,
 )
 
+/** The bytes of a command. The program cannot change them. */
+class EncodedCommand {
+  readonly bytes: Uint8Array
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes
+  }
+}
+
+/** A command on its way to the log. See `EntryCodec.toPending`. */
+export type PendingCommand<Command> = Command | EncodedCommand
+
 /** Encodes and decodes the entries of one state machine. */
 export class EntryCodec<Command> {
   readonly #machine: Pick<StateMachine<Command, unknown>, 'encode' | 'decode' | 'versionOf' | 'unchecked'>
@@ -88,7 +100,9 @@ export class EntryCodec<Command> {
   }
 
   /** @throws {InvalidRequestError} when the state machine throws, or the command is too large. */
-  encodeCommand(command: Command): Uint8Array {
+  encodeCommand(command: PendingCommand<Command>): Uint8Array {
+    if (command instanceof EncodedCommand) return command.bytes
+
     let bytes: Uint8Array
     try {
       bytes = this.#isolate(this.#machine.encode(command))
@@ -110,12 +124,22 @@ export class EntryCodec<Command> {
   }
 
   /**
-   * A command that stays the same if the program changes the given one. An `unchecked` machine needs no copy.
+   * Encodes a command at once, because the program may change its object later. An `unchecked` machine
+   * promises not to change it.
    *
-   * @throws {InvalidRequestError} when the command cannot be encoded or decoded.
+   * @throws {InvalidRequestError} when the command cannot be encoded.
    */
-  copyCommand(command: Command): Command {
-    return this.#machine.unchecked === true ? command : this.decodeCommand(this.encodeCommand(command))
+  toPending(command: Command): PendingCommand<Command> {
+    return this.#machine.unchecked === true ? command : new EncodedCommand(this.encodeCommand(command))
+  }
+
+  /**
+   * Returns a new object at each call, if `toPending` has encoded the command.
+   *
+   * @throws {InvalidRequestError} when the state machine refuses the bytes.
+   */
+  fromPending(pending: PendingCommand<Command>): Command {
+    return pending instanceof EncodedCommand ? this.decodeCommand(pending.bytes) : pending
   }
 
   /**

@@ -22,6 +22,9 @@ export const LOG_LIMITS = Object.freeze({
   maxSerialWindow: 65_536,
 })
 
+/** See `StateMachine.fingerprint`. */
+export const MAX_FINGERPRINT_BYTES = 128
+
 /**
  * Only a newer version can read this part of the log or of the state. The peer stops applying entries until it runs
  * that version.

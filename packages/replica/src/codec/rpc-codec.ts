@@ -9,16 +9,26 @@ import * as z from 'zod'
 
 import { commandGroup } from './entry-codec.ts'
 import { clusterId, hash, index, peerId, storageId, timeMs } from './fields.ts'
-import { LOG_LIMITS } from './limits.ts'
+import { LOG_LIMITS, MAX_FINGERPRINT_BYTES } from './limits.ts'
 import { ticket } from './membership-change.ts'
 import { admission, checkMembers, memberRecord, members, newcomer, vote, voucher } from './membership-codec.ts'
 import { changeRequest, leaderResponse } from './rpc-messages.ts'
 
+/** See `StateMachine.fingerprint`. */
+const fingerprint = field.text({ max: MAX_FINGERPRINT_BYTES }).optional()
+
 /** `clusterId` is null when the peer belongs to no cluster yet. */
-const identification = z.object({ self: newcomer, clusterId: clusterId.nullable(), epoch: field.int() })
+const identification = z.object({ self: newcomer, clusterId: clusterId.nullable(), epoch: field.int(), fingerprint })
 
 /** `ticket` is that of an invitation. Empty: the peer is a member already. */
-const joinRequest = z.object({ newcomer, clusterId, ticket, mayBeAway: z.boolean(), vote: vote.optional() })
+const joinRequest = z.object({
+  newcomer,
+  clusterId,
+  ticket,
+  mayBeAway: z.boolean(),
+  vote: vote.optional(),
+  fingerprint,
+})
 export type JoinRequest = ValueOf<typeof joinRequest>
 
 /**

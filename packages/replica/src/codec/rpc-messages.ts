@@ -13,12 +13,13 @@ import {
 import { field, sentDiagnosis, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
 
+import { type PendingCommand } from './entry-codec.ts'
 import { index, requestId, type RequestId } from './fields.ts'
 import { change } from './membership-change.ts'
 
 /** A command before the leader has prepared it. */
 export interface ProposedCommand<Command> {
-  readonly command: Command
+  readonly command: PendingCommand<Command>
   readonly requestId: RequestId
 }
 

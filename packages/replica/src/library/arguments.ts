@@ -53,8 +53,10 @@ export const READ_OPTIONS: Rules<ReadOptions> = {
 
 export const WATCH_OPTIONS: Rules<WatchOptions> = {
   ...ABORT_OPTIONS,
-  fromRevision: optional(NUMBER),
-  epoch: optional(NUMBER),
+  after: optional({
+    expected: 'an object with `epoch` and `revision`, such as the result of a read',
+    accepts: (value) => isObject(value) && isCount(value['epoch']) && isCount(value['revision']),
+  }),
 }
 
 /** The field may be missing or undefined. */
@@ -115,6 +117,10 @@ export function checkObject(name: string, given: object, rules: AnyRules): void 
 /** As `checkObject`, for a last argument that the caller may leave out. */
 export function checkOptions(options: object | undefined, rules: AnyRules): void {
   if (options !== undefined) checkObject('options', options, rules)
+}
+
+function isCount(value: unknown): boolean {
+  return Number.isSafeInteger(value) && Number(value) >= 0
 }
 
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {

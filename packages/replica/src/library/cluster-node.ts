@@ -53,7 +53,7 @@ export class ClusterNode implements AsyncDisposable {
 
   /**
    * Resolves when this node is a member, knows a leader, and has applied everything that was committed before the call.
-   * Only the signal limits the wait.
+   * After an upgrade, the cluster also knows the new version of this node. Only the signal limits the wait.
    */
   async ready(options?: AbortOptions): Promise<void> {
     checkOptions(options, ABORT_OPTIONS)

@@ -5,7 +5,7 @@ import { Replica } from '../replica.ts'
 import { type StartedNode, startNode, type StartOptions } from '../start/start-node.ts'
 import type { Key, StateMachine, Table } from '../state-machine.ts'
 import { type RangeOptions, type RangePage } from '../state/ranges.ts'
-import type { AppliedCommands, WatchOptions } from '../watch.ts'
+import type { AppliedCommands, HistoryPosition, WatchOptions } from '../watch.ts'
 import {
   ABORT_OPTIONS,
   arrayOf,
@@ -107,12 +107,12 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    * of this node at its own pace. It can be resumed after a restart, or on another member.
    *
    * @example
-   *   for await (const { revision, commands } of node.watch({ fromRevision: saved + 1, signal })) {
+   *   for await (const { epoch, revision, commands } of node.watch({ after: saved, signal })) {
    *     await handle(commands)
-   *     saved = revision
+   *     saved = { epoch, revision }
    *   }
    *
-   * @throws {CompactedError} when this node no longer has the next revision, or that revision is a rollback.
+   * @throws {CompactedError} when this node no longer has the next revision, or after a rollback or a recovery.
    * @throws {StoppedError} when this node stops or halts.
    */
   watch(options?: WatchOptions): AsyncIterable<AppliedCommands<Command>> {
@@ -127,11 +127,15 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    * @throws {NoLeaderError} when the read is `linearizable`, and no leader has confirmed it in time.
    * @throws {DivergedError} when the read is `linearizable`, and this node knows that its state differs.
    */
-  async get<Value>(table: Table<Value>, keys: readonly Key[], options?: ReadOptions): Promise<FoundRows<Value>> {
+  async get<Value>(
+    table: Table<Value>,
+    keys: readonly Key[],
+    options?: ReadOptions,
+  ): Promise<FoundRows<Value> & HistoryPosition> {
     checkValue('table', table, TABLE)
     checkValue('keys', keys, KEYS)
     checkOptions(options, READ_OPTIONS)
-    return await this.#replica.get(table, keys, options)
+    return { ...(await this.#replica.get(table, keys, options)), epoch: this.#replica.epoch }
   }
 
   /**
@@ -143,10 +147,10 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    * @throws {InvalidRequestError} when an option is wrong, or a range without a `limit` does not fit into one page.
    * @throws the same errors as `get`.
    */
-  async range<Value>(table: Table<Value>, options?: RangeOptions): Promise<RangePage<Value>> {
+  async range<Value>(table: Table<Value>, options?: RangeOptions): Promise<RangePage<Value> & HistoryPosition> {
     checkValue('table', table, TABLE)
     checkOptions(options, RANGE_OPTIONS)
-    return await this.#replica.range(table, options)
+    return { ...(await this.#replica.range(table, options)), epoch: this.#replica.epoch }
   }
 
   /** A copy of the applied rows of a table with `inMemory`, by key. Works without a quorum. */

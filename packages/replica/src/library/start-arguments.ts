@@ -1,6 +1,7 @@
 /** Checks the options of a start, a restore or a recovery, before the directory is touched. */
 import { InvalidRequestError } from '@pinset/interface'
 
+import { MAX_FINGERPRINT_BYTES } from '../codec/limits.ts'
 import { DEFAULT_LIMITS } from '../settings.ts'
 import type { StartMode, StartOptions, StartSettings } from '../start/start-node.ts'
 import {
@@ -91,6 +92,10 @@ export function checkMachineFields(machine: object): void {
     encode: FUNCTION,
     decode: FUNCTION,
     apply: FUNCTION,
+    fingerprint: optional({
+      expected: `a string of at most ${MAX_FINGERPRINT_BYTES} bytes`,
+      accepts: (value) => typeof value === 'string' && Buffer.byteLength(value) <= MAX_FINGERPRINT_BYTES,
+    }),
     keys: optional(FUNCTION),
     prepare: optional(FUNCTION),
     tookEffect: optional(FUNCTION),

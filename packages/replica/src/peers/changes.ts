@@ -14,7 +14,6 @@ import {
   type Progress,
   RefusedError,
   type Rpc,
-  type StreamIdentity,
   toError,
 } from '@pinset/interface'
 import { neededVersion } from '@pinset/protocol'
@@ -31,6 +30,7 @@ import { type Refusal } from '../membership/refusal.ts'
 import { votersOf } from '../membership/voters.ts'
 import { nextVouchers, voucherText } from '../membership/vouchers.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
+import { checkNewcomerFingerprint } from '../state/fingerprint.ts'
 import { delay, type WaitOptions } from '../waiting.ts'
 import type { MemberClocks } from './member-clocks.ts'
 import { withPeerId } from './peer-address.ts'
@@ -254,21 +254,27 @@ function refusalError({ why, reason, diagnosis }: Refusal, advise: Advise | unde
 /**
  * The new peer at this address, as it describes itself.
  *
- * @throws {InvalidRequestError} when another peer responds at the address.
+ * @throws {InvalidRequestError} when another peer responds at the address, or its `apply` differs.
  * @throws {RefusedError} when the peer belongs to another cluster, or this cluster was recovered without it.
  */
 export async function newcomerAt(
   given: MultiaddrText,
-  own: Pick<StreamIdentity, 'clusterId' | 'epoch'>,
+  { storage, machine, advise }: Pick<RaftRuntime, 'storage' | 'machine' | 'advise'>,
   rpc: Rpc,
-  { advise, ...options }: AbortOptions & { readonly advise: Advise | undefined },
+  options: AbortOptions,
 ): Promise<Newcomer> {
+  const own = storage.identity
   if (own.clusterId === null) {
     throw new NotAdmittedError('this peer belongs to no cluster yet, so it cannot add another one')
   }
 
   const address = await withPeerId(given, rpc, options)
-  const { self, clusterId, epoch } = await rpc.callAddress(address, CONSENSUS_METHODS.identify, null, options)
+  const { self, clusterId, epoch, fingerprint } = await rpc.callAddress(
+    address,
+    CONSENSUS_METHODS.identify,
+    null,
+    options,
+  )
   if (!address.endsWith(`/p2p/${self.peerId}`)) {
     throw new InvalidRequestError(`the peer at ${address} says that it is ${self.peerId}`)
   }
@@ -280,6 +286,8 @@ export async function newcomerAt(
     const fact = `the cluster was recovered without ${self.peerId}, so this peer cannot be added as it is`
     throw diagnosedError(RefusedError, fact, { code: 'other-epoch', peerId: self.peerId }, advise)
   }
+  checkNewcomerFingerprint(machine, { version: self.supportedVersion, fingerprint })
+
   return self.addresses.length > 0 ? self : { ...self, addresses: [address] }
 }
 

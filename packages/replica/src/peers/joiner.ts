@@ -22,11 +22,12 @@ import { type AdmissionRecord, encodeAdmissionRecord } from '../codec/membership
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
 import type { JoinInit } from '../settings.ts'
+import { fingerprintOf } from '../state/fingerprint.ts'
 import { delay } from '../waiting.ts'
 import { withPeerId } from './peer-address.ts'
 
 /** What the joiner uses of the replica. */
-type Own = Pick<RaftRuntime, 'storage' | 'clock' | 'logger' | 'random' | 'timing' | 'orHalt'>
+type Own = Pick<RaftRuntime, 'storage' | 'clock' | 'logger' | 'random' | 'timing' | 'orHalt' | 'machine'>
 
 const MAX_PAUSE_MS = 30_000
 const NO_TICKET = new Uint8Array(0)
@@ -153,7 +154,7 @@ export class Joiner {
     address: MultiaddrText,
     { ticket = NO_TICKET, mayBeAway = false, vote, ...join }: JoinInit,
   ): Promise<boolean> {
-    const { logger } = this.#runtime
+    const { logger, machine } = this.#runtime
     const { signal } = this.#stopping
     try {
       const member = await withPeerId(address, this.#rpc, { signal })
@@ -164,7 +165,7 @@ export class Joiner {
       const granted = await this.#rpc.callAddress(
         member,
         CONSENSUS_METHODS.join,
-        { newcomer: this.#self(), clusterId, ticket, mayBeAway, vote },
+        { newcomer: this.#self(), clusterId, ticket, mayBeAway, vote, fingerprint: fingerprintOf(machine) },
         { signal },
       )
       if (granted.clusterId !== clusterId) {

@@ -10,7 +10,7 @@ import { saveOutvoted } from '../recovery/save.ts'
 import { repeat } from '../waiting.ts'
 import { openAddressBook } from './address-book.ts'
 import { type DirectoryComponents, updateIndexes } from './indexes.ts'
-import { recordTables } from './known-tables.ts'
+import { recordMachine } from './known-machine.ts'
 import { startSteadyClock } from './steady-clock.ts'
 import type { Owned } from './stop-all.ts'
 
@@ -43,9 +43,10 @@ export async function openDirectory(
   { environment, logger, machine, advise }: DirectoryComponents & { readonly advise?: Advise | undefined },
   owned: Owned,
 ): Promise<OpenedDirectory> {
-  await recordTables({ environment, logger, machine })
   const storage = await openStorage(environment, { advise })
   owned.push(() => storage.close())
+  await recordMachine({ environment, logger, machine }, storage.identity)
+
   if (storage.setAside !== null) {
     logger.error(
       'This peer does not use its former database any more. It joins its cluster again with a new one, and gets all data from there',

@@ -83,9 +83,10 @@ function applyToDraft<Command, Outcome>(
   command: Command,
   context: ApplyContext & { readonly rows: AppliedState },
 ): Draft<Outcome> {
+  const { index, timeMs, version, membership } = context
   const rows = new DraftRows(context.rows)
   try {
-    const outcome: Outcome = machine.apply(command, { ...context, rows })
+    const outcome: Outcome = machine.apply(command, { rows, index, timeMs, version, membership })
     if (outcome instanceof Promise) {
       outcome.catch(() => {}) // It rejects at its next use of `rows`, which must not end the process.
       throw new TypeError(NOT_ASYNC)

@@ -7,7 +7,7 @@ import type { MemoryTransports } from '@pinset/transport/testing'
 import { Replica } from '../replica.ts'
 import { foundIfEmpty } from '../start/found.ts'
 import { updateIndexes } from '../start/indexes.ts'
-import { recordTables } from '../start/known-tables.ts'
+import { recordMachine } from '../start/known-machine.ts'
 import { clock } from '../start/open-directory.ts'
 import { parsePreparedSecret } from '../start/prepared-secret.ts'
 import { type Owned, stopAll } from '../start/stop-all.ts'
@@ -57,9 +57,9 @@ export class MemoryNode {
   async start(machine: AnyMachine): Promise<void> {
     const { name, peerId } = this
     const directory = { environment: this.#disk, logger, machine }
-    await recordTables(directory)
     const storage = await openStorage(this.#disk)
     this.#owned.push(() => storage.close())
+    await recordMachine(directory, storage.identity)
     await updateIndexes(directory, storage.state)
 
     const transport = this.#network.createTransport(peerId)

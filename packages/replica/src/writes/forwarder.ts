@@ -33,7 +33,7 @@ interface Waiting {
 interface Own<Command> {
   readonly peerId: PeerId
   readonly proposer: Pick<Proposer<Command>, 'submit'>
-  readonly codec: Pick<EntryCodec<Command>, 'encodeCommand' | 'version' | 'versionOf'>
+  readonly codec: Pick<EntryCodec<Command>, 'encodeCommand' | 'fromPending' | 'version' | 'versionOf'>
   readonly peerset: Pick<Peerset, 'newest'>
   readonly changes: Pick<MembershipChanges, 'make'>
 }
@@ -88,7 +88,8 @@ export class Forwarder<Command> {
     try {
       const encoded = codec.encodeCommand(request.command)
       // An older leader cannot know which version the command needs, and its `decode` may drop a field.
-      checkMembersKnow(peerset.newest.membership.members, codec.versionOf(request.command, encoded))
+      const version = codec.versionOf(codec.fromPending(request.command), encoded)
+      checkMembersKnow(peerset.newest.membership.members, version)
       this.#waiting.push({ requestId: request.requestId, encoded, respond })
     } catch (err) {
       respond(errorToResponse(toError(err)))

@@ -9,7 +9,7 @@
  */
 import { InvalidRequestError, messageOf, NoLeaderError, RefusedError, toError } from '@pinset/interface'
 
-import type { CommandGroup } from '../codec/entry-codec.ts'
+import type { CommandGroup, PendingCommand } from '../codec/entry-codec.ts'
 import type { RequestId } from '../codec/fields.ts'
 import { errorToResponse, type LeaderResponse, type ProposedCommand } from '../codec/rpc-messages.ts'
 import { agreedVersion, checkMembersKnow } from '../membership/quorum.ts'
@@ -126,7 +126,7 @@ export class Proposer<Command> {
     for (const [{ requestId, command }, respond] of this.#submitted.splice(0)) {
       try {
         // `prepare` may change its argument, but a repeated request must have the original command.
-        const prepared = machine.prepare === undefined ? command : machine.prepare(codec.copyCommand(command), context)
+        const prepared = machine.prepare === undefined ? command : machine.prepare(codec.fromPending(command), context)
         if (prepared instanceof Promise) void this.#takeLater(requestId, prepared, respond)
         else this.#take(requestId, prepared, respond)
       } catch (err) {
@@ -184,7 +184,7 @@ export class Proposer<Command> {
   }
 
   /** A command that the followers cannot decode would stop the log for ever. So the leader decodes it first. */
-  #take(requestId: RequestId, prepared: Command, respond: Respond): void {
+  #take(requestId: RequestId, prepared: PendingCommand<Command>, respond: Respond): void {
     const { applier, codec, machine } = this.#runtime
     if (prepared === undefined && machine.prepare !== undefined) {
       throw new InvalidRequestError('`prepare` has returned nothing; let it return the command')

@@ -18,7 +18,7 @@ import {
   toError,
 } from '@pinset/interface'
 
-import { type CommandGroup } from '../codec/entry-codec.ts'
+import type { CommandGroup, PendingCommand } from '../codec/entry-codec.ts'
 import type { RequestId } from '../codec/fields.ts'
 import { LOG_LIMITS } from '../codec/limits.ts'
 import { type MembershipEntry } from '../codec/membership-codec.ts'
@@ -28,7 +28,7 @@ import type { AppliedEntry, CommandResult } from '../state/apply-entry.ts'
 import type { Serials } from './serials.ts'
 
 /** A request without its id. */
-type Asked<Command> = { readonly command: Command } | Omit<ChangeMembershipRequest, 'requestId'>
+type Asked<Command> = { readonly command: PendingCommand<Command> } | Omit<ChangeMembershipRequest, 'requestId'>
 export type Sent<Command> = ProposedCommand<Command> | ChangeMembershipRequest
 
 /** The outcome is null for a change of the membership. */

@@ -133,7 +133,8 @@ describe('startReplica()', () => {
     expect(broken.status().haltedReason).toContain('unlucky')
     await broken.stop()
 
-    const corrected = await start(directory)
+    const corrected = await start(directory, { machine: { ...machine, version: 2 } })
+    await corrected.ready()
     expect((await corrected.propose(1)).outcome).toBe(15)
   })
 

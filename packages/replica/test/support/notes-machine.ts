@@ -30,6 +30,8 @@ export const NOTES: Table<string> = {
 export const SETTINGS: Table<string> = { name: 'setting', inMemory: true, sync: true, ...text }
 
 export const notes: NotesMachine = {
+  // Fixed, so that a faulty variant can join, and only its state differs.
+  fingerprint: 'notes',
   tables: [NOTES, SETTINGS],
   encode: (write) => text.encode(JSON.stringify(write)),
   decode: (bytes) => JSON.parse(text.decode(bytes)) as Write,

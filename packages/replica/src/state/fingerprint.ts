@@ -1,0 +1,35 @@
+/** Nodes with the same version must have the same `apply`. Otherwise they give different outcomes for one command. */
+import { InvalidRequestError } from '@pinset/interface'
+import { hash } from 'node:crypto'
+
+import type { StateMachine } from '../state-machine.ts'
+
+type Machine = Partial<Pick<StateMachine<unknown, unknown>, 'version' | 'fingerprint' | 'unchecked' | 'apply'>>
+
+interface Release {
+  readonly version: number
+  /** Undefined: the machine is not checked. */
+  readonly fingerprint: string | undefined
+}
+
+/** See `StateMachine.fingerprint`. White space does not count, because it differs between editors and systems. */
+export function fingerprintOf({ fingerprint, unchecked, apply }: Machine): string | undefined {
+  if (fingerprint !== undefined || unchecked === true) return fingerprint
+  return hash('sha256', String(apply).replaceAll(/\s/gu, '')).slice(0, 16)
+}
+
+/** @throws {InvalidRequestError} when a new node has the version of this machine, but another fingerprint. */
+export function checkNewcomerFingerprint(machine: Machine, newcomer: Release): void {
+  checkFingerprint('the new node', newcomer, { version: machine.version ?? 1, fingerprint: fingerprintOf(machine) })
+}
+
+/** @throws {InvalidRequestError} when the releases have the same version, but different fingerprints. */
+export function checkFingerprint(node: string, release: Release, { version, fingerprint }: Release): void {
+  const isComparable = release.version === version && release.fingerprint !== undefined && fingerprint !== undefined
+  if (!isComparable || release.fingerprint === fingerprint) return
+
+  throw new InvalidRequestError(
+    `${node} has a changed \`apply\` with the same version, so it could give other outcomes; increase the version of the state machine to ${version + 1}. ` +
+      `If every command still has the same effect, give the machine \`fingerprint: ${JSON.stringify(fingerprint)}\` instead`,
+  )
+}
