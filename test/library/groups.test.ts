@@ -65,10 +65,14 @@ describe('groups on one libp2p node', () => {
       }),
     )
 
+    const opened: { readonly status: string }[] = []
+    a.addEventListener('connection:open', ({ detail }) => opened.push(detail))
     for (const connection of a.getConnections()) connection.abort(new Error('the test breaks the connection'))
 
     const results = await Promise.all(counters.map((counter, at) => counter.propose(at)))
     expect(results.map(({ outcome }) => outcome)).toEqual([...counters.keys()])
+    // Both sides may dial at once, but neither needs a second attempt.
+    expect(opened.length).toBeLessThanOrEqual(2)
   })
 
   it('refuse the same group twice, also at the same time', async () => {

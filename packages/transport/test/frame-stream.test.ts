@@ -41,12 +41,14 @@ class FakeStream implements ByteStream {
   }
 }
 
-function create(init: Partial<FrameStreamInit> = {}): {
+function create(
+  init: Partial<FrameStreamInit> = {},
+  stream = new FakeStream(),
+): {
   stream: FakeStream
   frames: FrameStream
   closed: (Error | null)[]
 } {
-  const stream = new FakeStream()
   const closed: (Error | null)[] = []
   const limits = {
     maxFrameBytes: 1_000_000,
@@ -72,6 +74,17 @@ async function encoded(...contents: readonly Uint8Array[]): Promise<Uint8Array> 
 }
 
 describe('FrameStream', () => {
+  it('reports a stream that was closed already only after its owner has the object', async () => {
+    const stream = new FakeStream()
+    stream.attach = (handler) => handler.onClose(null)
+
+    const { frames, closed } = create({}, stream)
+    expect([frames.isOpen, closed]).toEqual([false, []])
+
+    await turn()
+    expect(closed).toEqual([null])
+  })
+
   it('receive() gives the frames that were sent, however the bytes are cut', async () => {
     await fc.assert(
       fc.asyncProperty(

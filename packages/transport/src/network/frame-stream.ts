@@ -61,6 +61,7 @@ export class FrameStream {
   #closed: { readonly reason: Error | null } | null = null
   /** Ends the wait of `next`. */
   #onClose: (() => void) | null = null
+  readonly #isConstructed: boolean = false
   readonly #onStop = (): void => this.abort(this.#init.stopping.reason as Error)
 
   constructor(stream: ByteStream, init: FrameStreamInit) {
@@ -83,6 +84,7 @@ export class FrameStream {
       },
       onClose: (reason) => this.#close(reason),
     })
+    this.#isConstructed = true
   }
 
   get isOpen(): boolean {
@@ -294,7 +296,10 @@ export class FrameStream {
     this.#unread = new Uint8ArrayList()
 
     this.#onClose?.()
-    this.#init.onClose(reason)
+
+    // A stream may be closed from the start. Its owner needs this object before it can handle that.
+    if (this.#isConstructed) this.#init.onClose(reason)
+    else queueMicrotask(() => this.#init.onClose(reason))
   }
 }
 

@@ -9,7 +9,7 @@
  * streams of this group.
  */
 import type { Connection as RawConnection, Libp2p, Stream } from '@libp2p/interface'
-import { isLoopback } from '@libp2p/utils'
+import { isLoopback, Queue } from '@libp2p/utils'
 import {
   InvalidRequestError,
   type Logger,
@@ -46,6 +46,10 @@ const MAX_FRAME_BYTES = 16 * PROOF_BYTES
 const AUTH_STREAM_LIMITS = { maxInboundStreams: 4 }
 /** At its limit of connections, libp2p closes those to peers with the lowest tags. */
 const TAG_VALUE = 100
+/** For all groups together, to stay below libp2p's limit for the streams of a new connection. */
+const MAX_CONCURRENT_OPENS = 4
+
+const openQueues = new WeakMap<RawConnection, Queue<Stream>>()
 
 export interface SharedNetworkInit {
   readonly libp2p: Libp2p
@@ -166,7 +170,7 @@ export class SharedNetwork implements Network {
 
   /** Sends a proof for each secret. The response has the proof of the other side for one of them, or is empty. */
   async #open(raw: RawConnection, signal: AbortSignal): Promise<Connection> {
-    const stream = await raw.newStream(this.#protocols.auth, { signal })
+    const stream = await openQueueOf(raw).add(() => raw.newStream(this.#protocols.auth, { signal }), { signal })
 
     return await this.#authenticate(stream, raw, async (frames, peer) => {
       frames.send(Buffer.concat(this.#secrets.map((secret) => this.#prove(secret, 'request', this.localPeer, peer))))
@@ -283,6 +287,12 @@ export class SharedNetwork implements Network {
       .merge(remotePeer, { tags: { [`pinset/${this.#group}`]: isConnected ? { value: TAG_VALUE } : undefined } })
       .catch((err: unknown) => this.#logger.debug('A peer could not be tagged', { err }))
   }
+}
+
+function openQueueOf(raw: RawConnection): Queue<Stream> {
+  const queue = openQueues.get(raw) ?? new Queue<Stream>({ concurrency: MAX_CONCURRENT_OPENS })
+  openQueues.set(raw, queue)
+  return queue
 }
 
 function includes(proofs: Uint8Array, proof: Uint8Array): boolean {
