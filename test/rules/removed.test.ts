@@ -74,7 +74,7 @@ describe('a removed pin', () => {
 
     for (const text of ['home', 'draft']) await add('name=site&visibility=public', text)
     await run('rm site@2')
-    expect(await run('undelete site')).toMatchObject(refusal('--public'))
+    expect(await run('undelete site')).toMatchObject(refusal('site is public'))
     expect((await run('undelete site --public')).stdout).toBe('site@2 is back, as a public pin\n')
   })
 

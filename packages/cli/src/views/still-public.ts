@@ -70,7 +70,7 @@ export async function noteKubos(context: Context): Promise<void> {
   for await (const peer of context.client.peers()) {
     if (peer.ipfs?.servesEverybody !== true) continue
     context.note(
-      `warning: ${peer.name} uses a Kubo, which still gives its content to every IPFS node that can reach it; to stop that, remove the pin and run \`pinset ipfs gc\``,
+      `warning: ${peer.name} uses a Kubo, which still gives its content to every IPFS node that can reach it; to stop that, close the ports of this Kubo to outsiders`,
     )
   }
 }

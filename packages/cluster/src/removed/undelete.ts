@@ -63,9 +63,7 @@ async function writeRequest(
   }
 
   if (settings?.visibility === 'public' && request.visibility !== 'public') {
-    throw new RefusedError(
-      `${request.name} is public; add --public if everybody may read this version, or ${OTHER_NAME}`,
-    )
+    throw new RefusedError(`${request.name} is public, and a removed pin comes back private; ${OTHER_NAME}`)
   }
   await checkRetention(view, request, settings?.keep ?? 0, options)
   await checkNumber(view, request, options)
