@@ -86,6 +86,22 @@ export const publicMutants: readonly Mutant[] = [
     test: { file, name: 'removed private pin' },
   },
   {
+    id: 'content-public-first-block-publishes-all',
+    file: 'packages/consensus/src/machine/pin-table.ts',
+    find: 'row !== undefined && publishesMore(',
+    replace: 'false && publishesMore(',
+    harm: 'A private upload becomes public, because its first block has a public pin.',
+    test: { file, name: 'public first block' },
+  },
+  {
+    id: 'content-public-site-serves-unrelated-pin',
+    file: 'packages/sharing/src/versions/served-versions.ts',
+    find: 'if (settings?.visibility === undefined) return []',
+    replace: '',
+    harm: 'A domain serves an imported pin of another project.',
+    test: { file, name: 'unrelated pin' },
+  },
+  {
     id: 'content-public-dead-site-is-not-reported',
     file: 'packages/sharing/src/versions/name-problems.ts',
     find: 'this.#problems = problems',

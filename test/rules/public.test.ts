@@ -143,6 +143,16 @@ describe('a request without a visibility', () => {
     expect(JSON.stringify(response)).toContain('may have secrets')
   })
 
+  it('does not publish the files below a public first block', async () => {
+    const files = { a: 'below the first block' }
+    const cid = await add('no-pin=true', files)
+    await peer.admin.pin(cid, { mode: 'direct', visibility: 'public' })
+
+    await expect(peer.admin.pin(cid)).rejects.toThrow('only the first block')
+    await expect(add('name=whole', files)).rejects.toThrow('only the first block')
+    expect((await peer.visit(`/ipfs/${cid}/a`)).status).toBe(404)
+  })
+
   it('publishes no private content through a line of a list', async () => {
     const { inner: cid = '' } = await peer.add('root', 'name=letters', { 'inner/a': 'a letter' })
     await peer.ask('root', 'POST /pins', { body: `${JSON.stringify({ cid, visibility: 'public' })}\n` })
@@ -222,6 +232,19 @@ describe('a published name', () => {
 
     await run('pin set club --public')
     await until(() => listProblems('club').length === 0)
+  })
+
+  it('serves no unrelated pin that takes the name after its last version', async () => {
+    const other = await add('visibility=public', { 'index.html': 'another project' })
+    await peer.untilPinned(other)
+    await peer.admin.unpin(await publishSite('dist'))
+    await peer.admin.pin(other, { name: 'dist' })
+
+    expect(await visit('dist')).not.toBe('another project')
+    await until(() => listProblems('dist').length > 0)
+
+    await peer.admin.publish('dist', { domain: 'dist.test' })
+    expect(await visit('dist')).toBe('another project')
   })
 
   it('has a problem while a deny rule blocks it', async () => {

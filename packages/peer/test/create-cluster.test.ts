@@ -77,7 +77,6 @@ async function peerWithNewcomer(
   const privateContent = {
     check: async (cids: readonly unknown[]) => cids.map(() => 'foreign' as const),
     mayBePrivate: () => true,
-    isUnknown: () => false,
   }
   return {
     peer: createCluster(

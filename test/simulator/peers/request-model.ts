@@ -26,6 +26,11 @@ export function withRequest(
     : versions.find(({ createdMs }) => createdMs === (given.createdMs || Math.max(...times)))
   if (old?.mode === 'recursive' && given.mode === 'direct') return null
 
+  const addsBlocks = given.mode === 'recursive' && before.requests.every(({ mode }) => mode === 'direct')
+  const unchanged = before.requests.filter((each) => each !== old || given.visibility === undefined)
+  const staysPublic = unchanged.some(({ visibility }) => visibility === 'public')
+  if (addsBlocks && staysPublic && given.visibility !== 'public') return null
+
   const own = strongest({ ...before, requests: before.requests.filter(({ owner }) => owner === given.owner) })
   const ofOthers = strongest(before)?.visibility === 'private' ? ({ visibility: 'private' } as const) : undefined
   const request = { ...given, visibility: given.visibility ?? (old ?? own ?? ofOthers)?.visibility }

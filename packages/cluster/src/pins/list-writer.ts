@@ -361,7 +361,8 @@ interface Written {
 }
 
 function publicFirst(a: Change<ListedPin>, b: Change<ListedPin>): number {
-  return Number(b.wanted.visibility === 'public') - Number(a.wanted.visibility === 'public')
+  const publishesAll = ({ visibility, mode }: PinRequest): boolean => visibility === 'public' && mode === 'recursive'
+  return Number(publishesAll(b.wanted)) - Number(publishesAll(a.wanted))
 }
 
 interface WrittenLines<Request extends ListedPin> extends Written {

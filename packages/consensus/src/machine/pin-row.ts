@@ -66,6 +66,14 @@ function visibilityFor(owner: string, row: PinRow): StoredRequest['visibility'] 
   return own.length === 0 && visibility === 'public' ? undefined : visibility
 }
 
+/** Whether somebody has published only the first block, and `given` would publish the others without asking for it. */
+export function publishesMore(given: LoggedRequest, row: PinRow, replaced: StoredRequest | undefined): boolean {
+  if (given.mode === 'direct' || given.visibility === 'public' || modeOf(row.requests) === 'recursive') return false
+
+  const hidden = given.visibility === 'private' ? replaced : undefined
+  return row.requests.some((each) => each.visibility === 'public' && each !== hidden)
+}
+
 /** The row with `request` in the place of `replaced`. */
 export function withRequest(
   row: PinRow | undefined,

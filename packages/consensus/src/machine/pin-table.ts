@@ -23,7 +23,7 @@ import type { LoggedRequest, LoggedUpdate, Removal, Rename } from '../codec/pin-
 import { NameWriter } from './name-table.ts'
 import { countUsage, findQuotaRefusal, nextCreatedMs } from './owner-table.ts'
 import { listIndexKeys } from './pin-index.ts'
-import { type PinRow, recordOfRow, replacedBy, requestToStore, selectedBy } from './pin-row.ts'
+import { type PinRow, publishesMore, recordOfRow, replacedBy, requestToStore, selectedBy } from './pin-row.ts'
 import { isUndecided, withDecision, withoutRequests, withRequest, withUpdate } from './pin-row.ts'
 import { REFUSALS, refused } from './refusals.ts'
 import { countPin, notePrivateRemoval } from './totals.ts'
@@ -101,6 +101,7 @@ export class PinWriter {
     if (!this.names.allows(given, replaced)) return { kind: 'conflict', modifiedIndex: row?.modifiedIndex ?? 0 }
     if (replaced === undefined && isDenied(this.#command, given)) return refused(REFUSALS.denied)
     if (given.mode === 'direct' && replaced?.mode === 'recursive') return refused(REFUSALS.recursiveToDirect)
+    if (row !== undefined && publishesMore(given, row, replaced)) return refused(REFUSALS.publishesMore)
 
     const request = requestToStore(given, replaced?.createdMs ?? this.#creationTime(given, row), row, replaced)
     const before = row && recordOfRow(row)

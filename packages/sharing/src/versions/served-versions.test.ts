@@ -1,5 +1,5 @@
 /** `test/end-to-end/domains.test.ts` has real peers. */
-import { type PeerId, type Pin, type Rpc, silentLogger, type StoredRequest } from '@pinset/interface'
+import { NO_SETTINGS, type PeerId, type Pin, type Rpc, silentLogger, type StoredRequest } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
@@ -59,7 +59,12 @@ class Website {
     const factors = { replicationFactorMin: allocated.length, replicationFactorMax: allocated.length }
     const pin = pinOf(`v${version}`, { name: 'site', timestampMs: version, allocations, ...factors, ...more })
     for (const holder of holders) this.copies.add(`${holder} v${version}`)
-    await this.consensus.put({ ...pin, version })
+
+    const names = [
+      { owner: '', name: 'site', settings: { ...NO_SETTINGS, visibility: 'public' }, versions: 0 },
+    ] as const
+    const ifNameUnchangedSince = this.consensus.status().appliedIndex
+    await this.consensus.put({ ...pin, version }, { names, ifNameUnchangedSince })
   }
 
   /**

@@ -140,6 +140,10 @@ export class ServedVersions implements Startable {
 
   async #readVersions({ owner, name }: OwnedName): Promise<readonly ListedRequest[]> {
     await using view = await this.#components.consensus.state()
+    // The settings go with the last version. Nobody has published the pins that take the name afterwards.
+    const [settings] = await view.settings([{ owner, name }])
+    if (settings?.visibility === undefined) return []
+
     const versions: ListedRequest[] = []
     for await (const version of listRequests(view, { owner, name })) {
       if (versions.length === 0 || isWhole(version)) versions.push(version)
@@ -210,7 +214,8 @@ function msUntilExpiry(version: ListedRequest | undefined): number {
 
 /** @param usable - the newest version that could be served if it had copies. */
 function problemOf(...[newest, usable, chosen]: readonly (ListedRequest | undefined)[]): string {
-  if (newest === undefined) return 'the name has no version; add one and publish it again, or unpublish it'
+  if (newest === undefined)
+    return 'the name has no version that was published; add one and publish it again, or unpublish it'
   if (usable !== undefined && visibilityOf(usable) === 'private') {
     return `version ${usable.version} is private; unpublish the name if the site has ended`
   }
