@@ -108,7 +108,7 @@ describe('a removed pin', () => {
     await run('rm gone')
     await until(async () => {
       await peer.admin.collectGarbage()
-      return (await alice.has([cid]))[0] === false
+      return (await alice.has([cid])).includes(false)
     })
 
     expect(await run('undelete gone')).toMatchObject(refusal('no running peer has'))

@@ -14,10 +14,14 @@ const ADVICE = new Map([
   ['list', '`pinset ls`'],
   ['logs', 'the command that `pinset up` prints after "Log:"'],
   ['restart', '`pinset down`, and then `pinset up`'],
-  ['restore', '`pinset get` for files, or `pinset cluster restore` for a backup of the cluster'],
+  [
+    'restore',
+    '`pinset get` for files, `pinset undelete` for removed pins, or `pinset cluster restore` for a backup of the cluster',
+  ],
   ['service', '`pinset up`'],
   ['share', '`pinset link`'],
   ['stop', '`pinset down`'],
+  ['undo', '`pinset undelete` for removed pins, or `pinset rollback` for an old version'],
   ['upload', '`pinset add`'],
 ])
 
