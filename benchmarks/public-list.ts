@@ -67,7 +67,13 @@ async function measureChange(): Promise<void> {
   await once(proxy.listen(0, '127.0.0.1').unref(), 'listening')
   const volunteer = await cluster.add([])
   const source = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}/ipns/${key}`
-  await volunteer.must('follow', source, '--name', 'maps', '--every', `${values.every}s`)
+  await volunteer.client.addFollow({
+    source,
+    name: 'maps',
+    everyMs: 1000 * Number(values.every),
+    maxBytes: 0,
+    maxPins: 0,
+  })
   await timed('the volunteer has recorded the list', volunteer, () => hasRecord(volunteer, key))
   const listBytes = packBytes(member)
   say(`the list of ${figureText(pins)} pins has ${figureText(listBytes)} bytes`)

@@ -81,7 +81,7 @@ async function update(volunteer: Volunteer): Promise<number> {
   let wanted = await volunteer.share?.update(changes)
   if (wanted === undefined) {
     kept.clear()
-    volunteer.share = new Share(id, budget)
+    volunteer.share = new Share(id, { bytes: budget, pins: Infinity })
     wanted = await volunteer.share.update(list)
   }
   for (const [cid, bytes] of wanted ?? []) kept[bytes === null ? 'delete' : 'add'](cid)

@@ -69,7 +69,7 @@ describe('pinset follow', () => {
       response.setHeader('content-type', 'application/vnd.ipfs.ipns-record')
       return record
     })
-    const site = { name: 'site', owner: '' }
+    const site = { name: 'site', owner: 'follow:site' }
     const versions = async (): Promise<string[]> => (await requests(site)).map(({ cid }) => cid.toString())
 
     await (await cluster.follower()).must('follow', `${source.url}/ipns/${key}`, '--name', 'site', '--every', '1s')
@@ -79,8 +79,8 @@ describe('pinset follow', () => {
 
     hasContent = false
     record = second.record
-    await untilFollow('site', ({ problem }) => problem.includes('has not arrived'))
-    expect(await versions()).toEqual([second.cid, first.cid])
+    await untilFollow('site', ({ problem }) => problem.includes('404'))
+    expect(await versions()).toEqual([first.cid])
 
     record = 502
     const { lastSuccessMs } = await untilFollow('site', ({ problem }) => problem.includes('status 502'))
@@ -100,11 +100,12 @@ describe('pinset follow', () => {
     )
     await old.start()
 
+    hasContent = true
     record = empty.record
     await untilFollow('site', ({ problem }) => problem.includes('empty'))
     record = Buffer.from(Buffer.from(second.record).toString('latin1').replaceAll(second.cid, first.cid), 'latin1')
     await untilFollow('site', ({ problem }) => problem.includes('sign'))
-    expect(await versions()).toEqual([second.cid, first.cid])
+    expect(await versions()).toEqual([first.cid])
 
     mkdirSync(join(cluster.directory, 'private'))
     writeFileSync(join(cluster.directory, 'private', 'diary'), 'dear diary')
@@ -113,16 +114,13 @@ describe('pinset follow', () => {
     await untilFollow('site', ({ problem }) => problem.includes('is private here'))
 
     const third = await publish('three')
-    hasContent = true
     record = third.record
     await until('only the newest version is left', async () => (await versions()).join() === third.cid)
     await old.must('unfollow', 'site')
     expect(await old.must('cat', 'site')).toBe('three')
 
-    await old.must('pin', 'add', 'bafkqaalb', '--name', 'photos')
-    expect((await old.cli('follow', `${source.url}/ipns/${key}`, '-n', 'photos')).stderr).toContain(
-      'photos has other versions',
-    )
+    const other = await old.cli('follow', `${source.url}/ipns/${key}/`, '-n', 'site')
+    expect(other.stderr).toContain('site has other versions')
   })
 
   it('keeps what has left a list for a time, and removes nothing for a list that is empty or wrong', async () => {
@@ -140,9 +138,8 @@ describe('pinset follow', () => {
     using source = await serve(({ pathname }) => (pathname === '/list' ? list : 404))
     const follow = { name: 'list', source: `${source.url}/list?key=${token}` }
     const owner = 'follow:list'
-    const expiring = async (): Promise<string[]> =>
-      (await requests({ owner })).flatMap(({ name, expireAtMs }) => (expireAtMs === null ? [] : name))
-    await client().addFollow({ ...follow, token, everyMs: 1000 })
+    const names = async (): Promise<string[]> => (await requests({ owner })).map(({ name }) => name)
+    await client().addFollow({ ...follow, token, everyMs: 1000, keepRemovedMs: 1000 })
     await untilPolled('list')
     await expectQuietPolls('list', { owner })
     expect(await requests({ owner })).toMatchObject([
@@ -157,7 +154,7 @@ describe('pinset follow', () => {
     ] as const) {
       list = response
       await untilFollow('list', ({ problem }) => problem.includes(reason))
-      expect(await expiring()).toEqual([])
+      expect(await names()).toEqual(['a', 'b'])
     }
     for (const peer of cluster.peers) {
       const paths = ['/follows', '/cluster', '/metrics', '/health/alerts', '/state']
@@ -177,23 +174,12 @@ describe('pinset follow', () => {
 
     // The new version of b has not arrived, so the old one stays.
     list = line(absent, 'b')
-    await untilPolled('list')
-    expect(await expiring()).toEqual(['a'])
-    list = line(absent, 'b') + line(a, 'a')
-    await untilPolled('list')
-    expect(await expiring()).toEqual([])
-
-    list = line(absent, 'b')
-    await untilPolled('list')
-    expect(await expiring()).toEqual(['a'])
-    await client().rmFollow('list')
-    expect(await expiring()).toEqual([])
+    await until('only a is removed', async () => (await names()).join() === 'b,b')
 
     list = line(absent, 'b') + line(a, 'a', { timestamp: new Date(2020, 0) })
-    await client().addFollow({ ...follow, everyMs: 1000, keepRemovedMs: 1000 })
     await untilPolled('list')
     list = line(a, 'a')
-    await until('the others have expired', async () => (await requests({ owner })).length === 1)
+    await until('the others are removed', async () => (await requests({ owner })).length === 1)
     await client().rmFollow('list')
     expect(await requests({ owner })).toMatchObject([{ name: 'a', expireAtMs: null }])
   })

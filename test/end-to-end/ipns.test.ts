@@ -187,11 +187,9 @@ describe('pinset publish --ipns', () => {
     await cluster.agree()
   })
 
-  it('publishes the list of pins only if its name is free', async () => {
+  it('publishes the list of pins beside a pin with the same name', async () => {
     const peer = cluster.peer(1)
-    const cid = await addSite('pinset-list', 'mine')
-    await expect(client().addPublication({ isList: true })).rejects.toThrow('in use')
-    await peer.must('pin', 'rm', cid)
+    await addSite('pinset-list', 'mine')
     expect(await peer.must('publish', '--pinset')).toMatch(/pinset follow https:\/\/HOST\/ipns\/k51\w+ --name NAME/u)
     await peer.must('unpublish', '--pinset', '--delete-key')
     expect(await peer.must('publish')).not.toContain('pinset-list')

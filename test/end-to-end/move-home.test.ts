@@ -64,10 +64,7 @@ describe.skipIf(!hasKubo)('moving pins home', () => {
     await until('the box has all pins', async () => !(await box.must('follow')).includes('none yet'))
     await nas.must('rm', 'photos')
     await box.must('follow', nas.runFile.api, '--name', 'home')
-    await until(
-      'the removed pin expires',
-      async () => (await requests(box, { name: 'photos' }))[0]?.expireAtMs ?? false,
-    )
+    await until('the box has polled', async () => !(await box.must('follow')).includes('none yet'))
     await Promise.all([kubo.stop(), old.stop(), nas.stop()])
     const contents = {
       'photos/cat.jpg': 'a cat',

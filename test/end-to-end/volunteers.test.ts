@@ -18,12 +18,10 @@ import { addText, publishList, startVolunteer } from './volunteers.ts'
 const client = (peer: TestPeer): PinsetClient => peer.client
 const visit = (peer: TestPeer, path: string): Promise<Response> => fetch(`${peer.runFile.gateway}${path}`)
 
-/** The complete pins of the follow that have no expiry. */
+/** The complete pins of the follow. */
 async function kept(peer: TestPeer): Promise<string[]> {
   const requests = await Array.fromAsync(client(peer).requests({ owner: 'follow:maps' }))
-  return requests
-    .flatMap(({ cid, bytes, expireAtMs }) => (bytes !== null && expireAtMs === null ? cid.toString() : []))
-    .sort()
+  return requests.flatMap(({ cid, bytes }) => (bytes === null ? [] : cid.toString())).sort()
 }
 
 async function untilKept(peer: TestPeer, cids: readonly string[]): Promise<void> {
@@ -202,7 +200,7 @@ describe('pinset publish --pinset', () => {
     await untilProblem(peer, 'does not fit')
     record = await key.sign(await build([a]), 7)
     await untilProblem(peer, 'is older than')
-    expect(await kept(peer)).toEqual([a, b])
+    expect(await kept(peer)).toEqual([a, b, secret].sort())
 
     // Each of these lists has more than half of the largest size, so only two stay.
     for (const sequence of [9, 10]) {

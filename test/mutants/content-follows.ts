@@ -1,13 +1,14 @@
-/** Mutants of "a source that fails removes nothing". */
+/** Mutants of the rules for follows and the public list. */
 import type { Mutant } from './mutant.ts'
 
 const follows = 'packages/sharing/src/follows'
 const file = 'test/end-to-end/follow.test.ts'
+const rules = 'test/rules/follows.test.ts'
 
 export const followMutants: readonly Mutant[] = [
   {
     id: 'content-follow-takes-an-older-record',
-    file: `${follows}/poll-name.ts`,
+    file: `${follows}/poll.ts`,
     find: 'sequence > BigInt(known.sequence)',
     replace: 'sequence !== BigInt(known.sequence)',
     harm: 'A gateway repeats an old record, and retention removes the newest content.',
@@ -15,11 +16,107 @@ export const followMutants: readonly Mutant[] = [
   },
   {
     id: 'content-follow-ignores-missing-content',
-    file: `${follows}/poll-list.ts`,
-    find: ' && !incomplete.has(request.name)',
+    file: `${follows}/removals.ts`,
+    find: '!isNeeded(request)',
+    replace: 'true',
+    harm: 'The old version goes although the new one never arrives.',
+    test: { file: rules, name: 'although others fail' },
+  },
+  {
+    id: 'content-follow-shares-its-name',
+    file: `${follows}/proofs.ts`,
+    find: 'followOwner({ name })',
+    replace: "''",
+    harm: 'An upload with the name of a follow becomes public, and the next poll removes it.',
+    test: { file: rules, name: 'with the same name' },
+  },
+  {
+    id: 'content-follow-owner-is-open',
+    file: 'packages/cluster/src/pins/reserved-owners.ts',
+    find: 'isFeature === true',
+    replace: 'isFeature !== false',
+    harm: 'A token adds to a follow, or chooses the list that the cluster signs.',
+    test: { file: rules, name: 'nothing from a token' },
+  },
+  {
+    id: 'content-follow-is-replaced',
+    file: 'packages/cluster/src/pins/replacement.ts',
+    find: ' && !isReservedOwner(request.owner)',
     replace: '',
-    harm: 'The old version expires although the new one never arrives.',
-    test: { file, name: 'keeps what has left' },
+    harm: 'An import removes the pins of all follows.',
+    test: { file: rules, name: 'replaces the pinset' },
+  },
+  {
+    id: 'content-follow-has-no-quota',
+    file: `${follows}/follow-table.ts`,
+    find: '{ maxBytes: follow.maxBytes || null, maxPins: follow.maxPins || null }',
+    replace: '{}',
+    harm: 'A source fills the disk.',
+    test: { file: rules, name: 'quota' },
+  },
+  {
+    id: 'content-follow-stops-at-a-denied-pin',
+    file: `${follows}/poll-list.ts`,
+    find: 'denies(cid)) return false',
+    replace: "denies(cid)) throw new SourceError('denied')",
+    harm: 'One denied pin ends each poll.',
+    test: { file: rules, name: 'although others fail' },
+  },
+  {
+    id: 'content-follow-stops-at-a-large-pin',
+    file: `${follows}/copy-pins.ts`,
+    find: 'some.length === 1',
+    replace: 'true',
+    harm: 'One pin that does not fit keeps all others out.',
+    test: { file: rules, name: 'too large for the store' },
+  },
+  {
+    id: 'content-follow-removes-after-a-failure',
+    file: `${follows}/poll-list.ts`,
+    find: 'this.#failure !== undefined',
+    replace: 'false',
+    harm: 'A list that breaks off loses its other pins.',
+    test: { file: rules, name: 'short for one poll' },
+  },
+  {
+    id: 'content-follow-drops-the-path',
+    file: `${follows}/proofs.ts`,
+    find: 'await pinPath(poll, path)',
+    replace: '',
+    harm: 'No reader can verify a name that points into a folder.',
+    test: { file: rules, name: 'record and the path' },
+  },
+  {
+    id: 'content-follow-passes-on-the-newest-record',
+    file: `${follows}/proofs.ts`,
+    find: 'slice(at, at + 2)',
+    replace: 'slice(0, 2)',
+    harm: 'A reader gets a record whose content has not arrived.',
+    test: { file: rules, name: 'record and the path' },
+  },
+  {
+    id: 'content-follow-misses-a-restore',
+    file: `${follows}/poll.ts`,
+    find: ' || isOther',
+    replace: '',
+    harm: 'A restored source makes its followers drop the last copies.',
+    test: { file: rules, name: 'last copies' },
+  },
+  {
+    id: 'content-follow-evicts-after-a-restore',
+    file: `${follows}/removals.ts`,
+    find: 'if (poll.seen.wentBack) return',
+    replace: '',
+    harm: 'An old list takes the room of the last copies.',
+    test: { file: rules, name: 'last copies' },
+  },
+  {
+    id: 'content-follow-evicts-without-need',
+    file: `${follows}/removals.ts`,
+    find: 'free.pins > 0 && bytes <= free.bytes',
+    replace: 'false',
+    harm: 'A list that is short for one poll costs copies at once.',
+    test: { file: rules, name: 'only for room' },
   },
   {
     id: 'content-list-has-private-pins',
@@ -28,14 +125,6 @@ export const followMutants: readonly Mutant[] = [
     replace: '',
     harm: 'Every volunteer learns the private CIDs.',
     test: { file: 'test/end-to-end/volunteers.test.ts', name: 'nothing else' },
-  },
-  {
-    id: 'content-upload-inherits-from-a-list',
-    file: 'packages/cluster/src/versions/decide-version.ts',
-    find: ' || isGenerated(parent)',
-    replace: '',
-    harm: 'An upload with the name of a follow becomes public.',
-    test: { file: 'test/end-to-end/volunteers.test.ts', name: 'does not publish an upload' },
   },
   {
     id: 'content-list-is-not-rebuilt',

@@ -210,7 +210,6 @@ export abstract class FakePinset extends FakeContent implements ClusterVersions 
 
   get #versions(): ClusterVersions {
     return clusterVersions({
-      isGenerated: () => false,
       ipfs: this.content,
       consensus: this.#consensus,
       gate: { admit: async (request) => request },

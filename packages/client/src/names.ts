@@ -4,6 +4,7 @@
  * Names belong to owners. The caller's own names always come first, so another owner cannot change what a text means. A
  * read may use the name of another owner, if no other has it. A change needs the option `owner` for that.
  */
+import { followOwner } from '@pinset/endpoints'
 import { toCid } from '@pinset/endpoints'
 import { type ListedRequest, NotFoundError, type ReadOptions } from '@pinset/interface'
 import { attempt, ownerToName } from '@pinset/model'
@@ -84,7 +85,9 @@ export async function findPin(source: NameSource, what: PinInput, options: FindO
   // The text may be a path on this machine, such as `./photos` or `/home/alice`.
   if (foreign === undefined) throw new UnknownNameError({ kind: 'name', name: /^\.{0,2}$/u.test(pin) ? text : pin })
   const { reading, requests } = foreign
-  if (options.isChange === true || requests.some((each) => each.owner !== requests[0]?.owner)) {
+  // A followed name needs no owner, because an administrator has chosen it.
+  const isFollowed = requests[0]?.owner === followOwner(reading)
+  if ((options.isChange === true && !isFollowed) || requests.some((each) => each.owner !== requests[0]?.owner)) {
     throw new UnknownNameError({ kind: 'owner', name: reading.name, requests })
   }
   return choose(reading, requests)

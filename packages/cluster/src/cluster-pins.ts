@@ -13,7 +13,7 @@ import {
   RefusedError,
   type RpcMethod,
 } from '@pinset/interface'
-import { bytesText, countText, entriesFromSource, nameOf, parseCid, usageText } from '@pinset/model'
+import { bytesText, countText, entriesFromSource, isReservedOwner, nameOf, parseCid, usageText } from '@pinset/model'
 
 import { explainNoLeader } from './catch-up.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
@@ -23,6 +23,7 @@ import { gatherBlocks } from './pins/gather-blocks.ts'
 import type { ListConsensus } from './pins/list-writer.ts'
 import { LogReserve } from './pins/log-reserve.ts'
 import { pinMany } from './pins/pin-many.ts'
+import { checkReservedOwners } from './pins/reserved-owners.ts'
 import { checkCid, checkPinOptions, checkReplication, validatePinRequest } from './pins/validate-pin.ts'
 import { isHidden } from './privacy/private-content.ts'
 import { askMembers, type MemberResponse } from './rpc/ask-members.ts'
@@ -110,6 +111,7 @@ function createWrites(
   const versions: VersionComponents = {
     ...components,
     async record(given, options) {
+      if (isReservedOwner(given.owner)) await checkReservedOwners(consensus, [given], options)
       const isUpload = options.isUpload === true
       const valid = isUpload
         ? await withSize(components, validatePinRequest(given), options)
@@ -140,6 +142,7 @@ function createWrites(
       const writer: ListConsensus = {
         find: (...query) => consensus.find(...query),
         logPins: async (pins, writing) => {
+          await checkReservedOwners(consensus, pins, options)
           await reserve.check(options)
           return await counters.write(gate.logPins(pins, writing))
         },

@@ -27,9 +27,8 @@ import type { PrivateContent } from './privacy/private-content.ts'
 import type { PublicContent } from './privacy/public-content.ts'
 import type { VisibilityGate } from './privacy/visibility-gate.ts'
 import type { PinTracker } from './tracker/pin-tracker.ts'
-import type { VersionComponents } from './versions/request-store.ts'
 
-export interface ClusterComponents extends Pick<VersionComponents, 'isGenerated'> {
+export interface ClusterComponents {
   readonly consensus: Consensus & ExtensionHost
   /** The same as consensus has. */
   readonly advise?: Advise

@@ -1,5 +1,5 @@
 import { cidOf as cidOfBlock, codecOf, RAW } from '@pinset/dag'
-import type { ClusterStatus, IpfsContent } from '@pinset/interface'
+import { type ClusterStatus, INTERNAL_OWNER, type IpfsContent } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
 import { setImmediate as turn } from 'node:timers/promises'
@@ -179,10 +179,7 @@ async function startWithKubo(limits: Partial<WalkLimits> = {}) {
     [Symbol.dispose]() {},
   })
   const consensus = await startConsensus()
-  const content = new PublicContent(
-    { consensus, rpc: new FakeRpc(), access: undefined, content: { open }, generatedNames: () => ['pinset-list'] },
-    limits,
-  )
+  const content = new PublicContent({ consensus, rpc: new FakeRpc(), access: undefined, content: { open } }, limits)
   await content.start()
   onTestFinished(() => content.stop())
   await turn()
@@ -236,7 +233,7 @@ describe('PublicContent with a Kubo', () => {
       const { consensus, store, isServed } = await startWithKubo(limits)
       const shard = store('shard')
       const cid = store([store([CID.createV1(RAW, shard.multihash)])])
-      await consensus.silently(() => consensus.put({ ...PUBLIC, name: 'pinset-list', cid }))
+      await consensus.silently(() => consensus.put({ ...PUBLIC, owner: INTERNAL_OWNER, name: 'pinset-list', cid }))
       expect(await isServed(shard)).toBe(true)
     },
   )

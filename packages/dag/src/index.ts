@@ -10,8 +10,9 @@ export { DagMembers } from './dag-members.ts'
 export { DagLimitError, DagWalk } from './dag-walk.ts'
 export { DenyRows, listHashKinds } from './denylist/deny-rows.ts'
 export { batchDenyRules, type DenyRule, parseDenyRule, splitDenyLine } from './denylist/rules.ts'
+export { dagCbor } from './codecs/ipld-codecs.ts'
 export { exportDag } from './export-dag.ts'
-export { findEmptyBlock, isEmptyContent } from './known-blocks/empty-blocks.ts'
+export { findEmptyBlock } from './known-blocks/empty-blocks.ts'
 export { createRootList, readRootList } from './known-blocks/root-list.ts'
 export {
   checkHash,

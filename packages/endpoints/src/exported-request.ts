@@ -1,4 +1,4 @@
-import type { ExportedRequest, NameSettings, PinRecord } from '@pinset/interface'
+import { type ExportedRequest, INTERNAL_OWNER, type NameSettings, type PinRecord } from '@pinset/interface'
 import { listedSettings, nameKey, visibilityOf } from '@pinset/model'
 import * as z from 'zod/mini'
 
@@ -50,7 +50,8 @@ export function exportedRequests(
 ): readonly ExportedRequest[] {
   // Beside a private request, a line without a visibility would become private.
   const usual = requests.some((request) => visibilityOf(request) === 'private') ? 'public' : undefined
-  return requests.map((request) => ({
+  const exported = requests.filter(({ owner }) => owner !== INTERNAL_OWNER)
+  return exported.map((request) => ({
     ...request,
     visibility: request.visibility ?? usual,
     allocations,

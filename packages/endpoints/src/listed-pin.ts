@@ -4,6 +4,7 @@
  */
 import {
   DEFAULT_PIN_OPTIONS,
+  INTERNAL_OWNER,
   InvalidRequestError,
   type ListedPin,
   messageOf,
@@ -17,7 +18,6 @@ import { cid as cidField } from './fields.ts'
 import { type PinFields, translateJson, translateText } from './foreign-pins.ts'
 import { format, type Json } from './format.ts'
 import { PIN, PIN_REQUEST, REQUEST_FIELDS } from './formats.ts'
-import { isFollowOwner } from './sharing/follows.ts'
 import { cidFromText, timeFromText } from './values.ts'
 
 /** Says whose requests the lines are. */
@@ -53,7 +53,7 @@ export function listedPinReader(
       return { ...DEFAULT_PIN_OPTIONS, ...options, cid: cidFromText(line), owner, onlyIfAbsent: !hasOptions }
     }
     const given = readJson(line)
-    if (given === null) return null
+    if (given === null || given.owner === INTERNAL_OWNER) return null
     const request = hasOptions || forced !== undefined ? overridden(given, options, forced) : given
     if ((request.expireAtMs ?? Infinity) <= Date.now()) return null
     return request.visibility === 'public' && options.visibility === undefined
@@ -77,20 +77,10 @@ export function listedPinReader(
 }
 
 function overridden(given: ListedPin, options: Partial<PinOptions>, owner = given.owner): ListedPin {
-  // The expiry of a follow's pin only says that the pin has left its list. A person who restores the pin wants to keep
-  // it.
-  const expireAtMs = isFollowOwner(given.owner) && owner !== given.owner ? null : given.expireAtMs
   // With one name for all lines, the retention of one line would remove the others.
   const settings = (options.name ?? given.name) === given.name ? given.nameSettings : undefined
   const nameSettings = settings && withSettings(settings, { ...options, visibility: decidedVisibilityOf(options) })
-  const request = {
-    ...given,
-    expireAtMs,
-    ...options,
-    owner,
-    nameSettings,
-    metadata: { ...given.metadata, ...options.metadata },
-  }
+  const request = { ...given, ...options, owner, nameSettings, metadata: { ...given.metadata, ...options.metadata } }
   // The id of the successor depends on its owner and name.
   return owner === given.owner && request.name === given.name ? request : { ...request, successor: undefined }
 }

@@ -37,6 +37,11 @@ export function ownerToName(owner: string): string {
   return owner === '' ? LOCAL_USER : owner
 }
 
+/** Whether the pins of this owner belong to a feature of the cluster. No user can have such an owner. */
+export function isReservedOwner(owner = ''): boolean {
+  return owner.includes(':')
+}
+
 /** The owner that a new user gets. */
 export function ownerOfNewUser({ name, scope, owner }: NewUser): string {
   return nameToOwner(owner ?? (scope === 'admin' ? '' : name))

@@ -33,8 +33,6 @@ interface ContentComponents {
   readonly ipfsNode: StartedIpfs
   readonly reports: MemberReports
   readonly removal: RemovalMarker
-  /** See `FeatureParts.generatedNames`. */
-  readonly generatedNames: () => readonly string[]
 }
 
 export interface Content {
@@ -56,7 +54,7 @@ export async function createContent(
   options: PeerOptions,
   owned: Owned,
 ): Promise<Content> {
-  const { transport, consensus, rpc, ipfsNode, reports, removal, generatedNames } = components
+  const { transport, consensus, rpc, ipfsNode, reports, removal } = components
   const { directory, config, logger } = options
   const { peerId } = options.identity
   const { tunnels } = transport
@@ -98,7 +96,6 @@ export async function createContent(
     content: ipfs,
     roots,
     removal,
-    generatedNames,
   })
 
   return { ipfs, watch, ipfsConnections, siblings, tracker, privateContent, publicContent, roots }

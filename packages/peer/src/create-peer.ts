@@ -96,9 +96,8 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
 
   const ipfsNode = await startingIpfs
   const removal = new RemovalMarker({ consensus, directory, logger })
-  const generatedNames = (): readonly string[] => features.generatedNames()
   const content = await createContent(
-    { transport, consensus, rpc, environment, ipfsNode, reports, removal, generatedNames },
+    { transport, consensus, rpc, environment, ipfsNode, reports, removal },
     options,
     owned,
   )
@@ -212,7 +211,6 @@ async function createClusterParts(
       counters,
       metrics,
       featureProblems: () => features.problems(),
-      isGenerated: (version) => features.isGenerated(version),
       freeLogBytes: () => freeBytesOf(directory.consensus),
       logger,
     },

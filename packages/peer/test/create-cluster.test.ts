@@ -99,7 +99,6 @@ async function peerWithNewcomer(
         counters: new Counters(),
         metrics: async () => '',
         featureProblems: () => [],
-        isGenerated: () => false,
         backups: { status: undefined, create: async function* () {} },
         rpc,
         logger: silentLogger,

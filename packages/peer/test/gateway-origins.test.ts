@@ -81,7 +81,7 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'a Kubo'])('a gateway, with
   it('imports a list for another owner on few connections, and writes nothing the second time', async () => {
     const { origin, requests } = await startGateway()
     const cids = await Promise.all(Array.from({ length: 60 }, () => addTo(source, randomBytes(100))))
-    const list = cids.map((cid) => `${JSON.stringify({ cid, owner: 'follow:a', origins: [origin] })}\n`).join('')
+    const list = cids.map((cid) => `${JSON.stringify({ cid, owner: 'carol', origins: [origin] })}\n`).join('')
     const send = async (body: string): Promise<unknown> => lines(await peer.ask('root', 'POST /pins', { body })).at(-1)
     expect(await send(list)).toMatchObject({ changed: 60 })
     for (const cid of cids) await expectPinned(cid)

@@ -12,7 +12,6 @@ import type {
   PeerId,
   Rpc,
   Startable,
-  StoredRequest,
 } from '@pinset/interface'
 
 import type { ServedVersions } from './versions/served-versions.ts'
@@ -39,7 +38,7 @@ export interface PeerParts {
   readonly logger: Logger
 }
 
-/** `problems` and the functions after it must read only memory. */
+/** `problems` and the functions after it must be cheap, and must need no quorum. */
 export interface FeatureParts {
   readonly routes?: FeatureRoutes
   /** The peer starts them after the core, and stops them before it. */
@@ -54,12 +53,7 @@ export interface FeatureParts {
   /** For the public gateway: the name whose versions `/ipns/ROOT` shows. */
   findName?(root: string): OwnedName | undefined
   /** For the public gateway: the signed records of a key, the best one first. */
-  findRecords?(ipnsName: string): readonly KnownRecord[]
-
-  /** Whether the feature has made this version. A person's next version then does not inherit its options. */
-  isGenerated?(version: StoredRequest): boolean
-  /** The names of such versions, if visitors ask for their blocks without reading the root first. */
-  generatedNames?(): readonly string[]
+  findRecords?(ipnsName: string): readonly KnownRecord[] | Promise<readonly KnownRecord[]>
 }
 
 /** A metric for Prometheus. */

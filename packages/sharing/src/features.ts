@@ -1,19 +1,18 @@
 /** The list of features. It is fixed at build time, because every peer must apply the same commands. */
 import type { FeatureRoutes, PublicRouting, Website } from '@pinset/api'
 import type { Extension } from '@pinset/consensus/internal'
-import type { FeatureProblem, Startable, StoredRequest } from '@pinset/interface'
+import type { FeatureProblem, Startable } from '@pinset/interface'
 
 import { DOMAIN_FEATURE } from './domains/feature.ts'
 import type { PeerParts, Feature, FeatureGauge, FeatureParts } from './feature.ts'
 import { FOLLOW_FEATURE } from './follows/feature.ts'
 import { HOLD_FEATURE } from './hold/feature.ts'
 import { IPNS_FEATURE } from './ipns/feature.ts'
-import { PUBLIC_LIST_FEATURE } from './public-list/feature.ts'
 import { createPublicRouting } from './public-routing.ts'
 import { ServedVersions } from './versions/served-versions.ts'
 
 /** If several features know a name, the public gateway takes the first one. */
-const FEATURES: readonly Feature[] = [HOLD_FEATURE, IPNS_FEATURE, DOMAIN_FEATURE, PUBLIC_LIST_FEATURE, FOLLOW_FEATURE]
+const FEATURES: readonly Feature[] = [HOLD_FEATURE, IPNS_FEATURE, DOMAIN_FEATURE, FOLLOW_FEATURE]
 
 export const FEATURE_EXTENSIONS: readonly Extension[] = FEATURES.flatMap(({ extension }) => extension ?? [])
 
@@ -44,13 +43,5 @@ export class Features {
 
   findWebsite(host: string): Website | undefined {
     return this.#parts.map((each) => each.findWebsite?.(host)).find((website) => website !== undefined)
-  }
-
-  isGenerated(version: StoredRequest): boolean {
-    return this.#parts.some((each) => each.isGenerated?.(version))
-  }
-
-  generatedNames(): readonly string[] {
-    return this.#parts.flatMap((each) => each.generatedNames?.() ?? [])
   }
 }

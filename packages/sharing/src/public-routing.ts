@@ -7,7 +7,7 @@ import type { PeerParts, FeatureParts } from './feature.ts'
 import { versionToContent } from './public-list/list-paths.ts'
 
 export function createPublicRouting(
-  { consensus, reports, served }: PeerParts,
+  { cluster, consensus, reports, served }: PeerParts,
   parts: readonly FeatureParts[],
 ): PublicRouting {
   return {
@@ -19,13 +19,14 @@ export function createPublicRouting(
 
       const [versions, choice] = await raceSignal(Promise.all([served.candidates(name), served.choose(name)]), signal)
       const version = versions.find(({ cid }) => cid.equals(choice.served?.cid))
-      return version && versionToContent(version)
+      return version && (await versionToContent(cluster.content, version, signal))
     },
 
     async findRecord(ipnsName) {
       if (readDenylist(consensus).deniesName(ipnsName)) return undefined
 
-      const records = parts.map((each) => each.findRecords?.(ipnsName) ?? []).find(({ length }) => length > 0)
+      const known = await Promise.all(parts.map(async (each) => (await each.findRecords?.(ipnsName)) ?? []))
+      const records = known.find(({ length }) => length > 0)
       for (const record of records ?? []) {
         const isValid = record.bytes.length > 0 && record.expiresMs > Date.now()
         if (isValid && (await served.candidates(record)).length > 0) return record

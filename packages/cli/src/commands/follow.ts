@@ -16,6 +16,7 @@ const COLUMNS: readonly Column<FollowStatus>[] = [
   { title: 'SOURCE', least: 20, cell: ({ source }) => source },
   { title: 'EVERY', least: 5, cell: ({ everyMs }) => durationText(everyMs) },
   { title: 'KEEPS', least: 17, cell: keepText },
+  { title: 'QUOTA', least: 8, cell: quotaText },
   {
     title: 'LAST SUCCESS (UTC)',
     least: 19,
@@ -32,15 +33,16 @@ const OPTIONS = {
     parse: (text: string) => (text === 'forever' ? 0 : lifetime(text)),
   },
   '--max-bytes <size>': {
-    about: 'for a published list: keep a share of this size, such as 2GB; none means no limit',
-    parse: budget,
+    about: 'the quota for content, or none; of a published list, a share of this size is kept (default: 100GB)',
+    parse: limit(parseBytes, '2GB'),
   },
+  '--max-pins <count>': { about: 'the quota for pins, or none (default: 100000)', parse: limit(Number, '1000') },
   '--origin <address>': {
     about: 'for an IPNS name: another gateway that has it (https://HOST); may be repeated',
     parse: origins,
   },
   ...TOKEN_FILE_OPTION,
-  '--reassign': 'also if the name has another source, or other versions',
+  '--reassign': 'also if the name has another source; for the same source: accept that it went back',
 } as const
 
 export const FOLLOW_SOURCE: Command = {
@@ -61,7 +63,7 @@ export const FOLLOW_SOURCE: Command = {
 export const UNFOLLOW: Command = {
   description: 'Stop following a source; its pins stay',
   arguments: { '<name>': 'name of the follow' },
-  options: { '--remove-pins': 'for a list: remove its pins too, also after the follow has ended' },
+  options: { '--remove-pins': 'remove its pins too, also after the follow has ended' },
   examples: ['pinset unfollow docs'],
   async run(context, name: string, { removePins }: { readonly removePins?: boolean }) {
     const found = (await Array.fromAsync(context.client.follows())).find((each) => each.name === name)
@@ -73,7 +75,7 @@ export const UNFOLLOW: Command = {
 }
 
 async function follow(context: Context, source: string | undefined, flags: Flags<typeof OPTIONS>): Promise<void> {
-  const { name, every: everyMs, keep, keepRemoved: keepRemovedMs, maxBytes, tokenFile, reassign } = flags
+  const { name, every: everyMs, keep, keepRemoved: keepRemovedMs, maxBytes, maxPins, tokenFile, reassign } = flags
   if (source === undefined && name === undefined) return await listFollows(context)
   if (source === undefined || name === undefined) {
     throw new CommandError('give a source and a name, such as `pinset follow /ipns/example.org --name docs`')
@@ -87,16 +89,15 @@ async function follow(context: Context, source: string | undefined, flags: Flags
     keep,
     keepRemovedMs,
     maxBytes,
+    maxPins,
     origins: flags.origin,
     replace: reassign,
   })
   for await (const each of context.client.follows()) {
     if (each.name !== name) continue
-    const share = each.maxBytes > 0 ? keepText(each) : 'all its pins (--max-bytes sets a limit)'
-    const keeps = each.isPublicList ? `, and keeps ${share}` : ''
     await context.print(
       FOLLOW.write(each),
-      `${name} follows ${each.source} every ${durationText(each.everyMs)}${keeps}`,
+      `${name} follows ${each.source} every ${durationText(each.everyMs)}; its quota: ${quotaText(each)}`,
     )
     if (!context.json) context.note(`${listCommand(each)} shows its pins, and \`pinset follow\` its last success`)
   }
@@ -111,20 +112,28 @@ async function listFollows(context: Context): Promise<void> {
   }
 }
 
-function budget(text: string): number {
-  const bytes = parseBytes(text)
-  if (text === 'none' || (Number.isSafeInteger(bytes) && bytes > 0)) return bytes || 0
-  throw new InvalidArgumentError('Write it like 2GB, or write none for no limit.')
+/** The parser returns 0 for no limit. */
+function limit(parse: (text: string) => number, sample: string): (text: string) => number {
+  return (text) => {
+    if (text === 'none') return 0
+
+    const value = parse(text)
+    if (Number.isSafeInteger(value) && value > 0) return value
+    throw new InvalidArgumentError(`Write it like ${sample}, or write none for no limit.`)
+  }
 }
 
-function keepText({ source, keep, keepRemovedMs, isPublicList, maxBytes }: Follow): string {
-  if (maxBytes > 0) return `up to ${bytesText(maxBytes)}`
+function quotaText({ maxBytes, maxPins }: Follow): string {
+  return [maxBytes && bytesText(maxBytes), maxPins && countText(maxPins, 'pin')].filter(Boolean).join(', ') || 'none'
+}
+
+function keepText({ source, keep, keepRemovedMs, isPublicList }: Follow): string {
   if (followsName({ source }) && !isPublicList) return keep === 0 ? 'all' : countText(keep, 'version')
   return keepRemovedMs === 0 ? 'all' : `${durationText(keepRemovedMs)} after removal`
 }
 
 function listCommand(follow: Follow): string {
   return followsName(follow) && !follow.isPublicList
-    ? commandText('versions', undefined, follow.name)
+    ? commandText('versions', followOwner(follow), follow.name)
     : commandText('ls', followOwner(follow))
 }

@@ -9,7 +9,7 @@ import {
   type PinRequest,
   type StoredRequest,
 } from '@pinset/interface'
-import { cidKey } from '@pinset/model'
+import { cidKey, isReservedOwner } from '@pinset/model'
 
 /** Each request of the list needs about 150 bytes of memory. */
 const MAX_LISTED = 5_000_000
@@ -64,7 +64,8 @@ export class Replacement {
     return requests.filter((request) => {
       const key = keyOf(request)
       const isOld = modifiedIndex <= this.#unchangedSince || this.#old.has(key)
-      return isOld && !this.#listed.has(key) && request.owner === (this.#onlyOwner ?? request.owner)
+      const isOwn = request.owner === (this.#onlyOwner ?? request.owner) && !isReservedOwner(request.owner)
+      return isOld && isOwn && !this.#listed.has(key)
     })
   }
 }

@@ -8,8 +8,8 @@
  */
 import type { ExtensionHost } from '@pinset/consensus/internal'
 import { dagKey, LinkCache, RAW, readableLinks } from '@pinset/dag'
-import type { Consensus, IpfsContent, Pin } from '@pinset/interface'
-import { take, versionsIn, visibilityOf } from '@pinset/model'
+import { type Consensus, INTERNAL_OWNER, type IpfsContent, type Pin, type PinsetView } from '@pinset/interface'
+import { findRequests, visibilityOf } from '@pinset/model'
 import { pause, waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
@@ -18,11 +18,6 @@ import { readDenylist } from '../deny/deny-table.ts'
 export interface PublicBlocksComponents {
   readonly consensus: Pick<Consensus & ExtensionHost, 'all' | 'find' | 'state'>
   readonly content: Pick<IpfsContent, 'open'>
-  /**
-   * Names whose blocks visitors request without reading the root. Only a walk finds these blocks, so it begins with
-   * them.
-   */
-  readonly generatedNames?: () => readonly string[]
 }
 
 export interface WalkLimits {
@@ -138,15 +133,11 @@ export class PublicBlocks {
     this.#wasWhole = false
     const { records } = await consensus.find(this.#changed.splice(0).toReversed(), { signal })
     const roots = records.flatMap((record) => (record && isWalked(record.pin) ? record.pin.cid : []))
-    const generated: CID[] = []
+    let internal: CID[] = []
     let hasAllPins = false
     if (includesAll) {
       await using view = await consensus.state({ signal })
-      for (const name of this.#components.generatedNames?.() ?? []) {
-        for await (const { record } of take(versionsIn(view, { owner: '', name }, { signal }), 1)) {
-          if (isWalked(record.pin)) generated.push(record.pin.cid)
-        }
-      }
+      internal = await findInternalRoots(view, signal)
       hasAllPins = view.count <= this.#limits.maxPins
       for await (const { pin } of hasAllPins ? view.pins({ signal }) : []) {
         work.pins += 1
@@ -154,7 +145,7 @@ export class PublicBlocks {
         await pause()
       }
     }
-    await this.#walkBlocks(generated, work, signal)
+    await this.#walkBlocks(internal, work, signal)
     this.#wasWhole = (await this.#walkBlocks(roots, work, signal)) && hasAllPins
   }
 
@@ -200,4 +191,16 @@ type Work = Record<'pins' | 'blocks' | 'bytes' | 'links', number>
 function pauseAfter({ pins, blocks, bytes, links }: Work): number {
   const { least, perPin, perBlock, perMiB, perLink } = PAUSE_MS
   return Math.max(least, pins * perPin + blocks * perBlock + (bytes / 2 ** 20) * perMiB + links * perLink)
+}
+
+/**
+ * The newest version of each internal name. Visitors request its blocks without reading the root. Only a walk finds
+ * these blocks, so it begins with them.
+ */
+async function findInternalRoots(view: PinsetView, signal: AbortSignal): Promise<CID[]> {
+  const all = await Array.fromAsync(view.requests({ by: 'owner', owner: INTERNAL_OWNER }, { signal }))
+  const newest = new Map(all.toReversed().map((request) => [request.name, request]))
+
+  const found = await findRequests(view, [...newest.values()])
+  return found.flatMap(({ record: { pin } }) => (isWalked(pin) ? pin.cid : []))
 }

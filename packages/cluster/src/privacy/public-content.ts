@@ -31,11 +31,10 @@ import { catchUp } from '../catch-up.ts'
 import { readDenylist, watchDenylist } from '../deny/deny-table.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { MemberSearch, type MemberSearchComponents, type Search } from './member-search.ts'
-import { PublicBlocks, type PublicBlocksComponents, type WalkLimits } from './public-blocks.ts'
+import { PublicBlocks, type WalkLimits } from './public-blocks.ts'
 import type { PublicRoots } from './public-roots.ts'
 
-export interface PublicContentComponents
-  extends MemberSearchComponents, Pick<PublicBlocksComponents, 'generatedNames'> {
+export interface PublicContentComponents extends MemberSearchComponents {
   readonly consensus: Pick<
     Consensus & ExtensionHost,
     'all' | 'events' | 'find' | 'isDiverged' | 'ready' | 'state' | 'status'

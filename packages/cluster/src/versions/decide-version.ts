@@ -25,7 +25,6 @@ import {
 } from '@pinset/model'
 
 import type { ReadName } from './read-name.ts'
-import type { VersionComponents } from './request-store.ts'
 
 export interface Decision {
   readonly request: PinRequest
@@ -43,7 +42,7 @@ type Options = Pick<VersionWriteOptions, 'onlyAdds'> & Pick<PinWriteOptions, 'is
 type Placed = Pick<Decision, 'request' | 'isNew' | 'moved'>
 
 /** @throws {RefusedError} when a token that only adds would change the retention. */
-export function decide(components: Pick<VersionComponents, 'isGenerated'>, read: ReadName, options: Options): Decision {
+export function decide(read: ReadName, options: Options): Decision {
   const { kind, given, same } = read
   const settings = nextSettings(read, options)
   if (kind === 'change') {
@@ -51,7 +50,7 @@ export function decide(components: Pick<VersionComponents, 'isGenerated'>, read:
     return { request, settings, isNew: false, prunes: given.keep !== undefined }
   }
 
-  const next = kind === 'pin' ? completePin(read) : completeVersion(components, read)
+  const next = kind === 'pin' ? completePin(read) : completeVersion(read)
   // A version with a date goes back to its old place, and replaces no other.
   if (given.createdMs) return { request: next, settings, isNew: false, prunes: false }
 
@@ -101,10 +100,9 @@ function completePin(read: ReadName): PinRequest {
   return withCopiesOf(present, { ...request, userAllocations })
 }
 
-function completeVersion({ isGenerated }: Pick<VersionComponents, 'isGenerated'>, read: ReadName): PinRequest {
+function completeVersion(read: ReadName): PinRequest {
   const parent = read.updated ?? read.newest
-  // Nobody has chosen the options of a generated version for other content.
-  if (parent === undefined || isGenerated(parent)) return complete(read, DEFAULT_PIN_OPTIONS, undefined)
+  if (parent === undefined) return complete(read, DEFAULT_PIN_OPTIONS, undefined)
 
   const { replicationFactorMin, replicationFactorMax, mode, userAllocations, metadata, origins } = parent
   const inherited = { replicationFactorMin, replicationFactorMax, mode, userAllocations, metadata, origins }

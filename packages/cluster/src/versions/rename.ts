@@ -13,9 +13,10 @@ import {
   type WriteOptions,
   type Written,
 } from '@pinset/interface'
-import { cidKey } from '@pinset/model'
+import { cidKey, isReservedOwner } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
+import { reservedOwner } from '../pins/reserved-owners.ts'
 import { checkText } from '../pins/validate-pin.ts'
 import { countVersions } from './read-name.ts'
 import type { VersionComponents } from './request-store.ts'
@@ -37,7 +38,8 @@ interface Plan extends Written {
 
 /** See `ClusterVersions.rename`. */
 export async function rename(components: VersionComponents, target: Target, options: Options = {}): Promise<Written> {
-  const { name, to } = target
+  const { owner, name, to } = target
+  if (isReservedOwner(owner)) throw reservedOwner(owner)
   checkText('the new name', to, PIN_LIMITS.maxNameBytes)
   if (name === '' || to === '' || to === name) throw new InvalidRequestError('give the name, and a different new name')
 

@@ -23,8 +23,6 @@ export interface VersionComponents {
   readonly ipfs: Pick<IpfsContent, 'open'>
   /** Checks the options of a request, and writes it to the log. */
   readonly record: (request: PinRequest, options: PinWriteOptions) => Promise<Committed<PinOutcome>>
-  /** Whether a feature has made this version, content and options. The next version does not inherit from it. */
-  readonly isGenerated: (version: StoredRequest) => boolean
   readonly logger: Logger
 }
 

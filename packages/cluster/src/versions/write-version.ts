@@ -18,6 +18,7 @@ import {
 import { requestIdOf } from '@pinset/model'
 
 import { explainNoLeader } from '../catch-up.ts'
+import { checkReservedOwners } from '../pins/reserved-owners.ts'
 import { checkSettings } from '../pins/validate-pin.ts'
 import { decide, type Decision, hasFactors } from './decide-version.ts'
 import { checkNotEmpty } from './empty-version.ts'
@@ -82,7 +83,7 @@ export async function writeVersion(
     const unmet = findUnmetCondition(read, options)
     if (unmet !== undefined && options.idempotencyKey === undefined) return { outcome: unmet, revision: view.revision }
 
-    const decision = decide(components, read, options)
+    const decision = decide(read, options)
     const conditions = { ...(await conditionsOf(view, read, decision, options)), isAttempt: unmet === undefined }
     await view.close()
 
@@ -141,6 +142,7 @@ async function commit(
 
   const keepsMore = (settings?.keep || Infinity) > (read.settings?.keep || Infinity)
   if (keepsMore) {
+    await checkReservedOwners(components.consensus, [request], { ...options, isNew })
     await components.gate.admit(request, { ...options, isNew })
     await cancelRemovals(components, read, options)
   }

@@ -18,11 +18,6 @@ export function findEmptyBlock(cid: CID): Uint8Array | undefined {
   return bytes !== undefined && isBlockOf(cid, bytes) ? Uint8Array.from(bytes) : undefined
 }
 
-/** Unlike `findEmptyBlock`, this also looks into an identity CID. */
-export function isEmptyContent(cid: CID): boolean {
-  return EMPTY_BLOCKS.some((bytes) => isBlockOf(cid, bytes))
-}
-
 function listPrefixes(code: number): readonly Uint8Array[] {
   const known = prefixes.get(code)
   if (known !== undefined) return known

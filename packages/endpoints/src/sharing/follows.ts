@@ -10,7 +10,8 @@ import { about, FLAG } from '../parameter.ts'
 /** What a follow reads, and what it keeps. */
 export interface Follow {
   /**
-   * A name becomes the versions of this name. The pins of a list keep their own names, and get the owner `follow:NAME`.
+   * All pins get the owner `follow:NAME`. A name becomes the versions of this name; the pins of a list keep their
+   * names.
    */
   readonly name: string
   /**
@@ -42,11 +43,17 @@ export interface Follow {
    */
   readonly isPublicList: boolean
   /**
-   * For a public list: keep only a share of this size. A pin that leaves the share goes at once. 0: keep all.
+   * The quota for content. Of a larger public list, the follow keeps a share. 0: no limit.
    *
-   * @default 0
+   * @default 100 GB
    */
   readonly maxBytes: number
+  /**
+   * The quota for pins and versions. 0: no limit.
+   *
+   * @default 100,000
+   */
+  readonly maxPins: number
   /** For a name: the URLs of more gateways with its records and its content. */
   readonly origins: readonly string[]
 }
@@ -57,10 +64,11 @@ export interface NewFollow extends Pick<Follow, 'name' | 'source'> {
   readonly keep?: number | undefined
   readonly keepRemovedMs?: number | undefined
   readonly maxBytes?: number | undefined
+  readonly maxPins?: number | undefined
   readonly origins?: readonly string[] | undefined
   /** For a list: a bearer token, or `NAME:PASSWORD`. Every member stores it, and no call returns it. */
   readonly token?: string | undefined
-  /** Also if the name has another source, or versions with other content. */
+  /** Also if the name has another source, or other versions. For the same source: accept that it went back. */
   readonly replace?: boolean | undefined
 }
 
@@ -80,17 +88,9 @@ export function followsName({ source }: Pick<Follow, 'source'>): boolean {
   return parseContentAddress(source)?.namespace === 'ipns'
 }
 
-/**
- * The owner of the pins of a followed list. No user has a name with a colon, so a source cannot change the pins of
- * anybody else.
- */
+/** The owner of the pins of a follow. It is reserved, so a source and a user cannot add to each other's names. */
 export function followOwner({ name }: Pick<Follow, 'name'>): string {
   return `follow:${name}`
-}
-
-/** Whether this owner is a result of `followOwner`. */
-export function isFollowOwner(owner = ''): boolean {
-  return owner.startsWith('follow:')
 }
 
 /** A follow without its token, and the result of its polls. */
@@ -102,6 +102,7 @@ export const FOLLOW: Json<FollowStatus> = message('Follow', {
   keep_removed_ms: integer,
   is_public_list: z.boolean(),
   max_bytes: integer,
+  max_pins: integer,
   origins: z.array(text),
   last_success: ['lastSuccessMs', time],
   problem: text,
@@ -115,6 +116,7 @@ const NEW_FOLLOW: Json<NewFollow> = message('NewFollow', {
   keep: z.optional(integer),
   keep_removed_ms: z.optional(integer),
   max_bytes: z.optional(integer),
+  max_pins: z.optional(integer),
   origins: z.optional(z.array(text)),
   replace: z.optional(z.boolean()),
 })
@@ -135,7 +137,7 @@ export const FOLLOW_ROUTES = {
   }),
   rmFollow: remove('/follows/:name', {
     summary: 'End a follow. Its pins stay',
-    query: { 'remove-pins': about('For a list: remove its pins too, also after the follow has ended', FLAG) },
+    query: { 'remove-pins': about('Remove its pins too, also after the follow has ended', FLAG) },
     scope: 'admin',
     deadline: 'none',
     response: EMPTY,

@@ -45,6 +45,9 @@ export interface PinRequest extends PinOptions {
   readonly inheritedVisibility?: Visibility | undefined
 }
 
+/** The owner of the pins that the cluster makes for its own use. Exports and imports leave them out. */
+export const INTERNAL_OWNER = 'pinset:internal'
+
 /** A request in the replicated pinset. Its replication factors are never 0. */
 export interface StoredRequest extends PinRequest {
   /** Empty: the administrators. */
@@ -92,6 +95,8 @@ export interface PinWriteOptions extends WriteOptions, NameConditions {
   readonly isAttempt?: boolean | undefined
   /** The content was just uploaded to this peer, which may have the only copy. The write always counts as a change. */
   readonly isUpload?: boolean
+  /** A feature of the cluster writes for itself, so it may add requests of a reserved owner. No API passes this on. */
+  readonly isFeature?: boolean | undefined
   /** For an upload: see `User.visibility`. It never publishes a private pin of the owner. */
   readonly defaultVisibility?: Visibility | undefined
   /**

@@ -3,7 +3,7 @@ import type { CID } from 'multiformats/cid'
 
 import type { ClusterEvent, WatchOptions } from '../events.ts'
 import type { Invitations } from '../invitation.ts'
-import type { AbortOptions, ReadOptions, RemoveOptions, WriteOptions, Written } from '../options.ts'
+import type { AbortOptions, ReadOptions, RemoveOptions, Written } from '../options.ts'
 import type { MultiaddrText, PeerId } from '../peer.ts'
 import type { ReplicationFactors } from '../pins/defaults.ts'
 import type { ClusterDenylist } from '../pins/denylist.ts'
@@ -158,7 +158,7 @@ export interface ListedPin extends PinRequest {
 }
 
 /** The options of `ClusterPins.pinMany`. */
-export interface PinListOptions extends Pick<WriteOptions, 'actor' | 'signal'> {
+export interface PinListOptions extends Pick<PinWriteOptions, 'actor' | 'isFeature' | 'signal'> {
   /** Refuse to change pins that somebody has changed after this revision. */
   readonly unchangedSince?: number | undefined
   /**

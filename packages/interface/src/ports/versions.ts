@@ -75,7 +75,7 @@ export interface VersionRequest
 /** The options of a write that adds a version. */
 export interface VersionWriteOptions extends Pick<
   PinWriteOptions,
-  'actor' | 'defaultVisibility' | 'ifModifiedIndex' | 'isUpload' | 'signal'
+  'actor' | 'defaultVisibility' | 'ifModifiedIndex' | 'isFeature' | 'isUpload' | 'signal'
 > {
   /** The caller has the scope `add`. The write must not change the retention or the visibility of what exists. */
   readonly onlyAdds?: boolean | undefined

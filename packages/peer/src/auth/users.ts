@@ -25,7 +25,7 @@ import {
   USER_LIMITS,
   type Users,
 } from '@pinset/interface'
-import { cidOfRequestId, countText, ownerOfNewUser } from '@pinset/model'
+import { cidOfRequestId, countText, isReservedOwner, ownerOfNewUser } from '@pinset/model'
 import { timingSafeEqual } from 'node:crypto'
 
 import { type DataDirectory, tryReadFile, writeFileAtomic } from '../repo/data-directory.ts'
@@ -244,10 +244,10 @@ function checkQuota({ name, owner }: User, { maxPins, maxBytes }: QuotaChange): 
   }
 }
 
-/** Basic authentication cannot send a name with a colon. */
+/** A colon marks a reserved owner, and basic authentication cannot send it. */
 function checkName(name: string): void {
   checkText('the name of the user', name, USER_LIMITS.maxNameBytes)
-  if (name === '' || name.includes(':')) {
+  if (name === '' || isReservedOwner(name)) {
     throw new InvalidRequestError('the name of a user must have at least one character, and no colon')
   }
 }

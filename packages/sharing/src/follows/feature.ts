@@ -11,7 +11,7 @@ import { Follows } from './follows.ts'
 export const FOLLOW_FEATURE: Feature = {
   extension: FOLLOW_EXTENSION,
   create(peer) {
-    const follows = new Follows(peer, peer.peerId)
+    const follows = new Follows(peer)
     return {
       routes: createRoutes(FOLLOW_ROUTES, createHandlers(follows)),
       workers: [follows],
@@ -19,7 +19,6 @@ export const FOLLOW_FEATURE: Feature = {
       gauges: () => [createSuccessGauge(follows.list())],
       findName: (root) => follows.findName(root),
       findRecords: (ipnsName) => follows.findRecords(ipnsName),
-      generatedNames: () => follows.list().flatMap(({ name, isPublicList }) => (isPublicList ? name : [])),
     }
   },
 }

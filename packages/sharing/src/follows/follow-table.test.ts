@@ -4,7 +4,7 @@ import { TestCluster } from '../../../consensus/test/support/test-cluster.ts'
 import { FOLLOW_EXTENSION, FOLLOWS } from './follow-table.ts'
 
 const SOURCE = { source: '/ipns/example.org', token: '', origins: [], isPublicList: false }
-const OPTIONS = { everyMs: 1_000, keep: 1, keepRemovedMs: 0, maxBytes: 0 }
+const OPTIONS = { everyMs: 1_000, keep: 1, keepRemovedMs: 0, maxBytes: 0, maxPins: 0 }
 
 describe('a follow', async () => {
   const cluster = await TestCluster.start(1, { extensions: [FOLLOW_EXTENSION] })
@@ -12,13 +12,17 @@ describe('a follow', async () => {
   const { consensus } = await cluster.leader()
 
   async function add(name: string): Promise<number> {
-    await consensus.logChange(FOLLOW_EXTENSION, { kind: 'add', name, ...SOURCE, ...OPTIONS })
+    await consensus.logChange(FOLLOW_EXTENSION, {
+      kind: 'add',
+      follow: { name, ...SOURCE, ...OPTIONS },
+      isConfirmed: false,
+    })
     return consensus.all(FOLLOWS).get(name)?.revision ?? 0
   }
 
   async function accept(name: string, revision: number, sequence: string): Promise<string> {
-    const records = [{ name: 'k51', sequence, expiresMs: 1, bytes: Uint8Array.of(1) }]
-    const { outcome } = await consensus.logChange(FOLLOW_EXTENSION, { kind: 'accept', name, revision, records })
+    const seen = { records: [{ name: 'k51', sequence, expiresMs: 1 }], values: [], history: '', wentBack: false }
+    const { outcome } = await consensus.logChange(FOLLOW_EXTENSION, { kind: 'see', name, revision, seen })
     return outcome.kind
   }
 
@@ -28,7 +32,7 @@ describe('a follow', async () => {
     await add('news')
 
     expect(await accept('news', revision, '8')).toBe('refused')
-    expect(consensus.all(FOLLOWS).get('news')?.records).toMatchObject([{ sequence: '7' }])
+    expect(consensus.all(FOLLOWS).get('news')?.seen.records).toMatchObject([{ sequence: '7' }])
   })
 
   it('does not come back through a late poll', async () => {

@@ -1,13 +1,12 @@
 /** Keeps the follows. The leader polls each source in a job of its own. */
 import { checkText } from '@pinset/cluster'
-import { type Follow, followsName, type FollowStatus, LIST_NAME, type NewFollow } from '@pinset/endpoints'
+import { type Follow, followOwner, followsName, type FollowStatus, LIST_NAME, type NewFollow } from '@pinset/endpoints'
 import {
   type AbortOptions,
   InvalidRequestError,
   messageOf,
   NotFoundError,
   type OwnedName,
-  type PeerId,
   RefusedError,
   REQUEST_LIMITS,
   type Startable,
@@ -19,15 +18,20 @@ import { hideSecrets, openSource, parseGateway } from '@pinset/sources'
 import * as z from 'zod'
 
 import { hostToDomain } from '../domains/host-name.ts'
-import type { KnownRecord } from '../feature.ts'
-import { jobResults, LeaderJobs, type LeaderJobsComponents, MAX_PROBLEM_CHARACTERS } from '../leader-jobs.ts'
-import { FOLLOW_EXTENSION, FOLLOW_LIMITS, FOLLOWS, type StoredFollow } from './follow-table.ts'
-import { cancelExpiries, ListPoll, removePins } from './poll-list.ts'
-import { findNewest, pollName, resolveSource, withoutQuery } from './poll-name.ts'
+import type { KnownRecord, PeerParts } from '../feature.ts'
+import { jobResults, LeaderJobs, MAX_PROBLEM_CHARACTERS } from '../leader-jobs.ts'
+import { parseListPath } from '../public-list/list-paths.ts'
+import { FOLLOW_EXTENSION, FOLLOW_LIMITS, FOLLOWS, PROOFS, type StoredFollow, UNLISTED } from './follow-table.ts'
+import { listGateways, resolveSource, withoutQuery } from './name-source.ts'
+import { pollList } from './poll-list.ts'
+import { findNewest, pollName } from './poll-name.ts'
+import { forgetRows, Poll, readRows, type RowScope } from './poll.ts'
+import { findProof, versionsOf } from './proofs.ts'
+import { unpin } from './removals.ts'
 import { SCHEDULE_HEADER, scheduleText } from './schedule.ts'
-import { type PublicListComponents, Volunteer } from './volunteer.ts'
+import { Volunteer } from './volunteer.ts'
 
-const DEFAULTS = { everyMs: 600_000, keep: 1, keepRemovedMs: 30 * 86_400_000, maxBytes: 0 }
+const DEFAULTS = { everyMs: 600_000, keep: 1, keepRemovedMs: 30 * 86_400_000, maxBytes: 100e9, maxPins: 100_000 }
 const MIN_MS = 1_000
 const MAX_MS = 3650 * 86_400_000
 /** After a failure, a follow with a longer interval polls again after this time. */
@@ -39,10 +43,8 @@ const MAX_TAKE_OVER_MS = 30_000
 
 const RESULTS = declareCall('follows.results', z.null(), jobResults)
 
-export type FollowsComponents = PublicListComponents & LeaderJobsComponents
-
 export class Follows implements Startable {
-  readonly #components: FollowsComponents
+  readonly #components: PeerParts
   readonly #jobs: LeaderJobs
   /**
    * A job has the same signal in all its rounds. So a new job, after a change of the follow or the leader, gets a new
@@ -50,10 +52,10 @@ export class Follows implements Startable {
    */
   readonly #volunteers = new WeakMap<AbortSignal, Volunteer>()
 
-  constructor(components: FollowsComponents, self: PeerId) {
+  constructor(components: PeerParts) {
     this.#components = components
     this.#jobs = new LeaderJobs(components, {
-      self,
+      self: components.peerId,
       table: FOLLOWS,
       results: RESULTS,
       run: this.#poll.bind(this),
@@ -73,7 +75,7 @@ export class Follows implements Startable {
   list(): readonly FollowStatus[] {
     const follows = this.#all().sort((a, b) => (a.name < b.name ? -1 : 1))
     return follows.map((follow) => {
-      const { token: _token, revision: _revision, records: _records, ...shown } = follow
+      const { token: _token, revision: _revision, seen: _seen, ...shown } = follow
       const { lastSuccessMs, problem } = this.#jobs.findResult(follow)
       return { ...shown, source: withoutQuery(follow.source), lastSuccessMs, problem }
     })
@@ -82,27 +84,32 @@ export class Follows implements Startable {
   /** The name that has the versions of this key or domain. */
   findName(root: string): OwnedName | undefined {
     const follow = this.#all().find((each) => findFollowedName(each) === root)
-    return follow && { owner: '', name: follow.name }
+    return follow && versionsOf(follow)
   }
 
   /**
-   * The accepted records of a key, the newest first. Each has the schedule from the same moment, so the next volunteer
-   * misses no poll.
+   * The records of the served versions for a key, the newest first. Each has a schedule that is no newer than the
+   * record, so the next volunteer misses no poll.
    */
-  findRecords(ipnsName: string): readonly KnownRecord[] {
-    const found = this.#all().flatMap((follow) => {
-      const record = follow.records.find(({ name }) => name === ipnsName)
-      if (record === undefined) return []
+  async findRecords(ipnsName: string): Promise<readonly KnownRecord[]> {
+    const found = []
+    for (const follow of this.#all()) {
+      const accepted = follow.seen.records.find(({ name }) => name === ipnsName)
+      if (accepted === undefined) continue
 
-      const schedule = scheduleText(this.#jobs.findResult(follow).nextMs - Date.now(), follow.everyMs)
-      return { ...record, owner: '', name: follow.name, headers: { [SCHEDULE_HEADER]: schedule } }
-    })
+      const { nextMs } = this.#jobs.findResult(follow)
+      const record = (await findProof(this.#components, follow))?.records.find(({ name }) => name === ipnsName)
+      if (record === undefined) continue
+
+      const schedule = scheduleText(record.sequence === accepted.sequence ? nextMs - Date.now() : 0, follow.everyMs)
+      found.push({ ...record, ...versionsOf(follow), headers: { [SCHEDULE_HEADER]: schedule } })
+    }
     return found.sort((a, b) => Number(BigInt(b.sequence) - BigInt(a.sequence)))
   }
 
   /**
    * Checks the source, and follows it. The first poll begins at once. For the same name and source, the call changes
-   * only the given options.
+   * only the given options, and `replace` accepts that the source went back.
    *
    * @throws {SourceError} when the source cannot be read now.
    * @throws {NotFoundError} when the name of the source has no record.
@@ -115,7 +122,7 @@ export class Follows implements Startable {
     checkFollow(given)
     checkNotOnHold(consensus)
 
-    const newest = await findNewest(consensus, name, signal)
+    const newest = await findNewest(consensus, { owner: followOwner(given), name }, signal)
     const present = consensus.all(FOLLOWS).get(name)
     if (present === undefined && consensus.all(FOLLOWS).size >= FOLLOW_LIMITS.maxFollows) {
       throw new RefusedError(
@@ -128,6 +135,7 @@ export class Follows implements Startable {
 
     const before = present ?? DEFAULTS
     const { everyMs = before.everyMs, keep = before.keep, keepRemovedMs = before.keepRemovedMs } = given
+    const { maxBytes = before.maxBytes, maxPins = before.maxPins } = given
     // A token must never go to another source.
     const same = present?.source === source ? present : undefined
     const { token = same?.token ?? '', origins = same?.origins ?? [] } = given
@@ -137,44 +145,44 @@ export class Follows implements Startable {
     if (!followsName(given)) {
       await openSource(source, { token, signal })
     } else if (!isPublicList) {
-      const value = await resolveSource(this.#components, { source, origins }, signal)
-      isPublicList = value.isPublicList
+      const { path } = await resolveSource(this.#components, { source, origins }, { signal })
+      isPublicList = parseListPath(path) !== undefined
+      if (!isPublicList) {
+        const gateways = { origins: listGateways({ source, origins }), allowsPrivate: true }
+        await this.#components.cluster.content.resolve(path, { ...gateways, signal })
+      }
+
       const isForeign = newest !== undefined && newest.source !== withoutQuery(source)
       if (isForeign && !replace) {
         throw new RefusedError(
-          `${name} has other versions, which ${value.cid.toString()} would replace; choose another name, or add --reassign`,
+          `${name} has other versions, which ${path} would replace; choose another name, or add --reassign`,
         )
       }
     }
     checkOptions(given, isPublicList)
 
-    const maxBytes = isPublicList ? (given.maxBytes ?? before.maxBytes) : 0
-    const follow = { name, source, token, origins, isPublicList, everyMs, keep, keepRemovedMs, maxBytes }
-    const written = await consensus.logChange(FOLLOW_EXTENSION, { kind: 'add', ...follow }, options)
-    if (keepRemovedMs !== before.keepRemovedMs) await cancelExpiries(this.#components, name, options)
-    return written
+    if (present === undefined) await forgetPolls({ peer: this.#components, follow: given, signal })
+    const follow = { name, source, token, origins, isPublicList, everyMs, keep, keepRemovedMs, maxBytes, maxPins }
+    const isConfirmed = replace && same !== undefined
+    return await consensus.logChange(FOLLOW_EXTENSION, { kind: 'add', follow, isConfirmed }, options)
   }
 
   /**
-   * Ends a follow. Its pins stay, also those that have left its list. `removePins` removes the pins of a list, also in
-   * a later call.
+   * Ends a follow. Its pins stay, also those that have left its list. `removePins` removes them, also in a later call.
    *
    * @throws {NotFoundError} when there is no such follow, and no pin to remove.
    */
   async remove(name: string, options: AbortOptions & { readonly removePins?: boolean | undefined }): Promise<Written> {
-    checkText('the name', name, FOLLOW_LIMITS.maxNameBytes)
+    checkName(name)
     const { consensus } = this.#components
-    const follow = consensus.all(FOLLOWS).get(name)
-    if (options.removePins && follow && followsName(follow) && !follow.isPublicList) {
-      refuse(`${name} follows no list; leave out --remove-pins, and remove its versions like any others`)
-    }
-
     const written = await consensus.logChange(FOLLOW_EXTENSION, { kind: 'remove', name }, options)
+
     // Also without a follow, so that a repeated call finishes this.
-    const revision = options.removePins ? await removePins(consensus, name, options) : undefined
+    const scope = { peer: this.#components, follow: { name }, signal: options.signal }
+    await forgetPolls(scope)
+    const revision = options.removePins ? await removePins(scope) : undefined
     if (revision !== undefined) return { revision }
 
-    await cancelExpiries(this.#components, name, options)
     if (written.outcome.kind === 'done') return written
     throw new NotFoundError(`there is no follow ${JSON.stringify(name)}; \`pinset follow\` lists the follows`)
   }
@@ -201,7 +209,6 @@ export class Follows implements Startable {
 
     const before = this.#jobs.findResult(follow)
     let { lastSuccessMs } = before
-    let problem = ''
     const beginMs = performance.now()
     const slow = {
       ...before,
@@ -209,24 +216,19 @@ export class Follows implements Startable {
     }
     using _ = setTimeout(() => this.#jobs.report(slow), RETRY_MS)
 
+    const poll = new Poll(this.#components, follow, signal)
+    const failures: string[] = []
     let pauseMs = follow.everyMs
     try {
-      if (follow.isPublicList) {
-        const volunteer = this.#volunteers.get(signal) ?? new Volunteer(this.#components, follow, signal)
-        this.#volunteers.set(signal, volunteer)
-        problem = await volunteer.poll(follow)
-        pauseMs = volunteer.pauseMs
-      } else if (followsName(follow)) {
-        problem = await pollName(this.#components, follow, signal)
-      } else {
-        problem = await new ListPoll(this.#components, follow, signal).run()
-      }
+      pauseMs = await this.#read(poll)
       lastSuccessMs = Date.now()
     } catch (error) {
       signal.throwIfAborted()
-      problem = hideSecrets(messageOf(error), follow.source, follow.token).slice(0, MAX_PROBLEM_CHARACTERS)
+      failures.push(messageOf(error))
     }
 
+    const text = [...failures, ...poll.problems].join('. Also, ')
+    const problem = hideSecrets(text, follow.source, follow.token).slice(0, MAX_PROBLEM_CHARACTERS)
     if (problem !== '' && problem !== before.problem) logger.warn('A follow has a problem', { follow: name, problem })
     // A pin that does not fit is downloaded again at each poll. So a long poll with the same problem gets a long pause.
     const restMs = problem === before.problem ? REST_FACTOR * (performance.now() - beginMs) : 0
@@ -234,6 +236,43 @@ export class Follows implements Startable {
     this.#jobs.report({ ...before, lastSuccessMs, problem, nextMs: Math.ceil(Date.now() + pauseMs) })
     return pauseMs
   }
+
+  /** @returns the pause before the next poll. */
+  async #read(poll: Poll): Promise<number> {
+    const { peer, follow, signal } = poll
+    if (!follow.isPublicList) {
+      await (followsName(follow) ? pollName(poll) : pollList(poll))
+      return follow.everyMs
+    }
+
+    const volunteer = this.#volunteers.get(signal) ?? new Volunteer(peer, follow.name)
+    this.#volunteers.set(signal, volunteer)
+    await volunteer.run(poll)
+    return volunteer.pauseMs
+  }
+}
+
+async function forgetPolls(scope: RowScope): Promise<void> {
+  await forgetRows(scope, (await readRows(scope, UNLISTED)).keys())
+  await forgetRows(scope, (await readRows(scope, PROOFS)).keys())
+}
+
+/**
+ * Removes the pins of a follow, its copy of a public list, and its quota.
+ *
+ * @returns the revision of the last removal. Undefined: there was no pin.
+ */
+async function removePins(scope: RowScope): Promise<number | undefined> {
+  const { peer, follow, signal } = scope
+  const owner = followOwner(follow)
+  const list = versionsOf({ ...follow, isPublicList: true })
+
+  await using view = await peer.consensus.state({ consistency: 'linearizable', signal })
+  const ofPins = await unpin(scope, view.requests({ by: 'owner', owner }, { signal }))
+  const ofList = await unpin(scope, view.requests({ by: 'name', ...list }, { signal }))
+
+  await peer.consensus.logQuota(owner, { maxBytes: null, maxPins: null }, { signal })
+  return ofList ?? ofPins
 }
 
 /** Visitors must not make a peer parse all sources for each request. */
@@ -254,11 +293,10 @@ function findFollowedName(follow: Follow): string | undefined {
 /** @throws {InvalidRequestError} when a field is malformed, or above its limit. */
 function checkFollow(follow: NewFollow): void {
   const { name, source, token = '', everyMs = MIN_MS, keepRemovedMs, origins = [] } = follow
-  checkText('the name', name, FOLLOW_LIMITS.maxNameBytes)
+  checkName(name)
   checkText('the source', source, REQUEST_LIMITS.maxSourceBytes)
   checkText('the token', token, FOLLOW_LIMITS.maxTokenBytes)
 
-  if (/^\.*$|\//u.test(name)) refuse('a follow needs a name without a slash, such as --name site')
   if ([everyMs, keepRemovedMs || MIN_MS].some((ms) => ms < MIN_MS || ms > MAX_MS)) {
     refuse('a time must be from 1s to 3650d')
   }
@@ -275,6 +313,11 @@ function checkFollow(follow: NewFollow): void {
   if (origins.length > FOLLOW_LIMITS.maxOrigins || origins.some((each) => !parseGateway(each) || !URL.canParse(each))) {
     refuse(`give at most ${FOLLOW_LIMITS.maxOrigins} origins, each as https://HOST`)
   }
+}
+
+function checkName(name: string): void {
+  checkText('the name', name, FOLLOW_LIMITS.maxNameBytes)
+  if (/^\.*$|\//u.test(name)) refuse('a follow needs a name without a slash, such as --name site')
   if (name === LIST_NAME) refuse(`${LIST_NAME} is the name of this cluster's own list; choose another name`)
 }
 
@@ -284,10 +327,6 @@ function checkOptions(follow: NewFollow, isPublicList: boolean): void {
   if (isList && follow.keep !== undefined) refuse('this source is a list, so use --keep-removed instead of --keep')
   if (!isList && follow.keepRemovedMs !== undefined) {
     refuse('this source is no list, so use --keep instead of --keep-removed')
-  }
-  if (!isPublicList && follow.maxBytes) refuse('only a list from `pinset publish --pinset` takes --max-bytes')
-  if (follow.maxBytes && follow.keepRemovedMs !== undefined) {
-    refuse('with --max-bytes, a removed pin goes at once; leave out --keep-removed')
   }
 }
 

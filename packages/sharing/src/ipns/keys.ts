@@ -1,11 +1,20 @@
 /** The private keys of IPNS names. Each is the file of `ipfs key export`, in base64. */
-import { InvalidRequestError } from '@pinset/interface'
+import { dagCbor } from '@pinset/dag'
+import { type ClusterStatus, InvalidRequestError, type NameRecord } from '@pinset/interface'
 import { attempt, encodeMultibase } from '@pinset/model'
+import { hash } from 'node:crypto'
 
 import { PUBLICATION_LIMITS, type StoredPublication } from './publication-table.ts'
 
 /** Resolvers may cache a record for a minute. */
 const TTL_NS = 60e9
+/**
+ * A signed field that changes when the cluster is restored, recovered or replaced. Other resolvers ignore it.
+ *
+ * @see https://specs.ipfs.tech/ipns/ipns-record/#extensible-data-dag-cbor
+ */
+const HISTORY_FIELD = '_pinset_history'
+const HISTORY_CHARACTERS = 16
 
 /** Returns a new Ed25519 key. */
 export async function createKey(): Promise<string> {
@@ -33,7 +42,8 @@ export async function keyToName(privateKey: string): Promise<string> {
 /** Returns the bytes of a record that old and new resolvers accept. */
 export async function signRecord(
   privateKey: string,
-  { value, sequence, expiresMs }: Pick<StoredPublication, 'value' | 'sequence' | 'expiresMs'>,
+  { ipnsName, value, sequence, expiresMs }: Pick<StoredPublication, 'ipnsName' | 'value' | 'sequence' | 'expiresMs'>,
+  { clusterId, epoch }: Pick<ClusterStatus, 'clusterId' | 'epoch'>,
 ): Promise<Uint8Array> {
   const [{ privateKeyFromProtobuf }, ipns] = await Promise.all([import('@libp2p/crypto/keys'), import('ipns')])
   const key = privateKeyFromProtobuf(Buffer.from(privateKey, 'base64'))
@@ -41,5 +51,20 @@ export async function signRecord(
   const expiry = new Date(expiresMs).toISOString()
   const options = { ttlNs: TTL_NS, v1Compatible: true }
   const record = await ipns.createIPNSRecordWithExpiration(key, value, BigInt(sequence), expiry, options)
-  return ipns.marshalIPNSRecord(record)
+
+  // With the name in the hash, nobody can tell that two names belong to one cluster.
+  const history = hash('sha256', `${clusterId} ${epoch} ${ipnsName}`).slice(0, HISTORY_CHARACTERS)
+  const data = dagCbor.encode({ ...(dagCbor.decode(record.data) as object), [HISTORY_FIELD]: history })
+  const signatureV2 = await key.sign(Buffer.concat([Buffer.from('ipns-signature:'), data]))
+  return ipns.marshalIPNSRecord({ ...record, data, signatureV2 })
+}
+
+/** The history of the cluster that has signed the last of these verified records. Empty: it is no Pinset. */
+export async function readHistory(records: readonly NameRecord[]): Promise<string> {
+  const last = records.at(-1)
+  if (last === undefined) return ''
+
+  const { data } = (await import('ipns')).unmarshalIPNSRecord(last.bytes)
+  const history = attempt(() => (dagCbor.decode(data) as Record<string, unknown>)[HISTORY_FIELD])
+  return typeof history === 'string' && /^[0-9a-f]{1,64}$/u.test(history) ? history : ''
 }

@@ -19,6 +19,7 @@ describe('a publication', () => {
     } as const
     const sign = {
       kind: 'sign',
+      cid: '',
       epoch: 1,
       ipnsName: 'k51',
       ifSequence: '0',

@@ -17,6 +17,8 @@ export interface StoredPublication extends Publication {
   /** The epoch of the cluster when the name was last published or signed. */
   readonly epoch: number
   readonly record: Uint8Array
+  /** The CID of the signed version. Empty: none. */
+  readonly cid: string
   readonly expiresMs: number
 }
 
@@ -34,7 +36,13 @@ const add = z.object({
   epoch: field.int(),
 })
 const max = MAX_RECORD_BYTES
-const signed = { record: field.bytes({ max }), value: field.text({ max }), sequence, expiresMs: field.int() }
+const signed = {
+  record: field.bytes({ max }),
+  cid: field.text({ max }),
+  value: field.text({ max }),
+  sequence,
+  expiresMs: field.int(),
+}
 const sign = z.object({ ipnsName, ifSequence: sequence, epoch: field.int(), ...signed })
 const row = add.extend({ revision: field.int(), ...signed })
 
@@ -53,7 +61,7 @@ export const PUBLICATION_EXTENSION: Extension<PublicationChange> = {
   apply: changePublication,
 }
 
-const UNSIGNED = { record: new Uint8Array(), value: '', sequence: '0', expiresMs: 0 }
+const UNSIGNED = { record: new Uint8Array(), cid: '', value: '', sequence: '0', expiresMs: 0 }
 
 function changePublication(change: PublicationChange, { rows, index }: ApplyContext): ChangeOutcome {
   const { ipnsName } = change

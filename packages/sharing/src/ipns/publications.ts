@@ -2,17 +2,16 @@
 import { LIST_NAME, type NewPublication, type PublicationResult, type PublicationStatus } from '@pinset/endpoints'
 import {
   type AbortOptions,
-  type Consensus,
+  INTERNAL_OWNER,
   InvalidRequestError,
   NotFoundError,
   RefusedError,
   type WriteOptions,
   type Written,
 } from '@pinset/interface'
-import { checkNotOnHold, listRequests, parseKey } from '@pinset/model'
+import { checkNotOnHold, parseKey } from '@pinset/model'
 
 import type { PeerParts, KnownRecord } from '../feature.ts'
-import { LIST_ROOT_KEY } from '../public-list/list-paths.ts'
 import { checkPublishable, makePublic } from '../versions/make-public.ts'
 import { createKey, keyToName } from './keys.ts'
 import { PUBLICATION_EXTENSION, PUBLICATION_LIMITS, PUBLICATIONS, type StoredPublication } from './publication-table.ts'
@@ -65,12 +64,11 @@ export class Publications {
     const { consensus } = this.#peer
     checkNotOnHold(consensus)
 
-    const { isList = false, owner = '', name = isList ? LIST_NAME : '', allowSecrets } = given
-    if (name === '' || isList !== (owner === '' && name === LIST_NAME)) {
+    const { isList = false, owner = isList ? INTERNAL_OWNER : '', name = isList ? LIST_NAME : '', allowSecrets } = given
+    if (name === '' || isList !== (owner === INTERNAL_OWNER) || isList !== (name === LIST_NAME)) {
       throw new InvalidRequestError(`publish either a name other than ${LIST_NAME}, or the list of pins with --pinset`)
     }
-    if (isList) await checkListName(consensus, options)
-    else await checkPublishable(this.#peer, { owner, name, allowSecrets }, options)
+    if (!isList) await checkPublishable(this.#peer, { owner, name, allowSecrets }, options)
 
     const present = [...consensus.all(PUBLICATIONS).values()].find((each) => each.owner === owner && each.name === name)
     const privateKey = given.privateKey ?? present?.privateKey ?? (await createKey())
@@ -102,14 +100,5 @@ export class Publications {
       throw new RefusedError('this deletes the key of the name for ever; add --export-key FILE, or --delete-key')
     }
     return await this.#peer.consensus.logChange(PUBLICATION_EXTENSION, { kind: 'remove', ipnsName }, options)
-  }
-}
-
-/** The versions of the list would replace all other versions of its name. */
-async function checkListName(consensus: Consensus, { signal }: AbortOptions): Promise<void> {
-  await using view = await consensus.state({ consistency: 'linearizable', signal })
-  const inUse = `the list needs the name ${LIST_NAME}, which is in use`
-  for await (const { metadata } of listRequests(view, { owner: '', name: LIST_NAME, signal })) {
-    if (metadata[LIST_ROOT_KEY] === undefined) throw new RefusedError(`${inUse}; rename or remove its versions`)
   }
 }

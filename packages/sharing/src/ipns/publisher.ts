@@ -7,7 +7,9 @@
 import type { PublicationStatus } from '@pinset/endpoints'
 import {
   type AbortOptions,
+  type Cluster,
   type IpfsConnector,
+  type ListedRequest,
   messageOf,
   type PeerId,
   RefusedError,
@@ -39,6 +41,7 @@ const RESULTS = declareCall('publications.results', z.null(), jobResults)
 
 export interface PublisherComponents extends LeaderJobsComponents {
   readonly ipfs: Pick<IpfsConnector, 'publishRecord'>
+  readonly cluster: Pick<Cluster, 'content'>
   readonly served: ServedVersions
   readonly names: Pick<NameProblems, 'find'>
   readonly list: { readonly problem: string }
@@ -97,21 +100,23 @@ export class Publisher implements Startable {
     options: AbortOptions,
     above = BigInt(this.#findEpoch()),
   ): Promise<StoredPublication | undefined> {
-    const { consensus } = this.#components
+    const { cluster, consensus } = this.#components
     const present = consensus.all(PUBLICATIONS).get(ipnsName)
-    const value = present && (await this.#chooseValue(present))
-    if (present === undefined || value === undefined) return undefined
-    if (consensus.isOnHold() || (await this.#mayBeOutdated(present, value))) return undefined
+    const version = present && (await this.#chooseVersion(present))
+    if (present === undefined || version === undefined) return undefined
+    if (consensus.isOnHold() || this.#mayBeOutdated(present, version)) return undefined
 
+    const cid = version.cid.toString()
     const own = BigInt(present.sequence)
-    if (value === present.value && ageMs(present) < RENEW_MS && own > above) return present
+    if (cid === present.cid && ageMs(present) < RENEW_MS && own > above) return present
 
     // The last number of an imported key may be unknown. The time is almost certainly higher.
     const next = [own + 1n, above + 1n, BigInt(Date.now())].reduce((a, b) => (a > b ? a : b))
     if (next > MAX_SEQUENCE) throw new RefusedError('this key has no sequence numbers left; publish with a new key')
 
-    const fields = { ipnsName, value, sequence: String(next), expiresMs: Date.now() + LIFETIME_MS }
-    const record = await signRecord(present.privateKey, fields)
+    const value = cid === present.cid ? present.value : await versionToPath(cluster.content, version, options.signal)
+    const fields = { ipnsName, cid, value, sequence: String(next), expiresMs: Date.now() + LIFETIME_MS }
+    const record = await signRecord(present.privateKey, fields, consensus.status())
     await consensus.logChange(
       PUBLICATION_EXTENSION,
       { kind: 'sign', ifSequence: present.sequence, epoch: this.#findEpoch(), record, ...fields },
@@ -133,28 +138,24 @@ export class Publisher implements Startable {
    * A restore or a recovery may have lost a newer record. Only a person's decision replaces that record: publishing
    * again, or a new version. The versions of the list do not count, because the cluster adds them by itself.
    */
-  async #mayBeOutdated(publication: StoredPublication, value: string): Promise<boolean> {
+  #mayBeOutdated(publication: StoredPublication, { cid, createdMs }: ListedRequest): boolean {
     const epoch = this.#findEpoch()
     if (publication.epoch === epoch) return false
-    if (publication.isList || value === publication.value) return true
-
-    const versions = await this.#components.served.candidates(publication)
-    return !versions.some((version) => version.createdMs >= epoch && versionToPath(version) === value)
+    return publication.isList || cid.toString() === publication.cid || createdMs < epoch
   }
 
   /**
    * The version that a domain would serve, unless the signed version is newer. A new leader may lack a copy of the
    * signed version.
    */
-  async #chooseValue(publication: StoredPublication): Promise<string | undefined> {
+  async #chooseVersion(publication: StoredPublication): Promise<ListedRequest | undefined> {
     const { served } = this.#components
     const [newest] = await served.candidates(publication)
-    if (newest && versionToPath(newest) === publication.value) return publication.value
+    if (newest?.cid.toString() === publication.cid) return newest
 
     const chosen = (await served.choose(publication)).served
     const versions = await served.candidates(publication)
-    const version = versions.find((each) => each.cid.equals(chosen?.cid) || versionToPath(each) === publication.value)
-    return version && versionToPath(version)
+    return versions.find(({ cid }) => cid.equals(chosen?.cid) || cid.toString() === publication.cid)
   }
 
   /** @returns the pause before the next round. */

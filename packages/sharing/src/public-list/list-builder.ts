@@ -5,15 +5,14 @@
  * A pin has a size only after a peer has hashed all its blocks. So the size shows that a pin is verified.
  */
 import { readDenylist, watchDenylist } from '@pinset/cluster'
-import { isFollowOwner, LIST_NAME } from '@pinset/endpoints'
+import { LIST_NAME } from '@pinset/endpoints'
 import { MAX_CIDS_ASKED, messageOf, type PinRecord, type PinsetChange, type Startable } from '@pinset/interface'
-import { cidText, inBatches, parseCid, visibilityOf } from '@pinset/model'
+import { cidText, inBatches, isReservedOwner, parseCid, visibilityOf } from '@pinset/model'
 import { pause, Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import type { PeerParts } from '../feature.ts'
 import { checkSize, type ListChanges } from './list-dag.ts'
-import { LIST_ROOT_KEY } from './list-paths.ts'
 import { type ListVersion, ListVersions } from './list-versions.ts'
 
 /** After more changes, the whole pinset is read again. */
@@ -39,6 +38,7 @@ export class ListBuilder implements Startable {
   problem = ''
   readonly #peer: PeerParts
   readonly #worker: Worker
+  readonly #versions: ListVersions
   /** The CIDs that may have changed since `#version`. Undefined: all. */
   #changed: Set<string> | undefined
   #version: ListVersion | undefined
@@ -47,6 +47,7 @@ export class ListBuilder implements Startable {
   /** @param isPublished - the builder works only while this is true. */
   constructor(peer: PeerParts, isPublished: () => boolean) {
     this.#peer = peer
+    this.#versions = new ListVersions(peer, LIST_NAME)
     const { consensus, logger, peerId } = peer
     const subscribe = (): (() => void)[] => [
       consensus.events.on('size:apply', ({ cids }) => cids.forEach((cid) => this.#note(cid))),
@@ -81,12 +82,9 @@ export class ListBuilder implements Startable {
     }
   }
 
-  /** Whether somebody has removed the list, or hidden it behind another version. Then it is built again. */
+  /** Whether somebody has removed the list. Then it is built again. */
   #endsList(change: PinsetChange): boolean {
-    if (change.kind === 'unpin') return change.cid.equals(this.#version?.index)
-
-    const { name, metadata } = change.pin
-    return name === LIST_NAME && !(LIST_ROOT_KEY in metadata) && change.owners?.includes('') === true
+    return change.kind === 'unpin' && change.cid.equals(this.#version?.index)
   }
 
   #note(cid: CID): void {
@@ -106,14 +104,15 @@ export class ListBuilder implements Startable {
     if (this.#changed?.size === 0) this.#dueMs = Math.max(this.#dueMs, beginMs)
     if (this.#changed?.size === 0 || beginMs < this.#dueMs + (isStream ? STREAM_PAUSE_MS : 0)) return
 
-    const versions = new ListVersions(this.#peer, LIST_NAME, signal)
-    const base = this.#version && (await versions.isStored(this.#version)) ? this.#version : undefined
+    const versions = this.#versions
+    const stored = await versions.newest(signal)
+    const base = stored?.index.equals(this.#version?.index) ? stored : undefined
     const changed = base && this.#changed
     this.#changed = new Set()
 
     try {
       const changes = await (changed ? this.#readChanged(changed, signal) : this.#readAll(signal))
-      this.#version = await versions.add({ base: changed && base, changes })
+      this.#version = await versions.add({ base: changed && base, changes }, signal)
       this.problem = ''
     } catch (error) {
       this.problem = `the list is not current: ${messageOf(error)}`
@@ -121,7 +120,7 @@ export class ListBuilder implements Startable {
       throw error
     } finally {
       const restMs = Math.min(REST_FACTOR * (performance.now() - beginMs), MAX_REST_MS)
-      const minRestMs = this.problem === '' ? (await versions.list()).length * PAUSE_MS_PER_VERSION : RETRY_MS
+      const minRestMs = this.problem === '' ? (await versions.list(signal)).length * PAUSE_MS_PER_VERSION : RETRY_MS
       this.#dueMs = performance.now() + Math.max(restMs, minRestMs)
     }
   }
@@ -152,13 +151,11 @@ export class ListBuilder implements Startable {
 
   /**
    * Null if the pin is not in the list. Direct pins are left out, because a mirror would ask for the blocks below them.
-   * So are the pins of followed lists, because two clusters that follow each other would keep them for ever.
+   * So are the pins of follows, because two clusters that follow each other would keep them for ever.
    */
   #listedBytes({ pin, requests = [] }: Partial<PinRecord> = {}): number | null {
     if (pin?.bytes === undefined || visibilityOf(pin) !== 'public' || pin.mode !== 'recursive') return null
     if (readDenylist(this.#peer.consensus).denies(pin.cid)) return null
-    return requests.some(({ owner, metadata }) => !isFollowOwner(owner) && !(LIST_ROOT_KEY in metadata))
-      ? pin.bytes
-      : null
+    return requests.some(({ owner }) => !isReservedOwner(owner)) ? pin.bytes : null
   }
 }

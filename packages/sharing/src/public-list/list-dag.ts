@@ -14,8 +14,8 @@ import { type Built, createShard, decodeNode, type DirectoryNode, encodeNode, ha
 import type { NewNode, PutBlock } from '@pinset/unixfs'
 import { CID } from 'multiformats/cid'
 
-import { LIST_FOLDER } from './list-paths.ts'
-
+/** The record of a list points to `/ipfs/ROOT/pinset-list-v1`. A volunteer recognizes a list by this path. */
+export const LIST_FOLDER = 'pinset-list-v1'
 /** The entry of an ordinary pin has about 115 bytes. */
 export const LIST_LIMITS = Object.freeze({ maxBytes: 256 << 20, maxPins: 3_000_000, maxBlocks: 500_000 })
 /** Each level uses one of the eight bytes of a hash. */
@@ -60,6 +60,12 @@ export async function updateList(index: ListReader | undefined, changes: ListCha
   const old = index && (await readIndex(index.get, index.root)).children.get(LIST_FOLDER)
   const top = (await updateShard(blocks, old?.cid, entries, 0)) as Indexed
   return await writeIndexed(blocks, createFolder([[LIST_FOLDER, top.block]]), [[LIST_FOLDER, top.index]])
+}
+
+/** The root of the list that has this index. */
+export async function readRoot(index: ListReader): Promise<CID> {
+  const { raw } = await readIndex(index.get, index.root)
+  return CID.createV1(DAG_PB, raw.multihash)
 }
 
 /** @returns the shard. Below the top, a shard with one entry becomes this entry, and an empty shard goes away. */

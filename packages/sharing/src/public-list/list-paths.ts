@@ -1,23 +1,22 @@
 /** A version of a list pins its index, but its IPNS name shows its folder. */
 import type { NamedContent } from '@pinset/api'
 import { IDENTITY } from '@pinset/dag'
-import type { IpfsContent, PinRequest } from '@pinset/interface'
-import { attempt, parseCid } from '@pinset/model'
+import { INTERNAL_OWNER, type IpfsContent, type PinRequest } from '@pinset/interface'
+import { parseCid } from '@pinset/model'
 import { walkPath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 
-/** The record of a list points to `/ipfs/ROOT/pinset-list-v1`. A volunteer recognizes a list by this path. */
-export const LIST_FOLDER = 'pinset-list-v1'
-/** In the metadata of a version of a list, this key has the CID of the list's root. */
-export const LIST_ROOT_KEY = 'pinset-list-root'
+import { LIST_FOLDER, readRoot } from './list-dag.ts'
 
-type Version = Pick<PinRequest, 'cid' | 'owner' | 'metadata'>
+const READ_INDEX_MS = 5_000
+
+type Version = Pick<PinRequest, 'cid' | 'owner'>
 type Content = Pick<IpfsContent, 'open'>
 
 /** The value of the IPNS record for this version. */
-export function versionToPath(version: Version): string {
-  const root = versionToRoot(version)
-  return `/ipfs/${root.toString()}${root === version.cid ? '' : `/${LIST_FOLDER}`}`
+export async function versionToPath(content: Content, version: Version, signal?: AbortSignal): Promise<string> {
+  if (!isList(version)) return `/ipfs/${version.cid.toString()}`
+  return `/ipfs/${(await indexToRoot(content, version.cid, signal)).toString()}/${LIST_FOLDER}`
 }
 
 /** The root of a public list. Undefined for any other path. */
@@ -27,15 +26,30 @@ export function parseListPath(path: string): CID | undefined {
 }
 
 /** What the public gateway serves for this version. */
-export function versionToContent(version: Version): NamedContent {
-  const cid = versionToRoot(version)
-  return cid === version.cid ? { cid } : { cid, openJoined: (content, signal) => openList(content, cid, signal) }
+export async function versionToContent(
+  content: Content,
+  version: Version,
+  signal?: AbortSignal,
+): Promise<NamedContent> {
+  if (!isList(version)) return { cid: version.cid }
+
+  const cid = await indexToRoot(content, version.cid, signal)
+  return { cid, openJoined: (publicContent, visiting) => openList(publicContent, cid, visiting) }
 }
 
-/** The content that an IPNS name shows for this version. Only the administrators have versions of lists. */
-function versionToRoot({ cid, owner = '', metadata }: Version): CID {
-  const root = owner === '' ? metadata[LIST_ROOT_KEY] : undefined
-  return root === undefined ? cid : (attempt(() => parseCid(root)) ?? cid)
+/** Reads one block, which a member must have. */
+export async function indexToRoot(content: Content, index: CID, given?: AbortSignal): Promise<CID> {
+  const limit = AbortSignal.timeout(READ_INDEX_MS)
+  using reader = await content.open(index, {
+    onlyMembers: true,
+    signal: given ? AbortSignal.any([given, limit]) : limit,
+  })
+  return await readRoot({ root: index, get: reader.getBlock })
+}
+
+/** Only the cluster itself can add a version with this owner. */
+function isList({ owner }: Version): boolean {
+  return owner === INTERNAL_OWNER
 }
 
 /** No pin contains the folder of a list as a DAG. So each block needs its own check. */

@@ -10,22 +10,21 @@ import {
   type Cluster,
   type Consensus,
   type ImportOptions,
-  type VersionRequest,
-  RefusedError,
+  INTERNAL_OWNER,
   type ListedRequest,
+  RefusedError,
 } from '@pinset/interface'
-import { parseCid, listRequests } from '@pinset/model'
+import { cidKey, listRequests } from '@pinset/model'
 import { joinSmall } from '@pinset/resources'
 import type { PutBlock } from '@pinset/unixfs'
+import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
 import { checkSize, LIST_LIMITS, type ListChanges, malformedList, updateList } from './list-dag.ts'
-import { LIST_ROOT_KEY } from './list-paths.ts'
+import { indexToRoot } from './list-paths.ts'
 
 const OLD_VERSION_MS = 3_600_000
 const MAX_VERSIONS = 128
-/** In the metadata of a version: the size of the blocks that it has added. */
-const NEW_BYTES_KEY = 'pinset-list-new-bytes'
 const UPLOAD_BYTES = 1 << 20
 
 export interface ListVersionsComponents {
@@ -42,39 +41,36 @@ interface NextVersion {
   /** This peer must store it. Undefined: `changes` is the whole list. */
   readonly base: ListVersion | undefined
   readonly changes: ListChanges
-  /** For a volunteer: the signed root, the limit for the blocks, and the followed name. */
+  /** For a volunteer: the signed root, and the limit for the blocks. */
   readonly root?: CID
   readonly maxBytes?: number
-  readonly source?: string
 }
 
 export class ListVersions {
   readonly #components: ListVersionsComponents
   readonly #name: string
-  readonly #signal: AbortSignal
+  /** The size of the blocks that each index has added, by `cidKey`. Those of an earlier leader count in full. */
+  readonly #newBytes = new LRUCache<string, number>({ max: MAX_VERSIONS })
 
-  constructor(components: ListVersionsComponents, name: string, signal: AbortSignal) {
+  constructor(components: ListVersionsComponents, name: string) {
     this.#components = components
     this.#name = name
-    this.#signal = signal
   }
 
   /** The newest first. */
-  async list(): Promise<readonly ListedRequest[]> {
-    const signal = this.#signal
+  async list(signal: AbortSignal): Promise<readonly ListedRequest[]> {
     await using view = await this.#components.consensus.state({ consistency: 'linearizable', signal })
-    return await Array.fromAsync(listRequests(view, { owner: '', name: this.#name, signal }))
+    return await Array.fromAsync(listRequests(view, { owner: INTERNAL_OWNER, name: this.#name, signal }))
   }
 
-  /** Undefined unless the newest version is a list. */
-  async newest(): Promise<ListVersion | undefined> {
-    const [request] = await this.list()
-    const root = request?.metadata[LIST_ROOT_KEY]
-    return request === undefined || root === undefined ? undefined : { root: parseCid(root), index: request.cid }
-  }
+  /** Undefined unless this peer stores the newest version. */
+  async newest(signal: AbortSignal): Promise<ListVersion | undefined> {
+    const { content } = this.#components.cluster
+    const index = (await this.list(signal))[0]?.cid
+    if (index === undefined) return undefined
 
-  async isStored({ index }: ListVersion): Promise<boolean> {
-    return (await this.#components.cluster.content.has([index], { signal: this.#signal }))[0] === true
+    const [isStored] = await content.has([index], { signal })
+    return isStored === true ? { root: await indexToRoot(content, index, signal), index } : undefined
   }
 
   /**
@@ -82,15 +78,11 @@ export class ListVersions {
    *
    * @throws {SourceError} when the result is too large, or has another root.
    */
-  async add({
-    base,
-    changes,
-    root,
-    maxBytes = LIST_LIMITS.maxBytes,
-    source = 'pinset publish',
-  }: NextVersion): Promise<ListVersion> {
+  async add(
+    { base, changes, root, maxBytes = LIST_LIMITS.maxBytes }: NextVersion,
+    signal: AbortSignal,
+  ): Promise<ListVersion> {
     const { cluster } = this.#components
-    const signal = this.#signal
     const leases: AsyncDisposable[] = []
     await using _ = {
       [Symbol.asyncDispose]: async () =>
@@ -121,21 +113,22 @@ export class ListVersions {
     checkSize({ bytes: index.dagBytes }, maxBytes)
 
     if (!index.cid.equals(base?.index)) await upload([index.cid])
-    const metadata = { [LIST_ROOT_KEY]: block.cid.toString(), [NEW_BYTES_KEY]: `${newBytes}` }
-    await this.#pin({ cid: index.cid, bytes: index.dagBytes, source, metadata })
-    await this.#retire(maxBytes)
+    await this.#pin(index.cid, { bytes: index.dagBytes, newBytes }, signal)
+    await this.#retire(maxBytes, signal)
     return { root: block.cid, index: index.cid }
   }
 
-  async #pin(version: Pick<VersionRequest, 'cid' | 'bytes' | 'source' | 'metadata'>): Promise<void> {
+  async #pin(cid: CID, { bytes, newBytes }: Record<'bytes' | 'newBytes', number>, signal: AbortSignal): Promise<void> {
     const { cluster } = this.#components
-    const signal = this.#signal
-    const [newest] = await this.list()
-    if (version.cid.equals(newest?.cid) && newest?.source === version.source) return
+    const [newest] = await this.list(signal)
+    if (cid.equals(newest?.cid)) return
 
+    this.#newBytes.set(cidKey(cid), newBytes)
     const { outcome } = await cluster.addVersion(
       {
-        ...version,
+        cid,
+        bytes,
+        owner: INTERNAL_OWNER,
         name: this.#name,
         visibility: 'public',
         allowSecrets: true,
@@ -143,10 +136,8 @@ export class ListVersions {
         // Any peer may be the next leader.
         replicationFactorMin: -1,
         replicationFactorMax: -1,
-        keep: 0,
-        isNewSource: true,
       },
-      { isUpload: true, signal },
+      { isUpload: true, isFeature: true, signal },
     )
     if (outcome.kind !== 'pinned') {
       throw new RefusedError(`the list was not pinned: ${'reason' in outcome ? outcome.reason : outcome.kind}`)
@@ -157,10 +148,9 @@ export class ListVersions {
    * Gives the old versions an expiry. The oldest go at once if the newer ones have added more than `maxBytes`, so a
    * source cannot fill the disk.
    */
-  async #retire(maxBytes: number): Promise<void> {
+  async #retire(maxBytes: number, signal: AbortSignal): Promise<void> {
     const { cluster } = this.#components
-    const signal = this.#signal
-    const versions = (await this.list()).filter(({ metadata }) => LIST_ROOT_KEY in metadata)
+    const versions = await this.list(signal)
     let newerBytes = 0
     for (const [at, request] of versions.entries()) {
       if (newerBytes > maxBytes || at >= MAX_VERSIONS) {
@@ -168,7 +158,7 @@ export class ListVersions {
       } else if (at > 0 && request.expireAtMs === null) {
         await cluster.changeRequest(request.id, { expireAtMs: Date.now() + OLD_VERSION_MS }, { signal })
       }
-      newerBytes += Number(request.metadata[NEW_BYTES_KEY] ?? 0)
+      newerBytes += this.#newBytes.get(cidKey(request.cid)) ?? request.bytes ?? 0
     }
   }
 }

@@ -99,11 +99,11 @@ describe('alignPause', () => {
 describe('Share', () => {
   it('stays within its budget, and does not depend on the order of the changes', async () => {
     const property = fc.asyncProperty(steps, async (all) => {
-      let share = new Share('a', 300)
+      let share = new Share('a', { bytes: 300, pins: 100 })
       let [list, kept]: [ListChanges, ListChanges] = [new Map(), new Map()]
       for (const step of all) {
         list = apply(list, range(...step))
-        const fresh = new Share('a', 300)
+        const fresh = new Share('a', { bytes: 300, pins: 100 })
         const expected = (await fresh.update(list)) as ListChanges
         const changes = await share.update(range(...step))
         ;[share, kept] = changes === undefined ? [fresh, expected] : [share, apply(kept, changes)]
@@ -115,7 +115,9 @@ describe('Share', () => {
   })
 
   it('covers a list evenly with many volunteers', async () => {
-    const shares = await Promise.all(CIDS.slice(0, 200).map((id) => new Share(id, 250).update(range(0, 100, 10))))
+    const shares = await Promise.all(
+      CIDS.slice(0, 200).map((id) => new Share(id, { bytes: 250, pins: Infinity }).update(range(0, 100, 10))),
+    )
     const copies = CIDS.slice(0, 100).map((cid) => shares.filter((share) => share?.has(cid)).length)
     expect(Math.min(...copies)).toBeGreaterThan(30)
     expect(Math.max(...copies)).toBeLessThan(70)

@@ -16,16 +16,28 @@ const CONSIDERED = 2
 /** Pins beyond this many times the budget are forgotten. So the memory depends on the budget, and not on the list. */
 const REMEMBERED = 4
 
+export interface Amount {
+  readonly bytes: number
+  readonly pins: number
+}
+
 export class Share {
   readonly #volunteerId: string
-  readonly #maxBytes: number
+  readonly #budget: Amount
   /** The pins by the first byte of their rank. */
   readonly #buckets = Array.from({ length: BUCKETS }, () => new Map<string, { rank: number; bytes: number }>())
   #chosen: ListChanges = new Map()
+  #room: Amount
 
-  constructor(volunteerId: string, maxBytes: number) {
+  constructor(volunteerId: string, budget: Amount) {
     this.#volunteerId = volunteerId
-    this.#maxBytes = maxBytes
+    this.#budget = budget
+    this.#room = budget
+  }
+
+  /** What the share leaves of the budget. */
+  get room(): Amount {
+    return this.#room
   }
 
   /**
@@ -37,26 +49,35 @@ export class Share {
     for (const [cid, bytes] of changes) {
       const digest = hash('sha256', this.#volunteerId + cid, 'buffer')
       const bucket = this.#buckets[digest.readUint8(0)]
-      if (bytes === null || bytes > this.#maxBytes) bucket?.delete(cid)
+      if (bytes === null || bytes > this.#budget.bytes) bucket?.delete(cid)
       else bucket?.set(cid, { rank: digest.readUintBE(1, 6), bytes })
       if (isSliceOver()) await pause()
     }
+
     const chosen: ListChanges = new Map()
     const result: ListChanges = new Map()
-    let [freeBytes, seenBytes] = [this.#maxBytes, 0]
+    const room = { ...this.#budget }
+    const seen = { bytes: 0, pins: 0 }
+    const hasSeen = (budgets: number): boolean =>
+      seen.bytes > budgets * this.#budget.bytes || seen.pins > budgets * this.#budget.pins
     for (const [at, bucket] of this.#buckets.entries()) {
       for (const [cid, { bytes }] of [...bucket].sort(([, one], [, other]) => one.rank - other.rank)) {
-        seenBytes += bytes
-        if (bytes > freeBytes || seenBytes > CONSIDERED * this.#maxBytes) continue
-        freeBytes -= bytes
+        seen.bytes += bytes
+        seen.pins += 1
+        if (bytes > room.bytes || room.pins === 0 || hasSeen(CONSIDERED)) continue
+
+        room.bytes -= bytes
+        room.pins -= 1
         chosen.set(cid, bytes)
         if (!this.#chosen.delete(cid)) result.set(cid, bytes)
       }
-      if (seenBytes > REMEMBERED * this.#maxBytes) this.#buckets.length = at + 1
+      if (hasSeen(REMEMBERED)) this.#buckets.length = at + 1
       if (isSliceOver()) await pause()
     }
+
     for (const cid of this.#chosen.keys()) result.set(cid, null)
     this.#chosen = chosen
-    return this.#buckets.length < BUCKETS && seenBytes <= CONSIDERED * this.#maxBytes ? undefined : result
+    this.#room = room
+    return this.#buckets.length < BUCKETS && !hasSeen(CONSIDERED) ? undefined : result
   }
 }

@@ -83,13 +83,21 @@ class Website {
     const { consensus } = this
     const ipnsName = 'key'
     const publication = { ipnsName, owner: '', name: 'site', isList: false, privateKey: await createKey() }
-    const value = `/ipfs/${cidOf(`v${version}`).toString()}`
-    const record = { ipnsName, record: new Uint8Array(), value, sequence: '1', expiresMs: 0 }
+    const cid = cidOf(`v${version}`).toString()
+    const record = { ipnsName, record: new Uint8Array(), cid, value: `/ipfs/${cid}`, sequence: '1', expiresMs: 0 }
     await consensus.logChange(PUBLICATION_EXTENSION, { kind: 'remove', ipnsName })
     await consensus.logChange(PUBLICATION_EXTENSION, { kind: 'add', epoch: 1, ...publication })
     await consensus.logChange(PUBLICATION_EXTENSION, { kind: 'sign', epoch: 1, ifSequence: '0', ...record })
 
-    const components = { consensus, served: this.#served, ipfs: new FakeIpfs(), rpc: {} as Rpc, logger: silentLogger }
+    const ipfs = new FakeIpfs()
+    const components = {
+      consensus,
+      served: this.#served,
+      ipfs,
+      cluster: { content: ipfs },
+      rpc: {} as Rpc,
+      logger: silentLogger,
+    }
     await new Publisher({ ...components, names: { find: () => undefined }, list: { problem: '' } }, idOf('a')).sign(
       ipnsName,
       {},

@@ -6,7 +6,7 @@
  * only its changes.
  */
 import { carHeader, carSection, CidSet, findEmptyBlock, IDENTITY, isBlockOf, storedLinks } from '@pinset/dag'
-import { MAX_CIDS_ASKED, messageOf, type Pin, SourceError } from '@pinset/interface'
+import { MAX_CIDS_ASKED, messageOf, type Pin, QuotaExceededError, SourceError } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
 import { joinSmall } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
@@ -147,8 +147,9 @@ class Walk {
     const { title, getBlock } = this.#source
     const isInline = cid.multihash.code === IDENTITY
     const known = isInline ? cid.multihash.digest : findEmptyBlock(cid)
-    const bytes = known ?? (await getBlock(cid, pin.cid).catch(emptyIfMissing))
+    const bytes = known ?? (await getBlock(cid, pin.cid).catch(catchFailureOfPin))
     try {
+      if (bytes instanceof Error) throw bytes
       if (!isInline && !isBlockOf(cid, bytes)) {
         throw new Error(
           `${title} ${bytes.length === 0 ? 'does not have' : 'has sent wrong bytes for'} the block ${cid.toString()}`,
@@ -167,8 +168,9 @@ class Walk {
   }
 }
 
-/** Kubo has the status 500 for a missing block. Pinset sends no bytes. */
-function emptyIfMissing(error: unknown): Uint8Array {
+/** Kubo has the status 500 for a missing block. Pinset sends no bytes. Any other error but a quota ends the copy. */
+function catchFailureOfPin(error: unknown): Uint8Array | Error {
+  if (error instanceof QuotaExceededError) return error
   if (error instanceof StatusError && [400, 404, 410, 500].includes(error.status)) return new Uint8Array()
   throw error
 }

@@ -3,6 +3,7 @@ import { MAX_BLOCK_BYTES } from '@pinset/dag'
 import { PIN_LIMITS, SourceError } from '@pinset/interface'
 import { attempt, cidText, isLoopback } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
+import { hash } from 'node:crypto'
 
 import { isPrivateHost } from '../network/private-hosts.ts'
 import { readPages } from './pinning-service.ts'
@@ -18,6 +19,12 @@ export interface Source {
    * @throws {SourceError} also when the list breaks off.
    */
   readonly list: () => AsyncIterable<Uint8Array>
+  /**
+   * Only for a Pinset: a text that changes when the cluster is restored, recovered or replaced.
+   *
+   * @throws {SourceError} when the peer does not name its cluster.
+   */
+  readonly readHistory?: () => Promise<string>
   /** IPFS nodes that have the content of all pins. */
   readonly origins?: readonly string[]
   /**
@@ -78,6 +85,11 @@ async function openCluster(server: Server): Promise<Source | undefined> {
     title: `Pinset at ${server.name}`,
     // A peer that is behind must not send an older list than the last one.
     list: () => server.stream('GET /state?consistency=linearizable'),
+    async readHistory() {
+      const { clusterId, epoch } = await server.json('GET /cluster')
+      if (typeof clusterId !== 'string') throw new SourceError(`${server.name} belongs to no cluster; check the URL`)
+      return hash('sha256', `${clusterId} ${Number(epoch)}`)
+    },
     async getBlock(cid, pin) {
       const call = `GET /blocks?cids=${cidText(cid)}&pin=${cidText(pin)}&wait-ms=${MEMBER_WAIT_MS}`
       return (await server.bytes(call, FRAME_HEAD_BYTES + MAX_BLOCK_BYTES)).subarray(FRAME_HEAD_BYTES)

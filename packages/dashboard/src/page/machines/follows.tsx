@@ -19,7 +19,7 @@ export function Follows({ everyMs }: { readonly everyMs: number }): JSX.Element 
             <h3 dir="auto">{name}</h3>
             <p class="machine-state">Last success: {lastSuccessMs === null ? 'none yet' : timeText(lastSuccessMs)}</p>
             <p class="machine-advice machine-notes">{source}</p>
-            {maxBytes > 0 && <p class="machine-advice small">Keeps a share of up to {bytesText(maxBytes)}.</p>}
+            {maxBytes > 0 && <p class="machine-advice small">Keeps up to {bytesText(maxBytes)}.</p>}
             {problem !== '' && <p class="machine-advice small">{withCode(fullSentence(problem))}</p>}
           </li>
         ))}

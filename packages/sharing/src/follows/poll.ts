@@ -1,0 +1,203 @@
+/** The steps that the polls of names, lists and volunteers share. */
+import { followOwner } from '@pinset/endpoints'
+import {
+  type AbortOptions,
+  type NameRecord,
+  type OwnerUsage,
+  type PinRecord,
+  type PinRequest,
+  QUOTA_REFUSALS,
+  RefusedError,
+  SourceError,
+  type StoredRequest,
+} from '@pinset/interface'
+import { countText, decidedVisibilityOf, inBatches } from '@pinset/model'
+import type { Table } from '@pinset/replica'
+import type { CID } from 'multiformats/cid'
+
+import type { PeerParts } from '../feature.ts'
+import {
+  FOLLOW_EXTENSION,
+  FOLLOW_LIMITS,
+  type FollowChange,
+  rowKey,
+  type Seen,
+  type StoredFollow,
+} from './follow-table.ts'
+
+const PAGE_ROWS = 1000
+
+export const OVER_PINS = 'it does not fit into the quota of the follow; raise its --max-pins'
+export const OVER_BYTES = 'it does not fit into the quota of the follow; raise its --max-bytes'
+const REASONS = new Map<string, string>([
+  [QUOTA_REFUSALS.pins, OVER_PINS],
+  [QUOTA_REFUSALS.bytes, OVER_BYTES],
+])
+const WENT_BACK =
+  'the source was restored or replaced, or went back, so nothing is removed. Copy back what it lacks, or accept the loss: repeat `pinset follow` with --reassign'
+
+/** One poll of one follow. Its writes to the follow's tables throw `RefusedError` after a change of the follow. */
+export class Poll {
+  readonly peer: PeerParts
+  readonly follow: Omit<StoredFollow, 'seen'>
+  readonly owner: string
+  readonly signal: AbortSignal
+  /** The pins of earlier polls without a verified copy. */
+  overdue = 0
+  #seen: Seen
+  #skipped = 0
+  #firstSkipped: string | undefined
+
+  constructor(peer: PeerParts, follow: StoredFollow, signal: AbortSignal) {
+    this.peer = peer
+    this.follow = follow
+    this.owner = followOwner(follow)
+    this.signal = signal
+    this.#seen = follow.seen
+  }
+
+  get seen(): Seen {
+    return this.#seen
+  }
+
+  /** What a person should know, although the source was read. */
+  get problems(): readonly string[] {
+    return [
+      this.#seen.wentBack && WENT_BACK,
+      this.#skipped > 0 && `cannot copy ${countText(this.#skipped, 'pin')}: ${this.#firstSkipped}`,
+      this.overdue > 0 &&
+        `the content of ${countText(this.overdue, 'pin')} has not arrived yet; \`pinset status\` shows why`,
+    ].filter((problem) => problem !== false)
+  }
+
+  /** Notes the failure of one pin. The poll goes on. */
+  skip(pin: CID | string, reason: string): void {
+    this.#skipped += 1
+    this.#firstSkipped ??= `${pin.toString()}: ${REASONS.get(reason) ?? reason}`
+  }
+
+  /** @returns the refused requests, which count as skipped. */
+  async pin(requests: AsyncIterable<PinRequest>): Promise<readonly PinRequest[]> {
+    const all: PinRequest[] = []
+    // An administrator may have given settings to a name of the list.
+    const options = { isFeature: true, merge: true, signal: this.signal }
+    for await (const { refused } of this.peer.cluster.pinMany(requests, options)) {
+      for (const { request, reason } of refused) {
+        this.skip(request.cid, reason)
+        all.push(request)
+      }
+    }
+    return all
+  }
+
+  /** Stores a CAR file without roots. */
+  async store(content: readonly Uint8Array[]): Promise<void> {
+    const { peer, signal } = this
+    await Array.fromAsync(peer.cluster.createImportStream([{ path: '', content }], { format: 'car', signal }))
+  }
+
+  async usage(): Promise<OwnerUsage> {
+    await using view = await this.peer.consensus.state({ signal: this.signal })
+    return await view.usage(this.owner)
+  }
+
+  /**
+   * @returns what `Seen.records` becomes with these records.
+   * @throws {SourceError} when a record is older than the accepted one.
+   */
+  checkRecords(records: readonly NameRecord[], hasSameValue: boolean): Seen['records'] {
+    const newest = records.map(({ name, sequence, expiresMs }) => {
+      const found = { name, sequence: String(sequence), expiresMs }
+      const known = this.#seen.records.find((each) => each.name === name)
+      if (known === undefined || sequence > BigInt(known.sequence)) return found
+
+      if (sequence < BigInt(known.sequence) || (expiresMs < known.expiresMs && !hasSameValue)) {
+        throw new SourceError(
+          `the record of ${name} with the sequence number ${sequence} is older than the last one (${known.sequence}); to accept it, unfollow and follow again`,
+        )
+      }
+      // Kubo renews a record without a new sequence number.
+      return expiresMs > known.expiresMs ? found : known
+    })
+
+    const others = this.#seen.records.filter((known) => !records.some(({ name }) => name === known.name))
+    return [...newest, ...others].slice(0, FOLLOW_LIMITS.maxRecords)
+  }
+
+  /** Call this before anything from the source can replace a pin. A source with another history went back. */
+  async seeHistory(history: string): Promise<void> {
+    const isOther = this.#seen.history !== '' && history !== this.#seen.history
+    await this.see({ history, wentBack: this.#seen.wentBack || isOther })
+  }
+
+  /** Writes to the log only if something is new. */
+  async see(news: Partial<Seen>): Promise<void> {
+    const seen = { ...this.#seen, ...news }
+    if (JSON.stringify(seen) === JSON.stringify(this.#seen)) return
+
+    await this.write({ kind: 'see', name: this.follow.name, revision: this.follow.revision, seen })
+    this.#seen = seen
+  }
+
+  async write(change: FollowChange): Promise<void> {
+    const { outcome } = await this.peer.consensus.logChange(FOLLOW_EXTENSION, change, { signal: this.signal })
+    if (outcome.kind === 'refused') throw new RefusedError(outcome.reason)
+  }
+}
+
+/** Whose rows are meant. The follow need not exist. */
+export interface RowScope extends AbortOptions {
+  readonly peer: Pick<PeerParts, 'consensus'>
+  readonly follow: Pick<StoredFollow, 'name'>
+}
+
+/** The rows of one follow, by their ids. */
+export async function readRows<Value>(
+  { peer, follow, signal }: RowScope,
+  table: Table<Value>,
+): Promise<Map<string, Value>> {
+  const prefix = rowKey(follow.name, '')
+  const found = new Map<string, Value>()
+  let cursor: string | undefined
+  do {
+    const page = await peer.consensus.range(table, { prefix, cursor, limit: PAGE_ROWS, signal })
+    for (const { key, value } of page.rows) found.set(key.slice(prefix.length), value)
+    cursor = page.cursor
+  } while (cursor !== undefined)
+  return found
+}
+
+/** Deletes rows of `PROOFS` or `UNLISTED`. */
+export async function forgetRows({ peer, follow, signal }: RowScope, all: Iterable<string>): Promise<void> {
+  for await (const ids of inBatches(all, FOLLOW_LIMITS.maxIdsPerCommand)) {
+    await peer.consensus.logChange(FOLLOW_EXTENSION, { kind: 'forget', name: follow.name, ids }, { signal })
+  }
+}
+
+/** A present request changes only if it has become recursive or private, or needs a new origin. */
+export function findChange(
+  listed: PinRequest,
+  record: PinRecord | undefined,
+  isLacking: boolean,
+): readonly PinRequest[] {
+  const present = findPresent(listed, record)
+  if (present === undefined) return [listed]
+
+  const mode = listed.mode === 'recursive' ? listed.mode : present.mode
+  const visibility = decidedVisibilityOf(listed) ?? present.visibility
+  const isSame = mode === present.mode && visibility === present.visibility
+  const needsOrigin = isLacking && listed.origins.some((origin) => !present.origins.includes(origin))
+  return isSame && !needsOrigin ? [] : [{ ...present, mode, visibility, origins: listed.origins }]
+}
+
+export function findPresent(listed: PinRequest, record: PinRecord | undefined): StoredRequest | undefined {
+  return record?.requests.find(
+    ({ owner, name, createdMs }) =>
+      owner === listed.owner && name === listed.name && createdMs === (versionDate(listed) ?? createdMs),
+  )
+}
+
+/** Only the dates of versions tell requests apart. Other programs give a pin a new date whenever they write it. */
+export function versionDate({ version, createdMs }: PinRequest): number | undefined {
+  return version ? createdMs : undefined
+}

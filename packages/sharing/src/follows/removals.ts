@@ -1,0 +1,89 @@
+/**
+ * Removes the pins of a followed list. A pin goes only at a successful poll that still lacks it, or because a volunteer
+ * needs its room. Nothing goes after the source went back.
+ */
+import { type IndexedRequest, RefusedError } from '@pinset/interface'
+import { cidKey, type FoundRequest, inBatches, requestIdOf } from '@pinset/model'
+
+import type { Amount } from '../public-list/share.ts'
+import { FOLLOW_LIMITS, UNLISTED } from './follow-table.ts'
+import { forgetRows, type Poll, readRows, type RowScope } from './poll.ts'
+
+/**
+ * The last step of a poll that has read the whole list.
+ *
+ * @param unlisted - all requests of the follow that the list lacks.
+ * @param isNeeded - whether one of them has to stay for now.
+ */
+export async function removeUnlisted(
+  poll: Poll,
+  unlisted: readonly IndexedRequest[],
+  isNeeded: (request: IndexedRequest) => boolean = () => false,
+): Promise<void> {
+  const { name, revision, keepRemovedMs } = poll.follow
+  if (unlisted.length === 0) await poll.see({ wentBack: false })
+  const leaving = poll.seen.wentBack || keepRemovedMs === 0 ? [] : unlisted.filter((request) => !isNeeded(request))
+
+  const { passedMs, latestMs } = poll.peer.consensus.time()
+  const dates = await readRows(poll, UNLISTED)
+  const obsolete = new Set(dates.keys())
+  const due: IndexedRequest[] = []
+  const undated: string[] = []
+  for (const request of leaving) {
+    const id = requestIdOf(request)
+    const sinceMs = dates.get(id)?.sinceMs
+    if (sinceMs === undefined) undated.push(id)
+    else if (sinceMs + keepRemovedMs <= passedMs) due.push(request)
+    else obsolete.delete(id)
+  }
+
+  await unpin(poll, due)
+  await forgetRows(poll, obsolete)
+
+  if (!Number.isFinite(latestMs)) return
+  const sinceMs = Math.ceil(Math.max(latestMs, Date.now()))
+  for await (const ids of inBatches(undated, FOLLOW_LIMITS.maxIdsPerCommand)) {
+    await poll.write({ kind: 'unlist', name, revision, ids, sinceMs })
+  }
+}
+
+/**
+ * Keeps as many of the pins outside of a volunteer's share as fit.
+ *
+ * @param surplus - the first ones go first.
+ * @param room - what the share leaves of the quota.
+ */
+export async function evict(poll: Poll, surplus: readonly FoundRequest[], room: Amount): Promise<void> {
+  if (poll.seen.wentBack) return
+
+  const free = { ...room }
+  const evicted: IndexedRequest[] = []
+  for (const { request, record } of surplus.toReversed()) {
+    const { bytes = 0 } = record.pin
+    if (free.pins > 0 && bytes <= free.bytes) {
+      free.pins -= 1
+      free.bytes -= bytes
+    } else {
+      evicted.push(request)
+    }
+  }
+  await unpin(poll, evicted)
+}
+
+/** @returns the last revision. Undefined: there was no request. */
+export async function unpin(
+  { peer, signal }: RowScope,
+  requests: Iterable<IndexedRequest> | AsyncIterable<IndexedRequest>,
+): Promise<number | undefined> {
+  let revision: number | undefined
+  for await (const batch of inBatches(requests, FOLLOW_LIMITS.maxIdsPerCommand)) {
+    // An operation may name a CID only once.
+    const hasRepeats = new Set(batch.map(({ cid }) => cidKey(cid))).size < batch.length
+    for (const part of hasRepeats ? batch.map((request) => [request]) : [batch]) {
+      const written = await peer.consensus.logUnpins(part.map(requestIdOf), { signal })
+      if (written.outcome.kind === 'refused') throw new RefusedError(written.outcome.reason)
+      revision = written.revision
+    }
+  }
+  return revision
+}

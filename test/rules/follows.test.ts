@@ -1,0 +1,333 @@
+/** What a followed list, cluster or name may do to its follower, and what users may do to a follow. */
+import type { ListedRequest, NewFollow } from '@pinset/client'
+import { CID } from 'multiformats/cid'
+import { identity } from 'multiformats/hashes/identity'
+import { randomBytes } from 'node:crypto'
+import { afterAll, afterEach, describe, expect, it } from 'vitest'
+
+import { updateList } from '../../packages/sharing/src/public-list/list-dag.ts'
+import { createNameKey } from '../../packages/sources/test/name-servers.ts'
+import { serve } from '../../packages/sources/test/web-server.ts'
+import { cidText, folderToCar, multipart, startPeer, type TestPeer, until } from '../peers/index.ts'
+
+const box = await startPeer({ settings: { 'ipfs.storageMax': '3MB' } })
+afterAll(box.stop)
+afterEach(async () => {
+  for await (const { name } of box.admin.follows()) await box.admin.rmFollow(name)
+})
+
+/** The responses of the source, by path. */
+const pages = new Map<string, string | number | Uint8Array>()
+const blocks = new Map<string, Uint8Array>()
+const server = await serve(({ pathname }, _request, response) => {
+  if (pathname.startsWith('/ipfs/')) return blocks.get(CID.parse(pathname.slice(6)).multihash.bytes.join()) ?? 404
+  if (pathname.startsWith('/ipns/')) response.setHeader('content-type', 'application/vnd.ipfs.ipns-record')
+  return pages.get(pathname) ?? 404
+})
+afterAll(() => server[Symbol.dispose]())
+
+const KEEP_MS = 1000
+const inline = (text: string): string => CID.createV1(0x55, identity.digest(Buffer.from(text))).toString()
+const offer = ({ cid, bytes }: { cid: CID; bytes: Uint8Array }): void =>
+  void blocks.set(cid.multihash.bytes.join(), bytes)
+
+/**
+ * Reads the source now.
+ *
+ * @returns the problem of this poll.
+ */
+async function poll(follow: NewFollow): Promise<string> {
+  await box.admin.addFollow(follow)
+  let problem = ''
+  await until(async () => {
+    const status = (await Array.fromAsync(box.admin.follows())).find(({ name }) => name === follow.name)
+    problem = status?.problem ?? ''
+    return problem !== '' || Boolean(status?.lastSuccessMs)
+  })
+  return problem
+}
+
+/** Waits until a pin has expired that lives longer than `KEEP_MS`. */
+async function outlastRemovedPins(): Promise<void> {
+  const cid = inline('timer')
+  expect((await box.ask('root', `POST /pins/${cid}?expire-in=${KEEP_MS + 200}ms`)).status).toBe(200)
+  await until(async () => (await box.ask('root', `GET /allocations/${cid}`)).status === 404)
+}
+
+function requestsOf({ name }: NewFollow): Promise<ListedRequest[]> {
+  return Array.fromAsync(box.admin.requests({ owner: `follow:${name}` }))
+}
+
+async function kept(follow: NewFollow): Promise<Set<string>> {
+  return new Set((await requestsOf(follow)).map(({ cid }) => cid.toString()))
+}
+
+function untilComplete(follow: NewFollow): Promise<void> {
+  return until(async () => (await requestsOf(follow)).every(({ bytes }) => bytes !== null))
+}
+
+/** @param pins - CIDs, or the fields of lines. */
+function offerList(name: string, ...pins: (string | object)[]): NewFollow {
+  pages.set(`/${name}`, pins.map((pin) => `${JSON.stringify(typeof pin === 'string' ? { cid: pin } : pin)}\n`).join(''))
+  return { name, source: `${server.url}/${name}`, keepRemovedMs: KEEP_MS }
+}
+
+async function offerName(
+  name: string,
+): Promise<{ follow: NewFollow; key: string; point: (path: string) => Promise<void> }> {
+  const key = await createNameKey()
+  let sequence = 0
+  async function point(path: string): Promise<void> {
+    sequence += 1
+    pages.set(`/ipns/${key.name}`, await key.sign(`/ipfs/${path}`, sequence))
+  }
+  return { follow: { name, source: `${server.url}/ipns/${key.name}` }, key: key.name, point }
+}
+
+describe('the owner of a follow', () => {
+  it('is not the owner of an upload with the same name', async () => {
+    const { follow, key, point } = await offerName('docs')
+    await point(inline('theirs'))
+    await poll(follow)
+    await untilComplete(follow)
+    expect((await box.run(['cat', 'docs'])).stdout).toBe('theirs')
+    expect(await box.run(['publish', 'docs', '--domain', 'docs.example.org'])).toMatchObject({ code: 0 })
+
+    const { '': mine } = await box.add('root', 'name=docs', { diary: 'mine' })
+    expect((await box.visit(`/ipfs/${mine}/diary`)).status).toBe(404)
+
+    await poll(follow)
+    expect((await box.visit(`/ipns/${key}`)).text).toBe('theirs')
+    expect((await box.run(['cat', 'docs/diary'])).stdout).toBe('mine')
+  })
+
+  it.each(['follow:closed', 'pinset:internal'])('%s gets nothing from a token', async (owner) => {
+    await poll(offerList('closed', { cid: inline('listed'), name: 'a' }))
+    const cid = inline('intruder')
+    const list = async (): Promise<string[]> => await Array.fromAsync(box.admin.requests({ owner }), ({ id }) => id)
+    const before = await list()
+
+    expect((await box.ask('root', `POST /pins/${cid}?owner=${owner}`)).status).toBe(400)
+    expect((await box.ask('root', `POST /pins/${cid}?owner=${owner}&name=a&keep=1`)).status).toBe(400)
+    expect((await box.ask('root', `POST /names/rename?owner=${owner}&name=a&to=b`)).status).toBe(400)
+    await expect(box.add('root', `owner=${owner}&name=a`, { a: 'a' })).rejects.toThrow('reserved')
+    await expect(box.admin.addUser({ name: 'eve', scope: 'pin', owner })).rejects.toThrow('colon')
+    expect((await box.ask('root', `POST /pins?owner=${owner}`, { body: `${cid}\n` })).text).toContain('reserved')
+    await box.ask('root', 'POST /pins', { body: `${JSON.stringify({ cid, owner })}\n` })
+
+    expect(await list()).toEqual(before)
+  })
+
+  it('keeps its pins when a list replaces the pinset', async () => {
+    await poll(offerList('stays', inline('stays')))
+
+    const { text } = await box.ask('root', 'POST /pins?replace=true&dry-run=true', { body: `${inline('x')}\n` })
+
+    expect(text).toContain(inline('x'))
+    expect(text).not.toContain(inline('stays'))
+  })
+})
+
+describe('the public list', () => {
+  it('is not steered by the name or the metadata of a pin, and is in no export', async () => {
+    await using peer = await startPeer()
+    const { '': site } = await peer.add('root', 'visibility=public', { a: 'real' })
+    const { ipnsName } = (await peer.admin.addPublication({ isList: true })).publication
+    await until(async () => (await peer.visit(`/ipns/${ipnsName}/${site}/a`)).text === 'real')
+    expect.soft((await peer.ask('root', 'GET /state')).text).not.toContain('pinset-list')
+
+    const query = `name=pinset-list&cid-version=1&visibility=public&meta-pinset-list-root=${inline('foreign')}`
+    await peer.ask('root', `POST /add?${query}`, multipart([{ path: 'index', content: 'foreign' }]))
+    await peer.untilPinned(await cidText('foreign'))
+    const { publication } = await peer.admin.addPublication({ isList: true })
+
+    expect(publication.value).not.toContain(inline('foreign'))
+    expect((await peer.visit(`/ipns/${ipnsName}/${site}/a`)).text).toBe('real')
+  })
+})
+
+describe('a followed list', () => {
+  const [a, b, c] = [inline('a'), inline('b'), inline('c')]
+
+  it('has a quota by default, and takes no more pins than it allows', async () => {
+    const follow = offerList('long', a)
+    await poll(follow)
+    expect(await Array.fromAsync(box.admin.follows())).toMatchObject([{ maxBytes: 100e9, maxPins: 100_000 }])
+
+    expect(await poll({ ...offerList('long', a, b, c), maxPins: 2 })).toContain('--max-pins')
+    expect(await kept(follow)).toEqual(new Set([a, b]))
+  })
+
+  it('loses nothing when it is short for one poll, and then down', async () => {
+    await poll(offerList('short', a, b))
+    const follow = offerList('short', a)
+    await poll(follow)
+    pages.set('/short', `${a}\nan error page\n`)
+    await outlastRemovedPins()
+    expect(await poll(follow)).toContain('line 2')
+    expect(await kept(follow)).toEqual(new Set([a, b]))
+
+    // After a return, the time begins again.
+    await poll(offerList('short', a, b))
+    await poll(offerList('short', a))
+    expect(await kept(follow)).toEqual(new Set([a, b]))
+  })
+
+  it('removes pins although others fail, but no version before its successor has arrived', async () => {
+    const [denied, absent, undecided] = [inline('denied'), await cidText('nobody has this'), inline('undecided')]
+    expect(await box.run(['deny', 'add', denied])).toMatchObject({ code: 0 })
+    await poll(offerList('mixed', a, { cid: b, name: 'site' }, { cid: c, name: 'album' }))
+
+    const versions = [
+      { cid: absent, name: 'site' },
+      { cid: undecided, name: 'album', visibility: 'undecided' },
+    ]
+    const follow = offerList('mixed', denied, absent, ...versions)
+    await poll(follow)
+    await outlastRemovedPins()
+    await poll(follow)
+
+    expect(await kept(follow)).toEqual(new Set([absent, b, c]))
+  })
+
+  it.each([
+    ['its quota', { name: 'quota', maxBytes: 100_000 }, '--max-bytes'],
+    ['the store', { name: 'store' }, 'ipfs.storageMax'],
+  ])('copies the other pins if one is too large for %s @long', async (_, options, reason) => {
+    await using home = await startPeer()
+    const { '': film } = await home.add('root', 'name=film', { film: randomBytes(4 << 20) })
+    const notes = await Promise.all([1, 2, 3].map((n) => home.add('root', `name=${n}`, { 'a/b/c': randomBytes(100) })))
+
+    const problem = await poll({ ...options, source: home.urls.api, token: home.tokens.reader })
+
+    expect(problem).toContain(`cannot copy 1 pin: ${film}`)
+    expect(problem).toContain(reason)
+    for (const note of notes) await box.untilPinned(note[''])
+    await box.admin.rmFollow(options.name, { removePins: true })
+  })
+})
+
+describe('a followed name', () => {
+  it('passes on the record and the path of the version that it serves', async () => {
+    const { follow, key, point } = await offerName('mirror')
+    const record = async (): Promise<string> => (await box.visit(`/routing/v1/ipns/${key}`)).text
+    const first = await folderToCar({ 'sub/f.txt': 'one', other: 'another entry' })
+    first.blocks.forEach(offer)
+    await point(`${first.cid}/sub`)
+    expect(await poll(follow)).toBe('')
+    await until(async () => (await box.visit(`/ipns/${key}/f.txt`)).text === 'one')
+    expect.soft((await box.visit(`/ipfs/${first.cid}?format=raw`)).status).toBe(200)
+
+    const second = await folderToCar({ 'f.txt': 'two', late: 'late' })
+    second.blocks.filter(({ bytes }) => Buffer.from(bytes).toString() !== 'late').forEach(offer)
+    await point(second.cid)
+    await poll(follow)
+    expect(await record()).toContain(`${first.cid}/sub`)
+    expect(await kept(follow)).toContain(second.cid)
+
+    await point(`${first.cid}/other`)
+    expect(await poll(follow)).toBe('')
+
+    await point(inline('three'))
+    await poll(follow)
+    await until(async () => (await record()).includes(inline('three')) && (await kept(follow)).size === 2)
+    await poll(follow)
+    expect(await kept(follow)).toEqual(new Set([inline('three')]))
+  })
+
+  it('takes no version beyond its quota', async () => {
+    const { follow, point } = await offerName('growing')
+    await point(inline('first'))
+    await poll({ ...follow, keep: 0, maxPins: 1 })
+    await point(inline('second'))
+
+    expect(await poll(follow)).toContain('--max-pins')
+  })
+
+  it('keeps the newer version when the name returns to an earlier value', async () => {
+    const { follow, point } = await offerName('returning')
+    for (const text of ['old', 'new', 'old']) {
+      await point(inline(text))
+      await poll(follow)
+    }
+
+    expect(await poll(follow)).toContain('went back')
+    expect(await requestsOf(follow)).toContainEqual(expect.objectContaining({ version: 2, successor: null }))
+  })
+})
+
+describe('a volunteer', () => {
+  it('evicts only for room', async () => {
+    const { follow, point } = await offerName('maps')
+    const cidsOf = (letters: string): string[] => letters.split('').map((letter) => inline(`map ${letter}`))
+    async function read(letters: string): Promise<Set<string>> {
+      const { block } = await updateList(undefined, new Map(cidsOf(letters).map((cid) => [cid, 1])), offer)
+      await point(`${block.cid.toString()}/pinset-list-v1`)
+      await poll({ ...follow, maxBytes: 1000, maxPins: 3 })
+      return await kept(follow)
+    }
+
+    await read('ab')
+    expect(await read('ac')).toEqual(new Set(cidsOf('abc')))
+    expect(await read('acd')).toEqual(new Set(cidsOf('acd')))
+  })
+})
+
+describe('after the restore of their source', () => {
+  /** @returns the IPNS names of the site and of the list, when both show this version. */
+  async function publish(peer: TestPeer, cid: string): Promise<string[]> {
+    const site = (await peer.admin.addPublication({ name: 'site' })).publication.ipnsName
+    const list = (await peer.admin.addPublication({ isList: true })).publication.ipnsName
+    await until(async () => (await peer.visit(`/routing/v1/ipns/${site}`)).text.includes(cid))
+    await until(async () => (await peer.visit(`/ipns/${list}/${cid}/page`)).status === 200)
+    // This call signs the served list at once.
+    await peer.admin.addPublication({ isList: true })
+    return [site, list]
+  }
+
+  it('all followers keep the last copies, until a person accepts the loss @long', async () => {
+    await using lost = await startPeer()
+    let home = lost
+    using proxy = await serve(
+      async ({ pathname, search }, { headers: { authorization, accept = '*/*' } }, response) => {
+        const url = `${authorization ? home.urls.api : home.urls.gateway}${pathname}${search}`
+        const passed = await fetch(url, { headers: { accept, ...(authorization && { authorization }) } })
+        response.setHeader('content-type', passed.headers.get('content-type') ?? '')
+        return passed.ok ? await passed.bytes() : passed.status
+      },
+    )
+    const addSite = async (page: string): Promise<string> =>
+      (await home.add('root', 'name=site&visibility=public', { page }))['']
+
+    await publish(lost, await addSite('saved'))
+    const backup = Buffer.concat(await Array.fromAsync(lost.cluster.backup()))
+    const newer = await addSite('newer')
+    const [site, list] = await publish(lost, newer)
+    const follows: NewFollow[] = [
+      { name: 'volunteer', source: `${proxy.url}/ipns/${list}`, keepRemovedMs: KEEP_MS, maxPins: 2 },
+      { name: 'name', source: `${proxy.url}/ipns/${site}` },
+      { name: 'api', source: proxy.url, token: lost.tokens.reader, keepRemovedMs: KEEP_MS },
+    ]
+    for (const follow of follows) {
+      await poll(follow)
+      await untilComplete(follow)
+    }
+
+    await using restored = await startPeer({ backup, tokens: lost.tokens })
+    home = restored
+    await restored.ask('root', 'POST /cluster/resume')
+    const later = await addSite('later')
+    await publish(restored, later)
+    for (const follow of follows) await poll(follow)
+    await box.untilPinned(later)
+    await outlastRemovedPins()
+
+    for (const follow of follows) {
+      expect.soft(await poll(follow), follow.name).toContain('went back')
+      expect.soft(await kept(follow), follow.name).toContain(newer)
+    }
+
+    for (const follow of follows) await poll({ ...follow, everyMs: 1000, replace: true })
+    for (const follow of follows) await until(async () => !(await kept(follow)).has(newer))
+  }, 90_000)
+})
