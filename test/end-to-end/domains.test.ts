@@ -114,6 +114,7 @@ describe('domains on three peers', () => {
     }
     /** The newest first. */
     const model: [Version, ...Version[]] = [{ page: 'zero', isPublic: false }]
+    let isNamePublic = false
     const isServable = ({ page, isPartial = false }: Version): boolean => page !== null && !isPartial
     const listed = async (client: PinsetClient): Promise<ListedRequest[]> => {
       const all = []
@@ -123,6 +124,7 @@ describe('domains on three peers', () => {
     const steps: Readonly<Record<string, (peer: TestPeer, number: number) => Promise<void>>> = {
       async publish(peer) {
         await clientOf(peer).publish('site', { domain: 'site.test' })
+        isNamePublic = true
         for (const version of [model[0], model.find(({ isPartial = false }) => !isPartial)]) {
           if (version) version.isPublic = true
         }
@@ -130,11 +132,11 @@ describe('domains on three peers', () => {
       async add(peer, number) {
         const isPartial = number % 4 === 1
         await deploy(peer, 'site', `page ${number}`, { isPartial })
-        model.unshift({ page: `page ${number}`, isPartial, isPublic: model[0].isPublic })
+        model.unshift({ page: `page ${number}`, isPartial, isPublic: isNamePublic })
       },
       async addMissing(peer, number) {
         await clientOf(peer).pin(cidOf(`missing ${number}`), { name: 'site' })
-        model.unshift({ page: null, isPublic: model[0].isPublic })
+        model.unshift({ page: null, isPublic: isNamePublic })
       },
       async rollback(peer, number) {
         const old = model.filter((each) => isServable(each) && each.page !== model[0].page)
@@ -142,16 +144,17 @@ describe('domains on three peers', () => {
         if (target === undefined) return
         const client = clientOf(peer)
         const rollback = client.rollback('site', { version: (await listed(client))[model.indexOf(target)]?.version })
-        if (model[0].isPublic && !model.some(({ page, isPublic }) => isPublic && page === target.page)) {
+        if (isNamePublic && !model.some(({ page, isPublic }) => isPublic && page === target.page)) {
           return await expect(rollback).rejects.toThrow('is private')
         }
         await rollback
-        model.unshift({ page: target.page, isPublic: model[0].isPublic })
+        model.unshift({ page: target.page, isPublic: isNamePublic })
       },
       async hide(peer) {
         const client = clientOf(peer)
         await client.changeRequest((await listed(client))[0]?.id ?? '', { visibility: 'private' })
         model[0].isPublic = false
+        isNamePublic = false
       },
       async remove(peer) {
         if (model.length === 1) return

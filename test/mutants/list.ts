@@ -6,6 +6,7 @@ import { consensusMutants } from './consensus.ts'
 import { denialMutants } from './content-denial.ts'
 import { followMutants } from './content-follows.ts'
 import { garbageMutants } from './content-garbage.ts'
+import { nameMutants } from './content-names.ts'
 import { originMutants } from './content-origins.ts'
 import { privacyMutants } from './content-privacy.ts'
 import { publicMutants } from './content-public.ts'
@@ -54,6 +55,7 @@ export const mutants: readonly Mutant[] = [
   ...reconciliationMutants,
   ...uncertaintyMutants,
   ...garbageMutants,
+  ...nameMutants,
   ...uploadMutants,
   ...privacyMutants,
   ...publicMutants,

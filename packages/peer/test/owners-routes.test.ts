@@ -22,7 +22,7 @@ const DECISIONS: Readonly<Record<ApiName, Partial<Record<Decision, string>>>> = 
   api: {
     hides: `
       unpin unpinIpfsPath unpinIpnsPath unpinIpldPath pinIpnsPath setVisibility visibility pins countPins getPin statusAll status recover retry recoverAll
-      usage exportRequests requests names changeRequest rmRequest prune rollback domains file signedFile link list blocks
+      usage exportRequests requests names changeRequest rmRequest prune rename rollback domains file signedFile link list blocks
       id version peers cluster verify copies events graph alerts bandwidth monitorNames monitorMetric me token`,
     pins: 'pin pinIpfsPath pinIpldPath pinMany add has',
     refuses: 'follows publications metrics',
