@@ -115,7 +115,7 @@ describe('versions', () => {
 
     for (const removed of ['--keep=1', '--all']) {
       await peer.must('rm', 'report', removed, '--wait')
-      await peer.must('state', 'import', list)
+      await peer.must('state', 'import', '--merge', list)
       expect((await requests('report')).map(identity), removed).toEqual(before.map(identity))
     }
     await peer.must('rm', 'report', '--keep=1')

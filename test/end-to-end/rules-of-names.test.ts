@@ -62,20 +62,14 @@ const versions = (name: string): Promise<ListedRequest[]> => Readable.from(clien
 const cidsOf = async (name: string): Promise<string[]> => (await versions(name)).map(({ cid }) => cid.toString())
 
 let importedYear = 2000
-/** Pins the CID of this text, with no other option than the name. */
+/** Pins the CID of this text, with no other option than the name. `test/rules/name-settings.test.ts` has more APIs. */
 const BY_CID: Record<string, (text: string, name: string) => Promise<unknown>> = {
   'REST pins': (text, name) => post(`/pins/${cidText(text)}?name=${name}`),
-  'REST pins of a user who only adds': (text, name) => post(`/pins/${cidText(text)}?name=${name}`, { user: 'ci' }),
-  'REST pins with a key': (text, name) => client.pin(cidText(text), { name }, { idempotencyKey: newKey() }),
-  'proxy pin add': (text, name) => post(`/api/v0/pin/add?arg=${cidText(text)}&name=${name}`, { api: 'ipfsProxy' }),
-  'Pinning Service': (text, name) =>
-    post('/pins', { api: 'pinningService', body: JSON.stringify({ cid: cidText(text), name }) }),
-  client: (text, name) => client.pin(cidText(text), { name }),
   // An import restores versions, so their dates give the order.
   import: (text, name) => {
     importedYear += 1
     const timestamp = `${importedYear}-01-01T00:00:00Z`
-    return post('/pins', { body: `${JSON.stringify({ cid: cidText(text), name, timestamp })}\n` })
+    return post('/pins?merge=true', { body: `${JSON.stringify({ cid: cidText(text), name, timestamp })}\n` })
   },
 }
 
@@ -92,10 +86,6 @@ const UPLOADS: Record<string, (texts: readonly string[], name: string) => Promis
     const files = texts.map((text, at) => ({ path: `file-${at}`, content: Buffer.from(text) }))
     await client.add(files, { cidVersion: 1, pin: { name } })
   },
-}
-
-function newKey(): string {
-  return `${Date.now().toString(16).padStart(12, '0').replace(/^.{8}/u, '$&-')}-7${randomUUID().slice(15)}`
 }
 
 const uploadOne = Object.entries(UPLOADS).map(
@@ -145,16 +135,6 @@ describe('the peer', () => {
       await clients[at % 2]?.pin(cidText(text), { name: 'label' })
     }
     expect(await cidsOf('label')).toEqual(['C', 'B', 'A'].map(cidText))
-  })
-
-  it('changes nothing for a repeated request with the same key', async () => {
-    const idempotencyKey = newKey()
-    const pin = (text: string, options = {}) => client.pin(cidText(`key ${text}`), { name: 'key' }, options)
-    for (const text of 'AB') await pin(text)
-    const { revision } = await pin('A', { idempotencyKey })
-    await pin('B')
-    expect(await pin('A', { idempotencyKey })).toMatchObject({ revision })
-    expect(await cidsOf('key')).toEqual([cidText('key B'), cidText('key A')])
   })
 })
 

@@ -178,6 +178,18 @@ describe('an import', () => {
     await expect.poll(() => visit('dist'), PATIENT).toBe('mine')
   })
 
+  it('brings more settings than one command has room for @long', async () => {
+    await using own = await startPeer()
+    const lineAt = (at: number) => ({
+      cid: cidText(`${at}`),
+      name: `name ${at % 150}`,
+      name_settings: { source: `${at % 150}`.padEnd(500, '.') },
+    })
+    const stdin = Array.from({ length: 300 }, (_, at) => `${JSON.stringify(lineAt(at))}\n`).join('')
+    expect(await own.run(['state', 'import'], { stdin })).toMatchObject({ code: 0 })
+    expect((await Array.fromAsync(own.admin.requests())).filter(({ source }) => source !== '')).toHaveLength(300)
+  })
+
   it('puts nothing under a retention, unless it is asked to', async () => {
     await upload('backup', 'today', 'keep=1')
     const lines = [1, 2, 3].map((day) => ({

@@ -127,7 +127,7 @@ export class SnapshotView implements PinsetView {
 
   async settings(names: readonly OwnedName[]): Promise<readonly (NameSettings | undefined)[]> {
     this.#checkOpen()
-    if (names.length === 0) return []
+    if (!(await this.#mayHaveSettings(names))) return names.map(() => undefined)
 
     const rows = names.map((name) => ({ table: SETTINGS.name, key: settingsKey(name) }))
     const values = await this.#snapshot.getMany(rows)
@@ -147,6 +147,16 @@ export class SnapshotView implements PinsetView {
       yield* usages.filter(({ pins, maxPins, maxBytes }) => pins > 0 || maxPins !== null || maxBytes !== null)
       this.#checkOpen()
     }
+  }
+
+  /** One read for each owner can save an export a read for each pin. */
+  async #mayHaveSettings(names: readonly OwnedName[]): Promise<boolean> {
+    if (names.length <= 1) return names.length === 1
+
+    const owners = new Set(names.map(({ owner }) => owner))
+    const rows = Array.from(owners, (owner) => ({ table: OWNERS.name, key: Buffer.from(owner) }))
+    const values = await this.#snapshot.getMany(rows)
+    return rows.some(({ key }, at) => values[at] !== undefined && OWNERS.decode(values[at], key).settings > 0)
   }
 
   #selectRows(

@@ -215,7 +215,7 @@ describe('a token that can only add', () => {
     const pin = `POST /pins/${first}?name=site`
     for (const line of [
       `DELETE /pins/${first}`,
-      ...['expire-in=1h', 'mode=direct', 'keep=1', 'replication=1'].map((each) => `${pin}&${each}`),
+      ...['expire-in=1h', 'mode=direct', 'replication=1'].map((each) => `${pin}&${each}`),
       `POST /pins/${first}?name=other&visibility=public`,
       'POST /names/prune?name=site',
       'POST /names/rollback?name=site',
@@ -229,6 +229,7 @@ describe('a token that can only add', () => {
       headers: { authorization: `Bearer ${peer.tokens.ci}` },
     })
     expect(await refused.text()).toContain('--scope pin --owner alice')
+    expect((await ask('ci', `${pin}&keep=1`)).text).toContain('can only add')
     await expect(add('ci', 'name=site&keep=1', { 'index.html': 'third' })).rejects.toThrow('can only add')
     await add('ci', 'name=site', { 'index.html': 'second' })
     expect(await statusOf('ci', `POST /pins/${second}?name=site`)).toBe(200)
