@@ -140,9 +140,9 @@ describe('retention', () => {
     expect(await leaving()).toEqual([2])
   })
 
-  it('counts versions with the same date as one', async () => {
+  it('replaces a version only by later ones', async () => {
     for (const [at, createdMs] of [1, 2, 3, 3].entries()) await store(`${at}`, { createdMs })
-    expect(lines(await post('/names/prune?name=site&keep=2'))).toMatchObject([{ version: 1 }])
+    expect(lines(await post('/names/prune?name=site&keep=3'))).toMatchObject([{ version: 1 }])
     await post('/names/prune?name=site')
     expect(await leaving()).toEqual([1, 2])
   })
