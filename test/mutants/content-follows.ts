@@ -32,7 +32,7 @@ export const followMutants: readonly Mutant[] = [
   },
   {
     id: 'content-follow-owner-is-open',
-    file: 'packages/cluster/src/pins/reserved-owners.ts',
+    file: 'packages/cluster/src/checks/reserved-owners.ts',
     find: 'isFeature === true',
     replace: 'isFeature !== false',
     harm: 'A token adds to a follow, or chooses the list that the cluster signs.',

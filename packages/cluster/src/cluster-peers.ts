@@ -16,9 +16,9 @@ import { parseMultiaddr, PROTOCOLS } from '@pinset/transport'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { movePinsAway } from './allocator/move-pins-away.ts'
+import { parseGivenPeerId } from './checks/given-peer-id.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { describePeer } from './member-requests.ts'
-import { parseGivenPeerId } from './pins/given-peer-id.ts'
 import { REBALANCE, TRANSFER } from './rpc/methods.ts'
 
 const NEWCOMER_WAIT_MS = 5_000

@@ -2,7 +2,7 @@ import { DEFAULT_PIN_OPTIONS, InvalidRequestError, type PinRequest } from '@pins
 import { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
 
-import { validatePinRequest } from '../src/pins/validate-pin.ts'
+import { validatePinRequest } from '../src/checks/validate-pin.ts'
 
 const cid = CID.parse('bafybeigdyrzt5sfp7udm7hu76uh7y26nf3efuylqabf3oclgtqy55fbzdi')
 const request: PinRequest = { cid, ...DEFAULT_PIN_OPTIONS }

@@ -5,7 +5,7 @@
 import { InvalidRequestError, type ListedPin, PIN_MANY_LIMITS, type PinRequest } from '@pinset/interface'
 import { cidKey, haveSameOptions } from '@pinset/model'
 
-import { checkSettings, validatePinRequest } from './validate-pin.ts'
+import { checkSettings, validatePinRequest } from '../checks/validate-pin.ts'
 
 const DATE_BYTES = 8
 const VERSION_BYTES = 4

@@ -16,8 +16,8 @@ import {
 import { cidKey, isReservedOwner } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { reservedOwner } from '../pins/reserved-owners.ts'
-import { checkText } from '../pins/validate-pin.ts'
+import { reservedOwner } from '../checks/reserved-owners.ts'
+import { checkText } from '../checks/validate-pin.ts'
 import { countVersions } from './read-name.ts'
 import type { VersionComponents } from './request-store.ts'
 import { noVersion } from './retention.ts'

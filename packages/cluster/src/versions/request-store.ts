@@ -15,11 +15,10 @@ import {
 } from '@pinset/interface'
 import { cidOfRequestId, type FoundRequest, requestWithId } from '@pinset/model'
 
-import type { VisibilityGate } from '../privacy/visibility-gate.ts'
-
 export interface VersionComponents {
   readonly consensus: Pick<Consensus, 'find' | 'logPin' | 'logRename' | 'logUnpin' | 'state'>
-  readonly gate: Pick<VisibilityGate, 'admit'>
+  /** `admit` throws if the request must not become public. */
+  readonly gate: { admit(request: PinRequest, options: PinWriteOptions): Promise<unknown> }
   readonly ipfs: Pick<IpfsContent, 'open'>
   /** Checks the options of a request, and writes it to the log. */
   readonly record: (request: PinRequest, options: PinWriteOptions) => Promise<Committed<PinOutcome>>

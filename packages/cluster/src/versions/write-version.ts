@@ -18,8 +18,8 @@ import {
 import { requestIdOf } from '@pinset/model'
 
 import { explainNoLeader } from '../catch-up.ts'
-import { checkReservedOwners } from '../pins/reserved-owners.ts'
-import { checkSettings } from '../pins/validate-pin.ts'
+import { checkReservedOwners } from '../checks/reserved-owners.ts'
+import { checkSettings } from '../checks/validate-pin.ts'
 import { decide, type Decision, hasFactors } from './decide-version.ts'
 import { checkNotEmpty } from './empty-version.ts'
 import { choosesSettings, countVersions, type ReadName, readName, type Wanted } from './read-name.ts'
