@@ -82,11 +82,11 @@ describe('a restored cluster', () => {
     keys.list = (await old.admin.addPublication({ isList: true })).publication.ipnsName
     await until(() => routing.has(keys.list, '/ipfs/'))
     link = new URL(await old.admin.link(cids.site, { path: 'index.html' })).pathname
-    await old.admin.addFollow({ name: 'friend', source: outsider.urls.api, token: outsider.tokens.bob })
+    await old.admin.addFollow({ name: 'friend', source: outsider.urls.api, token: outsider.tokens.bob, everyMs: 1000 })
     const backup = await buffer(old.cluster.backup())
 
     cids.newerSite = await addPage(old, 'name=site', 'newer site')
-    await old.run(['pin', 'set', 'photo', '--private'])
+    await old.must(['pin', 'set', 'photo', '--private'])
     await until(() => routing.has(keys.site, cids.newerSite))
 
     const logger = { ...silentLogger, warn: (message: string) => warnings.push(message) }
@@ -170,7 +170,7 @@ describe('a restored cluster', () => {
   })
 
   it('goes on when an administrator resumes it', async () => {
-    await peer.run(['pin', 'set', 'photo', '--private'])
+    await peer.must(['pin', 'set', 'photo', '--private'])
     expect((await peer.ask('alice', 'POST /cluster/resume')).status).toBe(403)
     expect((await peer.run(['cluster', 'resume'])).stderr).toContain('pinset publish --pinset')
 
@@ -190,6 +190,15 @@ describe('a restored cluster', () => {
 
     expect((await peer.admin.addPublication({ name: 'site' })).publication.problem).toBe('')
     await until(() => routing.has(keys.site, cids.site))
+  })
+
+  it('gets the newer pins of the old disk with the commands that `import-blocks` names', async () => {
+    const file = join(await peer.writeFiles({}), 'old.backup')
+    await peer.must(['state', 'export', '--data', old.directory, file])
+    await peer.must(['state', 'import', '--pins-only', '--merge', file])
+
+    expect((await peer.run(['state', 'import-blocks', old.directory])).stderr).not.toContain('not copied')
+    expect(await peer.must(['cat', 'site/index.html'])).toBe('newer site')
   })
 })
 
