@@ -63,7 +63,7 @@ export const holdMutants: readonly Mutant[] = [
     test: restored,
   },
   {
-    id: 'content-hold-polls-sources',
+    id: 'content-hold-runs-jobs',
     file: 'packages/sharing/src/leader-jobs.ts',
     find: ' && !consensus.isOnHold()',
     replace: '',

@@ -57,7 +57,7 @@ async function startRoutingServer() {
 describe('a restored cluster', () => {
   const owned = new AsyncDisposableStack()
   const warnings: string[] = []
-  const keys = { site: '', blog: '', list: '' }
+  const keys = { site: '', blog: '', photo: '', list: '' }
   const cids = { site: '', newerSite: '', blog: '', newerBlog: '', photo: '', draft: '', expiring: '' }
   let routing: Awaited<ReturnType<typeof startRoutingServer>>
   let old: TestPeer
@@ -72,17 +72,15 @@ describe('a restored cluster', () => {
     old = owned.use(await startPeer({ settings }))
     outsider = owned.use(await startPeer())
 
-    for (const name of ['site', 'blog'] as const) {
+    for (const name of ['site', 'blog', 'photo'] as const) {
       cids[name] = await addPage(old, `name=${name}`, `old ${name}`)
       keys[name] = (await old.admin.addPublication({ name })).publication.ipnsName
       await until(() => routing.has(keys[name], cids[name]))
     }
-    cids.photo = await addPage(old, 'name=photo&visibility=public', 'photo')
     await old.admin.publish('site', { domain: 'site.test' })
     keys.list = (await old.admin.addPublication({ isList: true })).publication.ipnsName
     await until(() => routing.has(keys.list, '/ipfs/'))
     link = new URL(await old.admin.link(cids.site, { path: 'index.html' })).pathname
-    await old.admin.addFollow({ name: 'friend', source: outsider.urls.api, token: outsider.tokens.bob, everyMs: 1000 })
     const backup = await buffer(old.cluster.backup())
 
     cids.newerSite = await addPage(old, 'name=site', 'newer site')
@@ -151,11 +149,12 @@ describe('a restored cluster', () => {
     await until(() => peer.cluster.alerts().some(({ message }) => message?.includes(RESUME)))
   })
 
-  it('signs nothing, polls no source and deletes nothing, also after a restart', async () => {
+  it('signs nothing, runs no job and deletes nothing, also after a restart', async () => {
     cids.draft = await addPage(peer, 'name=notes&keep=1', 'draft')
     await addPage(peer, 'name=notes', 'final')
     cids.newerBlog = await addPage(peer, 'name=blog', 'newer blog')
     cids.expiring = await addPage(peer, 'name=brief&expire-in=1s', 'brief')
+    await peer.must(['pin', 'set', 'photo', '--private'])
     await peer.restart()
 
     // Another cluster shows how long these tasks take.
@@ -165,12 +164,11 @@ describe('a restored cluster', () => {
     expect([await isPinned(peer, cids.draft), await isPinned(peer, cids.expiring)]).toEqual([true, true])
     expect(await findPublication(peer, keys.blog)).toMatchObject({ value: `/ipfs/${cids.blog}` })
     expect(routing.has(keys.site, cids.newerSite)).toBe(true)
-    expect(await Array.fromAsync(peer.admin.follows())).toMatchObject([{ lastSuccessMs: null, problem: '' }])
+    expect(warnings, 'a job would notice the private photo').not.toContain('An IPNS name has a problem')
     expect((await peer.ask('root', 'POST /ipfs/gc')).text).toContain(RESUME)
   })
 
   it('goes on when an administrator resumes it', async () => {
-    await peer.must(['pin', 'set', 'photo', '--private'])
     expect((await peer.ask('alice', 'POST /cluster/resume')).status).toBe(403)
     expect((await peer.run(['cluster', 'resume'])).stderr).toContain('pinset publish --pinset')
 
