@@ -74,8 +74,9 @@ describe('Allocator', () => {
     const rpc = new FakeRpc()
     for (const { peerId } of [...others, next]) rpc.respond(peerId, INFO, () => toResponse({}))
     const options = { replicationFactorMin: 1, replicationFactorMax: 1, allocations: [old] }
-    for (let n = 0; n < 8; n++)
+    for (let n = 0; n < 8; n++) {
       await consensus.put(pinOf(`pin ${n}`, { ...options, userAllocations: n < 4 ? [old] : [] }))
+    }
     const allocator = new Allocator(withReports({ consensus, rpc, clock, logger: silentLogger }), {
       repinAfterMs: 60_000,
     })

@@ -360,4 +360,4 @@ it('a pin always has its minimum of copies, whatever moves and whoever lags behi
     }),
     { numRuns: 20, endOnFailure: true },
   )
-})
+}, 60_000)

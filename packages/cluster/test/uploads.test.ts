@@ -85,10 +85,12 @@ describe('PinTracker: the lease of an upload', () => {
     tracker.uploads.addWrite(pin.cid, Promise.reject(new CommitOutcomeUnknownError('the leader is gone')))
     const ends = await endUpload()
     await consensus.put(pinOf('later'))
-    await becomes(pinOf('later'), 'pinned').finally(async () => {
+    try {
+      await becomes(pinOf('later'), 'pinned')
       await consensus.put(pin, { isUpload: true })
+    } finally {
       caughtUp.resolve()
-    })
+    }
     await eventually(() => expect(ends).toHaveLength(1))
     expect(ends).toEqual([true])
   })
